@@ -8,8 +8,10 @@ import { renderDoctorReport } from './doctor.ts'
 const PLAIN = { width: 80, paint: (_: unknown, text: string) => text }
 const buildCheck = (group: string, title: string, fields: Partial<DoctorCheckResult> = {}): DoctorCheckResult => ({
   group,
-  title,
-  unknown: '',
+  subject: title,
+  result: 'passed',
+  summary: '',
+  notChecked: [],
   findings: [],
   ...fields,
 })
@@ -37,7 +39,7 @@ test('renderDoctorReport prints a status mark per check, its findings, and each 
       buildCheck('nodes', 'the reverse-path filter does not drop client traffic', { findings: [0] }),
       buildCheck('services', 'all Services have an address', { findings: [1] }),
       buildCheck('services', 'no pool is full', { findings: [1] }),
-      buildCheck('services', 'all addresses are announced', { unknown: 'no answer' }),
+      buildCheck('services', 'all addresses are announced', { result: 'unknown', summary: 'no answer' }),
     ],
   }
   assert.deepEqual(renderDoctorReport(response, PLAIN), {
@@ -83,7 +85,7 @@ const SUMMARY_CASES: readonly Readonly<{
   },
   {
     name: 'a check cannot run',
-    checks: [PASSING_CHECK, buildCheck('a', 'b', { unknown: 'x' })],
+    checks: [PASSING_CHECK, buildCheck('a', 'b', { result: 'unknown', summary: 'x' })],
     status: 2,
     summary: /No problems found; 1 check could not run\.\n$/,
   },

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `doctor`, which checks the installation for known problems. */
 
+import { computeExitStatus } from '../diagnostics/exit-status.ts'
 import { type Finding, getAffectedObjectNames } from '../diagnostics/finding.ts'
-import type { DoctorCheckResult, DoctorResponse } from '../diagnostics/run-doctor-checks.ts'
+import { type DoctorCheckResult, type DoctorResponse, listUnknownReasons } from '../diagnostics/run-doctor-checks.ts'
+import { formatPluralizedCount } from '../lib/plural.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import type { CommandContext } from './command-context.ts'
 import { queryController } from './daemon-client.ts'
-import { type CommandOutput, EXIT_CODE } from './exit-codes-and-output.ts'
+import type { CommandOutput } from './exit-codes-and-output.ts'
 import { type DiagnosticOptions, printDiagnostics } from './print-diagnostics.ts'
 import { renderTerminalFindings, toTerminalFinding } from './render-findings.ts'
-import { formatPluralizedCount } from './render-status-sections.ts'
 import { buildClusterDoctorResponse, describeReportAge, readCluster } from './status/read-cluster.ts'
 import { type TerminalLayout, wrapText } from './terminal.ts'
 
@@ -49,8 +50,8 @@ export function renderDoctorReport(
     const lines = groupChecks.flatMap((check) => renderCheck(check, { findings, shown }, layout))
     return [layout.paint('title', group.toUpperCase()), ...lines, ''].join('\n')
   })
-  const unknown = checks.filter((check) => check.unknown !== '').length
-  const status = findings.length > 0 ? EXIT_CODE.problemsFound : unknown > 0 ? EXIT_CODE.fatal : EXIT_CODE.ok
+  const unknown = checks.filter((check) => check.result === 'unknown').length
+  const status = computeExitStatus(findings, listUnknownReasons(checks))
   const hint = findings.some((one) => getAffectedObjectNames(one, 'Service').length > 0)
     ? `Run "${explainCommand}" for a suggested fix.\n`
     : ''
@@ -74,13 +75,15 @@ function formatSummary(found: number, unknown: number): string {
  * findings are added to it.
  */
 function renderCheck(
-  { title, unknown, findings: findingIndexes }: DoctorCheckResult,
+  { subject, result, summary, findings: findingIndexes }: DoctorCheckResult,
   { findings, shown }: Readonly<{ findings: readonly Finding[]; shown: Set<Finding> }>,
   layout: TerminalLayout,
 ): readonly string[] {
   const { width, paint } = layout
   const indentText = (text: string) => wrapText(sanitizeForTerminal(text), { width, indent: INDENT_COLUMNS })
-  if (unknown !== '') return [`  ${paint('bad', '?')} ${title}`, ...indentText(`unknown: ${unknown}`)]
+  const title = sanitizeForTerminal(`${subject}: ${summary}`)
+  if (result === 'unknown') return [`  ${paint('bad', '?')} ${subject}`, ...indentText(`unknown: ${summary}`)]
+  if (result === 'notApplicable') return [`  - ${title}`]
   const checkFindings = findingIndexes.flatMap((at) => findings[at] ?? [])
   if (checkFindings.length === 0) return [`  ${paint('good', '✓')} ${title}`]
   const newFindings = checkFindings.filter((one) => !shown.has(one))

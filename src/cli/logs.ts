@@ -2,13 +2,13 @@
 /** Implements `logs`, which merges what all Pods of the installation logged about one Service or address. */
 import { type KubeApi, KubeError } from '../kube/api.ts'
 import { buildResourcePath, PODS } from '../kube/api-resources.ts'
+import { formatPluralizedCount } from '../lib/plural.ts'
 import { getNestedField, getNestedList, getNestedString, isRecord, tryParseJson } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { listObjects } from './cluster/objects.ts'
 import type { CommandContext } from './command-context.ts'
 import { createUsageError, EXIT_CODE } from './exit-codes-and-output.ts'
 import { joinKindAndName, parseNamespacedName, SERVICE_KIND_NAMES } from './object-arguments.ts'
-import { formatPluralizedCount } from './render-status-sections.ts'
 
 /** `since` is in milliseconds. A negative `tail` selects all lines. */
 export type LogsOptions = Readonly<{ since?: number; tail?: number; previous?: boolean }>

@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto'
 import type { PodSummary, ServiceBackends, TargetPortProbe } from '../diagnostics/backend-checks.ts'
-import type { ClusterSnapshot } from '../diagnostics/doctor-checks.ts'
+import type { ClusterSnapshot } from '../diagnostics/checks/check.ts'
 import type { Remediation } from '../diagnostics/finding.ts'
 import { BGP_PEERS, CONFIG_MAPS, SECRETS } from '../kube/api-resources.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'

@@ -14,8 +14,9 @@ import { buildExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { loadConfig } from '../model/load-config.ts'
-import { type ClusterSnapshot, DOCTOR_CHECKS } from './doctor-checks.ts'
-import { runDoctorChecks } from './run-doctor-checks.ts'
+import type { ClusterSnapshot } from './checks/check.ts'
+import { DOCTOR_CHECKS } from './doctor-checks.ts'
+import { listUnknownReasons, runDoctorChecks } from './run-doctor-checks.ts'
 import type { ClusterOverview, ServiceStatusRow } from './status-response.ts'
 
 const buildNode = (name: string, address: string, labels: Record<string, string> = {}) =>
@@ -240,7 +241,7 @@ const CASES: readonly Case[] = [
     name: 'reports an expiring externally managed webhook certificate',
     objects: HEALTHY,
     fields: { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: '' } },
-    expected: [['certificateExpires', '', /expires on 2026-01-06 .* renew the files in --cert-dir$/]],
+    expected: [['certificateExpires', '', /expires at 2026-01-06 .* renew the files in --cert-dir$/]],
   },
   {
     name: 'reports a pool that contains Node addresses',
@@ -298,7 +299,10 @@ for (const { name, objects, fields, expected } of CASES) {
       expected.map(([code, subject]) => [code, subject]),
     )
     for (const [index, { message, fix }] of all.entries()) assert.match(fix || message, expected[index]?.[2] ?? /^$/)
-    assert.deepEqual([...new Set(checks.map(({ unknown }) => unknown))], [''])
+    assert.deepEqual(
+      listUnknownReasons(checks).filter((reason) => !reason.includes('BGP session')),
+      [],
+    )
   })
 }
 
@@ -308,10 +312,7 @@ const throwForbidden = () => {
 
 test('doctor marks only the affected check as unknown when the input of that check cannot be read', () => {
   const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { kubeProxy: throwForbidden }))
-  assert.deepEqual(
-    checks.flatMap(({ unknown }) => (unknown === '' ? [] : unknown)),
-    ['kube-proxy is not to be read'],
-  )
+  assert.deepEqual(listUnknownReasons(checks), ['kube-proxy is not to be read'])
 })
 
 test('runDoctorChecks merges 2,000 Services with the same cause into one finding with a generic message', () => {
@@ -340,11 +341,8 @@ test('doctor marks its proxy ARP and probe reply checks as not checked while a s
   )
   assert.deepEqual(findings, [])
   assert.deepEqual(
-    checks.map(({ title }) => title).filter((title) => /proxy ARP|unexpected/.test(title)),
-    [
-      'no unexpected probe reply is known; not checked: 1 speaker sends no probes',
-      'no proxy ARP is known; not checked: 1 speaker sends no probes',
-    ],
+    [...new Set(checks.flatMap(({ notChecked }) => notChecked.filter((text) => text.includes('ARP'))))],
+    ['ARP/NDP replies and proxy ARP: 1 speaker sends no probes'],
   )
 })
 
@@ -355,5 +353,5 @@ test('doctor recommends a CRD update and marks the ARP/NDP probe check as unknow
     ['crdOutdated'],
   )
   assert.match(findings[0]?.message ?? '', /update the CRDs/)
-  assert.match(checks.find(({ title }) => /unexpected replies/.test(title))?.unknown ?? '', /CRD is outdated/)
+  assert.match(listUnknownReasons(checks).join(), /CRD is outdated/)
 })

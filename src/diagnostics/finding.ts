@@ -4,7 +4,6 @@
  * formats share these types.
  */
 
-import type { Problem } from '../lib/config-problem.ts'
 import type { Diagnostic } from '../lib/diagnostic.ts'
 
 export type Remediation = Readonly<{
@@ -20,11 +19,33 @@ export type Remediation = Readonly<{
  */
 export const SPEAKER_UNREACHABLE_CAUSES = ['NoResponse', 'KeyMismatch', 'UDPBlocked'] as const
 
+/**
+ * - `error`: something is broken.
+ * - `warning`: it works, but with less redundancy or probably not as intended.
+ * - `note`: it works as configured, and is worth knowing.
+ */
+export type Severity = 'error' | 'warning' | 'note'
+
+/** Selects the findings that have this code and concern all of `objects` (each as kind and name). */
+export type CauseReference = Readonly<{ code: string; objects?: readonly string[] }>
+
 /** A problem that a diagnostic check detected, with its severity, affected objects and remediation. */
 export type Finding = Diagnostic &
   Remediation &
   Readonly<{
-    severity: Problem['severity']
+    severity: Severity
+    /** The objects whose annotation acknowledges this warning, such as `IPAddressPool lan`. */
+    acknowledgedBy?: string
+    /**
+     * The possible causes of this finding. If some of them are found, this finding is omitted and they list the objects
+     * that it concerns.
+     */
+    causedBy?: readonly CauseReference[]
+    /**
+     * The message without what is specific to one object, such as its name or address. Findings with the same code, fix
+     * and shared message are merged into one.
+     */
+    sharedMessage?: string
     /** The affected objects, each as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
     concerns?: readonly string[]
     /** Group of the `doctor` check that produced the finding. It selects the section in the CLI output. */
@@ -36,6 +57,11 @@ export type Finding = Diagnostic &
     /** Why the other speakers that this finding names in `peerNodes` are unreachable. */
     cause?: (typeof SPEAKER_UNREACHABLE_CAUSES)[number]
   }>
+
+/** Reports whether a finding is an error or an unacknowledged warning. */
+export function needsAttention({ severity, acknowledgedBy }: Pick<Finding, 'severity' | 'acknowledgedBy'>): boolean {
+  return severity === 'error' || (severity === 'warning' && acknowledgedBy === undefined)
+}
 
 /** Returns the names of the objects of the given kind that a finding affects. */
 export function getAffectedObjectNames({ concerns = [] }: Finding, kind: string): readonly string[] {

@@ -1,15 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the doctor checks and merges their results into one list of findings, deduplicated by root cause. */
 import { OperationalError } from '../lib/errors.ts'
-import { type ClusterSnapshot, DOCTOR_CHECKS, type DoctorCheck } from './doctor-checks.ts'
-import { type Finding, getAffectedObjectNames } from './finding.ts'
+import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './checks/check.ts'
+import { DOCTOR_CHECKS } from './doctor-checks.ts'
+import { type Finding, getAffectedObjectNames, needsAttention } from './finding.ts'
 import { findUnreadableReason } from './status-response.ts'
 
-/**
- * Result of one doctor check. `findings` holds indexes into the response's list of findings. `unknown` is the reason
- * why the check could not run, or '' if it ran.
- */
-export type DoctorCheckResult = Readonly<{ group: string; title: string; unknown: string; findings: readonly number[] }>
+/** Result of one doctor check. */
+export type DoctorCheckResult = Readonly<{
+  group: string
+  subject: string
+  /** A check fails if it has an error or an unacknowledged warning. */
+  result: 'passed' | 'failed' | 'notApplicable' | 'unknown'
+  /** What the check observed, or why it is not applicable or unknown. */
+  summary: string
+  /** Indexes into the response's list of findings. */
+  findings: readonly number[]
+  /** What cannot be verified by design. */
+  notChecked: readonly string[]
+}>
 
 /** Response of the admin API endpoint `/api/v1/doctor`. The status response contains the same findings. */
 export type DoctorResponse = Readonly<{
@@ -66,7 +75,8 @@ export function runDoctorChecks(
       const message = group.every(({ finding }) => finding.message === first.finding.message)
         ? first.finding.message
         : first.general
-      const severity = group.some(({ finding }) => finding.severity === 'error') ? 'error' : 'warning'
+      const severity =
+        (['error', 'warning'] as const).find((one) => group.some(({ finding }) => finding.severity === one)) ?? 'note'
       return {
         ...first.finding,
         message,
@@ -74,27 +84,45 @@ export function runDoctorChecks(
         concerns: [...new Set(group.flatMap(({ finding }) => finding.concerns ?? []))],
       }
     }),
-    checks: results.map(({ group, title, unknown }, index) => {
-      const findings = duplicates.flatMap((entries, at) => (entries.some(({ check }) => check === index) ? at : []))
-      return { group, title, unknown, findings }
+    checks: results.map(({ check }, index) => {
+      const findings = duplicates.flatMap((entries, at) => (entries.some((entry) => entry.check === index) ? at : []))
+      return { ...check, findings }
     }),
   }
 }
 
-function runCheck({ group, title: titleSource, find, inputs = [] }: DoctorCheck, snapshot: ClusterSnapshot) {
-  const title = typeof titleSource === 'string' ? titleSource : titleSource(snapshot)
+/** Returns the distinct reasons why checks could not run. */
+export function listUnknownReasons(checks: readonly DoctorCheckResult[]): readonly string[] {
+  return [...new Set(checks.flatMap(({ result, summary }) => (result === 'unknown' ? summary : [])))]
+}
+
+function runCheck({ group, subject, run, inputs = [] }: DoctorCheck, snapshot: ClusterSnapshot) {
+  const outcome = catchUnknown(() => run(snapshot))
+  const found = ('findings' in outcome ? outcome.findings : []).map((item): Finding => ({ ...item, group }))
+  const unreadable = findUnreadableReason(snapshot.overview, ...inputs)
+  const verdict = decideResult(outcome, found.some(needsAttention), unreadable)
+  return { found, check: { group, subject, ...verdict, notChecked: outcome.notChecked ?? [] } }
+}
+
+function catchUnknown(run: () => CheckOutcome): CheckOutcome {
   try {
-    const found = find(snapshot).map((item): Finding => ({ ...item, group }))
-    return {
-      group,
-      title,
-      unknown: found.length > 0 ? '' : (findUnreadableReason(snapshot.overview, ...inputs) ?? ''),
-      found,
-    }
+    return run()
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown
-    return { group, title, unknown: thrown.message, found: [] }
+    return { unknown: thrown.message }
   }
+}
+
+function decideResult(
+  outcome: CheckOutcome,
+  hasFailed: boolean,
+  unreadable: string | undefined,
+): Pick<DoctorCheckResult, 'result' | 'summary'> {
+  if ('summary' in outcome && hasFailed) return { result: 'failed', summary: outcome.summary }
+  if (unreadable !== undefined) return { result: 'unknown', summary: unreadable }
+  if ('unknown' in outcome) return { result: 'unknown', summary: outcome.unknown }
+  if ('notApplicable' in outcome) return { result: 'notApplicable', summary: outcome.notApplicable }
+  return { result: 'passed', summary: outcome.summary }
 }
 
 /**

@@ -3,10 +3,10 @@
 import { isAbsolute, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Problem } from '../../lib/config-problem.ts'
+import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { VERSION } from '../../lib/version.ts'
 import { formatJsonOutput } from '../exit-codes-and-output.ts'
-import { formatPluralizedCount } from '../render-status-sections.ts'
 import {
   type CheckReport,
   countBySeverity,

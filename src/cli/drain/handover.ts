@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Determines what became of a drained node's announcements, from its speaker's report and the other nodes' statuses. */
+
+import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedField, getNestedList, getNestedString, isRecord } from '../../lib/unstructured.ts'
 import { formatList, truncateName } from '../../model/message-format.ts'
-import { formatPluralizedCount } from '../render-status-sections.ts'
 
 export const PROTOCOLS = ['layer2', 'bgp'] as const
 export type Protocol = (typeof PROTOCOLS)[number]

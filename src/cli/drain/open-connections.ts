@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reports the connections that still pass through a drained node, and waits for them to end. */
+
+import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
 import { pollUntil } from '../poll.ts'
-import { formatPluralizedCount } from '../render-status-sections.ts'
 import { readSpeakerState } from './speaker-state.ts'
 
 /** `waitMs` is the value of `--wait-for-connections`, if it is given. */

@@ -7,7 +7,7 @@
 import type { ExplainFact, ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
 import type { Remediation } from '../../diagnostics/finding.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
-import { formatApproximateAge } from '../peers/format-duration.ts'
+import { formatApproximateAge } from '../../lib/time-format.ts'
 import { renderTerminalFindings, toTerminalFinding, wrapShellCommand } from '../render-findings.ts'
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 

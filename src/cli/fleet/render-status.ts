@@ -4,10 +4,11 @@
  */
 
 import type { FleetMemberSummary, FleetStatusResponse, GlobalServiceSummary } from '../../fleet/status-response.ts'
+import { formatPluralizedCount } from '../../lib/plural.ts'
+import { formatApproximateAge } from '../../lib/time-format.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { CommandOutput } from '../exit-codes-and-output.ts'
-import { formatApproximateAge } from '../peers/format-duration.ts'
-import { formatPluralizedCount, renderSections, type StatusSection } from '../render-status-sections.ts'
+import { renderSections, type StatusSection } from '../render-status-sections.ts'
 import type { TerminalLayout } from '../terminal.ts'
 
 /** Maximum number of healthy GlobalServices that `metallb fleet status` lists individually. */

@@ -4,9 +4,9 @@ import { parseGlobalServiceStatus } from '../../fleet/global-service-status-code
 import { parseMemberState } from '../../fleet/member-states.ts'
 import type { FleetMemberSummary, GlobalServiceSummary } from '../../fleet/status-response.ts'
 import { findStaleStatus } from '../../fleet/status-staleness.ts'
+import { formatApproximateAge } from '../../lib/time-format.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatIp } from '../../net/ip.ts'
-import { formatApproximateAge } from '../peers/format-duration.ts'
 import { parseGlobalServiceCopy } from './global-services.ts'
 
 /** What a GlobalService's status said when it was last written. `updated` is its age, or '' if it has none. */

@@ -28,14 +28,6 @@ export function formatUptimeSince(iso: string, nowMs: number): string {
   return formatUptime(nowMs - Date.parse(iso))
 }
 
-/** Formats the time from an ISO 8601 timestamp to `nowMs` in a single unit, such as `12 s`, `5 min`, `3 h` or `4 d`. */
-export function formatApproximateAge(iso: string, nowMs: number): string {
-  const seconds = Math.max(0, Math.floor((nowMs - Date.parse(iso)) / SECOND_MS))
-  if (seconds < 2 * MINUTE_S) return `${seconds} s`
-  if (seconds < 2 * HOUR_S) return `${Math.floor(seconds / MINUTE_S)} min`
-  return seconds < 2 * DAY_S ? `${Math.floor(seconds / HOUR_S)} h` : `${Math.floor(seconds / DAY_S)} d`
-}
-
 function padTwoDigits(count: number): string {
   return String(count).padStart(2, '0')
 }

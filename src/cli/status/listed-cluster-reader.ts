@@ -11,7 +11,7 @@ import {
 import { findSpeakerCreationFailure } from '../../cluster-state/pod-security-check.ts'
 import { SpeakerInventoryBuilder } from '../../cluster-state/speaker-inventory.ts'
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
-import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/doctor-checks.ts'
+import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks/check.ts'
 import { EVENTS, GLOBAL_SERVICES } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'

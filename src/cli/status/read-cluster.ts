@@ -8,14 +8,14 @@ import {
 import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
 import { readLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
-import type { DoctorResponse } from '../../diagnostics/run-doctor-checks.ts'
+import type { DoctorCheckResult, DoctorResponse } from '../../diagnostics/run-doctor-checks.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import type { Clock } from '../../lib/clock.ts'
+import { formatApproximateAge } from '../../lib/time-format.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { getClusterTimeMs } from '../cluster/installation.ts'
 import type { NamespacedName } from '../object-arguments.ts'
-import { formatApproximateAge } from '../peers/format-duration.ts'
 import { buildClusterView } from './build-cluster-view.ts'
 import { listClusterObjects, ReadFailures } from './list-cluster-objects.ts'
 import { createListedClusterReader } from './listed-cluster-reader.ts'
@@ -128,10 +128,12 @@ export async function buildClusterDoctorResponse({ sources, controller }: Cluste
   const response = await buildDoctorResponse(sources)
   if (controller.leader) return response
   const added = controller.missingLeader === null ? [] : [NO_LEADER_FINDING]
-  const check = {
+  const check: DoctorCheckResult = {
     group: 'cluster',
-    title: 'a controller is the leader',
-    unknown: sources.view.unreadable?.Lease ?? '',
+    subject: 'Leader election',
+    result: added.length > 0 ? 'failed' : 'unknown',
+    summary: sources.view.unreadable?.Lease ?? 'no controller is the leader',
+    notChecked: [],
     findings: added.map(() => response.findings.length),
   }
   return { ...response, findings: [...response.findings, ...added], checks: [check, ...response.checks] }

@@ -10,13 +10,13 @@ import {
 import { CONFIG_MAPS } from '../../kube/api-resources.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import { formatApproximateAge } from '../../lib/time-format.ts'
 import { getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeMissingLeader, getClusterTimeMs, type Leader, readLeader } from '../cluster/installation.ts'
 import { getObject } from '../cluster/objects.ts'
 import { requestLiveApi } from '../live/client.ts'
-import { formatApproximateAge } from '../peers/format-duration.ts'
 import type { ReadFailures } from './list-cluster-objects.ts'
 
 /** Asks for a fresh report. `service` (`namespace/name`) has its Pods checked first. `refresh` bypasses all caches. */

@@ -13,11 +13,12 @@ import {
   SERVICE_STATES,
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
+import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
+import { formatApproximateAge } from '../../lib/time-format.ts'
 import { type CommandOutput } from '../exit-codes-and-output.ts'
-import { formatApproximateAge } from '../peers/format-duration.ts'
 import { type TerminalFinding, toTerminalFinding } from '../render-findings.ts'
-import { formatPluralizedCount, renderSections, type StatusSection } from '../render-status-sections.ts'
+import { renderSections, type StatusSection } from '../render-status-sections.ts'
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 
 const BAR_WIDTH_COLUMNS = 20

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the vtysh command `show bfd peers`, which lists the BFD sessions with BGP peers. */
 
+import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { getNumberOrZero, getScalarText, joinListField } from '../peers/daemon-response.ts'
 import { formatUptimeSince } from '../peers/format-duration.ts'
-import { formatPluralizedCount } from '../render-status-sections.ts'
 import { formatTable } from '../table.ts'
 
 /** Renders `show bfd peers` as a human-readable table. */

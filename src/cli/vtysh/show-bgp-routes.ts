@@ -4,6 +4,7 @@
  * planned routes of all nodes.
  */
 
+import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import {
   getNeighborAddressOrInterface,
@@ -11,7 +12,6 @@ import {
   getScalarText,
   joinListField,
 } from '../peers/daemon-response.ts'
-import { formatPluralizedCount } from '../render-status-sections.ts'
 import { formatTable } from '../table.ts'
 
 export const ADDRESS_FAMILIES = ['ipv4', 'ipv6'] as const

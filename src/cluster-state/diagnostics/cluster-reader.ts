@@ -3,7 +3,7 @@
 
 import { formatAddressConflict, parseConflictEvent } from '../../diagnostics/address-conflict-event.ts'
 import type { ServiceBackends } from '../../diagnostics/backend-checks.ts'
-import type { InstallationState } from '../../diagnostics/doctor-checks.ts'
+import type { InstallationState } from '../../diagnostics/checks/check.ts'
 import type {
   AddressConflictRow,
   AnnouncerChangeRow,

@@ -3,7 +3,7 @@
  * Adds the suggested command to the `metallb status` rows of unannounced Services. Their Announced condition contains
  * that command only as part of its message text.
  */
-import type { InstallationState } from '../../diagnostics/doctor-checks.ts'
+import type { InstallationState } from '../../diagnostics/checks/check.ts'
 import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
 import {
   expandNotAnnouncedEntry,

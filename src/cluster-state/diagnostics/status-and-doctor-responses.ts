@@ -4,8 +4,8 @@
 import { STALE_CONFIG_CODE } from '../../daemon/config-problem-logger.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
+import type { ClusterSnapshot } from '../../diagnostics/checks/check.ts'
 import { summarizeConnectionForwarding } from '../../diagnostics/conn-forwarding-status.ts'
-import type { ClusterSnapshot } from '../../diagnostics/doctor-checks.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/doctor-codes.ts'
 import { formatRemediation } from '../../diagnostics/finding.ts'
 import {
@@ -14,7 +14,7 @@ import {
   parseL2ProbeReports,
   summarizeL2Probes,
 } from '../../diagnostics/l2-probe-summary.ts'
-import { type DoctorResponse, runDoctorChecks } from '../../diagnostics/run-doctor-checks.ts'
+import { type DoctorResponse, listUnknownReasons, runDoctorChecks } from '../../diagnostics/run-doctor-checks.ts'
 import { markDeadSpeakerBgpSessionsUnknown } from '../../diagnostics/speaker-liveness.ts'
 import { canNodeAnnounce } from '../../diagnostics/status-findings.ts'
 import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
@@ -72,8 +72,7 @@ export type StatusSources = Readonly<{
 /** Builds the cluster status that `metallb status` and the UI show, and on which `metallb explain` is based. */
 export async function buildStatusResponse(sources: StatusSources): Promise<StatusResponse> {
   const { overview, findings, checks, hasCluster } = await collectFindings(sources, false)
-  const unchecked = new Set(hasCluster ? checks.flatMap(({ unknown }) => unknown || []) : [])
-  return { ...overview, findings, unchecked: [...unchecked] }
+  return { ...overview, findings, unchecked: hasCluster ? listUnknownReasons(checks) : [] }
 }
 
 /** Builds the `metallb doctor` response: the current findings together with the checks that produced them. */

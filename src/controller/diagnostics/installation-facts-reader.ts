@@ -2,7 +2,7 @@
 /** Fetches from the API server the facts about the installation that the diagnostic checks need. */
 
 import type { PodSecurityCheck } from '../../cluster-state/pod-security-check.ts'
-import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/doctor-checks.ts'
+import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks/check.ts'
 import { KUBE_PROXY_CONFIG_KEY, KUBE_PROXY_CONFIG_MAP } from '../../diagnostics/kube-proxy-strict-arp.ts'
 import { ignoreNotFound, type KubeApi } from '../../kube/api.ts'
 import { buildResourcePath, CONFIG_MAPS } from '../../kube/api-resources.ts'

@@ -4,7 +4,7 @@ import { type ControllerReport, hashBackendSpec, type ReportedLookup } from '../
 import { prioritizeForPodCheck } from '../../cluster-state/diagnostics/service-backend-checks.ts'
 import type { StatusSources } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { findPodToDiagnose, type PodSummary, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
-import type { FetchedValueOrThrow } from '../../diagnostics/doctor-checks.ts'
+import type { FetchedValueOrThrow } from '../../diagnostics/checks/check.ts'
 import { extractStrictArpSettings } from '../../diagnostics/kube-proxy-strict-arp.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'

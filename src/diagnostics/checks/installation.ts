@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks the installation: kube-proxy, the webhooks and the CRDs. */
+
+import { formatTime } from '../../lib/time-format.ts'
+import { checkStrictArp } from '../kube-proxy-strict-arp.ts'
+import { hasOutdatedCrd } from '../speaker-findings.ts'
+import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, summarizeFindings } from './check.ts'
+import { listLiveSpeakerStates, reportNoSpeakerStates } from './speaker-reports.ts'
+
+const DAY_MS = 86_400_000
+/**
+ * Remaining validity below which the webhook certificate is reported. The controller renews its certificate 90 days
+ * before expiry, and cert-manager usually 30 days before.
+ */
+const CERT_EXPIRY_THRESHOLD_MS = 14 * DAY_MS
+
+const NO_WEBHOOKS = { notApplicable: 'the controller serves no webhooks' }
+
+export const INSTALLATION_CHECKS: readonly DoctorCheck[] = [
+  { group: 'cluster', subject: 'kube-proxy', inputs: ['ControllerReport'], run: checkKubeProxy },
+  { group: 'cluster', subject: 'Webhooks', inputs: ['ControllerReport'], run: checkWebhooks },
+  { group: 'cluster', subject: 'Webhook certificate', inputs: ['ControllerReport'], run: checkCertificate },
+  {
+    group: 'cluster',
+    subject: 'Obsolete resource kinds',
+    inputs: ['ControllerReport'],
+    run: ({ obsoleteKinds }) =>
+      summarizeFindings(
+        obsoleteKinds().map((remediation) => ({ ...remediation, code: 'obsoleteKind', severity: 'warning' })),
+        { passed: 'none found', failed: 'left by an earlier installation' },
+      ),
+  },
+  { group: 'cluster', subject: 'ConfigurationState CRD', run: checkCrdVersion },
+]
+
+function checkKubeProxy({ kubeProxy }: ClusterSnapshot): CheckOutcome {
+  const config = kubeProxy()
+  if (config === '') return { notApplicable: 'the cluster has no kube-proxy ConfigMap' }
+  const problem = checkStrictArp(config)
+  return summarizeFindings(problem ? [{ ...problem, code: 'strictArpOff', severity: 'error' }] : [], {
+    passed: 'not configured to answer ARP requests for Services',
+    failed: 'IPVS mode without strictARP',
+  })
+}
+
+function checkWebhooks({ webhookError, certificate }: ClusterSnapshot): CheckOutcome {
+  const reason = webhookError()
+  if (reason === null)
+    return certificate ? { findings: [], summary: 'no failed call from the API server' } : NO_WEBHOOKS
+  const message = `the API server cannot call the webhooks, so invalid objects are not rejected (${reason}); let it reach port 9443 of the controllers`
+  return {
+    findings: [{ code: 'webhookUnreachable', severity: 'error', message, fix: '' }],
+    summary: 'unreachable from the API server',
+  }
+}
+
+function checkCertificate({ certificate, namespace, nowMs }: ClusterSnapshot): CheckOutcome {
+  if (!certificate) return NO_WEBHOOKS
+  const { endMs, secret } = certificate
+  const expiry = `${endMs < nowMs ? 'expired' : 'expires'} at ${formatTime(endMs)}`
+  if (endMs - nowMs > CERT_EXPIRY_THRESHOLD_MS) return { findings: [], summary: expiry }
+  const hint =
+    secret === '' ? 'renew the files in --cert-dir' : 'delete its Secret, and the controller makes a new certificate'
+  const message = `the webhook certificate ${expiry} and was not renewed; ${hint}`
+  const fix = secret === '' ? '' : `kubectl -n ${namespace} delete secret ${secret}`
+  return { findings: [{ code: 'certificateExpires', severity: 'error', message, fix }], summary: 'not renewed' }
+}
+
+function checkCrdVersion(snapshot: ClusterSnapshot): CheckOutcome {
+  const states = listLiveSpeakerStates(snapshot)
+  if (states.length === 0) return reportNoSpeakerStates(snapshot)
+  if (!states.some(hasOutdatedCrd)) return { findings: [], summary: 'no speaker reports missing status fields' }
+  const message =
+    'the ConfigurationState CRD lacks status fields, so probe results, reasons for unannounced Services and drain results are missing; update the CRDs, then restart the speakers'
+  return { findings: [{ code: 'crdOutdated', severity: 'warning', message, fix: '' }], summary: 'outdated' }
+}

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks that Services have their addresses, are announced, and are the only users of those addresses. */
+
+import { formatPluralizedCount } from '../../lib/plural.ts'
+import { findClosedTargetPorts } from '../backend-checks.ts'
+import { OTHER_LOAD_BALANCER_REASON } from '../doctor-codes.ts'
+import { type Finding, getAffectedObjectNames } from '../finding.ts'
+import { hasOutdatedCrd } from '../speaker-findings.ts'
+import { buildServiceFinding } from '../status-findings.ts'
+import { findUnreadableReason, formatL2ProbeSummary, type ServiceStatusRow } from '../status-response.ts'
+import {
+  type CheckOutcome,
+  type ClusterSnapshot,
+  type DoctorCheck,
+  explainLayer2Unused,
+  reportUnreadable,
+  summarizeFindings,
+} from './check.ts'
+import { createSpeakerCheck, listLiveSpeakerStates, listSkippedProbes } from './speaker-reports.ts'
+
+const NO_SERVICES = { notApplicable: 'no Service has the type LoadBalancer' }
+
+export const SERVICE_CHECKS: readonly DoctorCheck[] = [
+  {
+    group: 'services',
+    subject: 'Other load balancers',
+    run: (snapshot) => summarizeServices(findServices(snapshot, ({ code }) => code === OTHER_LOAD_BALANCER_REASON)),
+  },
+  { group: 'services', subject: 'Address allocation', run: checkAllocation },
+  {
+    group: 'services',
+    subject: 'Service annotations',
+    run: ({ unknownAnnotations }) => summarizeServices(unknownAnnotations),
+  },
+  {
+    group: 'services',
+    subject: 'Overlaps with node and gateway addresses',
+    inputs: ['Node', 'ConfigurationState'],
+    run: (snapshot) => summarizeServices(findServices(snapshot, ({ state }) => state === 'AddressInUse')),
+  },
+  {
+    group: 'services',
+    subject: 'Unallocated use of pool addresses',
+    inputs: ['AddressReservation'],
+    run: ({ addressConflicts }) => summarizeServices(addressConflicts),
+  },
+  {
+    group: 'services',
+    subject: 'Announcements',
+    inputs: ['ServiceL2Status', 'ServiceBGPStatus'],
+    run: checkAnnouncements,
+  },
+  { group: 'services', subject: 'Target ports', inputs: ['ControllerReport'], run: checkTargetPorts },
+  { group: 'services', subject: 'ARP/NDP replies', inputs: ['Node', 'ConfigurationState'], run: checkProbeReplies },
+  { group: 'services', subject: 'Address conflicts with other hosts', run: checkConflicts },
+  createSpeakerCheck({ group: 'services', subject: 'Service health checks', codes: ['healthCheckNeverPassed'] }),
+  createSpeakerCheck({
+    group: 'services',
+    subject: 'Proxy ARP',
+    codes: ['proxyArp'],
+    explainUnused: explainLayer2Unused,
+    listNotChecked: listSkippedProbes,
+  }),
+]
+
+function findServices(
+  { overview }: ClusterSnapshot,
+  predicate: (row: ServiceStatusRow) => boolean,
+): readonly Finding[] {
+  return overview.services.filter(predicate).map(buildServiceFinding)
+}
+
+function summarizeServices(findings: readonly Finding[]): CheckOutcome {
+  const { size } = new Set(findings.flatMap((finding) => getAffectedObjectNames(finding, 'Service')))
+  return summarizeFindings(findings, {
+    passed: 'no problem found',
+    failed: `${formatPluralizedCount(size, 'Service')} affected`,
+  })
+}
+
+function checkAllocation(snapshot: ClusterSnapshot): CheckOutcome {
+  const { services } = snapshot.overview
+  if (services.length === 0) return NO_SERVICES
+  const isUnsatisfied = ({ state }: ServiceStatusRow) => state === 'Pending' || state === 'RequestRejected'
+  const satisfied = services.length - services.filter(isUnsatisfied).length
+  return {
+    findings: findServices(snapshot, (row) => isUnsatisfied(row) && row.code !== OTHER_LOAD_BALANCER_REASON),
+    summary: `${satisfied} of ${formatPluralizedCount(services.length, 'Service')} allocated as requested`,
+  }
+}
+
+function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
+  const rows = snapshot.overview.services.filter(({ addresses }) => addresses.length > 0)
+  if (rows.length === 0) return { notApplicable: 'no Service has an address' }
+  const findings = findServices(snapshot, ({ state }) => state === 'NotAnnounced')
+  const announced = rows.filter(({ state, announcers }) => state !== 'NotAnnounced' && (announcers?.length ?? 0) > 0)
+  const unconfirmed = rows.filter(({ state }) => state === 'Assigned').length
+  const services = formatPluralizedCount(rows.length, 'Service')
+  if (findings.length === 0 && unconfirmed === rows.length) {
+    const reason = findUnreadableReason(snapshot.overview, 'ServiceL2Status', 'ServiceBGPStatus')
+    return { unknown: reason ?? 'no speaker has reported an announcement yet' }
+  }
+  const suffix = unconfirmed === 0 ? '' : `, ${unconfirmed} not confirmed yet`
+  return { findings, summary: `${announced.length} of ${services} announced${suffix}` }
+}
+
+function checkTargetPorts({ backends }: ClusterSnapshot): CheckOutcome {
+  if (backends.size === 0) return { notApplicable: 'no Pod was probed' }
+  const findings = [...backends].flatMap(([service, pods]) => findClosedTargetPorts(service, pods))
+  return findings.length > 0 ? summarizeServices(findings) : { findings, summary: 'no probed Pod refused a connection' }
+}
+
+function checkProbeReplies(snapshot: ClusterSnapshot): CheckOutcome {
+  const findings = findServices(snapshot, ({ state }) => state === 'Conflict')
+  const notChecked = listSkippedProbes(snapshot)
+  if (findings.length > 0) return { ...summarizeServices(findings), notChecked }
+  // An outdated CRD prunes the status fields that hold the probe results.
+  if (listLiveSpeakerStates(snapshot).some(hasOutdatedCrd)) return { unknown: 'the ConfigurationState CRD is outdated' }
+  const { l2Probe } = snapshot.overview
+  if (!l2Probe) return { notApplicable: 'no address is announced on Layer 2', notChecked }
+  const summary = formatL2ProbeSummary(l2Probe)
+  return l2Probe.ok === 0 ? { notApplicable: summary, notChecked } : { findings, summary, notChecked }
+}
+
+/**
+ * Reports address conflicts, from the speakers' ARP/NDP probes and from Events. Events are skipped for
+ * Services that already have a finding from a probe, because they repeat it.
+ */
+function checkConflicts({ overview }: ClusterSnapshot): CheckOutcome {
+  const { conflicts, services } = overview
+  if (!conflicts) return reportUnreadable(overview, 'Event')
+  const code = 'addressConflict'
+  const fromProbes = new Map(
+    services.flatMap((row) => (row.code === code ? [[row.service, buildServiceFinding(row)]] : [])),
+  )
+  const fromEvents = conflicts.filter(({ service }) => !fromProbes.has(service))
+  return summarizeServices([
+    ...fromProbes.values(),
+    ...fromEvents.map(
+      ({ service, message }): Finding => ({
+        code,
+        severity: 'error',
+        message,
+        fix: '',
+        concerns: [`Service ${service}`],
+      }),
+    ),
+  ])
+}

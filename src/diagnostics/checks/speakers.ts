@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks that the speakers are created and reach each other. */
+
+import { GOSSIP_BLOCKED_CODES } from '../speaker-finding-codes.ts'
+import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
+import { createSpeakerCheck, listLiveSpeakerStates } from './speaker-reports.ts'
+
+export const SPEAKER_CHECKS: readonly DoctorCheck[] = [
+  { group: 'speakers', subject: 'Creation of speaker Pods', run: checkSpeakerCreation },
+  createSpeakerCheck({
+    group: 'speakers',
+    subject: 'Memberlist between speakers',
+    codes: ['speakerUnreachable', ...GOSSIP_BLOCKED_CODES],
+  }),
+  createSpeakerCheck({
+    group: 'speakers',
+    subject: 'BFD between speakers',
+    codes: ['speakerBfdDown'],
+    explainUnused: (snapshot) => (listLiveSpeakerStates(snapshot).length === 1 ? 'only one speaker runs' : null),
+  }),
+]
+
+function checkSpeakerCreation({ speakerCreationError }: ClusterSnapshot): CheckOutcome {
+  const creationError = speakerCreationError()
+  if (!creationError) return { findings: [], summary: 'no error reported' }
+  const { reason: code, message, remediation } = creationError
+  return { findings: [{ code, severity: 'error', message, fix: '', ...remediation }], summary: 'no Pod was created' }
+}

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Formats times and durations for people. Structured output and API objects use RFC 3339 instead. */
+
+const SECOND_MS = 1000
+const MINUTE_S = 60
+const HOUR_S = 3600
+const DAY_S = 86_400
+
+/** Formats an RFC 3339 timestamp or milliseconds since the epoch as `2026-01-31 09:05:00 UTC`. */
+export function formatTime(time: string | number): string {
+  const date = new Date(time)
+  return Number.isNaN(date.getTime()) ? 'an unknown time' : `${date.toISOString().slice(0, -5).replace('T', ' ')} UTC`
+}
+
+/** Formats a duration in a single unit, rounded down: `12 s`, `5 min`, `3 h` or `4 d`. A negative one is `0 s`. */
+export function formatApproximateDuration(ms: number): string {
+  if (Number.isNaN(ms)) return 'an unknown time'
+  const seconds = Math.max(0, Math.floor(ms / SECOND_MS))
+  if (seconds < 2 * MINUTE_S) return `${seconds} s`
+  if (seconds < 2 * HOUR_S) return `${Math.floor(seconds / MINUTE_S)} min`
+  return seconds < 2 * DAY_S ? `${Math.floor(seconds / HOUR_S)} h` : `${Math.floor(seconds / DAY_S)} d`
+}
+
+/** Formats the time from an RFC 3339 timestamp, or from milliseconds since the epoch, to `nowMs`, such as `5 min`. */
+export function formatApproximateAge(time: string | number, nowMs: number): string {
+  return formatApproximateDuration(nowMs - new Date(time).getTime())
+}
