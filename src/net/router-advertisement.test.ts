@@ -180,3 +180,14 @@ for (const { name, message, hex } of ROUND_TRIP_CASES) {
     assert.deepEqual(decodeRouterMessage({ bytes, from: PEER, hopLimit: 255 }), message)
   })
 }
+
+for (const message of [buildAdvertisement(0, MAC_TEXT), buildSolicitation(null)]) {
+  test(`decodeRouterMessage recognizes the ${message.type} of a speaker`, () => {
+    const sent = { ...message, isFromSpeaker: true } as const
+    assert.deepEqual(decode(encodeHex(encodeRouterMessage(sent))), sent)
+  })
+}
+
+test("decodeRouterMessage does not take a router's own nonce for a speaker's", () => {
+  assert.deepEqual(decode(`${ZERO_LIFETIME_RA} 0e01 010203040506`), buildAdvertisement(0, null))
+})

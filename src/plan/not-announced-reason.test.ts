@@ -66,6 +66,13 @@ const REASON_CASES: Readonly<{
     expected: /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
   },
   {
+    name: 'reports the exclude label on the only node with an endpoint under externalTrafficPolicy Local',
+    spec: { nodes: [buildNode('a', { excluded: true }), buildNode('b')], l2: [buildL2Advertisement(NAMES)] },
+    fields: { externalTrafficPolicy: 'Local' },
+    endpoints: ON_A,
+    expected: /^nodeLabeledExcludeBalancers: no node with a ready endpoint may announce .*: a carries the label/,
+  },
+  {
     name: 'reports a Layer 2 Service without endpoints',
     spec: { nodes: NODES, l2: [buildL2Advertisement(NAMES)] },
     fields: {},
@@ -309,7 +316,7 @@ test('checkSessionsEstablished names each BGPPeer with its cause and nodes if al
   ]
   const found = checkSessionsEstablished(buildService(), ON_A, { ...spec, sessionsDown })
   const message =
-    'no router is sent the routes of default/web: a and b have no session with BGPPeer tor: refused; ' +
+    'default/web is advertised to no router: a and b have no session with BGPPeer tor: refused; ' +
     'b has no session with BGPPeer spine'
   assert.deepEqual(found, { reason: 'noSession', message })
   const others = sessionsDown.filter(({ peer: name }) => name !== 'spine')

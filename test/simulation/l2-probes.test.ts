@@ -177,7 +177,7 @@ test("the speaker's ARP/NDP probes report an address as unresponsive after three
   assert.ok(await fixture.cluster.runUntil(() => fixture.reports.length > 0, 15_000))
   assert.match(
     fixture.eventLines.join('\n'),
-    /^addressUnresponsive 10.20.0.3: node. should answer, but node. gets replies only [^\n]+$/,
+    /^addressUnresponsive 10.20.0.3: node. should answer, but node. gets no ARP\/NDP reply [^\n]+ promisc on"$/,
   )
   const times = fixture.probes.flatMap(({ ip, atMs }) => (ip === '10.20.0.3' ? atMs : []))
   assert.deepEqual(

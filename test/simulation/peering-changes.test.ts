@@ -307,3 +307,22 @@ test('a Service of another class is announced in both families while its pool li
   await waitForRoutes()
   await node.stop()
 })
+
+for (const { name, address, expected } of [
+  {
+    name: "another address than the Node's",
+    address: '10.0.0.77',
+    expected: /came from 10\.0\.0\.\d+, which is not an/,
+  },
+  { name: "the Node's address", address: NODE_IPV4, expected: /^(?!.*came from).*session not up/ },
+]) {
+  test(`a speaker logs why a router rejected a connection from ${name}`, async () => {
+    const sim = new PeeringSimulation(buildTorPeer())
+    sim.api.apply({ ...buildLocalNode({}), status: { addresses: [{ type: 'InternalIP', address }] } })
+    await sim.startRouter(TOR_ADDRESS, {}, ['10.0.0.77'])
+    const node = await new PeeringNode(sim).start()
+    await sim.advance(5000)
+    assert.match(node.lines.find((line) => line.includes('sessionFailed')) ?? '', expected)
+    await node.stop()
+  })
+}

@@ -144,7 +144,7 @@ test('a wrong BGP password is reported in a BGPPeer event, the BGPSessionState a
     /^node "node-1" has no BGP session with peer "password": .*the cause may be a firewall, or another password; open the port, and compare the passwords$/,
   )
   await waitForAnnouncedCondition(
-    /^False NoSession no router is sent the routes of default\/web: node-1 has no session with BGPPeer /,
+    /^False NoSession default\/web is advertised to no router: node-1 has no session with BGPPeer /,
   )
   const shown = await kubectl('-n', 'metallb-system', 'describe', 'bgppeer', 'password')
   assert.match(shown, /Warning +BGPSessionDown .* the cause may be a firewall, or another password/)

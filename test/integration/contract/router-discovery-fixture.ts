@@ -92,7 +92,7 @@ export type RouterDiscoveryFixture = Readonly<{
 }>
 
 /** Creates router discovery in this namespace. No interface is watched yet. */
-export function createRouterDiscoveryFixture(): RouterDiscoveryFixture {
+export function createRouterDiscoveryFixture({ isSpeaker = false } = {}): RouterDiscoveryFixture {
   const links = startLinkMonitor()
   const errors: string[] = []
   const neighborChanges: string[] = []
@@ -100,6 +100,7 @@ export function createRouterDiscoveryFixture(): RouterDiscoveryFixture {
     links,
     clock: systemClock,
     random: Math.random,
+    isSpeaker,
     onError: (error) => errors.push(error.message),
   })
   routers.onChange(() => neighborChanges.push(routers.listRouters('near').join(' ')))

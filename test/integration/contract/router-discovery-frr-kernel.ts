@@ -73,7 +73,7 @@ before(async () => {
   other.moveInterface('far')
   other.run('sysctl', '-qw', 'net.ipv6.conf.far.accept_dad=0')
   for (const name of ['lo', 'far']) other.run('ip', 'link', 'set', name, 'up')
-  near = createRouterDiscoveryFixture()
+  near = createRouterDiscoveryFixture({ isSpeaker: true })
   await waitForLinkLocal(near)
   startFrr()
 })

@@ -29,14 +29,14 @@ afterEach(async () => {
 })
 
 /** Starts router discovery on a link whose far end is a tap for injecting and capturing frames. */
-async function createTappedFixture(): Promise<RouterDiscoveryFixture & { tap: EthernetTap }> {
+async function createTappedFixture({ isSpeaker = false } = {}): Promise<RouterDiscoveryFixture & { tap: EthernetTap }> {
   createVethPair()
   cleanups.push(() => runIp('link', 'del', 'near'))
   runIp('link', 'set', 'far', 'up')
   const tap = new EthernetTap('far')
   await tap.ready
   cleanups.push(() => tap.close())
-  const near = createRouterDiscoveryFixture()
+  const near = createRouterDiscoveryFixture({ isSpeaker })
   cleanups.push(() => near.close())
   await waitForLinkLocal(near)
   near.routers.watch(['near'])
@@ -116,6 +116,16 @@ test('router discovery accepts a valid advertisement that follows invalid messag
   await waitUntil(() => neighborChanges.length > 0, 'the valid advertisement', TIMEOUT_MS)
   assert.deepEqual([neighborChanges, routers.listRouters('near')], [['fe80::2'], ['fe80::2']])
 })
+
+test('a speaker ignores the advertisements of more speakers than it has slots for, and finds the router', async () => {
+  const { tap, neighborChanges } = await createTappedFixture({ isSpeaker: true })
+  const message = `${ADVERTISEMENT_HEX} 0e01 6d6574616c62`
+  for (const digit of '23456') tap.send(buildIcmpv6Frame({ from: PEER.slice(0, -1) + digit, message }))
+  tap.send(buildIcmpv6Frame({ from: PEER, message: ADVERTISEMENT_HEX }))
+  await waitUntil(() => neighborChanges.length > 0, 'the router', TIMEOUT_MS)
+  assert.deepEqual(neighborChanges, ['fe80::1'])
+})
+
 for (const { name, sent } of INVALID_MESSAGES) {
   test(`IPv6 router discovery ignores ${name}`, async () => {
     const { tap, neighborChanges } = await createTappedFixture()

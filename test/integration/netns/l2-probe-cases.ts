@@ -38,7 +38,7 @@ test('ARP/NDP probes distinguish a conflicting host, a switch filter, kube-proxy
     listProbeWarnings(fixture, 'node-2').map((line) => line.split(';')[0]),
     [
       `addressConflict ${conflicting}: host ${fixture.getMac('visitor')} answers for the address on interface eth0 of node-2`,
-      `addressUnresponsive ${unresponsive}: node-1 should answer, but node-2 gets replies only for that node's own address on interface eth0`,
+      `addressUnresponsive ${unresponsive}: node-1 should answer, but node-2 gets no ARP/NDP reply for the address on interface eth0, although node-1 itself is reachable there`,
       `duplicateResponder ${bound}: node-1 answers, and node-2 answers, too: its kernel does`,
     ],
   )

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { classifyProbeReplies } from './classify-replies.ts'
+
+const NO_REPLY = { node: 'b', link: 'eth0', owner: 'a', nodes: [], externalHosts: [], hasLocalKernelReply: false }
+const CASES = [
+  { name: 'is on another interface', interfaces: ['eth1'], expected: /only on eth1, but b has the network .* on eth0/ },
+  { name: 'is on this interface', interfaces: ['eth0'], expected: /ARP inspection .* promisc on/ },
+]
+for (const { name, interfaces, expected } of CASES) {
+  test(`classifyProbeReplies explains a missing reply if the advertisement ${name}`, () => {
+    const outcome = classifyProbeReplies({ ...NO_REPLY, interfaces }, { port: 7946, getSpeakerState: () => 'native' })
+    assert.match(JSON.stringify(outcome), expected)
+  })
+}
