@@ -40,6 +40,8 @@ export type BgpPeerDeps = Readonly<{
    * rejects.
    */
   acceptedOpenWithoutCapabilities?: ((peer: string) => Promise<boolean>) | undefined
+  /** Returns a clause for the failure of a connection from this source address, or '' if it is the expected one. */
+  describeSource?: ((address: string) => string) | undefined
   /** Optional observer that is called with every message exchanged with any BGP peer. */
   onMessage?: (peer: string, ...message: Parameters<BgpMessageObserver>) => void
 }>
@@ -193,6 +195,7 @@ export class BgpPeerRunner {
       onEstablished: (negotiated, send, local) => this.#onUp(negotiated, send, local),
       onDown: (reason) => this.#onDown(reason),
       onFailed: (reason) => this.#onFailed(reason),
+      describeSource: this.#deps.describeSource,
       onUpdate: (update) => this.#countReceived(update),
       onRefresh: (family) => {
         this.#deps.rib.refresh(this.key, family)

@@ -50,6 +50,7 @@ export type BgpServerOptions = Readonly<{
   /** Called with errors of the BGP listener, for logging. */
   onError(error: Error): void
   acceptedOpenWithoutCapabilities?: BgpPeerDeps['acceptedOpenWithoutCapabilities']
+  describeSource?: BgpPeerDeps['describeSource']
   /** Optional observer that is called with every message exchanged with any BGP peer. */
   onMessage?: BgpPeerDeps['onMessage']
 }>
@@ -80,6 +81,7 @@ export class BgpServer {
       resolveNextHops,
       onEvent,
       acceptedOpenWithoutCapabilities: options.acceptedOpenWithoutCapabilities,
+      describeSource: options.describeSource,
       triggerSend: () => this.#loop.trigger(),
       isDraining: () => this.#draining,
       ...(onMessage && { onMessage }),

@@ -26,8 +26,8 @@ export type BgpSessionCounts = Readonly<{
   updateErrors: number
 }>
 
-/** An error message and its time in milliseconds since the Unix epoch. */
-export type TimestampedError = Readonly<{ reason: string; atMs: number }>
+/** An error message and its time in milliseconds since the Unix epoch. `source` is the local address, if known. */
+export type TimestampedError = Readonly<{ reason: string; atMs: number; source?: string }>
 
 export type BgpSessionStatus = Readonly<{
   state: BgpState

@@ -51,6 +51,8 @@ export type BgpSessionOptions = Readonly<{
   onDown(reason: string): void
   /** Called when an attempt to connect to the BGP peer fails. The session retries automatically. */
   onFailed(reason: string): void
+  /** Returns a clause that is appended to the reason if the peer sent no OPEN on a connection from this address. */
+  describeSource?: ((address: string) => string) | undefined
   onUpdate(update: UpdateMessage): void
   /** Called when the peer requests all routes of a family again with a ROUTE-REFRESH. */
   onRefresh(family: AddressFamily): void
@@ -70,6 +72,8 @@ export class BgpSession {
   #isBusy = false
   #machine: Machine
   #sinceMs: number
+  /** The source address of the current attempt, and the number of OPENs that had been received before it. */
+  #attempt: Readonly<{ source: string; openCount: number }> | null = null
 
   constructor(options: BgpSessionOptions) {
     const { config, restarting, clock, random } = options
@@ -226,9 +230,10 @@ export class BgpSession {
   }
 
   #report(action: Extract<BgpFsmAction, { type: 'established' | 'down' | 'failed' | 'deliver' }>): void {
-    const { clock, onEstablished, onDown, onFailed, onUpdate, onRefresh } = this.#options
+    const { clock, onEstablished, onDown, onUpdate, onRefresh } = this.#options
     if (action.type === 'established') {
       this.#counters.recordUp()
+      this.#attempt = null
       const connection = this.#connections.get(this.#machine.primary)
       const send = (bytes: Uint8Array): boolean => connection?.sendBytes(bytes) ?? false
       onEstablished(action.negotiated, send, connection?.local ?? null)
@@ -236,11 +241,21 @@ export class BgpSession {
       const { message } = action
       if (message.type === 'update') onUpdate(message)
       else if (message.family !== null) onRefresh(message.family)
-    } else {
-      this.#counters.recordEnd(action.type, { reason: action.reason, atMs: clock.wallMs() })
-      if (action.type === 'down') onDown(action.reason)
-      else onFailed(action.reason)
-    }
+    } else if (action.type === 'down') {
+      this.#counters.recordEnd('down', { reason: action.reason, atMs: clock.wallMs() })
+      onDown(action.reason)
+    } else this.#reportFailure(action.reason)
+  }
+
+  /** A router that does not know the source address ends the connection before it sends an OPEN. */
+  #reportFailure(cause: string): void {
+    const { clock, describeSource, onFailed } = this.#options
+    const attempt = this.#attempt
+    this.#attempt = null
+    const isRejected = attempt?.openCount === this.#counters.counters.received.open
+    const reason = cause + ((attempt && isRejected && describeSource?.(attempt.source)) || '')
+    this.#counters.recordEnd('failed', { reason, atMs: clock.wallMs(), ...(attempt && { source: attempt.source }) })
+    onFailed(reason)
   }
 
   async #dial(id: number): Promise<void> {
@@ -251,6 +266,8 @@ export class BgpSession {
       if (!(error instanceof OperationalError)) throw error
       return this.#dispatch({ type: 'connectFailed', id, reason: error.message })
     }
+    const openCount = this.#counters.counters.received.open
+    this.#attempt = stream.local ? { source: stream.local.address, openCount } : null
     this.#connections.add(id, stream)
     this.#dispatch({ type: 'connected', id })
   }

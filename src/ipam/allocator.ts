@@ -24,6 +24,7 @@ import {
 import { convergeServiceBatchIncrementally } from './converge-service-batch.ts'
 import { mustAwaitDuplicateAddressProbes, undoAllocation } from './duplicate-address-probe-wait.ts'
 import type { ExcludedAddresses } from './infrastructure-addresses.ts'
+import { listOtherClassEvents } from './other-load-balancer-class.ts'
 import { PendingServiceQueue } from './pending-queue.ts'
 import { findReservation } from './reservation-policy.ts'
 import { ReservationTracker } from './reservation-tracker.ts'
@@ -255,7 +256,11 @@ export class Allocator<One extends AllocatorServiceEntry> {
     for (const key of this.#conflictDirty) {
       this.#conflictDirty.delete(key)
       const subject = this.#getConflictSubject(key)
-      const [events, lastEvents] = [subject ? this.#conflicts.getWarnings(subject) : [], this.#lastWarnings.get(key)]
+      const events = [
+        ...(subject ? this.#conflicts.getWarnings(subject) : []),
+        ...(subject?.isForeign ? listOtherClassEvents(subject.service, this.table.pools) : []),
+      ]
+      const lastEvents = this.#lastWarnings.get(key)
       if (events.length === 0) this.#lastWarnings.delete(key)
       else this.#lastWarnings.set(key, events.map(formatEventKey))
       for (const event of events) if (!lastEvents?.includes(formatEventKey(event))) yield { key, event }

@@ -11,6 +11,7 @@ import {
 } from '../model/service.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, stripAnnotationPrefix } from '../model/service-annotations.ts'
 import { parseIp } from '../net/ip.ts'
+import { createWarningEvent, type ServiceEvent } from './validate-existing-addresses.ts'
 
 /**
  * A problem of a Service with another loadBalancerClass. `annotation` is the MetalLB annotation that has no effect on
@@ -58,7 +59,7 @@ export function checkOtherClassService(
  */
 export function isLoadBalancerClassLikelyWrong(
   { ingress, loadBalancerClass: name }: Service,
-  { pools }: ConfigModel,
+  { pools }: Pick<ConfigModel, 'pools'>,
 ): boolean {
   if (ingress.length > 0 || name === null) return false
   return /metal+-?lb/i.test(name) && !pools.some(({ announceClasses }) => announceClasses.includes(name))
@@ -71,4 +72,14 @@ export function explainOtherClassServicePending(service: Service): string {
       ? 'create it again with a class of --lb-class'
       : 'create it again without spec.loadBalancerClass or with a handled class, or add its class to --lb-class'
   return `this load balancer does not handle Services with ${describeLoadBalancerClass(service)}, and no other controller has assigned it an address; to get one here, ${remediation}`
+}
+
+/**
+ * Returns a Warning event for a Service whose class is just the product's name. Longer names get none, because a second
+ * installation may handle them, and each of its Services starts without an address.
+ */
+export function listOtherClassEvents(service: Service, pools: ConfigModel['pools']): readonly ServiceEvent[] {
+  if (!/^metal+-?lb$/i.test(service.loadBalancerClass ?? '') || !isLoadBalancerClassLikelyWrong(service, { pools }))
+    return []
+  return [createWarningEvent('otherClass', explainOtherClassServicePending(service))]
 }

@@ -9,7 +9,7 @@
  *   +----+----+--------+---------+------+----------+-----------+-----------+----------+
  *   |133 |code|checksum|reserved                   |options                             solicitation
  *   +----+----+--------+---------------------------+----------
- *   option: type (1: source link-layer address) · length in units of 8 bytes · value
+ *   option: type (1: source link-layer address, 14: nonce) · length in units of 8 bytes · value
  */
 
 import { parseIp } from './ip.ts'
@@ -17,12 +17,14 @@ import { formatMac, parseMac } from './mac-and-hex.ts'
 import { isLinkLocal } from './prefix.ts'
 
 /** An IPv6 router solicitation. `linkLayer` is the sender's MAC address, or null if the message omits it. */
-export type RouterSolicitation = Readonly<{ type: 'solicitation'; linkLayer: string | null }>
+export type RouterSolicitation = Readonly<{ type: 'solicitation'; linkLayer: string | null; isFromSpeaker?: true }>
 export type RouterAdvertisement = Readonly<{
   type: 'advertisement'
   /** Router lifetime in seconds. With 0, the sender is not a default router but can still be a BGP peer. */
   lifetimeS: number
   linkLayer: string | null
+  /** Whether the message has the option by which speakers recognize each other. */
+  isFromSpeaker?: true
 }>
 export type RouterDiscoveryMessage = RouterSolicitation | RouterAdvertisement
 
@@ -38,6 +40,11 @@ const OPTIONS_OFFSET = { solicitation: 8, advertisement: 16 } as const
 const LIFETIME_OFFSET = 6
 const SOURCE_LINK_LAYER = 1
 const OPTION_UNIT_BYTES = 8
+/**
+ * A Nonce option (RFC 3971 §5.3.2) with a fixed value. Speakers send advertisements too, and would otherwise take each
+ * other for routers. Other receivers ignore the option (RFC 4861 §4.2).
+ */
+const SPEAKER_OPTION = [14, 1, ...new TextEncoder().encode('metalb')]
 /**
  * Hop limit required of Neighbor Discovery messages. Routers decrement it, so a lower value shows that the sender is
  * not on this link.
@@ -60,12 +67,12 @@ export function decodeRouterMessage({
   if (bytes[1] !== 0) return { malformed: 'code' }
   const ip = parseIp(from)
   if (!ip || (type === 'advertisement' && !isLinkLocal(ip))) return { malformed: 'source' }
-  const linkLayer = readLinkLayer(bytes.subarray(OPTIONS_OFFSET[type]))
-  if (linkLayer === undefined) return { malformed: 'option' }
+  const options = readOptions(bytes.subarray(OPTIONS_OFFSET[type]))
+  if (options === null) return { malformed: 'option' }
   if (type === 'advertisement')
-    return { type, lifetimeS: 256 * (bytes[LIFETIME_OFFSET] ?? 0) + (bytes[LIFETIME_OFFSET + 1] ?? 0), linkLayer }
+    return { type, lifetimeS: 256 * (bytes[LIFETIME_OFFSET] ?? 0) + (bytes[LIFETIME_OFFSET + 1] ?? 0), ...options }
   // A solicitation from the unspecified address must not carry a link-layer address (RFC 4861 §6.1.1).
-  return ip.bits === 0n && linkLayer !== null ? { malformed: 'option' } : { type, linkLayer }
+  return ip.bits === 0n && options.linkLayer !== null ? { malformed: 'option' } : { type, ...options }
 }
 
 /**
@@ -73,17 +80,16 @@ export function decodeRouterMessage({
  * TypeError if `linkLayer` is not a MAC address.
  */
 export function encodeRouterMessage(message: RouterDiscoveryMessage): Uint8Array {
-  const optionsOffset = OPTIONS_OFFSET[message.type]
-  const bytes = new Uint8Array(optionsOffset + (message.linkLayer === null ? 0 : OPTION_UNIT_BYTES))
+  const mac = message.linkLayer === null ? null : parseMac(message.linkLayer)
+  if (message.linkLayer !== null && !mac) throw new TypeError(`'${message.linkLayer}' is not a MAC address`)
+  const options = [...(mac ? [SOURCE_LINK_LAYER, 1, ...mac] : []), ...(message.isFromSpeaker ? SPEAKER_OPTION : [])]
+  const bytes = new Uint8Array(OPTIONS_OFFSET[message.type] + options.length)
   bytes[0] = ICMPV6_TYPES[message.type]
   if (message.type === 'advertisement') {
     bytes[LIFETIME_OFFSET] = message.lifetimeS >> 8
     bytes[LIFETIME_OFFSET + 1] = message.lifetimeS & 0xff
   }
-  if (message.linkLayer === null) return bytes
-  const mac = parseMac(message.linkLayer)
-  if (!mac) throw new TypeError(`'${message.linkLayer}' is not a MAC address`)
-  bytes.set([SOURCE_LINK_LAYER, 1, ...mac], optionsOffset)
+  bytes.set(options, OPTIONS_OFFSET[message.type])
   return bytes
 }
 
@@ -92,18 +98,17 @@ function parseMessageType(byte: number | undefined): RouterDiscoveryMessage['typ
   return byte === ICMPV6_TYPES.solicitation ? 'solicitation' : null
 }
 
-/**
- * Returns the MAC address in the source link-layer address option of a router solicitation or advertisement. Returns
- * null if there is none, or undefined if an option is truncated or has length 0.
- */
-function readLinkLayer(options: Uint8Array): string | null | undefined {
+/** Reads the options of a router solicitation or advertisement. Returns null if one is truncated or has length 0. */
+function readOptions(options: Uint8Array): Omit<RouterSolicitation, 'type'> | null {
   let linkLayer: string | null = null
+  let isFromSpeaker = false
   for (let at = 0; at < options.length; ) {
     const bytes = (options[at + 1] ?? 0) * OPTION_UNIT_BYTES
-    if (bytes === 0 || at + bytes > options.length) return undefined
+    if (bytes === 0 || at + bytes > options.length) return null
     if (options[at] === SOURCE_LINK_LAYER && bytes === OPTION_UNIT_BYTES)
       linkLayer ??= formatMac(options.subarray(at + 2, at + OPTION_UNIT_BYTES))
+    isFromSpeaker ||= SPEAKER_OPTION.every((byte, index) => options[at + index] === byte)
     at += bytes
   }
-  return linkLayer
+  return { linkLayer, ...(isFromSpeaker && { isFromSpeaker }) }
 }

@@ -36,6 +36,8 @@ export type RouterDiscoverySocketOptions = Omit<RouterDiscoverySessionOptions, '
      * interfaces may be on the same network.
      */
     isLocalAddress(address: string): boolean
+    /** Whether to mark the sent messages as a speaker's, and to ignore those of other speakers. */
+    isSpeaker: boolean
   }>
 
 export class RouterDiscoverySocket {
@@ -86,8 +88,9 @@ export class RouterDiscoverySocket {
   #send(type: RouterDiscoveryMessage['type']): void {
     const { linkLocal, mac: linkLayer } = this.#link
     const from = encodeIpToBytes(parseIp(linkLocal ?? '') ?? IPV6_UNSPECIFIED)
+    const options = { linkLayer, ...(this.#options.isSpeaker && { isFromSpeaker: true as const }) }
     const message = encodeRouterMessage(
-      type === 'advertisement' ? { type, lifetimeS: 0, linkLayer } : { type, linkLayer },
+      type === 'advertisement' ? { type, lifetimeS: 0, ...options } : { type, ...options },
     )
     this.#native.routersSend(
       this.#handle,
@@ -115,6 +118,7 @@ export class RouterDiscoverySocket {
     const hopLimit = received[ADDRESS_BYTES] ?? 0
     const message = decodeRouterMessage({ bytes: received.subarray(HEADER_BYTES), from, hopLimit })
     if ('malformed' in message || this.#options.isLocalAddress(from)) return
+    if (message.isFromSpeaker && this.#options.isSpeaker) return
     this.#discovery.handleMessage(from, message)
   }
 }

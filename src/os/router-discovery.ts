@@ -23,6 +23,8 @@ export type RouterDiscoveryOptions = Readonly<{
    * is not repeated until it has succeeded.
    */
   onError(error: Error): void
+  /** Whether to mark the sent messages as a speaker's, and to ignore those of other speakers. */
+  isSpeaker?: boolean
 }>
 
 /**
@@ -92,11 +94,12 @@ class LinuxRouterDiscovery implements RouterDiscovery {
   }
 
   #open(link: Link): void {
-    const { links, clock, random, onError } = this.#options
+    const { links, clock, random, onError, isSpeaker = false } = this.#options
     try {
       const socket = new RouterDiscoverySocket(link, {
         clock,
         random,
+        isSpeaker,
         isLocalAddress: (address) => links.list().some(({ linkLocal }) => linkLocal === address),
         onChange: () => this.#notify(),
       })

@@ -225,7 +225,7 @@ export function checkAnyNodeAnnounces(
   if (!endpoints.some(({ canServe }) => canServe)) return toNotAnnouncedStatus(buildNoEndpointsResult(service.key))
   const { announcer, preferredOwner: wouldBeOwner } = planL2ForAllNodes(service, endpoints, clusterState)
   if (announcer || findBgpAnnouncers(service, endpoints, clusterState).some(() => true)) return null
-  const excluded = checkAllNodesExcluded(service, assigned.pool.name, clusterState)
+  const excluded = checkAllNodesExcluded(service, { pool: assigned.pool.name, endpoints }, clusterState)
   if (excluded) return excluded
   const nodes = [...clusterState.model.nodes.keys()].filter((node) => clusterState.speakers.has(node))
   const isLayer2 = clusterState.model.l2ByPool.get(assigned.pool.name)?.some((ad) => ad.nodes.size > 0) ?? false
@@ -242,21 +242,27 @@ export function checkAnyNodeAnnounces(
 }
 
 /**
- * Returns a not-announced status for a Service if all nodes that its pool's advertisements select have the label that
- * excludes them from load balancers. Returns null if one of them may announce, or if no node is selected.
+ * Returns a not-announced status for a Service if all nodes that could announce it have the label that excludes them
+ * from load balancers. With externalTrafficPolicy Local, only nodes with an endpoint could. Returns null if one of them
+ * may announce, or if there is none.
  */
 function checkAllNodesExcluded(
-  { key }: SpeakerCachedService,
-  pool: string,
+  { key, externalTrafficPolicy }: SpeakerCachedService,
+  { pool, endpoints }: Readonly<{ pool: string; endpoints: readonly Endpoint[] }>,
   { model, ignoreExcludeLabel }: ClusterState,
 ): NotAnnouncedStatus | null {
-  const selected = listPoolAdvertisements(pool, model).map(({ nodes }) => nodes)
+  const isLocal = externalTrafficPolicy === 'Local'
+  const serving = new Set(endpoints.flatMap(({ nodeName, canServe }) => (canServe ? (nodeName ?? []) : [])))
+  const selected = listPoolAdvertisements(pool, model).map(({ nodes }) =>
+    isLocal ? serving.intersection(nodes) : nodes,
+  )
   const isExcluded = (node: string) => model.nodes.get(node)?.excluded === true
   if (ignoreExcludeLabel || !selected.every((group) => group.values().every(isExcluded))) return null
   const nodes = [...new Set(selected.flatMap((group) => [...group]))].toSorted()
   if (nodes.length === 0) return null
   const carry = nodes.length === 1 ? 'carries' : 'carry'
-  const message = `no node may announce ${key}: ${formatList(nodes)} ${carry} the label ${EXCLUDE_FROM_LB_LABEL}`
+  const which = isLocal ? 'no node with a ready endpoint' : 'no node'
+  const message = `${which} may announce ${key}: ${formatList(nodes)} ${carry} the label ${EXCLUDE_FROM_LB_LABEL}`
   return { reason: 'nodeLabeledExcludeBalancers', message, nodes }
 }
 
@@ -272,7 +278,7 @@ export function buildNoSessionStatus(
     const names = group.map(({ node }) => node).toSorted()
     return `${formatList(names)} ${names.length === 1 ? 'has' : 'have'} no session with ${session}`
   })
-  return { reason: 'noSession', message: `no router is sent the routes of ${key}: ${joinClauses(clauses, '; ')}` }
+  return { reason: 'noSession', message: `${key} is advertised to no router: ${joinClauses(clauses, '; ')}` }
 }
 
 /**
@@ -292,7 +298,7 @@ function buildUnadvertisedPlan({ key }: SpeakerCachedService, pool: string, node
   const message =
     nodes.length === 0
       ? `there are no Nodes that could announce ${key}`
-      : `no L2Advertisement or BGPAdvertisement that selects a Node is for ${key} and its pool ${pool}`
+      : `no L2Advertisement or BGPAdvertisement selects ${key}, its pool ${pool} and at least one Node`
   return { announce: false, reason: 'noMatchingAdvertisement', message }
 }
 

@@ -16,6 +16,7 @@ import { runInBackground } from '../lib/background-task.ts'
 import { systemClock as clock, getTimeSinceBootMs } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
+import type { Link } from '../net/links.ts'
 import { readCpuLimitMillicores } from '../os/cpu-limit.ts'
 import { lookUpNeighborMac } from '../os/procfs.ts'
 import type { AdminCommands } from '../server/admin-commands.ts'
@@ -28,7 +29,7 @@ import { createForwardingHooks } from './conn-forwarding/forwarding-hooks.ts'
 import { createConnectionForwarding } from './conn-forwarding/setup.ts'
 import type { SpeakerEnvironment } from './kube-setup.ts'
 import { probeAddressOnDemand } from './l2-probe/on-demand-probe.ts'
-import { createL2Prober } from './l2-probe/prober-setup.ts'
+import { createL2Prober, doesKernelReply } from './l2-probe/prober-setup.ts'
 import { createProbeReplySenderIdentifier } from './l2-probe/reply-sender-identifier-setup.ts'
 import { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
 import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
@@ -92,6 +93,7 @@ function registerObservability(
     view,
     memberlist: membership?.view() ?? null,
     macResolver: components.macResolver,
+    doesKernelReply: (ip: string, link: Link) => doesKernelReply(ip, link, components.links.list()),
     clock,
   })
   const commands: Required<AdminCommands> = {

@@ -192,7 +192,9 @@ function buildBfdRows(session: unknown, nowMs: number): DetailRow[] {
  */
 function formatLastError(session: unknown, field: 'lastDown' | 'lastError', nowMs: number): string {
   const reason = getNestedString(session, field, 'reason')
-  return reason && `${reason} (${formatUptimeSince(getNestedString(session, field, 'at'), nowMs)} ago)`
+  const source = getNestedString(session, field, 'source')
+  const age = formatUptimeSince(getNestedString(session, field, 'at'), nowMs)
+  return reason && `${reason} (${age} ago${source && `, from ${source}`})`
 }
 
 function buildRouteRows(response: unknown): TableRow[] {

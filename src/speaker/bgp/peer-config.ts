@@ -112,7 +112,8 @@ function resolvePeerAddress(
   if (!links.some((one) => one.name === name))
     return { reason: 'interfaceMissing', message: `this node has no interface ${name}` }
   if (neighbour !== null) return `${neighbour}%${name}`
-  return { reason: 'noNeighbour', message: `no router has been discovered on interface ${name} yet` }
+  const hint = 'enable IPv6 router advertisements on the router, or use peerAddress'
+  return { reason: 'noNeighbour', message: `no router has been discovered on interface ${name} yet; ${hint}` }
 }
 
 function describeMissingSource({ sourceAddress }: Peer, { node }: BgpPeerContext): string {

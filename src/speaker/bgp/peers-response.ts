@@ -118,7 +118,9 @@ function toBfdFields(session: BfdSessionStatus): UnstructuredObject {
 }
 
 function toErrorFields(error: TimestampedError | null): UnstructuredObject | null {
-  return error && { reason: error.reason, at: formatTimestamp(error.atMs) }
+  return (
+    error && { reason: error.reason, at: formatTimestamp(error.atMs), ...(error.source && { source: error.source }) }
+  )
 }
 
 function* listSentRoutes({ peers, sent }: BgpPeerStats): Generator<UnstructuredObject> {

@@ -4,6 +4,7 @@
  * this node, its links, the routers discovered on them, and the BFD state. Any change recomputes them without
  * disturbing unchanged sessions. The BFD and BGP implementations are independent and are coupled only by `#onBfdDown`.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import type { BgpStopReason } from '../../bgp/fsm.ts'
 import type { PeerRoute } from '../../bgp/originated-routes.ts'
@@ -40,6 +41,7 @@ import { RouterIdCache } from './router-ids.ts'
 import { BgpSessionLogger } from './session-log.ts'
 import type { BgpSessionReconcilerOptions } from './session-reconciler-options.ts'
 import { chooseSessionStopReason, createDrainStopReason } from './shutdown-message.ts'
+import { describeUnexpectedSource } from './source-address.ts'
 import { UnnumberedPeerDiscovery } from './unnumbered-peers.ts'
 
 /** Maximum time to wait at shutdown for routers to accept the pending UPDATEs. */
@@ -104,6 +106,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
         const peer = this.#findPeer(name)
         return peer !== undefined && (await options.acceptedOpenWithoutCapabilities?.(peer)) === true
       },
+      describeSource: (address) => describeUnexpectedSource(address, this.#model?.nodes.get(options.node)),
       onError: (error) => log.warn(error.message, { event: 'bgpListening' }),
       onMessage: (...message) => this.#debug.message(...message),
     })

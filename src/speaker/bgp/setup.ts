@@ -35,6 +35,7 @@ export async function startBgpSessions(
         links,
         clock: systemClock,
         random: Math.random,
+        isSpeaker: true,
         onError: (error) => log.warn(error.message, { event: 'routerDiscoveryFailed' }),
       }),
     openFastPath: () => startBfdFastPath(),

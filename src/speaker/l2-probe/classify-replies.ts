@@ -17,10 +17,16 @@ export type OtherSpeakerKindAndLiveness = 'native' | 'metallb' | 'changing' | 'u
 
 /**
  * The replies to one ARP/NDP probe that `node` sent on the interface `link`. `hasLocalKernelReply` is true if that
- * node's kernel also replies for the address.
+ * node's kernel also replies for the address. `interfaces` are those on which the owner announces it.
  */
 export type ProbeReplies = ProbeResponders &
-  Readonly<{ node: string; link: string; owner: string; hasLocalKernelReply: boolean }>
+  Readonly<{
+    node: string
+    link: string
+    owner: string
+    hasLocalKernelReply: boolean
+    interfaces: 'all' | readonly string[]
+  }>
 
 /** The memberlist port and the state of the other speakers, as seen by the probing node. */
 export type ProberMemberlistView = Readonly<{
@@ -73,12 +79,19 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
   }
   if (others.length > 0) return 'pending'
   if (hasOwnerReplied) return owner === node ? 'unverified' : 'ok'
-  const cause =
-    memberlist.getSpeakerState(owner) === 'metallb'
-      ? `MetalLB's speaker runs there, and may elect another node: read its log, or finish the switch to metallb-ts`
-      : 'check the interfaces of the L2Advertisement, and what filters ARP and NDP on that node and on the switch'
-  const message = `${owner} should answer, but ${node} gets replies only for that node's own address on interface ${link}; ${cause}`
-  return { code: 'addressUnresponsive', message }
+  const message = `${owner} should answer, but ${node} gets no ARP/NDP reply for the address on interface ${link}, although ${owner} itself is reachable there`
+  return { code: 'addressUnresponsive', message: `${message}; ${explainMissingReply(replies, memberlist)}` }
+}
+
+function explainMissingReply(
+  { node, owner, link, interfaces }: ProbeReplies,
+  memberlist: ProberMemberlistView,
+): string {
+  if (memberlist.getSpeakerState(owner) === 'metallb')
+    return `MetalLB's speaker runs there, and may elect another node: read its log, or finish the switch to metallb-ts`
+  if (interfaces !== 'all' && !interfaces.includes(link))
+    return `it answers only on ${formatList(interfaces)}, but ${node} has the network of the address on ${link}: correct spec.interfaces of the L2Advertisement`
+  return 'check for ARP inspection or port security on the switch, and for a firewall on that node; a Wi-Fi interface needs "ip link set INTERFACE promisc on"'
 }
 
 function explainDuplicateResponder(other: string, memberlist: ProberMemberlistView): string {

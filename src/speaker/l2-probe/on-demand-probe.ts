@@ -3,9 +3,11 @@
  * Implements the `who-has` query: an on-demand ARP/NDP probe of one address, subject to the same rate limit as all
  * other probes.
  */
+
 import type { OnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
+import type { Link } from '../../net/links.ts'
 import type { MembershipView } from '../membership/member-view.ts'
 import type { SpeakerStateView } from '../read-only-state-view.ts'
 import type { ProbeReplySenderIdentifier } from './reply-sender-identifier.ts'
@@ -14,6 +16,8 @@ type WhoHasDeps = Readonly<{
   view: Pick<SpeakerStateView, 'node' | 'decisions'>
   memberlist: Pick<MembershipView, 'speakers' | 'networks' | 'legacySpeakers' | 'l2Disabled'> | null
   macResolver: Pick<ProbeReplySenderIdentifier, 'findLink' | 'canProbe' | 'whoHas'>
+  /** Returns whether this node's kernel replies for the address on the link. A node does not receive its own replies. */
+  doesKernelReply(ip: string, link: Link): boolean
   clock: Clock
 }>
 
@@ -26,7 +30,7 @@ const PROBE_TIMEOUT_MS = 4500
  */
 export async function probeAddressOnDemand(
   address: Ip,
-  { view: { node, decisions }, memberlist, macResolver, clock }: WhoHasDeps,
+  { view: { node, decisions }, memberlist, macResolver, doesKernelReply, clock }: WhoHasDeps,
 ): Promise<OnDemandL2ProbeResult | Readonly<{ instead: string }> | null> {
   const ip = formatIp(address)
   const link = macResolver.findLink(ip)
@@ -41,5 +45,7 @@ export async function probeAddressOnDemand(
   if (!link) return { node, link: '', isOwner, nodes: [], externalHosts: [] }
   if (!canProbe) return { node, link: link.name, isOwner, isSkipped: true, nodes: [], externalHosts: [] }
   const responders = await awaitWithTimeout(clock, PROBE_TIMEOUT_MS, macResolver.whoHas(ip, link))
-  return responders ? { node, link: link.name, isOwner, ...responders } : null
+  if (!responders) return null
+  const nodes = doesKernelReply(ip, link) ? [...new Set([...responders.nodes, node])] : responders.nodes
+  return { node, link: link.name, isOwner, ...responders, nodes }
 }

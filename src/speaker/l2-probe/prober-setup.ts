@@ -57,11 +57,6 @@ export function createL2Prober({
       interfaces === 'all' ? listNodeAddresses(node).flatMap((address) => macResolver.findLink(address) ?? []) : []
     return macResolver.findLink(ip) ?? named ?? nodeLinks[0] ?? null
   }
-  // kube-proxy in IPVS mode assigns all Service addresses to every node.
-  const doesKernelReply = (ip: string, link: Link) =>
-    !ip.includes(':') &&
-    links.list().some(({ addresses }) => addresses.some(({ address }) => address === ip)) &&
-    isArpAnsweredForOtherLinks(link.name)
   const memberlist = { port: membership?.config.bind.port ?? 0, getSpeakerState }
   const { isEnabled } = probeQueue
   const prober = new L2Prober({
@@ -71,10 +66,19 @@ export function createL2Prober({
     memberlist,
     listTargets,
     findLink,
-    doesKernelReply,
+    doesKernelReply: (ip, link) => doesKernelReply(ip, link, links.list()),
     clock,
     log,
   })
   speaker.observe({ onPlanned: (planned) => prober.onServicePlanned(planned) })
   return prober
+}
+
+/**
+ * Returns whether this node's kernel replies for an address on `link`. For IPv4 it may also do so for the addresses of
+ * other interfaces, and kube-proxy in IPVS mode assigns all Service addresses to one on every node.
+ */
+export function doesKernelReply(ip: string, link: Link, links: readonly Link[]): boolean {
+  const hasAddress = ({ addresses }: Link) => addresses.some(({ address }) => address === ip)
+  return hasAddress(link) || (!ip.includes(':') && links.some(hasAddress) && isArpAnsweredForOtherLinks(link.name))
 }

@@ -241,7 +241,8 @@ export class L2Prober {
     const { ip, owner } = address
     const link = findLink(address)
     if (!link || !macResolver.canProbe(ip, link)) return 'skipped'
-    const context = { node, link: link.name, owner, hasLocalKernelReply: owner !== node && doesKernelReply(ip, link) }
+    const hasLocalKernelReply = owner !== node && doesKernelReply(ip, link)
+    const context = { node, link: link.name, owner, hasLocalKernelReply, interfaces: address.interfaces }
     const classify = (responders: ProbeResponders) => classifyProbeReplies({ ...responders, ...context }, memberlist)
     const family = ip.includes(':') ? 'ipv6' : 'ipv4'
     // If the last result was unverified, one probe of the owner's Node address shows whether a missing reply is

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Explains a BGP connection from an address that the router probably does not know. */
+import type { Node } from '../../model/node.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+import { isLinkLocal } from '../../net/prefix.ts'
+
+/**
+ * Returns a clause for the failure message if the source address is not the Node's, and '' otherwise. The Node's own
+ * address is left out, so that nodes with the same failure report the same message.
+ */
+export function describeUnexpectedSource(address: string, node: Pick<Node, 'name' | 'addresses'> | undefined): string {
+  const ip = parseIp(address)
+  if (!ip || isLinkLocal(ip) || !node || node.addresses.length === 0) return ''
+  if (node.addresses.map(formatIp).includes(formatIp(ip))) return ''
+  const hint = 'set spec.sourceAddress, or configure this address on the router'
+  return `; the connection came from ${address}, which is not an address of Node ${node.name}: ${hint}`
+}
