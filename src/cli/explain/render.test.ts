@@ -60,13 +60,22 @@ POOLS
 
 HISTORY
   2026-12-21 11:50:00  Failed to allocate IP
-
-ABOUT poolExhausted
-  The pools have no free address.
-
-  Add a range to the pool.
 `,
   )
+})
+
+test('renderExplanation prints a cause once, and the advice for its code if there is no fix', () => {
+  const message = 'pool lan is full'
+  const response: ExplainResponse = {
+    ...POOL_FULL_RESPONSE,
+    headline: 'it has no address',
+    findings: [{ code: 'poolExhausted', severity: 'error', message, fix: '' }],
+    steps: [{ title: 'Pools', facts: [{ ok: false, subject: 'lan', text: message, restates: 'poolExhausted' }] }],
+    remediation: null,
+  }
+  const text = renderExplanation(response, ['No address is free.', 'Add a range\nto the pool.'], plain)
+  assert.equal(text.split(message).length - 1, 1)
+  assert.match(text, /✗ lan: see above\n.*ABOUT poolExhausted\n {2}No address is free\.\n\n {2}Add a range to the pool\.\n$/s)
 })
 
 test('parseErrorCodeDocs splits the Markdown by error code and omits headings', () => {

@@ -74,7 +74,7 @@ const SUMMARY_CASES: Readonly<{ kind: string; name: string; isFound: boolean; su
     isFound: false,
     summary: /did you mean shop\/b\?$|there are shop\/a and shop\/b$/,
   },
-  { kind: 'address', name: '192.0.2.1', isFound: true, summary: /^it is of pool lan, and shop\/a has it$/ },
+  { kind: 'address', name: '192.0.2.1', isFound: true, summary: /^it is in pool lan, and shop\/a has it$/ },
   { kind: 'address', name: '192.0.2.9', isFound: true, summary: /^it is in no pool, and no Service has it$/ },
   { kind: 'address', name: '192.0.2', isFound: false, summary: /^"192\.0\.2" is not an IP address$/ },
   { kind: 'pool', name: 'lan', isFound: true, summary: /^1 of 1 IPv4 addresses in use$/ },
@@ -90,7 +90,7 @@ const SUMMARY_CASES: Readonly<{ kind: string; name: string; isFound: boolean; su
     kind: 'peer',
     name: 'tor',
     isFound: false,
-    summary: /^there is no BGPPeer in use with the name "tor", nor any other$/,
+    summary: /^there is no BGPPeer in use with the name "tor"$/,
   },
   { kind: 'node', name: 'node-1', isFound: true, summary: /^it can announce$/ },
   {
@@ -117,8 +117,8 @@ test('explain lists why each pool was skipped for a Service without an address',
     [
       'Pools',
       [
-        'false lan: no available IPs in pool "lan": pool lan is full: 1 of 1 in use',
-        'false vip: has autoAssign off, and the Service does not name it',
+        'false lan: has no free address',
+        'null vip: has autoAssign off, and the Service does not name it',
       ],
     ],
   ])
@@ -221,7 +221,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: { noCarrier: NO_CARRIER },
     answering: 'node-2',
     facts: [
-      `false node-1: comes first in the election, but node-2 answers; its speaker reports: ${NO_CARRIER}`,
+      `null node-1: comes first in the election, but node-2 answers; its speaker reports: ${NO_CARRIER}`,
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
   },
@@ -231,7 +231,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: {},
     answering: 'node-2',
     facts: [
-      'false node-1: comes first in the election, but node-2 answers; its speaker may be down, or lack a carrier, a network or a health check',
+      'null node-1: comes first in the election, but node-2 answers; its speaker may be down, or lack a carrier, a network or a health check',
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
   },
@@ -241,7 +241,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: { noCarrier: NO_CARRIER },
     answering: null,
     facts: [
-      `false node-1: should answer ARP and NDP requests, but its speaker does not confirm it; its speaker reports: ${NO_CARRIER}`,
+      `null node-1: should answer ARP and NDP requests, but its speaker does not confirm it; its speaker reports: ${NO_CARRIER}`,
       'null node-2: node node-1 answers for 192.0.2.1',
     ],
   },
@@ -395,4 +395,28 @@ test('explain names the holder of an address in another namespace but does not s
   assert.match(foreign, /in use by bank\/a/)
   assert.doesNotMatch(foreign, /secret/)
   assert.match((await explainWithHolderIn('shop')).remediation?.fix ?? '', /secret/)
+})
+
+test('explain marks no fault for a healthy Service beside a pool with autoAssign off', async () => {
+  const { steps } = await runExplain('service', 'shop/a')
+  assert.deepEqual(steps.flatMap(({ facts }) => facts.filter(({ ok }) => ok === false)), [])
+})
+
+test('explain speaks of no requested pool for a Service that requests only an address', async () => {
+  const objects = [...OBJECTS, buildService('c', { 'metallb.io/loadBalancerIPs': '198.51.100.1' })]
+  const pools = listFacts(await runExplain('service', 'c', { objects })).find(([title]) => title === 'Pools')
+  assert.deepEqual(pools?.[1], ['null lan: does not contain the requested address', 'true vip: allocated 198.51.100.1'])
+})
+
+test('explain shows the error of a BGPPeer that is not in use', async () => {
+  const objects = [...OBJECTS, buildPeerObject('tor', { passwordSecret: { name: 'elsewhere' } })]
+  const { found, findings } = await runExplain('peer', 'tor', { objects })
+  assert.ok(found)
+  assert.ok(findings.some(({ code }) => code === 'unknownSecret'))
+})
+
+test('explain shows an ineffective restriction for the Services of its pool', async () => {
+  const objects = [...OBJECTS, buildL2Advertisement('edge', { ipAddressPools: ['lan'], interfaces: ['eth1'] })]
+  const { findings } = await runExplain('service', 'a', { objects })
+  assert.deepEqual(findings.map(({ code, severity }) => `${severity} ${code}`), ['warning ineffectiveRestriction'])
 })

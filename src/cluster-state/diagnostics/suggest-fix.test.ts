@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import type { Finding } from '../../diagnostics/finding.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -15,7 +16,7 @@ import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { ServiceDryRunner } from './service-dry-run.ts'
-import { suggestFix } from './suggest-fix.ts'
+import { findFix, formatFix } from './suggest-fix.ts'
 
 const buildService = (name: string, annotations: Record<string, string> = {}, spec: object = {}) => {
   const sections = { spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec } }
@@ -29,6 +30,9 @@ const [LAN, FULL, HERE] = [
   buildNodeObject('node-1'),
 ]
 const restrictToNamespace = (namespace: string) => ({ serviceAllocation: { namespaces: [namespace] } })
+const selectHost = (name: string) => ({ nodeSelectors: [{ matchLabels: { 'kubernetes.io/hostname': name } }] })
+const formatAdvertisementPatch = (spec: object) =>
+  `kubectl patch -n metallb-system l2advertisement a --type merge -p '${JSON.stringify({ spec })}'`
 
 /** Each case has a name, the existing objects, the commands of the smallest fix, and an optional caution. */
 const CASES: Readonly<{
@@ -36,6 +40,7 @@ const CASES: Readonly<{
   objects: readonly KubeObject[]
   expected: readonly string[]
   caution?: string
+  findings?: readonly Finding[]
 }>[] = [
   {
     name: 'the Service is healthy',
@@ -92,10 +97,7 @@ END`,
       HERE,
       buildService('web'),
     ],
-    expected: [
-      `kubectl patch -n metallb-system ipaddresspool lan --type merge -p '{"spec":{"serviceAllocation":{"namespaces":["bank","shop"]}}}'`,
-    ],
-    caution: 'Pool lan is reserved: check with its owners first.',
+    expected: [],
   },
   {
     name: 'the pool name is misspelled',
@@ -148,7 +150,7 @@ END`,
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
-metadata: {name: lan-too, namespace: metallb-system}
+metadata: {name: lan-2, namespace: metallb-system}
 spec: {"ipAddressPools":["lan"]}
 END`,
     ],
@@ -184,8 +186,70 @@ END`,
       HERE,
       buildService('web'),
     ],
-    expected: [`kubectl patch -n metallb-system l2advertisement all --type merge -p '{"spec":{"nodeSelectors":null}}'`],
-    caution: 'This changes L2Advertisement all for other Services, too.',
+    expected: [],
+  },
+  {
+    name: 'a node selector is misspelled',
+    objects: [LAN, buildL2Advertisement('a', selectHost('node1')), HERE, buildNodeObject('node-2'), buildService('web')],
+    expected: [formatAdvertisementPatch(selectHost('node-1'))],
+  },
+  {
+    name: 'a node selector names a node that does not exist yet',
+    objects: [LAN, buildL2Advertisement('a', selectHost('node-4')), HERE, buildService('web')],
+    expected: [],
+  },
+  {
+    name: 'the advertisement misspells the pool',
+    objects: [LAN, buildL2Advertisement('a', { ipAddressPools: ['lna'] }), HERE, buildService('web')],
+    expected: [formatAdvertisementPatch({ ipAddressPools: ['lan'] })],
+  },
+  {
+    name: 'a restricted advertisement names an unknown pool',
+    objects: [LAN, buildL2Advertisement('a', { ipAddressPools: ['old'], interfaces: ['eth1'] }), HERE, buildService('web')],
+    expected: [
+      `kubectl apply -f - <<'END'
+apiVersion: metallb.io/v1beta1
+kind: L2Advertisement
+metadata: {name: lan, namespace: metallb-system}
+spec: {"ipAddressPools":["lan"],"interfaces":["eth1"]}
+END`,
+    ],
+    caution: 'It has the same interfaces as L2Advertisement a.',
+  },
+  {
+    name: 'the only node with a Pod has the exclude label with the value false',
+    objects: [
+      LAN,
+      buildL2Advertisement('all'),
+      buildNodeObject('node-1', { 'node.kubernetes.io/exclude-from-external-load-balancers': 'false' }),
+      buildNodeObject('node-2'),
+      buildService('web', {}, { externalTrafficPolicy: 'Local' }),
+    ],
+    expected: ['kubectl label node node-1 --overwrite node.kubernetes.io/exclude-from-external-load-balancers-'],
+    caution: 'The label excludes the node even with the value false.',
+  },
+  {
+    name: "the pool consists of a node's address",
+    objects: [
+      FULL,
+      buildL2Advertisement('all'),
+      buildNodeObject('node-1', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.1' }] }),
+      buildService('web'),
+    ],
+    expected: ['kubectl annotate -n shop service web --overwrite metallb.io/loadBalancerIPs=192.0.2.1'],
+  },
+  {
+    name: 'a pool of public addresses is full',
+    objects: [buildPoolObject('wan', ['11.0.0.1/32']), buildL2Advertisement('all'), HERE, buildService('a'), buildService('web')],
+    expected: [],
+  },
+  {
+    name: 'the only pool with a free address has a warning',
+    objects: [buildPoolObject('lan', ['192.0.2.1/32'], { autoAssign: false }), buildL2Advertisement('all'), HERE, buildService('web')],
+    findings: [{ code: 'poolOutsideNetworks', severity: 'warning', message: '', fix: '', pools: ['lan'] }],
+    expected: ['kubectl annotate -n shop service web --overwrite metallb.io/address-pool=lan'],
+    caution:
+      'Pool lan has autoAssign off: it may be meant for others.\nPool lan has the finding poolOutsideNetworks: check it first with "explain pool lan".',
   },
   {
     name: 'the sharing key contains a line that looks like a command',
@@ -207,7 +271,7 @@ END`,
     expected: [],
   },
 ]
-for (const { name, objects, expected, caution } of CASES) {
+for (const { name, objects, expected, caution, findings = [] } of CASES) {
   test(`the fix that explain suggests for a Service is ${expected.length === 0 ? 'nothing' : 'the smallest fix'} when ${name}`, async () => {
     const api = new MemoryApiServer()
     api.apply(...objects)
@@ -218,9 +282,10 @@ for (const { name, objects, expected, caution } of CASES) {
     const { view } = controller
     const endpoints = [{ nodeName: 'node-1', canServe: true, addresses: 1 }]
     const dryRun = new ServiceDryRunner({ view, key: 'shop/web', endpoints, speakers: null })
-    const fix = await suggestFix(view, 'shop/web', dryRun)
+    const found = await findFix(view, 'shop/web', dryRun)
+    const fix = found && formatFix(found, findings)
     await controller.stop()
     assert.equal(fix?.fix ?? '', expected.join('\n'))
-    if (caution !== undefined) assert.deepEqual(fix?.message.split('\n').slice(0, -1), [caution])
+    if (caution !== undefined) assert.deepEqual(fix?.message.split('\n').slice(0, -1), caution.split('\n'))
   })
 }
