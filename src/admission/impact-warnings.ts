@@ -56,7 +56,9 @@ export function buildImpactWarnings(
   const successorPools = new Set(unadvertised.flatMap((service) => findServicePool(service, after)?.name ?? []))
   const advertise = isPool
     ? `name pool ${formatList([...successorPools])} in an advertisement`
-    : 'create another one for the pool'
+    : updated
+      ? 'check its pools and selectors'
+      : 'create another one for the pool'
   const cause = `with ${updated ? 'this change of ' : ''}${kind} ${metadata.name}`
   const addresses = dropped.length === 1 ? 'address' : 'addresses'
   return [

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildL2Advertisement, buildNodeObject, buildPoolObject, NAMESPACE } from '../../test/framework/builders/model/kube-objects.ts'
+import {
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+  NAMESPACE,
+} from '../../test/framework/builders/model/kube-objects.ts'
 import { parseCidr } from '../net/prefix.ts'
 import { buildLintWarnings } from './lint-warnings.ts'
 
@@ -14,11 +19,31 @@ const INEFFECTIVE = /edge.* restricts nothing for pool lan, because L2Advertisem
 
 const CASES = [
   { name: 'a misspelled node name', existing: [], object: buildRestricted('node1'), expected: /did you mean node-1\?/ },
-  { name: 'a restriction beside a wider advertisement', existing: [ALL], object: buildRestricted('node-1'), expected: INEFFECTIVE },
-  { name: 'an advertisement that undoes a restriction', existing: [buildRestricted('node-1')], object: ALL, expected: INEFFECTIVE },
+  {
+    name: 'a restriction beside a wider advertisement',
+    existing: [ALL],
+    object: buildRestricted('node-1'),
+    expected: INEFFECTIVE,
+  },
+  {
+    name: 'an advertisement that undoes a restriction',
+    existing: [buildRestricted('node-1')],
+    object: ALL,
+    expected: INEFFECTIVE,
+  },
   { name: 'a Layer 2 pool in another network', existing: [ALL], object: FAR, expected: /far.*192\.0\.2\.0\/24/ },
-  { name: 'the advertisement of a pool in another network', existing: [FAR], object: ALL, expected: /poolOutsideNetworks/ },
-  { name: 'an object that is unrelated to an existing mistake', existing: [buildRestricted('node1')], object: FAR, expected: /^(?!.*did you mean)/ },
+  {
+    name: 'the advertisement of a pool in another network',
+    existing: [FAR],
+    object: ALL,
+    expected: /poolOutsideNetworks/,
+  },
+  {
+    name: 'an object that is unrelated to an existing mistake',
+    existing: [buildRestricted('node1')],
+    object: FAR,
+    expected: /^(?!.*did you mean)/,
+  },
   { name: 'a correct advertisement', existing: [], object: ALL, expected: /^$/ },
 ]
 for (const { name, existing, object, expected } of CASES) {

@@ -3,6 +3,7 @@
  * Collects the node networks that speakers report in their ConfigurationStates, and derives the addresses that are
  * excluded from allocation.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import {
   buildExcludedAddresses,
@@ -20,6 +21,7 @@ import {
   parseReportedNetworks,
   type ReportedNetwork,
 } from '../model/node-network.ts'
+import { type Cidr, parseCidr } from '../net/prefix.ts'
 
 /**
  * Time for which the controller remembers a node network after a speaker last reported it. No speaker reports it during
@@ -114,6 +116,12 @@ export class NodeNetworkIndex {
     const interfaces = this.#interfaces.entries().filter(([node]) => model?.nodes.has(node))
     this.#cached = { model, excluded: buildExcludedAddresses(model, networks, { replies: answers, interfaces }) }
     return this.#cached.excluded
+  }
+
+  /** Returns the networks that the speakers currently report, each once. */
+  listNetworks(): readonly Cidr[] {
+    const prefixes = this.#reports.values().flatMap(({ networks }) => networks.map(({ prefix }) => prefix))
+    return [...new Set(prefixes)].flatMap((prefix) => parseCidr(prefix) ?? [])
   }
 
   /** Returns the progress of each speaker that probes the addresses of new pools with ARP or NDP. */

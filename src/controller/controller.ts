@@ -28,6 +28,7 @@ import type { Problem } from '../lib/config-problem.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import { needsAnnouncePermit } from '../model/fleet-annotations.ts'
+import type { Cidr } from '../net/prefix.ts'
 import { AllocationCounters } from './allocation-counters.ts'
 import { NewPoolProbeWaiter } from './new-pool-probe-waiter.ts'
 import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
@@ -175,6 +176,11 @@ export class Controller {
   /** Returns the address counters of each pool. Returns an empty list on a follower. */
   getPoolCounters(): readonly PoolCounters[] {
     return this.#reconciler?.getPoolCounters() ?? []
+  }
+
+  /** Returns the networks that the speakers report for their nodes. */
+  listNodeNetworks(): readonly Cidr[] {
+    return this.#networks.listNetworks()
   }
 
   /** Read-only view of the controller's current state, for its metrics and its admin API. */

@@ -2,6 +2,7 @@
 /** Entry point of `metallb controller`. Constructs each component once, in dependency order. */
 
 import { buildImpactWarnings, type ConfigObjectChange } from '../admission/impact-warnings.ts'
+import { buildLintWarnings } from '../admission/lint-warnings.ts'
 import { NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader.ts'
 import { collectNonServiceAddresses } from '../cluster-state/diagnostics/non-service-addresses.ts'
 import { buildImpactAnalysisInput } from '../cluster-state/service-cache.ts'
@@ -88,6 +89,10 @@ async function createController(
   const webhookChecks = {
     validateReservation: (object: KubeObject) => validateReservation(object, view),
     getImpactWarnings: (change: ConfigObjectChange) => buildImpactWarnings(change, buildImpactAnalysisInput(view)),
+    getLintWarnings: (object: KubeObject) => {
+      const { objects, namespace } = view.configuration
+      return buildLintWarnings(object, { objects, namespace, nodeNetworks: controller.listNodeNetworks() })
+    },
     getExcludedAddresses: () => collectNonServiceAddresses(view, cluster),
   }
   webhooks = await createWebhooks(flags, environment, { ...daemon, ...webhookChecks })
@@ -134,10 +139,13 @@ async function createWebhooks(
     log,
     readiness,
     getImpactWarnings,
+    getLintWarnings,
     validateReservation: reservation,
     getExcludedAddresses,
   }: DaemonContext &
-    Required<Pick<WebhooksOptions, 'getImpactWarnings' | 'validateReservation' | 'getExcludedAddresses'>>,
+    Required<
+      Pick<WebhooksOptions, 'getImpactWarnings' | 'getLintWarnings' | 'validateReservation' | 'getExcludedAddresses'>
+    >,
 ): Promise<RunningWebhookServer | null> {
   if (!api || flags['webhook-mode'] === 'disabled') return null
   const { startWebhooks, WEBHOOK_PORT } = await import('./webhooks/server.ts')
@@ -154,6 +162,7 @@ async function createWebhooks(
     port: WEBHOOK_PORT,
     readiness,
     getImpactWarnings,
+    getLintWarnings,
     validateReservation: reservation,
     getExcludedAddresses,
   })

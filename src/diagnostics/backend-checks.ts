@@ -144,7 +144,10 @@ function buildFact(ok: boolean | null, text: string): ExplainFact {
 function buildPortFact({ target, result, openPort }: TargetPortProbe): ExplainFact {
   if (result === 'open') return buildFact(true, `a Pod answers on port ${target}`)
   if (result === 'timeout')
-    return buildFact(null, `port ${target} is not checked: the controller does not reach the Pods`)
+    return buildFact(
+      null,
+      `port ${target} is not checked: the controller cannot reach the Pods, perhaps because of a NetworkPolicy`,
+    )
   if (result === 'undeclared')
     return buildFact(
       false,
@@ -192,5 +195,10 @@ export function explainBackendPods(backends: ServiceBackends, nodes: Iterable<No
   const ready = pods.filter(({ isReady }) => isReady).length
   const diagnosis = formatRemediation(diagnoseUnreadyPods(backends, nodes))
   const count = `${ready} of ${isComplete ? '' : 'the first '}${pods.length} ${ready === 1 ? 'is' : 'are'} ready`
-  return [buildFact(diagnosis === '' ? ready > 0 || null : false, diagnosis || count), ...ports.map(buildPortFact)]
+  const portFacts = ports
+    .map(buildPortFact)
+    .map((fact) => (fact.ok === false ? { ...fact, restates: 'targetPortClosed' } : fact))
+  const podFact =
+    diagnosis === '' ? buildFact(ready > 0 || null, count) : { ...buildFact(false, diagnosis), restates: 'noEndpoints' }
+  return [podFact, ...portFacts]
 }

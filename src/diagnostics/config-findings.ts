@@ -3,12 +3,16 @@
 
 import { formatProblem, type Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
+import { asRecord } from '../lib/unstructured.ts'
+import { getNames } from '../model/message-format.ts'
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
+import { selectPools } from '../model/resolve-selectors.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
-import type { Finding } from './finding.ts'
-import { type LintContext, listMetallbObjects } from './lint/lint-context.ts'
+import type { CauseReference, Finding } from './finding.ts'
+import { type LintContext, listMetallbObjects, NOOP_PROBLEM_REPORTER } from './lint/lint-context.ts'
 import { excludeInfrastructureAddresses } from './lint/pool-overlaps.ts'
-import { quoteShellArgument } from './suggested-object-edit.ts'
+import { applyObjectEdit, quoteShellArgument } from './suggested-object-edit.ts'
+import { buildTypoPatch } from './typo-corrections.ts'
 
 /** Converts configuration problems to findings with fix commands, omitting problems that need no action. */
 export function configProblemsToFindings(problems: Iterable<Problem>, context: LintContext): readonly Finding[] {
@@ -16,8 +20,53 @@ export function configProblemsToFindings(problems: Iterable<Problem>, context: L
     const { code, severity, object } = problem
     if (code === 'excludeLabelIgnored') return []
     const concerns = object.kind === '' ? [] : [`${object.kind} ${object.name}`]
-    return { code, severity, message: formatProblem(problem), fix: buildFixCommand(problem, context), concerns }
+    const finding = {
+      code,
+      severity,
+      message: formatProblem(problem),
+      fix: buildFixCommand(problem, context),
+      concerns,
+    }
+    if (code === 'unadvertisedPool') return { ...finding, causedBy: listAdvertisementCauses(object.name, context) }
+    return code === 'ineffectiveRestriction' ? { ...finding, pools: listAdvertisedPools(object, context) } : finding
   })
+}
+
+function listAdvertisedPools({ kind, name }: Problem['object'], { draft }: LintContext): readonly string[] {
+  const found = (kind === 'L2Advertisement' ? draft.l2 : draft.bgp).find(
+    ({ advertisement }) => advertisement.name === name,
+  )
+  return getNames(found?.pools ?? [])
+}
+
+/** Caches the causes by pool, because thousands of Services can have the same pool. */
+const CAUSES_BY_CONTEXT = new WeakMap<LintContext, ReadonlyMap<string, readonly CauseReference[]>>()
+
+/** Returns the findings that would explain why a pool is not advertised: a typo, or selectors that match no Node. */
+export function listAdvertisementCauses(pool: string, context: LintContext): readonly CauseReference[] {
+  const causes = CAUSES_BY_CONTEXT.get(context) ?? indexAdvertisementCauses(context)
+  CAUSES_BY_CONTEXT.set(context, causes)
+  return causes.get(pool) ?? []
+}
+
+function indexAdvertisementCauses(context: LintContext): ReadonlyMap<string, readonly CauseReference[]> {
+  const { l2, bgp, model } = context.draft
+  const causes = new Map<string, readonly CauseReference[]>()
+  for (const [kind, parsed] of [['L2Advertisement', l2] as const, ['BGPAdvertisement', bgp] as const]) {
+    for (const object of listMetallbObjects(context, kind)) {
+      const found = parsed.find(({ advertisement }) => advertisement.name === object.metadata.name)
+      const { spec } = applyObjectEdit({ object, patch: buildTypoPatch(object, context.objects) ?? {} })
+      for (const { name } of selectPools(asRecord(spec), model.pools, NOOP_PROBLEM_REPORTER)) {
+        const codes = [
+          ...(found?.pools.some((pool) => pool.name === name) ? [] : ['unknownPool', 'advertisesNoPool']),
+          ...(found?.advertisement.nodes.size === 0 ? ['unknownLabel', 'selectsNoNode'] : []),
+        ]
+        const objects = [`${kind} ${object.metadata.name}`]
+        causes.set(name, [...(causes.get(name) ?? []), ...codes.map((code) => ({ code, objects }))])
+      }
+    }
+  }
+  return causes
 }
 
 /** Returns a kubectl command that fixes a configuration problem, or '' if the message explains what to do. */
@@ -27,17 +76,30 @@ function buildFixCommand(problem: Problem, context: LintContext): string {
       return `kubectl label nodes --all ${EXCLUDE_FROM_LB_LABEL}-`
     case 'poolOverlapsNode': {
       const pool = context.draft.model.pools.find(({ name }) => name === problem.object.name)
-      const addresses = pool ? excludeInfrastructureAddresses(pool, context.taken) : []
+      const addresses = pool
+        ? excludeInfrastructureAddresses(pool, [...context.taken, ...(context.answered ?? [])])
+        : []
       return addresses.length === 0 ? '' : formatPatchCommand(problem, { addresses })
     }
+    case 'unknownPool':
+    case 'unknownPeer':
+    case 'unknownLabel':
+    case 'advertisesNoPool': {
+      const object = findObject(problem, context)
+      const patch = object && buildTypoPatch(object, context.objects)
+      return patch ? formatPatchCommand(problem, asRecord(patch['spec'])) : ''
+    }
     case 'ineffectiveExclusion': {
-      const { kind, name } = problem.object
-      const object = listMetallbObjects(context, kind).find(({ metadata }) => metadata.name === name)
+      const object = findObject(problem, context)
       return object ? formatPatchCommand(problem, { nodeSelectors: mergeExclusions(getNodeSelectors(object)) }) : ''
     }
     default:
       return ''
   }
+}
+
+function findObject({ object: { kind, name } }: Problem, context: LintContext): KubeObject | undefined {
+  return listMetallbObjects(context, kind).find(({ metadata }) => metadata.name === name)
 }
 
 function formatPatchCommand({ object: { kind, namespace, name } }: Problem, spec: object): string {

@@ -8,6 +8,9 @@ import type { Finding, Remediation } from './finding.ts'
 export const EXPLAINED_KINDS = ['service', 'address', 'pool', 'peer', 'node'] as const
 export type ExplainedKind = (typeof EXPLAINED_KINDS)[number]
 
+/** The title of the steps that list what `explain` could not verify. */
+export const NOT_CHECKED_STEP_TITLE = 'Not checked'
+
 export type ExplainResponse = Readonly<{
   /** Time at which the response was generated (ISO 8601). */
   at: string
@@ -20,7 +23,9 @@ export type ExplainResponse = Readonly<{
   found: boolean
   /** One-line summary of the output of `metallb explain`. */
   summary: string
-  /** Whether any diagnostic finding applies to the object that is being explained. */
+  /** The summary without the cause. It is set if `findings` contains the cause. */
+  headline?: string
+  /** Whether one of `findings` is an error or an unacknowledged warning. */
   isUnhealthy: boolean
   /** The diagnostic findings from the cluster status that apply to the object that is being explained. */
   findings: readonly Finding[]
@@ -55,4 +60,6 @@ export type ExplainFact = Readonly<{
    */
   subject: string
   text: string
+  /** The code of the finding that this fact restates, if any. The CLI then prints only the finding. */
+  restates?: string
 }>

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Generates candidate fixes for a Service that has no address or is not announced. The least invasive come first:
- * changes to the Service, then changes to the cluster. The controller dry-runs each candidate to find out whether it
- * helps.
+ * Generates candidate fixes for a Service that has no address or is not announced. Corrections of typos come first,
+ * then changes to the Service, then changes to the cluster. fix-policy.ts decides whether a candidate may be suggested,
+ * and a dry run whether it helps.
  */
 
 import { parseAllocationRequest } from '../ipam/allocation-request.ts'
 import type { AllocationTable } from '../ipam/allocation-table.ts'
+import { describeExcludedAddress, type ExcludedAddress } from '../ipam/infrastructure-addresses.ts'
 import { findClosestMatch } from '../lib/did-you-mean.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
 import type { ConfigModel } from '../model/config-model.ts'
-import { getNames } from '../model/message-format.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import { formatList, getNames } from '../model/message-format.ts'
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
@@ -25,8 +27,11 @@ import {
   suggestAnnotation,
 } from '../model/service-annotations.ts'
 import { isInSameNamespace } from '../model/tenant-redaction.ts'
-import { ADDRESS_BITS, formatIp, parseIp } from '../net/ip.ts'
+import { formatIp, type Ip, parseIp } from '../net/ip.ts'
+import { isIpInCidrPrefix, parseCidr } from '../net/prefix.ts'
+import { getRestrictions, listAdvertisementTemplates } from './fix-policy.ts'
 import type { ObjectEdit } from './suggested-object-edit.ts'
+import { buildTypoPatch } from './typo-corrections.ts'
 
 /** An object edit that may fix a Service. `caution` is a message about what the user must check before applying it. */
 export type FixCandidate = ObjectEdit & Readonly<{ caution?: string }>
@@ -41,6 +46,7 @@ export type FixCandidateInput = Readonly<{
   /** The MetalLB configuration objects, followed by the namespace that contains them. */
   objects: readonly KubeObject[]
   namespace: string
+  endpoints: readonly Endpoint[]
 }>
 
 /**
@@ -50,15 +56,39 @@ export type FixCandidateInput = Readonly<{
 const POOL_EXTENSION_SIZE = 8
 const MAX_MISSPELLED_ANNOTATIONS = 3
 const MAX_NODE_CANDIDATES = 3
-const ADVERTISEMENT_KINDS: ReadonlySet<string> = new Set(['L2Advertisement', 'BGPAdvertisement'])
+const MAX_TEMPLATES = 3
+const MAX_TYPO_CANDIDATES = 10
+/** A pool is extended only inside these private, shared and documentation networks. Other addresses have an owner. */
+const UNOWNED_NETWORKS = [
+  ...['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', 'fc00::/7'],
+  ...['192.0.2.0/24', '198.51.100.0/24', '203.0.113.0/24', '2001:db8::/32'],
+].flatMap((text) => parseCidr(text) ?? [])
 const EXAMPLE_RANGE = '192.168.1.240-192.168.1.250'
 
 /** Yields all changes that might fix a Service's problem, least invasive first. */
 export function* generateFixCandidates(input: FixCandidateInput): Generator<FixCandidate> {
+  yield* generateConfigTypoFixes(input)
   yield* generateServiceFixes(input)
   yield* generateNodeFixes(input)
   yield* generateAdvertisementFixes(input)
+  yield* generateNodeAddressRequests(input)
   yield* generatePoolFixes(input)
+  const { object, service } = input
+  const caution = 'Pods then see the address of a node instead of the client.'
+  if (service.externalTrafficPolicy === 'Local')
+    yield { object, patch: { spec: { externalTrafficPolicy: 'Cluster' } }, caution }
+}
+
+function generateConfigTypoFixes({ objects, namespace }: FixCandidateInput): Iterable<FixCandidate> {
+  return objects
+    .values()
+    .filter(({ apiVersion, metadata }) => apiVersion.startsWith('metallb.io/') && metadata.namespace === namespace)
+    .flatMap((object) => {
+      const patch = buildTypoPatch(object, objects)
+      const caution = `This corrects what looks like a typo in ${object.kind} ${object.metadata.name}.`
+      return patch ? [{ object, patch, caution }] : []
+    })
+    .take(MAX_TYPO_CANDIDATES)
 }
 
 function* generateServiceFixes({ object, service, model, table }: FixCandidateInput): Generator<FixCandidate> {
@@ -75,9 +105,10 @@ function* generateServiceFixes({ object, service, model, table }: FixCandidateIn
   const shared = findSharingKey(service, table)
   if (shared !== '')
     yield annotate({ [`${ANNOTATION_PREFIX}allow-shared-ip`]: shared }, 'Both Services then share one address.')
-  if (service.loadBalancerIp !== '') yield patchService({ spec: { loadBalancerIP: null } })
+  const dropsRequest = 'The Service then no longer gets what it has requested: check who can reach the new address.'
+  if (service.loadBalancerIp !== '') yield patchService({ spec: { loadBalancerIP: null } }, dropsRequest)
   for (const name of ['loadBalancerIPs', 'address-pool'] as const) {
-    if (hasAnnotation(service, name)) yield annotate(buildAnnotationRemoval(service, name))
+    if (hasAnnotation(service, name)) yield annotate(buildAnnotationRemoval(service, name), dropsRequest)
   }
   for (const { name, autoAssign } of model.pools) {
     const caution = autoAssign ? '' : `Pool ${name} has autoAssign off: it may be meant for others.`
@@ -85,9 +116,6 @@ function* generateServiceFixes({ object, service, model, table }: FixCandidateIn
   }
   if (hasAnnotation(service, 'allow-shared-ip')) yield annotate(buildAnnotationRemoval(service, 'allow-shared-ip'))
   if (service.ipFamilyPolicy === 'RequireDualStack') yield patchService({ spec: { ipFamilyPolicy: 'PreferDualStack' } })
-  const caution = 'Pods then see the address of a node instead of the client.'
-  if (service.externalTrafficPolicy === 'Local')
-    yield patchService({ spec: { externalTrafficPolicy: 'Cluster' } }, caution)
 }
 
 /** Yields a candidate fix that corrects the key of each misspelled MetalLB annotation on a Service. */
@@ -121,63 +149,80 @@ function buildAnnotationRemoval({ annotations }: Service, name: ServiceAnnotatio
  * another namespace is never suggested: the tenant would see it in the annotation, and only its owners can agree to
  * share.
  */
-function findSharingKey(service: Service, ledger: AllocationTable): string {
-  const { requested, sharing } = parseAllocationRequest(service, ledger)
+function findSharingKey(service: Service, table: AllocationTable): string {
+  const { requested, sharing } = parseAllocationRequest(service, table)
   const [ip] = requested.ok ? requested.ips : []
-  const pool = ip && ledger.findPool(ip)
-  const conflict = pool ? ledger.findConflict(service.key, { pool: pool.name, ips: [ip], sharing }) : null
+  const pool = ip && table.findPool(ip)
+  const conflict = pool ? table.findConflict(service.key, { pool: pool.name, ips: [ip], sharing }) : null
   const isKnown = conflict?.type === 'key' && conflict.users.some((user) => isInSameNamespace(service.key, user))
   return isKnown ? conflict.existing.sharingKey : ''
 }
 
-function* generateNodeFixes({ objects, model }: FixCandidateInput): Generator<FixCandidate> {
-  const excluded = objects.filter(({ kind, metadata }) => kind === 'Node' && model.nodes.get(metadata.name)?.excluded)
-  for (const object of excluded.slice(0, MAX_NODE_CANDIDATES))
-    yield { object, patch: { metadata: { labels: { [EXCLUDE_FROM_LB_LABEL]: null } } } }
+/** Yields the removal of the exclude label, first for the nodes that run a Pod of the Service. */
+function* generateNodeFixes({ objects, model, endpoints }: FixCandidateInput): Generator<FixCandidate> {
+  const serving = new Set(endpoints.flatMap(({ nodeName, canServe }) => (canServe ? nodeName : [])))
+  const excluded = objects
+    .filter(({ kind, metadata }) => kind === 'Node' && model.nodes.get(metadata.name)?.excluded)
+    .toSorted((a, b) => Number(serving.has(b.metadata.name)) - Number(serving.has(a.metadata.name)))
+  for (const object of excluded.slice(0, MAX_NODE_CANDIDATES)) {
+    const isFalse = object.metadata.labels[EXCLUDE_FROM_LB_LABEL] === 'false'
+    const caution = isFalse ? 'The label excludes the node even with the value false.' : ''
+    yield { object, patch: { metadata: { labels: { [EXCLUDE_FROM_LB_LABEL]: null } } }, caution }
+  }
 }
 
-/**
- * Yields suggested fixes for an unannounced Service that remove restrictions from existing advertisements, or create an
- * advertisement for a pool that has none.
- */
-function* generateAdvertisementFixes({
-  service,
-  objects,
-  model,
-  namespace,
-}: FixCandidateInput): Generator<FixCandidate> {
+/** Yields advertisements for the pools that have none, with the restrictions of an existing advertisement. */
+function* generateAdvertisementFixes(input: FixCandidateInput): Generator<FixCandidate> {
+  const { service, model } = input
   const currentPool = model.poolIndex.findAll(service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []))
-  const pools = currentPool ? [currentPool] : model.pools
-  for (const { name } of pools) {
-    const names = new Set(
-      [...(model.l2ByPool.get(name) ?? []), ...(model.bgpByPool.get(name) ?? [])].map((ad) => ad.name),
-    )
-    if (names.size === 0) yield { object: buildAdvertisement(name, { objects, model, namespace }), isNew: true }
-    for (const object of objects.filter(
-      ({ kind, metadata }) => ADVERTISEMENT_KINDS.has(kind) && names.has(metadata.name),
-    )) {
-      for (const field of ['serviceSelectors', 'interfaces', 'nodeSelectors']) {
-        const caution = `This changes ${object.kind} ${object.metadata.name} for other Services, too.`
-        if (getNestedList(object['spec'], field).length > 0)
-          yield { object, patch: { spec: { [field]: null } }, caution }
-      }
+  if (!currentPool || model.l2ByPool.has(currentPool.name) || model.bgpByPool.has(currentPool.name)) return
+  const templates = listAdvertisementTemplates(input).slice(0, MAX_TEMPLATES)
+  if (templates.length === 0) {
+    const kind = model.peers.length > 0 ? 'BGPAdvertisement' : 'L2Advertisement'
+    yield { object: buildAdvertisement(currentPool.name, { kind, restrictions: {} }, input), isNew: true }
+  }
+  for (const template of templates) {
+    const { kind, metadata } = template
+    const restrictions = getRestrictions(template)
+    const fields = formatList(Object.keys(restrictions))
+    const caution = fields === '' ? '' : `It has the same ${fields} as ${kind} ${metadata.name}.`
+    yield { object: buildAdvertisement(currentPool.name, { kind, restrictions }, input), isNew: true, caution }
+  }
+}
+
+function buildAdvertisement(
+  pool: string,
+  { kind, restrictions }: Readonly<{ kind: string; restrictions: UnstructuredObject }>,
+  { objects, namespace }: FixCandidateInput,
+): KubeObject {
+  const usedNames = new Set(objects.filter((object) => object.kind === kind).map(({ metadata }) => metadata.name))
+  let name = pool
+  // kubectl apply would overwrite an existing object.
+  for (let suffix = 2; usedNames.has(name); suffix++) name = `${pool}-${suffix}`
+  return buildObject(kind, name, { namespace, spec: { ipAddressPools: [pool], ...restrictions } })
+}
+
+/** Yields a request for each address of a pool that consists of node addresses, as on a rented server with one address. */
+function* generateNodeAddressRequests({ object, model, table }: FixCandidateInput): Generator<FixCandidate> {
+  for (const pool of model.pools) {
+    for (const excluded of listAddressesIfAllOfNodes(pool, table)) {
+      const annotations = { [`${ANNOTATION_PREFIX}loadBalancerIPs`]: formatIp(excluded.ip) }
+      const caution = `${describeExcludedAddress(excluded)}: check that the node does not need the ports of the Service.`
+      yield { object, patch: { metadata: { annotations } }, caution }
     }
   }
 }
 
-/**
- * Builds an advertisement for a pool: a BGPAdvertisement if the cluster has BGP peers and no Layer 2 pools, and an
- * L2Advertisement otherwise.
- */
-function buildAdvertisement(
-  pool: string,
-  { objects, model, namespace }: Pick<FixCandidateInput, 'objects' | 'model' | 'namespace'>,
-): KubeObject {
-  const kind = model.peers.length > 0 && model.l2ByPool.size === 0 ? 'BGPAdvertisement' : 'L2Advertisement'
-  const usedNames = new Set(objects.filter((object) => object.kind === kind).map(({ metadata }) => metadata.name))
-  let name = pool
-  while (usedNames.has(name)) name += '-too' // kubectl apply would overwrite the existing object.
-  return buildObject(kind, name, { namespace, spec: { ipAddressPools: [pool] } })
+function listAddressesIfAllOfNodes({ blocks }: Pool, table: AllocationTable): readonly ExcludedAddress[] {
+  const found: ExcludedAddress[] = []
+  for (const { range } of blocks) {
+    for (let bits = range.first; bits <= range.last; bits++) {
+      const excluded = table.getExcluded({ family: range.family, bits })
+      if (excluded?.kind !== 'node') return []
+      found.push(excluded)
+    }
+  }
+  return found.slice(0, MAX_NODE_CANDIDATES)
 }
 
 function buildObject(
@@ -198,28 +243,26 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
   for (const pool of model.pools.filter(({ name }) => requestedPool === '' || name === requestedPool)) {
     const object = objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === pool.name)
     if (!object) continue
-    const namespaces = getNestedList(object['spec'], 'serviceAllocation', 'namespaces')
-    if (namespaces.length > 0 && !namespaces.includes(service.namespace)) {
-      const patch = { spec: { serviceAllocation: { namespaces: [...namespaces, service.namespace] } } }
-      yield { object, patch, caution: `Pool ${pool.name} is reserved: check with its owners first.` }
-    }
     const range = findRangeAfterPool(pool, table)
     if (range === null) continue
-    const caution = `Check first that nothing in your network uses ${range}.`
+    const caution = `${range} may belong to other hosts or to DHCP: check first that it is yours and free.`
     yield { object, patch: { spec: { addresses: [...getNestedList(object['spec'], 'addresses'), range] } }, caution }
   }
 }
 
 /**
- * Returns the address range that directly follows a pool, or null if one of its addresses belongs to another pool or is
- * used by infrastructure.
+ * Returns the address range that directly follows a pool. Returns null if it is public, leaves the pool's /24 (or /120),
+ * or has an address that belongs to another pool or host.
  */
-function findRangeAfterPool({ blocks }: Pool, ledger: AllocationTable): string | null {
+function findRangeAfterPool({ blocks }: Pool, table: AllocationTable): string | null {
   const last = blocks.at(-1)?.range
   if (!last) return null
   const { family } = last
   const ips = Array.from({ length: POOL_EXTENSION_SIZE }, (_, at) => ({ family, bits: last.last + 1n + BigInt(at) }))
-  if (ips.some((ip) => ip.bits >> BigInt(ADDRESS_BITS[family]) > 0n || ledger.findPool(ip) || ledger.getExcluded(ip)))
-    return null
-  return [ips[0], ips.at(-1)].map((ip) => (ip ? formatIp(ip) : '')).join('-')
+  const isAvailable = (ip: Ip) =>
+    ip.bits >> 8n === last.last >> 8n &&
+    UNOWNED_NETWORKS.some((network) => isIpInCidrPrefix(network, ip)) &&
+    !table.findPool(ip) &&
+    !table.getExcluded(ip)
+  return ips.every(isAvailable) ? [ips[0], ips.at(-1)].map((ip) => (ip ? formatIp(ip) : '')).join('-') : null
 }

@@ -71,6 +71,19 @@ const SCENARIOS: readonly Readonly<{ name: string; steps: (readonly [readonly Ch
     ],
   },
   {
+    name: 'Allocator warns once about a pending Service with the class metallb, and not about other classes',
+    steps: [
+      [
+        [
+          buildLanPool(),
+          ...['metallb', 'example.org/metallb'].map((name, at) => buildService(`s${at}`, { loadBalancerClass: name })),
+        ],
+        ['s0 otherClass', '0 used'],
+      ],
+      [[buildService('s0', { loadBalancerClass: 'metallb' })], ['0 used']],
+    ],
+  },
+  {
     name: 'Allocator counts every pool address of foreign-class Services and frees a shared one with its last user',
     steps: [
       [

@@ -75,7 +75,10 @@ test('renderExplanation prints a cause once, and the advice for its code if ther
   }
   const text = renderExplanation(response, ['No address is free.', 'Add a range\nto the pool.'], plain)
   assert.equal(text.split(message).length - 1, 1)
-  assert.match(text, /✗ lan: see above\n.*ABOUT poolExhausted\n {2}No address is free\.\n\n {2}Add a range to the pool\.\n$/s)
+  assert.match(
+    text,
+    /✗ lan: see above\n.*ABOUT poolExhausted\n {2}No address is free\.\n\n {2}Add a range to the pool\.\n$/s,
+  )
 })
 
 test('parseErrorCodeDocs splits the Markdown by error code and omits headings', () => {

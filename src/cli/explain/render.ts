@@ -20,23 +20,37 @@ export function renderExplanation(
   section: readonly string[],
   layout: TerminalLayout,
 ): string {
-  const { kind, name, summary, isUnhealthy, code, since, at, steps, history, remediation } = response
+  const { kind, name, summary, isUnhealthy, code, since, at, history, remediation } = response
   const { width, paint } = layout
   const duration = since === null ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
-  const headline = wrapText(`${kind} ${name}: ${sanitizeForTerminal(summary)}${duration}`, { width, indent: 0 })
-  // The headline already contains the message of the finding with this code, but not its command.
-  const others = response.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remediation))
+  const headline = `${kind} ${name}: ${sanitizeForTerminal(response.headline ?? summary)}${duration}`
+  // The suggested fix replaces the commands of the errors, and the general advice for the code.
+  const findings = response.findings.map((one) => (remediation && one.severity === 'error' ? { ...one, fix: '' } : one))
+  const title = isUnhealthy ? 'PROBLEMS' : 'NOTES'
   const parts = [
-    headline.map((line) => paint(isUnhealthy ? 'bad' : 'good', line)),
-    ...(others.length === 0
+    wrapText(headline, { width, indent: 0 }).map((line) => paint(isUnhealthy ? 'bad' : 'good', line)),
+    ...(findings.length === 0
       ? []
-      : [[paint('title', 'PROBLEMS'), ...renderTerminalFindings(others.map(toTerminalFinding), layout)]]),
+      : [[paint('title', title), ...renderTerminalFindings(findings.map(toTerminalFinding), layout)]]),
     ...(remediation ? [renderRemediation(remediation, layout)] : []),
-    ...steps.map((step) => renderStep(step, layout)),
+    ...condenseSteps(response).map((step) => renderStep(step, layout)),
     ...(history.length === 0 ? [] : [renderHistory(response, layout)]),
   ]
   const text = parts.map((lines) => `${lines.join('\n')}\n`).join('\n')
-  return code === null || section.length === 0 ? text : `${text}\n${renderErrorCodeDocs(code, section, layout)}`
+  if (code === null || section.length === 0 || remediation) return text
+  return `${text}\n${renderErrorCodeDocs(code, section, layout)}`
+}
+
+/** Joins steps with the same title, and replaces each fact that restates a printed problem by a reference to it. */
+function condenseSteps({ steps, findings, code }: ExplainResponse): readonly ExplainStep[] {
+  const printed = new Set([code, ...findings.map((finding) => finding.code)])
+  const condense = (fact: ExplainFact) => {
+    if (fact.restates === undefined || !printed.has(fact.restates)) return fact
+    return fact.subject === '' ? [] : { ...fact, text: 'see above' }
+  }
+  return [...Map.groupBy(steps, ({ title }) => title)]
+    .map(([title, group]) => ({ title, facts: group.flatMap(({ facts }) => facts).flatMap(condense) }))
+    .filter(({ facts }) => facts.length > 0)
 }
 
 /** Renders the section of docs/errors.md for an error code as wrapped terminal text. */

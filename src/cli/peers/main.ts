@@ -2,7 +2,9 @@
 /** Implements `peers`, which shows the BGP sessions of all nodes, of one node, or of the local speaker. */
 
 import type { BgpSessionStatusRow, StatusResponse } from '../../diagnostics/status-response.ts'
+import { formatProblem } from '../../lib/config-problem.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import { getConfigPart } from '../../model/config-error-scope.ts'
 import type { CommandContext, CommandIo } from '../command-context.ts'
 import { queryController } from '../daemon-client.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
@@ -14,6 +16,9 @@ import { filterResponseByPeer, formatUnknownPeerError, queryPeers } from './daem
 import { runNodePeers } from './node-peers.ts'
 import { renderPeerDetails } from './render-peer.ts'
 import { renderPeersTable } from './render-table.ts'
+
+const NO_PEERS_HINT = 'Create a BGPPeer, or check its nodeSelectors.'
+const HAS_PEERS_HINT = 'A BGPPeer exists: check the speakers and its nodeSelectors.'
 
 /** `cluster` selects the local controller instead of the local speaker. */
 export type PeersOptions = DiagnosticOptions & Readonly<{ cluster?: boolean }>
@@ -47,21 +52,24 @@ async function showClusterSessions({ io, clock, connect }: CommandContext, outpu
   const reason = unreadable.Node ?? unreadable.Pod
   if (reason !== undefined)
     io.warn(`warning: sessions of speakers that are down may be shown as established: ${reason}`)
-  const hasPeers = (reading.sources.view.configuration.model?.peers.length ?? 0) > 0
-  await printSessions(io, sessions, { output, hasPeers })
-  return reading.controller.missingLeader === null ? EXIT_CODE.ok : EXIT_CODE.problemsFound
+  const { model, problems } = reading.sources.view.configuration
+  const errors = problems.filter(({ severity, object }) => severity === 'error' && getConfigPart(object) === 'bgp')
+  for (const error of errors)
+    io.warn(`warning: changes to BGP are not applied: ${formatProblem(error)} (${error.code})`)
+  const hasPeers = (model?.peers.length ?? 0) > 0
+  const hint = errors.length > 0 ? 'Correct the configuration first.' : hasPeers ? HAS_PEERS_HINT : NO_PEERS_HINT
+  await printSessions(io, sessions, { output, hint })
+  return reading.controller.missingLeader === null && errors.length === 0 ? EXIT_CODE.ok : EXIT_CODE.problemsFound
 }
 
 async function printSessions(
   io: CommandIo,
   sessions: readonly BgpSessionStatusRow[],
-  { output, hasPeers = false }: Readonly<{ output: string; hasPeers?: boolean }>,
+  { output, hint = NO_PEERS_HINT }: Readonly<{ output: string; hint?: string }>,
 ): Promise<void> {
   const structured = await formatStructuredOutput({ sessions }, output)
   if (structured !== null) return io.write(structured)
-  if (sessions.length === 0 && hasPeers)
-    return io.print('No BGP sessions found, although a BGPPeer exists. Check the speakers and its nodeSelectors.')
-  if (sessions.length === 0) return io.print('No BGP sessions found. Create a BGPPeer, or check its nodeSelectors.')
+  if (sessions.length === 0) return io.print(`No BGP sessions found. ${hint}`)
   const table = formatTable(sessions, {
     NODE: ({ node }) => node,
     PEER: ({ peer }) => peer,

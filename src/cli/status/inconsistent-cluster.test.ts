@@ -31,7 +31,7 @@ test('peers suggests creating a BGPPeer only if there is none', async () => {
   const context = createDiagnosedCluster()
   context.cluster.api.delete(BGP_SESSION_STATES, { namespace: NAMESPACE, name: 'node-1-tor' })
   await context.run(() => runPeers(context, [], TABLE))
-  assert.match(context.stdout, /^No BGP sessions found, although a BGPPeer exists\./)
+  assert.match(context.stdout, /^No BGP sessions found\. A BGPPeer exists:/)
   context.cluster.api.delete(BGP_PEERS, { namespace: NAMESPACE, name: 'tor' })
   await context.run(() => runPeers(context, [], TABLE))
   assert.match(context.stdout, /^No BGP sessions found\. Create a BGPPeer\b/)

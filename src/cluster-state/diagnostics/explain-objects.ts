@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb explain` for addresses, pools, BGP peers and nodes. */
 
-import type { ExplainFact } from '../../diagnostics/explain-response.ts'
+import { type ExplainFact, type ExplainStep, NOT_CHECKED_STEP_TITLE } from '../../diagnostics/explain-response.ts'
 import { explainOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { canNodeAnnounce, listNodeOptOutReasons, stripFixCommand } from '../../diagnostics/status-findings.ts'
 import {
@@ -14,6 +14,7 @@ import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
 import { listAutoAssignPoolGroups } from '../../ipam/pool-selection.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
+import { getConfigPart } from '../../model/config-error-scope.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { Node } from '../../model/node.ts'
 import type { Peer } from '../../model/peer.ts'
@@ -27,6 +28,18 @@ const EMPTY_EXPLANATION = { concerns: [], code: null, since: null, history: [], 
 const MAX_LISTED_SERVICES = 10
 const MAX_LISTED_ADDRESSES = 32
 
+/** BGP does not tell a speaker whether its routes were accepted. */
+export const IMPORT_POLICY_STEP: ExplainStep = {
+  title: NOT_CHECKED_STEP_TITLE,
+  facts: [
+    {
+      ok: null,
+      subject: '',
+      text: 'whether the router accepts the routes: check its import policy and its routing table',
+    },
+  ],
+}
+
 /** Explains which pool contains an address and which Services or hosts use it. `ip` must be in canonical form. */
 export function explainAddress(ip: string, { view, status, probeReplies }: ExplainContext): Explanation {
   const { model } = view.configuration
@@ -38,7 +51,7 @@ export function explainAddress(ip: string, { view, status, probeReplies }: Expla
   const extraClauses = [...(excluded ? [excluded] : []), ...reservations.slice(0, MAX_LISTED_SERVICES)].map(
     ({ description }) => `; it is ${description}`,
   )
-  const poolClause = pool ? `of pool ${pool.name}` : 'in no pool'
+  const poolClause = pool ? `in pool ${pool.name}` : 'in no pool'
   const foreign = buildForeignServiceFacts(view, (address) => address === ip)
   const holders = [...users.map(({ service }) => service), ...foreign.map(({ subject }) => subject)]
   const holderClause =
@@ -94,6 +107,7 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
     ok: false,
     subject: '',
     text: 'no L2Advertisement or BGPAdvertisement selects this pool',
+    restates: 'unadvertisedPool',
   }
   if (pool.blocks.length === 0 && pool.overlapsWith) return explainReplaced(pool.overlapsWith, 'addresses')
   const inUse = [...view.getExcludedAddresses().values()]
@@ -110,7 +124,11 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
   return {
     ...EMPTY_EXPLANATION,
     summary: clauses.filter(Boolean).join('; '),
-    concerns: [`IPAddressPool ${pool.name}`, ...waiting.map(({ service }) => `Service ${service}`)],
+    concerns: [
+      `IPAddressPool ${pool.name}`,
+      ...ads.flatMap(({ kind, name, nodes }) => (nodes.size === 0 ? `${kind} ${name}` : [])),
+      ...waiting.map(({ service }) => `Service ${service}`),
+    ],
     network: { pool: pool.name },
     steps: [
       { title: 'Announced', facts: announced.length === 0 ? [noAdvertisement] : announced },
@@ -147,7 +165,34 @@ export function explainPeer({ name, nodes, overlapsWith }: Peer, { status }: Exp
     ...EMPTY_EXPLANATION,
     summary: nodes.size === 0 ? 'it selects no node' : summary,
     concerns: [`BGPPeer ${name}`, ...Array.from(unreported, (node) => `Node ${node}`)],
-    steps: sessions?.length ? [{ title: 'Sessions', facts: sessions.map(buildSessionFact) }] : [],
+    steps: [
+      ...(sessions?.length ? [{ title: 'Sessions', facts: sessions.map(buildSessionFact) }] : []),
+      ...(up > 0 ? [IMPORT_POLICY_STEP] : []),
+    ],
+  }
+}
+
+/**
+ * Explains a pool or peer that exists but is not in use, because of its own error or because an error in another object
+ * blocks the update. Returns null if there is no such object.
+ */
+export function explainInvalidObject(
+  { kind, name }: Readonly<{ kind: string; name: string }>,
+  { view: { configuration } }: ExplainContext,
+): Explanation | null {
+  const part = getConfigPart({ kind })
+  const errors = configuration.problems.filter(
+    ({ severity, object }) => severity === 'error' && getConfigPart(object) === part,
+  )
+  const own = configuration.problems.filter(({ object }) => object.kind === kind && object.name === name)
+  const exists = configuration.objects.some((object) => object.kind === kind && object.metadata.name === name)
+  if (own.length === 0 && !exists) return null
+  const causes = own.length > 0 ? own : errors
+  return {
+    ...EMPTY_EXPLANATION,
+    summary: `it exists, but is not in use because of a problem in ${own.length > 0 ? 'it' : 'another object'}`,
+    concerns: causes.map(({ object }) => `${object.kind} ${object.name}`),
+    steps: [],
   }
 }
 
@@ -155,13 +200,11 @@ function explainReplaced(by: readonly string[], what: string): Explanation {
   return { ...EMPTY_EXPLANATION, summary: `${formatList(by)} replaced it, and took over all its ${what}`, steps: [] }
 }
 
-function buildSessionFact({ node, state, message }: BgpSessionStatusRow): ExplainFact {
-  const isLimited = state === 'Established' && message !== ''
-  return {
-    ok: isLimited ? null : state === 'Established',
-    subject: node,
-    text: message === '' ? state : `${state}: ${message}`,
-  }
+function buildSessionFact({ node, state, bfd, message }: BgpSessionStatusRow): ExplainFact {
+  if (state !== 'Established')
+    return { ok: false, subject: node, text: message === '' ? state : `${state}: ${message}`, restates: 'noSession' }
+  if (bfd === 'down') return { ok: false, subject: node, text: 'Established, but its BFD session is down' }
+  return { ok: message === '' || null, subject: node, text: message === '' ? state : `${state}: ${message}` }
 }
 
 /** Explains whether a node can announce addresses, and which Services it announces. */
@@ -189,9 +232,10 @@ function buildServiceFacts(
   const handled = rows
     .slice(0, MAX_LISTED_SERVICES)
     .map(stripFixCommand)
-    .map(({ service, state, addresses, message }): ExplainFact => {
+    .map(({ service, state, addresses, message, code }): ExplainFact => {
       return {
-        ok: message === '',
+        ...(code !== null && { restates: code }),
+        ok: state === 'Standby' ? null : message === '',
         subject: service,
         text: [addresses.join(' '), state, message].filter(Boolean).join(', '),
       }

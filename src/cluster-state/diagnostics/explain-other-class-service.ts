@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Explains whether speakers announce a LoadBalancer Service of another class, and what would make them do so. */
 
-import { checkOtherClassService, explainOtherClassServicePending } from '../../ipam/other-load-balancer-class.ts'
+import {
+  checkOtherClassService,
+  explainOtherClassServicePending,
+  isLoadBalancerClassLikelyWrong,
+} from '../../ipam/other-load-balancer-class.ts'
 import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { explainIgnoredStatusAddress } from '../../ipam/unallocated-pool-address-use.ts'
@@ -35,11 +39,20 @@ export async function explainOtherClassService(
     endpoints: [],
     speakers: null,
   }).buildAllocationTable(model)
+  const notHandled = `it has ${describeLoadBalancerClass(service)}`
   const problem = checkOtherClassService(service, model)
-  if (problem) return { ...common, summary: problem.message, code: 'otherClass' }
+  if (problem) return { ...common, summary: problem.message, headline: notHandled, code: 'otherClass' }
+  if (isLoadBalancerClassLikelyWrong(service, model))
+    return {
+      ...common,
+      summary: explainOtherClassServicePending(service),
+      headline: 'it has no address',
+      code: 'otherClass',
+    }
   if (service.ingress.length === 0) return { ...common, summary: explainOtherClassServicePending(service) }
   const notOwned = explainIgnoredStatusAddress(table, service)
-  if (notOwned !== null) return { ...common, summary: notOwned, code: 'addressNotOwned' }
+  if (notOwned !== null)
+    return { ...common, summary: notOwned, headline: 'its address is not announced', code: 'addressNotOwned' }
   const listed = selectOtherClassAddressesToAnnounce(service, model.poolIndex, (address) =>
     isOtherClassAddressBlocked(table, service.key, address),
   )

@@ -7,6 +7,7 @@
 import { explainBackendPods } from '../../diagnostics/backend-checks.ts'
 import { explainConnectionForwarding } from '../../diagnostics/conn-forwarding-status.ts'
 import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
 import { stripFixCommand } from '../../diagnostics/status-findings.ts'
 import {
@@ -18,10 +19,8 @@ import {
   type ServiceStatusRow,
   type UnreadableInputs,
 } from '../../diagnostics/status-response.ts'
-import { findAllocation } from '../../ipam/allocate.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
-import { checkServiceAllocation, describeServiceAllocation } from '../../ipam/pool-selection.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
@@ -31,7 +30,6 @@ import {
   parseFleetRouteRankAnnotation,
 } from '../../model/fleet-annotations.ts'
 import { formatList } from '../../model/message-format.ts'
-import type { Pool } from '../../model/pool.ts'
 import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
 import type { Service } from '../../model/service.ts'
 import { ANNOTATION_PREFIX, findUnknownAnnotations, getAnnotation } from '../../model/service-annotations.ts'
@@ -41,17 +39,17 @@ import { planBgp } from '../../plan/bgp.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { resolveFleetRoute } from '../../plan/fleet-routes.ts'
 import { planL2, runL2Election } from '../../plan/l2.ts'
-import { isIntentionallyNotAnnounced } from '../../plan/not-announced-reason.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
-import type { SkippedPlan } from '../../plan/skip-reason.ts'
 import type { CachedService } from '../service-cache.ts'
 import type { RunningSpeakers } from '../speaker-inventory.ts'
+import { IMPORT_POLICY_STEP } from './explain-objects.ts'
+import { listPoolSteps } from './explain-pool-choice.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
 import { collectNonServiceAddresses } from './non-service-addresses.ts'
 import { hasAddressAndPodSelector } from './service-backend-checks.ts'
 import { buildAnnouncementPlannerInput, ServiceDryRunner } from './service-dry-run.ts'
 import { buildServiceRow } from './status-and-doctor-responses.ts'
-import { suggestFix } from './suggest-fix.ts'
+import { findFix, formatFix } from './suggest-fix.ts'
 
 export const PODS_STEP_TITLE = 'Pods'
 /** Maximum number of nodes whose planned announcements `metallb explain` computes; a cluster may have thousands. */
@@ -85,10 +83,11 @@ export async function explainService(
     model !== null && (isServed || row.state === 'Pending') && !['Standby', 'AddressInUse'].includes(row.state)
   const canAllocate = findUnreadableReason(view, 'Namespace', 'AddressReservation', 'LastGoodConfig') === undefined
   const table = model && canAllocate ? await dryRun.buildAllocationTable(model) : null
-  const remediation =
+  const fix =
     mayChange && canAllocate && findUnreadableReason(view, 'Node', 'BGPPeer') === undefined
-      ? await suggestFix(view, service.key, dryRun)
+      ? await findFix(view, service.key, dryRun)
       : null
+  const remediation = fix && formatFix(fix, status.findings)
   const backends = backendsByService.get(service.key)
   const hasOtherEndpoints = isServed && backends?.pods.length === 0
   const networkSteps = buildClusterNetworkSteps(remediation?.addresses ?? row.addresses, networks)
@@ -100,7 +99,7 @@ export async function explainService(
       })
     : []
   return {
-    summary: [formatSummary(stripFixCommand(row)), ...(row.remarks ?? [])].join('; '),
+    ...summarize(row, status.findings),
     concerns: [`Service ${service.key}`, ...(networkSteps.length > 0 ? [`IPAddressPool ${row.pool}`] : [])],
     network: row,
     code: row.code,
@@ -111,7 +110,7 @@ export async function explainService(
       ...(isFleetManaged(service) ? [buildClustersStep(service, model, shared?.[0])] : []),
       ...(table ? listClaimSteps(service, table) : []),
       ...listReservationSteps(row.addresses, status.reservations ?? []),
-      ...(model && table ? [buildPoolStep(service, model, table)] : []),
+      ...(model && table ? listPoolSteps(service, model, table) : []),
       ...(model && service.ingress.length > 0
         ? buildPerNodeExplanationSteps(service, {
             endpoints,
@@ -128,8 +127,11 @@ export async function explainService(
       ...(row.state === 'Announced' && forwardingFacts.length > 0
         ? [{ title: 'Open connections', facts: forwardingFacts }]
         : []),
+      ...(row.announcers?.some(({ protocol }) => protocol === 'bgp') ? [IMPORT_POLICY_STEP] : []),
     ],
-    history: listRecentDecisions(service.key, history),
+    history: listRecentDecisions(service.key, history).filter(
+      ({ message }) => row.message === '' || !message.endsWith(row.message),
+    ),
     remediation: networkSteps.length === 0 ? remediation : null,
   }
 }
@@ -170,21 +172,34 @@ export function assumeEndpointsOnAllNodes(model: ConfigModel | null): readonly E
   return [...(model?.nodes.keys() ?? [])].map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
 }
 
-function formatSummary({ state, addresses, pool, message, announcers, check }: ServiceStatusRow): string {
+/** Returns the summary of a Service and, if a finding states its problem, a headline without that problem. */
+function summarize(row: ServiceStatusRow, findings: readonly Finding[]): Pick<Explanation, 'summary' | 'headline'> {
+  const format = (one: ServiceStatusRow) => [formatSummary(one), ...(row.remarks ?? [])].join('; ')
+  // A root cause replaces the Service's own finding, and takes over its severity.
+  const isStated = findings.some(
+    ({ code, severity, concerns }) =>
+      (code === row.code || severity === 'error') && concerns?.includes(`Service ${row.service}`),
+  )
+  const hasHeadline = isStated && row.message !== '' && row.state !== 'Standby'
+  return { summary: format(stripFixCommand(row)), ...(hasHeadline && { headline: format({ ...row, message: '' }) }) }
+}
+
+function formatSummary({ state, addresses, pool, message, announcers, check, code }: ServiceStatusRow): string {
+  const cause = message === '' ? '' : `: ${message}`
   const assigned = `${formatList(addresses)}${pool === null ? '' : ` from pool ${pool}`}`
   switch (state) {
     case 'Pending':
-      return `it has no address${message === '' ? ' yet' : `: ${message}`}`
+      return `it has no address${code === null ? ' yet' : cause}`
     case 'AddressInUse':
-      return `it has ${assigned}, but ${message}`
+      return `it has ${assigned}, but ${message || 'something else uses that address'}`
     case 'NotAnnounced':
-      return `it has ${assigned}, and no node announces it: ${message}`
+      return `it has ${assigned}, and no node announces it${cause}`
     case 'Conflict':
-      return `it has ${assigned}, and clients may reach another machine: ${message}`
+      return `it has ${assigned}, and clients ${code === 'addressUnresponsive' ? 'cannot reach it' : 'may reach another machine'}${cause}`
     case 'Standby':
-      return `it has ${assigned}, and other clusters serve it: ${message}`
+      return `it has ${assigned}, and other clusters serve it${cause}`
     case 'RequestRejected':
-      return `it keeps ${assigned}, and its current request was rejected: ${message}`
+      return `it keeps ${assigned}, and its current request was rejected${cause}`
     case 'Assigned':
       return `it has ${assigned}; ${announcers ? 'no speaker has reported announcing it yet' : 'the announcing node is not known here'}`
     case 'Announced':
@@ -217,7 +232,10 @@ function buildRequestStep(service: Service): ExplainStep {
         ? 'the Service requests no particular pool or address'
         : `the Service requests ${all.join(', ')}`,
     ),
-    ...findUnknownAnnotations(service, 3).map(({ message }) => buildFact(false, message)),
+    ...findUnknownAnnotations(service, 3).map(({ message }) => ({
+      ...buildFact(false, message),
+      restates: 'unknownAnnotation',
+    })),
   ]
   return { title: 'Request', facts }
 }
@@ -290,47 +308,10 @@ function listReservationSteps(
   return facts.length === 0 ? [] : [{ title: 'Reservations', facts }]
 }
 
-/**
- * Builds the step of `metallb explain` that evaluates each pool for the Service, in name order as the allocator does.
- */
-function buildPoolStep(service: Service, { pools }: ConfigModel, table: AllocationTable): ExplainStep {
-  const currentPool =
-    service.ingress.length > 0 ? service.annotations[`${ANNOTATION_PREFIX}ip-allocated-from-pool`] : undefined
-  const facts = pools.map((pool) => {
-    if (pool.name === currentPool)
-      return buildFact(true, `allocated ${formatList(service.ingress.map(({ ip }) => ip))}`, pool.name)
-    const reason = checkPoolEligibility(pool, service, table)
-    return buildFact(reason === null ? null : false, reason ?? 'could serve this Service, too', pool.name)
-  })
-  return { title: 'Pools', facts: facts.length === 0 ? [buildFact(false, 'there is no IPAddressPool')] : facts }
-}
-
-/**
- * Returns why a pool cannot allocate an address to the Service, or null if it can. The message is usually that of the
- * allocation error.
- */
-function checkPoolEligibility(pool: Pool, service: Service, table: AllocationTable): string | null {
-  const requestedPool = getAnnotation(service, 'address-pool') ?? ''
-  if (requestedPool !== '' && !table.poolNameMatches(requestedPool, pool.name))
-    return `the Service requests pool ${requestedPool}`
-  const { requested } = parseAllocationRequest(service, table)
-  if (requestedPool === '' && !pool.autoAssign && requested.ok && requested.ips.length === 0)
-    return 'has autoAssign off, and the Service does not name it'
-  const mismatch = checkServiceAllocation(pool, service)
-  if (mismatch !== null) return `${mismatch}; it is for ${describeServiceAllocation(pool)}`
-  const withPool = {
-    ...service,
-    ingress: [],
-    annotations: { ...service.annotations, [`${ANNOTATION_PREFIX}address-pool`]: pool.name },
-  }
-  const found = findAllocation(table, parseAllocationRequest(withPool, table))
-  return found.ok ? null : found.error.message
-}
-
 type NodeStepContext = Readonly<{
   endpoints: readonly Endpoint[]
   clusterState: ClusterState
-  row: Pick<ServiceStatusRow, 'pool' | 'announcers'>
+  row: Pick<ServiceStatusRow, 'pool' | 'announcers'> & Partial<Pick<ServiceStatusRow, 'state' | 'code'>>
   speakers: RunningSpeakers | null
   sessions: readonly BgpSessionStatusRow[]
   unreadable: UnreadableInputs
@@ -385,17 +366,22 @@ export function buildPerNodeExplanationSteps(service: Service, context: NodeStep
   const remaining = { ...clusterState, speakers: clusterState.speakers.difference(skipped) }
   const layer2 = nodes.map((node): ExplainFact => {
     const plan = planL2(service, endpoints, { clusterState: remaining, node })
-    const hasProblem = !plan.announce && plan.outrankedBy === undefined && needsAttention(plan)
-    if (!plan.announce) return skipped.get(node) ?? buildFact(hasProblem ? false : null, plan.message, node)
+    if (!plan.announce) {
+      const hasNoOwner = plan.reason === 'notOwner' && plan.outrankedBy === undefined
+      return (
+        skipped.get(node) ?? buildSkipFact(node, hasNoOwner ? { ...plan, reason: row.code ?? plan.reason } : plan, row)
+      )
+    }
     const planned = buildAnnouncingFact(node, 'answer ARP and NDP requests', isReported('layer2', node))
     return planned.ok === false ? { ...planned, text: planned.text + formatSpeakerFindings(node, speakers) } : planned
   })
   const bgp = nodes.map((node): ExplainFact => {
     const plan = planBgp(service, endpoints, { clusterState, node })
-    if (!plan.announce) return buildFact(needsAttention(plan) ? false : null, plan.message, node)
+    if (!plan.announce) return buildSkipFact(node, plan, row)
     const formatSessionState = (peer: string) => {
       const down = sessions.find((one) => one.node === node && one.peer === peer && one.state !== 'Established')
-      return down ? ` (${[down.state, down.message].filter(Boolean).join(': ')})` : ''
+      const reason = row.code === 'noSession' ? '' : down?.message
+      return down ? ` (${[down.state, reason].filter(Boolean).join(': ')})` : ''
     }
     const routes = new Set(
       plan.routes.map(({ peer, route }) => `${formatCidr(route.prefix)} to ${peer}${formatSessionState(peer)}`),
@@ -410,12 +396,14 @@ export function buildPerNodeExplanationSteps(service: Service, context: NodeStep
   ]
 }
 
-/**
- * Returns whether the reason why a node does not announce a Service needs the user's attention. It does not if the
- * Service is intentionally unannounced or its address is shared by several clusters.
- */
-function needsAttention({ reason }: SkippedPlan): boolean {
-  return reason !== 'sharedByClusters' && !isIntentionallyNotAnnounced(reason)
+/** Builds the line for a node that does not announce a Service. That is a fault only if it is why no node does. */
+function buildSkipFact(
+  node: string,
+  { reason, message }: Readonly<{ reason: string; message: string }>,
+  { state, code }: NodeStepContext['row'],
+): ExplainFact {
+  const isCause = state === 'NotAnnounced' && reason === code
+  return isCause ? { ...buildFact(false, message, node), restates: reason } : buildFact(null, message, node)
 }
 
 /**

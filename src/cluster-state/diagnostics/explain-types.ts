@@ -24,7 +24,10 @@ export type ExplainContext = ExplainInputs & Readonly<{ status: StatusResponse }
  * only if there are findings. If `network` is set, the response also includes what speakers found about the network of
  * that pool, restricted to the nodes in `announcers` if they are given.
  */
-export type Explanation = Pick<ExplainResponse, 'summary' | 'code' | 'since' | 'steps' | 'history' | 'remediation'> &
+export type Explanation = Pick<
+  ExplainResponse,
+  'summary' | 'headline' | 'code' | 'since' | 'steps' | 'history' | 'remediation'
+> &
   Readonly<{ concerns: readonly string[]; network?: ExplainedObjectPool | undefined }>
 
 /** The pool of the object that `metallb explain` describes and, optionally, the nodes that announce its addresses. */

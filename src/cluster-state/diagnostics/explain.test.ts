@@ -114,13 +114,7 @@ const listFacts = ({ steps }: ExplainResponse) =>
 test('explain lists why each pool was skipped for a Service without an address', async () => {
   const response = await runExplain('service', 'shop/b')
   assert.deepEqual(listFacts(response).slice(1), [
-    [
-      'Pools',
-      [
-        'false lan: has no free address',
-        'null vip: has autoAssign off, and the Service does not name it',
-      ],
-    ],
+    ['Pools', ['false lan: has no free address', 'null vip: has autoAssign off, and the Service does not name it']],
   ])
 })
 
@@ -399,7 +393,10 @@ test('explain names the holder of an address in another namespace but does not s
 
 test('explain marks no fault for a healthy Service beside a pool with autoAssign off', async () => {
   const { steps } = await runExplain('service', 'shop/a')
-  assert.deepEqual(steps.flatMap(({ facts }) => facts.filter(({ ok }) => ok === false)), [])
+  assert.deepEqual(
+    steps.flatMap(({ facts }) => facts.filter(({ ok }) => ok === false)),
+    [],
+  )
 })
 
 test('explain speaks of no requested pool for a Service that requests only an address', async () => {
@@ -418,5 +415,8 @@ test('explain shows the error of a BGPPeer that is not in use', async () => {
 test('explain shows an ineffective restriction for the Services of its pool', async () => {
   const objects = [...OBJECTS, buildL2Advertisement('edge', { ipAddressPools: ['lan'], interfaces: ['eth1'] })]
   const { findings } = await runExplain('service', 'a', { objects })
-  assert.deepEqual(findings.map(({ code, severity }) => `${severity} ${code}`), ['warning ineffectiveRestriction'])
+  assert.deepEqual(
+    findings.map(({ code, severity }) => `${severity} ${code}`),
+    ['warning ineffectiveRestriction'],
+  )
 })

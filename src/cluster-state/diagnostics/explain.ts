@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the response of `metallb explain` for a Service, address, pool, BGP peer or node. */
 
-import { EXPLAINED_KINDS, type ExplainedKind, type ExplainResponse } from '../../diagnostics/explain-response.ts'
-import { type Finding, getAffectedObjectNames } from '../../diagnostics/finding.ts'
+import {
+  EXPLAINED_KINDS,
+  type ExplainedKind,
+  type ExplainResponse,
+  type ExplainStep,
+} from '../../diagnostics/explain-response.ts'
+import { type Finding, getAffectedObjectNames, needsAttention } from '../../diagnostics/finding.ts'
 import { findClosestMatch } from '../../lib/did-you-mean.ts'
 import { formatList, getNames, quoteUserString } from '../../model/message-format.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import type { CachedService, OtherClassService } from '../service-cache.ts'
-import { explainAddress, explainNode, explainPeer, explainPool } from './explain-objects.ts'
+import { explainAddress, explainInvalidObject, explainNode, explainPeer, explainPool } from './explain-objects.ts'
 import { explainNonLoadBalancer, explainOtherClassService } from './explain-other-class-service.ts'
 import { explainService } from './explain-service.ts'
 import type { ExplainContext, ExplainedObjectPool, ExplainInputs, Explanation } from './explain-types.ts'
@@ -33,17 +38,30 @@ export async function explain(inputs: ExplainInputs, { kind, name, nowMs }: Expl
     (finding) =>
       finding.concerns?.some((one) => concernedObjects.has(one)) || (network && concernsPoolNetwork(finding, network)),
   )
-  return { ...common, found: true, ...rest, isUnhealthy: findings.length > 0, findings }
+  const isUnhealthy = findings.some(needsAttention)
+  return {
+    ...common,
+    found: true,
+    ...rest,
+    steps: isUnhealthy ? rest.steps : clearFaults(rest.steps),
+    isUnhealthy,
+    findings,
+  }
+}
+
+/** Makes every unfavorable fact neutral. Only the doctor checks decide whether something is a fault. */
+function clearFaults(steps: readonly ExplainStep[]): readonly ExplainStep[] {
+  return steps.map((step) => ({ ...step, facts: step.facts.map((fact) => ({ ...fact, ok: fact.ok || null })) }))
 }
 
 /**
- * Returns whether a problem that a speaker reports about its node's networks concerns the pool being explained and, if
- * announcing nodes are given, one of those nodes.
+ * Returns whether a finding names the pool being explained and, if it is about nodes and announcing nodes are given, one
+ * of those nodes.
  */
 function concernsPoolNetwork(finding: Finding, { pool, announcers }: ExplainedObjectPool): boolean {
   if (pool === null || !finding.pools?.includes(pool)) return false
   const nodes = new Set(getAffectedObjectNames(finding, 'Node'))
-  return announcers?.some(({ node }) => nodes.has(node)) ?? true
+  return nodes.size === 0 || (announcers?.some(({ node }) => nodes.has(node)) ?? true)
 }
 
 const EMPTY_RESPONSE = {
@@ -79,12 +97,20 @@ async function buildExplanation(
     case 'pool': {
       const pools = model?.pools ?? []
       const pool = pools.find((one) => one.name === name)
-      return pool ? explainPool(pool, context) : formatNotFound('IPAddressPool in use', name, getNames(pools))
+      if (pool) return explainPool(pool, context)
+      return (
+        explainInvalidObject({ kind: 'IPAddressPool', name }, context) ??
+        formatNotFound('IPAddressPool in use', name, getNames(pools))
+      )
     }
     case 'peer': {
       const peers = model?.peers ?? []
       const peer = peers.find((one) => one.name === name)
-      return peer ? explainPeer(peer, context) : formatNotFound('BGPPeer in use', name, getNames(peers))
+      if (peer) return explainPeer(peer, context)
+      return (
+        explainInvalidObject({ kind: 'BGPPeer', name }, context) ??
+        formatNotFound('BGPPeer in use', name, getNames(peers))
+      )
     }
     case 'node': {
       const node = model?.nodes.get(name)
@@ -118,5 +144,5 @@ function formatNotFound(what: string, name: string, names: readonly string[]): s
   const none = `there is no ${what} with the name ${quoteUserString(name)}`
   const suggestion = findClosestMatch(name, names)
   if (suggestion !== undefined) return `${none}; did you mean ${suggestion}?`
-  return names.length === 0 ? `${none}, nor any other` : `${none}; there are ${formatList(names.toSorted())}`
+  return names.length === 0 ? none : `${none}; there are ${formatList(names.toSorted())}`
 }

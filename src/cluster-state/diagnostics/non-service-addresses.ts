@@ -31,6 +31,7 @@ export async function collectNonServiceAddresses(
   const services = Iterator.from(view.services.values()).map(({ service }) => service)
   return {
     taken: listInfrastructureAddresses(view.getExcludedAddresses(), services),
+    answered: [...view.getExcludedAddresses().values()].filter(({ kind, isWeak }) => kind === 'hint' && !isWeak),
     networks: findClusterNetworks([...view.configuration.objects, ...cidrs]),
   }
 }

@@ -50,7 +50,7 @@ test('status, explain address and the UI show retained addresses, reserved addre
   ])
   assert.equal(
     explainAddress('192.0.2.1', { ...sources, status, history: { findEntries: () => [] } }).summary,
-    `it is of pool p, and no Service has it; it is ${retained}`,
+    `it is in pool p, and no Service has it; it is ${retained}`,
   )
   const cells = status.pools
     .flatMap((row) => buildPoolBlocks(row, indexUsedAddresses(status.services, null, status.reservations)))

@@ -63,6 +63,10 @@ export class ServiceDryRunner {
     this.#input = input
   }
 
+  get endpoints(): readonly Endpoint[] {
+    return this.#input.endpoints
+  }
+
   /**
    * Returns an allocation table for the given pools that contains the addresses of all Services except the one that the
    * dry run evaluates.

@@ -51,7 +51,11 @@ async function findFixForWeb(objects: readonly KubeObject[]): Promise<Fix | null
   await controller.start()
   const { view } = controller
   const endpoints = [{ nodeName: 'inner', canServe: true, addresses: 1 }]
-  const fix = await findFix(view, 'shop/web', new ServiceDryRunner({ view, key: 'shop/web', endpoints, speakers: null }))
+  const fix = await findFix(
+    view,
+    'shop/web',
+    new ServiceDryRunner({ view, key: 'shop/web', endpoints, speakers: null }),
+  )
   await controller.stop()
   return fix
 }
@@ -65,7 +69,12 @@ function formatRestrictions({ spec }: KubeObject): string {
 test('findFix keeps every restriction, and the requested pool', async () => {
   const editedKinds = new Set<string>()
   const property = fc.asyncProperty(CLUSTER, async ({ advertisements, pool, annotations, externalTrafficPolicy }) => {
-    const spec = { type: 'LoadBalancer', ports: [{ port: 80 }], loadBalancerSourceRanges: ['10.0.0.0/8'], externalTrafficPolicy }
+    const spec = {
+      type: 'LoadBalancer',
+      ports: [{ port: 80 }],
+      loadBalancerSourceRanges: ['10.0.0.0/8'],
+      externalTrafficPolicy,
+    }
     const existing = advertisements.map((fields, index) => buildL2Advertisement(`ad-${index}`, fields))
     const fix = await findFixForWeb([
       buildPoolObject('private', ['192.0.2.0/28'], pool),
@@ -81,7 +90,8 @@ test('findFix keeps every restriction, and the requested pool', async () => {
       const after = formatRestrictions(applyObjectEdit(edit))
       assert.ok(before.length === 0 || before.map(formatRestrictions).includes(after), JSON.stringify(edit))
     }
-    if (fix && 'metallb.io/address-pool' in annotations) assert.match(fix.outcome.service.ingress[0]?.ip ?? '', /^192\.0\.2\./)
+    if (fix && 'metallb.io/address-pool' in annotations)
+      assert.match(fix.outcome.service.ingress[0]?.ip ?? '', /^192\.0\.2\./)
   })
   await fc.assert(property, { numRuns: 150, seed: 1 })
   assert.deepEqual([...editedKinds].toSorted(), ['L2Advertisement', 'Service', 'new L2Advertisement'])

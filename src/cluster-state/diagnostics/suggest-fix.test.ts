@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Finding } from '../../diagnostics/finding.ts'
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -12,6 +12,7 @@ import {
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import { Controller } from '../../controller/controller.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
 import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
@@ -190,7 +191,13 @@ END`,
   },
   {
     name: 'a node selector is misspelled',
-    objects: [LAN, buildL2Advertisement('a', selectHost('node1')), HERE, buildNodeObject('node-2'), buildService('web')],
+    objects: [
+      LAN,
+      buildL2Advertisement('a', selectHost('node1')),
+      HERE,
+      buildNodeObject('node-2'),
+      buildService('web'),
+    ],
     expected: [formatAdvertisementPatch(selectHost('node-1'))],
   },
   {
@@ -205,7 +212,12 @@ END`,
   },
   {
     name: 'a restricted advertisement names an unknown pool',
-    objects: [LAN, buildL2Advertisement('a', { ipAddressPools: ['old'], interfaces: ['eth1'] }), HERE, buildService('web')],
+    objects: [
+      LAN,
+      buildL2Advertisement('a', { ipAddressPools: ['old'], interfaces: ['eth1'] }),
+      HERE,
+      buildService('web'),
+    ],
     expected: [
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
@@ -240,12 +252,23 @@ END`,
   },
   {
     name: 'a pool of public addresses is full',
-    objects: [buildPoolObject('wan', ['11.0.0.1/32']), buildL2Advertisement('all'), HERE, buildService('a'), buildService('web')],
+    objects: [
+      buildPoolObject('wan', ['11.0.0.1/32']),
+      buildL2Advertisement('all'),
+      HERE,
+      buildService('a'),
+      buildService('web'),
+    ],
     expected: [],
   },
   {
     name: 'the only pool with a free address has a warning',
-    objects: [buildPoolObject('lan', ['192.0.2.1/32'], { autoAssign: false }), buildL2Advertisement('all'), HERE, buildService('web')],
+    objects: [
+      buildPoolObject('lan', ['192.0.2.1/32'], { autoAssign: false }),
+      buildL2Advertisement('all'),
+      HERE,
+      buildService('web'),
+    ],
     findings: [{ code: 'poolOutsideNetworks', severity: 'warning', message: '', fix: '', pools: ['lan'] }],
     expected: ['kubectl annotate -n shop service web --overwrite metallb.io/address-pool=lan'],
     caution:

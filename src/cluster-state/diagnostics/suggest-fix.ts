@@ -2,11 +2,18 @@
 /** Searches with dry runs for the smallest change that gives a Service an address and an announcing node. */
 
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
 import {
   type FixCandidate,
   generateAnnotationTypoFixes,
   generateFixCandidates,
 } from '../../diagnostics/fix-candidates.ts'
+import {
+  type FixPolicyContext,
+  keepsRestrictions,
+  listPoolCautions,
+  staysInRequestedPool,
+} from '../../diagnostics/fix-policy.ts'
 import { applyObjectEdit, formatKubectlCommand } from '../../diagnostics/suggested-object-edit.ts'
 import { getObjectKey } from '../../lib/kube-object.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
@@ -22,23 +29,26 @@ const MAX_CHANGES = 3
 
 type EvaluatedFix = Readonly<{ proposal: FixCandidate; outcome: DryRunResult }>
 
-/**
- * Returns the commands that would get the Service an address and an announcer, or null if no change is needed or no
- * known change helps.
- */
-export async function suggestFix(
-  { services, configuration }: Pick<ClusterView, 'configuration' | 'services'>,
+type FixSources = Pick<ClusterView, 'configuration' | 'services'>
+type DryRunner = Pick<ServiceDryRunner, 'evaluate' | 'endpoints'>
+
+/** The edits that together fix a Service, and the result of their dry run. */
+export type Fix = Readonly<{ edits: readonly FixCandidate[]; outcome: DryRunResult }>
+
+/** Returns the edits that would get the Service an address and an announcer, or null if none is needed or helps. */
+export async function findFix(
+  { services, configuration }: FixSources,
   key: string,
-  dryRun: Pick<ServiceDryRunner, 'evaluate'>,
-): Promise<ExplainResponse['remediation']> {
+  dryRun: DryRunner,
+): Promise<Fix | null> {
   const entry = services.get(key)
   let current = await dryRun.evaluate([])
   if (!entry || !current) return null
   if (rankResult(current) === RANK_HEALTHY) {
     // The Service works, but a misspelled annotation may keep it from getting what was intended.
-    for (const proposal of generateAnnotationTypoFixes(entry).filter(isCopyable)) {
+    for (const proposal of generateAnnotationTypoFixes(entry).filter((edit) => isPermitted(edit, configuration))) {
       const outcome = await dryRun.evaluate([proposal])
-      if (outcome && rankResult(outcome) === RANK_HEALTHY) return formatFix([proposal], outcome)
+      if (outcome && rankResult(outcome) === RANK_HEALTHY) return { edits: [proposal], outcome }
     }
   }
   const chosen: FixCandidate[] = []
@@ -48,18 +58,20 @@ export async function suggestFix(
     chosen.push(found.proposal)
     current = found.outcome
   }
-  return chosen.length === 0 ? null : formatFix(chosen, current)
+  return chosen.length === 0 ? null : { edits: chosen, outcome: current }
 }
 
-function formatFix(
-  chosen: readonly FixCandidate[],
-  { service, announcer }: DryRunResult,
-): ExplainResponse['remediation'] {
+/** Formats a fix as commands, with what to check before running them. `findings` are those of the whole cluster. */
+export function formatFix({ edits, outcome }: Fix, findings: readonly Finding[]): ExplainResponse['remediation'] {
+  const { service, announcer } = outcome
   const addresses = service.ingress.map(({ ip }) => ip)
-  const announcerClause = announcer === null ? '' : `, and ${announcer} announces it`
-  const outcome = `Verified in a dry run: the Service then has ${addresses.join(' and ')}${announcerClause}.`
-  const message = [...chosen.flatMap(({ caution }) => caution || []), outcome].join('\n')
-  return { message, fix: chosen.map(formatKubectlCommand).join('\n'), addresses }
+  const announcerClause = announcer === null ? ', but no node announces it yet' : `, and ${announcer} announces it`
+  const message = [
+    ...edits.flatMap(({ caution }) => caution || []),
+    ...listPoolCautions(outcome, findings),
+    `Verified in a dry run: the Service then has ${addresses.join(' and ')}${announcerClause}.`,
+  ].join('\n')
+  return { message, fix: edits.map(formatKubectlCommand).join('\n'), addresses }
 }
 
 const RANK_HEALTHY = 2
@@ -85,7 +97,7 @@ type SearchState = Readonly<{
   entry: CachedService
   current: DryRunResult
   chosen: readonly FixCandidate[]
-  dryRun: Pick<ServiceDryRunner, 'evaluate'>
+  dryRun: DryRunner
 }>
 
 /**
@@ -103,18 +115,20 @@ async function findBestNextFix({
   const objects = [...configuration.objects.filter((object) => !changed.has(getObjectKey(object))), ...changed.values()]
   const object = changed.get(getObjectKey(entry.object)) ?? entry.object
   let partialFix: EvaluatedFix | null = null
-  for (const proposal of generateFixCandidates({
-    ...current,
-    object,
-    objects,
-    namespace: configuration.namespace,
-  }).filter(isCopyable)) {
+  const context = { objects, namespace: configuration.namespace }
+  const candidates = generateFixCandidates({ ...current, ...context, object, endpoints: dryRun.endpoints })
+  for (const proposal of candidates.filter((edit) => isPermitted(edit, context))) {
     const outcome = await dryRun.evaluate([...chosen, proposal])
-    if (!outcome || rankResult(outcome) <= rankResult(current) || !keepsAddresses(current, outcome)) continue
+    if (!outcome || rankResult(outcome) <= rankResult(current)) continue
+    if (!keepsAddresses(current, outcome) || !staysInRequestedPool(current, outcome)) continue
     if (rankResult(outcome) === RANK_HEALTHY) return { proposal, outcome }
     partialFix ??= { proposal, outcome }
   }
   return partialFix
+}
+
+function isPermitted(edit: FixCandidate, context: FixPolicyContext): boolean {
+  return isCopyable(edit) && keepsRestrictions(edit, context)
 }
 
 /**

@@ -27,6 +27,7 @@ type WebhookRouteDeps = Readonly<{
   namespace: string
   log: Log
   getImpactWarnings(change: ConfigObjectChange): readonly string[]
+  getLintWarnings?: (object: KubeObject) => readonly string[]
   validateReservation?: (object: KubeObject) => AdmissionDecision
   getExcludedAddresses?: () => Promise<InfrastructureAddresses>
 }>
@@ -55,7 +56,8 @@ export function createWebhookRoute(path: string, isSecretPath: boolean, context:
     if (!isSecretPath) return { denial, warnings }
     const overlaps = denial ? [] : await listOverlapWarnings(request, context, compute)
     const impacts = denial ? [] : await compute(() => listImpactWarnings(request, context))
-    const decision = { denial, warnings: [...warnings, ...overlaps, ...impacts] }
+    const lints = denial ? [] : await compute(() => listLintWarnings(request, context))
+    const decision = { denial, warnings: [...warnings, ...overlaps, ...lints, ...impacts] }
     logDecision(log, { rule, request, decision })
     return decision
   }
@@ -89,6 +91,12 @@ async function listOverlapWarnings(
       ? Array.from(lintPoolOverlaps(structure.object, excluded).take(MAX_WARNINGS), formatAdmissionProblem)
       : []
   })
+}
+
+function listLintWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {
+  if (!object || isDeepStrictEqual(object.spec, oldObject?.spec ?? null)) return []
+  const structure = validateAgainstCrdSchema(object)
+  return (structure.ok && context.getLintWarnings?.(structure.object)) || []
 }
 
 function listImpactWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {

@@ -48,6 +48,8 @@ export type WebhooksOptions = Readonly<{
    * Returns admission warnings about what running Services would lose through a change to a pool or an advertisement.
    */
   getImpactWarnings: (change: ConfigObjectChange) => readonly string[]
+  /** Returns admission warnings about an object that is valid but probably a mistake. */
+  getLintWarnings?: (object: KubeObject) => readonly string[]
   /** Returns the admission decision for an AddressReservation. */
   validateReservation?: (object: KubeObject) => AdmissionDecision
   /** Returns the addresses and networks that no pool should contain. */

@@ -42,7 +42,12 @@ export const SERVICE_CHECKS: readonly DoctorCheck[] = [
     group: 'services',
     subject: 'Unallocated use of pool addresses',
     inputs: ['AddressReservation'],
-    run: ({ addressConflicts }) => summarizeServices(addressConflicts),
+    run: ({ addressConflicts }) => summarizeServices(addressConflicts.filter(({ code }) => code !== 'otherClass')),
+  },
+  {
+    group: 'services',
+    subject: 'Load balancer classes',
+    run: ({ addressConflicts }) => summarizeServices(addressConflicts.filter(({ code }) => code === 'otherClass')),
   },
   {
     group: 'services',

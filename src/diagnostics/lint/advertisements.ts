@@ -8,6 +8,7 @@ import { formatList } from '../../model/message-format.ts'
 import { haveCommonNode } from '../../model/node.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
+import { lintIneffectiveRestrictions } from './ineffective-restrictions.ts'
 import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
 
 type PoolSelection = Pick<L2AdvertisementSpec, 'ipAddressPools' | 'ipAddressPoolSelectors'>
@@ -24,6 +25,7 @@ export function* lintAdvertisements(context: LintContext): Generator<Problem> {
     }
   }
   yield* lintPeers(context)
+  yield* lintIneffectiveRestrictions(context)
 }
 
 /**
@@ -95,7 +97,7 @@ function* warnNoPeer(object: KubeObject, context: LintContext): Generator<Proble
     yield buildLintWarning(object, { field: 'metadata.name', code, message })
   } else if (targeted.length > 0 && readable.length === targeted.length) {
     const field = peers.length === 0 ? 'metadata.name' : 'spec.peers'
-    const message = `no node that this selects has a session with BGPPeer ${formatList(targeted)}; make their nodeSelectors meet`
+    const message = `no node that this selects has a session with BGPPeer ${formatList(targeted)}; make their nodeSelectors select a common node`
     yield buildLintWarning(object, { field, code, message })
   }
 }

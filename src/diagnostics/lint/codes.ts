@@ -15,6 +15,7 @@ export const LINT_CODES = [
   'unknownLabel',
   'selectsNoNode',
   'ineffectiveExclusion',
+  'ineffectiveRestriction',
   'poolNotShared',
   'sharedPoolAutoAssign',
   'needsBgp',

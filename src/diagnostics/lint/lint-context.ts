@@ -30,6 +30,8 @@ export type LintContext = Readonly<{
   networks: readonly ClusterNetwork[]
   /** Infrastructure addresses that no pool should contain. */
   taken: readonly ExcludedAddress[]
+  /** Addresses for which other hosts have answered probes. */
+  answered?: readonly ExcludedAddress[]
   /**
    * The resource kinds for which the lint input has an invalid object. An object of one of these kinds that seems to be
    * missing may only be invalid.
@@ -44,7 +46,7 @@ export type LintRule = (subject: LintContext) => Iterable<Problem>
  * Code of a lint warning. It is either specific to linting, or the code of an allocation error or member cluster
  * problem with the same meaning.
  */
-export type WarningCode = LintCode | AllocationErrorCode | MemberProblemCode
+export type WarningCode = LintCode | AllocationErrorCode | MemberProblemCode | 'poolOutsideNetworks'
 
 export type LintWarningDetails = Diagnostic<WarningCode> & Readonly<{ field: string }>
 
@@ -54,7 +56,7 @@ export function buildLintWarning(object: KubeObject, details: LintWarningDetails
 }
 
 /** Returns the valid metallb.io objects of one kind, in any API version. */
-export function listMetallbObjects({ objects }: LintContext, kind: string): readonly KubeObject[] {
+export function listMetallbObjects({ objects }: Pick<LintContext, 'objects'>, kind: string): readonly KubeObject[] {
   return objects.filter((object) => object.kind === kind && object.apiVersion.startsWith('metallb.io/'))
 }
 

@@ -28,7 +28,9 @@ type Path = readonly (string | number)[]
 type LabelValues = ReadonlyMap<string, ReadonlySet<string>>
 
 /** Yields the lint warnings for the node selectors in MetalLB resources, ordered by kind and then by input order. */
-export function* lintNodeSelectors(context: LintContext): Generator<Problem> {
+export function* lintNodeSelectors(
+  context: Pick<LintContext, 'draft' | 'objects' | 'invalidKinds'>,
+): Generator<Problem> {
   const { nodes } = context.draft.model
   if (nodes.size === 0 || context.invalidKinds.has('Node')) return
   const labels = collectLabelValues(nodes)

@@ -26,6 +26,8 @@ import { buildLintWarning, type ClusterNetwork } from './lint-context.ts'
 export type InfrastructureAddresses = Readonly<{
   taken: readonly ExcludedAddress[]
   networks: readonly ClusterNetwork[]
+  /** Addresses for which other hosts have answered probes. They cause no warning, but are never proposed. */
+  answered?: readonly ExcludedAddress[]
 }>
 
 /**
@@ -40,14 +42,16 @@ const MAX_SUGGESTED_RANGES = 12
  */
 export function* lintPoolOverlaps(
   object: KubeObject,
-  { taken, networks }: InfrastructureAddresses,
+  { taken, networks, answered = [] }: InfrastructureAddresses,
   pool: Pool = parsePool(object, new Map(), new ProblemCollector('').forObject(toObjectRef(object))).pool,
 ): Generator<Problem> {
   for (const block of pool.blocks) {
     const field = getAddressFieldPath(block, object)
     const inside = findUsedAddresses(block, pool, taken)
-    if (inside.length > 0)
-      yield buildLintWarning(object, { field, code: 'poolOverlapsNode', message: formatOverlapMessage(block, inside) })
+    if (inside.length > 0) {
+      const message = formatOverlapMessage(block, inside, findUsedAddresses(block, pool, [...taken, ...answered]))
+      yield buildLintWarning(object, { field, code: 'poolOverlapsNode', message })
+    }
     const overlapping = networks.filter(({ range }) => doRangesOverlap(block.range, range))
     for (const [use, group] of Map.groupBy(overlapping, (network) => network.use)) {
       const texts = formatList([...new Set(group.map(({ text }) => text))])
@@ -110,12 +114,16 @@ function splitRangeAround(range: IpRange, inside: readonly ExcludedAddress[]): r
   return subtractRanges(range, holes).map(formatRange)
 }
 
-function formatOverlapMessage({ text, range }: AddressBlock, inside: readonly ExcludedAddress[]): string {
+function formatOverlapMessage(
+  { text, range }: AddressBlock,
+  inside: readonly ExcludedAddress[],
+  omitted: readonly ExcludedAddress[],
+): string {
   const machinesFirst = inside.toSorted((a, b) => Number(a.kind === 'network') - Number(b.kind === 'network'))
-  const ranges = splitRangeAround(range, inside)
+  const ranges = splitRangeAround(range, omitted)
   const more = ranges.length > MAX_SUGGESTED_RANGES ? ` and ${ranges.length - MAX_SUGGESTED_RANGES} more ranges` : ''
   const hint =
     ranges.length === 0 ? 'choose other addresses' : `write ${ranges.slice(0, MAX_SUGGESTED_RANGES).join(', ')}${more}`
   const details = joinClauses(machinesFirst.map(describeExcludedAddress), '; ')
-  return `${quoteUserString(text)} contains addresses in use, which a Service only gets if it requests them (${details}); ${hint} instead`
+  return `${quoteUserString(text)} contains addresses in use, which a Service only gets if it requests them (${details}); ${hint} instead${ranges.length === 0 ? '' : ', without what DHCP or other hosts use'}`
 }

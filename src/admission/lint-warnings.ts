@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Warns when an object is applied that is valid, but will probably not do what its author wants. */
+import { lintIneffectiveRestrictions } from '../diagnostics/lint/ineffective-restrictions.ts'
+import { buildLintWarning } from '../diagnostics/lint/lint-context.ts'
+import { lintNodeSelectors } from '../diagnostics/lint/node-selectors.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import { getObjectKey, getObjectRefKey, type KubeObject } from '../lib/kube-object.ts'
+import { loadConfig } from '../model/load-config.ts'
+import { formatList } from '../model/message-format.ts'
+import { doesPoolOverlapNetwork } from '../model/pool.ts'
+import { type Cidr, formatCidr } from '../net/prefix.ts'
+import { formatAdmissionProblem } from './validate.ts'
+
+/** The cached configuration objects and Nodes, and the networks that the speakers report for their nodes. */
+export type AdmissionLintInput = Readonly<{
+  objects: readonly KubeObject[]
+  namespace: string
+  nodeNetworks: readonly Cidr[]
+}>
+
+const LINTED_KINDS = new Set(['IPAddressPool', 'L2Advertisement', 'BGPAdvertisement', 'BGPPeer'])
+const MAX_WARNINGS = 10
+
+/** Returns the warnings about an applied object, and those that it newly causes in other objects. */
+export function buildLintWarnings(object: KubeObject, input: AdmissionLintInput): readonly string[] {
+  if (object.metadata.namespace !== input.namespace || !LINTED_KINDS.has(object.kind)) return []
+  const key = getObjectKey(object)
+  const objects = [...input.objects.filter((other) => getObjectKey(other) !== key), object]
+  const after = lint({ ...input, objects })
+  const isOwn = (problem: Problem) => getObjectRefKey(problem.object) === key
+  const before = new Set(after.every(isOwn) ? [] : lint(input).map(formatAdmissionProblem))
+  return after
+    .filter((problem) => isOwn(problem) || !before.has(formatAdmissionProblem(problem)))
+    .slice(0, MAX_WARNINGS)
+    .map(formatAdmissionProblem)
+}
+
+function lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): readonly Problem[] {
+  const context = { draft: loadConfig(objects, { namespace }), objects, invalidKinds: new Set<string>() }
+  const { pools, l2ByPool } = context.draft.model
+  const outside = pools.flatMap((pool) => {
+    const networks = nodeNetworks.filter(({ family }) => pool.blocks.some(({ range }) => range.family === family))
+    const object = objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === pool.name)
+    if (!object || !l2ByPool.has(pool.name) || networks.length === 0) return []
+    if (networks.some((network) => doesPoolOverlapNetwork(pool, network))) return []
+    const message = `this Layer 2 pool is in no known network of the nodes (${formatList(networks.map(formatCidr))}); use addresses from there, unless your router has a route to the pool`
+    return buildLintWarning(object, { field: 'spec.addresses', code: 'poolOutsideNetworks', message })
+  })
+  return [...lintNodeSelectors(context), ...lintIneffectiveRestrictions(context), ...outside]
+}

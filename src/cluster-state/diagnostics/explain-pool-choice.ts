@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Explains for each pool why a Service has or does not have an address from it. */
+import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
+import { findAllocation } from '../../ipam/allocate.ts'
+import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
+import type { AllocationTable } from '../../ipam/allocation-table.ts'
+import { checkServiceAllocation, describeServiceAllocation } from '../../ipam/pool-selection.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import { formatList } from '../../model/message-format.ts'
+import type { Pool } from '../../model/pool.ts'
+import type { Service } from '../../model/service.ts'
+import { ANNOTATION_PREFIX, getAnnotation } from '../../model/service-annotations.ts'
+
+/**
+ * Returns the step that evaluates each pool for the Service, in name order as the allocator does. A pool is at fault
+ * only if the Service has no address and would get one from that pool if the pool had one for it.
+ */
+export function listPoolSteps(
+  service: Service,
+  { pools }: ConfigModel,
+  table: AllocationTable,
+): readonly ExplainStep[] {
+  const isPending = service.ingress.length === 0
+  const currentPool = isPending ? undefined : service.annotations[`${ANNOTATION_PREFIX}ip-allocated-from-pool`]
+  const facts = pools.map((pool): ExplainFact => {
+    const subject = pool.name
+    if (subject === currentPool)
+      return { ok: true, subject, text: `allocated ${formatList(service.ingress.map(({ ip }) => ip))}` }
+    const mismatch = explainMismatch(pool, service, table)
+    if (mismatch !== null) return { ok: null, subject, text: mismatch }
+    const error = tryPool(pool, service, table)
+    if (!error) return { ok: null, subject, text: `could serve this Service${isPending ? '' : ', too'}` }
+    // The message of an exhausted pool speaks of the request that `tryPool` has made up.
+    if (error.code === 'poolExhausted') return { ok: isPending ? false : null, subject, text: 'has no free address' }
+    return isPending
+      ? { ok: false, subject, text: error.message, restates: error.code }
+      : { ok: null, subject, text: error.message }
+  })
+  return facts.length === 0 ? [] : [{ title: 'Pools', facts }]
+}
+
+/** Returns why a pool is not meant for the Service, or null if it is. */
+function explainMismatch(pool: Pool, service: Service, table: AllocationTable): string | null {
+  const requestedPool = getAnnotation(service, 'address-pool') ?? ''
+  if (requestedPool !== '' && !table.poolNameMatches(requestedPool, pool.name))
+    return `the Service requests pool ${requestedPool}`
+  const { requested } = parseAllocationRequest(service, table)
+  if (!requested.ok) return 'is not considered, because the request is invalid'
+  if (requested.ips.length > 0 && !requested.ips.some((ip) => table.findPool(ip)?.name === pool.name))
+    return 'does not contain the requested address'
+  if (requestedPool === '' && !pool.autoAssign && requested.ips.length === 0)
+    return 'has autoAssign off, and the Service does not name it'
+  const mismatch = checkServiceAllocation(pool, service)
+  return mismatch && `${mismatch}; it is for ${describeServiceAllocation(pool)}`
+}
+
+function tryPool({ name }: Pool, service: Service, table: AllocationTable) {
+  const request = parseAllocationRequest({ ...service, ingress: [] }, table)
+  const hasAddresses = request.requested.ok && request.requested.ips.length > 0
+  const found = findAllocation(table, hasAddresses ? request : { ...request, pool: name })
+  return found.ok ? null : found.error
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides which fixes `explain` may suggest. The quickest way to make a Service work is often to lift a restriction that
+ * someone has set on purpose, so every edit that is not listed here is rejected.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { parseAllocationRequest } from '../ipam/allocation-request.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import { loadConfig } from '../model/load-config.ts'
+import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
+import type { Service } from '../model/service.ts'
+import { parseIp } from '../net/ip.ts'
+import { type Finding, getAffectedObjectNames } from './finding.ts'
+import type { ObjectEdit } from './suggested-object-edit.ts'
+import { buildTypoPatch } from './typo-corrections.ts'
+
+/** The configuration objects, Nodes and Namespaces before an edit, and the namespace of the configuration. */
+export type FixPolicyContext = Readonly<{ objects: readonly KubeObject[]; namespace: string }>
+type ServiceState = Readonly<{ service: Service; model: ConfigModel }>
+
+const RESTRICTING_FIELDS = ['nodeSelectors', 'interfaces', 'peers', 'serviceSelectors']
+const EDITABLE_SERVICE_FIELDS = ['loadBalancerIP', 'ipFamilyPolicy', 'externalTrafficPolicy']
+
+/** Returns whether an edit keeps all selectors, source ranges and serviceAllocation limits in force. */
+export function keepsRestrictions(edit: ObjectEdit, context: FixPolicyContext): boolean {
+  const { object } = edit
+  if ('isNew' in edit) {
+    if (object.kind === 'IPAddressPool') return context.objects.every(({ kind }) => kind !== object.kind)
+    const templates = listAdvertisementTemplates(context)
+    const hasSameRestrictions = (other: KubeObject) =>
+      other.kind === object.kind && isDeepStrictEqual(getRestrictions(other), getRestrictions(object))
+    return templates.length === 0 || templates.some(hasSameRestrictions)
+  }
+  const { patch } = edit
+  if (object.kind === 'Service')
+    return hasOnlyFields(patch['metadata'], ['annotations']) && hasOnlyFields(patch['spec'], EDITABLE_SERVICE_FIELDS)
+  if (object.kind === 'Node')
+    return isDeepStrictEqual(patch, { metadata: { labels: { [EXCLUDE_FROM_LB_LABEL]: null } } })
+  if (object.kind === 'IPAddressPool' && hasOnlyFields(patch, ['spec']) && hasOnlyFields(patch['spec'], ['addresses']))
+    return true
+  return isDeepStrictEqual(patch, buildTypoPatch(object, context.objects))
+}
+
+/**
+ * Returns the advertisements of which a new one must copy the restrictions. One that names an unknown pool or selects
+ * none was probably meant for the pool that lacks one, so the others do not count then.
+ */
+export function listAdvertisementTemplates({ objects, namespace }: FixPolicyContext): readonly KubeObject[] {
+  const { l2, bgp, problems } = loadConfig(objects, { namespace })
+  const all = objects.filter(({ kind, metadata }) => kind.endsWith('Advertisement') && metadata.namespace === namespace)
+  const dangling = all.filter(({ kind, metadata: { name } }) => {
+    const parsed = kind === 'L2Advertisement' ? l2 : bgp
+    return (
+      !parsed.some(({ advertisement, pools }) => advertisement.name === name && pools.length > 0) ||
+      problems.some(({ code, object }) => code === 'unknownPool' && object.kind === kind && object.name === name)
+    )
+  })
+  return dangling.length > 0 ? dangling : all
+}
+
+/** Returns the fields of an advertisement's spec that limit where and for which Services it applies. */
+export function getRestrictions({ spec }: KubeObject): UnstructuredObject {
+  const entries = RESTRICTING_FIELDS.map((field) => [field, getNestedList(spec, field)] as const)
+  return Object.fromEntries(entries.filter(([, list]) => list.length > 0))
+}
+
+function hasOnlyFields(section: unknown, fields: readonly string[]): boolean {
+  return Object.keys(asRecord(section)).every((field) => fields.includes(field))
+}
+
+/**
+ * Returns whether a Service stays in the pool that it has requested by name or by address. Another pool may be
+ * reachable from other networks.
+ */
+export function staysInRequestedPool({ service, model }: ServiceState, after: ServiceState): boolean {
+  const findPool = model.poolIndex.find.bind(model.poolIndex)
+  const { pool, requested } = parseAllocationRequest(service, { findPool })
+  const wanted = [
+    ...model.pools.filter(({ name }) => name === pool),
+    ...(requested.ok ? requested.ips.flatMap((ip) => findPool(ip) ?? []) : []),
+  ]
+  return wanted.length === 0 || wanted.some(({ name }) => name === findAssignedPool(after))
+}
+
+/** Returns a sentence for each finding about the pool in which a fix leaves the Service, other than those it resolves. */
+export function listPoolCautions(after: ServiceState, findings: readonly Finding[]): readonly string[] {
+  const pool = findAssignedPool(after) ?? ''
+  const concernsPool = (finding: Finding) =>
+    finding.pools?.includes(pool) || getAffectedObjectNames(finding, 'IPAddressPool').includes(pool)
+  const isAdvertised = after.model.l2ByPool.has(pool) || after.model.bgpByPool.has(pool)
+  const codes = findings.filter(concernsPool).map(({ code }) => code)
+  return [...new Set(codes)]
+    .filter((code) => code !== 'unadvertisedPool' || !isAdvertised)
+    .map((code) => `Pool ${pool} has the finding ${code}: check it first with "explain pool ${pool}".`)
+}
+
+function findAssignedPool({ service, model }: ServiceState): string | undefined {
+  return model.poolIndex.findAll(service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []))?.name
+}

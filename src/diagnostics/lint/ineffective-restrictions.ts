@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lint rule for an advertisement whose restriction has no effect, because advertisements add up. */
+import { isDeepStrictEqual } from 'node:util'
+import type { Problem } from '../../lib/config-problem.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { getNestedField, getNestedList } from '../../lib/unstructured.ts'
+import { formatList, getNames } from '../../model/message-format.ts'
+import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
+
+type Advertisement = Readonly<{ object: KubeObject; nodes: ReadonlySet<string>; pools: ReadonlySet<string> }>
+type Comparison = 'same' | 'narrower' | 'different'
+
+/** The restricting fields, and what each of them selects. */
+const RESTRICTIONS = { nodeSelectors: 'nodes', interfaces: 'interfaces', peers: 'peers', serviceSelectors: 'Services' }
+/** An advertisement that sets one of these fields differently has a purpose besides restricting. */
+const ATTRIBUTES = ['preferredNodeSelectors', 'communities', 'localPref', 'asPrepend', 'med']
+/** Each advertisement is compared only with this many of the least restricted ones, which keeps the cost linear. */
+const MAX_COMPARED = 50
+
+/** Yields a warning for each advertisement that is a restricted version of another one for the same pool. */
+export function* lintIneffectiveRestrictions(context: Pick<LintContext, 'draft' | 'objects'>): Generator<Problem> {
+  const { l2, bgp, model } = context.draft
+  for (const [kind, parsed] of [['L2Advertisement', l2] as const, ['BGPAdvertisement', bgp] as const]) {
+    const objects = new Map(listMetallbObjects(context, kind).map((object) => [object.metadata.name, object]))
+    const all = parsed.flatMap(({ advertisement: { name, nodes }, pools }) => {
+      const object = objects.get(name)
+      // The rules for node selectors report an advertisement that selects no Node.
+      return object && (nodes.size > 0 || model.nodes.size === 0)
+        ? { object, nodes, pools: new Set(getNames(pools)) }
+        : []
+    })
+    const widest = all.toSorted((a, b) => countRestrictions(a) - countRestrictions(b)).slice(0, MAX_COMPARED)
+    for (const narrow of all)
+      yield* widest
+        .values()
+        .flatMap((wide) => warnIfCovered(narrow, wide))
+        .take(1)
+  }
+}
+
+function countRestrictions({ object }: Advertisement): number {
+  return Object.keys(RESTRICTIONS).filter((field) => getNestedList(object.spec, field).length > 0).length
+}
+
+function* warnIfCovered(narrow: Advertisement, wide: Advertisement): Generator<Problem> {
+  const { object } = narrow
+  const pools = narrow.pools.intersection(wide.pools)
+  const namesPools = ['ipAddressPools', 'ipAddressPoolSelectors'].some(
+    (field) => getNestedList(object.spec, field).length > 0,
+  )
+  // A restricted default for all pools may have an exception for some of them.
+  if (pools.size === 0 || (!namesPools && pools.size < narrow.pools.size) || addsAttributes(object, wide.object)) return
+  const results = Object.entries(RESTRICTIONS).map(([field, noun]) => ({
+    field,
+    noun,
+    result: compare(field, narrow, wide),
+  }))
+  const first = results.find(({ result }) => result === 'narrower')
+  if (!first || results.some(({ result }) => result === 'different')) return
+  const other = `${object.kind} ${wide.object.metadata.name}`
+  const amount = getNestedList(wide.object.spec, first.field).length === 0 ? 'all' : 'these and more'
+  const message = `this restricts nothing for pool ${formatList([...pools])}, because ${other} selects ${amount} ${first.noun}, and advertisements add up; restrict or delete ${other}`
+  yield buildLintWarning(object, { field: `spec.${first.field}`, code: 'ineffectiveRestriction', message })
+}
+
+function addsAttributes({ spec }: KubeObject, { spec: other }: KubeObject): boolean {
+  const differs = (field: string) => !isDeepStrictEqual(getNestedField(spec, field), getNestedField(other, field))
+  const getLengths = (one: unknown) =>
+    [getNestedField(one, 'aggregationLength') ?? 32, getNestedField(one, 'aggregationLengthV6') ?? 128].join()
+  return (
+    ATTRIBUTES.some((field) => getNestedField(spec, field) !== undefined && differs(field)) ||
+    getLengths(spec) !== getLengths(other)
+  )
+}
+
+/** Compares what a field selects. Without Nodes, node selectors are compared as they are written. */
+function compare(field: string, narrow: Advertisement, wide: Advertisement): Comparison {
+  if (field === 'nodeSelectors' && narrow.nodes.size > 0) return compareSets(narrow.nodes, wide.nodes)
+  const readEntries = ({ object }: Advertisement) =>
+    new Set(getNestedList(object.spec, field).map((entry) => JSON.stringify(entry)))
+  const [own, other] = [readEntries(narrow), readEntries(wide)]
+  if (other.size === 0) return own.size === 0 ? 'same' : 'narrower'
+  return own.size === 0 ? 'different' : compareSets(own, other)
+}
+
+function compareSets(own: ReadonlySet<string>, other: ReadonlySet<string>): Comparison {
+  if (!own.isSubsetOf(other)) return 'different'
+  return own.size === other.size ? 'same' : 'narrower'
+}
