@@ -28,13 +28,13 @@ const CASES: Readonly<{
     name: "flags an external host that replies for a Service's address",
     overrides: { externalHosts: [MAC] },
     users: WEB,
-    expected: `false ${MAC} answers, and is no Node`,
+    expected: `false ${MAC} answers, and is not a Node`,
   },
   {
     name: 'lists an external host that replies for an unallocated address',
     overrides: { externalHosts: [MAC] },
     users: [],
-    expected: `null ${MAC} answers, and is no Node`,
+    expected: `null ${MAC} answers, and is not a Node`,
   },
   { name: 'reports no responder for an unused address', overrides: {}, users: [], expected: 'null  no host answers' },
   {

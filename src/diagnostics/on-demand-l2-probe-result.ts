@@ -77,7 +77,7 @@ export function explainOnDemandL2ProbeResult(
         ? buildFact(true, name, 'answers')
         : buildFact(false, name, 'answers, and is not the owner')
     }),
-    ...externalHosts.map((mac) => buildFact(users.length === 0 ? null : false, mac, 'answers, and is no Node')),
+    ...externalHosts.map((mac) => buildFact(users.length === 0 ? null : false, mac, 'answers, and is not a Node')),
   ]
   const none = isOwner ? 'no other host answers' : 'no host answers'
   const probeText = `sent a probe on interface ${link}${isOwner ? ', and does not receive its own reply' : ''}`

@@ -80,7 +80,7 @@ function explainNoAdvertisement(
     return buildSkippedPlan('notOwner', `no BGPAdvertisement for pool ${pool.name} selects node ${node}`)
   return buildSkippedPlan(
     'noMatchingAdvertisement',
-    `no serviceSelectors of ${names} (BGPAdvertisements for pool ${pool.name} on node ${node}) select ${key}`,
+    `${key} does not match the serviceSelectors of BGPAdvertisement ${names} for pool ${pool.name} on node ${node}`,
   )
 }
 

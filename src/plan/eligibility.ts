@@ -249,7 +249,7 @@ export function getIneligibleReason(node: string, input: EligibilityInput): stri
   if (state?.excluded && !clusterState.ignoreExcludeLabel) {
     return 'carries the label node.kubernetes.io/exclude-from-external-load-balancers'
   }
-  if (!ads.some(({ nodes }) => nodes.has(node))) return 'is selected by no L2Advertisement in force'
+  if (!ads.some(({ nodes }) => nodes.has(node))) return 'is selected by no L2Advertisement'
   if (!protocols.some((protocol) => canAnswer(node, protocol, input))) {
     const reasons = explainUnusableInterfaces(node, protocols, input)
     if (reasons !== '') return `has no usable interface (${reasons})`
@@ -257,7 +257,7 @@ export function getIneligibleReason(node: string, input: EligibilityInput): stri
     if (noCarrier.length > 0) return `has no carrier on ${formatList(noCarrier)}`
     return 'has none of the interfaces that the L2Advertisement names'
   }
-  if (serving && !serving.has(node)) return 'has no ready endpoint, which externalTrafficPolicy Local asks for'
+  if (serving && !serving.has(node)) return 'has no ready endpoint, which externalTrafficPolicy Local requires'
   if (healthCheck && failsHealthCheck(node, healthCheck, clusterState))
     return `fails the health check ${formatHealthCheck(healthCheck)}, which others pass`
   return null

@@ -186,7 +186,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'with announceFailed on the would-be owner if no node has the interface',
     testCase: { spec: { l2: [onEth1] }, fields: withoutEth1 },
     reason: 'announceFailed',
-    message: /^no node that could answer for 10\.0\.0\.1 has interface eth1.*, which L2Advertisement \S+ asks for$/,
+    message: /^no node that could answer for 10\.0\.0\.1 has interface eth1.*, which L2Advertisement \S+ requires$/,
   },
   {
     name: 'with notOwner on the other nodes if no node has the interface',

@@ -248,10 +248,10 @@ function explainNoAdvertisement(
   { ads, pool, clusterState }: ElectionContext,
 ): string {
   const names = formatList(ads.map(({ name }) => name))
-  if (names !== '') return `no nodeSelectors of ${names} (L2Advertisements for ${key}) select node ${node}`
+  if (names !== '') return `node ${node} does not match the nodeSelectors of L2Advertisement ${names}`
   const known = clusterState.model.l2ByPool.get(pool) ?? []
-  if (known.length === 0) return `no L2Advertisement selects pool ${pool}, whose address ${key} holds`
-  return `no serviceSelectors of ${formatList(known.map(({ name }) => name))} (L2Advertisements of pool ${pool}) select ${key}`
+  if (known.length === 0) return `no L2Advertisement selects pool ${pool}, from which ${key} has its address`
+  return `${key} does not match the serviceSelectors of L2Advertisement ${formatList(known.map(({ name }) => name))} for pool ${pool}`
 }
 
 function explainMissingInterface(node: string, election: ElectionContext): string {
@@ -262,7 +262,7 @@ function explainMissingInterface(node: string, election: ElectionContext): strin
   const named = interfaces === 'all' ? [] : interfaces
   const names = formatList(ads.map(({ name }) => name))
   const requirement = findInterfacesWithoutCarrier(node, election).length > 0 ? 'a carrier on interface' : 'interface'
-  return `no node that could answer for ${ip} has ${requirement} ${formatList(named)}, which L2Advertisement ${names} asks for`
+  return `no node that could answer for ${ip} has ${requirement} ${formatList(named)}, which L2Advertisement ${names} requires`
 }
 
 function explainNoEligibleNode(election: ElectionContext): string {

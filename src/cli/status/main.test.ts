@@ -386,7 +386,7 @@ const CASES: readonly Readonly<{
       serveLiveApi(context, (path) => (path.endsWith('who-has') ? probe : buildReport(context)))
     },
     status: 0,
-    expected: /02:00:00:00:00:07: answers, and is no Node/,
+    expected: /02:00:00:00:00:07: answers, and is not a Node/,
   },
   {
     name: 'names the permission that the probe needs',

@@ -38,11 +38,11 @@ function* warnNoPool(object: KubeObject, { draft, invalidKinds }: LintContext): 
   const code = 'advertisesNoPool'
   if (ipAddressPoolSelectors.length > 0) {
     const pools = draft.model.pools.map(({ name }) => name)
-    const existing = pools.length === 0 ? 'there is none' : `the IPAddressPools there are: ${formatList(pools)}`
-    const message = `these labels are on no IPAddressPool, so nothing is advertised; ${existing}`
+    const existing = pools.length === 0 ? 'there is none' : `available IPAddressPools: ${formatList(pools)}`
+    const message = `no IPAddressPool has these labels, so nothing is advertised; ${existing}`
     yield buildLintWarning(object, { field: 'spec.ipAddressPoolSelectors', code, message })
   } else if (ipAddressPools.length === 0) {
-    const message = 'this is for all pools, but there is no IPAddressPool; create one'
+    const message = 'this selects all pools, but there is no IPAddressPool; create one'
     yield buildLintWarning(object, { field: 'metadata.name', code, message })
   }
 }
@@ -65,7 +65,7 @@ function* lintPeers(context: LintContext): Generator<Problem> {
   for (const object of listMetallbObjects(context, 'BGPPeer')) {
     const { name } = object.metadata
     if (!unused.has(name)) continue
-    const message = `no BGPAdvertisement goes to BGPPeer ${name}, so it receives no routes; name it in spec.peers of one`
+    const message = `no BGPAdvertisement selects BGPPeer ${name}, so it receives no routes; name it in spec.peers of one`
     yield buildLintWarning(object, { field: 'metadata.name', code: 'unusedPeer', message })
   }
 }
@@ -93,7 +93,7 @@ function* warnNoPeer(object: KubeObject, context: LintContext): Generator<Proble
   )
   const code = 'reachesNoPeer'
   if (peers.length === 0 && existing.length === 0) {
-    const message = 'this goes to all peers, but there is no BGPPeer; create one'
+    const message = 'this selects all peers, but there is no BGPPeer; create one'
     yield buildLintWarning(object, { field: 'metadata.name', code, message })
   } else if (targeted.length > 0 && readable.length === targeted.length) {
     const field = peers.length === 0 ? 'metadata.name' : 'spec.peers'

@@ -89,7 +89,7 @@ function checkLabelExists(key: string, wanted: readonly string[] | null, labels:
   const [only = ''] = wanted
   if (wanted.length === 1)
     return `no Node has label ${key}=${only}; ${formatDidYouMeanHint(only, [...existing], 'values')}`
-  return `no Node has label ${key} in (${formatList(wanted)}); the values there are: ${formatList([...existing])}`
+  return `no Node has label ${key} in (${formatList(wanted)}); available values: ${formatList([...existing])}`
 }
 
 function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
@@ -100,7 +100,7 @@ function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node
     selectNodes(parseLabelSelectors(nodeSelectors, field, NOOP_PROBLEM_REPORTER), nodes).size > 0
   )
     return
-  const message = `no Node meets all of any one selector here, so this ${object.kind} has no effect; the Nodes there are: ${formatList([...nodes.keys()])}`
+  const message = `no Node matches any of these selectors, so this ${object.kind} has no effect; available Nodes: ${formatList([...nodes.keys()])}`
   yield buildLintWarning(object, { field, code: 'selectsNoNode', message })
 }
 

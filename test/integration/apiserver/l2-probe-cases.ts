@@ -69,7 +69,7 @@ test("status, explain and doctor report an external host that responds for a Ser
   const runWhoHas = (node: NodeName) =>
     execFileSync(LAUNCHER, ['who-has', address, '--run-dir', fixture.getRunDirectory(node)], { encoding: 'utf8' })
   assert.equal(runWhoHas('node-1'), '{"instead":"node-2"}\n', 'the owner cannot receive its own reply')
-  const expectedProbe = `node-2:? sent a probe on interface eth0 ✓ node-1:? answers ✗ ${fixture.client.config.mac}:? answers, and is no Node`
+  const expectedProbe = `node-2:? sent a probe on interface eth0 ✓ node-1:? answers ✗ ${fixture.client.config.mac}:? answers, and is not a Node`
   await waitForCliOutput(
     new RegExp(expectedProbe),
     'explain',
