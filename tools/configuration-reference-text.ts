@@ -55,6 +55,11 @@ export const SERVICE_ANNOTATION_DOCS: Readonly<
       'Each node sends `GET /` to this local port. A node that does not get status 200 does not announce the Service, as long as another node does ([details](guides/layer2.md#health-checks)).',
     defaultText: 'no health check',
   },
+  'data-path-probes': {
+    description:
+      'With `"false"`, speakers send no [TCP probes](packets.md#data-path-probes) to this Service, and it is reported as not checked. Use it if a NetworkPolicy or firewall admits only clients outside the cluster.',
+    defaultText: 'the Service is probed',
+  },
   'ip-allocated-from-pool': {
     description: 'Name of the pool from which the address was allocated. Do not set it.',
     defaultText: 'the controller adds it',

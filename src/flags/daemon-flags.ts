@@ -179,6 +179,11 @@ export const SPEAKER_FLAGS = {
     help: 'send ARP and NDP probes to check which hosts reply for pool addresses',
     defaultValue: true,
   }),
+  'data-path-probes': defineBooleanFlag({
+    help: 'send TCP SYNs to Services through the nodes that announce them, to check that clients get through',
+    defaultValue: true,
+    env: 'METALLB_DATA_PATH_PROBES',
+  }),
   'connection-mode': defineEnumFlag({
     help: 'mode of the connection forwarding agent: off, reject (reject packets for ports without a Service) or forward (also forward established connections)',
     defaultValue: 'off',

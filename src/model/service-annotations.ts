@@ -10,7 +10,7 @@ import type { Service } from './service-types.ts'
 export const ANNOTATION_PREFIX = 'metallb.io/'
 export const LEGACY_ANNOTATION_PREFIX = 'metallb.universe.tf/'
 
-const NAMES = ['address-pool', 'allow-shared-ip', 'loadBalancerIPs', 'healthCheckNodePort'] as const
+const NAMES = ['address-pool', 'allow-shared-ip', 'loadBalancerIPs', 'healthCheckNodePort', 'data-path-probes'] as const
 export type ServiceAnnotationName = (typeof NAMES)[number]
 /**
  * Unprefixed name of the annotation that the controller writes together with a Service's address. Earlier MetalLB

@@ -23,13 +23,11 @@ export type SpeakerCachedService = Readonly<{
   externalTrafficPolicy: 'Cluster' | 'Local'
   healthCheckNodePort: number | null
   /**
-   * The Service's spec.ports. In a cluster, a speaker caches only the ports that it needs to forward established
-   * connections to other nodes, and only if that forwarding is enabled.
+   * The Service's spec.ports. In a cluster, a speaker caches only the TCP ports that it needs for data path probes
+   * and for connection forwarding.
    */
   ports: readonly ServicePort[]
-  /**
-   * spec.loadBalancerSourceRanges, not validated; absent if empty. A speaker caches them only together with `ports`.
-   */
+  /** spec.loadBalancerSourceRanges, not validated; absent if empty. */
   sourceRanges?: readonly string[]
   /** status.loadBalancer.ingress. `ip` is '' for an entry that has only a hostname. */
   ingress: readonly Readonly<{ ip: string }>[]

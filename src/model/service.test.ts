@@ -211,7 +211,19 @@ test('trimServiceForSpeaker keeps announcement fields, unknown fields and unknow
     { ...status, conditions: [{ type: 'metallb.io/x' }] },
     { annotations: { ...annotations, ...dropped } },
   )
-  assert.deepEqual(trimServiceForSpeaker(full), buildService(spec, status, { annotations }))
+  assert.deepEqual(
+    trimServiceForSpeaker(full),
+    buildService({ ...spec, ports: [{ port: 80 }] }, status, { annotations }),
+  )
+})
+
+test('trimServiceForSpeaker keeps the source ranges and the numbers of the first 4 TCP ports for data path probes', () => {
+  const ports = [{ port: 53, protocol: 'UDP' }, ...[1, 2, 3, 4, 5].map((port) => ({ port, nodePort: 30_000 + port }))]
+  const loadBalancerSourceRanges = ['10.0.0.0/8']
+  assert.deepEqual(trimServiceForSpeaker(buildService({ ports, loadBalancerSourceRanges })).spec, {
+    ports: [{ port: 1 }, { port: 2 }, { port: 3 }, { port: 4 }],
+    loadBalancerSourceRanges,
+  })
 })
 
 test('trimServiceForSpeaker keeps the first 100 TCP ports for connection forwarding', () => {

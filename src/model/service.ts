@@ -93,20 +93,28 @@ export function trimServiceForSpeaker(object: KubeObject, { keepsPorts = false }
   return {
     ...object,
     metadata: { ...metadata, annotations },
-    spec: { ...omitControllerFields(spec), ...(keepsPorts && selectForwardingFields(spec)) },
+    spec: { ...omitControllerFields(spec), ...selectPortFields(spec, keepsPorts) },
     status: omitControllerFields(status),
   }
 }
 
 /**
- * Returns the fields of a Service spec that a speaker needs only to forward established connections to another node.
+ * Returns the fields of a Service spec that a speaker needs for data path probes. With `keepsPorts`, it includes the
+ * further ports whose established connections are forwarded to another node.
  */
-function selectForwardingFields(spec: unknown): object {
+function selectPortFields(spec: unknown, keepsPorts: boolean): object {
   const ranges = getNestedList(spec, 'loadBalancerSourceRanges')
-  return {
-    ports: selectConnectionForwardingPorts(getNestedList(spec, 'ports')),
-    ...(ranges.length > 0 && { loadBalancerSourceRanges: ranges }),
-  }
+  const selectPorts = keepsPorts ? selectConnectionForwardingPorts : selectDataPathProbePorts
+  const ports = selectPorts(getNestedList(spec, 'ports')).map((port) => ({ port: asRecord(port)['port'] }))
+  return { ...(ports.length > 0 && { ports }), ...(ranges.length > 0 && { loadBalancerSourceRanges: ranges }) }
+}
+
+/** Maximum number of ports per Service whose data path is probed. Every node caches them. */
+const MAX_DATA_PATH_PROBE_PORTS = 4
+
+/** Returns the first TCP ports of a Service, whose data path is probed. Accepts parsed or unstructured ports. */
+export function selectDataPathProbePorts<Port>(ports: readonly Port[]): readonly Port[] {
+  return selectConnectionForwardingPorts(ports).slice(0, MAX_DATA_PATH_PROBE_PORTS)
 }
 
 /**

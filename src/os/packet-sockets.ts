@@ -4,9 +4,12 @@
  * rules.
  */
 import { close, readSync, writeSync } from 'node:fs'
+import type { IpFamily } from '../net/ip.ts'
 import type { Link } from '../net/links.ts'
 import type { ArpNdpProbeSocket, NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import {
+  BPF_JUMP,
+  BPF_JUMP_EQUAL,
   BPF_LOAD_BYTE,
   BPF_LOAD_HALF,
   BPF_LOAD_WORD,
@@ -59,6 +62,29 @@ export function openTcpCaptureSocket(from: number, link: Link): ArpNdpProbeSocke
     ...isTcp,
     buildBpfStatement(BPF_LOAD_WORD, 26),
     ...buildBpfValueInListCheck(from),
+  ])
+}
+
+/** Byte offsets in a frame without IP options or extension headers. */
+const SYN_REPLY_LAYOUTS = {
+  ipv4: { etherType: 0x0800, protocolAt: 23, icmp: 1, acknowledgmentAt: 42, quotedSequenceAt: 66 },
+  ipv6: { etherType: 0x86dd, protocolAt: 20, icmp: 58, acknowledgmentAt: 62, quotedSequenceAt: 106 },
+} as const
+
+/**
+ * Opens a packet socket that receives the TCP segments and ICMP errors that refer to a sequence number whose upper 16
+ * bits are `sequencePrefix`. Throws an OperationalError with code `noCapability`, `noLink`, `linkDown` or `system`.
+ */
+export function openTcpSynReplySocket(link: Link, family: IpFamily, sequencePrefix: number): ArpNdpProbeSocket {
+  const { etherType, protocolAt, icmp, acknowledgmentAt, quotedSequenceAt } = SYN_REPLY_LAYOUTS[family]
+  return openPacketSocket(link, etherType, [
+    buildBpfStatement(BPF_LOAD_BYTE, protocolAt),
+    ...buildBpfValueInListCheck(6, icmp),
+    { code: BPF_JUMP_EQUAL, jt: 2, jf: 0, k: icmp },
+    buildBpfStatement(BPF_LOAD_HALF, acknowledgmentAt),
+    buildBpfStatement(BPF_JUMP, 1),
+    buildBpfStatement(BPF_LOAD_HALF, quotedSequenceAt),
+    ...buildBpfValueInListCheck(sequencePrefix),
   ])
 }
 

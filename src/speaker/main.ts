@@ -27,6 +27,7 @@ import { areAllBgpSessionsDown } from './bgp/readiness.ts'
 import { getBgpFlags, startBgpSessions } from './bgp/setup.ts'
 import { createForwardingHooks } from './conn-forwarding/forwarding-hooks.ts'
 import { createConnectionForwarding } from './conn-forwarding/setup.ts'
+import { createDataPathProber } from './data-path-probe/setup.ts'
 import type { SpeakerEnvironment } from './kube-setup.ts'
 import { probeAddressOnDemand } from './l2-probe/on-demand-probe.ts'
 import { createL2Prober, doesKernelReply } from './l2-probe/prober-setup.ts'
@@ -138,7 +139,7 @@ function createTcpProbeSources(
  * while the start is still waiting for the API server.
  */
 function createAnnouncer(
-  { speaker, l2Prober, forwarding }: SpeakerComponents,
+  { speaker, l2Prober, dataPathProber, forwarding }: SpeakerComponents,
   reporter: Startable | undefined,
   { log, readiness }: DaemonContext,
 ): Startable {
@@ -147,6 +148,7 @@ function createAnnouncer(
     await speaker.start()
     if (isStopping) return // The stop interrupted the initial sync.
     l2Prober.start()
+    dataPathProber.start()
     if (reporter) runInBackground('reporting', reporter.start())
     readiness.markReady('objects')
     const reason = checkConfigReady(speaker)
@@ -157,6 +159,7 @@ function createAnnouncer(
   const stop = async () => {
     isStopping = true
     l2Prober.stop()
+    dataPathProber.stop()
     await reporter?.stop() // Stop reporting first, or every restart would emit Events.
     await (forwarding ? forwarding.stop(() => speaker.stop()) : speaker.stop())
   }
@@ -277,7 +280,9 @@ async function createComponents(
     view: speaker.view,
     membership,
   })
-  const l2Prober = createL2Prober({ speaker, membership, probeQueue: queries, macResolver, links, clock, log })
+  const probeDeps = { speaker, probeQueue: queries, macResolver, links, clock, log }
+  const l2Prober = createL2Prober({ ...probeDeps, membership })
+  const dataPathProber = createDataPathProber({ ...probeDeps, probeSources, isEnabled: flags['data-path-probes'] })
   // The kernel's neighbor table already has the MACs of the Nodes that the join loop contacts, before any probe has
   // resolved them.
   const isMissingPeerMac = (mac: string) =>
@@ -292,6 +297,7 @@ async function createComponents(
     forwarding,
     macResolver,
     l2Prober,
+    dataPathProber,
     links,
     excludeInterfaces,
   }

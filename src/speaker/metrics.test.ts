@@ -46,6 +46,8 @@ const VIEW: SpeakerStateView = {
   reportsBgp: () => false,
   findOtherBgpSender: () => null,
   listProbeTargets: () => [],
+  listDataPathAssignments: () => [],
+  isOnLink: () => false,
   findNotAnnouncedReason: () => null,
   members: () => new Set(['iris2', 'iris1']),
   conflicts: { active: () => [CONFLICT], counts: () => [['192.0.2.1', 4]] },

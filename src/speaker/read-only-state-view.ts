@@ -3,6 +3,8 @@
 import type { ConfigStore } from '../daemon/config-store.ts'
 import { type NotAnnouncedEntry, toNotAnnouncedEntry } from '../diagnostics/not-announced-report.ts'
 import type { L2Responder } from '../l2/responder.ts'
+import type { Ip } from '../net/ip.ts'
+import { assignDataPathProbes, type DataPathAssignment } from '../plan/data-path-targets.ts'
 import type { PlanDependencyIndex } from '../plan/dependency-index.ts'
 import { findOtherBgpAnnouncer, isBgpStatusReporter } from '../plan/elect-bgp-status-writer.ts'
 import { runL2Election } from '../plan/l2.ts'
@@ -49,6 +51,10 @@ export type SpeakerStateView = Readonly<{
    * Returns the Service's addresses that this node verifies with ARP/NDP probes. Each call runs two Layer 2 elections.
    */
   listProbeTargets(service: string): readonly L2ProbeTarget[]
+  /** Returns the announcements of the Service whose data path this node probes. */
+  listDataPathAssignments(service: string): readonly DataPathAssignment[]
+  /** Returns whether an address lies in one of the networks that a node has published in the memberlist. */
+  isOnLink(node: string, ip: Ip): boolean
   /**
    * Returns the entry for the leading controller that explains why no node announces the Service. Returns null if the
    * Service is announced or another speaker reports it.
@@ -79,7 +85,14 @@ export function createPlanQueries(
   getState: () => SpeakerState,
 ): Pick<
   SpeakerStateView,
-  'members' | 'leaders' | 'reportsBgp' | 'findOtherBgpSender' | 'listProbeTargets' | 'findNotAnnouncedReason'
+  | 'members'
+  | 'leaders'
+  | 'reportsBgp'
+  | 'findOtherBgpSender'
+  | 'listProbeTargets'
+  | 'listDataPathAssignments'
+  | 'isOnLink'
+  | 'findNotAnnouncedReason'
 > {
   return {
     members: () => getState().cluster?.speakers ?? new Set(),
@@ -87,6 +100,8 @@ export function createPlanQueries(
     reportsBgp: (key) => runQuery(key, isBgpStatusReporter, getState()) ?? false,
     findOtherBgpSender: (key) => runQuery(key, findOtherBgpAnnouncer, getState()),
     listProbeTargets: (key) => runQuery(key, assignProbeTargets, getState()) ?? [],
+    listDataPathAssignments: (key) => runQuery(key, assignDataPathProbes, getState()) ?? [],
+    isOnLink: (node, ip) => getState().cluster?.networks?.createContainsPredicate(ip)(node) ?? false,
     findNotAnnouncedReason: (key, links) => runQuery(key, createNotAnnouncedQuery(links), getState()),
   }
 }

@@ -6,6 +6,7 @@ import type { L2Responder } from '../l2/responder.ts'
 import type { LinkMonitor } from '../net/links.ts'
 import type { BgpSessionReconciler } from './bgp/session-reconciler.ts'
 import type { ConnectionForwarding } from './conn-forwarding/setup.ts'
+import type { DataPathProber } from './data-path-probe/prober.ts'
 import type { L2Prober } from './l2-probe/prober.ts'
 import type { ProbeReplySenderIdentifier } from './l2-probe/reply-sender-identifier.ts'
 import type { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
@@ -27,6 +28,7 @@ export type SpeakerComponents = Readonly<{
   /** Resolves which hosts on the local links reply to ARP/NDP for an address. */
   macResolver: ProbeReplySenderIdentifier
   l2Prober: L2Prober
+  dataPathProber: DataPathProber
   links: LinkMonitor
   excludeInterfaces: readonly InterfaceNamePattern[]
 }>

@@ -162,7 +162,7 @@ export class ServiceCache {
   }
 
   /**
-   * Returns whether a Service of any class has this IPv4 address in `status.loadBalancer.ingress`. Only the first call
+   * Returns whether a Service of any class has this address in `status.loadBalancer.ingress`. Only the first call
    * for an address scans all Services. A full index would cost memory for every Service, and callers only look up the
    * local node's addresses.
    */

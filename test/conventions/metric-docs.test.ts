@@ -72,6 +72,8 @@ function listRegisteredMetrics(daemon: DaemonName): string[] {
       reportsBgp: failIfCalled,
       findOtherBgpSender: failIfCalled,
       listProbeTargets: failIfCalled,
+      listDataPathAssignments: failIfCalled,
+      isOnLink: failIfCalled,
       findNotAnnouncedReason: failIfCalled,
     }
     const conflicts = { active: failIfCalled, counts: failIfCalled }

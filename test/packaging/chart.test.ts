@@ -34,6 +34,13 @@ test('the chart turns speaker.layer2 values into flags and rejects an invalid fa
   assert.throws(() => renderWithLayer2('failback: never'), /failback/)
 })
 
+test('the Helm value speaker.dataPathProbes becomes a command-line flag only if it is false', () => {
+  const render = (value: string) =>
+    renderChart(`{speaker: {dataPathProbes: ${value}}}`, '--show-only', 'templates/speaker.yaml')
+  assert.match(render('false'), /- --data-path-probes=false\n/)
+  assert.doesNotMatch(render('true'), /data-path-probes/)
+})
+
 const renderWithPreferReady = (value: string) =>
   renderChart(`{speaker: {preferReadyEndpoints: ${value}}}`, '--show-only', 'templates/speaker.yaml')
 

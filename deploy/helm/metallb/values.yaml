@@ -257,6 +257,8 @@ speaker:
   # With externalTrafficPolicy Local, move an address away from a node as soon as its Pods terminate. `false` is MetalLB's
   # rule, which keeps their open connections but lets them refuse new ones (docs/guides/rolling-updates.md).
   preferReadyEndpoints: true
+  # Send TCP SYNs to Services through the nodes that announce them, to check that clients get through (docs/packets.md).
+  dataPathProbes: true
   # Leader election for Layer 2 addresses (docs/guides/layer2.md).
   layer2:
     # When a node that comes back takes its addresses again: immediate, a duration such as 10m, or manual.

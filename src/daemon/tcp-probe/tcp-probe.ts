@@ -9,11 +9,12 @@ import type { TcpProbeResult } from '../../diagnostics/tcp-probe-result.ts'
 import { ipv4ToNumber } from '../../l2/neighbor-protocols.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
+import { encodeIpToBytes } from '../../net/ip-bytes.ts'
 import type { Link } from '../../net/links.ts'
 import type { ArpNdpProbeSocket } from '../../net/neighbor-fast-path.ts'
 import { openTcpCaptureSocket } from '../../os/packet-sockets.ts'
 import { type NextHopMacTracker, resolveNextHop } from './next-hop.ts'
-import { encodeTcpSegment, parseSynAckPort, type TcpEndpoint } from './tcp-syn.ts'
+import { encodeTcpSegment, parseTcpSynReply, type TcpEndpoint } from './tcp-syn.ts'
 
 export type TcpProbeOptions = Readonly<{
   /** An IPv4 address. */
@@ -43,13 +44,18 @@ export type TcpProbeAttempt = { readonly atMs: number; isAccepted: boolean }
 
 /** Runs a TCP probe. Throws an OperationalError if no attempt succeeds, or if the signal aborts it. */
 export async function probeTcpEndpoint(options: TcpProbeOptions): Promise<TcpProbeResult> {
-  const to = { ip: Number(options.ip.bits), port: options.port }
+  const to = { ip: encodeIpToBytes(options.ip), port: options.port }
   // In a speaker Pod, the memberlist bind address is the node's address.
-  const nextHop = await resolveNextHop(to.ip, options.links, process.env['METALLB_ML_BIND_ADDR'] ?? null)
+  const nextHop = await resolveNextHop(
+    Number(options.ip.bits),
+    options.links,
+    process.env['METALLB_ML_BIND_ADDR'] ?? null,
+  )
   let tcp: ArpNdpProbeSocket | undefined
   try {
-    tcp = openTcpCaptureSocket(to.ip, nextHop.link)
-    const from = { mac: nextHop.link.mac ?? '', ip: ipv4ToNumber(nextHop.source) }
+    tcp = openTcpCaptureSocket(Number(options.ip.bits), nextHop.link)
+    const source = encodeIpToBytes({ family: 'ipv4', bits: BigInt(ipv4ToNumber(nextHop.source)) })
+    const from = { mac: nextHop.link.mac ?? '', ip: source }
     const attempts = await sendSynProbes({ nextHop, tcp, from, to }, options)
     const failed = attempts.filter(({ isAccepted }) => !isAccepted).length
     if (failed < attempts.length)
@@ -76,6 +82,8 @@ async function sendSynProbes(
   options: TcpProbeOptions,
 ): Promise<readonly TcpProbeAttempt[]> {
   const attempts: TcpProbeAttempt[] = []
+  const encode = (type: 'open' | 'reset', port: number) =>
+    encodeTcpSegment(type, { from: { ...from, port }, to: { ...to, mac: nextHop.mac }, sequence: port << 8 })
   const untilMs = performance.now() + options.durationMs
   let [lastReplyMs, lastArpRequestMs] = [performance.now(), 0]
   for await (const _ of setInterval(options.intervalMs)) {
@@ -84,9 +92,10 @@ async function sendSynProbes(
     for (let count = 0; count < MAX_FRAMES_PER_INTERVAL; count++) {
       const frame = tcp.receive()
       if (!frame) break
-      const port = parseSynAckPort(frame)
+      const reply = parseTcpSynReply(frame)
+      const port = reply?.type === 'synAck' ? reply.localPort : null
       const attempt = port === null ? undefined : attempts[findAttemptIndex(port, attempts.length)]
-      if (port !== null) tcp.send(encodeTcpSegment('reset', { ...from, port }, { ...to, mac: nextHop.mac }))
+      if (port !== null) tcp.send(encode('reset', port))
       if (!attempt || nowMs - attempt.atMs > CONNECT_TIMEOUT_MS) continue
       attempt.isAccepted = true
       lastReplyMs = nowMs
@@ -100,7 +109,7 @@ async function sendSynProbes(
     if (nowMs > untilMs) continue // Stop sending, but wait for the replies that are still in flight.
     const port = FIRST_SOURCE_PORT + (attempts.length % SOURCE_PORT_COUNT)
     attempts.push({ atMs: nowMs, isAccepted: false })
-    tcp.send(encodeTcpSegment('open', { ...from, port }, { ...to, mac: nextHop.mac }))
+    tcp.send(encode('open', port))
   }
   return attempts
 }

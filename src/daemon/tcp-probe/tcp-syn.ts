@@ -1,67 +1,136 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Encodes TCP SYN and RST segments over IPv4 (RFC 791, RFC 9293) as Ethernet frames, and parses the SYN-ACK. Offsets
- * are in bytes. A reply may have options after the IP and TCP headers.
+ * Encodes TCP SYN and RST segments (RFC 9293) over IPv4 (RFC 791) and IPv6 (RFC 8200) as Ethernet frames, and parses
+ * the replies to a SYN. Offsets are in bytes from the start of each header.
  *
- *   0        6        12    14          23     24    26      30      34     36     38    42    46       47     48    50   54
- *   +--------+--------+-----+-----------+------+-----+-------+-------+------+------+-----+-----+--------+------+-----+----+
- *   |eth dst |eth src |0800 |length, TTL|proto |sum  |source |target |source|target|seq  |ack  |length  |flags |win  |sum |
- *   |        |        |     |...        |  6   |     |IP     |IP     |port  |port  |     |     |5 words |2, 18 |     |... |
- *   +--------+--------+-----+-----------+------+-----+-------+-------+------+------+-----+-----+--------+------+-----+----+
+ *   Ethernet  0 destination   6 source  12 EtherType                                                 (14 bytes)
+ *   IPv4      0 version, IHL  2 length   8 TTL          9 protocol   10 checksum  12 source  16 destination  (20 or more)
+ *   IPv6      0 version       4 length   6 next header  7 hop limit   8 source    24 destination     (40 bytes)
+ *   TCP       0 source port   2 destination port   4 sequence number   8 acknowledgment number
+ *             12 data offset  13 flags  14 window  16 checksum  20 options
+ *   ICMP      0 type          1 code     8 the IP header and at least 8 bytes of the rejected packet (RFC 792, RFC 4443)
  */
-import { parseMac } from '../../net/mac-and-hex.ts'
+import { formatMac, parseMac } from '../../net/mac-and-hex.ts'
 
-/** One endpoint of a TCP connection: its MAC address as text, its IPv4 address as a 32-bit number, and its port. */
-export type TcpEndpoint = Readonly<{ mac: string; ip: number; port: number }>
+/** One endpoint of a TCP connection: its MAC address as text, its IP address as 4 or 16 bytes, and its port. */
+export type TcpEndpoint = Readonly<{ mac: string; ip: Uint8Array; port: number }>
 
-const IP_OFFSET = 14
-const TCP_OFFSET = 34
-const FRAME_BYTES = 54
+/** A connection attempt. `sequence` is the sequence number of its SYN, and `ttl` defaults to 64. */
+export type TcpHandshake = Readonly<{ from: TcpEndpoint; to: TcpEndpoint; sequence: number; ttl?: number }>
+
+/** A reply to a SYN. All fields except `type` and `senderMac` describe the SYN to which it refers. */
+export type TcpSynReply = Readonly<{
+  type: 'synAck' | 'reset' | 'unreachable'
+  senderMac: string
+  /** A view into the parsed frame. */
+  remoteIp: Uint8Array
+  remotePort: number
+  localPort: number
+  sequence: number
+}>
+
+const ETHERNET_BYTES = 14
+const TCP_BYTES = 20
+const ICMP_BYTES = 8
 const IPPROTO_TCP = 6
-const TCP_FLAGS = { open: 2, reset: 4 } as const
-const SYN_ACK = 18
-const ALL_FLAGS = 0x3f
+const DEFAULT_TTL = 64
+const [SYN, RST, ACK, ALL_FLAGS] = [0x02, 0x04, 0x10, 0x3f]
+/** Firewalls often drop a SYN without the option for the maximum segment size. 1220 bytes fit on any IPv6 link. */
+const MSS_OPTION = [2, 4, 1220 >> 8, 1220 & 0xff]
+
+const IPV4 = { etherType: 0x0800, bytes: 20, protocolAt: 9, sourceAt: 12, ipBytes: 4, icmp: 1, unreachable: 3 }
+const IPV6 = { etherType: 0x86dd, bytes: 40, protocolAt: 6, sourceAt: 8, ipBytes: 16, icmp: 58, unreachable: 1 }
+type IpLayout = typeof IPV4
 
 /**
- * Encodes an Ethernet frame with a TCP SYN (`open`), or with the RST (`reset`) that aborts the connection once it has
- * been accepted.
+ * Encodes an Ethernet frame with a TCP SYN (`open`), or with the RST (`reset`) that aborts the handshake after the
+ * SYN-ACK.
  */
-export function encodeTcpSegment(type: keyof typeof TCP_FLAGS, from: TcpEndpoint, to: TcpEndpoint): Uint8Array {
-  const bytes = new Uint8Array(FRAME_BYTES)
+export function encodeTcpSegment(type: 'open' | 'reset', handshake: TcpHandshake): Uint8Array {
+  const { from, to, sequence, ttl = DEFAULT_TTL } = handshake
+  const layout = to.ip.length === IPV4.ipBytes ? IPV4 : IPV6
+  const options = type === 'open' ? MSS_OPTION : []
+  const [tcpAt, tcpBytes] = [ETHERNET_BYTES + layout.bytes, TCP_BYTES + options.length]
+  const sourceAt = ETHERNET_BYTES + layout.sourceAt
+  const bytes = new Uint8Array(tcpAt + tcpBytes)
   const view = new DataView(bytes.buffer)
   bytes.set(parseMac(to.mac) ?? [], 0)
   bytes.set(parseMac(from.mac) ?? [], 6)
-  view.setUint16(12, 0x0800)
-  view.setUint16(IP_OFFSET, 0x4500)
-  view.setUint16(IP_OFFSET + 2, FRAME_BYTES - IP_OFFSET)
-  view.setUint16(IP_OFFSET + 8, (64 << 8) | IPPROTO_TCP)
-  view.setUint32(IP_OFFSET + 12, from.ip)
-  view.setUint32(IP_OFFSET + 16, to.ip)
-  view.setUint16(IP_OFFSET + 10, computeChecksum(view, IP_OFFSET, TCP_OFFSET))
-  view.setUint16(TCP_OFFSET, from.port)
-  view.setUint16(TCP_OFFSET + 2, to.port)
-  // The initial sequence number is arbitrary, and the RST uses the next one.
-  view.setUint32(TCP_OFFSET + 4, (from.port << 8) + (type === 'open' ? 0 : 1))
-  view.setUint16(TCP_OFFSET + 12, (5 << 12) | TCP_FLAGS[type])
-  view.setUint16(TCP_OFFSET + 14, 0xffff)
-  // The TCP pseudo-header consists of both IP addresses, the protocol and the segment length.
-  const pseudo = IPPROTO_TCP + (FRAME_BYTES - TCP_OFFSET)
-  view.setUint16(TCP_OFFSET + 16, computeChecksum(view, IP_OFFSET + 12, FRAME_BYTES, pseudo))
+  view.setUint16(12, layout.etherType)
+  bytes.set(from.ip, sourceAt)
+  bytes.set(to.ip, sourceAt + layout.ipBytes)
+  if (layout === IPV4) {
+    view.setUint32(ETHERNET_BYTES, 0x4500_0000 + IPV4.bytes + tcpBytes)
+    view.setUint16(ETHERNET_BYTES + 8, (ttl << 8) | IPPROTO_TCP)
+    view.setUint16(ETHERNET_BYTES + 10, computeChecksum(view, { from: ETHERNET_BYTES, to: tcpAt, start: 0 }))
+  } else {
+    view.setUint8(ETHERNET_BYTES, 0x60)
+    view.setUint32(ETHERNET_BYTES + 4, (tcpBytes << 16) | (IPPROTO_TCP << 8) | ttl)
+  }
+  view.setUint16(tcpAt, from.port)
+  view.setUint16(tcpAt + 2, to.port)
+  view.setUint32(tcpAt + 4, type === 'open' ? sequence : sequence + 1)
+  view.setUint16(tcpAt + 12, ((tcpBytes / 4) << 12) | (type === 'open' ? SYN : RST))
+  view.setUint16(tcpAt + 14, 0xffff)
+  bytes.set(options, tcpAt + TCP_BYTES)
+  // The pseudo-header consists of both IP addresses, which directly precede the segment, the protocol and the length.
+  view.setUint16(tcpAt + 16, computeChecksum(view, { from: sourceAt, to: bytes.length, start: IPPROTO_TCP + tcpBytes }))
   return bytes
 }
 
-/** Returns the destination (local) port of a TCP SYN-ACK frame, or null if the frame is anything else. */
-export function parseSynAckPort(frame: Uint8Array): number | null {
-  if (frame.length < FRAME_BYTES) return null
+/**
+ * Parses a SYN-ACK, an RST that acknowledges a SYN, or an ICMP destination unreachable message about a TCP segment.
+ * Returns null for any other frame. Checksums are not verified, because virtual interfaces deliver them unfinished.
+ */
+export function parseTcpSynReply(frame: Uint8Array): TcpSynReply | null {
+  if (frame.length < ETHERNET_BYTES) return null
   const view = new DataView(frame.buffer, frame.byteOffset, frame.byteLength)
-  const tcpOffset = IP_OFFSET + (view.getUint8(IP_OFFSET) & 15) * 4
-  if (view.getUint16(12) !== 0x0800 || view.getUint8(IP_OFFSET + 9) !== IPPROTO_TCP || frame.length < tcpOffset + 20)
-    return null
-  return (view.getUint8(tcpOffset + 13) & ALL_FLAGS) === SYN_ACK ? view.getUint16(tcpOffset + 2) : null
+  const layout = [IPV4, IPV6].find(({ etherType }) => etherType === view.getUint16(12))
+  const packet = layout && parseIpHeader(frame, ETHERNET_BYTES, layout)
+  if (!layout || !packet) return null
+  const senderMac = formatMac(frame.subarray(6, 12))
+  const at = packet.payloadAt
+  if (packet.protocol === layout.icmp && frame[at] === layout.unreachable) {
+    const quoted = parseIpHeader(frame, at + ICMP_BYTES, layout)
+    if (quoted?.protocol !== IPPROTO_TCP) return null
+    const { destination: remoteIp, payloadAt } = quoted
+    const ports = { localPort: view.getUint16(payloadAt), remotePort: view.getUint16(payloadAt + 2) }
+    return { type: 'unreachable', senderMac, remoteIp, ...ports, sequence: view.getUint32(payloadAt + 4) }
+  }
+  if (packet.protocol !== IPPROTO_TCP || frame.length < at + TCP_BYTES) return null
+  const flags = view.getUint8(at + 13) & ALL_FLAGS
+  if (flags !== (SYN | ACK) && flags !== (RST | ACK)) return null
+  return {
+    type: flags & SYN ? 'synAck' : 'reset',
+    senderMac,
+    remoteIp: packet.source,
+    localPort: view.getUint16(at + 2),
+    remotePort: view.getUint16(at),
+    sequence: (view.getUint32(at + 8) - 1) >>> 0,
+  }
+}
+
+/** Returns whether a reply refers to the SYN of this handshake. A host that has not seen the SYN cannot forge one. */
+export function isReplyToHandshake(reply: TcpSynReply, { from, to, sequence }: TcpHandshake): boolean {
+  const hasSamePorts = reply.localPort === from.port && reply.remotePort === to.port
+  return hasSamePorts && reply.sequence === sequence && Buffer.compare(reply.remoteIp, to.ip) === 0
+}
+
+/** Parses the IP header at an offset. Returns null unless the frame also has the first 8 bytes of the payload. */
+function parseIpHeader(frame: Uint8Array, at: number, layout: IpLayout) {
+  const headerBytes = layout === IPV4 ? ((frame[at] ?? 0) & 15) * 4 : layout.bytes
+  if (headerBytes < layout.bytes || frame.length < at + headerBytes + 8) return null
+  const destinationAt = at + layout.sourceAt + layout.ipBytes
+  return {
+    protocol: frame[at + layout.protocolAt],
+    source: frame.subarray(at + layout.sourceAt, destinationAt),
+    destination: frame.subarray(destinationAt, destinationAt + layout.ipBytes),
+    payloadAt: at + headerBytes,
+  }
 }
 
 /** Computes the Internet checksum (RFC 1071) of the bytes in [from, to), with `start` as the initial sum. */
-function computeChecksum(view: DataView, from: number, to: number, start = 0): number {
+function computeChecksum(view: DataView, { from, to, start }: Readonly<Record<'from' | 'to' | 'start', number>>) {
   let sum = start
   for (let at = from; at < to; at += 2) sum += view.getUint16(at)
   while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16)

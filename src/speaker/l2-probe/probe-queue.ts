@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * FIFO queue for all ARP/NDP probes that a running speaker sends. The speakers share one rate limit through time slots,
- * so that a cluster sends at most five probes per second, apart from one burst for a new pool.
+ * FIFO queue for all ARP/NDP and data path probes that a running speaker sends. The speakers share one rate limit
+ * through time slots, so that a cluster sends at most five probes per second, apart from one burst for a new pool.
  */
 import { AddressProbe, type AddressProbeOptions } from '../../l2/address-probe.ts'
 import { filterExcludedLinks, type InterfaceNamePattern, isUsableWithCarrier } from '../../l2/interface-filter.ts'
@@ -126,6 +126,13 @@ export class ProbeQueue {
     return this.#finish(probe)
   }
 
+  /** Resolves when it is the turn of a probe that the caller sends itself. Never resolves after `close`. */
+  async waitForSlot(): Promise<void> {
+    const slot = this.#queue.then(() => this.#takeSlot())
+    this.#queue = slot
+    await slot
+  }
+
   close(): void {
     this.#isClosed = true
     this.#invalidateLinks()
@@ -133,12 +140,18 @@ export class ProbeQueue {
 
   /** Sends an ARP/NDP probe in the next slot that the rate limit allows. Resolves to null if it could not be sent. */
   async #send(ip: string, link: Link): Promise<PendingProbe | null> {
+    const hasWaited = await this.#takeSlot()
+    if (hasWaited) this.#readReplies(link.index) // Earlier replies must not be attributed to this probe.
+    return this.#transmit(ip, link)
+  }
+
+  /** Takes the current rate-limit slot if it is unused, or else waits for the next one and resolves to true. */
+  async #takeSlot(): Promise<boolean> {
     const hasUnusedSlot = this.#options.clock.monotonicMs() - this.#unusedSlotMs <= SLOT_REUSE_MS
     this.#unusedSlotMs = Number.NEGATIVE_INFINITY
     if (!hasUnusedSlot) await this.#rateLimiter.waitForSlot()
     if (this.#isClosed) return await new Promise(() => {})
-    if (!hasUnusedSlot) this.#readReplies(link.index) // Earlier replies must not be attributed to this probe.
-    return this.#transmit(ip, link)
+    return !hasUnusedSlot
   }
 
   #transmit(ip: string, link: Link): PendingProbe | null {

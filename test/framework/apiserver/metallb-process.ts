@@ -40,7 +40,9 @@ export class MetallbProcess {
   ) {
     this.#command = `metallb ${args.join(' ')}`
     const [executable = '', ...rest] = withParentDeathSignal([...wrapperCommand, launcher, ...args])
-    this.#process = spawn(executable, rest, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
+    // Most fixtures have no kube-proxy, so every data path probe would fail. A flag or `env` turns the probes on.
+    const fullEnv = { ...process.env, METALLB_DATA_PATH_PROBES: 'false', ...env }
+    this.#process = spawn(executable, rest, { env: fullEnv, stdio: ['ignore', 'pipe', 'pipe'] })
     this.#process.stderr?.setEncoding('utf8').on('data', (text: string) => this.#appendOutput(text))
     if (this.#process.stdout)
       createInterface({ input: this.#process.stdout }).on('line', (line) => this.#handleLine(line))

@@ -222,6 +222,8 @@ export class FailoverFixture {
       ...nodeFlags,
       ...memberlistFlags,
       ...key,
+      // The nodes have no kube-proxy, so every probe would fail. A later flag overrides this one.
+      '--data-path-probes=false',
       ...flags,
     ]
   }

@@ -41,6 +41,8 @@ async function renderAllMetrics(): Promise<string> {
     reportsBgp: () => false,
     findOtherBgpSender: () => null,
     listProbeTargets: () => [],
+    listDataPathAssignments: () => [],
+    isOnLink: () => false,
     findNotAnnouncedReason: () => null,
     members: () => new Set(),
     conflicts: { active: () => [], counts: () => [['192.0.2.1', 1]] },

@@ -76,6 +76,9 @@ spec:
             {{- if eq (toString (.layer2).probes) "false" }}
             - --l2-probes=false
             {{- end }}
+            {{- if eq (toString .dataPathProbes) "false" }}
+            - --data-path-probes=false
+            {{- end }}
             {{- if $connections }}
             - --connection-mode={{ $connections }}
             {{- end }}

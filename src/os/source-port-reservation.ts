@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reserves a TCP port for segments that are sent through a packet socket, of which the kernel knows nothing. */
+import type { Ip } from '../net/ip.ts'
+import { encodeIpToBytes, mapToIpv6 } from '../net/ip-bytes.ts'
+import { createSystemError } from './errors.ts'
+import { loadNativeAddon } from './native-addon.ts'
+import { openTcpDescriptor } from './tcp-options.ts'
+
+const NO_SCOPE = new Uint8Array(0)
+
+/**
+ * Binds a local address and port, so that no connection of this host uses them, and returns the function that releases
+ * them. The socket discards packets with a TTL below 255. The kernel therefore does not respond to a SYN-ACK with its
+ * own RST, which it would route to any node. Throws an OperationalError if the port is in use or the address is
+ * not local.
+ */
+export function reserveSourcePort(ip: Ip, port: number): () => void {
+  const addon = loadNativeAddon()
+  const action = 'reserve a TCP port'
+  const bound = openTcpDescriptor(ip.family, action)
+  // This socket does not allow sharing, so binding fails if any other socket has the port.
+  const result = addon.tcpBind(bound, encodeIpToBytes(mapToIpv6(ip)), port, NO_SCOPE)
+  const sink = result < 0 ? result : addon.tcpOpenSink(bound)
+  addon.tcpClose(bound)
+  if (sink < 0) throw createSystemError(sink, action)
+  return () => addon.tcpClose(sink)
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Sends one TCP SYN to a chosen MAC address through a packet socket, waits for the reply, and resets the connection.
+ * The handshake never completes, so the application accepts no connection. Neither the SYN nor the reply passes this
+ * node's netfilter rules.
+ */
+import { randomInt } from 'node:crypto'
+import {
+  encodeTcpSegment,
+  isReplyToHandshake,
+  parseTcpSynReply,
+  type TcpHandshake,
+  type TcpSynReply,
+} from '../../daemon/tcp-probe/tcp-syn.ts'
+import { type Clock, sleep } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { Log } from '../../lib/log.ts'
+import type { Ip, IpFamily } from '../../net/ip.ts'
+import { encodeIpToBytes } from '../../net/ip-bytes.ts'
+import type { Link } from '../../net/links.ts'
+import type { ArpNdpProbeSocket } from '../../net/neighbor-fast-path.ts'
+import { openTcpSynReplySocket } from '../../os/packet-sockets.ts'
+import { reserveSourcePort } from '../../os/source-port-reservation.ts'
+
+/** `mac` is the destination of the frame, and `source` a permanent address of `link`. `ttl` defaults to 64. */
+export type SynRequest = Readonly<{ link: Link; source: Ip; mac: string; ip: Ip; port: number; ttl?: number }>
+
+export type SynResult = Pick<TcpSynReply, 'type' | 'senderMac'> | Readonly<{ type: 'timeout' | 'notSent' }>
+
+/**
+ * Waits between the reads of the socket. The first read normally finds the reply, long before the server retransmits
+ * its SYN-ACK. The sum is the timeout, after which a client would have retransmitted its SYN.
+ */
+const READ_DELAYS_MS = [100, 900]
+/** The source ports lie above Linux's default range of ephemeral ports, and above the default range of NodePorts. */
+const FIRST_SOURCE_PORT = 61_000
+const SOURCE_PORT_COUNT = 65_536 - FIRST_SOURCE_PORT
+const MAX_PORT_ATTEMPTS = 8
+/** Bounds the work per read, so that a flood cannot block the event loop. */
+const MAX_FRAMES_PER_READ = 256
+
+type PendingSyn = { readonly handshake: TcpHandshake; result: SynResult | null }
+
+/** Sends SYN probes and matches their replies. It has no rate limit of its own. */
+export class SynSender {
+  readonly #options: Readonly<{ clock: Clock; log: Log }>
+  /** The upper 16 bits of all sequence numbers, by which the socket filter tells replies from the node's traffic. */
+  readonly #sequencePrefix = randomInt(0x1_0000)
+  /** The sockets by interface index and IP family. */
+  readonly #sockets = new Map<string, ArpNdpProbeSocket>()
+  /** The probes in flight by source port. */
+  readonly #pending = new Map<number, PendingSyn>()
+  #portCounter = randomInt(SOURCE_PORT_COUNT)
+
+  constructor(options: Readonly<{ clock: Clock; log: Log }>) {
+    this.#options = options
+  }
+
+  /** Sends a SYN and resolves to its reply within a second. The result is `notSent` if no socket could be opened. */
+  async send(request: SynRequest): Promise<SynResult> {
+    const { link, source, mac, ip, port, ttl } = request
+    const opened = this.#openSockets(request)
+    if (!opened) return { type: 'notSent' }
+    const { socket, sourcePort, releasePort } = opened
+    const handshake = {
+      from: { mac: link.mac ?? '', ip: encodeIpToBytes(source), port: sourcePort },
+      to: { mac, ip: encodeIpToBytes(ip), port },
+      // The acknowledgment number is one higher, and must have the same prefix.
+      sequence: this.#sequencePrefix * 0x1_0000 + randomInt(0xffff),
+      ...(ttl !== undefined && { ttl }),
+    }
+    const pending: PendingSyn = { handshake, result: null }
+    this.#pending.set(sourcePort, pending)
+    socket.send(encodeTcpSegment('open', handshake))
+    let isOpen = true
+    for (const delayMs of READ_DELAYS_MS) {
+      await sleep(this.#options.clock, delayMs)
+      isOpen = this.#sockets.get(formatSocketKey(link, ip.family)) === socket
+      if (isOpen) this.#readReplies(socket, pending)
+      if (pending.result || !isOpen) break
+    }
+    this.#pending.delete(sourcePort)
+    releasePort()
+    return pending.result ?? { type: isOpen ? 'timeout' : 'notSent' }
+  }
+
+  /** Closes the sockets of all interfaces except the given ones. */
+  closeSockets(keptLinks: readonly Link[] = []): void {
+    const kept = keptLinks.flatMap((link) => [formatSocketKey(link, 'ipv4'), formatSocketKey(link, 'ipv6')])
+    for (const [key, socket] of this.#sockets) {
+      if (kept.includes(key)) continue
+      socket.close()
+      this.#sockets.delete(key)
+    }
+  }
+
+  #openSockets({ link, source }: SynRequest) {
+    const key = formatSocketKey(link, source.family)
+    for (let attempt = 0; attempt < MAX_PORT_ATTEMPTS; attempt++) {
+      // Each probe needs a new port: conntrack on the announcing node would repeat its NAT decision for a known one.
+      const sourcePort = FIRST_SOURCE_PORT + (this.#portCounter++ % SOURCE_PORT_COUNT)
+      try {
+        const socket = this.#sockets.get(key) ?? openTcpSynReplySocket(link, source.family, this.#sequencePrefix)
+        this.#sockets.set(key, socket)
+        return { socket, sourcePort, releasePort: reserveSourcePort(source, sourcePort) }
+      } catch (thrown) {
+        if (!(thrown instanceof OperationalError)) throw thrown
+        this.#options.log.debug?.('cannot send a data path probe', { interface: link.name, error: thrown.message })
+      }
+    }
+    return null
+  }
+
+  /** Reads frames until `awaited` has its reply, and records the replies to other probes that come before it. */
+  #readReplies(socket: ArpNdpProbeSocket, awaited: PendingSyn): void {
+    for (let count = 0; count < MAX_FRAMES_PER_READ && !awaited.result; count++) {
+      const frame = socket.receive()
+      if (!frame) return
+      const reply = parseTcpSynReply(frame)
+      const pending = reply && this.#pending.get(reply.localPort)
+      if (!reply || !pending || pending.result || !isReplyToHandshake(reply, pending.handshake)) continue
+      pending.result = { type: reply.type, senderMac: reply.senderMac }
+      if (reply.type === 'synAck') socket.send(encodeTcpSegment('reset', pending.handshake))
+    }
+  }
+}
+
+function formatSocketKey({ index }: Link, family: IpFamily): string {
+  return `${index}/${family}`
+}
