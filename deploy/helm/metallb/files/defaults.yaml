@@ -238,6 +238,7 @@ speaker.excludeInterfaces.names:
   - ^nerdctl.*
 speaker.ignoreExcludeLB: false
 speaker.preferReadyEndpoints: true
+speaker.dataPathProbes: true
 speaker.layer2.failback: immediate
 speaker.layer2.probes: true
 speaker.connectionMode: off

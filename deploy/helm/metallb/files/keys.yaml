@@ -325,6 +325,7 @@ speaker:
     names:
   ignoreExcludeLB:
   preferReadyEndpoints:
+  dataPathProbes:
   layer2:
     failback:
     probes:
