@@ -141,7 +141,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'if no advertisement selects the local node',
     testCase: { spec: { l2: [buildL2Advertisement(['node-a'])] } },
     reason: 'noMatchingAdvertisement',
-    message: /select node node-b/,
+    message: /^node node-b does not match the nodeSelectors/,
   },
   {
     name: 'if only an advertisement for other Services selects the local node',
