@@ -8,7 +8,8 @@ import { formatPluralizedCount } from '../lib/plural.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import type { CommandContext } from './command-context.ts'
 import { queryController } from './daemon-client.ts'
-import type { CommandOutput } from './exit-codes-and-output.ts'
+import { type CommandOutput, createUsageError } from './exit-codes-and-output.ts'
+import { probeClusterDataPaths } from './live/probe-data-path.ts'
 import { type DiagnosticOptions, printDiagnostics } from './print-diagnostics.ts'
 import { renderTerminalFindings, toTerminalFinding } from './render-findings.ts'
 import { buildClusterDoctorResponse, describeReportAge, readCluster } from './status/read-cluster.ts'
@@ -16,12 +17,16 @@ import { type TerminalLayout, wrapText } from './terminal.ts'
 
 const INDENT_COLUMNS = 6
 
+/** `probe` is the Service to probe now, or true for all. */
+export type DoctorOptions = DiagnosticOptions & Readonly<{ probe?: string | true }>
+
 /** Runs `doctor`. Returns 0 if there are no problems, 1 if there are any, and 2 if none were found but a check could not run. */
-export async function runDoctor(context: CommandContext, { output, runDir }: DiagnosticOptions): Promise<number> {
+export async function runDoctor(context: CommandContext, { output, runDir, probe }: DoctorOptions): Promise<number> {
   const { io } = context
+  if (probe && runDir !== undefined) throw createUsageError('--probe needs the API server: run it with kubectl metallb')
   const { response, warnings } =
     runDir === undefined
-      ? await checkCluster(context)
+      ? await checkCluster(context, probe)
       : { response: await queryController<DoctorResponse>(runDir, 'doctor'), warnings: [] }
   const explainCommand = context.formatCommand('explain', 'service', 'NAMESPACE/NAME')
   const { text, status } = renderDoctorReport(response, io.getLayout(), explainCommand)
@@ -29,9 +34,12 @@ export async function runDoctor(context: CommandContext, { output, runDir }: Dia
   return status
 }
 
-async function checkCluster({ connect, clock }: CommandContext) {
-  const reading = await readCluster(await connect(), clock, { fresh: { refresh: true } })
-  const { remarks = [], ...response } = await buildClusterDoctorResponse(reading)
+async function checkCluster({ connect, clock }: CommandContext, probe: DoctorOptions['probe']) {
+  const cluster = await connect()
+  const reading = await readCluster(cluster, clock, { fresh: { refresh: true } })
+  const onDemandProbes = probe && (await probeClusterDataPaths(cluster, reading.sources.view, probe))
+  const sources = { ...reading.sources, ...(onDemandProbes && { onDemandProbes }) }
+  const { remarks = [], ...response } = await buildClusterDoctorResponse({ ...reading, sources })
   const age = describeReportAge(reading)
   return { response: { ...response, remarks: age === null ? remarks : [...remarks, age] }, warnings: reading.warnings }
 }

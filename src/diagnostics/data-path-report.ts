@@ -68,6 +68,11 @@ export type OnDemandDataPathResult = Readonly<{ results: readonly DataPathResult
 
 /** Number of targets that one speaker probes for one on-demand request. */
 export const MAX_ON_DEMAND_DATA_PATH_TARGETS = 16
+/** A speaker rewrites its report at this interval. Readers ignore a report that has missed two of these writes. */
+export const DATA_PATH_REPORT_INTERVAL_MS = 300_000
+export const MAX_DATA_PATH_REPORT_AGE_MS = 3 * DATA_PATH_REPORT_INTERVAL_MS
+/** The API server deletes Events after an hour, so a speaker repeats the Event about a lasting failure. */
+export const DATA_PATH_EVENT_INTERVAL_MS = 1_800_000
 /** Size limits of `status.dataPath`. `maxItems` in the ConfigurationState CRD matches them. */
 export const MAX_LISTED_DATA_PATH_FAILURES = 100
 const MAX_LISTED_OTHER_RESULTS = 100
@@ -84,6 +89,11 @@ export function isDataPathSkipReason(outcome: DataPathOutcome): outcome is DataP
   return DATA_PATH_SKIP_REASONS.some((reason) => reason === outcome)
 }
 
+/** Returns what identifies the target of a result among those of one speaker. */
+export function getDataPathTargetKey({ service, address, port, protocol, node }: DataPathResult): string {
+  return `${service} ${address} ${port} ${protocol} ${node}`
+}
+
 /**
  * Builds the bounded report from all results of a speaker. If there are too many to list, each namespace gets a fair
  * share of the list. Pending results are only counted.
@@ -94,7 +104,9 @@ export function buildDataPathReport(all: Iterable<DataPathResult>, wallMs: numbe
     interleaveByTenant(
       results.filter(({ outcome }) => isListed(outcome)),
       ({ service }) => service,
-    ).slice(0, limit)
+    )
+      .slice(0, limit)
+      .map((result) => ({ ...result })) // The prober modifies its results in place.
   const nodes = Array.from(
     Map.groupBy(results, ({ node }) => node),
     ([node, ofNode]) => countResults(node, ofNode),

@@ -12,11 +12,12 @@ import { SPEAKER_CHECKS } from './checks/speakers.ts'
 
 /** All checks of `metallb doctor`, in output order. */
 export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
+  // A node that drops traffic also makes other checks fail, such as that of the webhooks, so it is reported first.
+  ...DATA_PATH_CHECKS,
   ...INSTALLATION_CHECKS,
   ...SPEAKER_CHECKS,
   ...NODE_CHECKS,
   ...BGP_CHECKS,
   ...CONFIGURATION_CHECKS,
   ...SERVICE_CHECKS,
-  ...DATA_PATH_CHECKS,
 ]

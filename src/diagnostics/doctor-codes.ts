@@ -10,6 +10,7 @@ export const DOCTOR_FINDING_CODES = [
   'nodeLost',
   'speakerMissing',
   'targetPortClosed',
+  'dataPathFailed',
 ] as const
 
 /** Condition reason for a Service whose address another load balancer controller keeps overwriting. */

@@ -7,8 +7,10 @@
  * Lists are sorted with unhealthy entries first, then by name.
  */
 
+import { compareStrings } from '../lib/compare.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import type { ConfigPart } from '../model/config-error-scope.ts'
+import type { DataPathResult } from './data-path-report.ts'
 import type { Finding, Remediation } from './finding.ts'
 
 export type StatusResponse = ClusterOverview &
@@ -62,6 +64,8 @@ export type ClusterOverview = Readonly<{
   conflicts: readonly AddressConflictRow[] | null
   /** Results of the speakers' ARP/NDP probes; absent if no address is announced on Layer 2. */
   l2Probe?: L2ProbeSummary
+  /** Results of the speakers' TCP probes of Services; absent if no speaker has reported any. */
+  dataPath?: DataPathSummary
   /** Status of the feature that forwards established connections between nodes. Absent if the feature is disabled. */
   connectionForwarding?: ConnectionForwardingSummary
   /** Services that span several clusters; empty if no Service in this cluster does. */
@@ -143,6 +147,29 @@ export function formatL2ProbeSummary({ ok, failed, pending, unverified }: L2Prob
   return Object.entries(parts)
     .flatMap(([label, count]) => (count === 0 ? [] : `${count} ${label}`))
     .join(', ')
+}
+
+/** Number of data paths, each an address and port through one announcing node, for each result of the TCP probe. */
+export type DataPathSummary = Readonly<{
+  ok: number
+  failed: number
+  pending: number
+  skipped: number
+  /** Time of the oldest successful probe, or null if none has succeeded. */
+  oldestProbeAt: string | null
+}>
+
+/** The result of a data path probe, with the node that sent it. */
+export type ObservedDataPathResult = DataPathResult & Readonly<{ from: string }>
+
+/** Formats the counts of the data path probes, such as `3 of 4 connected, 1 not probed yet`. */
+export function formatDataPathSummary({ ok, failed, pending, skipped }: DataPathSummary): string {
+  const parts = [
+    ok + failed > 0 && `${ok} of ${ok + failed} connected`,
+    pending > 0 && `${pending} not probed yet`,
+    skipped > 0 && `${skipped} not checked`,
+  ]
+  return parts.filter(Boolean).join(', ') || 'nothing is probed'
 }
 
 export type ConnectionForwardingSummary = Readonly<{
@@ -264,6 +291,7 @@ export const SERVICE_STATES = [
   'AddressInUse',
   'NotAnnounced',
   'Conflict',
+  'Unreachable',
   'RequestRejected',
   'Standby',
   'Assigned',
@@ -276,6 +304,7 @@ export const SERVICE_STATES = [
  * - `AddressInUse`: its address belongs to a node, a gateway, a name server or a network.
  * - `NotAnnounced`: it has an address, but no node announces it.
  * - `Conflict`: another node or an external host replies for its address on Layer 2.
+ * - `Unreachable`: it is announced, but a TCP probe through an announcing node fails.
  * - `Standby`: it has an address, but this cluster has withdrawn its routes because other clusters serve it.
  * - `RequestRejected`: it keeps its address, but its current request was rejected.
  * - `Assigned`: it has an address, and it is not known (yet) whether a node announces it.
@@ -311,9 +340,16 @@ export type ServiceStatusRow = Readonly<{
    * Result of the ARP/NDP probe that verifies who answers for a Layer 2 Service's address. Absent if the probe failed.
    */
   check?: 'ok' | 'pending' | 'unverified'
+  /** The first results of the TCP probes of the Service, failures first. Absent if no speaker lists one. */
+  dataPath?: readonly ObservedDataPathResult[]
   /** The speakers that announce the Service; empty if none does. */
   announcers: readonly ServiceAnnouncer[] | null
 }>
+
+/** Orders the rows of Services by state, unhealthy states first, and then by name. */
+export function compareServiceRows(a: ServiceStatusRow, b: ServiceStatusRow): number {
+  return SERVICE_STATES.indexOf(a.state) - SERVICE_STATES.indexOf(b.state) || compareStrings(a.service, b.service)
+}
 
 const MAX_REMARKS = 8
 
@@ -336,7 +372,7 @@ export function formatServiceNotes(rows: readonly ServiceStatusRow[]): readonly 
 
 /** Reports whether a Service is in a state that requires user action. */
 export function isServiceUnhealthy({ state }: Pick<ServiceStatusRow, 'state'>): boolean {
-  return ['Pending', 'AddressInUse', 'NotAnnounced', 'Conflict', 'RequestRejected'].includes(state)
+  return ['Pending', 'AddressInUse', 'NotAnnounced', 'Conflict', 'Unreachable', 'RequestRejected'].includes(state)
 }
 
 /** Status row for a GlobalService, as seen by this cluster's fleet controller. */

@@ -27,15 +27,16 @@ export function getSpeakerAudience(node: string): string {
 
 /**
  * The endpoints of a speaker. `who-has` takes the parameter `address`. `tcp-probe` takes `service` (NAMESPACE/NAME),
- * `address`, `port` and `seconds`, and responds when the probe has ended.
+ * `address`, `port` and `seconds`, and responds when the probe has ended. `data-path-probe` takes an optional `service`.
  */
-export const SPEAKER_LIVE_ENDPOINTS = ['peers', 'who-has', 'tcp-probe'] as const
+export const SPEAKER_LIVE_ENDPOINTS = ['peers', 'who-has', 'tcp-probe', 'data-path-probe'] as const
 export type SpeakerLiveEndpoint = (typeof SPEAKER_LIVE_ENDPOINTS)[number]
 
 export const MAX_TCP_PROBE_SECONDS = 30
 
 /** Returns the time in milliseconds for which a controller waits for a speaker's response. */
 export function getSpeakerTimeoutMs(endpoint: SpeakerLiveEndpoint): number {
+  if (endpoint === 'data-path-probe') return 20_000
   return endpoint === 'tcp-probe' ? (MAX_TCP_PROBE_SECONDS + 10) * 1000 : 7000
 }
 

@@ -13,6 +13,7 @@ import { type KubeApiWithNamespace, readLastGoodConfigMap } from '../daemon/last
 import type { DaemonContext, Startable } from '../daemon/lifecycle.ts'
 import { buildPermitIssuerWatch } from '../daemon/permit-issuer-configmap.ts'
 import { fetchOwnPodOwnerReference } from '../daemon/self-pod.ts'
+import { buildDataPathStatus } from '../diagnostics/data-path-report.ts'
 import { buildL2ProbeFindings, buildL2ProbeStatus } from '../diagnostics/l2-probe-report.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { KubeApi } from '../kube/api.ts'
@@ -197,6 +198,10 @@ function createStatusReporter(
   components.l2Prober.listen({
     probeReport: (probeReport) =>
       reporter.setFindings(buildL2ProbeFindings(probeReport), 'l2Probe', { l2Probe: buildL2ProbeStatus(probeReport) }),
+    event: (event) => reporter.event(event),
+  })
+  components.dataPathReporter.setSink({
+    report: (report) => reporter.setFindings([], 'dataPath', { dataPath: buildDataPathStatus(report) }),
     event: (event) => reporter.event(event),
   })
   components.membership?.onFindings((findings) => reporter.setFindings(findings, 'health'))

@@ -43,6 +43,7 @@ function createSender(overrides: Partial<SpeakerLiveApiOptions> = {}, clock = ne
     whoHas: () => Promise.resolve({}),
     getIngress: (key) => (key === TARGET.service ? SERVICE.ingress : []),
     probeTcp: () => Promise.resolve(RESULT),
+    probeDataPath: () => Promise.resolve({ results: [], omitted: 0 }),
     ...overrides,
   })
   const handle = createLiveHandler({
@@ -104,4 +105,20 @@ test('the live API limits the rate of authenticated requests, which others canno
   assert.equal(await send('n1/peers'), 429)
   await clock.advance(200)
   assert.equal(await send('n1/peers'), 200)
+})
+
+test("the speaker's live API runs one on-demand data path probe at a time", async () => {
+  const [started, finished] = [Promise.withResolvers<string | null>(), Promise.withResolvers<void>()]
+  const send = createSender({
+    async probeDataPath({ service }) {
+      started.resolve(service)
+      await finished.promise
+      return { results: [], omitted: 0 }
+    },
+  })
+  const first = send('n1/data-path-probe', { service: 'default/web' })
+  assert.equal(await started.promise, 'default/web')
+  assert.equal(await send('n1/data-path-probe', {}), 429)
+  finished.resolve()
+  assert.deepEqual([await first, await send('n1/data-path-probe', {})], [200, 200])
 })

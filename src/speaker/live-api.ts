@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the speaker's part of the live API: its BGP sessions, and on-demand ARP/NDP and TCP probes. */
+import {
+  type OnDemandDataPathRequest,
+  type OnDemandDataPathResult,
+  serializeOnDemandDataPathResult,
+} from '../diagnostics/data-path-report.ts'
 import type { TcpProbeResult } from '../diagnostics/tcp-probe-result.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { buildResourcePath, SERVICES } from '../kube/api-resources.ts'
@@ -18,6 +23,7 @@ export type SpeakerLiveApiOptions = Readonly<{
   namespace: string
   endpoints: AdminApiHandlers
   whoHas(ip: Ip): Promise<object | null>
+  probeDataPath(request: OnDemandDataPathRequest): Promise<OnDemandDataPathResult>
   /** Returns the addresses that speakers may announce for the LoadBalancer Service with the key NAMESPACE/NAME. */
   getIngress: (key: string) => readonly Readonly<{ ip: string }>[]
   /** Throws an OperationalError if the probe cannot measure anything. */
@@ -27,6 +33,7 @@ export type SpeakerLiveApiOptions = Readonly<{
 export function createSpeakerLiveApi(options: SpeakerLiveApiOptions): LiveApi {
   const { node, namespace, endpoints } = options
   const handleTcpProbe = createTcpProbeHandler(options)
+  const handleDataPathProbe = createDataPathProbeHandler(options)
   return {
     namespace,
     audience: getSpeakerAudience(node),
@@ -35,12 +42,27 @@ export function createSpeakerLiveApi(options: SpeakerLiveApiOptions): LiveApi {
       if (route?.node !== node) return buildTextResponse(404, 'the speaker has no such live API endpoint')
       if (route.endpoint === 'peers') return await serveAdminEndpoint(endpoints, 'peers', url)
       const params = new URLSearchParams(url.slice(path.length))
+      if (route.endpoint === 'data-path-probe') return await handleDataPathProbe(params.get('service') || null)
       const ip = parseIp(params.get('address') ?? '')
       if (!ip) return buildTextResponse(400, 'the parameter address must be an IP address')
       return route.endpoint === 'who-has'
         ? buildWhoHasResponse(await options.whoHas(ip))
         : await handleTcpProbe(ip, params)
     },
+  }
+}
+
+/** Runs one request at a time. The prober selects the targets, so a client cannot choose an address or a port. */
+function createDataPathProbeHandler(options: SpeakerLiveApiOptions): (service: string | null) => Promise<HttpResponse> {
+  let isProbing = false
+  return async (service) => {
+    if (isProbing) return buildTextResponse(429, 'another on-demand data path probe is running on this node')
+    isProbing = true
+    try {
+      return buildJsonResponse(serializeOnDemandDataPathResult(await options.probeDataPath({ service })))
+    } finally {
+      isProbing = false
+    }
   }
 }
 

@@ -42,6 +42,7 @@ import { createNodeDiscovery } from './membership/discovery.ts'
 import { buildMembersResponse } from './membership/members-response.ts'
 import { createSpeakerMembership, getProcessPauseThresholdMs } from './membership/setup.ts'
 import {
+  registerDataPathMetrics,
   registerForwardingMetrics,
   registerL2ProbeMetrics,
   registerMemberlistMetrics,
@@ -49,6 +50,7 @@ import {
 } from './metrics.ts'
 import { Speaker } from './reconciler.ts'
 import type { SpeakerComponents } from './reported-component-types.ts'
+import { DataPathReporter } from './status/data-path-reporter.ts'
 
 /**
  * Runs the speaker until SIGTERM or SIGINT, then withdraws all announcements. Throws OperationalError if a flag is
@@ -104,6 +106,7 @@ function registerObservability(
   registerSpeakerMetrics(metrics, view)
   if (membership) registerMemberlistMetrics(metrics, view.node, membership.speakerList)
   registerL2ProbeMetrics(metrics, components.l2Prober)
+  registerDataPathMetrics(metrics, () => components.dataPathReporter.report)
   if (components.forwarding) registerForwardingMetrics(metrics, components.forwarding)
   registerK8sClientMetrics(metrics, view)
   registerPeerMetrics(metrics, peers)
@@ -118,15 +121,27 @@ function registerObservability(
   Object.assign(exposed, { adminHandlers: endpoints, adminCommands: commands, liveApi, api })
 }
 
-/** Connects the live API to the TCP probe, which is loaded on first use and ends when the speaker stops. */
+function createDataPathReporter(prober: SpeakerComponents['dataPathProber'], speaker: Speaker): DataPathReporter {
+  const reporter = new DataPathReporter({
+    node: speaker.view.node,
+    listResults: () => prober.results(),
+    getUid: (service) => speaker.services.get(service)?.uid,
+    clock,
+  })
+  prober.listen((previous, current) => reporter.onChange(previous, current))
+  return reporter
+}
+
+/** Connects the live API to the TCP probes. That of `failover-test` is loaded on first use and ends when the speaker stops. */
 function createTcpProbeSources(
-  { speaker, links }: SpeakerComponents,
+  { speaker, links, dataPathProber }: SpeakerComponents,
   stopped: Promise<void>,
-): Pick<SpeakerLiveApiOptions, 'getIngress' | 'probeTcp'> {
+): Pick<SpeakerLiveApiOptions, 'getIngress' | 'probeTcp' | 'probeDataPath'> {
   const stopping = new AbortController()
   void stopped.then(() => stopping.abort())
   return {
     getIngress: (key) => speaker.services.get(key)?.service.ingress ?? [],
+    probeDataPath: (request) => dataPathProber.probeOnDemand(request),
     async probeTcp(target) {
       const { probeTcpEndpoint } = await import('../daemon/tcp-probe/tcp-probe.ts')
       return await probeTcpEndpoint({ ...target, intervalMs: 10, links: links.list(), signal: stopping.signal })
@@ -139,7 +154,7 @@ function createTcpProbeSources(
  * while the start is still waiting for the API server.
  */
 function createAnnouncer(
-  { speaker, l2Prober, dataPathProber, forwarding }: SpeakerComponents,
+  { speaker, l2Prober, dataPathProber, dataPathReporter, forwarding }: SpeakerComponents,
   reporter: Startable | undefined,
   { log, readiness }: DaemonContext,
 ): Startable {
@@ -160,6 +175,7 @@ function createAnnouncer(
     isStopping = true
     l2Prober.stop()
     dataPathProber.stop()
+    dataPathReporter.close()
     await reporter?.stop() // Stop reporting first, or every restart would emit Events.
     await (forwarding ? forwarding.stop(() => speaker.stop()) : speaker.stop())
   }
@@ -298,6 +314,7 @@ async function createComponents(
     macResolver,
     l2Prober,
     dataPathProber,
+    dataPathReporter: createDataPathReporter(dataPathProber, speaker),
     links,
     excludeInterfaces,
   }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the speaker's Prometheus metrics, under MetalLB's names: announced addresses and ARP/NDP activity. */
 
+import { type DataPathReport, isDataPathFailure } from '../diagnostics/data-path-report.ts'
 import type { MetricRegistry } from '../lib/metric-registry.ts'
 import type { MetricSample } from '../lib/metric-types.ts'
 import { ANNOUNCE_PROTOCOLS } from './announce-decision-log.ts'
@@ -64,6 +65,33 @@ export function registerL2ProbeMetrics(metrics: MetricRegistry, prober: Pick<L2P
       'code',
     ])
     .setCollector(() => [...prober.report().failures].map(([ip, { code }]) => [{ ip, code }, 1]))
+}
+
+/** Registers gauges for the results of this speaker's data path probes. The report limits the number of series. */
+export function registerDataPathMetrics(metrics: MetricRegistry, getReport: () => DataPathReport): void {
+  metrics
+    .gauge('metallb_data_path_probes', 'Data paths that this speaker probes with TCP, by result.', ['result'])
+    .setCollector(() =>
+      (['ok', 'failed', 'pending', 'skipped'] as const).map((result) => [
+        { result },
+        getReport().nodes.reduce((sum, counts) => sum + counts[result], 0),
+      ]),
+    )
+  metrics
+    .gauge('metallb_data_path_probe_failed', 'The first 100 data paths whose TCP probe failed. Always 1.', [
+      'service',
+      'ip',
+      'port',
+      'protocol',
+      'announcing_node',
+      'outcome',
+    ])
+    .setCollector(function* () {
+      for (const { service, address, port, protocol, node, outcome } of getReport().results) {
+        if (isDataPathFailure(outcome))
+          yield [{ service, ip: address, port: String(port), protocol, announcing_node: node, outcome }, 1]
+      }
+    })
 }
 
 /** Registers the metrics of the connection forwarding agent and the counters of its rules on this node. */

@@ -12,6 +12,7 @@ import type { ProbeReplySenderIdentifier } from './l2-probe/reply-sender-identif
 import type { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
 import type { MembershipComponents } from './membership/setup.ts'
 import type { Speaker } from './reconciler.ts'
+import type { DataPathReporter } from './status/data-path-reporter.ts'
 
 /** The speaker components whose state is reported to the API server. */
 export type SpeakerComponents = Readonly<{
@@ -29,6 +30,7 @@ export type SpeakerComponents = Readonly<{
   macResolver: ProbeReplySenderIdentifier
   l2Prober: L2Prober
   dataPathProber: DataPathProber
+  dataPathReporter: DataPathReporter
   links: LinkMonitor
   excludeInterfaces: readonly InterfaceNamePattern[]
 }>

@@ -6,6 +6,7 @@
 import type { ExplainFact, ExplainResponse, ExplainStep } from '../diagnostics/explain-response.ts'
 import { type Finding, formatFindingSubject } from '../diagnostics/finding.ts'
 import {
+  formatDataPathSummary,
   formatForwardingSummary,
   formatL2ProbeSummary,
   formatServiceNotes,
@@ -72,6 +73,7 @@ export function pickClusterPanelData(status: StatusResponse) {
     unchecked,
     staleConfig,
     l2Probe,
+    dataPath,
     connectionForwarding,
     globalServices,
     configured,
@@ -84,6 +86,7 @@ export function pickClusterPanelData(status: StatusResponse) {
     unchecked,
     staleConfig,
     l2Probe,
+    dataPath,
     connectionForwarding,
     globalServices,
     configured,
@@ -103,6 +106,7 @@ export function renderClusterPanel(data: ReturnType<typeof pickClusterPanelData>
     unchecked,
     staleConfig,
     l2Probe,
+    dataPath,
     connectionForwarding,
     globalServices,
     configured,
@@ -125,6 +129,9 @@ export function renderClusterPanel(data: ReturnType<typeof pickClusterPanelData>
     ...unchecked.map((reason) => createMutedParagraph(`Not checked: ${reason}.`)),
     ...(l2Probe
       ? renderStep({ title: 'Layer 2', facts: [{ ok: null, subject: '', text: formatL2ProbeSummary(l2Probe) }] })
+      : []),
+    ...(dataPath
+      ? renderStep({ title: 'Data path', facts: [{ ok: null, subject: '', text: formatDataPathSummary(dataPath) }] })
       : []),
     ...(connectionForwarding
       ? renderStep({

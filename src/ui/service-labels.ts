@@ -12,6 +12,7 @@ export const SERVICE_STATE_LABELS: Readonly<
   AddressInUse: { label: 'address in use elsewhere', mark: '✕', tone: 'bad' },
   NotAnnounced: { label: 'not announced', mark: '✕', tone: 'bad' },
   Conflict: { label: 'address conflict', mark: '✕', tone: 'bad' },
+  Unreachable: { label: 'does not connect', mark: '✕', tone: 'bad' },
   Standby: { label: 'served by other clusters', mark: '○', tone: 'quiet' },
   RequestRejected: { label: 'change rejected', mark: '!', tone: 'warn' },
   Assigned: { label: 'has an address', mark: '○', tone: 'quiet' },

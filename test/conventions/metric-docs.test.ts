@@ -18,6 +18,7 @@ import { registerProcessMetrics } from '../../src/server/process-metrics.ts'
 import { registerPeerMetrics } from '../../src/speaker/bgp/metrics.ts'
 import { CheckpointHealth } from '../../src/speaker/checkpoint/checkpoint-health.ts'
 import {
+  registerDataPathMetrics,
   registerForwardingMetrics,
   registerL2ProbeMetrics,
   registerMemberlistMetrics,
@@ -81,6 +82,7 @@ function listRegisteredMetrics(daemon: DaemonName): string[] {
     registerForwardingMetrics(metrics, { read: failIfCalled })
     new CheckpointHealth().registerMetrics(metrics)
     registerL2ProbeMetrics(metrics, { report: failIfCalled })
+    registerDataPathMetrics(metrics, failIfCalled)
     registerMemberlistMetrics(metrics, '', { members: failIfCalled, listMissing: failIfCalled })
     const peers = {
       node: '',

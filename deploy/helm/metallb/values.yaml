@@ -94,6 +94,7 @@ prometheus:
     allocationFailure: {enabled: true, labels: {severity: warning}}
     serviceNotAnnounced: {enabled: true, labels: {severity: critical}}
     addressConflict: {enabled: true, labels: {severity: critical}}
+    dataPathFailed: {enabled: true, labels: {severity: critical}}
     bgpSessionDown: {enabled: true, labels: {severity: critical}}
     bgpSessionFlapping: {enabled: true, labels: {severity: warning}}
     bfdSessionDown: {enabled: true, labels: {severity: warning}}

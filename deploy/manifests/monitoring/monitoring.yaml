@@ -295,6 +295,18 @@ spec:
           expr: increase(metallb_layer2_conflicts_total[15m]) > 0
           labels:
             severity: critical
+        - alert: MetalLBDataPathFailed
+          annotations:
+            description: 'The node announces their addresses, but a TCP probe from another
+              node fails, and so probably do clients. Run: kubectl metallb doctor --metallb-namespace
+              metallb-system'
+            runbook_url: docs/runbooks/MetalLBDataPathFailed.md
+            summary: Services do not connect through node {{ $labels.announcing_node }}
+          expr: count by (cluster, namespace, announcing_node) (metallb_data_path_probe_failed)
+            > 0
+          for: 5m
+          labels:
+            severity: critical
         - alert: MetalLBBGPSessionDown
           annotations:
             description: 'This router sends nothing to the node. If it has no session with

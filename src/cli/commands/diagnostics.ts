@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines `status`, `get`, `explain`, `doctor` and `peers`, which only read. */
 import { type Command, Option } from 'commander'
+import type { DoctorOptions } from '../doctor.ts'
 import type { ExplainOptions } from '../explain/main.ts'
 import type { GetOptions } from '../get/main.ts'
 import type { PeersOptions } from '../peers/main.ts'
-import type { DiagnosticOptions } from '../print-diagnostics.ts'
 import type { StatusOptions } from '../status/main.ts'
 import { DocumentedCommand, runCommand } from './define-command.ts'
 import { createLocalDaemonOption, findLocalRunDirectory } from './local-daemon.ts'
@@ -114,12 +114,19 @@ function defineDoctorCommand(): DocumentedCommand {
     summary: 'Check the installation for known problems',
     description: `Run all checks for known problems, and print the command that fixes each problem.\n\n${DATA_SOURCES}`,
     exitStatus: EXIT_STATUS,
-    examples: [{ comment: 'Check the installation', args: 'doctor' }],
+    examples: [
+      { comment: 'Check the installation', args: 'doctor' },
+      {
+        comment: 'Check now that a Service connects through the nodes that announce it',
+        args: 'doctor --probe=shop/web',
+      },
+    ],
   })
+    .option('--probe [service]', 'have the speakers probe the Services, or this one, now; needs the operator role')
     .addOption(createStructuredOutputOption('wide'))
     .addOption(createIgnoredAllNamespacesOption())
     .addOption(createLocalDaemonOption())
-    .action((options: DiagnosticOptions, command: Command) =>
+    .action((options: DoctorOptions, command: Command) =>
       runCommand(command, async (context) => {
         const runDir = findLocalRunDirectory(command, 'controller')
         return await (await import('../doctor.ts')).runDoctor(context, { ...options, runDir })

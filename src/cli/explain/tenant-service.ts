@@ -3,6 +3,8 @@
  * Explains a Service to a user who may read only its namespace. It reads the Service, its EndpointSlices and its Events,
  * whose messages the daemons have already redacted (model/tenant-redaction.ts), and nothing outside the namespace.
  */
+import { DATA_PATH_FAILED_CODE, DATA_PATH_PROBE_ANNOTATION } from '../../diagnostics/data-path-messages.ts'
+import { DATA_PATH_EVENT_INTERVAL_MS, DATA_PATH_REPORT_INTERVAL_MS } from '../../diagnostics/data-path-report.ts'
 import type { ExplainFact, ExplainResponse } from '../../diagnostics/explain-response.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
 import { type ApiResource, ENDPOINT_SLICES, EVENTS, SERVICES } from '../../kube/api-resources.ts'
@@ -70,7 +72,24 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
     { title: 'Endpoints', facts: endpoints ? [describeEndpoints(endpoints)] : [] },
     { title: 'Not checked', facts: [LIMITED_VIEW, ...view.missingPermissions].map((text) => createFact(null, text)) },
   ].filter(({ facts }) => facts.length > 0)
-  return { ...base, found: true, ...evaluateService(view.service, endpoints), steps, history: listHistory(view) }
+  const verdict = evaluateService(view.service, endpoints)
+  const probeFailure = verdict.isUnhealthy ? null : findDataPathFailure(view, nowMs)
+  return { ...base, found: true, ...(probeFailure ?? verdict), steps, history: listHistory(view) }
+}
+
+/** Returns the failure of a data path probe, unless a later Event reports a recovery or a new announcing node. */
+function findDataPathFailure({ service, events }: TenantView, nowMs: number): Verdict | null {
+  if (getText(service, 'metadata', 'annotations', DATA_PATH_PROBE_ANNOTATION).toLowerCase() === 'false') return null
+  const getTimeMs = (event: unknown) => Date.parse(getTime(event, 'lastTimestamp') ?? getTime(event, 'eventTime') ?? '')
+  const last = (events ?? [])
+    .filter((event) => getNestedString(event, 'involvedObject', 'uid') === getNestedString(service, 'metadata', 'uid'))
+    .filter((event) => ['DataPathFailed', 'DataPathRecovered', 'nodeAssigned'].includes(getText(event, 'reason')))
+    .filter((event) => nowMs - getTimeMs(event) <= DATA_PATH_EVENT_INTERVAL_MS + DATA_PATH_REPORT_INTERVAL_MS)
+    .toSorted((a, b) => getTimeMs(a) - getTimeMs(b))
+    .at(-1)
+  if (getText(last, 'reason') !== 'DataPathFailed') return null
+  const summary = `a probe failed, and no recovery is reported: ${getText(last, 'message')}`
+  return { ...createProblem(summary), code: DATA_PATH_FAILED_CODE }
 }
 
 function evaluateService(service: unknown, endpoints: EndpointCount | null): Verdict {

@@ -4,6 +4,7 @@
 import { type Finding, getAffectedObjectNames } from '../../diagnostics/finding.ts'
 import { canNodeAnnounce, listNodeOptOutReasons } from '../../diagnostics/status-findings.ts'
 import {
+  formatDataPathSummary,
   formatForwardingSummary,
   formatL2ProbeSummary,
   formatPoolUtilization,
@@ -44,6 +45,7 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
     summarizeServices,
     summarizeGlobalServices,
     summarizeLayer2,
+    summarizeDataPath,
     summarizeBgpSessions,
     summarizeForwarding,
     summarizeNodes,
@@ -58,10 +60,14 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
   })
   const { width } = layout
   const fitLine = (line: string) => (line.length + 2 <= width ? line : wrapText(line, { width: width - 2, indent: 0 }))
-  const sections = [...others, ...known].map(({ title, summary, rest = [] }) => {
-    const items = (groups.get(title) ?? []).map((finding) => toItemWithState(finding, response))
-    return { title, summary, items, rest: rest.flatMap(fitLine) }
-  })
+  // A node that drops traffic also makes other checks fail, so its finding comes first.
+  const isFirst = ({ title }: SectionSummary) => Number(title === 'DATA PATH' && groups.has(title))
+  const sections = [...others, ...known]
+    .toSorted((a, b) => isFirst(b) - isFirst(a))
+    .map(({ title, summary, rest = [] }) => {
+      const items = (groups.get(title) ?? []).map((finding) => toItemWithState(finding, response))
+      return { title, summary, items, rest: rest.flatMap(fitLine) }
+    })
   return renderSections(formatHeadline(response, width), sections, layout)
 }
 
@@ -126,6 +132,10 @@ function summarizeGlobalServices({ globalServices: rows }: StatusResponse): Sect
 
 function summarizeLayer2({ l2Probe: probeSummary }: StatusResponse): SectionSummary | null {
   return probeSummary ? { title: 'LAYER 2', summary: formatL2ProbeSummary(probeSummary) } : null
+}
+
+function summarizeDataPath({ dataPath }: StatusResponse): SectionSummary | null {
+  return dataPath ? { title: 'DATA PATH', summary: formatDataPathSummary(dataPath) } : null
 }
 
 function summarizeForwarding({ connectionForwarding: summary }: StatusResponse): SectionSummary | null {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb explain` for addresses, pools, BGP peers and nodes. */
 
+import { ROUTER_POLICY_NOT_CHECKED } from '../../diagnostics/data-path-messages.ts'
 import { type ExplainFact, type ExplainStep, NOT_CHECKED_STEP_TITLE } from '../../diagnostics/explain-response.ts'
 import { explainOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { canNodeAnnounce, listNodeOptOutReasons, stripFixCommand } from '../../diagnostics/status-findings.ts'
@@ -31,13 +32,7 @@ const MAX_LISTED_ADDRESSES = 32
 /** BGP does not tell a speaker whether its routes were accepted. */
 export const IMPORT_POLICY_STEP: ExplainStep = {
   title: NOT_CHECKED_STEP_TITLE,
-  facts: [
-    {
-      ok: null,
-      subject: '',
-      text: 'whether the router accepts the routes: check its import policy and its routing table',
-    },
-  ],
+  facts: [{ ok: null, subject: '', text: ROUTER_POLICY_NOT_CHECKED }],
 }
 
 /** Explains which pool contains an address and which Services or hosts use it. `ip` must be in canonical form. */

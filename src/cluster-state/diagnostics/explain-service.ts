@@ -6,6 +6,7 @@
 
 import { explainBackendPods } from '../../diagnostics/backend-checks.ts'
 import { explainConnectionForwarding } from '../../diagnostics/conn-forwarding-status.ts'
+import { explainDataPath } from '../../diagnostics/data-path-summary.ts'
 import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
@@ -80,7 +81,9 @@ export async function explainService(
   const input = { view, key: service.key, endpoints: isServed ? endpoints : everywhere, speakers }
   const dryRun = new ServiceDryRunner(input)
   const mayChange =
-    model !== null && (isServed || row.state === 'Pending') && !['Standby', 'AddressInUse'].includes(row.state)
+    model !== null &&
+    (isServed || row.state === 'Pending') &&
+    !['Standby', 'AddressInUse', 'Unreachable'].includes(row.state)
   const canAllocate = findUnreadableReason(view, 'Namespace', 'AddressReservation', 'LastGoodConfig') === undefined
   const table = model && canAllocate ? await dryRun.buildAllocationTable(model) : null
   const fix =
@@ -121,6 +124,7 @@ export async function explainService(
             unreadable: view.unreadable ?? {},
           })
         : []),
+      ...explainDataPath(row, status, service.ports),
       ...(hasOtherEndpoints || !backends
         ? []
         : [{ title: PODS_STEP_TITLE, facts: explainBackendPods(backends, model?.nodes.values() ?? []) }]),
@@ -196,6 +200,8 @@ function formatSummary({ state, addresses, pool, message, announcers, check, cod
       return `it has ${assigned}, and no node announces it${cause}`
     case 'Conflict':
       return `it has ${assigned}, and clients ${code === 'addressUnresponsive' ? 'cannot reach it' : 'may reach another machine'}${cause}`
+    case 'Unreachable':
+      return `it has ${assigned} and is announced, but clients may not get through${cause}`
     case 'Standby':
       return `it has ${assigned}, and other clusters serve it${cause}`
     case 'RequestRejected':

@@ -6,6 +6,7 @@ import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
 import type { ClusterSnapshot } from '../../diagnostics/checks/check.ts'
 import { summarizeConnectionForwarding } from '../../diagnostics/conn-forwarding-status.ts'
+import type { OnDemandDataPathProbes } from '../../diagnostics/data-path-results.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/doctor-codes.ts'
 import { formatRemediation } from '../../diagnostics/finding.ts'
 import {
@@ -21,12 +22,12 @@ import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
 import {
   type AddressConflictRow,
   type ClusterOverview,
+  compareServiceRows,
   findUnreadableReason,
   formatServiceNotes,
   type NodeStatusRow,
   type PoolStatusRow,
   type PoolUtilization,
-  SERVICE_STATES,
   type ServiceStatusRow,
   type StaleConfigSection,
   type StatusResponse,
@@ -51,6 +52,7 @@ import type { CachedService } from '../service-cache.ts'
 import type { RunningSpeakers } from '../speaker-inventory.ts'
 import { findAddressConflicts } from './address-conflicts.ts'
 import type { ClusterReader } from './cluster-reader.ts'
+import { addDataPathResults } from './data-path-overview.ts'
 import { checkNonServiceAddressConflict, collectNonServiceAddresses } from './non-service-addresses.ts'
 import { buildReservationRows } from './reservation-status-rows.ts'
 import { addBackendFindings, findAnnotationMistakes, prioritizeForPodCheck } from './service-backend-checks.ts'
@@ -67,6 +69,8 @@ export type StatusSources = Readonly<{
   nowMs: number
   /** A Service (`namespace/name`) whose Pods the diagnostics check with the highest priority. */
   focus?: string
+  /** The results of `doctor --probe`, which replace those that the speakers have published. */
+  onDemandProbes?: OnDemandDataPathProbes
 }>
 
 /** Builds the cluster status that `metallb status` and the UI show, and on which `metallb explain` is based. */
@@ -107,10 +111,9 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     states: states ?? [],
     getCreationFailure,
   })
-  const overview = {
-    ...baseOverview,
-    services: baseOverview.services.map(addRemediation).map((row) => addBackendFindings(row, backends, view)),
-  }
+  const services = baseOverview.services.map(addRemediation).map((row) => addBackendFindings(row, backends, view))
+  const probeSources = { view, states, backends, nowMs, onDemand: sources.onDemandProbes }
+  const { overview, dataPath } = addDataPathResults({ ...baseOverview, services }, probeSources)
   const { objects, problems, namespace } = view.configuration
   const unusable = new Set([
     ...problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind),
@@ -131,6 +134,7 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     states,
     addressConflicts,
     backends,
+    dataPath,
     unknownAnnotations: findAnnotationMistakes(view),
     certificate: sources.certificate?.() ?? null,
   }
@@ -163,7 +167,7 @@ async function buildOverview(
   // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left behind.
   const hasReports = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
   const rows = buildServiceRows(view, announcers)
-  const services = (hasReports ? rows.map(createProbeResultMerger(reports)) : rows).toSorted(compareBySeverity)
+  const services = (hasReports ? rows.map(createProbeResultMerger(reports)) : rows).toSorted(compareServiceRows)
   const l2Probe = hasReports && summarizeL2Probes(reports, services)
   const staleParts = listStaleConfigParts(configuration)
   const reservationRows = buildReservationRows(view.reservationStore)
@@ -295,10 +299,6 @@ function buildServiceRows(view: ClusterView, announcers: AnnouncersByService): r
   return [...view.services.values()].flatMap((entry) => {
     return entry.service.type === 'LoadBalancer' ? buildCheckedServiceRow(entry, view, announcers) : []
   })
-}
-
-function compareBySeverity(a: ServiceStatusRow, b: ServiceStatusRow): number {
-  return SERVICE_STATES.indexOf(a.state) - SERVICE_STATES.indexOf(b.state) || compareStrings(a.service, b.service)
 }
 
 /**

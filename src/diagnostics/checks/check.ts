@@ -5,6 +5,7 @@ import type { ServiceBackends } from '../backend-checks.ts'
 import type { Finding, Remediation } from '../finding.ts'
 import type { LintContext } from '../lint/lint-context.ts'
 import type { ClusterOverview, DiagnosticInput } from '../status-response.ts'
+import type { DataPathCheckInput } from './data-path.ts'
 
 /**
  * Accessor for a value that was fetched for a cluster snapshot. It throws the request's OperationalError if the fetch
@@ -45,6 +46,8 @@ export type ClusterSnapshot = InstallationState &
     unknownAnnotations: readonly Finding[]
     /** Backend Pods of a subset of the Services, keyed by `namespace/name`. */
     backends: ReadonlyMap<string, ServiceBackends>
+    /** The evaluated results of the speakers' data path probes. */
+    dataPath?: DataPathCheckInput
     /**
      * The webhook serving certificate, or null without webhooks. `secret` is '' if the certificate files are managed
      * externally.

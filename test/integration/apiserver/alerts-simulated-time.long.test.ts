@@ -11,10 +11,12 @@ import {
   registerWebhookMetrics,
 } from '../../../src/controller/metrics.ts'
 import { registerK8sClientMetrics } from '../../../src/daemon/k8s-client-metrics.ts'
+import { buildDataPathReport } from '../../../src/diagnostics/data-path-report.ts'
 import { AllocationTable } from '../../../src/ipam/allocation-table.ts'
 import { convergeService } from '../../../src/ipam/converge-service.ts'
 import { MetricRegistry } from '../../../src/lib/metric-registry.ts'
 import { registerProcessMetrics } from '../../../src/server/process-metrics.ts'
+import { registerDataPathMetrics } from '../../../src/speaker/metrics.ts'
 import { buildPool, buildService } from '../../framework/builders/ipam/parsed-objects.ts'
 import * as objects from '../../framework/builders/model/kube-objects.ts'
 import { SimClock } from '../../framework/fake/clock.ts'
@@ -122,6 +124,20 @@ test('MetalLBAllocationFailure fires when a Service has no address for five minu
       ])
     })
   }
+})
+
+test('MetalLBDataPathFailed fires when a probe fails for five minutes, and not for a shorter failure', async () => {
+  const controller = new SimulatedController('192.0.2.0/27', 'minute')
+  const last = await controller.advance(30)
+  const speaker = new MetricRegistry()
+  const target = { service: 'shop/web', address: '192.0.2.1', port: 80, protocol: 'layer2', node: 'node-3' } as const
+  registerDataPathMetrics(speaker, () => buildDataPathReport([{ ...target, outcome: 'timeout', probedAtMs: 1 }], 1))
+  const [, series = ''] = /^(metallb_data_path_probe_failed\S+) 1$/m.exec(await speaker.render()) ?? []
+  const isFailing = (at: number) => (at >= 2 && at < 5) || (at >= 10 && at < 20)
+  const values = formatSeriesValues(Array.from({ length: last + 1 }, (_, at) => (isFailing(at) ? 1 : undefined)))
+  const withoutAlert = [4, 8, 14, 21].map((at) => ({ at, alerts: [] }))
+  const moments = [...withoutAlert, { at: 15, alerts: ['MetalLBDataPathFailed'] }]
+  await controller.assertAlerts('chart', moments, [{ series, values }])
 })
 
 test('MetalLBControllerDown fires when one of three controllers stops while another one leads', async (t) => {

@@ -21,9 +21,13 @@ export async function startSpeakerPod(fixture: RoutersFixture, node: NodeName): 
 }
 
 /** Starts a speaker whose Pod object already exists. */
-export async function restartSpeakerPod(fixture: RoutersFixture, node: NodeName): Promise<void> {
+export async function restartSpeakerPod(
+  fixture: RoutersFixture,
+  node: NodeName,
+  env: Readonly<Record<string, string>> = {},
+): Promise<void> {
   await fixture.startSpeaker(node, {
-    variables: await buildPodEnv(fixture.cluster.server, buildSpeakerPod(fixture, node)),
+    variables: { ...(await buildPodEnv(fixture.cluster.server, buildSpeakerPod(fixture, node))), ...env },
   })
 }
 

@@ -21,7 +21,7 @@ import {
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { waitForBgpSessions } from './routers-assertions.ts'
 import { RoutersFixture } from './routers-fixture.ts'
-import { startSpeakerPod } from './routers-speaker-pods.ts'
+import { restartSpeakerPod, startSpeakerPod } from './routers-speaker-pods.ts'
 import {
   FLEET_RUNBOOKS,
   RUNBOOKS_DIRECTORY,
@@ -143,6 +143,19 @@ test('the runbooks find the causes of an exhausted pool, a pending Service and a
     /1 NotAnnounced, .* default\/silent: .* no L2Advertisement .* SUGGESTED FIX kubectl /,
     unannounced,
   )
+})
+
+test('the data path runbook finds the node that does not forward connections', async () => {
+  const restartSpeakers = async (sendsProbes: boolean) => {
+    for (const node of NODES) {
+      await fixture.speaker(node).stop()
+      await restartSpeakerPod(fixture, node, { METALLB_DATA_PATH_PROBES: String(sendsProbes) })
+    }
+  }
+  // These nodes have no kube-proxy, so every probe fails.
+  await restartSpeakers(true)
+  await assertRunbookFindsCause('MetalLBDataPathFailed', /connects? through .* kube-proxy runs on .*\(dataPathFailed\)/)
+  await restartSpeakers(false)
 })
 
 test('the runbooks find the causes of a down BGP session, a down BFD session and a flapping session', async () => {

@@ -163,6 +163,16 @@
     Some clients reach that machine instead of the Service.
     Run: kubectl metallb status --metallb-namespace $NAMESPACE
 
+- alert: MetalLBDataPathFailed
+  value: dataPathFailed
+  of: speaker
+  expr: count by (cluster, namespace, announcing_node) (metallb_data_path_probe_failed) > 0
+  for: 5m
+  summary: Services do not connect through node {{ $labels.announcing_node }}
+  description: >-
+    The node announces their addresses, but a TCP probe from another node fails, and so probably do clients.
+    Run: kubectl metallb doctor --metallb-namespace $NAMESPACE
+
 - alert: MetalLBBGPSessionDown
   value: bgpSessionDown
   expr: metallb_bgp_session_up == 0

@@ -76,6 +76,9 @@ prometheus.prometheusRule.serviceNotAnnounced.labels:
 prometheus.prometheusRule.addressConflict.enabled: true
 prometheus.prometheusRule.addressConflict.labels:
   severity: critical
+prometheus.prometheusRule.dataPathFailed.enabled: true
+prometheus.prometheusRule.dataPathFailed.labels:
+  severity: critical
 prometheus.prometheusRule.bgpSessionDown.enabled: true
 prometheus.prometheusRule.bgpSessionDown.labels:
   severity: critical

@@ -101,6 +101,9 @@ prometheus:
     addressConflict:
       enabled:
       labels:
+    dataPathFailed:
+      enabled:
+      labels:
     bgpSessionFlapping:
       enabled:
       labels:

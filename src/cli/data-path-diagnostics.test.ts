@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Verifies what `status`, `doctor` and `explain` make of the results that speakers report for data path probes. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildCoreObject,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import { type ClusterReader, NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader.ts'
+import { explain } from '../cluster-state/diagnostics/explain.ts'
+import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import { Controller } from '../controller/controller.ts'
+import {
+  buildDataPathReport,
+  buildDataPathStatus,
+  type DataPathOutcome,
+  type DataPathResult,
+} from '../diagnostics/data-path-report.ts'
+import type { OnDemandDataPathProbes } from '../diagnostics/data-path-results.ts'
+import { systemClock } from '../lib/clock.ts'
+import { createLog } from '../lib/log.ts'
+import { renderDoctorReport } from './doctor.ts'
+import { buildTenantExplanation } from './explain/tenant-service.ts'
+import { renderClusterStatus } from './status/render.ts'
+
+const NOW_MS = Date.parse('2027-03-01T09:00:00Z')
+const NODES = ['node-1', 'node-2', 'node-3']
+const LAYOUT = { width: 80, paint: (_: unknown, text: string) => text }
+const ADDRESSES = { web: '192.0.2.1', api: '192.0.2.2', local: '192.0.2.3', routed: '192.0.2.4' }
+type Name = keyof typeof ADDRESSES
+const NAMES = ['web', 'api', 'local', 'routed'] as const
+
+/** `routed` is announced by BGP from node-2 and node-3, and the other Services on Layer 2 from node-3. */
+const getProtocol = (name: Name) => (name === 'routed' ? 'bgp' : 'layer2')
+
+function buildResult(name: Name, outcome: DataPathOutcome, fields: Partial<DataPathResult> = {}): DataPathResult {
+  const target = { service: `shop/${name}`, address: ADDRESSES[name], port: 80, protocol: getProtocol(name) } as const
+  return { ...target, node: 'node-3', outcome, probedAtMs: NOW_MS - 20_000, ...fields }
+}
+
+type Scenario = Readonly<{
+  /** What the speaker on node-1 has published. */
+  results: readonly DataPathResult[]
+  reportAgeMs?: number
+  deadSpeaker?: string
+  closedTargetPort?: Name
+  webhookError?: string
+  onDemandProbes?: OnDemandDataPathProbes
+}>
+
+function buildService(name: Name) {
+  const ports = [{ port: 80 }, ...(name === 'api' ? [{ port: 53, protocol: 'UDP' }] : [])]
+  const spec = { type: 'LoadBalancer', ports, externalTrafficPolicy: name === 'local' ? 'Local' : 'Cluster' }
+  const status = { loadBalancer: { ingress: [{ ip: ADDRESSES[name] }] } }
+  return buildCoreObject('Service', name, { spec, status }, { namespace: 'shop' })
+}
+
+function createClusterReader(scenario: Scenario): ClusterReader {
+  const { results, reportAgeMs = 0, deadSpeaker, closedTargetPort, webhookError = null } = scenario
+  const dataPath = buildDataPathStatus(buildDataPathReport(results, NOW_MS - reportAgeMs))
+  const running = NODES.filter((name) => name !== deadSpeaker)
+  const ports = [{ target: 8080, result: 'refused', openPort: 80 }] as const
+  const backends = { selector: {}, pods: [], isComplete: true, ports }
+  const installation = { speakerCreationError: () => null, kubeProxy: () => '', obsoleteKinds: () => [] }
+  return {
+    ...NOOP_CLUSTER_READER,
+    speakers: () => Promise.resolve(new Map(running.map((name) => [name, { drainsOnCordon: false }]))),
+    states: () => Promise.resolve([{ metadata: { name: 'speaker-node-1' }, status: { dataPath } }]),
+    pods: () => Promise.resolve(new Map(closedTargetPort ? [[`shop/${closedTargetPort}`, backends]] : [])),
+    installation: () => Promise.resolve({ ...installation, webhookError: () => webhookError }),
+  }
+}
+
+async function diagnose(scenario: Scenario) {
+  const api = new MemoryApiServer()
+  const config = [buildPoolObject('lan', ['192.0.2.1-192.0.2.30']), buildL2Advertisement('lan', {})]
+  api.apply(...NODES.map((name) => buildNodeObject(name)), ...config, ...NAMES.map(buildService))
+  const client = api.createClient()
+  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
+  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
+  await controller.start()
+  const listAnnouncers = (name: Name) =>
+    NODES.slice(name === 'routed' ? 1 : 2).map((node) => ({ node, protocol: getProtocol(name) }) as const)
+  const announcers = new Map(NAMES.map((name) => [`shop/${name}`, listAnnouncers(name)]))
+  const sources = {
+    view: { ...controller.view, listAnnouncers: () => announcers },
+    cluster: createClusterReader(scenario),
+    leader: () => 'controller',
+    nowMs: NOW_MS,
+    history: { findEntries: () => [] },
+    ...(scenario.onDemandProbes && { onDemandProbes: scenario.onDemandProbes }),
+  }
+  const [status, doctor] = [await buildStatusResponse(sources), await buildDoctorResponse(sources)]
+  const explanation = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: NOW_MS })
+  await controller.stop()
+  return { status, doctor, explanation, check: doctor.checks.find(({ group }) => group === 'data path') }
+}
+
+const buildOnDemand = (results: readonly DataPathResult[], errors: readonly string[] = []) => ({
+  onDemandProbes: { results: new Map([['node-1', results]]), errors, notChecked: [] },
+})
+const TIMEOUT = buildResult('web', 'timeout')
+
+/** `findings` has the severity and the objects of each finding `dataPathFailed`. `message` matches the first. */
+const CASES: readonly Readonly<
+  Scenario & { name: string; result: string; findings?: readonly string[]; message?: RegExp }
+>[] = [
+  { name: 'nothing has been probed', results: [], result: 'notApplicable' },
+  { name: 'all probes are pending', results: [buildResult('web', 'pending')], result: 'notApplicable' },
+  { name: 'a probe succeeds', results: [buildResult('web', 'ok')], result: 'passed' },
+  {
+    name: 'the only probed Service of a node times out',
+    results: [TIMEOUT],
+    result: 'failed',
+    findings: ['error Service shop/web'],
+    message:
+      /port 80 does not connect through node-3 \(timeout, probed from node-1\).*kube-proxy.*firewall.*NetworkPolicy/,
+  },
+  {
+    name: 'all Services of a node time out',
+    results: [TIMEOUT, buildResult('api', 'timeout'), buildResult('local', 'timeout')],
+    result: 'failed',
+    findings: ['error Node node-3, Service shop/web, Service shop/api, Service shop/local'],
+    message: /^no probed Service connects through node-3 .*kube-proxy runs on node-3/,
+  },
+  {
+    name: 'one Service of a node times out',
+    results: [TIMEOUT, buildResult('api', 'ok')],
+    result: 'failed',
+    findings: ['error Service shop/web'],
+    message: /check first whether a NetworkPolicy/,
+  },
+  {
+    name: 'one port of a Service is refused',
+    results: [buildResult('web', 'reset', { port: 443 }), buildResult('web', 'ok')],
+    result: 'failed',
+    findings: ['error Service shop/web'],
+    message: /port 443 .*targetPort/,
+  },
+  {
+    name: 'a Service fails through one of its BGP nodes',
+    results: [buildResult('routed', 'unreachable'), buildResult('routed', 'ok', { node: 'node-2' })],
+    result: 'failed',
+    findings: ['error Node node-3, Service shop/routed'],
+  },
+  {
+    name: 'a Service fails through all of its BGP nodes',
+    results: [buildResult('routed', 'timeout'), buildResult('routed', 'timeout', { node: 'node-2' })],
+    result: 'failed',
+    findings: ['error Service shop/routed'],
+    message: /through node-2 and node-3/,
+  },
+  {
+    name: 'a Service whose Pods see the client address times out',
+    results: [buildResult('local', 'timeout')],
+    result: 'failed',
+    findings: ['warning Service shop/local'],
+    message: /metallb\.io\/data-path-probes=false/,
+  },
+  { name: 'the node is a former announcer', results: [{ ...TIMEOUT, node: 'node-2' }], result: 'notApplicable' },
+  { name: 'the address is a former one', results: [{ ...TIMEOUT, address: '192.0.2.9' }], result: 'notApplicable' },
+  { name: 'the probing speaker is dead', results: [TIMEOUT], deadSpeaker: 'node-1', result: 'notApplicable' },
+  { name: 'a failure is stale', results: [TIMEOUT], reportAgeMs: 16 * 60_000, result: 'notApplicable' },
+  {
+    name: 'a success is stale',
+    results: [buildResult('web', 'ok')],
+    reportAgeMs: 16 * 60_000,
+    result: 'notApplicable',
+  },
+  {
+    name: '--probe finds a repair',
+    results: [TIMEOUT],
+    ...buildOnDemand([buildResult('web', 'ok')]),
+    result: 'passed',
+  },
+  {
+    name: '--probe finds a new failure',
+    results: [buildResult('web', 'ok')],
+    ...buildOnDemand([TIMEOUT]),
+    result: 'failed',
+    findings: ['error Service shop/web'],
+  },
+  { name: '--probe fails', results: [buildResult('web', 'ok')], ...buildOnDemand([], ['no reply']), result: 'unknown' },
+]
+
+for (const { name, result, findings = [], message, ...scenario } of CASES) {
+  test(`the data path check has the result ${result} if ${name}`, async () => {
+    const { doctor, check } = await diagnose(scenario)
+    const found = doctor.findings.filter(({ code }) => code === 'dataPathFailed')
+    assert.equal(check?.result, result)
+    assert.deepEqual(
+      found.map(({ severity, concerns }) => `${severity} ${concerns?.join(', ')}`),
+      findings,
+    )
+    if (message) assert.match(found[0]?.message ?? '', message)
+  })
+}
+
+test('doctor reports a closed targetPort once, and not again as a failed probe', async () => {
+  const { doctor } = await diagnose({ results: [buildResult('web', 'reset')], closedTargetPort: 'web' })
+  assert.deepEqual(
+    doctor.findings.map(({ code }) => code),
+    ['targetPortClosed'],
+  )
+})
+
+test('status and doctor print a failed probe before the webhook failure that the same node causes', async () => {
+  const { status, doctor } = await diagnose({ results: [TIMEOUT], webhookError: 'context deadline exceeded' })
+  assert.equal(status.services[0]?.state, 'Unreachable')
+  for (const { text, status: exitStatus } of [
+    renderClusterStatus(status, LAYOUT),
+    renderDoctorReport(doctor, LAYOUT),
+  ]) {
+    assert.match(text, /dataPathFailed.*webhookUnreachable/s)
+    assert.equal(exitStatus, 1)
+  }
+})
+
+test('doctor lists what the probes cannot verify as not checked', async () => {
+  const { check } = await diagnose({ results: [buildResult('web', 'noPeerOnLink'), buildResult('local', 'turnedOff')] })
+  const expected =
+    /shop\/web: no other node.*\n.*shop\/local: .*NetworkPolicy.*\n.*ports of shop\/api.*\n.* yet.*\n.*import policy/
+  assert.match(check?.notChecked.join('\n') ?? '', expected)
+})
+
+test('explain service says from which node a probe was sent, and when', async () => {
+  const { explanation } = await diagnose({ results: [buildResult('web', 'ok')] })
+  assert.deepEqual(explanation.steps.find(({ title }) => title === 'Data path')?.facts, [
+    { ok: true, subject: '192.0.2.1', text: 'port 80 connects through node-3 (probed from node-1 20 s ago)' },
+  ])
+})
+
+for (const { name, events, expected } of [
+  { name: 'a recent failure', events: { DataPathFailed: 1 }, expected: 'dataPathFailed' },
+  { name: 'a failure that was not repeated', events: { DataPathFailed: 40 }, expected: null },
+  { name: 'a recovery', events: { DataPathRecovered: 1, DataPathFailed: 2 }, expected: null },
+  { name: 'a move to another node', events: { nodeAssigned: 1, DataPathFailed: 2 }, expected: null },
+]) {
+  test(`explain gives a tenant the code ${expected} after ${name}`, () => {
+    const objects = Object.entries(events).map(([reason, ageMinutes]) => ({
+      reason,
+      lastTimestamp: new Date(NOW_MS - Number(ageMinutes) * 60_000).toISOString(),
+    }))
+    const service = { ...buildService('web'), metadata: {} }
+    const view = { service, endpointSlices: null, events: objects, missingPermissions: [] }
+    assert.equal(buildTenantExplanation('shop/web', view, NOW_MS).code, expected)
+  })
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { LiveApiError } from './client.ts'
+import { probeDataPaths } from './probe-data-path.ts'
+
+test('probeDataPaths keeps the results of the other speakers if one fails or sends an invalid response', async () => {
+  const { results, errors } = await probeDataPaths({
+    nodes: ['a', 'b', 'c'],
+    request: (node) =>
+      node === 'a'
+        ? Promise.reject(new LiveApiError({ code: 'relayFailed' }, 'a does not respond'))
+        : Promise.resolve(node === 'b' ? 'nonsense' : { results: [] }),
+  })
+  assert.deepEqual([...results.keys()], ['c'])
+  assert.deepEqual(errors, ['--probe failed: a does not respond; the speaker on node b sent an invalid response'])
+})
+
+test('probeDataPaths asks at most 32 speakers, and says what it left out', async () => {
+  const nodes = Array.from({ length: 40 }, (_, at) => `node-${at}`)
+  const request = () => Promise.resolve({ results: [], omitted: 1 })
+  const { results, notChecked } = await probeDataPaths({ nodes, request })
+  assert.equal(results.size, 32)
+  assert.match(notChecked.join('\n'), /^32 more data paths, .*\nthe data paths of 8 more speakers, /)
+})

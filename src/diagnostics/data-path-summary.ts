@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Merges the results of the speakers' data path probes into the status response, and explains them for a Service. */
+import { formatPluralizedCount } from '../lib/plural.ts'
+import { formatApproximateAge } from '../lib/time-format.ts'
+import { formatList } from '../model/message-format.ts'
+import type { ServicePort } from '../model/service-types.ts'
+import {
+  DATA_PATH_FAILED_CODE,
+  DATA_PATH_SKIP_LABELS,
+  describeDataPathFailure,
+  describeUnprobedPorts,
+  UNPROBED_PORTS_REASON,
+} from './data-path-messages.ts'
+import { DATA_PATH_SKIP_REASONS, isDataPathFailure, isDataPathSkipReason } from './data-path-report.ts'
+import { type CurrentDataPathResults, getCountField } from './data-path-results.ts'
+import type { ExplainFact, ExplainStep } from './explain-response.ts'
+import type { ClusterOverview, DataPathSummary, ObservedDataPathResult, ServiceStatusRow } from './status-response.ts'
+
+/** With BGP, a Service has a result for each of up to hundreds of nodes. */
+const MAX_RESULTS_PER_SERVICE = 8
+
+/** Adds each Service's results to its row. An announced Service with a failed probe becomes `Unreachable`. */
+export function mergeDataPathResults(
+  rows: readonly ServiceStatusRow[],
+  { listed }: CurrentDataPathResults,
+): readonly ServiceStatusRow[] {
+  const rank = ({ outcome }: ObservedDataPathResult) => Number(!isDataPathFailure(outcome))
+  const byService = Map.groupBy(listed, ({ service }) => service)
+  return rows.map((row) => {
+    const dataPath = byService
+      .get(row.service)
+      ?.toSorted((a, b) => rank(a) - rank(b))
+      .slice(0, MAX_RESULTS_PER_SERVICE)
+    const first = dataPath?.[0]
+    if (!dataPath || !first) return row
+    if (row.state !== 'Announced' || !isDataPathFailure(first.outcome)) return { ...row, dataPath }
+    const message = `${first.address}: ${describeDataPathFailure(first, first.outcome, first.from)}`
+    return { ...row, dataPath, state: 'Unreachable', code: DATA_PATH_FAILED_CODE, message, since: null }
+  })
+}
+
+/** Counts the results. `rows` must have the results merged in. */
+export function summarizeDataPath(
+  rows: readonly ServiceStatusRow[],
+  { listed, unlisted }: CurrentDataPathResults,
+): DataPathSummary {
+  const counts = { ok: 0, failed: 0, pending: 0, skipped: 0 }
+  for (const ofNode of unlisted) {
+    for (const field of ['ok', 'failed', 'pending', 'skipped'] as const) counts[field] += ofNode[field]
+  }
+  // No speaker has counted a Service that is new, or whose probing speaker is down.
+  const withoutResult = rows.filter(({ state, dataPath }) => state === 'Announced' && !dataPath).length
+  counts.pending = Math.max(counts.pending, withoutResult - counts.ok - counts.failed - counts.skipped)
+  for (const { outcome } of listed) counts[getCountField(outcome)]++
+  const times = [
+    ...listed.flatMap(({ outcome, probedAtMs }) => (outcome === 'ok' ? probedAtMs : [])),
+    ...unlisted.flatMap(({ ok, oldestProbeAtMs }) => (ok > 0 ? oldestProbeAtMs : [])),
+  ]
+  const oldestMs = times.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)
+  return { ...counts, oldestProbeAt: times.length === 0 ? null : new Date(oldestMs).toISOString() }
+}
+
+/** Returns one line for each reason why Services are not probed. */
+export function listSkippedDataPaths({ listed, unlisted, staleNodes }: CurrentDataPathResults): readonly string[] {
+  const byOutcome = Map.groupBy(listed, ({ outcome }) => outcome)
+  const lines = DATA_PATH_SKIP_REASONS.flatMap((reason) => {
+    const services = [...new Set(byOutcome.get(reason)?.map(({ service }) => service))].toSorted()
+    return services.length === 0 ? [] : `the data path of ${formatList(services)}: ${DATA_PATH_SKIP_LABELS[reason]}`
+  })
+  const more = unlisted.reduce((sum, { skipped }) => sum + skipped, 0)
+  return [
+    ...lines,
+    ...(more > 0 ? [`the data path of ${formatPluralizedCount(more, 'more address')}: no probe is sent`] : []),
+    ...(staleNodes.length > 0
+      ? [`the data paths that are probed from ${formatList(staleNodes)}: the results are out of date`]
+      : []),
+  ]
+}
+
+/** Builds the step of `metallb explain` about a Service's data path. There is none unless a node announces it. */
+export function explainDataPath(
+  { service, state, dataPath = [] }: ServiceStatusRow,
+  { at, dataPath: summary }: Pick<ClusterOverview, 'at' | 'dataPath'>,
+  ports: readonly ServicePort[],
+): readonly ExplainStep[] {
+  if (dataPath.length === 0 && state !== 'Announced') return []
+  const facts = dataPath.map((result) => buildResultFact(result, Date.parse(at)))
+  const missing =
+    summary?.pending === 0 && summary.failed === 0
+      ? `no speaker reports a failure, but none lists its result either; doctor --probe=${service} probes it now`
+      : `not checked: no speaker lists a result yet; doctor --probe=${service} probes it now`
+  const unprobed = describeUnprobedPorts(ports)
+  const notes = [
+    ...(facts.length === 0 ? [missing] : []),
+    ...(unprobed === null ? [] : [`not checked: ${unprobed}; ${UNPROBED_PORTS_REASON}`]),
+  ]
+  return [{ title: 'Data path', facts: [...facts, ...notes.map((text) => ({ ok: null, subject: '', text }))] }]
+}
+
+function buildResultFact(result: ObservedDataPathResult, nowMs: number): ExplainFact {
+  const { address: subject, port, node, outcome, from, probedAtMs } = result
+  const origin = `${from} ${formatApproximateAge(probedAtMs, nowMs)} ago`
+  if (isDataPathFailure(outcome)) return { ok: false, subject, text: describeDataPathFailure(result, outcome, origin) }
+  if (outcome === 'ok')
+    return { ok: true, subject, text: `port ${port} connects through ${node} (probed from ${origin})` }
+  const reason = isDataPathSkipReason(outcome) ? DATA_PATH_SKIP_LABELS[outcome] : 'no probe has finished yet'
+  return { ok: null, subject, text: `not checked through ${node}: ${reason}` }
+}
