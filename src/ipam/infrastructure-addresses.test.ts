@@ -8,6 +8,13 @@ import {
   withMetallbAnnotations,
   withPorts,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
+import {
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+  NAMESPACE,
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { loadConfig } from '../model/load-config.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
@@ -141,3 +148,35 @@ test('findAssignedInfrastructureAddress flags Services on a gateway or name serv
     new Set(['node', 'gateway', 'network']),
   )
 })
+
+const REQUEST = withMetallbAnnotations({ loadBalancerIPs: '192.0.2.3' })
+const OWN_ADDRESS_CASES = [
+  { name: 'requests it on the only node', nodes: ['n'], request: REQUEST, isReported: false },
+  { name: 'has not requested it', nodes: ['n'], request: {}, isReported: true },
+  { name: 'requests it while another node may announce it', nodes: ['n', 'o'], request: REQUEST, isReported: true },
+  {
+    name: 'requests it, and the advertisement selects only that node',
+    nodes: ['n', 'o'],
+    advertisement: { nodeSelectors: [{ matchLabels: { host: 'n' } }] },
+    request: REQUEST,
+    isReported: false,
+  },
+]
+
+for (const { name, nodes, advertisement = {}, request, isReported } of OWN_ADDRESS_CASES) {
+  test(`a node's address on a Service is ${isReported ? 'a' : 'no'} problem if the Service ${name}`, () => {
+    const nodeObjects = nodes.map((host, at) =>
+      buildNodeObject(host, { host }, { addresses: [{ type: 'InternalIP', address: `192.0.2.${3 + at}` }] }),
+    )
+    const objects = [...nodeObjects, buildPoolObject('a', ['192.0.2.3/32']), buildL2Advertisement('a', advertisement)]
+    const excluded = buildExcludedAddresses(loadConfig(objects, { namespace: NAMESPACE }).model)
+    const service = buildService('s', { ...request, ...withIngressIps('192.0.2.3') })
+    assert.equal(findAssignedInfrastructureAddress(service, excluded) !== undefined, isReported)
+    assert.equal(listInfrastructureAddresses(excluded, [service]).length, nodes.length - Number(!isReported))
+
+    const { allocator, reconcile } = createFixture([buildPool('a', '192.0.2.3/32')], [buildService('s', REQUEST)])
+    allocator.setExcludedAddresses(excluded)
+    const isShared = nodes.length > 1 && isReported
+    assert.deepEqual(reconcile(), [`192.0.2.3${isShared ? ' with a warning' : ''}`])
+  })
+}
