@@ -41,7 +41,7 @@ import type { Allocation, AllocationTable, CandidateAllocation } from './allocat
 import {
   describeExcludedAddress,
   type ExcludedAddress,
-  isServiceThePeerOrNameServer,
+  isIntendedUse,
 } from './infrastructure-addresses.ts'
 import { buildRetainedAddressLostEvents } from './previous-address.ts'
 import { findServiceToEvict } from './reservation-policy.ts'
@@ -205,7 +205,7 @@ function buildExcludedAddressWarnings(
 ): readonly ServiceEvent[] {
   // Proxy ARP replies for any address, so a weak hint is no reason to request another address.
   const isRelevant = (item: ExcludedAddress) =>
-    !isServiceThePeerOrNameServer(item, service) && (isAutomaticRequest(requested) || !item.isWeak)
+    !isIntendedUse(item, service) && (isAutomaticRequest(requested) || !item.isWeak)
   const excluded = ips.flatMap((ip) => table.getExcluded(ip) ?? []).filter(isRelevant)
   if (excluded.length === 0) return []
   const remediation = isAutomaticRequest(requested)

@@ -9,16 +9,20 @@
  *   that of a BGPPeer                             only on request                      likewise, unless it has the peer's port
  *   on a node interface, or replied to a probe    after all free addresses of the pool keeps it
  *
+ * A node's address is no error if the Service requests it and no other node may announce it.
+ *
  * Only Nodes and BGPPeers are authenticated. Everything else comes from a single speaker, and any host on the link can
  * forge a probe reply. Such data therefore never decides which pool a Service gets, and never causes a retained address
  * to be reassigned (`hasOnlyUnauthenticatedEvidence`). A Service whose pool has only reported infrastructure addresses left stays
  * pending, because allocating a gateway's address could take down the whole network.
  */
 
+import type { ConfigModel } from '../model/config-model.ts'
 import type { Node } from '../model/node.ts'
 import type { HostUsingPoolAddress, InterfaceAddress, ReportedNetwork } from '../model/node-network.ts'
 import type { Peer } from '../model/peer.ts'
 import type { Service } from '../model/service.ts'
+import { getAnnotation } from '../model/service-annotations.ts'
 import { ADDRESS_BITS, formatIp, type Ip, parseIp } from '../net/ip.ts'
 import { convertCidrToRange, parseCidr } from '../net/prefix.ts'
 import { getStatusAddresses } from './service-address-index.ts'
@@ -42,13 +46,16 @@ export type ExcludedAddress = Readonly<{
    * True if this non-Service address is known from a speaker's report, in `status.networks` of its ConfigurationState.
    */
   isReported?: boolean
+  /** True for the address of a node if no other node may announce it, so that a Service can share it with the node. */
+  isShareable?: boolean
 }>
 
 /** The parts of a `ConfigModel` that contain addresses of other hosts: Nodes and BGPPeers. */
 export type NodesAndBgpPeers = Readonly<{
   nodes: ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
   peers: readonly Pick<Peer, 'name' | 'address' | 'port'>[]
-}>
+}> &
+  Partial<Pick<ConfigModel, 'poolIndex' | 'l2ByPool' | 'bgpByPool'>>
 
 /**
  * Unauthenticated observations of speakers: replies to their ARP/NDP probes, and the interface addresses of each node
@@ -91,12 +98,15 @@ export function buildExcludedAddresses(
     if (ip && !excluded.has(formatIp(ip))) excluded.set(formatIp(ip), { ip, ...user })
   }
   for (const { name, addresses } of configured?.nodes.values() ?? [])
-    for (const ip of addresses) add(ip, { kind: 'node', description: `the address of Node ${name}` })
+    for (const ip of addresses)
+      add(ip, { kind: 'node', description: `the address of Node ${name}`, ...markShareable(ip, name, configured) })
+  const [onlyNode = ''] = configured?.nodes.size === 1 ? configured.nodes.keys() : []
   for (const { name, address, port } of configured?.peers ?? [])
     add(address, { kind: 'bgpPeer', description: `the address of BGPPeer ${name}`, port })
   const report: typeof add = (ip, user) => add(ip, { ...user, isReported: true })
   for (const { prefix, nodeAddresses = [], gateways = [], nameServers = [], isSubnet } of networks) {
-    for (const text of nodeAddresses) report(parseIp(text), { kind: 'node', description: 'the address of a node' })
+    for (const ip of nodeAddresses.flatMap((text) => parseIp(text) ?? []))
+      report(ip, { kind: 'node', description: 'the address of a node', ...markShareable(ip, onlyNode, configured) })
     for (const text of gateways) report(parseIp(text), { kind: 'gateway', description: 'a gateway of the nodes' })
     // Any other prefix is only an on-link route, such as one for the pool itself, and all of its addresses are usable.
     const [first, last] = isSubnet || nodeAddresses.length + gateways.length > 0 ? getNetworkAndBroadcast(prefix) : []
@@ -119,6 +129,14 @@ export function buildExcludedAddresses(
     }
   }
   return excluded
+}
+
+/** Returns `isShareable` if the address is in a pool whose advertisements select no node other than `owner`. */
+function markShareable(ip: Ip, owner: string, model: NodesAndBgpPeers | null): Pick<ExcludedAddress, 'isShareable'> {
+  const pool = model?.poolIndex?.find(ip)
+  if (!model || !pool) return {}
+  const ads = [...(model.l2ByPool?.get(pool.name) ?? []), ...(model.bgpByPool?.get(pool.name) ?? [])]
+  return ads.every(({ nodes }) => nodes.size === Number(nodes.has(owner))) ? { isShareable: true } : {}
 }
 
 /** Returns whether the only evidence that the address is in use is a speaker's report or a probe reply. */
@@ -145,6 +163,16 @@ export function isServiceThePeerOrNameServer(excluded: ExcludedAddress, { ports 
 }
 
 /**
+ * Returns whether the Service uses the address of an infrastructure host on purpose and without harm: it is that host,
+ * or it requests the address of the only node that may announce it, as on a rented server with one public address.
+ */
+export function isIntendedUse(excluded: ExcludedAddress, service: Service): boolean {
+  if (!excluded.isShareable) return isServiceThePeerOrNameServer(excluded, service)
+  const requested = (getAnnotation(service, 'loadBalancerIPs') ?? service.loadBalancerIp).split(',')
+  return requested.flatMap((text) => parseIp(text.trim()) ?? []).some((ip) => formatIp(ip) === formatIp(excluded.ip))
+}
+
+/**
  * Returns the first address of the Service that belongs to an infrastructure host, such as a node or gateway, and
  * should be given up. Mere hints that another host uses an address are ignored, because they are not proof.
  */
@@ -154,7 +182,7 @@ export function findAssignedInfrastructureAddress(
 ): ExcludedAddress | undefined {
   return getStatusAddresses(service)
     .map((address) => excluded.get(address))
-    .find((item) => item && item.kind !== 'hint' && !isServiceThePeerOrNameServer(item, service))
+    .find((item) => item && item.kind !== 'hint' && !isIntendedUse(item, service))
 }
 
 /**
@@ -169,7 +197,7 @@ export function listInfrastructureAddresses(
   const served = new Set<ExcludedAddress>()
   for (const service of services) {
     for (const item of getStatusAddresses(service).map((address) => excluded.get(address)))
-      if (item && isServiceThePeerOrNameServer(item, service)) served.add(item)
+      if (item && isIntendedUse(item, service)) served.add(item)
   }
   return [...excluded.values()].filter((item) => item.kind !== 'hint' && !served.has(item))
 }

@@ -51,8 +51,11 @@ export function checkNonServiceAddressConflict(
   const conflict = findAssignedInfrastructureAddress(service, excluded)
   if (!conflict) return null
   const { requested } = parseAllocationRequest(service, { findPool: (ip) => model?.poolIndex.find(ip) })
-  if (!isAutomaticRequest(requested))
-    return { message: `${describeExcludedAddress(conflict)}; change the Service to request another address`, fix: '' }
+  if (!isAutomaticRequest(requested)) {
+    const alternative = conflict.kind === 'node' ? ", or let the pool's advertisements select only that node" : ''
+    const message = `${describeExcludedAddress(conflict)}; change the Service to request another address${alternative}`
+    return { message, fix: '' }
+  }
   const patchArgs = `-n ${quoteShellArgument(service.namespace)} patch service ${quoteShellArgument(service.name)}`
   return {
     message: `${describeExcludedAddress(conflict)}; give the Service another address`,
