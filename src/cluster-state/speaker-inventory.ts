@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the nodes that run a speaker, and the network interface problems that each speaker reports. */
 
-import { isSpeakerPod, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
+import { isSpeakerContainerRunning, isSpeakerPod, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
 import {
   CONDITION_TYPE_PREFIX,
   GOSSIP_BLOCKED_CODES,
@@ -12,7 +12,7 @@ import { type ApiResource, buildResourcePath, CONFIGURATION_STATES, PODS } from 
 import { listAllObjects } from '../kube/list.ts'
 import type { Clock } from '../lib/clock.ts'
 import { TimeSlicer } from '../lib/time-slicer.ts'
-import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 
 /** Time for which the speaker list is cached, because thousands of Services can become unannounced at once. */
 const CACHE_TTL_MS = 10_000
@@ -160,12 +160,11 @@ function parseLinkFindings(state: unknown): SpeakerInterfaceProblems | null {
  * node can write any text there.
  */
 function getPodState(pod: unknown): string {
+  if (isSpeakerContainerRunning(pod)) return RUNNING
   const container = getNestedList(pod, 'status', 'containerStatuses').find(
     (one) => getNestedString(one, 'name') === SPEAKER,
   )
-  const isDown = container !== undefined && getNestedField(container, 'state', 'running') === undefined
   const phase = getNestedString(pod, 'status', 'phase')
-  if (!isDown && phase === RUNNING) return RUNNING
   const candidates = [
     getNestedString(container, 'state', 'waiting', 'reason'),
     getNestedString(container, 'state', 'terminated', 'reason'),

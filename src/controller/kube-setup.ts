@@ -34,6 +34,7 @@ import { OtherClassAddressApprover } from './other-class-address-approver.ts'
 import { BgpPasswordCopier } from './secrets/bgp-password-copier.ts'
 import { ensureBootstrapSecrets } from './secrets/bootstrap.ts'
 import { findNotAnnouncedReason } from './status/not-announced-reason.ts'
+import { ScaledToZeroDetector } from './status/scaled-to-zero-detector.ts'
 
 const LEASE_NAME = 'metallb-controller'
 /**
@@ -82,6 +83,7 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
   const passwords = new BgpPasswordCopier(replica.source, { ...deps, mayWrite })
   const speakers = new SpeakerInventory(deps)
   const podSecurityCheck = new PodSecurityCheck(deps)
+  const scaledToZero = new ScaledToZeroDetector(deps)
 
   const join = (controller: Controller, runWhileLeading: LeaderTask): Startable => {
     const start = async () => {
@@ -121,7 +123,7 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
         podSecurityCheck,
         ...reports,
         clusterState: buildAnnouncementPlannerInput(model, null),
-      }),
+      }).then((status) => scaledToZero.refine(service, status)),
   }
   const readers = {
     installation: crdPresence,

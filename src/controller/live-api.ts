@@ -6,7 +6,7 @@
 import type { IncomingMessage } from 'node:http'
 import { request as sendHttpsRequest } from 'node:https'
 import { getLeaderPodName } from '../daemon/self-pod.ts'
-import { isDaemonSetPod, RUNNING_SPEAKER_SELECTORS } from '../daemon/speaker-pods.ts'
+import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../daemon/speaker-pods.ts'
 import { ignoreNotFound, type KubeApi } from '../kube/api.ts'
 import { buildResourcePath, PODS } from '../kube/api-resources.ts'
 import { getErrorMessage } from '../lib/errors.ts'
@@ -78,10 +78,9 @@ export function createControllerLiveApi(options: ControllerLiveApiOptions): Live
 }
 
 async function findSpeakerPod({ api, namespace }: ControllerLiveApiOptions, node: string): Promise<unknown> {
-  const { labelSelector, fieldSelector } = RUNNING_SPEAKER_SELECTORS
-  const query = { labelSelector, fieldSelector: `${fieldSelector},spec.nodeName=${node}` }
+  const query = { labelSelector: OWN_SPEAKER_LABEL_SELECTOR, fieldSelector: `spec.nodeName=${node}` }
   const list = await api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace }), query })
-  return getNestedList(list, 'items').find(isDaemonSetPod) ?? null
+  return getNestedList(list, 'items').find((pod) => isDaemonSetPod(pod) && isSpeakerContainerRunning(pod)) ?? null
 }
 
 /** Sends a request to the HTTPS port of a Pod. Any failure results in RELAY_FAILED_STATUS. */

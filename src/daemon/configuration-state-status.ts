@@ -7,6 +7,8 @@ import { buildSpeakerFindingsStatus } from '../diagnostics/speaker-findings.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
 
+type Condition = Readonly<Record<'type' | 'status' | 'reason' | 'message', string>>
+
 /**
  * The input for building the status of a ConfigurationState. `type` is the type of the main condition. `summary` lists
  * the errors and is '' if there are none. `findings` are the node's findings, at most one per code. `currentStatus` is
@@ -16,6 +18,8 @@ type ConfigStatusInput = Readonly<{
   type: string
   summary: string
   findings?: readonly Finding[]
+  /** Conditions that are no findings. */
+  otherConditions?: readonly Condition[]
   /** Additional fields for the status of the ConfigurationState. Null, undefined and empty lists are omitted. */
   fields?: UnstructuredObject
   currentStatus: UnstructuredObject | null
@@ -31,6 +35,7 @@ export function buildConfigurationStateStatus({
   type,
   summary,
   findings = [],
+  otherConditions = [],
   fields = {},
   currentStatus,
   wallMs,
@@ -43,7 +48,7 @@ export function buildConfigurationStateStatus({
     message: isValid ? '' : `configuration error: ${summary}`,
   }
   const currentConditions = getNestedList(currentStatus, 'conditions').map(asRecord)
-  const conditions = [mainCondition, ...findings.map(buildFindingCondition)].map((condition) => {
+  const conditions = [mainCondition, ...findings.map(buildFindingCondition), ...otherConditions].map((condition) => {
     const existing = currentConditions.find((candidate) => candidate['type'] === condition.type)
     const since = existing?.['status'] === condition.status ? existing['lastTransitionTime'] : undefined
     const lastTransitionTime = typeof since === 'string' ? since : `${new Date(wallMs).toISOString().slice(0, 19)}Z`
@@ -65,7 +70,7 @@ function isEmpty(value: unknown): boolean {
 function buildFindingCondition({
   code,
   ...finding
-}: Finding): Readonly<Record<'type' | 'status' | 'reason' | 'message', string>> {
+}: Finding): Condition {
   return {
     type: `${CONDITION_TYPE_PREFIX}${code}`,
     status: 'True',

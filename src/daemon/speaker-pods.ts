@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Identifies speaker Pods by their labels. */
-import { getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
 
 /**
  * Labels that name the component of a Pod. Pods of metallb-ts have both, Pods from MetalLB's manifests have the first,
@@ -17,11 +17,21 @@ export function isSpeakerPod(pod: unknown): boolean {
   return COMPONENT_LABELS.some((label) => getNestedString(pod, 'metadata', 'labels', label) === SPEAKER)
 }
 
-/** The list selectors for the running speakers of metallb-ts. Pod labels can be trusted only in its own namespace. */
-export const RUNNING_SPEAKER_SELECTORS = {
-  labelSelector: `component=${SPEAKER}`,
-  fieldSelector: 'status.phase=Running',
-} as const
+/** The label selector for the speakers of metallb-ts. Pod labels can be trusted only in its own namespace. */
+export const OWN_SPEAKER_LABEL_SELECTOR = `component=${SPEAKER}`
+
+/**
+ * Returns whether the speaker container of a Pod is running. The Pod's phase does not tell: it stays Pending while a
+ * sidecar cannot start, although the speaker announces.
+ */
+export function isSpeakerContainerRunning(pod: unknown): boolean {
+  const phase = getNestedString(pod, 'status', 'phase')
+  const container = getNestedList(pod, 'status', 'containerStatuses').find(
+    (one) => getNestedString(one, 'name') === SPEAKER,
+  )
+  if (container === undefined) return phase === 'Running'
+  return ['Running', 'Pending'].includes(phase) && getNestedField(container, 'state', 'running') !== undefined
+}
 
 /** Returns whether a DaemonSet owns the Pod, which is not true of a copy made by `kubectl debug`. */
 export function isDaemonSetPod(pod: unknown): boolean {

@@ -32,6 +32,7 @@ const HINTS: Readonly<Record<NotAnnouncedStatus['reason'], string>> = {
   noSession: 'check the BGPPeer, and the configuration of the router',
   noSpeakerOnEligibleNodes: '',
   speakersForbidden: '',
+  scaledToZero: '',
 }
 
 /**

@@ -19,7 +19,7 @@ export const SPEAKER_FINDING_SEVERITIES = {
   interfaceMissing: 'warning',
   noCarrier: 'warning',
   healthCheckNeverPassed: 'warning',
-  failbackPending: 'warning',
+  failbackPending: 'note',
   poolOutsideNetworks: 'warning',
   poolInsideNetwork: 'warning',
   duplicateResponder: 'error',

@@ -294,6 +294,7 @@ export const SERVICE_STATES = [
   'Unreachable',
   'RequestRejected',
   'Standby',
+  'ScaledToZero',
   'Assigned',
   'Announced',
 ] as const
@@ -306,6 +307,7 @@ export const SERVICE_STATES = [
  * - `Conflict`: another node or an external host replies for its address on Layer 2.
  * - `Unreachable`: it is announced, but a TCP probe through an announcing node fails.
  * - `Standby`: it has an address, but this cluster has withdrawn its routes because other clusters serve it.
+ * - `ScaledToZero`: it has an address, but is not announced because its Deployment or StatefulSet has 0 replicas.
  * - `RequestRejected`: it keeps its address, but its current request was rejected.
  * - `Assigned`: it has an address, and it is not known (yet) whether a node announces it.
  * - `Announced`: at least one node announces it.

@@ -20,9 +20,9 @@ import type { SkippedPlan, SkipReason } from './skip-reason.ts'
 /**
  * Reasons why a Service is not announced, in addition to those that a single node's plan can give. They apply when a
  * node should announce but has no BGP session, when its speaker is missing or lacks the fleet controller's permission,
- * or when speaker Pods are forbidden.
+ * when speaker Pods are forbidden, or when the Service's workloads are scaled to 0.
  */
-export const NOT_ANNOUNCED_REASONS = ['noSession', 'noSpeakerOnEligibleNodes', 'speakersForbidden'] as const
+export const NOT_ANNOUNCED_REASONS = ['noSession', 'noSpeakerOnEligibleNodes', 'speakersForbidden', 'scaledToZero'] as const
 
 /**
  * Reason why no node announces a Service. `message` is human-readable, and `nodes` lists the nodes that the exclude
@@ -36,10 +36,10 @@ export type NotAnnouncedStatus = Readonly<{
 
 /**
  * Reports whether the reason why a Service is not announced needs no action from the user, which is the case if other
- * clusters serve the Service.
+ * clusters serve the Service or its workloads are scaled to 0.
  */
 export function isIntentionallyNotAnnounced(reason: string): boolean {
-  return reason === 'clusterWithdrawn'
+  return reason === 'clusterWithdrawn' || reason === 'scaledToZero'
 }
 
 /**

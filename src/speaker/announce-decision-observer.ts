@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the callbacks through which the speaker notifies other components of its announcement decisions. */
 import type { Problem } from '../lib/config-problem.ts'
+import type { Node } from '../model/node.ts'
 import type { BgpPlan } from '../plan/bgp.ts'
 import type { NodeHealthCheck } from '../plan/health-check.ts'
 import type { L2Plan } from '../plan/l2.ts'
@@ -27,6 +28,8 @@ export interface AnnounceDecisionObserver {
   onPlanned(planned: PlannedService): void
   /** Called when speakers join, leave or change their metadata. Only the affected Services are replanned. */
   onMembersChanged(): void
+  /** Called with this speaker's Node when the configuration changes, before `onConfigProblems`. */
+  onLocalNode?(node: Node): void
   /**
    * Called when the configuration changes, with its problems. BGP problems that concern only other nodes are omitted.
    */

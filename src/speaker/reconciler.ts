@@ -295,6 +295,8 @@ export class Speaker {
     this.#problemLog.report([...this.#sourceProblems, ...problems, ...this.#serviceCache.problems()])
     if (isReloaded) {
       const local = this.#configuration.listReportedProblems(this.#options.node).filter(isRelevant)
+      const localNode = this.#configuration.model?.nodes.get(this.#options.node)
+      if (localNode) for (const observer of this.#observers) observer.onLocalNode?.(localNode)
       for (const observer of this.#observers) observer.onConfigProblems?.(local)
     }
     if (!this.#cluster) return

@@ -14,6 +14,7 @@ export const SERVICE_STATE_LABELS: Readonly<
   Conflict: { label: 'address conflict', mark: '✕', tone: 'bad' },
   Unreachable: { label: 'does not connect', mark: '✕', tone: 'bad' },
   Standby: { label: 'served by other clusters', mark: '○', tone: 'quiet' },
+  ScaledToZero: { label: 'scaled to 0', mark: '○', tone: 'quiet' },
   RequestRejected: { label: 'change rejected', mark: '!', tone: 'warn' },
   Assigned: { label: 'has an address', mark: '○', tone: 'quiet' },
   Announced: { label: 'announced', mark: '●', tone: 'fine' },

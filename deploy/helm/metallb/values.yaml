@@ -18,7 +18,7 @@ loadBalancerClass: ""
 
 rbac:
   create: true
-  # Lets the controller list Pods in all namespaces, so that `status` and `explain` can check the backends of a Service.
+  # Lets the controller list Pods, Deployments and StatefulSets in all namespaces, so that `status` and `explain` can check the backends of a Service.
   listPods: true
 
 crds:

@@ -3,7 +3,7 @@
  * Calls the live API of the daemons through the API server's service proxy (docs/dev/decisions/0028-live-api.md). The
  * daemons receive only short-lived tokens of a ServiceAccount without permissions, never the user's credentials.
  */
-import { isDaemonSetPod, RUNNING_SPEAKER_SELECTORS } from '../../daemon/speaker-pods.ts'
+import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../../daemon/speaker-pods.ts'
 import { type OnDemandL2ProbeResult, parseOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { hasKubeErrorCode, KubeError, type KubeRequest } from '../../kube/api.ts'
 import { buildResourcePath, PODS, SERVICES } from '../../kube/api-resources.ts'
@@ -87,8 +87,9 @@ export async function requestSpeaker(
 /** Returns the sorted names of the nodes on which a speaker is running. Throws KubeError. */
 export async function listSpeakerNodes(cluster: Cluster): Promise<readonly string[]> {
   const namespace = await cluster.findMetallbNamespace()
-  const pods = await listObjects(cluster.api, PODS, { namespace, ...RUNNING_SPEAKER_SELECTORS })
-  return [...new Set(pods.filter(isDaemonSetPod).map((pod) => getNestedString(pod, 'spec', 'nodeName')))].toSorted()
+  const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: OWN_SPEAKER_LABEL_SELECTOR })
+  const running = pods.filter((pod) => isDaemonSetPod(pod) && isSpeakerContainerRunning(pod))
+  return [...new Set(running.map((pod) => getNestedString(pod, 'spec', 'nodeName')))].toSorted()
 }
 
 /**

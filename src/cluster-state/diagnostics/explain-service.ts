@@ -204,6 +204,8 @@ function formatSummary({ state, addresses, pool, message, announcers, check, cod
       return `it has ${assigned} and is announced, but clients may not get through${cause}`
     case 'Standby':
       return `it has ${assigned}, and other clusters serve it${cause}`
+    case 'ScaledToZero':
+      return `it has ${assigned}, and no Pods because its workload is scaled to 0`
     case 'RequestRejected':
       return `it keeps ${assigned}, and its current request was rejected${cause}`
     case 'Assigned':

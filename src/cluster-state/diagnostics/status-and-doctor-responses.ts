@@ -342,7 +342,8 @@ export function buildServiceRow(
     return { ...common, state: 'Pending', code, message, since: getTransitionTime(ADDRESS_ASSIGNED_CONDITION) }
   }
   if (announced?.status === 'False' && failure?.reason !== OTHER_LOAD_BALANCER_REASON) {
-    const state = isIntentionallyNotAnnounced(announced.reason) ? 'Standby' : 'NotAnnounced'
+    const intendedState = announced.reason === 'scaledToZero' ? 'ScaledToZero' : 'Standby'
+    const state = isIntentionallyNotAnnounced(announced.reason) ? intendedState : 'NotAnnounced'
     return {
       ...common,
       state,

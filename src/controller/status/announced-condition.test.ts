@@ -372,3 +372,17 @@ test('AnnouncedConditionReconciler does not let many unannounced Services in one
     assert.ok(takeWrites().includes(`default/web False ${reason}`), reason)
   }
 })
+
+test('AnnouncedConditionReconciler gives a workload that leaves 0 replicas one grace period for its first Pods', async () => {
+  const { clock, conditions, lead, takeWrites, setReason } = createFixture()
+  await lead()
+  setReason('scaledToZero')
+  conditions.setService('default/web', WITH_ADDRESS)
+  await clock.advance(NOT_ANNOUNCED_GRACE_MS)
+  assert.deepEqual(takeWrites(), ['default/web False scaledToZero'])
+  setReason('noEndpoints')
+  await clock.advance(NOT_ANNOUNCED_REASON_REFRESH_MS)
+  assert.deepEqual(takeWrites(), [])
+  await clock.advance(NOT_ANNOUNCED_GRACE_MS)
+  assert.deepEqual(takeWrites(), ['default/web False noEndpoints'])
+})

@@ -64,6 +64,9 @@ type TrackedService = {
   isStrict: boolean
 }
 
+/** `isScalingUp` is set once the grace period has been restarted because the workload has left 0 replicas. */
+type UnannouncedService = { graceEndMs: number; nextLookupMs: number; isScalingUp?: boolean }
+
 /**
  * The state of a Service that affects its Announced condition. `isStrict` marks a Service that at most one cluster
  * announces at a time. It may be on standby for a long time, and the condition's reason then shows whether this cluster
@@ -87,7 +90,7 @@ export class AnnouncedConditionReconciler {
    * Services that no speaker status object reports as announced, each with the end of its grace period and the time at
    * which the reason is next looked up.
    */
-  readonly #unannounced = new Map<string, { readonly graceEndMs: number; nextLookupMs: number }>()
+  readonly #unannounced = new Map<string, UnannouncedService>()
   readonly #queue: WorkQueue
   /** Watch on the speaker status objects; runs only while this controller is the leader. */
   #watch: SpeakerStatusWatch | null = null
@@ -138,7 +141,7 @@ export class AnnouncedConditionReconciler {
       return
     }
     const fromMs = this.#unannounced.get(key)?.graceEndMs ?? this.#options.clock.monotonicMs() + NOT_ANNOUNCED_GRACE_MS
-    this.#unannounced.set(key, { graceEndMs: fromMs, nextLookupMs: fromMs })
+    this.#unannounced.set(key, { ...this.#unannounced.get(key), graceEndMs: fromMs, nextLookupMs: fromMs })
     this.#scheduleCheck(fromMs)
   }
 
@@ -253,9 +256,26 @@ export class AnnouncedConditionReconciler {
     if (!unannounced) return lastWritten?.status === 'False' ? ANNOUNCED_AGAIN : null
     const diagnosis =
       clock.monotonicMs() < unannounced.graceEndMs ? null : await diagnose(key, this.#watch.getDownSessions(key))
+    if (diagnosis && this.#restartGraceForScaleUp(key, diagnosis)) return null
     if (!diagnosis || (lastWritten?.reason === diagnosis.reason && lastWritten.message === diagnosis.message))
       return null
     return { status: 'False', reason: diagnosis.reason, message: diagnosis.message }
+  }
+
+  /**
+   * Gives the first Pods of a workload that was scaled to 0 the grace period of a new Service, once. Returns whether
+   * that period has just begun.
+   */
+  #restartGraceForScaleUp(key: string, { reason }: NotAnnouncedStatus): boolean {
+    const unannounced = this.#unannounced.get(key)
+    if (!unannounced || this.#services.get(key)?.lastWritten?.reason !== 'scaledToZero') return false
+    const wasScalingUp = unannounced.isScalingUp
+    unannounced.isScalingUp = reason === 'noEndpoints'
+    if (wasScalingUp || !unannounced.isScalingUp) return false
+    unannounced.graceEndMs = this.#options.clock.monotonicMs() + NOT_ANNOUNCED_GRACE_MS
+    unannounced.nextLookupMs = unannounced.graceEndMs
+    this.#scheduleCheck(unannounced.graceEndMs)
+    return true
   }
 
   /**

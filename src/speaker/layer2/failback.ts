@@ -192,6 +192,6 @@ export class FailbackController {
     const { node, failback } = this.#options
     const until = failback === 'manual' ? 'until a manual failback' : `for ${Math.round(failback / 1000)} s`
     const message = `node ${node} has rejoined and leaves its Layer 2 addresses on other nodes ${until} (--l2-failback)`
-    return { code: 'failbackPending', severity: 'warning', message, fix: `kubectl metallb failback ${node}` }
+    return { code: 'failbackPending', severity: 'note', message, fix: `kubectl metallb failback ${node}` }
   }
 }

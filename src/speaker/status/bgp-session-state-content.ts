@@ -166,7 +166,9 @@ export const MAX_SESSION_STATE_WRITES_PER_MINUTE = 4
 export function getNextSessionStateWriteMs({ desired, written, sinceMs, writtenMs }: SessionStateWriteInput): number {
   if (isSameSessionState(desired, written)) return Number.POSITIVE_INFINITY
   const isBack = desired?.bgpStatus === 'Established' && written !== null && written.bgpStatus !== 'Established'
-  if (isBack) return sinceMs
+  // A stale `down` would be reported as a problem for as long as the write is rate-limited.
+  const isBfdBack = desired?.bgpStatus === 'Established' && desired.bfdStatus === 'up' && written?.bfdStatus === 'down'
+  if (isBack || isBfdBack) return sinceMs
   const limitMs = (writtenMs.at(-MAX_SESSION_STATE_WRITES_PER_MINUTE) ?? Number.NEGATIVE_INFINITY) + MINUTE_MS
   return Math.max(sinceMs + getDebounceMs(desired, written), limitMs)
 }

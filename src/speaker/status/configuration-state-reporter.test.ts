@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildCordonedDuringDrainCondition, readUncordonTime, readUndrainTimeMs } from '../../diagnostics/drain-report.ts'
 import { systemClock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'
@@ -131,4 +132,47 @@ test('ConfigurationStateReporter writes the drain status without rate limiting a
   ])
   state.setDrainResult(null)
   assert.deepEqual([takeWrites(), takeWrites(urgent)], [[healthy, healthy], []])
+})
+
+const DRAINED = { drain: 'kernel', cordoned: false }
+const CORDONED = { drain: 'kernel', cordoned: true }
+const UNCORDON_CASES = [
+  { name: 'a drained node that was never cordoned', nodes: [DRAINED], expected: null },
+  { name: 'a drained node that is cordoned', nodes: [DRAINED, CORDONED], expected: null },
+  { name: 'an uncordon during the drain', nodes: [DRAINED, CORDONED, DRAINED], expected: '1970-01-01T00:00:03Z' },
+  { name: 'an uncordon before the drain', nodes: [{ drain: null, cordoned: true }, DRAINED], expected: null },
+  { name: 'an undrain after the uncordon', nodes: [CORDONED, DRAINED, { ...DRAINED, drain: null }], expected: null },
+  { name: 'a new drain after the uncordon', nodes: [CORDONED, DRAINED, { ...DRAINED, drain: 'disk' }], expected: null },
+  {
+    name: 'an uncordon while the speaker was down',
+    stored: { conditions: [buildCordonedDuringDrainCondition(true)] },
+    nodes: [DRAINED],
+    expected: '1970-01-01T00:00:01Z',
+  },
+]
+
+for (const { name, stored = {}, nodes, expected } of UNCORDON_CASES) {
+  test(`ConfigurationStateReporter records ${expected ? 'the' : 'no'} time of an uncordon for ${name}`, () => {
+    const { state, deliverEvent, takeWrites, advanceClock } = createFixture()
+    deliverEvent('applied', stored)
+    state.start()
+    for (const node of nodes) {
+      advanceClock(1000)
+      state.setNode(node)
+      state.setProblems([])
+    }
+    assert.equal(readUncordonTime({ status: takeWrites().at(-1) }), expected)
+  })
+}
+
+test('ConfigurationStateReporter records when a drain has ended', () => {
+  const { state, takeWrites, advanceClock } = createFixture()
+  state.start()
+  state.setProblems([])
+  assert.equal(readUndrainTimeMs({ status: takeWrites().at(-1) }, 0), Number.NaN)
+  const drain = { id: 'kernel', remaining: 0, layer2Services: [], bgpServices: [], memberlistDisabled: false }
+  state.setDrainResult({ status: drain, message: 'drained' })
+  advanceClock(5000)
+  state.setDrainResult(null)
+  assert.equal(readUndrainTimeMs({ status: takeWrites().at(-1) }, 9000), 5000)
 })

@@ -6,11 +6,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import { formatConfigErrorSummary } from '../../daemon/config-problem-logger.ts'
 import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
+import { buildCordonedDuringDrainCondition, CORDONED_DURING_DRAIN_CONDITION, UNDRAINED_CONDITION } from '../../diagnostics/drain-report.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
-import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'
+import { findCondition, type ObjectWatchEvent, type StatusWrite } from '../../lib/kube-object.ts'
 import { asRecord, type UnstructuredObject } from '../../lib/unstructured.ts'
+import type { Node } from '../../model/node.ts'
 import { EMPTY_NODE_NETWORK_INFO, type NodeNetworkInfo } from '../../model/node-network.ts'
 import type { DrainResult } from './drain-status.ts'
 
@@ -41,6 +43,10 @@ export class ConfigurationStateReporter {
    */
   readonly #fields = new Map<string, UnstructuredObject>()
   #drained: DrainResult | null = null
+  #isUndrained = false
+  #node: Pick<Node, 'drain' | 'cordoned'> | null = null
+  /** Whether the node has been cordoned during its current drain. While null, the stored status decides. */
+  #wasCordoned: boolean | null = null
   #openConnections: number | null = null
   #networkInfo: NodeNetworkInfo = EMPTY_NODE_NETWORK_INFO
   /** The status that the speaker's ConfigurationState has, or that is being written to it. */
@@ -98,7 +104,17 @@ export class ConfigurationStateReporter {
    * this status.
    */
   setDrainResult(result: DrainResult | null): void {
+    this.#isUndrained = result === null && (this.#isUndrained || this.#drained !== null)
     this.#drained = result
+    this.#sync()
+  }
+
+  /** Records whether the Node is drained and cordoned, so that a forgotten `undrain` can be reported. */
+  setNode({ drain, cordoned }: Pick<Node, 'drain' | 'cordoned'>): void {
+    const before = this.#node
+    if (before?.drain === drain && before.cordoned === cordoned) return
+    if (drain === null || cordoned || (before && before.drain !== drain)) this.#wasCordoned = drain !== null && cordoned
+    this.#node = { drain, cordoned }
     this.#sync()
   }
 
@@ -117,6 +133,12 @@ export class ConfigurationStateReporter {
     this.#sync()
   }
 
+  #buildCordonConditions() {
+    if (!this.#node) return []
+    this.#wasCordoned ??= findCondition({ status: this.#current }, CORDONED_DURING_DRAIN_CONDITION)['type'] !== undefined
+    return this.#wasCordoned ? [buildCordonedDuringDrainCondition(this.#node.cordoned)] : []
+  }
+
   #sync(isUrgent = false): void {
     const { clock, namespace, write } = this.#options
     if (!this.#isStarted || this.#summary === null) return
@@ -133,6 +155,7 @@ export class ConfigurationStateReporter {
       type: 'configReconcilerValid',
       summary: this.#summary,
       findings: isDrained ? [...findings, drained] : findings,
+      otherConditions: [...this.#buildCordonConditions(), ...(this.#isUndrained ? [UNDRAINED_CONDITION] : [])],
       fields: {
         ...Object.fromEntries([...this.#fields.values()].flatMap((fields) => Object.entries(fields))),
         ...lists,

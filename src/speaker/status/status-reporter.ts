@@ -32,6 +32,7 @@ import type { BgpSessionEvent } from '../bgp/bgp-announcer.ts'
 import type { BgpPeerStats } from '../bgp/peer-stats.ts'
 import type { SpeakerStateView } from '../read-only-state-view.ts'
 import { AnnouncementReporter } from './announcement-reporter.ts'
+import { BfdDownEventRecorder } from './bfd-down-events.ts'
 import { BgpSessionEventRecorder } from './bgp-session-events.ts'
 import { createSessionStateClient } from './bgp-session-state-client.ts'
 import { buildSessionStates } from './bgp-session-state-content.ts'
@@ -98,6 +99,8 @@ export class SpeakerStatusReporter {
    */
   readonly #bgpUpdates: DeferredStatusUpdates<BgpStatusContent | null>
   readonly #sessions: BgpSessionEventRecorder
+  readonly #bfdEvents: BfdDownEventRecorder
+  readonly #peers: BgpPeerStats
   readonly #sessionStates: SessionStateReconciler
   readonly #notAnnounced: NotAnnouncedReporter
   readonly #state: ConfigurationStateReporter
@@ -172,13 +175,16 @@ export class SpeakerStatusReporter {
       node,
       write: (write, isUrgent) => this.#stateWriter.write(write, isUrgent),
     })
-    this.#sessions = new BgpSessionEventRecorder({
+    const peerEventOptions = {
       clock,
       namespace,
       node,
-      event: (event) => this.#writer.enqueueEvent(event),
-      getPeerUid: (peer) => options.getPeerUid?.(peer),
-    })
+      event: (event: EventWrite) => this.#writer.enqueueEvent(event),
+      getPeerUid: (peer: string) => options.getPeerUid?.(peer),
+    }
+    this.#sessions = new BgpSessionEventRecorder(peerEventOptions)
+    this.#bfdEvents = new BfdDownEventRecorder(peerEventOptions)
+    this.#peers = options.peers
     const local = memoizeByLinks(
       options,
       (links) => new Set(getNames(links.values().filter((link) => supportsArp(link) || supportsNdp(link)))),
@@ -210,6 +216,7 @@ export class SpeakerStatusReporter {
         this.#notAnnounced.onServicePlanned(planned.key)
       },
       onMembersChanged: () => this.#sampler.updateMode(),
+      onLocalNode: (localNode) => this.#state.setNode(localNode),
       onConfigProblems: (problems) => {
         this.#state.setProblems(problems)
         this.#reportExcludeLabel(problems, node)
@@ -341,6 +348,7 @@ export class SpeakerStatusReporter {
    */
   onSessionsChange(): void {
     this.#sessionStates.requestSync()
+    this.#bfdEvents.update(buildSessionStates(this.#peers).values())
   }
 
   /** Stops all of the speaker's status writes to the API server, and the watches on its status objects. */
@@ -352,6 +360,7 @@ export class SpeakerStatusReporter {
     this.#l2Statuses.close()
     this.#bgpStatuses.close()
     this.#sessions.close()
+    this.#bfdEvents.close()
     this.#sessionStates.close()
     this.#writer.close()
     this.#urgentWriter.close()

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Writes and reads what a speaker's ConfigurationState says about the maintenance of its drained node. */
+import { findCondition } from '../lib/kube-object.ts'
+import { getNestedField, getNestedString } from '../lib/unstructured.ts'
+
+/**
+ * Type of the condition that exists from the first cordon of a drained node until the drain ends. Its status says
+ * whether the node is still cordoned. A Node does not record that it was uncordoned, so its speaker has to.
+ */
+export const CORDONED_DURING_DRAIN_CONDITION = 'metallb.io/cordonedDuringDrain'
+
+/** The condition that replaces `metallb.io/nodeDrained` when a drain ends. Its `lastTransitionTime` says when. */
+export const UNDRAINED_CONDITION = {
+  type: 'metallb.io/undrained',
+  status: 'True',
+  reason: 'Undrained',
+  message: 'the last drain of the node has ended',
+} as const
+
+/** Builds the condition `metallb.io/cordonedDuringDrain` without its `lastTransitionTime`. */
+export function buildCordonedDuringDrainCondition(isCordoned: boolean) {
+  return {
+    type: CORDONED_DURING_DRAIN_CONDITION,
+    status: isCordoned ? 'True' : 'False',
+    reason: isCordoned ? 'Cordoned' : 'Uncordoned',
+    message: isCordoned ? 'the node is drained and cordoned' : 'the node was uncordoned and is still drained',
+  }
+}
+
+/** Returns when the drained node was uncordoned (RFC 3339), or null if it is cordoned or never was during this drain. */
+export function readUncordonTime(state: unknown): string | null {
+  const condition = findCondition(state, CORDONED_DURING_DRAIN_CONDITION)
+  return condition['status'] === 'False' ? getNestedString(condition, 'lastTransitionTime') : null
+}
+
+/**
+ * Returns when the speaker of a node that is not drained ended its last drain, in milliseconds since the epoch. That is
+ * `nowMs` if it has not reported the end yet, and NaN if there was no drain.
+ */
+export function readUndrainTimeMs(state: unknown, nowMs: number): number {
+  if (findCondition(state, 'metallb.io/nodeDrained')['status'] === 'True') return nowMs
+  return Date.parse(getNestedString(findCondition(state, UNDRAINED_CONDITION.type), 'lastTransitionTime'))
+}
+
+/** Returns whether the speaker has reported that it still announces Services although its node is drained. */
+export function isAnnouncingDespiteDrain(state: unknown): boolean {
+  return Number(getNestedField(state, 'status', 'drain', 'remaining')) > 0
+}
