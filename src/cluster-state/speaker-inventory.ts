@@ -2,6 +2,7 @@
 /** Lists the nodes that run a speaker, and the network interface problems that each speaker reports. */
 
 import { isSpeakerContainerRunning, isSpeakerPod, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
+import { type ComponentPod, parseComponentPod } from '../diagnostics/rollout.ts'
 import {
   CONDITION_TYPE_PREFIX,
   GOSSIP_BLOCKED_CODES,
@@ -54,7 +55,7 @@ export type RunningSpeakers = ReadonlyMap<
   }>
 >
 
-type Inventory = Readonly<{ running: RunningSpeakers; notRunning: ReadonlyMap<string, string> }>
+type Inventory = Readonly<{ running: RunningSpeakers; notRunning: ReadonlyMap<string, string>; pods: readonly ComponentPod[] }>
 
 /** Lists the speaker Pods and their ConfigurationStates on demand, and caches the result briefly. */
 export class SpeakerInventory {
@@ -78,6 +79,11 @@ export class SpeakerInventory {
    */
   async listNotRunning(): Promise<ReadonlyMap<string, string>> {
     return (await this.#get(CACHE_TTL_MS)).notRunning
+  }
+
+  /** Returns the Pods of the speakers and the controllers. Throws KubeError. */
+  async listComponentPods(): Promise<readonly ComponentPod[]> {
+    return (await this.#get(CACHE_TTL_MS)).pods
   }
 
   #get(maxAgeMs: number): Promise<Inventory> {
@@ -122,8 +128,11 @@ export class SpeakerInventoryBuilder {
   readonly #running = new Map<string, ReturnType<typeof parseSpeakerFlags>>()
   readonly #notRunning = new Map<string, string>()
   readonly #links = new Map<string, SpeakerInterfaceProblems | null>()
+  readonly #pods: ComponentPod[] = []
 
   addPod(pod: unknown): void {
+    const componentPod = parseComponentPod(pod)
+    if (componentPod) this.#pods.push(componentPod)
     const node = isSpeakerPod(pod) ? getNestedString(pod, 'spec', 'nodeName') : ''
     if (node === '') return
     const state = getPodState(pod)
@@ -142,7 +151,7 @@ export class SpeakerInventoryBuilder {
         return [node, links ? { ...flags, links } : flags]
       }),
     )
-    return { running, notRunning: new Map([...this.#notRunning].filter(([node]) => !running.has(node))) }
+    return { running, notRunning: new Map([...this.#notRunning].filter(([node]) => !running.has(node))), pods: this.#pods }
   }
 }
 

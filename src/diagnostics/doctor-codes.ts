@@ -9,6 +9,13 @@ export const DOCTOR_FINDING_CODES = [
   'crdOutdated',
   'nodeLost',
   'speakerMissing',
+  'speakerNotReady',
+  'controllerNotReady',
+  'containerFailing',
+  'rolloutInProgress',
+  'nodeDrained',
+  'undrainForgotten',
+  'bfdDown',
   'targetPortClosed',
   'dataPathFailed',
 ] as const

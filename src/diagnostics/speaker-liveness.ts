@@ -7,9 +7,9 @@ import { getNestedString } from '../lib/unstructured.ts'
 import { parseSpeakerFinding } from './speaker-findings.ts'
 import { type BgpSessionStatusRow, type NodeStatusRow, UNKNOWN_SESSION_STATE } from './status-response.ts'
 
-/** Returns the names of the nodes that are not ready or whose speaker Pod is not running. */
+/** Returns the names of the nodes that are not ready, are down for maintenance, or whose speaker is not running. */
 export function findNodesWithDeadSpeaker(nodes: readonly NodeStatusRow[]): ReadonlySet<string> {
-  return new Set(nodes.flatMap(({ name, ready, pod }) => (ready && pod === undefined ? [] : name)))
+  return new Set(nodes.flatMap(({ name, ready, pod, maintenance }) => (ready && pod === undefined && maintenance !== 'down' ? [] : name)))
 }
 
 /** Returns the name of the node whose speaker wrote the given ConfigurationState. */
@@ -18,25 +18,30 @@ export function getSpeakerNodeName(state: unknown): string {
 }
 
 /**
- * Sets the BGP sessions of dead or unreachable speakers to the Unknown state, and sorts sessions that are not
- * established first. It uses the other speakers' reports because they detect a failure in ten seconds, while Kubernetes
- * needs almost a minute. A speaker that itself reports unreachable peers is treated as alive, for example behind a
- * firewall.
+ * Returns the nodes whose speaker is dead or does not respond. It uses the other speakers' reports because they detect a
+ * failure in ten seconds, while Kubernetes needs almost a minute. A speaker that itself reports unreachable peers is
+ * treated as alive, for example behind a firewall.
  */
-export function markDeadSpeakerBgpSessionsUnknown(
-  reported: readonly BgpSessionStatusRow[],
+export function findUnresponsiveSpeakers(
   nodes: readonly NodeStatusRow[],
   states: readonly unknown[],
-): readonly BgpSessionStatusRow[] {
+): ReadonlySet<string> {
   const dead = findNodesWithDeadSpeaker(nodes)
   const unreachable = states.flatMap((state) => {
     const finding = parseSpeakerFinding(state, 'speakerUnreachable')
     const names = finding?.cause === 'NoResponse' ? (finding.peerNodes ?? []) : []
     return dead.has(getSpeakerNodeName(state)) ? [] : names.map((name) => ({ name, by: getSpeakerNodeName(state) }))
   })
-  const unresponsive = new Set(unreachable.map(({ name }) => name))
-    .difference(new Set(unreachable.map(({ by }) => by)))
-    .union(dead)
+  return new Set(unreachable.map(({ name }) => name)).difference(new Set(unreachable.map(({ by }) => by))).union(dead)
+}
+
+/** Sets the BGP sessions of unresponsive speakers to the Unknown state, and sorts the established sessions last. */
+export function markDeadSpeakerBgpSessionsUnknown(
+  reported: readonly BgpSessionStatusRow[],
+  nodes: readonly NodeStatusRow[],
+  states: readonly unknown[],
+): readonly BgpSessionStatusRow[] {
+  const unresponsive = findUnresponsiveSpeakers(nodes, states)
   const unknown = { state: UNKNOWN_SESSION_STATE, bfd: 'N/A', message: 'its speaker does not answer' }
   const rows = reported.map((row) => (unresponsive.has(row.node) ? { ...row, ...unknown } : row))
   return rows.toSorted((a, b) => Number(a.state === 'Established') - Number(b.state === 'Established'))

@@ -12,6 +12,7 @@ import type { Problem } from '../lib/config-problem.ts'
 import type { ConfigPart } from '../model/config-error-scope.ts'
 import type { DataPathResult } from './data-path-report.ts'
 import type { Finding, Remediation } from './finding.ts'
+import type { ContainerFailure } from './rollout.ts'
 
 export type StatusResponse = ClusterOverview &
   Readonly<{
@@ -79,6 +80,8 @@ export type DiagnosticInput =
   | 'Node'
   | 'Namespace'
   | 'Pod'
+  | 'Deployment'
+  | 'DaemonSet'
   | 'Event'
   | 'Lease'
   | 'Secret'
@@ -219,8 +222,17 @@ export type NodeStatusRow = Readonly<{
   ready: boolean
   /** Whether a speaker runs on the node. */
   speaker: boolean | null
-  /** State of the speaker Pod, such as `ImagePullBackOff`. Present only if the Pod is not running. */
+  /** State of the speaker Pod, such as `ImagePullBackOff`. Present only if its speaker container is not running. */
   pod?: string
+  /** The containers of the speaker Pod that cannot start or have crashed. Absent if there are none. */
+  failedContainers?: readonly ContainerFailure[]
+  /**
+   * Present during planned work on the node, while another node can announce.
+   * - `restarting`: its speaker is being replaced, or has just started.
+   * - `down`: it has handed over its announcements and is switched off.
+   * - `undrained`: its drain has just ended.
+   */
+  maintenance?: 'restarting' | 'down' | 'undrained'
   /** Whether the node has the exclude-from-external-load-balancers label, and the label is honored. */
   excluded: boolean
   /** Set if the node is being deleted or shut down, in which case its routes are drained. */
@@ -409,6 +421,8 @@ export type BgpSessionStatusRow = Readonly<{
   state: string
   /** BFD state: `up`, `down`, or `N/A` without BFD. */
   bfd: string
+  /** Time at which the speaker reported that BFD is down while BGP is established, if that is so and known. */
+  bfdDownSince?: string
   /**
    * Why the BGP session is down, as far as the speaker knows. For an established session, it describes anything omitted
    * or missing, or is ''.

@@ -11,6 +11,8 @@ import {
   buildResourcePath,
   CONFIG_RESOURCES,
   CONFIGURATION_STATES,
+  DAEMON_SETS,
+  DEPLOYMENTS,
   EVENTS,
   NAMESPACES,
   NODES,
@@ -60,6 +62,8 @@ export type ClusterObjects = Readonly<{
   serviceCidrs: readonly KubeObject[] | null
   announcements: AnnouncementIndex | null
   pods: readonly unknown[] | null
+  /** The Deployments and DaemonSets of the installation's namespace that could be read. */
+  workloads: readonly unknown[]
   configurationStates: readonly unknown[] | null
   sessionStates: readonly unknown[] | null
   conflictEvents: readonly unknown[] | null
@@ -84,6 +88,10 @@ export async function listClusterObjects(
     lister.listTrimmed(SERVICES),
     ...configResources.map((resource) => lister.listTrimmed(resource, own)),
   ])
+  const workloadLists = Promise.all([
+    failures.tolerate('Deployment', lister.listRaw(DEPLOYMENTS, own)),
+    failures.tolerate('DaemonSet', lister.listRaw(DAEMON_SETS, own)),
+  ])
   const [peers, serviceCidrs, pods, configurationStates, sessionStates, conflictEvents, layer2, bgp, ...optional] =
     await Promise.all([
       failures.tolerate('BGPPeer', lister.listTrimmed(BGP_PEERS, own)),
@@ -98,6 +106,7 @@ export async function listClusterObjects(
       failures.tolerate('Namespace', lister.listTrimmed(NAMESPACES)),
       failures.tolerate('AddressReservation', lister.listTrimmed(ADDRESS_RESERVATIONS, own)),
     ])
+  const workloads = (await workloadLists).flatMap((objects) => objects ?? [])
   const lists = (await required).map((result) => {
     if (result.status === 'rejected') throw result.reason
     return result.value
@@ -105,7 +114,7 @@ export async function listClusterObjects(
   for (const state of sessionStates ?? []) addToStore(index.sessions, state)
   const cached = [...lists, ...optional].flatMap((objects) => objects ?? [])
   const announcements = layer2 && bgp && index
-  return { cached, peers, serviceCidrs, announcements, pods, configurationStates, sessionStates, conflictEvents }
+  return { cached, peers, serviceCidrs, announcements, pods, workloads, configurationStates, sessionStates, conflictEvents }
 }
 
 function addToStore(store: ObjectStore, object: unknown): void {

@@ -12,6 +12,7 @@ import { findSpeakerCreationFailure } from '../../cluster-state/pod-security-che
 import { SpeakerInventoryBuilder } from '../../cluster-state/speaker-inventory.ts'
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
 import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks/check.ts'
+import { findComponentWorkload } from '../../diagnostics/rollout.ts'
 import { EVENTS, GLOBAL_SERVICES } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
@@ -44,10 +45,16 @@ export async function createListedClusterReader(cluster: Cluster, inputs: Reader
   for (const pod of objects.pods ?? []) builder.addPod(pod)
   for (const state of objects.configurationStates ?? []) builder.addConfigurationState(state)
   const speakers = objects.pods && builder.build()
+  const rollout = speakers && {
+    pods: speakers.pods,
+    speakers: findComponentWorkload(objects.workloads, 'speaker'),
+    controllers: findComponentWorkload(objects.workloads, 'controller'),
+  }
   const globalRows = globalServices?.map(parseGlobalServiceRow) ?? null
   return {
     speakers: () => Promise.resolve(speakers?.running ?? null),
     notRunningSpeakers: () => Promise.resolve(speakers?.notRunning ?? null),
+    rollout: () => Promise.resolve(rollout),
     sessions: () => Promise.resolve(objects.sessionStates?.flatMap(parseSessionRow) ?? null),
     conflicts: () =>
       Promise.resolve(objects.conflictEvents && parseAddressConflictEvents(objects.conflictEvents, nowMs)),

@@ -4,6 +4,7 @@
 import { formatAddressConflict, parseConflictEvent } from '../../diagnostics/address-conflict-event.ts'
 import type { ServiceBackends } from '../../diagnostics/backend-checks.ts'
 import type { InstallationState } from '../../diagnostics/checks/check.ts'
+import { type RolloutState, readLastWriteMs } from '../../diagnostics/rollout.ts'
 import type {
   AddressConflictRow,
   AnnouncerChangeRow,
@@ -44,6 +45,8 @@ export type ClusterReader = Readonly<{
   speakers(): Promise<RunningSpeakers | null>
   /** Lists the Pod state for each node whose speaker Pod is not running. */
   notRunningSpeakers(): Promise<ReadonlyMap<string, string> | null>
+  /** Reads the Pods of the speakers and controllers and, if permitted, their workloads. */
+  rollout(): Promise<RolloutState | null>
   sessions(): Promise<readonly BgpSessionStatusRow[] | null>
   conflicts(): Promise<readonly AddressConflictRow[] | null>
   /**
@@ -72,6 +75,7 @@ export const NOOP_CLUSTER_READER: ClusterReader = {
   conflicts: () => Promise.resolve(null),
   states: () => Promise.resolve(null),
   notRunningSpeakers: () => Promise.resolve(null),
+  rollout: () => Promise.resolve(null),
   installation: () => Promise.resolve(null),
   moves: () => Promise.resolve(null),
   endpoints: () => Promise.resolve(null),
@@ -96,7 +100,7 @@ type ClusterReaderDeps = Pick<ClusterReader, 'installation' | 'pods'> &
     api: KubeApi
     namespace: string
     clock: Clock
-    speakers: Pick<SpeakerInventory, 'listRunning' | 'listNotRunning'>
+    speakers: Pick<SpeakerInventory, 'listRunning' | 'listNotRunning' | 'listComponentPods'>
   }>
 
 /** Creates the reader through which diagnostics query the given API server on demand. */
@@ -122,6 +126,7 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
       asked(listEvents('AddressConflict').then((found) => parseAddressConflictEvents(found, clock.wallMs()))),
     states: () => asked(listAll(buildResourcePath(CONFIGURATION_STATES, { namespace }))),
     notRunningSpeakers: () => asked(speakers.listNotRunning()),
+    rollout: () => asked(speakers.listComponentPods().then((pods) => ({ pods }))),
     installation: deps.installation,
     moves: () => asked(listEvents('nodeAssigned').then(parseNodeAssignedEvents)),
     endpoints: (service) => asked(fetchServiceEndpoints(api, service)),
@@ -196,7 +201,9 @@ export function parseSessionRow(object: unknown): readonly BgpSessionStatusRow[]
     getNestedString(status, 'bfdStatus'),
     getNestedString(status, 'message'),
   ]
-  return [{ node, peer, router: getNestedString(status, 'peer'), vrf, state, bfd, message }]
+  const bfdDownMs = state === 'Established' && bfd === 'down' ? readLastWriteMs(object) : 0
+  const row = { node, peer, router: getNestedString(status, 'peer'), vrf, state, bfd, message }
+  return [{ ...row, ...(bfdDownMs > 0 && { bfdDownSince: new Date(bfdDownMs).toISOString() }) }]
 }
 
 /** Parses a GlobalService into a row of the status response. */

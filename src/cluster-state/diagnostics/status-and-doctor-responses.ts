@@ -15,6 +15,7 @@ import {
   parseL2ProbeReports,
   summarizeL2Probes,
 } from '../../diagnostics/l2-probe-summary.ts'
+import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
 import { type DoctorResponse, listUnknownReasons, runDoctorChecks } from '../../diagnostics/run-doctor-checks.ts'
 import { markDeadSpeakerBgpSessionsUnknown } from '../../diagnostics/speaker-liveness.ts'
 import { canNodeAnnounce } from '../../diagnostics/status-findings.ts'
@@ -97,13 +98,14 @@ const NO_INSTALLATION = {
 async function collectFindings(sources: StatusSources, refresh: boolean) {
   const { view, cluster, nowMs } = sources
   const statesPromise = cluster.states()
-  const [baseOverview, backends, states, installation, excluded, addressConflicts] = await Promise.all([
+  const [baseOverview, backends, states, installation, excluded, addressConflicts, rollout] = await Promise.all([
     buildOverview(sources, statesPromise),
     cluster.pods(prioritizeForPodCheck(view, sources.focus)),
     statesPromise,
     cluster.installation(refresh),
     collectNonServiceAddresses(view, cluster),
     findAddressConflicts(view),
+    cluster.rollout(),
   ])
   const { speakerCreationError: getCreationFailure } = installation ?? NO_INSTALLATION
   const addRemediation = createRemediationResolver({
@@ -132,6 +134,7 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     overview,
     lintContext: subject,
     states,
+    rollout,
     addressConflicts,
     backends,
     dataPath,
@@ -150,9 +153,10 @@ async function buildOverview(
   statesPromise: ReturnType<ClusterReader['states']>,
 ): Promise<ClusterOverview> {
   const isShared = Iterator.from(view.services.values()).some(({ service }) => isFleetManaged(service))
-  const [speakers, stalled, sessions, conflicts, globalServices, states] = await Promise.all([
+  const [speakers, stalled, rollout, sessions, conflicts, globalServices, states] = await Promise.all([
     cluster.speakers(),
     cluster.notRunningSpeakers(),
+    cluster.rollout(),
     cluster.sessions(),
     cluster.conflicts(),
     isShared ? cluster.globalServices() : [],
@@ -172,7 +176,8 @@ async function buildOverview(
   const staleParts = listStaleConfigParts(configuration)
   const reservationRows = buildReservationRows(view.reservationStore)
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
-  const nodes = buildNodeRows(view, { speakers, stalled, announcers })
+  const nodeRows = buildNodeRows(view, { speakers, stalled, announcers })
+  const nodes = addNodeMaintenance(nodeRows, { rollout, states: states ?? [], nowMs })
   const connectionForwarding = hasReports && states && summarizeConnectionForwarding(states, nodes)
   return {
     at: new Date(nowMs).toISOString(),
@@ -339,7 +344,8 @@ export function buildServiceRow(
   const failure = condition && condition.reason !== 'Assigned' ? condition : null
   if (current.ips.length === 0) {
     const [code, message] = [failure?.reason ?? null, failure?.message ?? '']
-    return { ...common, state: 'Pending', code, message, since: getTransitionTime(ADDRESS_ASSIGNED_CONDITION) }
+    const since = getTransitionTime(ADDRESS_ASSIGNED_CONDITION) ?? object.metadata.creationTimestamp ?? null
+    return { ...common, state: 'Pending', code, message, since }
   }
   if (announced?.status === 'False' && failure?.reason !== OTHER_LOAD_BALANCER_REASON) {
     const intendedState = announced.reason === 'scaledToZero' ? 'ScaledToZero' : 'Standby'

@@ -4,6 +4,7 @@
 import type { ServiceBackends } from '../backend-checks.ts'
 import type { Finding, Remediation } from '../finding.ts'
 import type { LintContext } from '../lint/lint-context.ts'
+import type { RolloutState } from '../rollout.ts'
 import type { ClusterOverview, DiagnosticInput } from '../status-response.ts'
 import type { DataPathCheckInput } from './data-path.ts'
 
@@ -40,6 +41,8 @@ export type ClusterSnapshot = InstallationState &
     lintContext: LintContext
     /** The ConfigurationState objects, or null if they could not be read. */
     states: readonly unknown[] | null
+    /** The Pods and workloads of the speakers and controllers. Null or absent if the Pods could not be read. */
+    rollout?: RolloutState | null
     /** Findings about Services that use a pool address that the controller did not allocate to them. */
     addressConflicts: readonly Finding[]
     /** Findings about Service annotations and labels that have no effect, usually because of a typo. */

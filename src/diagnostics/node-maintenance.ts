@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Recognizes the nodes whose speaker is absent or settling because of planned work: a drain or a rollout. */
+import { isAnnouncingDespiteDrain, readUndrainTimeMs } from './drain-report.ts'
+import { type ComponentPod, isPodInTransition, isWithinRolloutGrace, type RolloutState } from './rollout.ts'
+import { findUnresponsiveSpeakers, getSpeakerNodeName } from './speaker-liveness.ts'
+import { canNodeAnnounce } from './status-findings.ts'
+import type { NodeStatusRow } from './status-response.ts'
+
+export type MaintenanceInputs = Readonly<{ rollout: RolloutState | null; states: readonly unknown[]; nowMs: number }>
+
+/**
+ * Sets `maintenance` and `failedContainers` in the rows of the nodes. A node is in maintenance only while another node
+ * can announce, so that no grace period hides the loss of all speakers.
+ */
+export function addNodeMaintenance(
+  rows: readonly NodeStatusRow[],
+  { rollout, states, nowMs }: MaintenanceInputs,
+): readonly NodeStatusRow[] {
+  const speakerPods = rollout?.pods.filter(({ component }) => component === 'speaker') ?? []
+  const podsByNode = Map.groupBy(speakerPods, ({ node }) => node)
+  const statesByNode = new Map(states.map((state) => [getSpeakerNodeName(state), state]))
+  const unresponsive = findUnresponsiveSpeakers(rows, states)
+  const serving = rows.filter((row) => canNodeAnnounce(row) && !unresponsive.has(row.name))
+  // In a rolling update, a node has no scheduled Pod between the removal of the old one and the binding of the new one.
+  const { desired = 0, changedMs = 0 } = rollout?.speakers ?? {}
+  const scheduled = podsByNode.size - Number(podsByNode.has(''))
+  const isPodAwaited = desired > scheduled && isWithinRolloutGrace(changedMs, nowMs)
+  return rows.map((row) => {
+    const pods = podsByNode.get(row.name) ?? []
+    const failedContainers = row.ready ? pods.flatMap(({ failures }) => failures) : []
+    const facts = { pods, state: statesByNode.get(row.name), isUnresponsive: unresponsive.has(row.name), isPodAwaited }
+    const isReplaceable = serving.some(({ name }) => name !== row.name)
+    const maintenance = isReplaceable && failedContainers.length === 0 && classifyNode(row, facts, nowMs)
+    return { ...row, ...(maintenance && { maintenance }), ...(failedContainers.length > 0 && { failedContainers }) }
+  })
+}
+
+type NodeFacts = Readonly<{
+  pods: readonly ComponentPod[]
+  state: unknown
+  isUnresponsive: boolean
+  isPodAwaited: boolean
+}>
+
+function classifyNode(row: NodeStatusRow, facts: NodeFacts, nowMs: number): NodeStatusRow['maintenance'] {
+  const { pods, state, isUnresponsive, isPodAwaited } = facts
+  const isRestarting =
+    pods.length === 0 ? row.speaker === false && isPodAwaited : pods.some((pod) => isPodInTransition(pod, nowMs))
+  if (row.ready && !row.networkUnavailable && isRestarting) return 'restarting'
+  if (row.drained === null && row.leaving !== 'deleted')
+    return isWithinRolloutGrace(readUndrainTimeMs(state, nowMs), nowMs) ? 'undrained' : undefined
+  // Services that no other node could take over have gone down with the node.
+  return (isUnresponsive || row.networkUnavailable) && !isAnnouncingDespiteDrain(state) ? 'down' : undefined
+}
