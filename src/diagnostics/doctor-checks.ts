@@ -7,6 +7,7 @@ import { CONFIGURATION_CHECKS } from './checks/configuration.ts'
 import { DATA_PATH_CHECKS } from './checks/data-path.ts'
 import { INSTALLATION_CHECKS } from './checks/installation.ts'
 import { NODE_CHECKS } from './checks/nodes.ts'
+import { POD_CHECKS } from './checks/pods.ts'
 import { SERVICE_CHECKS } from './checks/services.ts'
 import { SPEAKER_CHECKS } from './checks/speakers.ts'
 
@@ -16,6 +17,7 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   ...DATA_PATH_CHECKS,
   ...INSTALLATION_CHECKS,
   ...SPEAKER_CHECKS,
+  ...POD_CHECKS,
   ...NODE_CHECKS,
   ...BGP_CHECKS,
   ...CONFIGURATION_CHECKS,

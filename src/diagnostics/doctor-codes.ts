@@ -12,7 +12,7 @@ export const DOCTOR_FINDING_CODES = [
   'speakerNotReady',
   'controllerNotReady',
   'containerFailing',
-  'rolloutInProgress',
+  'transitionInProgress',
   'nodeDrained',
   'undrainForgotten',
   'bfdDown',

@@ -6,6 +6,7 @@
 import { sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { findCondition } from '../lib/kube-object.ts'
 import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import type { Finding } from './finding.ts'
 
 /** Time that a Pod gets for each step of a restart. It is chosen so that a stuck rollout is reported within 30 s. */
 export const ROLLOUT_GRACE_MS = 25_000
@@ -57,15 +58,21 @@ export function isPodInTransition({ failures, changedMs }: ComponentPod, nowMs: 
   return failures.length === 0 && isWithinRolloutGrace(changedMs, nowMs)
 }
 
+/** Builds the note about a state that is expected while a rollout, a restart or the end of a drain takes effect. */
+export function buildTransitionNote(message: string, concerns: readonly string[] = []): Finding {
+  return { code: 'transitionInProgress', severity: 'note', message, fix: '', concerns }
+}
+
 /** Parses a Pod of the installation's namespace. Returns null if it has ended, or is no speaker or controller. */
 export function parseComponentPod(pod: unknown): ComponentPod | null {
   const component = getComponent(pod)
-  if (!component || ['Succeeded', 'Failed'].includes(getNestedString(pod, 'status', 'phase'))) return null
+  const deadlineMs = readTimeMs(pod, 'metadata', 'deletionTimestamp')
+  const isTerminating = deadlineMs > 0
+  const hasEnded = ['Succeeded', 'Failed'].includes(getNestedString(pod, 'status', 'phase'))
+  if (!component || (hasEnded && !isTerminating)) return null
   const containers = ['initContainerStatuses', 'containerStatuses']
     .flatMap((field) => getNestedList(pod, 'status', field))
     .slice(0, MAX_CONTAINERS)
-  const deadlineMs = readTimeMs(pod, 'metadata', 'deletionTimestamp')
-  const isTerminating = deadlineMs > 0
   const deletedMs = deadlineMs - 1000 * Number(getNestedField(pod, 'metadata', 'deletionGracePeriodSeconds') ?? 0)
   const startedMs = Math.max(readTimeMs(pod, 'metadata', 'creationTimestamp'), ...containers.map(getOrderlyChangeMs))
   const [ready, scheduled] = [findCondition(pod, 'Ready')['status'], findCondition(pod, 'PodScheduled')]

@@ -3,6 +3,7 @@
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
 import type { Finding } from './finding.ts'
 import { formatSpeakerPodHint } from './remediation-hints.ts'
+import { buildTransitionNote } from './rollout.ts'
 import {
   type BgpSessionStatusRow,
   type NodeStatusRow,
@@ -30,10 +31,21 @@ export function stripFixCommand(row: ServiceStatusRow): ServiceStatusRow {
 }
 
 /**
- * Returns a finding if a node that should announce addresses cannot. Returns null if it can, or if it is intentionally
- * excluded.
+ * Returns a finding if a node that should announce addresses cannot, which is a note if that is part of planned work.
+ * Returns null if it can, or if it is intentionally excluded.
  */
 export function checkNodeStatus(node: NodeStatusRow): Finding | null {
+  const { name, drained, maintenance } = node
+  const concerns = [`Node ${name}`]
+  const note = { code: 'nodeDrained', severity: 'note', fix: '', concerns } as const
+  if (maintenance === 'down')
+    return { ...note, message: `${name} is ${drained === null ? 'being deleted' : 'drained'} and down` }
+  const problem = findNodeProblem(node)
+  if (problem) return maintenance === 'restarting' ? buildTransitionNote('the speaker is restarting', concerns) : problem
+  return drained === null ? null : { ...note, message: `${name} is drained (${drained})` }
+}
+
+function findNodeProblem(node: NodeStatusRow): Finding | null {
   const buildFinding = (code: string, message: string, severity: Finding['severity'] = 'error'): Finding => {
     return { code, severity, message, fix: '', concerns: [`Node ${node.name}`] }
   }
@@ -42,8 +54,11 @@ export function checkNodeStatus(node: NodeStatusRow): Finding | null {
       'nodeLost',
       'the node does not report to Kubernetes; check its power, its cable and its kubelet',
     )
-  if (node.pod !== undefined)
-    return buildFinding('speakerMissing', `no speaker runs: ${formatSpeakerPodHint(node.pod, node.name)}`)
+  if (node.pod !== undefined) {
+    const failed = (node.failedContainers ?? []).map(({ container, image }) => `container ${container}, image ${image}`)
+    const details = failed.length === 0 ? '' : ` (${failed.join('; ')})`
+    return buildFinding('speakerMissing', `no speaker runs: ${formatSpeakerPodHint(node.pod, node.name)}${details}`)
+  }
   if (node.networkUnavailable)
     return buildFinding(
       'nodeNetworkUnavailable',

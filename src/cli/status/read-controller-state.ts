@@ -17,6 +17,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { describeMissingLeader, getClusterTimeMs, type Leader, readLeader } from '../cluster/installation.ts'
 import { getObject } from '../cluster/objects.ts'
 import { requestLiveApi } from '../live/client.ts'
+import { isLeaderChanging } from './leader-handover.ts'
 import type { ReadFailures } from './list-cluster-objects.ts'
 
 /** Asks for a fresh report. `service` (`namespace/name`) has its Pods checked first. `refresh` bypasses all caches. */
@@ -25,7 +26,10 @@ export type FreshReportRequest = Readonly<{ service?: string; refresh?: boolean 
 export type ControllerState = Readonly<{
   /** The active leader, or null if there is none or the Lease is unreadable. */
   leader: Leader | null
-  /** Says that no controller is the leader, with the state of the Pods. It is null if one is, or if that is unknown. */
+  /**
+   * Says that no controller is the leader, with the state of the Pods. It is null if one is, if one is about to take
+   * over, or if that is unknown.
+   */
   missingLeader: string | null
   /** The report, even if it is stale. In that case the input `ControllerReport` is recorded as unreadable. */
   report: ControllerReport | null
@@ -63,9 +67,15 @@ export async function readControllerState(
   }
   const report = parseControllerReport(tryParseJson(getNestedString(configMap, 'data', CONTROLLER_REPORT_KEY)))
   const isLeaseKnown = failures.reasons.Lease === undefined
-  const problem = checkReport(report, { nowMs: getClusterTimeMs(cluster, clock), ...(isLeaseKnown && { leader }) })
+  const nowMs = getClusterTimeMs(cluster, clock)
+  // The former leader's report stays valid until its successor has had the time to publish one.
+  const isHandover =
+    isLeaseKnown &&
+    leader?.identity !== report?.leader &&
+    (await isLeaderChanging(cluster, { hasLeader: leader !== null, nowMs }))
+  const problem = checkReport(report, { nowMs, ...(isLeaseKnown && !isHandover && { leader }) })
   if (problem !== null) failures.reasons.ControllerReport ??= problem
-  const missingLeader = isLeaseKnown && !leader ? await describeMissingLeader(cluster) : null
+  const missingLeader = isLeaseKnown && !leader && !isHandover ? await describeMissingLeader(cluster) : null
   return { leader, missingLeader, report, isFresh: false, history: [] }
 }
 

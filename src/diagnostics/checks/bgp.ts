@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks the BGP sessions. */
+/** Checks the BGP sessions and their BFD sessions. */
 
-import { checkBgpSession, checkNodeStatus } from '../status-findings.ts'
+import { BFD_DOWN_GRACE_MS, describeBfdDown } from '../bfd-down.ts'
+import type { Finding } from '../finding.ts'
+import { buildTransitionNote } from '../rollout.ts'
+import { checkBgpSession, checkNodeStatus, listNodeOptOutReasons } from '../status-findings.ts'
+import { type BgpSessionStatusRow, type NodeStatusRow, UNKNOWN_SESSION_STATE } from '../status-response.ts'
 import {
   type CheckOutcome,
   type ClusterSnapshot,
@@ -13,6 +17,7 @@ import { listLiveSpeakerStates } from './speaker-reports.ts'
 
 export const BGP_CHECKS: readonly DoctorCheck[] = [
   { group: 'bgp sessions', subject: 'BGP sessions', inputs: ['BGPPeer', 'Node'], run: checkSessions },
+  { group: 'bgp sessions', subject: 'BFD with routers', inputs: ['BGPSessionState'], run: checkBfdSessions },
 ]
 
 function checkSessions(snapshot: ClusterSnapshot): CheckOutcome {
@@ -26,10 +31,39 @@ function checkSessions(snapshot: ClusterSnapshot): CheckOutcome {
       unknown: hasSpeakers ? 'no speaker has reported a BGP session' : 'no running speaker has reported its state',
     }
   }
-  const nodeFindings = new Map(nodes.map((node) => [node.name, checkNodeStatus(node)]))
+  const nodesByName = new Map(nodes.map((node) => [node.name, node]))
   const established = sessions.filter(({ state }) => state === 'Established')
   return {
-    findings: sessions.flatMap((row) => checkBgpSession(row, nodeFindings.get(row.node) ?? null) ?? []),
+    findings: sessions.flatMap((row) => checkSession(row, nodesByName.get(row.node), established.length > 0) ?? []),
     summary: `${established.length} of ${sessions.length} established`,
   }
+}
+
+/** A node closes its sessions when it stops announcing, and needs a moment to reopen them after a restart or drain. */
+function checkSession(
+  row: BgpSessionStatusRow,
+  node: NodeStatusRow | undefined,
+  isAnyEstablished: boolean,
+): Finding | null {
+  const nodeFinding = node ? checkNodeStatus(node) : null
+  const finding = checkBgpSession(row, nodeFinding)
+  if (!finding || !node || (row.state === UNKNOWN_SESSION_STATE && nodeFinding)) return finding
+  const concerns = [`Node ${row.node}`, `BGPPeer ${row.peer}`]
+  if (listNodeOptOutReasons(node).length > 0) return nodeFinding && { ...nodeFinding, concerns }
+  if (node.maintenance === undefined || !isAnyEstablished) return finding
+  return buildTransitionNote('the BGP session is not established yet after a restart or a drain', concerns)
+}
+
+function checkBfdSessions({ overview: { sessions, nodes }, nowMs }: ClusterSnapshot): CheckOutcome {
+  const withBfd = (sessions ?? []).filter(({ state, bfd }) => state === 'Established' && ['up', 'down'].includes(bfd))
+  if (withBfd.length === 0) return { notApplicable: 'no established BGP session has a BFD profile' }
+  const settling = new Set(nodes.flatMap(({ name, maintenance }) => (maintenance ? name : [])))
+  const down = withBfd.filter(({ bfd }) => bfd === 'down')
+  const findings = down.map(({ node, peer, router, bfdDownSince = '' }): Finding => {
+    const concerns = [`Node ${node}`, `BGPPeer ${peer}`]
+    return settling.has(node) || nowMs - Date.parse(bfdDownSince) < BFD_DOWN_GRACE_MS
+      ? buildTransitionNote('the BFD session is not up yet', concerns)
+      : { code: 'bfdDown', severity: 'warning', message: describeBfdDown(router), fix: '', concerns }
+  })
+  return { findings, summary: `${withBfd.length - down.length} of ${withBfd.length} up` }
 }

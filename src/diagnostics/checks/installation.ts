@@ -3,8 +3,10 @@
 
 import { formatTime } from '../../lib/time-format.ts'
 import { checkStrictArp } from '../kube-proxy-strict-arp.ts'
+import { buildTransitionNote } from '../rollout.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, summarizeFindings } from './check.ts'
+import { isControllerInTransition } from './pods.ts'
 import { listLiveSpeakerStates, reportNoSpeakerStates } from './speaker-reports.ts'
 
 const DAY_MS = 86_400_000
@@ -43,10 +45,15 @@ function checkKubeProxy({ kubeProxy }: ClusterSnapshot): CheckOutcome {
   })
 }
 
-function checkWebhooks({ webhookError, certificate }: ClusterSnapshot): CheckOutcome {
+function checkWebhooks(snapshot: ClusterSnapshot): CheckOutcome {
+  const { webhookError, certificate } = snapshot
   const reason = webhookError()
   if (reason === null)
     return certificate ? { findings: [], summary: 'no failed call from the API server' } : NO_WEBHOOKS
+  if (isControllerInTransition(snapshot)) {
+    const note = buildTransitionNote(`a call of the webhooks failed while a controller starts or stops (${reason})`)
+    return { findings: [note], summary: 'a call failed while a controller starts or stops' }
+  }
   const message = `the API server cannot call the webhooks, so invalid objects are not rejected (${reason}); let it reach port 9443 of the controllers`
   return {
     findings: [{ code: 'webhookUnreachable', severity: 'error', message, fix: '' }],

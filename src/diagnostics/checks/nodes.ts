@@ -3,6 +3,10 @@
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { findSpeakersWithoutForwarding } from '../conn-forwarding-status.ts'
+import { readUncordonTime } from '../drain-report.ts'
+import type { Finding } from '../finding.ts'
+import { buildTransitionNote } from '../rollout.ts'
+import { getSpeakerNodeName } from '../speaker-liveness.ts'
 import { checkNodeStatus } from '../status-findings.ts'
 import {
   type CheckOutcome,
@@ -13,6 +17,9 @@ import {
   reportUnreadable,
 } from './check.ts'
 import { createSpeakerCheck } from './speaker-reports.ts'
+
+/** Time that an administrator or a script gets between `kubectl uncordon` and `kubectl metallb undrain`. */
+const UNDRAIN_GRACE_MS = 20_000
 
 const FORWARDING_AGENT_CHECK = createSpeakerCheck({
   group: 'nodes',
@@ -60,18 +67,41 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
   { ...FORWARDING_AGENT_CHECK, inputs: ['Node'], run: checkForwardingAgents },
 ]
 
-function checkNodes({ overview, lintContext: { draft } }: ClusterSnapshot): CheckOutcome {
+function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
+  const { overview } = snapshot
+  const { draft } = snapshot.lintContext
   const { nodes } = overview
   const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
   // A node that no advertisement selects does not need a speaker Pod.
   const expectedNodes = nodes.filter(
     ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
   )
-  const findings = expectedNodes.flatMap((node) => checkNodeStatus(node) ?? [])
+  const forgotten = findForgottenDrains(snapshot)
+  const findings = expectedNodes.flatMap((node) => {
+    const [finding, reminder] = [checkNodeStatus(node), forgotten.get(node.name)]
+    return (finding?.code === 'nodeDrained' && reminder) || (finding ?? [])
+  })
   if (findings.length === 0 && nodes.some(({ speaker }) => speaker === null)) return reportUnreadable(overview, 'Pod')
   if (expectedNodes.length === 0) return { notApplicable: 'no node is known to need a speaker' }
-  const running = expectedNodes.filter(({ ready, speaker, pod }) => ready && speaker === true && pod === undefined)
+  const running = expectedNodes.filter(
+    ({ ready, speaker, pod, maintenance }) => ready && speaker === true && pod === undefined && maintenance !== 'down',
+  )
   return { findings, summary: `${running.length} of ${expectedNodes.length} ready with a running speaker` }
+}
+
+/** Returns a warning, by node name, for each node that is still drained although its maintenance seems to be over. */
+function findForgottenDrains({ states, lintContext, nowMs }: ClusterSnapshot): ReadonlyMap<string, Finding> {
+  const findings = new Map<string, Finding>()
+  for (const state of states ?? []) {
+    const node = lintContext.draft.model.nodes.get(getSpeakerNodeName(state))
+    const isOverdue = nowMs - Date.parse(readUncordonTime(state) ?? '') >= UNDRAIN_GRACE_MS
+    if (!node || node.drain === null || node.cordoned || !isOverdue) continue
+    const { name, drain } = node
+    const message = `${name} was uncordoned but is still drained (${drain}), so it announces only what no other node can`
+    const fix = `kubectl metallb undrain ${name}`
+    findings.set(name, { code: 'undrainForgotten', severity: 'warning', message, fix, concerns: [`Node ${name}`] })
+  }
+  return findings
 }
 
 function explainForwardingUnused({ overview, states }: ClusterSnapshot): string | null {
@@ -80,7 +110,15 @@ function explainForwardingUnused({ overview, states }: ClusterSnapshot): string 
 
 function checkForwardingAgents(snapshot: ClusterSnapshot): CheckOutcome {
   const outcome = FORWARDING_AGENT_CHECK.run(snapshot)
-  const unconfigured = findSpeakersWithoutForwarding(snapshot.overview.connectionForwarding)
+  const { nodes, connectionForwarding } = snapshot.overview
+  const isRollingOut = nodes.some(({ maintenance }) => maintenance === 'restarting')
+  // A Pod that cannot start stops the rolling update, which leaves the other speakers without the agent.
+  const causedBy = ['containerFailing', 'speakerNotReady', 'speakerMissing'].map((code) => ({ code }))
+  const unconfigured = findSpeakersWithoutForwarding(connectionForwarding).map((finding) =>
+    isRollingOut
+      ? buildTransitionNote('connection forwarding is not active yet while the speakers are replaced', finding.concerns)
+      : { ...finding, causedBy },
+  )
   if (unconfigured.length === 0) return outcome
   const findings = [...('findings' in outcome ? outcome.findings : []), ...unconfigured]
   return { findings, summary: `missing on ${formatPluralizedCount(findings.length, 'node')}` }

@@ -5,6 +5,7 @@ import { formatPluralizedCount } from '../../lib/plural.ts'
 import { findClosedTargetPorts } from '../backend-checks.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../doctor-codes.ts'
 import { type Finding, getAffectedObjectNames } from '../finding.ts'
+import { buildTransitionNote } from '../rollout.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
 import { buildServiceFinding } from '../status-findings.ts'
 import { findUnreadableReason, formatL2ProbeSummary, type ServiceStatusRow } from '../status-response.ts'
@@ -17,6 +18,9 @@ import {
   summarizeFindings,
 } from './check.ts'
 import { createSpeakerCheck, listLiveSpeakerStates, listSkippedProbes } from './speaker-reports.ts'
+
+/** Time that the controller gets to allocate an address to a new Service, which covers a change of leader. */
+const ALLOCATION_GRACE_MS = 10_000
 
 const NO_SERVICES = { notApplicable: 'no Service has the type LoadBalancer' }
 
@@ -88,8 +92,15 @@ function checkAllocation(snapshot: ClusterSnapshot): CheckOutcome {
   if (services.length === 0) return NO_SERVICES
   const isUnsatisfied = ({ state }: ServiceStatusRow) => state === 'Pending' || state === 'RequestRejected'
   const satisfied = services.length - services.filter(isUnsatisfied).length
+  const isNew = ({ code, since }: ServiceStatusRow) =>
+    code === null && snapshot.nowMs - Date.parse(since ?? '') < ALLOCATION_GRACE_MS
+  const waiting = services.filter((row) => isUnsatisfied(row) && row.code !== OTHER_LOAD_BALANCER_REASON)
   return {
-    findings: findServices(snapshot, (row) => isUnsatisfied(row) && row.code !== OTHER_LOAD_BALANCER_REASON),
+    findings: waiting.map((row) =>
+      isNew(row)
+        ? buildTransitionNote('the Service is new and has no address yet', [`Service ${row.service}`])
+        : buildServiceFinding(row),
+    ),
     summary: `${satisfied} of ${formatPluralizedCount(services.length, 'Service')} allocated as requested`,
   }
 }
@@ -101,12 +112,15 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
   const announced = rows.filter(({ state, announcers }) => state !== 'NotAnnounced' && (announcers?.length ?? 0) > 0)
   const unconfirmed = rows.filter(({ state }) => state === 'Assigned').length
   const services = formatPluralizedCount(rows.length, 'Service')
-  if (findings.length === 0 && unconfirmed === rows.length) {
+  // The status objects are missing for a moment in each failover. If that lasts, a speaker reports the reason.
+  if (findings.length === 0 && unconfirmed === rows.length && listLiveSpeakerStates(snapshot).length === 0) {
     const reason = findUnreadableReason(snapshot.overview, 'ServiceL2Status', 'ServiceBGPStatus')
     return { unknown: reason ?? 'no speaker has reported an announcement yet' }
   }
   const suffix = unconfirmed === 0 ? '' : `, ${unconfirmed} not confirmed yet`
-  return { findings, summary: `${announced.length} of ${services} announced${suffix}` }
+  const idle = rows.filter(({ state }) => state === 'ScaledToZero')
+  const notes = idle.map((row): Finding => ({ ...buildServiceFinding(row), severity: 'note' }))
+  return { findings: [...findings, ...notes], summary: `${announced.length} of ${services} announced${suffix}` }
 }
 
 function checkTargetPorts({ backends }: ClusterSnapshot): CheckOutcome {

@@ -8,7 +8,7 @@ import type { Finding } from '../finding.ts'
 import { L2_PROBES_SKIPPED_CODE } from '../l2-probe-report.ts'
 import { CONDITION_TYPE_PREFIX, type SpeakerFindingCode } from '../speaker-finding-codes.ts'
 import { MAX_OBJECT_NAMES_PER_FINDING, parseSpeakerFinding } from '../speaker-findings.ts'
-import { findNodesWithDeadSpeaker, getSpeakerNodeName } from '../speaker-liveness.ts'
+import { findNodesWithDeadSpeaker, findUnresponsiveSpeakers, getSpeakerNodeName } from '../speaker-liveness.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, reportUnreadable } from './check.ts'
 
 export type SpeakerCheckOptions = Pick<DoctorCheck, 'group' | 'subject'> &
@@ -25,8 +25,8 @@ export function createSpeakerCheck(options: SpeakerCheckOptions): DoctorCheck {
   const { group, subject, codes, explainUnused, listNotChecked } = options
   const run = (snapshot: ClusterSnapshot): CheckOutcome => {
     const states = listLiveSpeakerStates(snapshot)
-    const dead = findNodesWithDeadSpeaker(snapshot.overview.nodes)
-    const reports = states.map((state) => readFindings(state, codes, dead)).filter(({ length }) => length > 0)
+    const nodes = classifyNodes(snapshot)
+    const reports = states.map((state) => readFindings(state, codes, nodes)).filter(({ length }) => length > 0)
     const notApplicable = reports.length === 0 && explainUnused?.(snapshot)
     if (notApplicable) return { notApplicable }
     if (states.length === 0) return reportNoSpeakerStates(snapshot)
@@ -69,18 +69,52 @@ export function listSkippedProbes(snapshot: ClusterSnapshot): readonly string[] 
   return length === 0 ? [] : [`ARP/NDP replies and proxy ARP: ${speakers} no probes`]
 }
 
-function readFindings(
-  state: unknown,
-  codes: readonly SpeakerFindingCode[],
-  dead: ReadonlySet<string>,
-): readonly Finding[] {
+/** The findings that any node can have while some speaker restarts. */
+const ROLLOUT_CODES: ReadonlySet<string> = new Set<SpeakerFindingCode>(['forwardingDisabled', 'forwardingResetRisk'])
+/** The findings that a node can have while its own speaker restarts, or while it is drained for work on it. */
+const MAINTENANCE_CODES: ReadonlySet<string> = new Set<SpeakerFindingCode>([
+  'forwardingAgentMissing',
+  'hostPortInUse',
+  'noCarrier',
+])
+
+type NodeClasses = Readonly<Record<'dead' | 'unresponsive' | 'restarting' | 'drained', ReadonlySet<string>>>
+
+function classifyNodes({ overview: { nodes }, states }: ClusterSnapshot): NodeClasses {
+  return {
+    dead: findNodesWithDeadSpeaker(nodes),
+    unresponsive: findUnresponsiveSpeakers(nodes, states ?? []),
+    restarting: new Set(nodes.flatMap(({ name, maintenance }) => (maintenance === 'restarting' ? name : []))),
+    drained: new Set(nodes.flatMap(({ name, drained }) => (drained === null ? [] : name))),
+  }
+}
+
+function readFindings(state: unknown, codes: readonly SpeakerFindingCode[], nodes: NodeClasses): readonly Finding[] {
+  const node = getSpeakerNodeName(state)
+  const concerns = [`Node ${node}`]
   return codes.flatMap((code) => {
     const finding = parseSpeakerFinding(state, code)
-    const unreachableNodes =
-      finding?.cause === 'NoResponse' || finding?.cause === 'KeyMismatch' ? (finding.peerNodes ?? []) : []
-    const isComplete = unreachableNodes.length > 0 && unreachableNodes.length < MAX_OBJECT_NAMES_PER_FINDING
-    // Unreachable speakers that are all known to be down are a symptom, not a separate cause.
-    if (!finding || (isComplete && unreachableNodes.every((item) => dead.has(item)))) return []
-    return { concerns: [`Node ${getSpeakerNodeName(state)}`], ...finding }
+    if (!finding || isAboutAbsentSpeakers(finding, nodes)) return []
+    const isExpected =
+      (ROLLOUT_CODES.has(code) && nodes.restarting.size > 0) ||
+      (code === 'forwardingResetRisk' && nodes.drained.size > 0) ||
+      (MAINTENANCE_CODES.has(code) && (nodes.restarting.has(node) || nodes.drained.has(node)))
+    return {
+      concerns,
+      ...finding,
+      ...(isExpected && { severity: 'note' }),
+      ...(code === 'forwardingAgentMissing' && { causedBy: [{ code: 'containerFailing', objects: concerns }] }),
+    }
   })
+}
+
+/**
+ * Reports whether a finding names only other speakers that are down or restarting, so that no firewall is to blame. A
+ * restarting speaker that reports unreachable speakers itself is running, and its network is partitioned.
+ */
+function isAboutAbsentSpeakers({ code, cause, peerNodes = [] }: Finding, nodes: NodeClasses): boolean {
+  if (cause === 'UDPBlocked' || peerNodes.length === 0 || peerNodes.length >= MAX_OBJECT_NAMES_PER_FINDING) return false
+  const isRestarting = (peer: string) =>
+    nodes.restarting.has(peer) && (code === 'speakerBfdDown' || nodes.unresponsive.has(peer))
+  return peerNodes.every((peer) => nodes.dead.has(peer) || isRestarting(peer))
 }

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tells an orderly change of the leading controller from the lack of a leader. */
+import { isPodInTransition, parseComponentPod } from '../../diagnostics/rollout.ts'
+import { LEASES, PODS } from '../../kube/api-resources.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { CONTROLLER_LEASE } from '../cluster/installation.ts'
+import { getObject, listObjects } from '../cluster/objects.ts'
+
+/** Time for a controller to start and acquire the Lease, and then again for publishing its first report. */
+const HANDOVER_GRACE_MS = 20_000
+
+/**
+ * Reports whether the leader is changing: one has just acquired the Lease, or the last one has just stopped renewing it
+ * and a controller Pod is ready or starting. `hasLeader` says whether the Lease was held when it was last read. Returns
+ * false if the objects cannot be read.
+ */
+export async function isLeaderChanging(
+  cluster: Cluster,
+  { hasLeader, nowMs }: Readonly<{ hasLeader: boolean; nowMs: number }>,
+): Promise<boolean> {
+  const namespace = await cluster.findMetallbNamespace()
+  try {
+    const lease = await getObject(cluster.api, LEASES, { namespace, name: CONTROLLER_LEASE })
+    const changedMs = Date.parse(getNestedString(lease, 'spec', hasLeader ? 'acquireTime' : 'renewTime'))
+    if (!(Math.abs(nowMs - changedMs) < HANDOVER_GRACE_MS)) return false
+    const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: 'app=metallb,component=controller' })
+    return pods
+      .flatMap((pod) => parseComponentPod(pod) ?? [])
+      .some((pod) => pod.isReady === true || (pod.isReady === false && isPodInTransition(pod, nowMs)))
+  } catch (error) {
+    if (error instanceof OperationalError) return false
+    throw error
+  }
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks that all containers of the speakers and controllers run, and that their Pods become ready. */
+
+import { formatPluralizedCount } from '../../lib/plural.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import { ACCESS_PROBLEM_CODES } from '../access-problems.ts'
+import type { Finding } from '../finding.ts'
+import {
+  buildTransitionNote,
+  type ComponentPod,
+  type ComponentWorkload,
+  describeContainerFailure,
+  isPodInTransition,
+  isWithinRolloutGrace,
+} from '../rollout.ts'
+import { findUnresponsiveSpeakers, getSpeakerNodeName } from '../speaker-liveness.ts'
+import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
+
+export const POD_CHECKS: readonly DoctorCheck[] = [
+  { group: 'speakers', subject: 'Speaker Pods', inputs: ['Pod', 'DaemonSet'], run: checkSpeakerPods },
+  { group: 'cluster', subject: 'Controller Pods', inputs: ['Pod', 'Deployment'], run: checkControllerPods },
+]
+
+/** A daemon that cannot use the API does not become ready. */
+const ACCESS_CAUSES = ACCESS_PROBLEM_CODES.map((code) => ({ code }))
+
+/**
+ * Reports whether a controller is being replaced, or has gone down with a drained node. The API server may then send a
+ * webhook call to a Pod that no longer responds.
+ */
+export function isControllerInTransition(snapshot: ClusterSnapshot): boolean {
+  const down = new Set(snapshot.overview.nodes.flatMap(({ name, maintenance }) => (maintenance === 'down' ? name : [])))
+  return listPods(snapshot, 'controller').some(
+    (pod) => pod.isReady !== null && (isPodInTransition(pod, snapshot.nowMs) || (pod.isReady && down.has(pod.node))),
+  )
+}
+
+function listPods({ rollout }: ClusterSnapshot, wanted: ComponentPod['component']): readonly ComponentPod[] {
+  return rollout?.pods.filter(({ component }) => component === wanted) ?? []
+}
+
+function buildWarning(code: string, message: string, concerns: readonly string[]): Finding {
+  return { code, severity: 'warning', message, fix: '', concerns }
+}
+
+function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
+  const { overview, states, nowMs } = snapshot
+  const pods = listPods(snapshot, 'speaker').filter(({ isReady }) => isReady !== null)
+  if (pods.length === 0) return { notApplicable: 'no kubelet has reported on a speaker Pod' }
+  // The checks of the nodes and of the configuration explain these Pods.
+  const unresponsive = findUnresponsiveSpeakers(overview.nodes, states ?? [])
+  const invalid = (states ?? []).filter((state) => getNestedString(state, 'status', 'result') === 'Invalid')
+  const drained = overview.nodes.filter((node) => node.drained !== null).map(({ name }) => name)
+  const excused = new Set([...invalid.map(getSpeakerNodeName), ...drained])
+  const findings = pods.flatMap((pod): readonly Finding[] => {
+    const { node, failures, isReady, isTerminating } = pod
+    if (node === '' || unresponsive.has(node)) return []
+    const concerns = [`Node ${node}`]
+    if (failures.length > 0)
+      return failures.map((failure) => buildWarning('containerFailing', describeContainerFailure(failure), concerns))
+    if ((isReady && !isTerminating) || isPodInTransition(pod, nowMs) || excused.has(node)) return []
+    const message = `the speaker Pod ${isTerminating ? 'does not finish terminating' : 'is not ready'}, which stops a rolling update; read its events and its log`
+    return [{ ...buildWarning('speakerNotReady', message, concerns), causedBy: ACCESS_CAUSES }]
+  })
+  return { findings, summary: `${pods.filter(({ isReady }) => isReady).length} of ${pods.length} ready` }
+}
+
+function checkControllerPods(snapshot: ClusterSnapshot): CheckOutcome {
+  const workload = snapshot.rollout?.controllers
+  const pods = listPods(snapshot, 'controller').filter(({ isTerminating }) => !isTerminating)
+  if (!workload && pods.every(({ isReady }) => isReady === null))
+    return { notApplicable: 'Kubernetes has not reported on a controller Pod' }
+  const desired = workload?.desired ?? pods.length
+  const ready = pods.filter(({ isReady }) => isReady).length
+  const summary = `${ready} of ${desired} ready`
+  const count = `${ready} of ${formatPluralizedCount(desired, 'controller')} ${ready === 1 ? 'is' : 'are'} ready`
+  const unready = pods.filter(({ isReady, failures }) => !isReady || failures.length > 0)
+  const findings = unready.flatMap((pod) => checkControllerPod(pod, snapshot, { count, isAnyReady: ready > 0 }))
+  if (!workload || pods.length >= desired) return { findings, summary }
+  return { findings: [...findings, describeMissingPods(workload, count, snapshot.nowMs)], summary }
+}
+
+function checkControllerPod(
+  pod: ComponentPod,
+  { overview, lintContext, nowMs }: ClusterSnapshot,
+  { count, isAnyReady }: Readonly<{ count: string; isAnyReady: boolean }>,
+): readonly Finding[] {
+  const { name, node, failures, schedulingError } = pod
+  const concerns = [`Pod ${name}`]
+  if (failures.length > 0)
+    return failures.map((failure) => buildWarning('containerFailing', describeContainerFailure(failure), concerns))
+  if (isPodInTransition(pod, nowMs)) return [buildTransitionNote('a controller is starting', concerns)]
+  // With a required anti-affinity, the replacement of an evicted Pod has to wait for the drained node.
+  const awaited = overview.nodes.find(
+    (row) =>
+      (row.drained !== null || row.maintenance !== undefined) &&
+      (row.name === node || (schedulingError !== '' && lintContext.draft.model.nodes.get(row.name)?.cordoned)),
+  )
+  if (awaited && isAnyReady)
+    return [buildTransitionNote(`a controller waits for the maintenance of ${awaited.name} to end`, concerns)]
+  const cause =
+    schedulingError === ''
+      ? "read the events and the log of the Pod that is not"
+      : `the scheduler says ${JSON.stringify(schedulingError)}`
+  const causedBy = [...ACCESS_CAUSES, { code: 'nodeLost', objects: [`Node ${node}`] }]
+  return [{ ...buildWarning('controllerNotReady', `${count}; ${cause}`, concerns), causedBy }]
+}
+
+function describeMissingPods({ creationError, changedMs }: ComponentWorkload, count: string, nowMs: number): Finding {
+  if (creationError === '' && isWithinRolloutGrace(changedMs, nowMs))
+    return buildTransitionNote('a controller Pod is being created')
+  const cause = creationError === '' ? 'read the events of the Deployment' : creationError
+  return buildWarning('controllerNotReady', `${count}, and Kubernetes creates no more Pods: ${cause}`, [])
+}
