@@ -126,7 +126,7 @@ export async function buildClusterStatus({ sources, controller }: ClusterReading
 /** Builds the `doctor` response, which starts with a check for the leader unless there is known to be one. */
 export async function buildClusterDoctorResponse({ sources, controller }: ClusterReading): Promise<DoctorResponse> {
   const response = await buildDoctorResponse(sources)
-  if (controller.leader) return response
+  if (controller.missingLeader === null && sources.view.unreadable?.Lease === undefined) return response
   const added = controller.missingLeader === null ? [] : [NO_LEADER_FINDING]
   const check: DoctorCheckResult = {
     group: 'cluster',

@@ -1,0 +1,388 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests that `status` and `doctor` report lost redundancy, but no rollout, drain or scaling that goes as planned. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
+import type { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
+import {
+  buildLoadBalancer,
+  createDiagnosedCluster,
+  publishReport,
+} from '../../../test/framework/fake/diagnosed-cluster.ts'
+import { buildCordonedDuringDrainCondition, UNDRAINED_CONDITION } from '../../diagnostics/drain-report.ts'
+import {
+  BGP_SESSION_STATES,
+  CONFIGURATION_STATES,
+  DAEMON_SETS,
+  DEPLOYMENTS,
+  LEASES,
+  NODES,
+  PODS,
+  SERVICE_L2_STATUSES,
+  SERVICES,
+} from '../../kube/api-resources.ts'
+import { runDoctor } from '../doctor.ts'
+import { runStatus } from './main.ts'
+import { readClusterStatus } from './read-cluster.ts'
+
+const LONG_AGO_SECONDS = 3600
+const WEB = { namespace: 'default', name: 'web' }
+
+type PodOptions = Readonly<{
+  age?: number
+  /** The status of the main container, and of the sidecar `connections`. */
+  main?: object
+  sidecar?: object
+  isReady?: boolean
+  metadata?: object
+  status?: object
+}>
+
+/** A healthy cluster with two nodes and two controllers. Its methods change node-2 unless they say otherwise. */
+class Fixture {
+  readonly context: FakeCommandContext = createDiagnosedCluster()
+  readonly api = this.context.cluster.api
+
+  constructor() {
+    this.context.clock.stepWallClock(2 * LONG_AGO_SECONDS * 1000)
+    publishReport(this.context)
+    this.api.put(NODES, buildNodeObject('node-2'))
+    for (const node of ['node-1', 'node-2']) this.report(node, {})
+    for (const name of ['speaker-1', 'speaker-2', 'controller-1', 'controller-2']) this.putPod(name)
+    this.putSession({})
+    this.putWorkload('speaker', LONG_AGO_SECONDS)
+    this.putWorkload('controller', LONG_AGO_SECONDS)
+  }
+
+  ago(seconds: number): string {
+    return new Date(this.context.clock.wallMs() - 1000 * seconds).toISOString()
+  }
+
+  /** The name is the component and the number of the node. */
+  putPod(name: string, { age = LONG_AGO_SECONDS, main, sidecar, isReady, metadata, status }: PodOptions = {}): void {
+    const [component, number] = name.split('-')
+    const running = { state: { running: { startedAt: this.ago(age) } } }
+    const labels = { app: 'metallb', component, 'app.kubernetes.io/component': component }
+    const containers = [component, 'connections'].map((one) => ({ name: one, image: `example.com/${one}:2` }))
+    const isRunning = !main && !sidecar
+    this.api.put(PODS, {
+      metadata: { namespace: NAMESPACE, name, labels, creationTimestamp: this.ago(age), ...metadata },
+      spec: { nodeName: `node-${number}`, containers },
+      status: {
+        phase: isRunning ? 'Running' : 'Pending',
+        conditions: [{ type: 'Ready', status: (isReady ?? isRunning) ? 'True' : 'False' }],
+        containerStatuses: [
+          { name: component, ...(main ?? running) },
+          { name: 'connections', ...(sidecar ?? running) },
+        ],
+        ...status,
+      },
+    })
+  }
+
+  deletePod(name: string): void {
+    this.api.delete(PODS, { namespace: NAMESPACE, name })
+  }
+
+  putWorkload(component: string, age: number): void {
+    this.api.put(component === 'speaker' ? DAEMON_SETS : DEPLOYMENTS, {
+      metadata: { namespace: NAMESPACE, name: component, managedFields: [{ time: this.ago(age) }] },
+      spec: { template: { metadata: { labels: { app: 'metallb', component } } }, ...(component !== 'speaker' && { replicas: 2 }) },
+      status: { observedGeneration: 1, desiredNumberScheduled: 2 },
+    })
+  }
+
+  putSession(status: object, age = 0): void {
+    this.api.put(BGP_SESSION_STATES, {
+      metadata: { namespace: NAMESPACE, name: 'node-2-tor', managedFields: [{ time: this.ago(age) }] },
+      status: { node: 'node-2', bgpPeer: 'tor', peer: '10.0.0.254', bgpStatus: 'Established', ...status },
+    })
+  }
+
+  report(node: string, status: object): void {
+    this.api.put(CONFIGURATION_STATES, { metadata: { namespace: NAMESPACE, name: `speaker-${node}` }, status })
+  }
+
+  reportUnreachable(node = 'node-1', peer = 'node-2'): void {
+    const [code, message] = ['speakerUnreachable', 'open port 7946']
+    const conditions = [{ type: `metallb.io/${code}`, status: 'True', message }]
+    this.report(node, { conditions, findings: [{ code, message, cause: 'NoResponse', peerNodes: [peer] }] })
+  }
+
+  drain(): void {
+    this.api.patch(NODES, { name: 'node-2' }, { metadata: { annotations: { 'metallb.io/drain': 'kernel' } } })
+    this.putSession({ bgpStatus: 'Idle' })
+  }
+
+  uncordon(age: number): void {
+    const condition = { ...buildCordonedDuringDrainCondition(false), lastTransitionTime: this.ago(age) }
+    this.report('node-2', { conditions: [condition] })
+  }
+
+  loseNode(): void {
+    this.api.patch(NODES, { name: 'node-2' }, { status: { conditions: [{ type: 'Ready', status: 'Unknown' }] } })
+    for (const name of ['speaker-2', 'controller-2']) this.putPod(name, { isReady: false })
+  }
+
+  putLease(spec: object): void {
+    this.context.cluster.stopLeader()
+    this.api.patch(LEASES, { namespace: NAMESPACE, name: 'metallb-controller' }, { spec })
+  }
+}
+
+const waitFor = (reason: string) => ({ state: { waiting: { reason } } })
+const CREATING = waitFor('ContainerCreating')
+const TRANSITION = 'note transitionInProgress'
+
+/** `expected` has the distinct severities and codes. The exit status must be 0 exactly if all of them are notes. */
+const CASES: readonly Readonly<{
+  name: string
+  arrange(fixture: Fixture): void
+  expected: readonly string[]
+  message?: RegExp
+}>[] = [
+  { name: 'a healthy cluster', arrange() {}, expected: [] },
+  {
+    name: 'a speaker that is being replaced',
+    arrange(fixture) {
+      fixture.putPod('speaker-2', { age: 20, main: CREATING })
+      fixture.reportUnreachable()
+    },
+    expected: [TRANSITION],
+  },
+  {
+    name: 'a speaker that has not started after 30 s',
+    arrange: (fixture) => fixture.putPod('speaker-2', { age: 30, main: CREATING }),
+    expected: ['error speakerMissing'],
+  },
+  {
+    name: 'all speakers being replaced at once',
+    arrange(fixture) {
+      for (const name of ['speaker-1', 'speaker-2']) fixture.putPod(name, { age: 1, main: CREATING })
+    },
+    expected: ['error speakerMissing'],
+  },
+  {
+    name: 'a terminating speaker whose container has ended',
+    arrange(fixture) {
+      const metadata = { deletionTimestamp: fixture.ago(-28), deletionGracePeriodSeconds: 30 }
+      const main = { state: { terminated: { exitCode: 0, reason: 'Completed' } } }
+      fixture.putPod('speaker-2', { main, metadata, status: { phase: 'Succeeded' } })
+    },
+    expected: [TRANSITION],
+  },
+  {
+    name: 'the moment between the old and the new speaker Pod',
+    arrange(fixture) {
+      fixture.deletePod('speaker-2')
+      fixture.api.delete(BGP_SESSION_STATES, { namespace: NAMESPACE, name: 'node-2-tor' })
+      fixture.putWorkload('speaker', 1)
+    },
+    expected: [TRANSITION],
+  },
+  {
+    name: 'a speaker Pod that is never created',
+    arrange: (fixture) => fixture.deletePod('speaker-2'),
+    expected: ['warning speakerMissing'],
+  },
+  {
+    name: 'a new speaker without its BGP session',
+    arrange(fixture) {
+      fixture.putPod('speaker-2', { age: 5, isReady: false })
+      fixture.putSession({ bgpStatus: 'Active' })
+      fixture.reportUnreachable()
+    },
+    expected: [TRANSITION],
+  },
+  {
+    name: 'a new speaker behind a firewall',
+    arrange(fixture) {
+      fixture.putPod('speaker-2', { age: 15 })
+      fixture.reportUnreachable()
+      fixture.reportUnreachable('node-2', 'node-1')
+    },
+    expected: ['error speakerUnreachable'],
+  },
+  {
+    name: 'a speaker that never becomes ready',
+    arrange: (fixture) => fixture.putPod('speaker-2', { age: 30, isReady: false }),
+    expected: ['warning speakerNotReady'],
+  },
+  {
+    name: 'a speaker that has just been restarted after a crash',
+    arrange(fixture) {
+      const lastState = { terminated: { exitCode: 1, reason: 'Error', finishedAt: fixture.ago(11) } }
+      fixture.putPod('speaker-2', { main: { state: { running: { startedAt: fixture.ago(1) } }, lastState } })
+    },
+    expected: ['warning speakerNotReady'],
+  },
+  {
+    name: 'a new speaker whose sidecar has no image',
+    arrange: (fixture) => fixture.putPod('speaker-2', { age: 2, sidecar: waitFor('ImagePullBackOff') }),
+    expected: ['warning containerFailing'],
+    message: /^container connections is in ImagePullBackOff: load the image example\.com\/connections:2 /,
+  },
+  {
+    name: 'a new speaker in a crash loop',
+    arrange: (fixture) => fixture.putPod('speaker-2', { age: 2, main: waitFor('CrashLoopBackOff') }),
+    expected: ['error speakerMissing'],
+    message: /CrashLoopBackOff.*container speaker, image example\.com\/speaker:2/,
+  },
+  {
+    name: 'a controller that is being replaced while a webhook call fails',
+    arrange(fixture) {
+      fixture.putPod('controller-2', { age: 5, main: CREATING })
+      publishReport(fixture.context, { webhookError: { value: 'connection refused' } })
+    },
+    expected: [TRANSITION],
+  },
+  {
+    name: 'a controller without its image',
+    arrange: (fixture) => fixture.putPod('controller-2', { age: 2, main: waitFor('ErrImagePull') }),
+    expected: ['warning containerFailing'],
+    message: /^container controller is in ErrImagePull/,
+  },
+  {
+    name: 'a controller that is not ready',
+    arrange: (fixture) => fixture.putPod('controller-2', { isReady: false }),
+    expected: ['warning controllerNotReady'],
+    message: /^1 of 2 controllers is ready/,
+  },
+  {
+    name: 'a controller Pod that is never created',
+    arrange: (fixture) => fixture.deletePod('controller-2'),
+    expected: ['warning controllerNotReady'],
+  },
+  {
+    name: 'a Lease that has just been released',
+    arrange: (fixture) => fixture.putLease({ holderIdentity: '', renewTime: fixture.ago(1) }),
+    expected: [],
+  },
+  {
+    name: 'a new leader that has not published its report',
+    arrange: (fixture) =>
+      fixture.putLease({ holderIdentity: 'other_0', renewTime: fixture.ago(0), acquireTime: fixture.ago(2) }),
+    expected: [],
+  },
+  {
+    name: 'a Lease that nobody acquires',
+    arrange: (fixture) => fixture.putLease({ holderIdentity: '', renewTime: fixture.ago(25) }),
+    expected: ['error noLeader'],
+  },
+  { name: 'a drained node that was never cordoned', arrange: (fixture) => fixture.drain(), expected: ['note nodeDrained'] },
+  {
+    name: 'a drained node that has just been switched off',
+    arrange(fixture) {
+      fixture.drain()
+      fixture.reportUnreachable()
+    },
+    expected: ['note nodeDrained'],
+    message: /^node-2 is drained and down$/,
+  },
+  {
+    name: 'a drained node that is lost together with its controller',
+    arrange(fixture) {
+      fixture.drain()
+      fixture.loseNode()
+    },
+    expected: ['note nodeDrained', TRANSITION],
+  },
+  {
+    name: 'a drained node that is switched off although it still announces',
+    arrange(fixture) {
+      fixture.drain()
+      fixture.report('node-2', { drain: { remaining: 1 } })
+      fixture.reportUnreachable()
+    },
+    expected: ['error speakerUnreachable', 'note nodeDrained'],
+  },
+  {
+    name: 'a speaker that starts after a reboot',
+    arrange(fixture) {
+      const terminated = { exitCode: 255, reason: 'Unknown', finishedAt: fixture.ago(3) }
+      fixture.putPod('speaker-2', { main: { state: { terminated } } })
+    },
+    expected: [TRANSITION],
+  },
+  {
+    name: 'a drained node that has just been uncordoned',
+    arrange(fixture) {
+      fixture.drain()
+      fixture.uncordon(5)
+    },
+    expected: ['note nodeDrained'],
+  },
+  {
+    name: 'a node that is still drained 30 s after it was uncordoned',
+    arrange(fixture) {
+      fixture.drain()
+      fixture.uncordon(30)
+    },
+    expected: ['warning undrainForgotten'],
+  },
+  {
+    name: 'a BGP session right after the end of a drain',
+    arrange(fixture) {
+      fixture.putSession({ bgpStatus: 'Idle' })
+      fixture.report('node-2', { conditions: [{ ...UNDRAINED_CONDITION, lastTransitionTime: fixture.ago(2) }] })
+    },
+    expected: [TRANSITION],
+  },
+  {
+    name: 'a BGP session that is still down 30 s after the end of a drain',
+    arrange(fixture) {
+      fixture.putSession({ bgpStatus: 'Active' })
+      fixture.report('node-2', { conditions: [{ ...UNDRAINED_CONDITION, lastTransitionTime: fixture.ago(30) }] })
+    },
+    expected: ['error noSession'],
+  },
+  { name: 'BFD that is coming up', arrange: (fixture) => fixture.putSession({ bfdStatus: 'down' }, 2), expected: [TRANSITION] },
+  {
+    name: 'BFD that stays down while BGP is up',
+    arrange: (fixture) => fixture.putSession({ bfdStatus: 'down' }, 15),
+    expected: ['warning bfdDown'],
+  },
+  {
+    name: 'a delayed failback',
+    arrange: (fixture) => fixture.report('node-2', { conditions: [{ type: 'metallb.io/failbackPending', status: 'True' }] }),
+    expected: ['note failbackPending'],
+  },
+  {
+    name: 'the only address moving to another node',
+    arrange: ({ api }) => api.delete(SERVICE_L2_STATUSES, { namespace: NAMESPACE, name: 'l2-web' }),
+    expected: [],
+  },
+  {
+    name: 'a Service that is scaled to 0',
+    arrange({ api }) {
+      const conditions = [{ type: 'metallb.io/Announced', status: 'False', reason: 'ScaledToZero', message: 'idle' }]
+      api.patch(SERVICES, WEB, { status: { conditions } })
+    },
+    expected: ['note scaledToZero'],
+  },
+  ...[
+    { age: 1, expected: [TRANSITION] },
+    { age: 15, expected: ['error noIPAllocated'] },
+  ].map(({ age, expected }) => ({
+    name: `a Service that has had no address for ${age} s`,
+    arrange(fixture: Fixture) {
+      fixture.api.put(SERVICES, buildLoadBalancer('default/new', ''))
+      fixture.api.patch(SERVICES, { ...WEB, name: 'new' }, { metadata: { creationTimestamp: fixture.ago(age) } })
+    },
+    expected,
+  })),
+]
+
+for (const { name, arrange, expected, message } of CASES) {
+  const exitStatus = expected.every((one) => one.startsWith('note ')) ? 0 : 1
+  test(`status and doctor exit with ${exitStatus} for ${name}`, async () => {
+    const fixture = new Fixture()
+    const { context } = fixture
+    arrange(fixture)
+    const { findings } = await readClusterStatus(context.cluster, context.clock)
+    assert.deepEqual([...new Set(findings.map(({ severity, code }) => `${severity} ${code}`))].toSorted(), expected)
+    if (message) assert.match(findings[0]?.message ?? '', message)
+    for (const run of [runStatus, runDoctor])
+      assert.equal(await context.run(() => run(context, { output: 'table' })), exitStatus, context.stdout)
+  })
+}
