@@ -55,7 +55,11 @@ export type RunningSpeakers = ReadonlyMap<
   }>
 >
 
-type Inventory = Readonly<{ running: RunningSpeakers; notRunning: ReadonlyMap<string, string>; pods: readonly ComponentPod[] }>
+type Inventory = Readonly<{
+  running: RunningSpeakers
+  notRunning: ReadonlyMap<string, string>
+  pods: readonly ComponentPod[]
+}>
 
 /** Lists the speaker Pods and their ConfigurationStates on demand, and caches the result briefly. */
 export class SpeakerInventory {
@@ -151,7 +155,11 @@ export class SpeakerInventoryBuilder {
         return [node, links ? { ...flags, links } : flags]
       }),
     )
-    return { running, notRunning: new Map([...this.#notRunning].filter(([node]) => !running.has(node))), pods: this.#pods }
+    return {
+      running,
+      notRunning: new Map([...this.#notRunning].filter(([node]) => !running.has(node))),
+      pods: this.#pods,
+    }
   }
 }
 

@@ -67,10 +67,7 @@ function isEmpty(value: unknown): boolean {
   return value === null || value === undefined || (Array.isArray(value) && value.length === 0)
 }
 
-function buildFindingCondition({
-  code,
-  ...finding
-}: Finding): Condition {
+function buildFindingCondition({ code, ...finding }: Finding): Condition {
   return {
     type: `${CONDITION_TYPE_PREFIX}${code}`,
     status: 'True',

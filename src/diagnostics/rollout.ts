@@ -98,7 +98,9 @@ export function findComponentWorkload(
   if (getNestedField(object, 'status', 'observedGeneration') === undefined) return undefined
   const failure = findCondition(object, 'ReplicaFailure')
   return {
-    desired: Number(getNestedField(object, 'spec', 'replicas') ?? getNestedField(object, 'status', 'desiredNumberScheduled')),
+    desired: Number(
+      getNestedField(object, 'spec', 'replicas') ?? getNestedField(object, 'status', 'desiredNumberScheduled'),
+    ),
     changedMs: readLastWriteMs(object),
     creationError: failure['status'] === 'True' ? readText(failure, 'message') : '',
   }

@@ -9,7 +9,11 @@ import { type BgpSessionStatusRow, type NodeStatusRow, UNKNOWN_SESSION_STATE } f
 
 /** Returns the names of the nodes that are not ready, are down for maintenance, or whose speaker is not running. */
 export function findNodesWithDeadSpeaker(nodes: readonly NodeStatusRow[]): ReadonlySet<string> {
-  return new Set(nodes.flatMap(({ name, ready, pod, maintenance }) => (ready && pod === undefined && maintenance !== 'down' ? [] : name)))
+  return new Set(
+    nodes.flatMap(({ name, ready, pod, maintenance }) =>
+      ready && pod === undefined && maintenance !== 'down' ? [] : name,
+    ),
+  )
 }
 
 /** Returns the name of the node whose speaker wrote the given ConfigurationState. */

@@ -41,7 +41,8 @@ export function checkNodeStatus(node: NodeStatusRow): Finding | null {
   if (maintenance === 'down')
     return { ...note, message: `${name} is ${drained === null ? 'being deleted' : 'drained'} and down` }
   const problem = findNodeProblem(node)
-  if (problem) return maintenance === 'restarting' ? buildTransitionNote('the speaker is restarting', concerns) : problem
+  if (problem)
+    return maintenance === 'restarting' ? buildTransitionNote('the speaker is restarting', concerns) : problem
   return drained === null ? null : { ...note, message: `${name} is drained (${drained})` }
 }
 

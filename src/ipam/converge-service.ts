@@ -38,11 +38,7 @@ import { type AllocationError, createNotConfiguredError, formatIpList, IP_FAMILY
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { Allocation, AllocationTable, CandidateAllocation } from './allocation-table.ts'
-import {
-  describeExcludedAddress,
-  type ExcludedAddress,
-  isIntendedUse,
-} from './infrastructure-addresses.ts'
+import { describeExcludedAddress, type ExcludedAddress, isIntendedUse } from './infrastructure-addresses.ts'
 import { buildRetainedAddressLostEvents } from './previous-address.ts'
 import { findServiceToEvict } from './reservation-policy.ts'
 import {

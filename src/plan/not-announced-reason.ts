@@ -22,7 +22,12 @@ import type { SkippedPlan, SkipReason } from './skip-reason.ts'
  * node should announce but has no BGP session, when its speaker is missing or lacks the fleet controller's permission,
  * when speaker Pods are forbidden, or when the Service's workloads are scaled to 0.
  */
-export const NOT_ANNOUNCED_REASONS = ['noSession', 'noSpeakerOnEligibleNodes', 'speakersForbidden', 'scaledToZero'] as const
+export const NOT_ANNOUNCED_REASONS = [
+  'noSession',
+  'noSpeakerOnEligibleNodes',
+  'speakersForbidden',
+  'scaledToZero',
+] as const
 
 /**
  * Reason why no node announces a Service. `message` is human-readable, and `nodes` lists the nodes that the exclude

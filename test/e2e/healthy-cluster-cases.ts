@@ -88,7 +88,11 @@ async function rebootDrainedNode(scene: Scene): Promise<void> {
   sampler.beginPhase('node boots')
   await node.powerOn()
   await runKubectl(fixture, 'wait', `node/${NODE}`, '--for=condition=Ready', '--timeout=90s')
-  await waitForStatus(scene, 'its speaker starts', (status) => getNestedField(findNode(status), 'maintenance') === 'restarting')
+  await waitForStatus(
+    scene,
+    'its speaker starts',
+    (status) => getNestedField(findNode(status), 'maintenance') === 'restarting',
+  )
 
   sampler.beginPhase('uncordon and undrain')
   await runKubectl(fixture, 'uncordon', NODE)

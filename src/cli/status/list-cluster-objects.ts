@@ -114,7 +114,17 @@ export async function listClusterObjects(
   for (const state of sessionStates ?? []) addToStore(index.sessions, state)
   const cached = [...lists, ...optional].flatMap((objects) => objects ?? [])
   const announcements = layer2 && bgp && index
-  return { cached, peers, serviceCidrs, announcements, pods, workloads, configurationStates, sessionStates, conflictEvents }
+  return {
+    cached,
+    peers,
+    serviceCidrs,
+    announcements,
+    pods,
+    workloads,
+    configurationStates,
+    sessionStates,
+    conflictEvents,
+  }
 }
 
 function addToStore(store: ObjectStore, object: unknown): void {

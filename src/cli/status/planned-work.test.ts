@@ -87,7 +87,10 @@ class Fixture {
   putWorkload(component: string, age: number): void {
     this.api.put(component === 'speaker' ? DAEMON_SETS : DEPLOYMENTS, {
       metadata: { namespace: NAMESPACE, name: component, managedFields: [{ time: this.ago(age) }] },
-      spec: { template: { metadata: { labels: { app: 'metallb', component } } }, ...(component !== 'speaker' && { replicas: 2 }) },
+      spec: {
+        template: { metadata: { labels: { app: 'metallb', component } } },
+        ...(component !== 'speaker' && { replicas: 2 }),
+      },
       status: { observedGeneration: 1, desiredNumberScheduled: 2 },
     })
   }
@@ -269,7 +272,11 @@ const CASES: readonly Readonly<{
     arrange: (fixture) => fixture.putLease({ holderIdentity: '', renewTime: fixture.ago(25) }),
     expected: ['error noLeader'],
   },
-  { name: 'a drained node that was never cordoned', arrange: (fixture) => fixture.drain(), expected: ['note nodeDrained'] },
+  {
+    name: 'a drained node that was never cordoned',
+    arrange: (fixture) => fixture.drain(),
+    expected: ['note nodeDrained'],
+  },
   {
     name: 'a drained node that has just been switched off',
     arrange(fixture) {
@@ -336,7 +343,11 @@ const CASES: readonly Readonly<{
     },
     expected: ['error noSession'],
   },
-  { name: 'BFD that is coming up', arrange: (fixture) => fixture.putSession({ bfdStatus: 'down' }, 2), expected: [TRANSITION] },
+  {
+    name: 'BFD that is coming up',
+    arrange: (fixture) => fixture.putSession({ bfdStatus: 'down' }, 2),
+    expected: [TRANSITION],
+  },
   {
     name: 'BFD that stays down while BGP is up',
     arrange: (fixture) => fixture.putSession({ bfdStatus: 'down' }, 15),
@@ -344,7 +355,8 @@ const CASES: readonly Readonly<{
   },
   {
     name: 'a delayed failback',
-    arrange: (fixture) => fixture.report('node-2', { conditions: [{ type: 'metallb.io/failbackPending', status: 'True' }] }),
+    arrange: (fixture) =>
+      fixture.report('node-2', { conditions: [{ type: 'metallb.io/failbackPending', status: 'True' }] }),
     expected: ['note failbackPending'],
   },
   {

@@ -27,7 +27,11 @@ const CASES = [
     pods: [buildPod({ deletionTimestamp: '2026-01-01T00:00:00Z' })],
     expected: 'scaledToZero',
   },
-  { name: 'a selector that matches no workload', deployments: [buildWorkload('web', 0, 'wbe')], expected: 'noEndpoints' },
+  {
+    name: 'a selector that matches no workload',
+    deployments: [buildWorkload('web', 0, 'wbe')],
+    expected: 'noEndpoints',
+  },
   {
     name: 'a second Deployment that should have Pods',
     deployments: [buildWorkload('blue', 0), buildWorkload('green', 2)],

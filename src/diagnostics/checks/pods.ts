@@ -99,7 +99,7 @@ function checkControllerPod(
     return [buildTransitionNote(`a controller waits for the maintenance of ${awaited.name} to end`, concerns)]
   const cause =
     schedulingError === ''
-      ? "read the events and the log of the Pod that is not"
+      ? 'read the events and the log of the Pod that is not'
       : `the scheduler says ${JSON.stringify(schedulingError)}`
   const causedBy = [...ACCESS_CAUSES, { code: 'nodeLost', objects: [`Node ${node}`] }]
   return [{ ...buildWarning('controllerNotReady', `${count}; ${cause}`, concerns), causedBy }]

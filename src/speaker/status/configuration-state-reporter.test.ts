@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildCordonedDuringDrainCondition, readUncordonTime, readUndrainTimeMs, UNDRAINED_CONDITION } from '../../diagnostics/drain-report.ts'
+import {
+  buildCordonedDuringDrainCondition,
+  readUncordonTime,
+  readUndrainTimeMs,
+  UNDRAINED_CONDITION,
+} from '../../diagnostics/drain-report.ts'
 import { systemClock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'
@@ -131,7 +136,10 @@ test('ConfigurationStateReporter writes the drain status without rate limiting a
     { ...healthy, drain, conditions: [...healthy.conditions, { ...condition, lastTransitionTime: START }] },
   ])
   state.setDrainResult(null)
-  const undrained = { ...healthy, conditions: [...healthy.conditions, { ...UNDRAINED_CONDITION, lastTransitionTime: START }] }
+  const undrained = {
+    ...healthy,
+    conditions: [...healthy.conditions, { ...UNDRAINED_CONDITION, lastTransitionTime: START }],
+  }
   assert.deepEqual([takeWrites(), takeWrites(urgent)], [[healthy, undrained], []])
 })
 

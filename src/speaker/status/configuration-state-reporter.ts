@@ -6,7 +6,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { formatConfigErrorSummary } from '../../daemon/config-problem-logger.ts'
 import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
-import { buildCordonedDuringDrainCondition, CORDONED_DURING_DRAIN_CONDITION, UNDRAINED_CONDITION } from '../../diagnostics/drain-report.ts'
+import {
+  buildCordonedDuringDrainCondition,
+  CORDONED_DURING_DRAIN_CONDITION,
+  UNDRAINED_CONDITION,
+} from '../../diagnostics/drain-report.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
@@ -135,7 +139,8 @@ export class ConfigurationStateReporter {
 
   #buildCordonConditions() {
     if (!this.#node) return []
-    this.#wasCordoned ??= findCondition({ status: this.#current }, CORDONED_DURING_DRAIN_CONDITION)['type'] !== undefined
+    this.#wasCordoned ??=
+      findCondition({ status: this.#current }, CORDONED_DURING_DRAIN_CONDITION)['type'] !== undefined
     return this.#wasCordoned ? [buildCordonedDuringDrainCondition(this.#node.cordoned)] : []
   }
 

@@ -552,6 +552,10 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [list]
+  # To tell a Service whose workload is scaled to 0 from one with a wrong selector.
+  - apiGroups: [apps]
+    resources: [deployments, statefulsets]
+    verbs: [list]
   # To warn about pools that overlap the Service CIDR.
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
