@@ -16,8 +16,8 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   // A node that drops traffic also makes other checks fail, such as that of the webhooks, so it is reported first.
   ...DATA_PATH_CHECKS,
   ...INSTALLATION_CHECKS,
-  ...SPEAKER_CHECKS,
   ...POD_CHECKS,
+  ...SPEAKER_CHECKS,
   ...NODE_CHECKS,
   ...BGP_CHECKS,
   ...CONFIGURATION_CHECKS,

@@ -16,8 +16,8 @@ import { findUnresponsiveSpeakers, getSpeakerNodeName } from '../speaker-livenes
 import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
 
 export const POD_CHECKS: readonly DoctorCheck[] = [
-  { group: 'speakers', subject: 'Speaker Pods', inputs: ['Pod', 'DaemonSet'], run: checkSpeakerPods },
   { group: 'cluster', subject: 'Controller Pods', inputs: ['Pod', 'Deployment'], run: checkControllerPods },
+  { group: 'speakers', subject: 'Speaker Pods', inputs: ['Pod', 'DaemonSet'], run: checkSpeakerPods },
 ]
 
 /** A daemon that cannot use the API does not become ready. */
