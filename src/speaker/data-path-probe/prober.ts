@@ -80,7 +80,7 @@ export class DataPathProber {
 
   /** Queues a Service whose plan, ports or endpoints may have changed, so that its targets are updated later. */
   onServicePlanned(service: string): void {
-    this.#planned.set(service, this.#isRunning)
+    this.#planned.set(service, this.#planned.get(service) ?? this.#isRunning)
     this.#scheduleSync(SYNC_DELAY_MS)
   }
 
