@@ -10,7 +10,6 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { buildService } from '../framework/builders/plan/cluster-state-fixture.ts'
 import { buildDataPathNetwork, createProberForServices } from '../framework/netns/data-path-fixture.ts'
-import { waitUntil } from '../framework/netns/network-namespace.ts'
 import { selectByScale } from './bench-scale.ts'
 import { median } from './measurement.ts'
 
@@ -42,17 +41,19 @@ const services = Array.from({ length: SERVICES }, (_, index) =>
 )
 const prober = createProberForServices(network, new Map(services.map((service) => [service.key, service])))
 let [addedCount, passedCount] = [0, 0]
+const allAdded = Promise.withResolvers<void>()
 prober.listen((previous, current) => {
   if (previous === null) addedCount++
   else assert.equal(current?.outcome, 'ok')
   if (current?.outcome === 'ok') passedCount++
+  if (addedCount === SERVICES) allAdded.resolve()
 })
 
 const heapBefore = measureHeapBytes()
 const syncStart = process.cpuUsage()
 for (const { key } of services) prober.onServicePlanned(key)
 prober.start()
-await waitUntil(() => addedCount === SERVICES && passedCount > 0, 'all targets exist and a probe has passed', 120_000)
+await allAdded.promise
 const syncCpuMs = measureCpuMs(syncStart)
 const heapBytes = measureHeapBytes() - heapBefore
 

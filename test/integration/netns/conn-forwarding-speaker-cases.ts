@@ -132,6 +132,7 @@ await Promise.all(
       'forward',
       '--forwarding-agent-socket',
       agent.socketPath,
+      '--data-path-probes=false', // The cases count the packets and connections of their own clients.
     ]
     await startOnHost(host, [LAUNCHER, 'speaker', ...nodeFlags, ...flags], `speaker-${node}`).waitForLog(
       '"msg":"ready"',

@@ -146,6 +146,7 @@ export async function restartSpeaker(node: number): Promise<void> {
     `--ml-bindaddr=10.0.0.${node}`,
     '--connection-mode=forward',
     `--forwarding-agent-socket=${agents[node - 1]?.socketPath}`,
+    '--data-path-probes=false', // The cases measure only the traffic of their own clients.
   ]
   const command = buildNetnsCommand(
     `node-${node}`,
