@@ -36,10 +36,11 @@ const CONFIGURATIONS = '/apis/admissionregistration.k8s.io/v1/validatingwebhookc
 const MAX_INSTALL_MS = 20_000
 /** The values of guide block 0.2 (../integration/apiserver/guide-text.ts), with the port that its Prometheus scrapes. */
 const GUIDE_VALUES = 'speaker.frr.enabled=true,prometheus.scrapeAnnotations=true,prometheus.metricsPort=7472'
+/** Nothing listens at the endpoint of this Service, so it opts out of the data path probes. */
 const SERVICE = `
 apiVersion: v1
 kind: Service
-metadata: {name: shop, namespace: default}
+metadata: {name: shop, namespace: default, annotations: {metallb.io/data-path-probes: "false"}}
 spec: {type: LoadBalancer, ports: [{port: 80}]}
 ---
 apiVersion: discovery.k8s.io/v1

@@ -75,7 +75,10 @@ export async function createGuideCluster(): Promise<E2eFixture> {
 const SERVICE = `
 apiVersion: v1
 kind: Service
-metadata: { name: shop, namespace: default, annotations: { metallb.io/loadBalancerIPs: ${GUIDE_SERVICE_IP} } }
+metadata:
+  name: shop
+  namespace: default
+  annotations: { metallb.io/loadBalancerIPs: ${GUIDE_SERVICE_IP}, metallb.io/data-path-probes: "false" }
 spec: { type: LoadBalancer, ports: [{ port: 80 }] }
 ---
 apiVersion: discovery.k8s.io/v1

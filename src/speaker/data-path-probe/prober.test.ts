@@ -94,8 +94,8 @@ test('DataPathProber reports a fault of one Service among 24 within 25 s', async
 
 test('DataPathProber keeps the failure of one Service when its node recovers from another fault', async () => {
   const { clock, prober, network, listFailed } = await startProber(5)
-  const respond = (service: string) => (service === 'default/s2' ? 'reset' : 'ok')
-  network.respond = respond
+  network.respond = (service) => (service === 'default/s2' ? 'reset' : 'ok')
+  const { respond } = network
   await clock.advance(40_000)
   network.respond = () => 'timeout'
   await clock.advance(40_000)

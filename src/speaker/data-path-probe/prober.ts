@@ -114,8 +114,7 @@ export class DataPathProber {
     const { clock } = this.#options
     if (service !== null) this.#syncService(service)
     const all = service === null ? [...this.#table.values()].filter(({ port }) => port !== 0) : this.#table.get(service)
-    const getRank = ({ outcome, probedAtMs }: DataPathTarget) => (isDataPathFailure(outcome) ? -1 : probedAtMs)
-    const chosen = all.toSorted((a, b) => getRank(a) - getRank(b)).slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
+    const chosen = all.toSorted(compareByUrgency).slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
     const [startMs, startWallMs] = [clock.monotonicMs(), clock.wallMs()]
     for (const target of chosen) {
       // A retry keeps its delay, or frequent requests would confirm a failure within a moment.
@@ -192,4 +191,9 @@ export class DataPathProber {
     }
     for (const listener of this.#listeners) listener(previous, current)
   }
+}
+
+/** Orders failed targets first, and the others by the age of their results. */
+function compareByUrgency(a: DataPathTarget, b: DataPathTarget): number {
+  return Number(isDataPathFailure(b.outcome)) - Number(isDataPathFailure(a.outcome)) || a.probedAtMs - b.probedAtMs
 }

@@ -86,9 +86,9 @@ export class SynSender {
 
   /** Closes the sockets of all interfaces except the given ones. */
   closeSockets(keptLinks: readonly Link[] = []): void {
-    const kept = keptLinks.flatMap((link) => [formatSocketKey(link, 'ipv4'), formatSocketKey(link, 'ipv6')])
+    const kept = new Set(keptLinks.flatMap((link) => [formatSocketKey(link, 'ipv4'), formatSocketKey(link, 'ipv6')]))
     for (const [key, socket] of this.#sockets) {
-      if (kept.includes(key)) continue
+      if (kept.has(key)) continue
       socket.close()
       this.#sockets.delete(key)
     }
