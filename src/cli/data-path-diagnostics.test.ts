@@ -242,7 +242,7 @@ for (const { name, events, expected } of [
   test(`explain gives a tenant the code ${expected} after ${name}`, () => {
     const objects = Object.entries(events).map(([reason, ageMinutes]) => ({
       reason,
-      lastTimestamp: new Date(NOW_MS - Number(ageMinutes) * 60_000).toISOString(),
+      lastTimestamp: new Date(NOW_MS - ageMinutes * 60_000).toISOString(),
     }))
     const service = { ...buildService('web'), metadata: {} }
     const view = { service, endpointSlices: null, events: objects, missingPermissions: [] }

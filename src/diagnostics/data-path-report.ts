@@ -71,7 +71,7 @@ export const MAX_ON_DEMAND_DATA_PATH_TARGETS = 16
 /** A speaker rewrites its report at this interval. Readers ignore a report that has missed two of these writes. */
 export const DATA_PATH_REPORT_INTERVAL_MS = 300_000
 export const MAX_DATA_PATH_REPORT_AGE_MS = 3 * DATA_PATH_REPORT_INTERVAL_MS
-/** The API server deletes Events after an hour, so a speaker repeats the Event about a lasting failure. */
+/** The API server deletes Events after an hour, so a speaker repeats the Event about a persistent failure. */
 export const DATA_PATH_EVENT_INTERVAL_MS = 1_800_000
 /** Size limits of `status.dataPath`. `maxItems` in the ConfigurationState CRD matches them. */
 export const MAX_LISTED_DATA_PATH_FAILURES = 100
@@ -81,10 +81,12 @@ const MAX_NODES = 256
 const NODE_PATTERN = /^[a-z0-9][a-z0-9.-]{0,252}$/
 const SERVICE_PATTERN = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/
 
+/** Reports whether a probe was sent and failed. */
 export function isDataPathFailure(outcome: DataPathOutcome): outcome is DataPathFailure {
   return DATA_PATH_FAILURES.some((failure) => failure === outcome)
 }
 
+/** Reports whether an outcome is a reason for sending no probe. */
 export function isDataPathSkipReason(outcome: DataPathOutcome): outcome is DataPathSkipReason {
   return DATA_PATH_SKIP_REASONS.some((reason) => reason === outcome)
 }

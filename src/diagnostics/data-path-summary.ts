@@ -24,12 +24,11 @@ export function mergeDataPathResults(
   rows: readonly ServiceStatusRow[],
   { listed }: CurrentDataPathResults,
 ): readonly ServiceStatusRow[] {
-  const rank = ({ outcome }: ObservedDataPathResult) => Number(!isDataPathFailure(outcome))
   const byService = Map.groupBy(listed, ({ service }) => service)
   return rows.map((row) => {
     const dataPath = byService
       .get(row.service)
-      ?.toSorted((a, b) => rank(a) - rank(b))
+      ?.toSorted((a, b) => Number(isDataPathFailure(b.outcome)) - Number(isDataPathFailure(a.outcome)))
       .slice(0, MAX_RESULTS_PER_SERVICE)
     const first = dataPath?.[0]
     if (!dataPath || !first) return row

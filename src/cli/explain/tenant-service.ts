@@ -80,7 +80,6 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
 /** Returns the failure of a data path probe, unless a later Event reports a recovery or a new announcing node. */
 function findDataPathFailure({ service, events }: TenantView, nowMs: number): Verdict | null {
   if (getText(service, 'metadata', 'annotations', DATA_PATH_PROBE_ANNOTATION).toLowerCase() === 'false') return null
-  const getTimeMs = (event: unknown) => Date.parse(getTime(event, 'lastTimestamp') ?? getTime(event, 'eventTime') ?? '')
   const last = (events ?? [])
     .filter((event) => getNestedString(event, 'involvedObject', 'uid') === getNestedString(service, 'metadata', 'uid'))
     .filter((event) => ['DataPathFailed', 'DataPathRecovered', 'nodeAssigned'].includes(getText(event, 'reason')))
@@ -90,6 +89,10 @@ function findDataPathFailure({ service, events }: TenantView, nowMs: number): Ve
   if (getText(last, 'reason') !== 'DataPathFailed') return null
   const summary = `a probe failed, and no recovery is reported: ${getText(last, 'message')}`
   return { ...createProblem(summary), code: DATA_PATH_FAILED_CODE }
+}
+
+function getTimeMs(event: unknown): number {
+  return Date.parse(getTime(event, 'lastTimestamp') ?? getTime(event, 'eventTime') ?? '')
 }
 
 function evaluateService(service: unknown, endpoints: EndpointCount | null): Verdict {

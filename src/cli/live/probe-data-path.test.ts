@@ -18,8 +18,10 @@ test('probeDataPaths keeps the results of the other speakers if one fails or sen
 
 test('probeDataPaths asks at most 32 speakers, and says what it left out', async () => {
   const nodes = Array.from({ length: 40 }, (_, at) => `node-${at}`)
-  const request = () => Promise.resolve({ results: [], omitted: 1 })
-  const { results, notChecked } = await probeDataPaths({ nodes, request })
+  const { results, notChecked } = await probeDataPaths({
+    nodes,
+    request: () => Promise.resolve({ results: [], omitted: 1 }),
+  })
   assert.equal(results.size, 32)
   assert.match(notChecked.join('\n'), /^32 more data paths, .*\nthe data paths of 8 more speakers, /)
 })

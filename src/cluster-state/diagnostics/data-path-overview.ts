@@ -3,7 +3,7 @@
 
 import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
 import { findClosedTargetPorts, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
-import type { DataPathCheckInput } from '../../diagnostics/checks/data-path.ts'
+import type { DataPathCheckInput } from '../../diagnostics/checks/check.ts'
 import { diagnoseDataPath } from '../../diagnostics/data-path-diagnosis.ts'
 import { describeUnprobedPorts, UNPROBED_PORTS_REASON } from '../../diagnostics/data-path-messages.ts'
 import { collectDataPathResults, type OnDemandDataPathProbes } from '../../diagnostics/data-path-results.ts'

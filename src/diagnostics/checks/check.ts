@@ -6,7 +6,6 @@ import type { Finding, Remediation } from '../finding.ts'
 import type { LintContext } from '../lint/lint-context.ts'
 import type { RolloutState } from '../rollout.ts'
 import type { ClusterOverview, DiagnosticInput } from '../status-response.ts'
-import type { DataPathCheckInput } from './data-path.ts'
 
 /**
  * Accessor for a value that was fetched for a cluster snapshot. It throws the request's OperationalError if the fetch
@@ -28,6 +27,13 @@ export type InstallationState = Readonly<{
   obsoleteKinds: FetchedValueOrThrow<readonly Remediation[]>
   /** Error that the API server gets when it calls the admission webhooks, or null if the call succeeds. */
   webhookError: FetchedValueOrThrow<string | null>
+}>
+
+/** The evaluated results of the data path probes. `errors` says why speakers did not respond to `doctor --probe`. */
+export type DataPathCheckInput = Readonly<{
+  findings: readonly Finding[]
+  notChecked: readonly string[]
+  errors: readonly string[]
 }>
 
 /** Point-in-time view of the cluster that is the input of all doctor checks. */

@@ -3,18 +3,10 @@
 
 import { formatApproximateAge } from '../../lib/time-format.ts'
 import { ROUTER_POLICY_NOT_CHECKED } from '../data-path-messages.ts'
-import type { Finding } from '../finding.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
 import { formatDataPathSummary } from '../status-response.ts'
 import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
 import { listLiveSpeakerStates } from './speaker-reports.ts'
-
-/** The evaluated results of the data path probes. `errors` says why speakers did not respond to `doctor --probe`. */
-export type DataPathCheckInput = Readonly<{
-  findings: readonly Finding[]
-  notChecked: readonly string[]
-  errors: readonly string[]
-}>
 
 export const DATA_PATH_CHECKS: readonly DoctorCheck[] = [
   {

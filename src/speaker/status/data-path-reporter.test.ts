@@ -60,7 +60,7 @@ for (const { outcome, expected } of [
   })
 }
 
-test('DataPathReporter repeats the Event about a lasting failure after half an hour', async () => {
+test('DataPathReporter repeats the Event about a persistent failure after half an hour', async () => {
   const { clock, events, setOutcome } = createFixture()
   setOutcome('shop/web', 'timeout')
   setOutcome('shop/web', 'reset')

@@ -133,8 +133,10 @@ test('MetalLBDataPathFailed fires when a probe fails for five minutes, and not f
   const target = { service: 'shop/web', address: '192.0.2.1', port: 80, protocol: 'layer2', node: 'node-3' } as const
   registerDataPathMetrics(speaker, () => buildDataPathReport([{ ...target, outcome: 'timeout', probedAtMs: 1 }], 1))
   const [, series = ''] = /^(metallb_data_path_probe_failed\S+) 1$/m.exec(await speaker.render()) ?? []
-  const isFailing = (at: number) => (at >= 2 && at < 5) || (at >= 10 && at < 20)
-  const values = formatSeriesValues(Array.from({ length: last + 1 }, (_, at) => (isFailing(at) ? 1 : undefined)))
+  const failingMinutes = new Set([2, 3, 4, 10, 11, 12, 13, 14, 15, 16])
+  const values = formatSeriesValues(
+    Array.from({ length: last + 1 }, (_, at) => (failingMinutes.has(at) ? 1 : undefined)),
+  )
   const withoutAlert = [4, 8, 14, 21].map((at) => ({ at, alerts: [] }))
   const moments = [...withoutAlert, { at: 15, alerts: ['MetalLBDataPathFailed'] }]
   await controller.assertAlerts('chart', moments, [{ series, values }])

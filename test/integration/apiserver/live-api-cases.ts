@@ -231,6 +231,17 @@ test("doctor gets a fresh report for an operator, and the controller's published
   assert.doesNotMatch(fresh, reportAge)
 })
 
+const runProbe = async (user: User) =>
+  (await runCli('doctor', '--probe=default/web', '-o', 'json', '--kubeconfig', getKubeconfig(user))).out
+
+test('doctor --probe reaches the speakers for an operator, and tells a viewer which permission is missing', async () => {
+  // These speakers send no probes, and respond with that reason.
+  const response = await runProbe('operator')
+  assert.match(response, /the data path of default\/web: probes are turned off/)
+  assert.doesNotMatch(response, /--probe failed/)
+  assert.match(await runProbe('viewer'), /--probe failed: missing permission/)
+})
+
 const explainAddress = (user: User) =>
   runCli('explain', 'address', '192.168.1.200', '--kubeconfig', getKubeconfig(user))
 

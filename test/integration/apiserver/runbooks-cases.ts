@@ -68,6 +68,13 @@ async function restartController(args: readonly string[] = []): Promise<void> {
   controller = { program, runDirectory }
 }
 
+async function restartSpeakers({ sendsProbes }: Readonly<{ sendsProbes: boolean }>): Promise<void> {
+  for (const node of NODES) {
+    await fixture.speaker(node).stop()
+    await restartSpeakerPod(fixture, node, { METALLB_DATA_PATH_PROBES: String(sendsProbes) })
+  }
+}
+
 /** Writes a webhook certificate that expires in five days, and returns its directory. */
 async function writeExpiringCertificate(): Promise<string> {
   const directory = createScratchDirectory('certificate')
@@ -146,16 +153,10 @@ test('the runbooks find the causes of an exhausted pool, a pending Service and a
 })
 
 test('the data path runbook finds the node that does not forward connections', async () => {
-  const restartSpeakers = async (sendsProbes: boolean) => {
-    for (const node of NODES) {
-      await fixture.speaker(node).stop()
-      await restartSpeakerPod(fixture, node, { METALLB_DATA_PATH_PROBES: String(sendsProbes) })
-    }
-  }
   // These nodes have no kube-proxy, so every probe fails.
-  await restartSpeakers(true)
+  await restartSpeakers({ sendsProbes: true })
   await assertRunbookFindsCause('MetalLBDataPathFailed', /connects? through .* kube-proxy runs on .*\(dataPathFailed\)/)
-  await restartSpeakers(false)
+  await restartSpeakers({ sendsProbes: false })
 })
 
 test('the runbooks find the causes of a down BGP session, a down BFD session and a flapping session', async () => {
