@@ -37,6 +37,7 @@ test-matrix: test-kernels test-demos ## Run make test-kernels, make test-demos, 
 	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/run-tests.ts kubernetes apiserver apiserver-long || exit 1; done
 	@LINK_OUTAGES=10 node --test test/integration/netns/link-outage.long.test.ts
 	@METALLB_PROBE_ROUNDS=20 node --test test/integration/interop/network-daemons.long.test.ts
+	@METALLB_MISTAKES=all node --test test/e2e/mistakes.long.test.ts
 	@ROLLING_UPDATES=20 node --test test/e2e/connections.long.test.ts
 	@METALLB_HELM=3 node --test --test-concurrency=1 test/packaging/chart.test.ts test/packaging/chart-values.test.ts test/e2e/chart.long.test.ts
 	@for major in 3 4; do for old in 0.13.12 0.14.9 0.15.3 0.16.1; do \

@@ -80,6 +80,15 @@ export async function applyPoolWithServices(
   return await admin.waitForAddresses(...names)
 }
 
+/** Applies the pool `lan`, from which the Service `web` has its address, and retries while no webhook is reachable. */
+export async function applyLanPool(admin: AdminShellFixture): Promise<void> {
+  const items = [buildPool('lan', formatLanRange(220, 250), true), buildL2Advertisement('lan')]
+  await admin.waitForOutput(
+    `echo '${JSON.stringify({ apiVersion: 'v1', kind: 'List', items })}' | kubectl apply -f - && echo accepted`,
+    / accepted $/,
+  )
+}
+
 export const createCleanup = (services: string, objects = '') => {
   return async (admin: AdminShellFixture) => {
     await admin.run(

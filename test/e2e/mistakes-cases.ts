@@ -4,45 +4,87 @@ import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { CONFIGURATION_MISTAKES } from './configuration-mistakes.ts'
 import { INFRASTRUCTURE_MISTAKES } from './infrastructure-mistakes.ts'
-import { type OperatorMistake, STATUS_COMMAND } from './mistake-builders.ts'
+import { applyLanPool, type MistakeRounds, type OperatorMistake, STATUS_COMMAND } from './mistake-builders.ts'
+import { BGP_ROUND } from './mistake-scenarios/bgp.ts'
+import { CONFIGURATION_ROUND, WHOLE_SUBNET_ROUND } from './mistake-scenarios/configuration.ts'
+import { FIREWALL_ROUND, KUBE_PROXY_ROUND } from './mistake-scenarios/data-path.ts'
+import { MISSING_CRD_ROUND, MISSING_IMAGE_ROUND } from './mistake-scenarios/installation.ts'
+import { INTENDED_SETUPS_ROUND } from './mistake-scenarios/intended-setups.ts'
+import { LAYER2_ROUND } from './mistake-scenarios/layer2.ts'
+import { runRound } from './mistake-scenarios/run-round.ts'
 import { AdminShellFixture } from './mistakes-fixture.ts'
 
-const ROUNDS = { ...CONFIGURATION_MISTAKES, ...INFRASTRUCTURE_MISTAKES }
-/** Time limit from making a mistake to the command that diagnoses it. */
+/** Time limit from making a mistake to the command that diagnoses it. Scenarios have their own limit. */
 const MAX_DIAGNOSIS_MS = 15_000
+const RUNS_ALL_SCENARIOS = process.env['METALLB_MISTAKES'] === 'all'
+/** The rounds that disturb the cluster most come last. */
+const SCENARIO_ROUNDS = [
+  INTENDED_SETUPS_ROUND,
+  CONFIGURATION_ROUND,
+  FIREWALL_ROUND,
+  WHOLE_SUBNET_ROUND,
+  LAYER2_ROUND,
+  BGP_ROUND,
+  MISSING_IMAGE_ROUND,
+  KUBE_PROXY_ROUND,
+  MISSING_CRD_ROUND,
+]
 
-let admin: AdminShellFixture
+let rootShell: AdminShellFixture
 before(async () => {
-  admin = await AdminShellFixture.create()
+  rootShell = await AdminShellFixture.create()
 })
+
+let lanPool: Promise<void> | undefined
+/** Creates the pool that the first round leaves behind, so that any later round can also run alone. */
+const ensureLanPool = () => (lanPool ??= applyLanPool(rootShell))
 
 test('the end-to-end test of operator mistakes covers at least 30 mistakes', () => {
-  assert.ok(Object.values(ROUNDS).flat().length >= 30)
+  assert.ok(Object.values({ ...CONFIGURATION_MISTAKES, ...INFRASTRUCTURE_MISTAKES }).flat().length >= 30)
 })
 
-for (const [name, mistakes] of Object.entries(ROUNDS)) {
-  describe(name, { concurrency: true }, () => {
-    for (const mistake of mistakes) {
-      test(mistake.name, async () => {
-        try {
-          await runMistake(mistake)
-        } finally {
-          await mistake.fix?.(admin)
-        }
-      })
-    }
+defineRounds(CONFIGURATION_MISTAKES)
+for (const round of SCENARIO_ROUNDS) {
+  const scenarios = round.scenarios.filter(({ isRepresentative }) => RUNS_ALL_SCENARIOS || isRepresentative)
+  if (scenarios.length === 0) continue
+  test(round.name, async (context) => {
+    await ensureLanPool()
+    for (const { name, failures } of await runRound(rootShell, { ...round, scenarios }))
+      await context.test(name, () => assert.ok(failures.length === 0, failures.join('\n\n')))
   })
 }
+defineRounds(INFRASTRUCTURE_MISTAKES)
 
-async function runMistake({
-  name,
-  inject,
-  diagnoseCommand,
-  expectedOutput,
-  expectedFinding = diagnoseCommand === STATUS_COMMAND ? expectedOutput : undefined,
-  service,
-  verify,
-}: OperatorMistake) {
+function defineRounds(rounds: MistakeRounds): void {
+  for (const [name, mistakes] of Object.entries(rounds)) {
+    describe(name, { concurrency: true }, () => {
+      if (name !== Object.keys(CONFIGURATION_MISTAKES)[0]) before(ensureLanPool)
+      for (const mistake of mistakes) {
+        test(mistake.name, async () => {
+          const admin = rootShell.openShell(mistake.name)
+          try {
+            await runMistake(admin, mistake)
+          } finally {
+            await mistake.fix?.(admin)
+          }
+        })
+      }
+    })
+  }
+}
+
+async function runMistake(
+  admin: AdminShellFixture,
+  {
+    name,
+    inject,
+    diagnoseCommand,
+    expectedOutput,
+    expectedFinding = diagnoseCommand === STATUS_COMMAND ? expectedOutput : undefined,
+    service,
+    verify,
+  }: OperatorMistake,
+) {
   const output = await inject(admin)
   const injectedMs = performance.now()
   if (diagnoseCommand === undefined) assert.match(String(output), expectedOutput)

@@ -90,6 +90,11 @@ export class ClusterNode {
     this.#startProxy()
   }
 
+  /** Sends a signal to kube-proxy, such as SIGSTOP to simulate that it hangs. */
+  signalProxy(signal: NodeJS.Signals): void {
+    this.#proxy?.signal(signal)
+  }
+
   #startProxy(): void {
     const { components, proxyConfig } = this.#tools
     this.#proxy = this.#start('kube-proxy', [

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Scenarios in which ARP requests for an address get no reply, or a reply from the wrong node. */
+import { run } from '../../framework/netns/run-command.ts'
+import type { AdminShellFixture } from '../mistakes-fixture.ts'
+import { waitForCommand } from './run-round.ts'
+import {
+  ALL_NODES,
+  addDropRule,
+  buildL2Service,
+  expectExplain,
+  expectWarningEvent,
+  removeDropRule,
+  type ScenarioRound,
+  selectNode,
+} from './scenario.ts'
+
+/** Connects the nodes to a second switch through their interface eth1. The client is not in this network. */
+async function addStorageNetwork({ cluster }: AdminShellFixture): Promise<void> {
+  const links = ALL_NODES.flatMap((node) => [
+    `link add storage-${node} type veth peer name eth1 netns ${node}`,
+    `link set storage-${node} master storage up`,
+  ])
+  await run(['ip', '-batch', '-'], ['link add storage type bridge', 'link set storage up', ...links].join('\n'))
+  for (const [index, { host }] of cluster.nodes.entries())
+    await host.run(['ip', '-batch', '-'], `address add 10.20.0.${11 + index}/24 dev eth1\nlink set eth1 up`)
+}
+
+const ARP_INSPECTION_RULE = {
+  nodes: ALL_NODES,
+  table: 'netdev inspection',
+  hook: 'egress device eth0',
+  rule: 'arp saddr ip 192.168.1.181',
+}
+const WRONG_INTERFACE = /only on eth1.*eth0/
+const changeLeftoverAddress = (admin: AdminShellFixture, verb: 'add' | 'delete') =>
+  admin.getNode('node-1').host.run(['ip', 'address', verb, '192.168.1.182/32', 'dev', 'eth0'])
+
+export const LAYER2_ROUND: ScenarioRound = {
+  name: 'mistakes on Layer 2',
+  scenarios: [
+    {
+      name: "status reports a Layer 2 pool outside the nodes' network",
+      inject: (admin) => admin.apply(...buildL2Service('subnet', '192.168.10.200/30')),
+      finding: { code: 'poolOutsideNetworks', contains: [/subnet/, /192\.168\.1\.0\/24/] },
+      commands: [expectExplain('service subnet', /poolOutsideNetworks/)],
+    },
+    {
+      name: 'status reports an L2Advertisement for an interface in another network',
+      prepare: addStorageNetwork,
+      inject: (admin) =>
+        admin.apply(...buildL2Service('vlan', '192.168.1.180/32', { advertisement: { interfaces: ['eth1'] } })),
+      finding: { code: 'addressUnresponsive', contains: [/default\/vlan"/, WRONG_INTERFACE] },
+      commands: [expectWarningEvent('vlan', WRONG_INTERFACE), expectExplain('service vlan', WRONG_INTERFACE, /✗/)],
+      verify: (admin) => admin.waitForClient('192.168.1.180', 'fails'),
+      async repair(admin) {
+        await admin.cleanUp()
+        await run(['ip', '-batch', '-'], ALL_NODES.map((node) => `link delete storage-${node}`).join('\n'))
+      },
+    },
+    {
+      name: 'status reports a switch whose ARP inspection drops the replies',
+      prepare: (admin) => addDropRule(admin, ARP_INSPECTION_RULE),
+      inject: (admin) => admin.apply(...buildL2Service('inspected', '192.168.1.181/32')),
+      finding: { code: 'addressUnresponsive', contains: [/default\/inspected"/, /switch/] },
+      commands: [expectWarningEvent('inspected', /switch/), expectExplain('service inspected', /switch/)],
+      verify: (admin) => admin.waitForClient('192.168.1.181', 'fails'),
+      repair: (admin) => removeDropRule(admin, ARP_INSPECTION_RULE),
+    },
+    {
+      name: 'status reports an address that is also on an interface of another node',
+      async prepare(admin) {
+        await admin.apply(...buildL2Service('leftover', '192.168.1.182/32', { advertisement: selectNode('node-2') }))
+        await waitForCommand(admin, {
+          line: 'kubectl metallb explain service leftover',
+          contains: [/announced by node-2/],
+        })
+      },
+      inject: (admin) => changeLeftoverAddress(admin, 'add'),
+      finding: { code: 'duplicateResponder', contains: [/default\/leftover"/, /node-1 answers, too/] },
+      commands: [expectExplain('address 192.168.1.182', /node-1 answers, too/)],
+      repair: (admin) => changeLeftoverAddress(admin, 'delete'),
+    },
+  ],
+}

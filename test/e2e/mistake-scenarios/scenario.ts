@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Types and builders for scenarios, which make an operator mistake in a healthy cluster and repair it afterwards. */
+import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
+import { WEB_IMAGE } from '../../framework/cluster/images.ts'
+import {
+  buildL2Advertisement,
+  buildPeer,
+  buildPod,
+  buildPool,
+  buildService,
+  POOL_ANNOTATION,
+} from '../mistake-builders.ts'
+import type { AdminShellFixture } from '../mistakes-fixture.ts'
+
+/** All patterns of `contains` must match a text, and `lacks` must not. */
+export type ExpectedText = Readonly<{ contains: readonly RegExp[]; lacks?: RegExp }>
+
+/**
+ * One finding of `status` and `doctor`. The patterns apply to its JSON form, so that the findings of concurrent
+ * scenarios cannot satisfy them. It must be an error or an unacknowledged warning, unless the round expects exit status 0.
+ */
+export type ExpectedFinding = ExpectedText & Readonly<{ code: string }>
+
+/** A shell command with its expected output and, optionally, its exit status. */
+export type ExpectedCommand = ExpectedText & Readonly<{ line: string; status?: number }>
+
+type Step = (admin: AdminShellFixture) => Promise<unknown>
+
+export type MistakeScenario = Readonly<{
+  name: string
+  /** Whether `make test-all` runs this scenario, as the one case of its kind. `make test-matrix` runs all. */
+  isRepresentative?: true
+  /** Sets up what works before the mistake. Its duration does not count towards the time limit. */
+  prepare?: Step
+  /** Makes the mistake, and returns the output of the last command if `injectOutput` is set. */
+  inject: Step
+  injectOutput?: ExpectedText
+  finding?: ExpectedFinding
+  /** Further commands to run while the mistake persists. */
+  commands?: readonly ExpectedCommand[]
+  /** Runs additional assertions while the mistake persists. */
+  verify?: Step
+  /**
+   * Undoes the mistake, also after a partial injection. The scenario's objects then stay until the cluster is healthy.
+   * Without this function, deleting them is the repair.
+   */
+  repair?: Step
+}>
+
+/** Scenarios that run concurrently. Their pools, Services and routers must differ. */
+export type ScenarioRound = Readonly<{
+  name: string
+  /** Exit status of `status` and `doctor` while all scenarios are in effect. The default is 1. */
+  exitStatus?: 0
+  scenarios: readonly MistakeScenario[]
+}>
+
+/** Expects `kubectl metallb explain SUBJECT` to report a problem, with an output that matches all patterns. */
+export function expectExplain(subject: string, ...contains: readonly RegExp[]): ExpectedCommand {
+  return { line: `kubectl metallb explain ${subject}`, status: 1, contains }
+}
+
+/** Expects the Warning Events of a Service to match all patterns. */
+export function expectWarningEvent(service: string, ...contains: readonly RegExp[]): ExpectedCommand {
+  const selector = `involvedObject.kind=Service,involvedObject.name=${service},type=Warning`
+  return { line: `kubectl get events --field-selector ${selector}`, contains }
+}
+
+/** Builds the `nodeSelectors` field of an advertisement that selects one node. */
+export const selectNode = (node: string) => ({ nodeSelectors: [{ matchLabels: { 'kubernetes.io/hostname': node } }] })
+
+/** Builds a pool, its L2Advertisement and a Service that uses them, all with the same name. */
+export function buildL2Service(
+  name: string,
+  range: string,
+  { advertisement = {}, service = {} }: Readonly<{ advertisement?: object; service?: object }> = {},
+): readonly object[] {
+  return [
+    buildPool(name, range),
+    buildL2Advertisement(name, advertisement),
+    buildService(name, { [POOL_ANNOTATION]: name }, service),
+  ]
+}
+
+/** Returns the address of the Service that `buildBgpService` builds for a router. */
+export const formatRoutedIp = (routerNumber: number) => `198.51.100.${routerNumber}`
+
+/** Builds a BGPPeer for a router, and a pool, advertisement and Service that use only this peer, all with the same name. */
+export function buildBgpService(name: string, routerNumber: number, peer: object = {}): readonly object[] {
+  return [
+    buildPeer(name, routerNumber, peer),
+    buildPool(name, `${formatRoutedIp(routerNumber)}/32`),
+    buildMetallbObject('BGPAdvertisement', name, { ipAddressPools: [name], peers: [name] }),
+    buildService(name, { [POOL_ANNOTATION]: name }),
+  ]
+}
+
+/** Lets the client reach the Service of `buildBgpService` through its router. */
+export async function routeClientViaRouter({ cluster }: AdminShellFixture, routerNumber: number): Promise<void> {
+  await cluster.client.run(['ip', 'route', 'replace', formatRoutedIp(routerNumber), 'via', `192.168.1.${routerNumber}`])
+}
+
+/** Starts a web server with the label `app=NAME` on a node, and returns its address when it is ready. */
+export async function startWebPod(admin: AdminShellFixture, name: string, nodeName: string): Promise<string> {
+  await admin.apply(buildPod(name, WEB_IMAGE, { nodeName, terminationGracePeriodSeconds: 1 }))
+  await admin.mustRun(`kubectl wait --for=condition=Ready pod/${name} --timeout=60s`)
+  return (await admin.mustRun(`kubectl get pod ${name} -o 'jsonpath={.status.podIP}'`)).trim()
+}
+
+/** An nftables table, such as `inet example`, that drops the packets which match `rule` at `hook` on some nodes. */
+export type DropRule = Readonly<{ nodes: readonly string[]; table: string; hook: string; rule: string }>
+
+export const ALL_NODES = ['node-1', 'node-2', 'node-3']
+
+export async function addDropRule(admin: AdminShellFixture, { nodes, table, hook, rule }: DropRule): Promise<void> {
+  const text = `table ${table} { chain c { type filter hook ${hook} priority 0; ${rule} drop; }; }`
+  admin.record(`on ${nodes.join(', ')}: ${text}`)
+  await Promise.all(nodes.map((node) => admin.getNode(node).host.run(['nft', '-f', '-'], text)))
+}
+
+export async function removeDropRule(
+  admin: AdminShellFixture,
+  { nodes, table }: Pick<DropRule, 'nodes' | 'table'>,
+): Promise<void> {
+  await Promise.all(nodes.map((node) => admin.getNode(node).host.run(['nft', `delete table ${table}`])))
+}
