@@ -333,3 +333,12 @@ test("ARP/NDP probes classify a host that also replies for a Node's address as p
     ['proxyArp'],
   )
 })
+
+test('ARP/NDP probes report within 30 s that an address has stopped answering just after its last probe', async () => {
+  const fixture = await ProbeFixture.start([{}, {}, {}], { services: 1 })
+  const { cluster } = fixture
+  assert.ok(await cluster.runUntil(() => fixture.progress['ok'] === 1, 10_000))
+  const address = fixture.probes[0]?.ip
+  fixture.isDropped = (ip) => ip === address
+  assert.ok(await cluster.runUntil(() => fixture.reports.some(({ failures }) => failures.size > 0), 30_000))
+})
