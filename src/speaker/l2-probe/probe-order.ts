@@ -7,9 +7,9 @@ import { FairQueue } from '../../lib/tenant-fair-share.ts'
 
 /**
  * Interval between two ARP/NDP probes of an announced address, depending on the result of the last probe. The rate
- * limit may lengthen it.
+ * limit may lengthen it. In a small cluster, a new fault must be confirmed and reported within 30 s.
  */
-const REPROBE_INTERVAL_MS = { failed: 10_000, healthy: 30_000 } as const
+const REPROBE_INTERVAL_MS = { failed: 10_000, healthy: 20_000 } as const
 /**
  * Maximum number of consecutive ARP/NDP probes of new Service addresses before a periodic probe runs, so that one
  * tenant's churn cannot starve the periodic probes.
