@@ -4,6 +4,7 @@
  * addresses that other rounds depend on.
  */
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
+import { KUBECTL_METALLB_SYSTEM } from '../mistake-builders.ts'
 import {
   ALL_NODES,
   addDropRule,
@@ -15,7 +16,7 @@ import {
 } from './scenario.ts'
 
 const MESH_BFD_RULE = { nodes: ALL_NODES, table: 'inet mesh', hook: 'input', rule: 'udp dport 7947' }
-const NO_ROUTER = /no router advertisement.* eth0.*own nodes.*peerAddress/
+const NO_ROUTER = /no router has been discovered on interface eth0.*router advertisements.*peerAddress/
 const WRONG_AS = /AS 64501.*64500|myASN/
 const MISSING_PASSWORD = /a password that only the router has/
 const MISSING_SOURCE = /sourceAddress 192\.168\.1\.21/
@@ -75,9 +76,12 @@ export const BGP_ROUND: ScenarioRound = {
     },
     {
       name: 'status warns about a node that is still drained after it was uncordoned',
-      prepare: (admin) => admin.mustRun("kubectl metallb drain node-1 --reason 'new kernel' && kubectl cordon node-1"),
+      async prepare(admin) {
+        await admin.mustRun("kubectl metallb drain node-1 --reason 'new kernel' && kubectl cordon node-1")
+        await admin.waitForOutput(`${KUBECTL_METALLB_SYSTEM} get configurationstate speaker-node-1 -o yaml`, /reason: Cordoned/)
+      },
       inject: (admin) => admin.mustRun('kubectl uncordon node-1'),
-      finding: { code: 'nodeDrained', contains: [/kubectl metallb undrain node-1/] },
+      finding: { code: 'undrainForgotten', contains: [/kubectl metallb undrain node-1/] },
       commands: [expectExplain('node node-1', /undrain node-1/)],
       repair: (admin) => admin.mustRun('kubectl uncordon node-1; kubectl metallb undrain node-1'),
     },

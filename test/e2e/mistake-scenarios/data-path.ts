@@ -44,11 +44,8 @@ function createDataPathScenario({ name, service, ip, node, cause, ...steps }: Da
     async prepare(admin) {
       await steps.prepare(admin)
       await admin.waitForClient(ip, 'succeeds')
-      await waitForCommand(admin, {
-        line: `kubectl metallb explain service ${service}`,
-        status: 0,
-        contains: [namesNode],
-      })
+      const line = `kubectl metallb doctor --probe=default/${service}`
+      await waitForCommand(admin, { line, status: 0, contains: [], lacks: new RegExp(`default/${service}\\b`) })
     },
     inject: steps.inject,
     finding: {
@@ -111,6 +108,19 @@ async function startIpv6Backend({ cluster }: AdminShellFixture, service: string)
   }
 }
 
+/** Runs in the Layer 2 round, because two failures on one node would be diagnosed as one fault of that node. */
+export const IPV6_FIREWALL_SCENARIO = createDataPathScenario({
+      name: 'status reports a Layer 2 node whose firewall drops forwarded IPv6 packets',
+      async prepare(admin) {
+        const service = { selector: undefined, ipFamilies: ['IPv6'] }
+        await admin.apply(
+          await startIpv6Backend(admin, 'dropped6'),
+          ...buildL2Service('dropped6', 'fd00:1::240/128', { advertisement: selectNode('node-3'), service }),
+        )
+      },
+      ...dropForwardedPackets('dropped6', 'fd00:1::240', 'node-3'),
+    })
+
 const POLICY_RULE = { nodes: ['node-2'], table: 'inet isolated', hook: 'forward' }
 
 export const FIREWALL_ROUND: ScenarioRound = {
@@ -125,17 +135,6 @@ export const FIREWALL_ROUND: ScenarioRound = {
       }),
       isRepresentative: true,
     },
-    createDataPathScenario({
-      name: 'status reports a Layer 2 node whose firewall drops forwarded IPv6 packets',
-      async prepare(admin) {
-        const service = { selector: undefined, ipFamilies: ['IPv6'] }
-        await admin.apply(
-          await startIpv6Backend(admin, 'dropped6'),
-          ...buildL2Service('dropped6', 'fd00:1::240/128', { advertisement: selectNode('node-3'), service }),
-        )
-      },
-      ...dropForwardedPackets('dropped6', 'fd00:1::240', 'node-3'),
-    }),
     createDataPathScenario({
       name: 'status reports the one of three BGP next hops whose firewall drops forwarded packets',
       async prepare(admin) {

@@ -27,7 +27,7 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
       // The rollout stops at the first node.
       inject: (admin) => admin.mustRun(`${RENDER_FORWARDING_SPEAKER} | kubectl apply -f -`),
       finding: {
-        code: 'containerNotRunning',
+        code: 'containerFailing',
         contains: [/container connections/, /ImagePullBackOff|ErrImagePull/, /load/],
       },
       async verify(admin) {
@@ -61,7 +61,7 @@ export const MISSING_CRD_ROUND: ScenarioRound = {
     {
       name: 'status reports a deleted CRD before and after all Pods are restarted',
       inject: (admin) => admin.mustRun('kubectl delete crd ipaddresspools.metallb.io'),
-      finding: { code: 'crdMissing', contains: [/ipaddresspools/, /restart/i] },
+      finding: { code: 'crdMissing', contains: [/ipaddresspools/, /Restart nothing/] },
       commands: [
         { line: `${KUBECTL_METALLB_SYSTEM} get configurationstate controller -o yaml`, contains: [/ipaddresspools/] },
       ],
@@ -75,8 +75,8 @@ export const MISSING_CRD_ROUND: ScenarioRound = {
       },
       async repair(admin) {
         await admin.mustRun('kubectl apply -k deploy/manifests')
-        await applyLanPool(admin)
         await waitForReadyPods(admin.cluster, 'deployments', 'controller', 3)
+        await applyLanPool(admin)
         await waitForReadyPods(admin.cluster, 'daemonsets', 'speaker', 3)
       },
     },

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Scenarios in which the exit status must stay 0: unusual setups that work, and a mistake that no node can see. */
 import assert from 'node:assert/strict'
-import { buildL2Advertisement, buildPool, buildService, IPS_ANNOTATION, POOL_ANNOTATION } from '../mistake-builders.ts'
+import { buildL2Advertisement, buildPool, buildService, IPS_ANNOTATION, KUBECTL_METALLB_SYSTEM, POOL_ANNOTATION } from '../mistake-builders.ts'
 import { waitForCommand } from './run-round.ts'
 import {
   buildBgpService,
@@ -21,11 +21,16 @@ export const INTENDED_SETUPS_ROUND: ScenarioRound = {
   exitStatus: 0,
   scenarios: [
     {
-      name: 'status exits with 0 for a Layer 2 pool that is routed to the link',
+      name: 'status exits with 0 for a routed Layer 2 pool whose warning is acknowledged',
       isRepresentative: true,
       prepare: ({ cluster }) => cluster.client.run(['ip', 'route', 'add', '192.168.20.1', 'dev', 'eth0']),
-      inject: (admin) => admin.apply(...buildL2Service('routed', '192.168.20.1/32')),
-      finding: { code: 'poolOutsideNetworks', contains: [/routed/] },
+      async inject(admin) {
+        await admin.apply(...buildL2Service('routed', '192.168.20.1/32'))
+        await admin.mustRun(
+          `${KUBECTL_METALLB_SYSTEM} annotate ipaddresspool routed metallb.io/acknowledged-warnings=poolOutsideNetworks`,
+        )
+      },
+      finding: { code: 'poolOutsideNetworks', contains: [/"acknowledgedBy":"IPAddressPool routed"/] },
       commands: [{ line: 'kubectl metallb explain service routed', status: 0, contains: [/announced by/] }],
       verify: (admin) => admin.waitForClient('192.168.20.1', 'succeeds'),
     },
@@ -41,7 +46,6 @@ export const INTENDED_SETUPS_ROUND: ScenarioRound = {
         await waitForCommand(admin, expectExplain('service own', /metallb\.io\/loadBalancerIPs=192\.168\.1\.11/))
       },
       inject: (admin) => admin.apply(buildService('own', { [POOL_ANNOTATION]: 'own', [IPS_ANNOTATION]: NODE_1_IP })),
-      finding: { code: 'addressUsedByInfrastructure', contains: [/default\/own"/] },
       commands: [{ line: 'kubectl metallb explain service own', status: 0, contains: [/announced by node-1/] }],
       verify: (admin) => admin.waitForClient(NODE_1_IP, 'succeeds'),
     },

@@ -2,6 +2,7 @@
 /** Scenarios in which ARP requests for an address get no reply, or a reply from the wrong node. */
 import { run } from '../../framework/netns/run-command.ts'
 import type { AdminShellFixture } from '../mistakes-fixture.ts'
+import { IPV6_FIREWALL_SCENARIO } from './data-path.ts'
 import { waitForCommand } from './run-round.ts'
 import {
   ALL_NODES,
@@ -31,16 +32,18 @@ const ARP_INSPECTION_RULE = {
   hook: 'egress device eth0',
   rule: 'arp saddr ip 192.168.1.181',
 }
-const WRONG_INTERFACE = /only on eth1.*eth0/
+const WRONG_INTERFACE = /only on eth1.*eth0.*spec\.interfaces/
 const changeLeftoverAddress = (admin: AdminShellFixture, verb: 'add' | 'delete') =>
   admin.getNode('node-1').host.run(['ip', 'address', verb, '192.168.1.182/32', 'dev', 'eth0'])
 
 export const LAYER2_ROUND: ScenarioRound = {
   name: 'mistakes on Layer 2',
   scenarios: [
+    IPV6_FIREWALL_SCENARIO,
     {
       name: "status reports a Layer 2 pool outside the nodes' network",
       inject: (admin) => admin.apply(...buildL2Service('subnet', '192.168.10.200/30')),
+      injectOutput: { contains: [/Warning: .*\(poolOutsideNetworks\)/] },
       finding: { code: 'poolOutsideNetworks', contains: [/subnet/, /192\.168\.1\.0\/24/] },
       commands: [expectExplain('service subnet', /poolOutsideNetworks/)],
     },
@@ -50,7 +53,7 @@ export const LAYER2_ROUND: ScenarioRound = {
       inject: (admin) =>
         admin.apply(...buildL2Service('vlan', '192.168.1.180/32', { advertisement: { interfaces: ['eth1'] } })),
       finding: { code: 'addressUnresponsive', contains: [/default\/vlan"/, WRONG_INTERFACE] },
-      commands: [expectWarningEvent('vlan', WRONG_INTERFACE), expectExplain('service vlan', WRONG_INTERFACE, /✗/)],
+      commands: [expectWarningEvent('vlan', WRONG_INTERFACE), expectExplain('service vlan', WRONG_INTERFACE)],
       verify: (admin) => admin.waitForClient('192.168.1.180', 'fails'),
       async repair(admin) {
         await admin.cleanUp()
@@ -61,8 +64,8 @@ export const LAYER2_ROUND: ScenarioRound = {
       name: 'status reports a switch whose ARP inspection drops the replies',
       prepare: (admin) => addDropRule(admin, ARP_INSPECTION_RULE),
       inject: (admin) => admin.apply(...buildL2Service('inspected', '192.168.1.181/32')),
-      finding: { code: 'addressUnresponsive', contains: [/default\/inspected"/, /switch/] },
-      commands: [expectWarningEvent('inspected', /switch/), expectExplain('service inspected', /switch/)],
+      finding: { code: 'addressUnresponsive', contains: [/default\/inspected"/, /ARP inspection/] },
+      commands: [expectWarningEvent('inspected', /ARP inspection/), expectExplain('service inspected', /ARP inspection/)],
       verify: (admin) => admin.waitForClient('192.168.1.181', 'fails'),
       repair: (admin) => removeDropRule(admin, ARP_INSPECTION_RULE),
     },

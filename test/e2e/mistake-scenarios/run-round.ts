@@ -54,7 +54,7 @@ export async function runRound(rootShell: AdminShellFixture, round: ScenarioRoun
 }
 
 /** Waits until both `status` and `doctor` exit with 0. */
-export async function waitUntilHealthy(admin: AdminShellFixture): Promise<void> {
+async function waitUntilHealthy(admin: AdminShellFixture): Promise<void> {
   const deadlineMs = performance.now() + RECOVERY_TIMEOUT_MS
   for (const line of [STATUS_COMMAND, DOCTOR_COMMAND])
     await waitForCommand(admin, { line, status: 0, contains: [] }, deadlineMs)
