@@ -78,7 +78,10 @@ export const BGP_ROUND: ScenarioRound = {
       name: 'status warns about a node that is still drained after it was uncordoned',
       async prepare(admin) {
         await admin.mustRun("kubectl metallb drain node-1 --reason 'new kernel' && kubectl cordon node-1")
-        await admin.waitForOutput(`${KUBECTL_METALLB_SYSTEM} get configurationstate speaker-node-1 -o yaml`, /reason: Cordoned/)
+        await admin.waitForOutput(
+          `${KUBECTL_METALLB_SYSTEM} get configurationstate speaker-node-1 -o yaml`,
+          /reason: Cordoned/,
+        )
       },
       inject: (admin) => admin.mustRun('kubectl uncordon node-1'),
       finding: { code: 'undrainForgotten', contains: [/kubectl metallb undrain node-1/] },

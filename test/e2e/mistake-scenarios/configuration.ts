@@ -127,17 +127,17 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
         {
           apiVersion: 'v1',
           kind: 'Secret',
-          metadata: { name: 'tor', namespace: 'default' },
+          metadata: { name: 'uplink', namespace: 'default' },
           type: 'kubernetes.io/basic-auth',
           stringData: { password: 'example' },
         },
-        ...buildBgpService('tor', 9, { passwordSecret: { name: 'tor', namespace: 'default' } }),
+        ...buildBgpService('uplink', 9, { passwordSecret: { name: 'uplink', namespace: 'default' } }),
       ),
-    injectOutput: { contains: [/Warning: .*Secret.*tor.*\(unknownSecret\)/] },
-    finding: { code: 'unknownSecret', contains: [/BGPPeer tor/, /namespace/] },
+    injectOutput: { contains: [/Warning: .*Secret.*uplink.*\(unknownSecret\)/] },
+    finding: { code: 'unknownSecret', contains: [/BGPPeer uplink/, /namespace/] },
     commands: [
-      { ...expectExplain('peer tor', /Secret tor/), lacks: /there is no BGPPeer/ },
-      { line: 'kubectl metallb peers', contains: [/\btor\b/], lacks: /create a BGPPeer/ },
+      { ...expectExplain('peer uplink', /Secret uplink/), lacks: /there is no BGPPeer/ },
+      { line: 'kubectl metallb peers', contains: [/uplink/], lacks: /create a BGPPeer/i },
     ],
   },
 ]

@@ -1,7 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Scenarios in which the exit status must stay 0: unusual setups that work, and a mistake that no node can see. */
 import assert from 'node:assert/strict'
-import { buildL2Advertisement, buildPool, buildService, IPS_ANNOTATION, KUBECTL_METALLB_SYSTEM, POOL_ANNOTATION } from '../mistake-builders.ts'
+import {
+  buildL2Advertisement,
+  buildPool,
+  buildService,
+  IPS_ANNOTATION,
+  KUBECTL_METALLB_SYSTEM,
+  POOL_ANNOTATION,
+} from '../mistake-builders.ts'
 import { waitForCommand } from './run-round.ts'
 import {
   buildBgpService,

@@ -65,7 +65,10 @@ export const LAYER2_ROUND: ScenarioRound = {
       prepare: (admin) => addDropRule(admin, ARP_INSPECTION_RULE),
       inject: (admin) => admin.apply(...buildL2Service('inspected', '192.168.1.181/32')),
       finding: { code: 'addressUnresponsive', contains: [/default\/inspected"/, /ARP inspection/] },
-      commands: [expectWarningEvent('inspected', /ARP inspection/), expectExplain('service inspected', /ARP inspection/)],
+      commands: [
+        expectWarningEvent('inspected', /ARP inspection/),
+        expectExplain('service inspected', /ARP inspection/),
+      ],
       verify: (admin) => admin.waitForClient('192.168.1.181', 'fails'),
       repair: (admin) => removeDropRule(admin, ARP_INSPECTION_RULE),
     },
