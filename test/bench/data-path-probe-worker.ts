@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { buildService } from '../framework/builders/plan/cluster-state-fixture.ts'
-import { buildDataPathNetwork, createProberForServices } from '../framework/netns/data-path-fixture.ts'
+import { buildDataPathNetwork, createProberForServices } from '../integration/netns/data-path-fixture.ts'
 import { selectByScale } from './bench-scale.ts'
 import { median } from './measurement.ts'
 

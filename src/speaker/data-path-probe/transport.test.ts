@@ -53,7 +53,7 @@ const CASES: readonly Readonly<{
     expectedSyns: ['mac-a 64', 'mac-a 3'],
   },
   {
-    name: 'another node replies only after a detour through a router',
+    name: 'another node replies only because a router passed the SYN on',
     replies: [synAckFrom('mac-c')],
     expected: 'timeout',
     expectedSyns: ['mac-a 64', 'mac-a 3'],

@@ -14,12 +14,7 @@ import { parseIp } from '../../../src/net/ip.ts'
 import { reserveSourcePort } from '../../../src/os/source-port-reservation.ts'
 import { SynSender } from '../../../src/speaker/data-path-probe/syn-sender.ts'
 import { buildService } from '../../framework/builders/plan/cluster-state-fixture.ts'
-import {
-  buildDataPathNetwork,
-  createProberForServices,
-  NODE_MAC,
-  runIn,
-} from '../../framework/netns/data-path-fixture.ts'
+import { buildDataPathNetwork, createProberForServices, NODE_MAC, runIn } from './data-path-fixture.ts'
 
 const FAMILIES = [
   { family: 'IPv4', source: '192.168.1.2', address: '198.18.0.1' },

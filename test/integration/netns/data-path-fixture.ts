@@ -24,11 +24,11 @@ import {
   buildPeer,
   buildPool,
   buildReadyEndpoint,
-} from '../builders/plan/cluster-state-fixture.ts'
-import { LoggedProcess } from './logged-process.ts'
-import { waitUntil } from './network-namespace.ts'
-import { run } from './run-command.ts'
-import { getSandboxDirectory, initSandbox } from './sandbox.ts'
+} from '../../framework/builders/plan/cluster-state-fixture.ts'
+import { LoggedProcess } from '../../framework/netns/logged-process.ts'
+import { waitUntil } from '../../framework/netns/network-namespace.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
 
 export const NODE_MAC = '02:00:00:00:00:0b'
 
