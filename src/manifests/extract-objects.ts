@@ -7,6 +7,7 @@
 import { createProblemWithoutObject, type ObjectRef, type Problem } from '../lib/config-problem.ts'
 import { buildObjectKey, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
 import { isRecord } from '../lib/unstructured.ts'
+import { type EmbeddedAnnotations, findEmbeddedAnnotations } from './embedded-annotations.ts'
 import { isMetallbIoGroup } from './kinds.ts'
 import { OBJECT_META_SCHEMA } from './object-meta-schema.ts'
 import { type FieldPath, pruneAndDefault, type StructuralSchema, type UnknownField } from './prune-and-default.ts'
@@ -34,6 +35,7 @@ type ExtractionResult = Readonly<{
   extracted?: ExtractedObject
   problems?: readonly Problem[]
   foreign?: string
+  embeddedAnnotations?: readonly EmbeddedAnnotations[]
   broken?: true
 }>
 
@@ -68,7 +70,8 @@ function extractItem(
       ? NESTED_LIST_RESULT
       : { foreign: NON_KUBERNETES_DOCUMENTS_LABEL }
   const foreignKind = isRelevantKind ? getForeignKind(item, isRelevantKind) : undefined
-  if (foreignKind !== undefined) return { foreign: foreignKind }
+  if (foreignKind !== undefined)
+    return { foreign: foreignKind, embeddedAnnotations: allowForeignDocuments ? findEmbeddedAnnotations(item) : [] }
   const isRelevant = !allowForeignDocuments || isMetallbRelated(item)
   const unrenderedReason = allowForeignDocuments && isRelevant && isRecord(item) ? checkForPlaceholders(item) : null
   const parsed = parseKubeObject(item, namespace)

@@ -3,6 +3,7 @@
 import { dirname } from 'node:path'
 import type { ObjectRef, Problem } from '../lib/config-problem.ts'
 import { buildObjectKey } from '../lib/kube-object.ts'
+import type { EmbeddedAnnotations } from './embedded-annotations.ts'
 import type { ExtractedObject } from './extract-objects.ts'
 import type { ManifestEntry, ManifestFile } from './parse-manifest.ts'
 import type { SourcePosition } from './source-position.ts'
@@ -26,6 +27,9 @@ export type ManifestObjects = Readonly<{
    * Number of objects in the manifest files that were ignored, by apiVersion and kind, such as `apps/v1 Deployment`.
    */
   ignored: ReadonlyMap<string, number>
+  /** Our annotations in the ignored objects. `locate` returns the position of a field of that object. */
+  embeddedAnnotations: readonly (EmbeddedAnnotations &
+    Readonly<{ locate: (field: string) => Pick<Problem, 'file' | 'line' | 'column'> }>)[]
   /** Adds the file, line and column to an error or warning about an object that was loaded from a manifest file. */
   locate(problem: Problem): Problem
   /** Returns the text of a 1-based line of a manifest file, given the file name that its errors and warnings use. */
@@ -53,6 +57,12 @@ export function mergeManifestFiles(files: readonly ManifestFile[]): ManifestObje
     entries: Array.from(winners.values(), ({ entry }) => entry),
     problems: [...collapseUnrendered(files.flatMap(({ problems }) => problems)), ...duplicates],
     ignored,
+    embeddedAnnotations: files.flatMap(({ file, text, embeddedAnnotations = [] }) =>
+      embeddedAnnotations.map(({ location, ...embedded }) => ({
+        ...embedded,
+        locate: (field: string) => ({ file, ...text.locateField(location, field) }),
+      })),
+    ),
     locate: (problem) => {
       const { kind, namespace, name } = problem.object
       const occurrence = winners.get(buildObjectKey(kind, namespace, name))

@@ -3,6 +3,7 @@
 import { createProblemWithoutObject, type ObjectRef, type Problem } from '../lib/config-problem.ts'
 import { tryParseJson } from '../lib/unstructured.ts'
 import { decodeManifestText } from './decode-text.ts'
+import type { EmbeddedAnnotations } from './embedded-annotations.ts'
 import { type ExtractedObject, type ExtractOptions, extractObjects } from './extract-objects.ts'
 import { getYamlTokenBudget, parseYamlDocument } from './parse-yaml.ts'
 import type { TextDiagnostic } from './problem-codes.ts'
@@ -26,6 +27,7 @@ type ParsedContents = Readonly<{
   problems: readonly Problem[]
   broken: boolean
   foreign: readonly string[]
+  embeddedAnnotations?: readonly (EmbeddedAnnotations & Readonly<{ location: ManifestLocation }>)[]
 }>
 
 /** A parsed manifest file: its objects, problems and text at the time it was read. */
@@ -63,6 +65,7 @@ export function* parseManifestFile(
     problems: parts.flatMap(({ problems }) => problems.map((problem) => ({ ...problem, file }))),
     broken: parts.some(({ broken }) => broken),
     foreign: parts.flatMap(({ foreign }) => foreign),
+    embeddedAnnotations: parts.flatMap(({ embeddedAnnotations = [] }) => embeddedAnnotations),
   }
 }
 
@@ -128,11 +131,13 @@ function* extractDocument(
   const entries: ManifestEntry[] = []
   const objectProblems: Readonly<{ problem: Problem; location: ManifestLocation }>[] = []
   const foreign: string[] = []
+  const embeddedAnnotations: (EmbeddedAnnotations & Readonly<{ location: ManifestLocation }>)[] = []
   let broken = diagnostics.some(({ severity }) => severity === 'error')
   for (const { path, ...found } of value === null ? [] : extractObjects(value, options)) {
     const location = { start, end, path }
     if (found.extracted) entries.push({ ...found.extracted, location })
     if (found.foreign !== undefined) foreign.push(found.foreign)
+    for (const embedded of found.embeddedAnnotations ?? []) embeddedAnnotations.push({ ...embedded, location })
     for (const problem of found.problems ?? []) objectProblems.push({ problem, location })
     broken ||= found.broken ?? false
     yield
@@ -144,7 +149,7 @@ function* extractDocument(
     })),
     ...objectProblems.map(({ problem, location }) => ({ ...problem, ...text.locateField(location, problem.field) })),
   ]
-  return { entries, problems, broken, foreign }
+  return { entries, problems, broken, foreign, embeddedAnnotations }
 }
 
 function toProblem({ severity, code, message }: Omit<TextDiagnostic, 'offset'>, object?: ObjectRef): Problem {

@@ -21,6 +21,8 @@ export type L2Advertisement = Readonly<{
 export type BgpAdvertisement = Readonly<{
   name: string
   nodes: ReadonlySet<string>
+  /** The nodeSelectors, if there are any and no Node is known (see node-overlap.ts). */
+  unresolvedSelectors?: readonly Selector[]
   /** Names of the BGPPeers to advertise to. An empty set means all peers. */
   peers: ReadonlySet<string>
   serviceSelectors: readonly Selector[]

@@ -4,7 +4,8 @@
  * go to the replacing object.
  */
 import { doRangesOverlap, formatRange, subtractRanges } from '../net/prefix.ts'
-import { haveCommonNode, type Node } from './node.ts'
+import type { Node } from './node.ts'
+import { haveCommonNode } from './node-overlap.ts'
 import type { Peer } from './peer.ts'
 import { describePeerEndpoint } from './peer-conflicts.ts'
 import type { AddressBlock, Pool } from './pool.ts'
@@ -51,9 +52,7 @@ export function applyPeerReplacements(
   nodes: ReadonlyMap<string, Node>,
 ): readonly Peer[] {
   const pairs = replacements.listPairs(peers).filter(({ newer, older }) => {
-    return (
-      describePeerEndpoint(newer) === describePeerEndpoint(older) && haveCommonNode(newer.nodes, older.nodes, nodes)
-    )
+    return describePeerEndpoint(newer) === describePeerEndpoint(older) && haveCommonNode(newer, older, nodes)
   })
   const byOlder = Map.groupBy(pairs, ({ older }) => older.name)
   return addReplacementOverlaps(peers, pairs).map((peer) => {

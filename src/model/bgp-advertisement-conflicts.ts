@@ -4,7 +4,8 @@ import type { IpFamily } from '../net/ip.ts'
 import { findWidestPrefixLength, type IpRange } from '../net/prefix.ts'
 import type { AdvertisementWithPools, BgpAdvertisement } from './advertisement.ts'
 import { formatList, quoteUserString } from './message-format.ts'
-import { haveCommonNode, type Node } from './node.ts'
+import type { Node } from './node.ts'
+import { haveCommonNode, selectConflictReporter } from './node-overlap.ts'
 import { isIbgpPeer, type Peer } from './peer.ts'
 import type { Pool } from './pool.ts'
 import type { ProblemCollector, ProblemReporter } from './problem-collector.ts'
@@ -26,8 +27,8 @@ export function reportAdvertisementPeerConflicts(
   for (const { advertisement, pools } of attachments) {
     const reporter = context.report.forName('BGPAdvertisement', advertisement.name)
     const named = context.peers.filter(({ name }) => advertisement.peers.size === 0 || advertisement.peers.has(name))
-    const peersOnNodes = named.filter((peer) => haveCommonNode(peer.nodes, advertisement.nodes, context.nodes))
-    checkPrepend(advertisement, peersOnNodes, reporter)
+    const peersOnNodes = named.filter((peer) => haveCommonNode(peer, advertisement, context.nodes))
+    checkPrepend(advertisement, { peers: peersOnNodes, nodes: context.nodes }, reporter)
     checkLocalPref(advertisement, peersOnNodes, reporter)
     // Like MetalLB, this check ignores whether the peer and the advertisement share a node.
     checkEcho(
@@ -42,7 +43,12 @@ export function reportAdvertisementPeerConflicts(
  * Reports a BGPAdvertisement that prepends a peer's own ASN to the AS path, because a router drops routes with its own
  * AS in the path (RFC 4271 §9.1.2).
  */
-function checkPrepend({ asPrepend }: BgpAdvertisement, peers: readonly Peer[], reporter: ProblemReporter): void {
+function checkPrepend(
+  object: BgpAdvertisement,
+  { peers, nodes }: Omit<Context, 'report'>,
+  reporter: ProblemReporter,
+): void {
+  const { asPrepend } = object
   const asn = asPrepend?.asn
   const loopingPeers = peers.filter((peer) => !isIbgpPeer(peer) && peer.remoteAs === asn)
   if (!asn || loopingPeers.length === 0) return
@@ -50,7 +56,11 @@ function checkPrepend({ asPrepend }: BgpAdvertisement, peers: readonly Peer[], r
   const message =
     `asPrepend.asn ${asn} is the AS at the other end (BGPPeer ${names}), where the routes would be dropped as loops; ` +
     'prepend the local AS or leave that peer out'
-  reporter.error('prependsPeerAsn', 'spec.asPrepend.asn', message)
+  selectConflictReporter(reporter, { object, others: loopingPeers, nodes })(
+    'prependsPeerAsn',
+    'spec.asPrepend.asn',
+    message,
+  )
 }
 
 /**

@@ -498,13 +498,13 @@ test('loadConfig names both peers, the endpoint and the node in a peer conflict'
   assert.ok(problems[0]?.message.startsWith(expected), problems[0]?.message)
 })
 
-test('loadConfig assumes that BGPPeers select a common node while no Node is known', () => {
+test('loadConfig accepts BGPPeers with contradictory nodeSelectors while no Node is known', () => {
   assert.deepEqual(
     loadTestConfig(
       buildPeerObject('a', { nodeSelectors: [buildHostnameSelector('n1')] }),
       buildPeerObject('b', { nodeSelectors: [buildHostnameSelector('n2')] }),
     ).problems.length,
-    1,
+    0,
   )
 })
 

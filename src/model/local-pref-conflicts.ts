@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { AdvertisementWithPools, BgpAdvertisement } from './advertisement.ts'
 import { formatList } from './message-format.ts'
-import { haveCommonNode, type Node } from './node.ts'
+import type { Node } from './node.ts'
+import { haveCommonNode, selectConflictReporter } from './node-overlap.ts'
 import type { Pool } from './pool.ts'
 import type { ProblemCollector } from './problem-collector.ts'
 
@@ -35,10 +36,10 @@ export function reportLocalPrefConflicts(
     for (const earlier of unselective.slice(0, index)) {
       if (reported === MAX_REPORTED_CONFLICTS) break
       const [a, b] = [earlier.advertisement, later.advertisement]
-      if (a.localPref === b.localPref || !sharePeer(a, b) || !haveCommonNode(a.nodes, b.nodes, nodes)) continue
+      if (a.localPref === b.localPref || !sharePeer(a, b) || !haveCommonNode(a, b, nodes)) continue
       const pools = earlier.pools.filter((pool) => laterPools.has(pool) && hasLocalPrefConflict(a, b, pool))
       if (pools.length === 0) continue
-      reportPair(a, b, { pools, report })
+      reportPair(a, b, { pools, nodes, report })
       reported++
     }
   }
@@ -47,14 +48,15 @@ export function reportLocalPrefConflicts(
 function reportPair(
   a: BgpAdvertisement,
   b: BgpAdvertisement,
-  { pools, report }: { pools: readonly Pool[]; report: ProblemCollector },
+  { pools, nodes, report }: { pools: readonly Pool[]; nodes: ReadonlyMap<string, Node>; report: ProblemCollector },
 ): void {
   const names = formatList(pools.map(({ name }) => name))
   const message =
     `BGPAdvertisements ${a.name} (localPref ${a.localPref ?? 'unset'}) and ${b.name} (localPref ${b.localPref ?? 'unset'}) ` +
     `announce the same prefixes of pool ${names} to the same peers from the same nodes; ` +
     'give both one localPref, or different peers, nodes or aggregation lengths'
-  report.forName('BGPAdvertisement', b.name).error('localPrefConflict', 'spec.localPref', message)
+  const reporter = report.forName('BGPAdvertisement', b.name)
+  selectConflictReporter(reporter, { object: b, others: [a], nodes })('localPrefConflict', 'spec.localPref', message)
 }
 
 /** Returns whether two advertisements have a peer in common. An empty peer list means all peers. */

@@ -156,12 +156,3 @@ export function areAllNodesExcludedControlPlane(nodes: ReadonlyMap<string, Node>
 export function shouldIgnoreExcludeFromLbLabel(flag: boolean | null, nodes: ReadonlyMap<string, Node>): boolean {
   return flag ?? areAllNodesExcludedControlPlane(nodes)
 }
-
-/** Returns whether two sets of node names overlap. While no Node is known, they are assumed to overlap. */
-export function haveCommonNode(
-  a: ReadonlySet<string>,
-  b: ReadonlySet<string>,
-  nodes: ReadonlyMap<string, Node>,
-): boolean {
-  return nodes.size === 0 || !a.isDisjointFrom(b)
-}

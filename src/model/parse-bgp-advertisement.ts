@@ -3,6 +3,7 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import type { AdvertisementWithPools, BgpAdvertisement, BgpCommunity } from './advertisement.ts'
 import { reportDuplicateListEntries } from './duplicate-entries.ts'
 import { quoteUserString } from './message-format.ts'
+import { resolveNodeSelection } from './node-overlap.ts'
 import {
   BGP_COMMUNITY_ERROR_HINTS,
   type CommunityAliases,
@@ -13,7 +14,7 @@ import type { AdvertisementContext } from './parse-l2-advertisement.ts'
 import { parseLabelSelectors } from './parse-selector.ts'
 import type { Peer } from './peer.ts'
 import type { ProblemReporter } from './problem-collector.ts'
-import { expandReplacedNames, readNameList, reportUnknownNames, selectNodes, selectPools } from './resolve-selectors.ts'
+import { expandReplacedNames, readNameList, reportUnknownNames, selectPools } from './resolve-selectors.ts'
 import type { BGPAdvertisementSpec } from './resources.generated.ts'
 
 /** The objects that a BGPAdvertisement may refer to. */
@@ -36,7 +37,7 @@ export function parseBgpAdvertisement(
   checkAggregation(spec, reporter)
   const advertisement = {
     name: object.metadata.name,
-    nodes: selectNodes(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), context.nodes),
+    ...resolveNodeSelection(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), context.nodes),
     peers: expandReplacedNames(peers, context.peers),
     serviceSelectors: parseLabelSelectors(spec.serviceSelectors, 'spec.serviceSelectors', reporter),
     aggregationLength: spec.aggregationLength ?? HOST_BITS.aggregationLength,

@@ -7,12 +7,12 @@ import { MAX_BGP_PASSWORD_BYTES } from './bgp-passwords-secret.ts'
 import { BGP_PEER_API_V1BETA2, convertBgpPeer } from './convert-bgp-peer-version.ts'
 import { formatDidYouMeanHint, quoteUserString, truncateName } from './message-format.ts'
 import type { Node } from './node.ts'
+import { resolveNodeSelection } from './node-overlap.ts'
 import { parseBgpPassword } from './parse-bgp-password.ts'
 import { parseBgpTimers, parseGracefulRestart } from './parse-bgp-timers.ts'
 import { parseLabelSelectors } from './parse-selector.ts'
 import type { Peer } from './peer.ts'
 import type { ProblemReporter } from './problem-collector.ts'
-import { selectNodes } from './resolve-selectors.ts'
 import type { BGPPeerSpec } from './resources.generated.ts'
 
 /** The objects and settings that are needed to parse a BGPPeer. */
@@ -50,7 +50,7 @@ export function parseBgpPeer(object: KubeObject, context: BgpPeerContext, report
     port: spec.peerPort ?? 179,
     ...parseBgpTimers(spec, reporter),
     routerId: spec.routerID ? readRouterId(spec.routerID, reporter) : null,
-    nodes: selectNodes(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), context.nodes),
+    ...resolveNodeSelection(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), context.nodes),
     password: parseBgpPassword(spec, context.findSecret, reporter),
     bfdProfile: spec.bfdProfile || null,
     bfd: context.profiles.get(spec.bfdProfile ?? '') ?? null,

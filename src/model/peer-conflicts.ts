@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import { formatIp } from '../net/ip.ts'
 import { formatList, getNames, truncateName } from './message-format.ts'
-import { haveCommonNode, type Node } from './node.ts'
+import type { Node } from './node.ts'
+import { haveCommonNode, selectConflictReporter } from './node-overlap.ts'
 import type { Peer } from './peer.ts'
 import type { ProblemCollector } from './problem-collector.ts'
 import type { ReplacementGraph } from './replaces-annotation.ts'
@@ -19,7 +20,7 @@ export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacement
       const earlier = conflicting
         .slice(0, index)
         .filter(({ name }) => !replacements.mayOverlap(name, later.name))
-        .filter((peer) => haveCommonNode(peer.nodes, later.nodes, nodes))
+        .filter((peer) => haveCommonNode(peer, later, nodes))
       if (earlier.length === 0) continue
       const shared = [...later.nodes].filter((node) => earlier.some((peer) => peer.nodes.has(node)))
       const where = shared.length === 0 ? 'the same nodes' : `node ${formatList(shared)}`
@@ -28,7 +29,8 @@ export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacement
         `BGPPeer ${later.name} connects to ${endpoint} from ${where}, and so does BGPPeer ${names}; ` +
         `keep one of them, or give them nodeSelectors that share no node; ${replacements.formatRemediation(getNames([later, ...earlier]))}`
       const field = later.address ? 'spec.peerAddress' : 'spec.interface'
-      report.forName('BGPPeer', later.name).error('peersShareAddress', field, message)
+      const reporter = report.forName('BGPPeer', later.name)
+      selectConflictReporter(reporter, { object: later, others: earlier, nodes })('peersShareAddress', field, message)
     }
   }
 }
@@ -54,18 +56,23 @@ export function reportBfdConflicts(
       const others = conflicting.slice(0, index).filter(({ bfdProfile }) => bfdProfile !== later.bfdProfile)
       // Peers with the same port are already reported as an endpoint conflict.
       const onOtherPorts = others.filter(({ port }) => port !== later.port)
-      const earlier = onOtherPorts.find((peer) => haveCommonNode(peer.nodes, later.nodes, nodes))
-      if (earlier) reportBfdConflict(later, earlier, report)
+      const earlier = onOtherPorts.find((peer) => haveCommonNode(peer, later, nodes))
+      if (earlier) reportBfdConflict(later, earlier, { nodes, report })
     }
   }
 }
 
-function reportBfdConflict(later: Peer, earlier: Peer, report: ProblemCollector): void {
+function reportBfdConflict(later: Peer, earlier: Peer, { nodes, report }: Omit<Context, 'replacements'>): void {
   const endpoint = later.address ? formatIp(later.address) : `interface ${truncateName(later.interface ?? '')}`
   const message =
     `BGPPeer ${later.name} and BGPPeer ${earlier.name} share one BFD session with ${endpoint}, and name BFDProfiles ` +
     `${formatList([later.bfdProfile ?? '', earlier.bfdProfile ?? ''])} for it; name one profile in both`
-  report.forName('BGPPeer', later.name).error('conflictingBfdProfiles', 'spec.bfdProfile', message)
+  const reportConflict = selectConflictReporter(report.forName('BGPPeer', later.name), {
+    object: later,
+    others: [earlier],
+    nodes,
+  })
+  reportConflict('conflictingBfdProfiles', 'spec.bfdProfile', message)
 }
 
 /**

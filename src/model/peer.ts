@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Ip } from '../net/ip.ts'
 import type { BfdProfile } from './bfd-profile.ts'
+import type { Selector } from './label-selector.ts'
 
 /**
  * A validated BGPPeer of either API version, with its Secret, BFDProfile and nodes resolved. A null field uses the BGP
@@ -27,6 +28,8 @@ export type Peer = Readonly<{
   connectMs: number | null
   routerId: Ip | null
   nodes: ReadonlySet<string>
+  /** The nodeSelectors, if there are any and no Node is known (see node-overlap.ts). */
+  unresolvedSelectors?: readonly Selector[]
   password: string | null
   bfdProfile: string | null
   /** Settings of the BFDProfile that `bfdProfile` names. */

@@ -229,7 +229,7 @@ export const CONFIGURATION_RULES = [
     [
       'local-pref-nodes',
       'different localPrefs are allowed on disjoint nodes',
-      '!haveCommonNode(a.nodes, b.nodes, nodes)) continue',
+      '!haveCommonNode(a, b, nodes)) continue',
       'false) continue',
     ],
     [

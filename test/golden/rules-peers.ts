@@ -161,7 +161,7 @@ export const PEER_RULES = [
     [
       'same-place-apart',
       'two peers with the same address are allowed on disjoint nodes',
-      '.filter((peer) => haveCommonNode(peer.nodes, later.nodes, nodes))',
+      '.filter((peer) => haveCommonNode(peer, later, nodes))',
       '',
     ],
     [
@@ -181,7 +181,7 @@ export const PEER_RULES = [
     [
       'bfd-profiles-apart',
       'two peers on disjoint nodes may use different BFDProfiles',
-      'const earlier = onOtherPorts.find((peer) => haveCommonNode(peer.nodes, later.nodes, nodes))',
+      'const earlier = onOtherPorts.find((peer) => haveCommonNode(peer, later, nodes))',
       'const [earlier] = onOtherPorts',
     ],
     [

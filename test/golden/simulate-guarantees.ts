@@ -20,7 +20,8 @@ export const SIMULATE_GUARANTEES: Readonly<Record<string, string>> = {
   'node-1': 'if no Node is given, a ready Node node-1 without labels is assumed',
   'configuration-first': 'configuration is applied first, then deletions, then Services',
   'older-first': 'older Services are allocated first, and a missing creationTimestamp is the oldest',
-  'families-given': 'IP families come from ipFamilies, then from clusterIPs, and default to IPv4',
+  'families-given':
+    'IP families come from ipFamilies, then from clusterIPs, and default to IPv4 unless the Service needs others',
   'families-both': 'RequireDualStack gets both families',
   headless: 'a Service with clusterIP None is treated as headless',
   'schema-refuses': 'a violation of the CRD schema or a CEL rule has the code schema',

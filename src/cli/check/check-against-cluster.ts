@@ -21,7 +21,11 @@ export function checkAgainstCluster(
 ): readonly Problem[] {
   const manifestKeys = new Set(files.entries.map(({ ref }) => getObjectRefKey(ref)))
   const others = live.filter((object) => !manifestKeys.has(getObjectKey(object)))
-  const existingProblems = collectProblems({ ...files, entries: [], problems: [] }, options, live)
+  const existingProblems = collectProblems(
+    { ...files, entries: [], problems: [], embeddedAnnotations: [] },
+    { ...options, onMissingFact: () => {} },
+    live,
+  )
   const existingKeys = new Set(existingProblems.map(getProblemKey))
   const caused = collectProblems(files, options, others).filter((problem) => {
     return problem.file !== undefined || !existingKeys.has(getProblemKey(problem))

@@ -18,11 +18,14 @@ import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { loadConfig } from '../../model/load-config.ts'
 import { validateReservationObject } from '../../model/reservation.ts'
 import { isHandledLoadBalancerClass, parseService, type Service } from '../../model/service.ts'
+import { addNamespaceDefaults } from '../api-server-defaults.ts'
 import { applyGlobalServiceAddress, parseGlobalServices } from '../global-service-manifests.ts'
 import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../unrendered-templates.ts'
 import { checkAddressConflicts } from './address-conflicts.ts'
 import { checkDeprecations } from './deprecations.ts'
+import { checkEmbeddedAnnotations } from './embedded-annotations.ts'
 import { checkGlobalServices } from './global-services.ts'
+import { listMissingFacts, resolveIpFamilies } from './missing-facts.ts'
 import { checkAddressRequests } from './unsatisfiable-address-requests.ts'
 
 const RULES: readonly LintRule[] = [
@@ -49,6 +52,8 @@ export type CollectProblemsOptions = Readonly<{
   networks: readonly ClusterNetwork[]
   /** Kinds whose live objects were not read, so that a reference to one must not be reported as dangling. */
   unreadKinds?: readonly string[]
+  /** Called with each fact that the result depends on, but that the objects do not contain. */
+  onMissingFact?(description: string): void
 }>
 
 /**
@@ -62,7 +67,7 @@ export function collectProblems(
 ): readonly Problem[] {
   const objects = [...liveObjects, ...files.entries.flatMap(({ object }) => object ?? [])]
   const unusable = new Set([...findUnusableKinds(files), ...(options.unreadKinds ?? [])])
-  const draft = loadConfig(objects, { namespace: options.namespace })
+  const draft = loadConfig(addNamespaceDefaults(objects), { namespace: options.namespace })
   const parsed = parseServices(objects)
   const globalServices = parseGlobalServices(objects)
   const isHandled = (service: Service) =>
@@ -74,8 +79,11 @@ export function collectProblems(
     .toSorted((a, b) => Number(a.ingress.length === 0) - Number(b.ingress.length === 0) || (a.key < b.key ? -1 : 1))
   const networks = [...options.networks, ...findClusterNetworks(objects)]
   const taken = [...buildExcludedAddresses(draft.model).values()]
-  const subject: LintContext = { draft, objects, services, others, networks, taken, invalidKinds: unusable }
-  const warnings = RULES.flatMap((rule) => [...rule(subject)])
+  const given: LintContext = { draft, objects, services, others, networks, taken, invalidKinds: unusable }
+  const { guessed, ...resolved } = resolveIpFamilies(given, options.networks)
+  const subject = { ...given, ...resolved }
+  for (const fact of listMissingFacts(subject, guessed)) options.onMissingFact?.(fact)
+  const warnings = [...RULES.flatMap((rule) => [...rule(subject)]), ...checkEmbeddedAnnotations(files, subject)]
   const configProblems = draft.problems.filter((problem) => !shouldSuppress(problem, subject))
   const reservations = objects.flatMap((one) =>
     one.kind === RESERVATION_KIND ? validateReservationObject(one, options.namespace) : [],

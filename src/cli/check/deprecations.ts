@@ -4,6 +4,7 @@
 import { buildLintWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { formatFieldPath } from '../../lib/config-problem.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import {
@@ -34,22 +35,27 @@ export function* checkDeprecations(subject: LintContext): Generator<Problem> {
       yield buildLintWarning(object, { field: 'data.config', code: 'legacyConfigMap', message: LEGACY_CONFIG_MESSAGE })
     }
     if (object.kind !== 'Service' || getNestedString(object.spec, 'type') !== 'LoadBalancer') continue
-    const { annotations } = object.metadata
-    for (const { field, key, message } of findUnknownAnnotations(object.metadata)) {
-      yield buildLintWarning(object, {
-        field: formatFieldPath(['metadata', field, key]),
-        code: 'unknownAnnotation',
-        message,
-      })
-    }
-    for (const key of Object.keys(annotations).filter(isDeprecatedAnnotation)) {
-      const current = ANNOTATION_PREFIX + key.slice(LEGACY_ANNOTATION_PREFIX.length)
-      const hint = Object.hasOwn(annotations, current)
-        ? `remove it, because ${current} is also set and takes precedence`
-        : `use ${current} instead`
-      const message = `annotation ${quoteUserString(key)} is deprecated; ${hint}`
-      const field = formatFieldPath(['metadata', 'annotations', key])
-      yield buildLintWarning(object, { field, code: 'deprecatedAnnotation', message })
-    }
+    yield* checkServiceAnnotations(object)
+  }
+}
+
+/** Yields warnings for the deprecated and unknown annotations of a Service. */
+export function* checkServiceAnnotations(object: KubeObject): Generator<Problem> {
+  const { annotations } = object.metadata
+  for (const { field, key, message } of findUnknownAnnotations(object.metadata)) {
+    yield buildLintWarning(object, {
+      field: formatFieldPath(['metadata', field, key]),
+      code: 'unknownAnnotation',
+      message,
+    })
+  }
+  for (const key of Object.keys(annotations).filter(isDeprecatedAnnotation)) {
+    const current = ANNOTATION_PREFIX + key.slice(LEGACY_ANNOTATION_PREFIX.length)
+    const hint = Object.hasOwn(annotations, current)
+      ? `remove it, because ${current} is also set and takes precedence`
+      : `use ${current} instead`
+    const message = `annotation ${quoteUserString(key)} is deprecated; ${hint}`
+    const field = formatFieldPath(['metadata', 'annotations', key])
+    yield buildLintWarning(object, { field, code: 'deprecatedAnnotation', message })
   }
 }

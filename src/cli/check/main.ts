@@ -35,7 +35,7 @@ export type CheckOptions = Readonly<{
   stdinName?: string
 }>
 
-/** `notChecked` lists what the comparison with a cluster had to leave out. */
+/** `notChecked` lists what depends on facts that neither the files nor the readable objects of a cluster contain. */
 type CheckOutput = CommandOutput & Readonly<{ notChecked: readonly string[] }>
 
 export type CheckCommandOptions = CheckOptions & Readonly<{ cluster?: boolean }>
@@ -77,9 +77,11 @@ export async function runCheck(
   })
   const unreadKinds = live ? ['Secret', ...live.unreadKinds.keys()] : []
   const clusters = live ? [files] : groupFilesByCluster(files)
+  const missingFacts = new Set<string>()
+  const onMissingFact = (fact: string): void => void missingFacts.add(fact)
   const found = clusters
     .flatMap((cluster) => {
-      const collectOptions = { namespace, classes, networks, unreadKinds }
+      const collectOptions = { namespace, classes, networks, unreadKinds, onMissingFact }
       if (liveModule && live)
         return liveModule.checkAgainstCluster(mergeManifestFiles(cluster), live.objects, collectOptions)
       const problems = collectProblems(mergeManifestFiles(cluster), collectOptions)
@@ -102,7 +104,7 @@ export async function runCheck(
   })
   const { errors, warnings } = countBySeverity(problems)
   const status = errors > 0 || (options.strict && warnings > 0) ? EXIT_CODE.problemsFound : EXIT_CODE.ok
-  return { text, status, notChecked: live ? listOmissions(all, live) : [] }
+  return { text, status, notChecked: [...(live ? listOmissions(all, live) : []), ...missingFacts] }
 }
 
 function listOmissions({ entries }: ManifestObjects, { unreadKinds }: LiveObjects): readonly string[] {

@@ -5,6 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { runCommandLine } from '../../../test/framework/fake/cli-command-line.ts'
+import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import {
   formatAssignedServiceYaml,
   formatBgpAdYaml,
@@ -16,6 +18,7 @@ import {
   formatServiceYaml,
 } from '../../../test/golden/manifest-builders.ts'
 import { parseSimulateArgs } from '../../../test/golden/run-simulate.ts'
+import { SERVICES } from '../../kube/api-resources.ts'
 import { runSimulate } from '../simulate/main.ts'
 import { runCheck } from './main.ts'
 
@@ -130,7 +133,7 @@ const CHECK_CASES: readonly CheckCase[] = [
   },
   {
     name: 'rejects peers that share a given Node',
-    text: twoPeers(select('rack: a'), select('zone: b')) + formatNodeYaml('n', 'rack: a, zone: b'),
+    text: twoPeers(select('rack: a'), select('zone: b')) + formatNodeYaml('n1', 'rack: a, zone: b'),
     expected: ['error peersShareAddress'],
   },
   {
@@ -232,6 +235,14 @@ for (const { name, text, serviceNetwork = [], expected, message = /^/, notChecke
     assert.match(result.notChecked.join('\n'), notChecked)
   })
 }
+
+test("explain names the annotation to write instead of another load balancer's", async () => {
+  const context = createDiagnosedCluster()
+  const metadata = { annotations: { 'lbipam.cilium.io/ips': '192.0.2.15' } }
+  context.cluster.api.patch(SERVICES, { namespace: 'default', name: 'web' }, { metadata })
+  await runCommandLine(context, ['explain', 'svc/web', '-o', 'json'])
+  assert.match(context.stdout, /write metallb\.io\/loadBalancerIPs: 192\.0\.2\.15/)
+})
 
 type SimulateCase = Readonly<{
   name: string

@@ -4,7 +4,7 @@
  * isolation against an empty allocation table, so any error found here would persist even if addresses were freed.
  */
 
-import { buildLintWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
+import { buildLintWarning, type LintContext } from '../../diagnostics/lint/lint-context.ts'
 import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
 import type { AllocationError } from '../../ipam/allocation-error.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
@@ -18,9 +18,9 @@ import type { Problem } from '../../lib/config-problem.ts'
 import { formatFieldPath } from '../../lib/config-problem.ts'
 import { buildObjectKey, getObjectKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet-annotations.ts'
+import { findForeignAddressRequest } from '../../model/foreign-address-annotations.ts'
 import { formatList, quoteUserString } from '../../model/message-format.ts'
 import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
-import type { IPAddressPoolSpec } from '../../model/resources.generated.ts'
 import type { Service } from '../../model/service.ts'
 import {
   ANNOTATION_PREFIX,
@@ -28,6 +28,7 @@ import {
   type ServiceAnnotationName,
 } from '../../model/service-annotations.ts'
 import { formatIp } from '../../net/ip.ts'
+import { listNamespacesWithUnknownLabels, NAMESPACE_DEPENDENT_ERROR_CODES } from '../api-server-defaults.ts'
 
 /**
  * Yields warnings for unsatisfiable address requests, in Service order. If two Services request or hold the same
@@ -46,6 +47,11 @@ export function* checkAddressRequests(subject: LintContext): Generator<Problem> 
     if (error && !isUncertain(error, service) && !isReportedOnOtherObject(error, service)) {
       const { code, message } = error
       yield buildLintWarning(object, { field: findErrorField(service, code), code, message })
+    }
+    const foreign = findForeignAddressRequest(service, subject.draft.model.poolIndex)
+    if (foreign) {
+      const field = formatFieldPath(['metadata', 'annotations', foreign.key])
+      yield buildLintWarning(object, { field, code: 'foreignAddressAnnotation', message: foreign.message })
     }
     const request = parseAllocationRequest(service, allocations ?? undefined)
     const requestedIps = error ? listUnallocatedReservation(request, error) : listRequestedIps(request, allocations)
@@ -79,7 +85,7 @@ function arePoolsKnown({ draft, invalidKinds }: LintContext): boolean {
  * Returns the allocation error for the Service, or null if it can get an address. Without an allocation table, only
  * requests that are invalid in every cluster fail.
  */
-function findAllocationError(service: Service, allocations: AllocationTable | null): AllocationError | null {
+export function findAllocationError(service: Service, allocations: AllocationTable | null): AllocationError | null {
   if (!allocations) {
     const { requested } = parseAllocationRequest(service)
     return requested.ok ? null : requested.error
@@ -94,17 +100,11 @@ function findAllocationError(service: Service, allocations: AllocationTable | nu
  * in the manifests.
  */
 function createUncertaintyCheck(subject: LintContext): (error: AllocationError, service: Service) => boolean {
-  const known = new Set(subject.objects.filter(({ kind }) => kind === 'Namespace').map(({ metadata }) => metadata.name))
-  const hasNamespaceSelectors = listMetallbObjects(subject, 'IPAddressPool').some(({ spec }) => {
-    const { serviceAllocation } = (spec ?? {}) as Partial<IPAddressPoolSpec>
-    return (serviceAllocation?.namespaceSelectors ?? []).length > 0
-  })
+  const unknownNamespaces = listNamespacesWithUnknownLabels(subject.objects)
   const hasReservations = subject.objects.some(({ kind }) => kind === RESERVATION_KIND)
   return ({ code }, { namespace }) => {
     if (code === 'unknownReservation') return !hasReservations
-    return (
-      hasNamespaceSelectors && !known.has(namespace) && (code === 'noAvailablePool' || code === 'poolNotForService')
-    )
+    return unknownNamespaces.has(namespace) && NAMESPACE_DEPENDENT_ERROR_CODES.has(code)
   }
 }
 
@@ -120,7 +120,7 @@ function isReportedOnOtherObject({ code }: AllocationError, { annotations }: Ser
 }
 
 /** Returns the path of the Service field that contains the address request that cannot be satisfied. */
-function findErrorField(service: Service, code: AllocationError['code']): string {
+export function findErrorField(service: Service, code: AllocationError['code']): string {
   switch (code) {
     case 'unknownFamily':
       return 'spec.clusterIP'

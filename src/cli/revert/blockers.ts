@@ -14,7 +14,8 @@ import { parseDuration } from '../../model/duration.ts'
 import { type LoadedConfig, loadConfig } from '../../model/load-config.ts'
 import { hasLocalPrefConflict } from '../../model/local-pref-conflicts.ts'
 import { formatList, getNames } from '../../model/message-format.ts'
-import { areAllNodesExcludedControlPlane, haveCommonNode } from '../../model/node.ts'
+import { areAllNodesExcludedControlPlane } from '../../model/node.ts'
+import { haveCommonNode } from '../../model/node-overlap.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { Pool } from '../../model/pool.ts'
 import { formatIp } from '../../net/ip.ts'
@@ -108,7 +109,7 @@ function* checkFrrPeers({ config, target }: RuleInput): Generator<string> {
   for (const [index, later] of peers.entries()) {
     const conflict = peers
       .slice(0, index)
-      .filter((earlier) => !isPerNode || haveCommonNode(earlier.nodes, later.nodes, nodes))
+      .filter((earlier) => !isPerNode || haveCommonNode(earlier, later, nodes))
       .flatMap((earlier) => describeFrrConflict(earlier, later))
       .at(0)
     const scope = isPerNode ? 'on the same node' : 'even on different nodes'
@@ -150,7 +151,7 @@ function* checkOldLocalPrefRule({ config, target }: RuleInput): Generator<string
       const sharesLength =
         earlier.aggregationLength === later.aggregationLength ||
         earlier.aggregationLengthV6 === later.aggregationLengthV6
-      if (!sharesLength || !haveCommonNode(earlier.nodes, later.nodes, config.model.nodes)) return false
+      if (!sharesLength || !haveCommonNode(earlier, later, config.model.nodes)) return false
       const { aggregationLength, aggregationLengthV6 } = earlier
       const aligned = { ...later, aggregationLength, aggregationLengthV6 }
       const shared = pools.filter((pool) => earlierPools.includes(pool))

@@ -4,8 +4,9 @@
  * controller, one allocator is used for all steps. Each step passes it the current Services and reconciles all of them.
  */
 
+import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
 import type { AllocationError } from '../../ipam/allocation-error.ts'
-import type { AllocationTable, PoolCounters } from '../../ipam/allocation-table.ts'
+import { AllocationTable, type PoolCounters } from '../../ipam/allocation-table.ts'
 import { Allocator, type AllocatorServiceEntry } from '../../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION, copyServiceWithAddresses } from '../../ipam/converge-service.ts'
 import { buildExcludedAddresses, type NodeNetwork } from '../../ipam/infrastructure-addresses.ts'
@@ -18,7 +19,8 @@ import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import { isHandledLoadBalancerClass, type Service, selectOtherClassAddressesToAnnounce } from '../../model/service.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
-import type { SimulatedCluster } from './cluster.ts'
+import { chooseIpFamilies, listPossibleFamilies } from '../api-server-defaults.ts'
+import { listGivenObjects, type SimulatedCluster } from './cluster.ts'
 
 /**
  * The simulated allocation result for one Service. `service` carries the addresses that its status would contain after
@@ -103,6 +105,7 @@ export class AllocationSimulator {
     { model, blockingError }: Readonly<{ model: ConfigModel | null; blockingError: string }>,
   ): SimulatedServicesByKey {
     const services = this.#carryOverAddresses(cluster)
+    if (model) resolveIpFamilies(services.values(), cluster, model)
     this.#allocator.retention.advance(++this.#nowMs)
     this.#syncServices(services.values(), cluster)
     this.#syncReservations(cluster)
@@ -199,6 +202,25 @@ export class AllocationSimulator {
     this.#foreign = keys
     for (const service of foreign) this.#allocator.onForeignService(service)
   }
+}
+
+/** Gives the Services whose manifests leave the IP families open those that their requests and the pools allow. */
+function resolveIpFamilies(
+  services: Iterable<ExistingService>,
+  cluster: SimulatedCluster,
+  { pools }: ConfigModel,
+): void {
+  const emptyTable = new AllocationTable(pools)
+  loadAndLintReservations(emptyTable, listGivenObjects(cluster))
+  // Trying an allocation costs time, and without an IPv6 pool it cannot lead to another choice.
+  const table = hasIpv6Pool(pools) ? emptyTable : null
+  for (const one of services)
+    one.service = chooseIpFamilies(one.service, listPossibleFamilies(one.service, one.object), table)
+}
+
+/** Returns whether any of the pools has IPv6 addresses. */
+export function hasIpv6Pool(pools: ConfigModel['pools']): boolean {
+  return pools.some(({ blocks }) => blocks.some(({ range }) => range.family === 'ipv6'))
 }
 
 function getAssignedAddresses({ ingress, annotations }: Service): Parameters<typeof copyServiceWithAddresses>[1] {

@@ -8,10 +8,16 @@ import { formatCidr } from '../../net/prefix.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
 import { groupEquivalentBgpNodes } from '../../plan/equivalent-bgp-nodes.ts'
 import { planL2ForAllNodes } from '../../plan/l2.ts'
+import {
+  checkAnyNodeAnnounces,
+  checkServiceHasAdvertisement,
+  getNotAnnouncedReport,
+  type NotAnnouncedStatus,
+} from '../../plan/not-announced-reason.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import type { SkipReason } from '../../plan/skip-reason.ts'
 import type { SimulatedService } from './allocation.ts'
-import { listClusterObjects, type SimulatedCluster } from './cluster.ts'
+import { hasNodes, listGivenObjects, type SimulatedCluster } from './cluster.ts'
 
 export type L2AnnouncementRow = Readonly<{ ip: string; node: string; interfaces: readonly string[] | 'all' }>
 
@@ -49,6 +55,7 @@ type SpeakerContext = Readonly<{ state: ClusterState | null; speakers: readonly 
 export class AnnouncementSimulator {
   readonly #state: ClusterState | null
   readonly #speakers: readonly string[]
+  readonly #hasNodes: boolean
   readonly #groups: readonly (readonly string[])[]
   readonly #endpoints: ReadonlyMap<string, readonly Endpoint[]>
   /** Merged BGP routes of the simulation for prefixes that several Services originate, keyed by `node peer prefix`. */
@@ -64,6 +71,7 @@ export class AnnouncementSimulator {
     this.#groups = state ? groupEquivalentBgpNodes(state) : []
     this.#endpoints = groupEndpointsByService(cluster)
     this.#state = state
+    this.#hasNodes = hasNodes(cluster)
     this.#sharedPrefixes = this.#mergeSharedRoutes(services.filter(isAnnounced))
   }
 
@@ -93,17 +101,38 @@ export class AnnouncementSimulator {
     return { l2: l2.toSorted((a, b) => compareStrings(a.ip, b.ip)), bgp, notAnnounced }
   }
 
+  /** Returns whether the manifests contain an EndpointSlice of the Service. In a cluster, even an idle one has one. */
+  hasEndpointSlice({ service }: SimulatedService): boolean {
+    return this.#endpoints.has(service.key)
+  }
+
+  /** Returns whether the Service has an address from a pool with an advertisement, whichever nodes that selects. */
+  hasAdvertisement(assigned: SimulatedService): boolean {
+    const { l2ByPool, bgpByPool } = this.#state?.model ?? {}
+    return isAnnounced(assigned) && [l2ByPool, bgpByPool].some((byPool) => byPool?.get(assigned.pool ?? '')?.length)
+  }
+
   /**
-   * Returns true if the announcing node cannot be determined only because the manifests contain no EndpointSlices, as
-   * is usual in a repository. That is the case if the Service would be announced given an endpoint on every node.
+   * Returns why no node announces a Service, as a cluster would report it, or the kind of object without which that is
+   * unknown. Returns null if there is no configuration, or if only the fleet controller's decision is missing.
    */
-  isAnnouncerUnknown(assigned: SimulatedService): boolean {
-    const state = this.#state
-    if (!state || this.#endpoints.size > 0 || !isAnnounced(assigned)) return false
+  explainNotAnnounced(assigned: SimulatedService): NotAnnouncedStatus | 'Nodes' | 'EndpointSlices' | null {
+    const clusterState = this.#state
+    if (!clusterState) return null
     const service = assigned.announced ?? assigned.service
-    const endpointsOnAllNodes = this.#speakers.map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
-    if (planL2ForAllNodes(service, endpointsOnAllNodes, state).announcer) return true
-    return this.#speakers.some((node) => planBgp(service, endpointsOnAllNodes, { clusterState: state, node }).announce)
+    const isKnown = this.hasEndpointSlice(assigned)
+    // A reason that remains with an endpoint on every node does not depend on the absent EndpointSlices.
+    const endpoints = isKnown
+      ? this.#getEndpoints(assigned)
+      : [...clusterState.model.nodes.keys()].map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
+    const status =
+      checkServiceHasAdvertisement(service, clusterState) ?? checkAnyNodeAnnounces(service, endpoints, clusterState)
+    if (!status) return isKnown ? null : 'EndpointSlices'
+    if (!this.#hasNodes && this.hasAdvertisement(assigned) && endpoints.some(({ canServe }) => canServe)) return 'Nodes'
+    if (status.reason === 'announceFailed') return status
+    // A speaker's report also says whether a node without a running speaker would announce the Service.
+    const reporter = { clusterState, node: '', interfaces: new Set<string>(), arpInterfaces: [] }
+    return getNotAnnouncedReport(service, endpoints, reporter) ?? status
   }
 
   /**
@@ -187,7 +216,7 @@ function isAnnounced({ announced, service, ips }: SimulatedService): boolean {
 
 function groupEndpointsByService(cluster: SimulatedCluster): ReadonlyMap<string, readonly Endpoint[]> {
   const all = new Map<string, Endpoint[]>()
-  for (const object of listClusterObjects(cluster)) {
+  for (const object of listGivenObjects(cluster)) {
     const slice = object.kind === 'EndpointSlice' ? parseEndpointSlice(object) : null
     if (!slice) continue
     const known = all.get(slice.service)

@@ -9,6 +9,7 @@ import { getObjectRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/ku
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
 import { parseService, type Service } from '../../model/service.ts'
+import { addNamespaceDefaults } from '../api-server-defaults.ts'
 import { applyGlobalServiceAddress, type ParsedGlobalServices } from '../global-service-manifests.ts'
 
 /**
@@ -136,10 +137,23 @@ const DEFAULT_NODE: KubeObject = {
   metadata: { name: 'node-1', namespace: '', labels: {}, annotations: {} },
 }
 
-/** Returns all objects of the simulated cluster. If there are no Nodes, adds a ready Node without labels. */
-export function listClusterObjects({ objects }: SimulatedCluster): readonly KubeObject[] {
-  const all = Array.from(objects.values(), ({ object }) => object)
-  return all.some(({ kind }) => kind === 'Node') ? all : [...all, DEFAULT_NODE]
+/** Returns the objects that the manifests define. */
+export function listGivenObjects({ objects }: SimulatedCluster): readonly KubeObject[] {
+  return Array.from(objects.values(), ({ object }) => object)
+}
+
+/** Returns whether the manifests define a Node. */
+export function hasNodes({ objects }: SimulatedCluster): boolean {
+  return objects.values().some(({ object }) => object.kind === 'Node')
+}
+
+/**
+ * Returns all objects of the simulated cluster, including the Namespaces of its Services. If there are no Nodes, adds a
+ * ready Node without labels.
+ */
+export function listClusterObjects(cluster: SimulatedCluster): readonly KubeObject[] {
+  const all = addNamespaceDefaults(listGivenObjects(cluster))
+  return hasNodes(cluster) ? all : [...all, DEFAULT_NODE]
 }
 
 /** Adds the source file, line and column to a problem of an object in the simulated cluster. */

@@ -18,6 +18,7 @@ export function* renderSimulationJson({
   before,
   pools,
   ignored,
+  assumptions,
 }: SimulationResult): Generator<string> {
   yield `{"problems":`
   yield* streamArray(problems, problemToJson)
@@ -31,7 +32,9 @@ export function* renderSimulationJson({
   yield `,\n"changes":`
   yield* streamArray(diffSnapshots(before, snapshot), (change) => change)
   const counted = [...ignored].toSorted(([a], [b]) => (a < b ? -1 : 1))
-  yield `,\n"ignored":${JSON.stringify(Object.fromEntries(counted))}}\n`
+  yield `,\n"ignored":${JSON.stringify(Object.fromEntries(counted))},\n"assumptions":`
+  yield* streamArray(assumptions, (assumption) => assumption)
+  yield '}\n'
 }
 
 /**

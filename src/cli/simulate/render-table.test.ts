@@ -72,9 +72,8 @@ test('simulate -o table shows the announcing node as unknown without EndpointSli
   const unknown = 'unknown (no EndpointSlices in these files)'
   assert.deepEqual(await announced(formatL2AdYaml()), unknown)
   assert.deepEqual(await announced(formatBgpAdYaml(), formatPeerYaml()), unknown)
-  const notAnnounced = 'not announced: bgp notOwner, layer2 notOwner'
-  assert.deepEqual(await announced(), notAnnounced)
-  assert.deepEqual(await announced(formatL2AdYaml(), formatEndpointSliceYaml('other', 'node-1')), notAnnounced)
+  assert.match((await announced()) ?? '', /^not announced: noMatchingAdvertisement: /)
+  assert.deepEqual(await announced(formatL2AdYaml(), formatEndpointSliceYaml('other', 'node-1')), unknown)
 })
 
 test('simulate -o table shows the address that a GlobalService assigns, and Layer 2 announcement after its deletion', async () => {

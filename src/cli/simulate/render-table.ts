@@ -17,7 +17,7 @@ const MAX_NODES_PER_CELL = 3
 
 /** Yields the simulation result as human-readable tables, one section at a time. */
 export function* renderSimulationTable(result: SimulationResult): Generator<string> {
-  const { problems, held, snapshot, before, pools, ignored } = result
+  const { problems, held, snapshot, before, pools, ignored, assumptions } = result
   if (before)
     yield formatTableSection(
       'CHANGES',
@@ -37,6 +37,8 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
     formatPoolUsage(count.assignedIPv6, count.availableIPv6),
   ])
   yield formatTableSection('POOLS', ['POOL', 'IPV4 IN USE', 'IPV6 IN USE'], poolRows)
+  if (assumptions.length > 0)
+    yield `ASSUMPTIONS\n${assumptions.map(({ message }) => `  ${sanitizeForTerminal(message)}\n`).join('')}\n`
   const others = [...ignored].map(([kind, count]) => `${count} ${kind}`)
   if (others.length > 0) yield `Ignored objects: ${sanitizeForTerminal(others.toSorted().join(', '))}.\n`
 }
@@ -96,7 +98,7 @@ function describeGlobalAddress({ service, ips }: SimulatedService): readonly str
 }
 
 function describeAnnouncements(assigned: SimulatedService, announcements: AnnouncementSimulator): string[] {
-  const { l2, bgp, notAnnounced } = announcements.getAnnouncements(assigned)
+  const { l2, bgp } = announcements.getAnnouncements(assigned)
   const owners = new Map(l2.map((row) => [row.node, row.interfaces]))
   const l2Lines = [...owners].map(([node, names]) => {
     return `layer 2: ${node}${names === 'all' ? '' : ` on ${names.join(', ')}`}`
@@ -104,10 +106,9 @@ function describeAnnouncements(assigned: SimulatedService, announcements: Announ
   const routes = bgp.length === 0 ? [] : [`bgp: ${formatRoutes(bgp)}`]
   const announcementLines = [...l2Lines, ...routes]
   if (announcementLines.length > 0) return announcementLines
-  if (announcements.isAnnouncerUnknown(assigned)) return ['unknown (no EndpointSlices in these files)']
-  return [
-    `not announced: ${[...new Set(notAnnounced.map(({ protocol, reason }) => `${protocol} ${reason}`))].join(', ')}`,
-  ]
+  const cause = announcements.explainNotAnnounced(assigned)
+  if (typeof cause === 'string') return [`unknown (no ${cause} in these files)`]
+  return [cause ? `not announced: ${cause.reason}: ${cause.message}` : 'not announced']
 }
 
 function formatRoutes(rows: readonly BgpRouteRow[]): string {

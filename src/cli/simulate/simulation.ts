@@ -19,12 +19,14 @@ import { CEL_VALIDATED_CODES, EXCLUDE_FROM_LB_WARNING_CODES } from '../../model/
 import { formatCidr } from '../../net/prefix.ts'
 import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
+import { listNamespacesWithUnknownLabels, NAMESPACE_DEPENDENT_ERROR_CODES } from '../api-server-defaults.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { parseGlobalServices } from '../global-service-manifests.ts'
 import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../unrendered-templates.ts'
 import { AllocationSimulator, type SimulatedService, type SimulatedServicesByKey } from './allocation.ts'
 import { AnnouncementSimulator } from './announcements.ts'
 import type { ObjectDeletion, SimulateArguments } from './arguments.ts'
+import { type Assumption, listAssumptions } from './assumptions.ts'
 import {
   addProblemSourcePosition,
   applyGlobalServiceAddresses,
@@ -32,6 +34,7 @@ import {
   EMPTY_CLUSTER,
   listClusterObjects,
   listConfigErrors,
+  listGivenObjects,
   listInvalidObjects,
   listNodeNames,
   removeObjects,
@@ -67,6 +70,7 @@ export type SimulationResult = Readonly<{
   before: StepSnapshot | null
   pools: readonly PoolCounters[]
   ignored: ReadonlyMap<string, number>
+  assumptions: readonly Assumption[]
 }>
 
 /**
@@ -122,6 +126,15 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     before,
     pools: allocator.getPoolCounters(),
     ignored: cluster.ignored,
+    assumptions: listAssumptions({
+      cluster,
+      model: activeConfig.model,
+      services: [...snapshot.services.values()],
+      announcements: snapshot.announcements,
+      problems,
+      manifests: steps.map(({ objects }) => objects),
+      settings,
+    }),
   }
 }
 
@@ -149,8 +162,12 @@ function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings 
     .filter(({ service }) => service.type === 'LoadBalancer')
     .toSorted((a, b) => compareNamespacedNames(a.service, b.service))
   const skippedPoolMessage = describeSkippedPool(cluster)
+  const unknownNamespaces = listNamespacesWithUnknownLabels(listGivenObjects(cluster))
   const services = new Map(
-    sorted.map((assigned) => [assigned.service.key, addSkippedPoolHint(assigned, skippedPoolMessage)]),
+    sorted.map((assigned) => [
+      assigned.service.key,
+      addNamespaceHint(addSkippedPoolHint(assigned, skippedPoolMessage), unknownNamespaces),
+    ]),
   )
   const nodes = model ? [...model.nodes.keys()] : listNodeNames(cluster)
   const { speakers: speakerNodes, interfaces } = settings
@@ -192,6 +209,14 @@ function addSkippedPoolHint(assigned: SimulatedService, skippedPoolMessage: stri
   if (!error || skippedPoolMessage === null || !MISSING_POOL_CODES.has(error.code)) return assigned
   const message = error.code === 'noPools' ? skippedPoolMessage : `${error.message}; ${skippedPoolMessage}`
   return { ...assigned, error: { ...error, message } }
+}
+
+function addNamespaceHint(assigned: SimulatedService, unknownNamespaces: ReadonlySet<string>): SimulatedService {
+  const { error, service } = assigned
+  if (!error || !unknownNamespaces.has(service.namespace) || !NAMESPACE_DEPENDENT_ERROR_CODES.has(error.code))
+    return assigned
+  const condition = `unless Namespace ${service.namespace}, which is not in these files, has labels that a pool selects`
+  return { ...assigned, error: { ...error, message: `${condition}: ${error.message}` } }
 }
 
 type Named = Readonly<{ namespace: string; name: string }>

@@ -30,6 +30,7 @@ import {
   isFleetManaged,
   parseFleetRouteRankAnnotation,
 } from '../../model/fleet-annotations.ts'
+import { findForeignAddressRequest } from '../../model/foreign-address-annotations.ts'
 import { formatList } from '../../model/message-format.ts'
 import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
 import type { Service } from '../../model/service.ts'
@@ -108,7 +109,7 @@ export async function explainService(
     code: row.code,
     since: row.since,
     steps: [
-      buildRequestStep(service),
+      buildRequestStep(service, model),
       ...networkSteps,
       ...(isFleetManaged(service) ? [buildClustersStep(service, model, shared?.[0])] : []),
       ...(table ? listClaimSteps(service, table) : []),
@@ -215,7 +216,7 @@ function formatSummary({ state, addresses, pool, message, announcers, check, cod
   }
 }
 
-function buildRequestStep(service: Service): ExplainStep {
+function buildRequestStep(service: Service, model: ConfigModel | null): ExplainStep {
   const { loadBalancerClass, loadBalancerIp, externalIps } = service
   const requested = (['loadBalancerIPs', 'address-pool', 'allow-shared-ip'] as const).flatMap((name) => {
     const value = getAnnotation(service, name)
@@ -229,6 +230,7 @@ function buildRequestStep(service: Service): ExplainStep {
       key in service.annotations ? `${key}: ${service.annotations[key]}` : [],
     ),
   ]
+  const foreign = model && findForeignAddressRequest(service, model.poolIndex)
   const facts = [
     buildFact(
       true,
@@ -244,6 +246,7 @@ function buildRequestStep(service: Service): ExplainStep {
       ...buildFact(false, message),
       restates: 'unknownAnnotation',
     })),
+    ...(foreign ? [buildFact(false, foreign.message)] : []),
   ]
   return { title: 'Request', facts }
 }

@@ -5,7 +5,7 @@ import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { BgpAdvertisement } from '../../model/advertisement.ts'
 import { formatList } from '../../model/message-format.ts'
-import { haveCommonNode } from '../../model/node.ts'
+import { haveCommonNode } from '../../model/node-overlap.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
 import { lintIneffectiveRestrictions } from './ineffective-restrictions.ts'
@@ -75,9 +75,10 @@ function selectsNoNode({ nodes }: Peer | BgpAdvertisement, { draft: { model } }:
   return model.nodes.size > 0 && nodes.size === 0
 }
 
-function findReachedPeers({ peers, nodes }: BgpAdvertisement, { draft: { model } }: LintContext): readonly Peer[] {
+function findReachedPeers(advertisement: BgpAdvertisement, { draft: { model } }: LintContext): readonly Peer[] {
+  const { peers } = advertisement
   const named = model.peers.filter(({ name }) => peers.size === 0 || peers.has(name))
-  return named.filter((peer) => haveCommonNode(peer.nodes, nodes, model.nodes))
+  return named.filter((peer) => haveCommonNode(peer, advertisement, model.nodes))
 }
 
 /**

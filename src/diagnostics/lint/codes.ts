@@ -21,6 +21,7 @@ export const LINT_CODES = [
   'needsBgp',
   'deprecatedAnnotation',
   'unknownAnnotation',
+  'foreignAddressAnnotation',
   'deprecatedVersion',
   'legacyConfigMap',
   'duplicateAddressRequest',

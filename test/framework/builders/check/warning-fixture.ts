@@ -17,6 +17,7 @@ export type LoadedManifests = Readonly<{
   entries: readonly Readonly<{ key: string; ref: Problem['object']; object: KubeObject | null }>[]
   problems: readonly Problem[]
   ignored: ReadonlyMap<string, number>
+  embeddedAnnotations: readonly never[]
   locate(problem: Problem): Problem
   getLine(file: string, line: number): string | undefined
 }>
@@ -33,7 +34,14 @@ export const DEFAULT_CHECK_OPTIONS: Options = { namespace: NAMESPACE, classes: [
 /** Wraps objects as if they had been loaded from files, without source positions. */
 export function toLoadedManifests(objects: readonly KubeObject[]): LoadedManifests {
   const entries = objects.map((object) => ({ key: getObjectKey(object), ref: toObjectRef(object), object }))
-  return { entries, problems: [], ignored: new Map(), locate: (problem) => problem, getLine: () => undefined }
+  return {
+    entries,
+    problems: [],
+    ignored: new Map(),
+    embeddedAnnotations: [],
+    locate: (problem) => problem,
+    getLine: () => undefined,
+  }
 }
 
 /** Builds a Pod or Service network as it would be parsed from the command-line flags. */

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Supplies what an API server would add to manifests, for `check` and `simulate`: Namespace labels and IP families. */
+import type { AllocationErrorCode } from '../ipam/allocation-error.ts'
+import { parseAllocationRequest } from '../ipam/allocation-request.ts'
+import type { AllocationTable } from '../ipam/allocation-table.ts'
+import { convergeService } from '../ipam/converge-service.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { getNestedList, getNestedString } from '../lib/unstructured.ts'
+import type { Service } from '../model/service.ts'
+import { getOtherFamily, type IpFamily, parseIp } from '../net/ip.ts'
+
+type Families = readonly IpFamily[]
+
+/** The allocation errors that other labels on the Service's Namespace could prevent. */
+export const NAMESPACE_DEPENDENT_ERROR_CODES: ReadonlySet<AllocationErrorCode> = new Set([
+  'noAvailablePool',
+  'poolNotForService',
+  'poolLacksFamily',
+  'poolExhausted',
+  'autoAssignOff',
+] as const)
+
+const NAMESPACE_NAME_LABEL = 'kubernetes.io/metadata.name'
+
+/**
+ * Returns the objects with the name label that the API server sets on every Namespace. The namespace of a Service is
+ * added if it is absent, because that label is known even then.
+ */
+export function addNamespaceDefaults(objects: readonly KubeObject[]): readonly KubeObject[] {
+  const absent = listAbsentNamespaces(objects).map((name): KubeObject => {
+    return { apiVersion: 'v1', kind: 'Namespace', metadata: { name, namespace: '', labels: {}, annotations: {} } }
+  })
+  return [...objects, ...absent].map((object) => {
+    if (object.kind !== 'Namespace') return object
+    const { metadata } = object
+    return {
+      ...object,
+      metadata: { ...metadata, labels: { ...metadata.labels, [NAMESPACE_NAME_LABEL]: metadata.name } },
+    }
+  })
+}
+
+/** Returns the namespaces of Services whose labels a pool's namespaceSelectors need, but which are not in `objects`. */
+export function listNamespacesWithUnknownLabels(objects: readonly KubeObject[]): ReadonlySet<string> {
+  const hasSelectors = objects.some(
+    ({ kind, spec }) =>
+      kind === 'IPAddressPool' && getNestedList(spec, 'serviceAllocation', 'namespaceSelectors').length > 0,
+  )
+  return new Set(hasSelectors ? listAbsentNamespaces(objects) : [])
+}
+
+function listAbsentNamespaces(objects: readonly KubeObject[]): readonly string[] {
+  const given = new Set(objects.flatMap(({ kind, metadata }) => (kind === 'Namespace' ? metadata.name : [])))
+  const used = objects.filter(
+    ({ kind, spec }) => kind === 'Service' && getNestedString(spec, 'type') === 'LoadBalancer',
+  )
+  return [...new Set(used.map(({ metadata }) => metadata.namespace)).difference(given)].toSorted()
+}
+
+/**
+ * Returns the lists of IP families that the API server may give a Service, depending on the cluster. The first is the
+ * one that `parseService` assumes. `clusterFamilies` are those of the cluster with the primary one first, or empty.
+ */
+export function listPossibleFamilies(
+  service: Service,
+  { spec }: KubeObject,
+  clusterFamilies: Families = [],
+): readonly Families[] {
+  const { ipFamilyPolicy, ipFamilies, headless } = service
+  const hasClusterIp = getNestedString(spec, 'clusterIP') !== '' || getNestedList(spec, 'clusterIPs').length > 0
+  if (headless || hasClusterIp || ipFamilies.length > 1 || ipFamilyPolicy === 'RequireDualStack')
+    return [service.clusterFamilies]
+  const primary = ipFamilies[0] ?? clusterFamilies[0]
+  const single: readonly Families[] = primary ? [[primary]] : [['ipv4'], ['ipv6']]
+  if (ipFamilyPolicy === 'SingleStack' || clusterFamilies.length === 1) return single
+  const dual: Families = [primary ?? 'ipv4', getOtherFamily(primary ?? 'ipv4')]
+  return clusterFamilies.length > 1 ? [dual] : single.toSpliced(1, 0, dual)
+}
+
+/**
+ * Returns the Service with the first of the `possible` IP families that fits the addresses that it requests or holds,
+ * or else with which it gets an address from `table`. Returns the same object if its families stay as they are.
+ */
+export function chooseIpFamilies(
+  service: Service,
+  possible: readonly Families[],
+  table: AllocationTable | null,
+): Service {
+  const variants = possible.map((clusterFamilies) =>
+    clusterFamilies.join() === service.clusterFamilies.join() ? service : { ...service, clusterFamilies },
+  )
+  const [first = service] = variants
+  if (variants.length === 1) return first
+  const { requested } = parseAllocationRequest(service, table ?? undefined)
+  const ips =
+    requested.ok && requested.ips.length > 0 ? requested.ips : service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
+  const wanted = ips.map(({ family }) => family).toSorted()
+  const isSuitable = (variant: Service): boolean => {
+    if (wanted.length > 0) return variant.clusterFamilies.toSorted().join() === wanted.join()
+    const error = table && convergeService(table, variant).error
+    table?.release(service.key)
+    return !error
+  }
+  return variants.find(isSuitable) ?? first
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds the facts on which the result of `check` depends, but which the manifests do not contain. */
+import type { ClusterNetwork, LintContext } from '../../diagnostics/lint/lint-context.ts'
+import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
+import { buildObjectKey, getObjectKey, RESERVATION_KIND } from '../../lib/kube-object.ts'
+import { getNestedList } from '../../lib/unstructured.ts'
+import { formatList } from '../../model/message-format.ts'
+import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
+import type { Service } from '../../model/service.ts'
+import type { IpFamily } from '../../net/ip.ts'
+import { parseCidr } from '../../net/prefix.ts'
+import { chooseIpFamilies, listNamespacesWithUnknownLabels, listPossibleFamilies } from '../api-server-defaults.ts'
+import { buildOtherClassAllocationTable } from './unsatisfiable-address-requests.ts'
+
+/**
+ * Returns the Services with the IP families that the cluster gives them. If those of the cluster are unknown, they get
+ * the ones that they need, and `guessed` has the keys of those that need more than the default.
+ */
+export function resolveIpFamilies(
+  context: LintContext,
+  flagNetworks: readonly ClusterNetwork[],
+): Readonly<{ services: readonly Service[]; guessed: readonly string[] }> {
+  const objects = new Map(context.objects.map((object) => [getObjectKey(object), object]))
+  const clusterFamilies = findClusterFamilies(context, flagNetworks)
+  const table = buildOtherClassAllocationTable(context)
+  if (table) loadAndLintReservations(table, context.objects)
+  const services = context.services.map((service) => {
+    const object = objects.get(buildObjectKey('Service', service.namespace, service.name))
+    return object ? chooseIpFamilies(service, listPossibleFamilies(service, object, clusterFamilies), table) : service
+  })
+  const changed = services.filter((service, index) => service !== context.services[index])
+  return { services, guessed: clusterFamilies.length > 0 ? [] : changed.map(({ key }) => key) }
+}
+
+/** Returns the families of --service-network, or else of the default ServiceCIDR. The primary family is the first. */
+function findClusterFamilies({ objects }: LintContext, flagNetworks: readonly ClusterNetwork[]): readonly IpFamily[] {
+  const fromFlags = flagNetworks.filter(({ use }) => use === 'Service').map(({ range }) => range.family)
+  if (fromFlags.length > 0) return [...new Set(fromFlags)]
+  const serviceCidr = objects.find(({ kind, metadata }) => kind === 'ServiceCIDR' && metadata.name === 'kubernetes')
+  return getNestedList(serviceCidr?.spec, 'cidrs').flatMap((text) => parseCidr(String(text))?.family ?? [])
+}
+
+/** Describes what could not be checked, each as a phrase that follows "not checked:". */
+export function listMissingFacts({ objects, services }: LintContext, guessedFamilies: readonly string[]): string[] {
+  const namespaces = [...listNamespacesWithUnknownLabels(objects)]
+  const bound = objects.some(({ kind }) => kind === RESERVATION_KIND)
+    ? []
+    : services.filter(({ annotations }) => Object.hasOwn(annotations, RESERVATION_ANNOTATION)).map(({ key }) => key)
+  return [
+    guessedFamilies.length > 0 &&
+      `whether the cluster assigns the IP families that ${formatList(guessedFamilies)} needs; use --service-network`,
+    namespaces.length > 0 &&
+      `which pools select Namespace ${formatList(namespaces)}, whose labels are unknown; add the Namespaces`,
+    bound.length > 0 && `whether the AddressReservation of ${formatList(bound)} exists; add the AddressReservations`,
+  ].filter((fact) => fact !== false)
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lists the facts on which the result of `simulate` depends, but which the manifests and flags do not contain. */
+import type { Problem } from '../../lib/config-problem.ts'
+import type { ManifestObjects } from '../../manifests/merge-objects.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import { formatList } from '../../model/message-format.ts'
+import { hasAnnotation, suggestAnnotation } from '../../model/service-annotations.ts'
+import { listNamespacesWithUnknownLabels, listPossibleFamilies } from '../api-server-defaults.ts'
+import { hasIpv6Pool, type SimulatedService } from './allocation.ts'
+import type { AnnouncementSimulator } from './announcements.ts'
+import type { SimulateArguments } from './arguments.ts'
+import { hasNodes, listGivenObjects, type SimulatedCluster } from './cluster.ts'
+
+/** `code` is stable, and `message` says what was assumed and how to supply the fact. */
+export type Assumption = Readonly<{ code: string; message: string }>
+
+export type AssumptionInput = Readonly<{
+  cluster: SimulatedCluster
+  model: ConfigModel | null
+  /** The LoadBalancer Services after the last step. */
+  services: readonly SimulatedService[]
+  announcements: AnnouncementSimulator
+  problems: readonly Problem[]
+  manifests: readonly ManifestObjects[]
+  settings: Pick<SimulateArguments, 'speakers' | 'interfaces' | 'networks'>
+}>
+
+/** `findSubjects` returns the names of what the assumption affects. It applies only if there are any. */
+type AssumptionRule = Readonly<{
+  code: string
+  findSubjects(input: AssumptionInput): readonly string[]
+  describe(subjects: string): string
+}>
+
+const RULES: readonly AssumptionRule[] = [
+  {
+    code: 'nodes',
+    findSubjects: (input) => (hasNodes(input.cluster) ? [] : listKeys(listAdvertised(input))),
+    describe: () => 'there are no Nodes in these files, so one node without labels, node-1, stands in; add the Nodes',
+  },
+  {
+    code: 'namespaces',
+    findSubjects: ({ cluster }) => [...listNamespacesWithUnknownLabels(listGivenObjects(cluster))],
+    describe: (names) =>
+      `pools select namespaces by label, and ${names} is taken to have only its name label; add the Namespaces`,
+  },
+  {
+    code: 'endpoints',
+    findSubjects: (input) =>
+      listKeys(listAdvertised(input).filter((one) => !input.announcements.hasEndpointSlice(one))),
+    describe: (keys) =>
+      `the endpoints of ${keys} are unknown, and nothing is announced without any; add the EndpointSlices`,
+  },
+  {
+    code: 'ipFamilies',
+    findSubjects: findServicesWithOpenFamilies,
+    describe: (keys) => `the cluster decides the IP families of ${keys}, and may choose others; set spec.ipFamilies`,
+  },
+  {
+    code: 'references',
+    findSubjects: findDanglingReferences,
+    describe: (names) => `what ${names} needs is not in these files, and is taken not to exist; add it if it does`,
+  },
+  {
+    code: 'networks',
+    findSubjects: (input) => {
+      const contested = listLayer2Candidates(input).filter(({ nodes }) => nodes.length > 1)
+      return contested.flatMap(({ nodes }) => nodes.filter((node) => !input.settings.networks.has(node)))
+    },
+    describe: (nodes) =>
+      `on Layer 2, nodes in the network of an address come first, and the networks of ${nodes} are unknown; use --networks`,
+  },
+  {
+    code: 'interfaces',
+    findSubjects: (input) => {
+      const restricted = listLayer2Candidates(input).filter(({ namesInterfaces }) => namesInterfaces)
+      return restricted.flatMap(({ nodes }) => nodes.filter((node) => !input.settings.interfaces.has(node)))
+    },
+    describe: (nodes) => `the interfaces that L2Advertisements name are taken to exist on ${nodes}; use --interfaces`,
+  },
+  {
+    code: 'healthChecks',
+    findSubjects: (input) =>
+      listKeys(listAdvertised(input).filter(({ service }) => hasAnnotation(service, 'healthCheckNodePort'))),
+    describe: (keys) => `the health checks of ${keys} are taken to pass on every node`,
+  },
+  {
+    code: 'generatedServices',
+    findSubjects: ({ manifests }) =>
+      manifests
+        .flatMap(({ embeddedAnnotations }) => embeddedAnnotations)
+        .filter(({ annotations }) => Object.keys(annotations).some(suggestAnnotation))
+        .map(({ ref }) => `${ref.kind} ${ref.name}`),
+    describe: (names) => `a Service that a controller creates for ${names} counts only if it is in these files`,
+  },
+]
+
+/** Returns the assumptions on which the result of the last step depends, in a fixed order. */
+export function listAssumptions(input: AssumptionInput): readonly Assumption[] {
+  return RULES.flatMap((rule) => {
+    const subjects = [...new Set(rule.findSubjects(input))].toSorted()
+    return subjects.length === 0 ? [] : { code: rule.code, message: rule.describe(formatList(subjects)) }
+  })
+}
+
+function listKeys(services: readonly SimulatedService[]): readonly string[] {
+  return services.map(({ service }) => service.key)
+}
+
+function listAdvertised({ services, announcements }: AssumptionInput): readonly SimulatedService[] {
+  return services.filter((one) => announcements.hasAdvertisement(one))
+}
+
+/** Without an IPv6 pool, IPv4 is the only family with which a Service can get an address, so it is no guess. */
+function findServicesWithOpenFamilies({ cluster, model, services }: AssumptionInput): readonly string[] {
+  if (!hasIpv6Pool(model?.pools ?? [])) return []
+  const handled = new Set(listKeys(services.filter((one) => one.handled)))
+  return [...cluster.objects.values()].flatMap(({ service, object }) =>
+    service && handled.has(service.key) && listPossibleFamilies(service, object).length > 1 ? service.key : [],
+  )
+}
+
+function findDanglingReferences({ problems, services }: AssumptionInput): readonly string[] {
+  const objects = problems.filter(({ transient, severity }) => transient && severity === 'error')
+  const codes = ['noPools', 'unknownPool', 'unknownReservation']
+  return [
+    ...objects.map(({ object }) => `${object.kind} ${object.name}`),
+    ...listKeys(services.filter(({ error }) => error && codes.includes(error.code))).map((key) => `Service ${key}`),
+  ]
+}
+
+/** Returns, for each pool in use, the running speakers that its L2Advertisements select. */
+function listLayer2Candidates(input: AssumptionInput): readonly { nodes: string[]; namesInterfaces: boolean }[] {
+  const { model, settings, announcements } = input
+  const served = listAdvertised(input).filter((one) => announcements.hasEndpointSlice(one))
+  return [...new Set(served.map(({ pool }) => pool ?? ''))].map((pool) => {
+    const advertisements = model?.l2ByPool.get(pool) ?? []
+    const selected = new Set(advertisements.flatMap(({ nodes }) => [...nodes]))
+    return {
+      nodes: [...selected].filter((node) => settings.speakers?.includes(node) ?? true),
+      namesInterfaces: advertisements.some(({ interfaces }) => interfaces.length > 0),
+    }
+  })
+}

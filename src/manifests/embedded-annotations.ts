@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds our annotations in objects of other kinds, such as a Gateway or a HelmRelease, whose controllers copy them to a
+ * Service. There are too many such kinds to list, so any field with a name that ends in "annotations" counts.
+ */
+import type { ObjectRef } from '../lib/config-problem.ts'
+import { getNestedString, isRecord, toStringMap } from '../lib/unstructured.ts'
+import type { FieldPath } from './prune-and-default.ts'
+
+/** A map of annotations at `path` in the object `ref`. */
+export type EmbeddedAnnotations = Readonly<{
+  ref: ObjectRef
+  path: FieldPath
+  annotations: Readonly<Record<string, string>>
+}>
+
+/** Matches the prefixes of our annotations, also with a letter missing or doubled. */
+const KEY_PATTERN = /^(?:ipam\.)?m[a-z]{1,5}l-?b[a-z.]{0,16}\//
+
+/** Returns the annotation maps in an object of another kind that have a key like ours. The parser limits the depth. */
+export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnotations[] {
+  const ref = {
+    kind: getNestedString(object, 'kind'),
+    namespace: getNestedString(object, 'metadata', 'namespace') || 'default',
+    name: getNestedString(object, 'metadata', 'name'),
+  }
+  const found: EmbeddedAnnotations[] = []
+  const visit = (value: unknown, path: FieldPath): void => {
+    const children = Array.isArray(value) ? [...value.entries()] : isRecord(value) ? Object.entries(value) : []
+    for (const [key, child] of children) {
+      if (typeof child !== 'object' || child === null) continue
+      if (!/annotations$/i.test(String(key))) visit(child, [...path, key])
+      else if (Object.keys(child).some((name) => KEY_PATTERN.test(name)))
+        found.push({ ref, path: [...path, key], annotations: toStringMap(child) })
+    }
+  }
+  visit(object, [])
+  return found
+}
