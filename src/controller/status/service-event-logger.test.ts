@@ -23,3 +23,14 @@ test('ServiceEventLogger logs the first warnings of each minute and one summary 
   logFailures(1)
   assert.match(lines.at(-1) ?? '', /"level":"warn","msg":"full","event":"AllocationFailed","service":"a\/0"/)
 })
+
+test('ServiceEventLogger keeps sharing keys out of the log', () => {
+  const lines: string[] = []
+  const log = new ServiceEventLogger(
+    createLog('info', (line) => lines.push(line)),
+    new SimClock(),
+  )
+  const message = '192.0.2.1 is shared under the key "first", not "second"; make the keys equal'
+  log.logEvent({ type: 'Warning', reason: 'AllocationFailed', message }, 'a/b')
+  assert.match(lines.join(), /shared under the key <redacted>, not <redacted>; make the keys equal/)
+})
