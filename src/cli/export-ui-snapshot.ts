@@ -43,7 +43,10 @@ export async function runUiExport(context: CommandContext, { output, runDir }: E
     explanations[service] = await explainService(service)
   const snapshot = embedUiData(html, { status, moves, explanations })
   if (output === '-') context.io.write(snapshot)
-  else await writeFile(output, snapshot).catch(throwWriteError)
+  else {
+    await writeFile(output, snapshot).catch(throwWriteError)
+    context.io.print(`Wrote the snapshot to ${output}. Open it in a browser; it contains names and addresses.`)
+  }
   return EXIT_CODE.ok
 }
 

@@ -28,7 +28,7 @@ const MAX_VALUE_CHARS = 128
 export function findForeignAddressRequest(
   service: Pick<Service, 'annotations' | 'loadBalancerIp'>,
   pools: Pick<PoolIndex, 'find'>,
-): Readonly<{ key: string; message: string }> | null {
+): Readonly<{ key: string; addresses: readonly string[]; message: string }> | null {
   const { annotations, loadBalancerIp } = service
   const requests = [RESERVATION_ANNOTATION, FLEET_ADDRESS_ANNOTATION].map((key) => annotations[key])
   if ([...requests, loadBalancerIp, getAnnotation(service, 'loadBalancerIPs')].some(Boolean)) return null
@@ -36,9 +36,11 @@ export function findForeignAddressRequest(
     const words = annotations[key]?.slice(0, MAX_VALUE_CHARS).split(/[\s,"[\]]+/) ?? []
     const ips = words.flatMap((word) => parseIp(word) ?? []).filter((ip) => pools.find(ip))
     if (ips.length === 0) continue
-    const annotation = `${ANNOTATION_PREFIX}loadBalancerIPs: ${ips.map(formatIp).join(',')}`
+    const addresses = ips.map(formatIp)
+    const annotation = `${ANNOTATION_PREFIX}loadBalancerIPs: ${addresses.join(',')}`
     return {
       key,
+      addresses,
       message: `annotation ${key} is for another load balancer and has no effect here; write ${annotation}`,
     }
   }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives from an API request the RBAC permission that it needs, and names a permission that the user lacks. */
 import { hasKubeErrorCode, type KubeError, type KubeRequest } from '../../kube/api.ts'
-import { describeGrantingRole, formatResource, type Permission } from './roles.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { describeGrantingRole, findGrantingRule, formatResource, type Permission } from './roles.ts'
 
 const RESOURCE_PATH =
   /^\/(?:api|apis\/(?<group>[^/]+))\/[^/]+(?:\/namespaces\/(?<namespace>[^/]+))?\/(?<resource>[^/]+)(?:\/(?<name>[^/]+)(?:\/(?<subresource>[^/]+).*)?)?$/
@@ -37,6 +38,23 @@ export function describeMissingPermission(error: KubeError): string {
   const permission = error.request && getRequiredPermission(error.request)
   if (!permission) return `missing permission: ${error.message}`
   return `missing permission to ${formatPermission(permission)} (${describeGrantingRole(permission)})`
+}
+
+/** Awaits a command. If it lacks a permission that the operator has, throws an OperationalError that names this role. */
+export async function requireOperatorRole<T>(command: Promise<T>): Promise<T> {
+  try {
+    return await command
+  } catch (thrown) {
+    const permission = isForbidden(thrown) && thrown.request ? getRequiredPermission(thrown.request) : null
+    if (!permission || !findGrantingRule(permission)) throw thrown
+    const advice =
+      "this command needs the ClusterRole and the Role metallb-operator, the latter in the installation's namespace"
+    throw new OperationalError(
+      { code: 'missingPermission' },
+      `forbidden: missing permission to ${formatPermission(permission)} (${advice})`,
+      thrown,
+    )
+  }
 }
 
 /** Awaits a request that is not essential. If it is forbidden, calls `onForbidden` with its description and returns null. */

@@ -93,15 +93,20 @@ export function formatResource({ group, resource, subresource }: Permission): st
   return `${resource}${subresource && `/${subresource}`}${group && `.${group}`}`
 }
 
-/** Says which role grants a permission, for example `granted by the ClusterRole metallb-viewer`. */
-export function describeGrantingRole(permission: Permission): string {
+/** Returns the rule of the least privileged role that grants a permission. */
+export function findGrantingRule(permission: Permission): RoleRule | undefined {
   const type = formatResource(permission)
-  const rule = ROLE_RULES.find(
+  return ROLE_RULES.find(
     ({ kind, verbs, resources }) =>
       (kind === 'ClusterRole' || permission.namespace !== '') &&
       verbs.includes(permission.verb) &&
       (resources.includes(type) || resources.includes(`${type}=${permission.name}`)),
   )
+}
+
+/** Says which role grants a permission, for example `granted by the ClusterRole metallb-viewer`. */
+export function describeGrantingRole(permission: Permission): string {
+  const rule = findGrantingRule(permission)
   if (!rule) return 'no role of metallb-ts grants it'
   return `granted by the ${rule.kind} ${rule.role}${rule.kind === 'Role' ? " in the installation's namespace" : ''}`
 }

@@ -89,6 +89,19 @@ export async function runCommand(command: Command, run: (context: CommandContext
   await runner(command, run)
 }
 
+/**
+ * Runs a command that changes the cluster. Its first forbidden request is often a read, so the error names the role
+ * that the whole command needs, and not the one that grants this request.
+ */
+export async function runOperatorCommand(
+  command: Command,
+  run: (context: CommandContext) => Promise<number>,
+): Promise<void> {
+  await runCommand(command, async (context) =>
+    (await import('../cluster/permissions.ts')).requireOperatorRole(run(context)),
+  )
+}
+
 export type CommandRunner = typeof runCommand
 
 const commandRunners = new WeakMap<Command, CommandRunner>()

@@ -6,7 +6,7 @@ import {
   createDryRunOption,
   createDurationOption,
   DocumentedCommand,
-  runCommand,
+  runOperatorCommand,
 } from './define-command.ts'
 
 const MOVE_HELP: CommandHelp = {
@@ -41,7 +41,7 @@ export function defineMoveCommands(): DocumentedCommand[] {
     .addOption(createDurationOption('--timeout <duration>', 'how long to wait for the controller', '60s'))
     .addOption(createDryRunOption('check the target and print the AddressReservation without storing it'))
   move.action((source: string, target: string, options: MoveOptions) =>
-    runCommand(move, async (context) =>
+    runOperatorCommand(move, async (context) =>
       (await import('../move/main.ts')).runMove(context, { source, target }, options),
     ),
   )

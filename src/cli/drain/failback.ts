@@ -39,11 +39,23 @@ export async function runFailback(
   const signal = context.trapInterrupts()
   // A speaker acts on each new value of the annotation.
   const change = { annotation: FAILBACK_ANNOTATION, value: new Date(clock.wallMs()).toISOString() }
-  if (dryRun !== 'client')
-    for (const node of nodes) await annotateNode(cluster, { ...change, node, isDryRun: dryRun === 'server' })
+  for (const [index, node] of dryRun === 'client' ? [] : nodes.entries()) {
+    await annotateNode(cluster, { ...change, node, isDryRun: dryRun === 'server' }).catch((error: unknown) => {
+      if (dryRun === 'none') reportFailedRequest(context, nodes, index)
+      throw error
+    })
+  }
   if (dryRun === 'none') return await waitForFailback(context, cluster, { nodes, timeoutMs: timeout, signal })
   for (const node of nodes) io.print(`node ${node} would fail back (dry run)`)
   return EXIT_CODE.ok
+}
+
+/** Says which nodes have got the request, after the write to the node at `index` has failed. */
+function reportFailedRequest({ io, formatCommand }: CommandContext, nodes: readonly string[], index: number): void {
+  if (index > 0) io.warn(`The failback of ${formatList(nodes.slice(0, index))} has been requested.`)
+  const remaining = nodes.slice(index)
+  io.warn(`The failback of ${formatList(remaining)} may not have been requested.`)
+  io.warn(`To request it again, run: ${formatCommand('failback', ...remaining)}`)
 }
 
 async function waitForFailback(

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `drain` and `undrain`. */
+import { hasKubeErrorCode } from '../../kube/api.ts'
 import { escapeForTerminal } from '../../lib/terminal-escape.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { DRAIN_ANNOTATION } from '../../model/node.ts'
@@ -48,7 +49,14 @@ export async function runDrain(
     return EXIT_CODE.ok
   }
   const request = { node, reason, timeoutMs: options.timeout, signal: context.trapInterrupts() }
-  const id = await requestDrain(context, cluster, request)
+  const id = await requestDrain(context, cluster, request).catch((error: unknown) => {
+    // Any other error is a response with which the API server has rejected the write.
+    if (hasKubeErrorCode(error, 'timeout', 'unavailable')) {
+      io.warn(`The annotation ${DRAIN_ANNOTATION} may have been set on node ${node}. To drain it, repeat this command.`)
+      io.warn(`To make sure that it is not drained, run: ${formatCommand('undrain', node)}`)
+    }
+    throw error
+  })
   let status: number = EXIT_CODE.fatal
   try {
     const result = await waitForDrain(context, cluster, { ...request, id, before })

@@ -3,7 +3,7 @@
 import { buildServiceRow } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { type DiagnosticInput, findUnreadableReason, type ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { parseServiceStatus } from '../../ipam/service-status.ts'
-import { SERVICES } from '../../kube/api-resources.ts'
+import { BGP_SESSION_STATES, IP_ADDRESS_POOLS, NODES, SERVICES } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { compareStrings } from '../../lib/compare.ts'
@@ -46,6 +46,8 @@ const RESOURCE_NAMES = {
   node: 'node',
   peer: 'bgppeer.metallb.io',
 }
+/** What a viewer lists for each kind. A viewer gets the BGPPeers themselves from the controller's report. */
+const PRIMARY_RESOURCES = { pool: IP_ADDRESS_POOLS, node: NODES, peer: BGP_SESSION_STATES }
 /** The inputs without which there are no rows, and those without which some cells are unknown or less precise. */
 const INPUTS: Readonly<Record<Kind, Readonly<Record<'rows' | 'cells', readonly DiagnosticInput[]>>>> = {
   service: { rows: [], cells: ['ServiceL2Status', 'ServiceBGPStatus', 'Node', 'ConfigurationState'] },
@@ -91,7 +93,13 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query): Promis
   try {
     reading = await readCluster(cluster, clock)
   } catch (error) {
-    if (!isForbidden(error) || query.kind !== 'service') throw error
+    if (!isForbidden(error)) throw error
+    if (query.kind !== 'service') {
+      // If the requested objects are forbidden too, that is the permission to name.
+      const namespace = query.kind === 'node' ? {} : { namespace: await cluster.findMetallbNamespace() }
+      await listObjects(cluster.api, PRIMARY_RESOURCES[query.kind], namespace)
+      throw error
+    }
     const listing = listServices(await readTenantServiceRows(cluster, query.namespace), query)
     const warning = `the announcing nodes and the controller's state are unknown: ${describeMissingPermission(error)}`
     return { listing, warnings: [warning], status: EXIT_CODE.ok }

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `peers NODE [PEER]`, which shows the sessions, timers and routes of one node's speaker. */
 import { parseSessionRow } from '../../cluster-state/diagnostics/cluster-reader.ts'
-import { BGP_SESSION_STATES } from '../../kube/api-resources.ts'
+import type { BgpSessionStatusRow } from '../../diagnostics/status-response.ts'
+import { BGP_SESSION_STATES, NODES } from '../../kube/api-resources.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { listObjects } from '../cluster/objects.ts'
+import { getObject, listObjects } from '../cluster/objects.ts'
+import { ignoreForbidden } from '../cluster/permissions.ts'
 import type { CommandContext } from '../command-context.ts'
-import { EXIT_CODE } from '../exit-codes-and-output.ts'
+import { requireNode } from '../drain/speaker-state.ts'
+import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { LiveApiError, requestSpeaker } from '../live/client.ts'
 import { parseNodeName } from '../object-arguments.ts'
 import { formatStructuredOutput, isStructuredFormat } from '../structured-output.ts'
@@ -35,8 +38,11 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
     response = await requestSpeaker(cluster, { node, endpoint: 'peers', params })
   } catch (error) {
     if (!(error instanceof LiveApiError)) throw error
+    const namespace = await cluster.findMetallbNamespace()
+    const sessions = (await listObjects(cluster.api, BGP_SESSION_STATES, { namespace })).flatMap(parseSessionRow)
+    if (!sessions.some((row) => row.node === node)) await rejectUnknownNode(context, cluster, { node, sessions })
     io.warn(`warning: routes and timers are not shown: ${error.message}`)
-    const hasSessions = await printSessionStates(context, cluster, { ...options, node })
+    const hasSessions = await printSessionStates(context, sessions, { ...options, node })
     return hasSessions && error.kind.code === 'missingPermission' ? EXIT_CODE.ok : EXIT_CODE.fatal
   }
   const selected = peer === undefined ? response : filterResponseByPeer(response, peer)
@@ -52,18 +58,25 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
   return EXIT_CODE.ok
 }
 
+/** Throws an OperationalError if no Node has the name. A BGPPeer is easily given in its place. */
+async function rejectUnknownNode(
+  { formatCommand }: CommandContext,
+  cluster: Cluster,
+  { node, sessions }: Readonly<{ node: string; sessions: readonly BgpSessionStatusRow[] }>,
+): Promise<void> {
+  const session = sessions.find(({ peer }) => peer === node)
+  if (session && (await ignoreForbidden(getObject(cluster.api, NODES, { name: node }))) === null)
+    throw createUsageError(`${node} is a BGPPeer, not a node; run: ${formatCommand('peers', session.node, node)}`)
+  await ignoreForbidden(requireNode(cluster, node))
+}
+
 /** Prints what the BGPSessionStates of a node tell, and returns whether there are any. */
 async function printSessionStates(
   { io }: CommandContext,
-  cluster: Cluster,
+  all: readonly BgpSessionStatusRow[],
   { node, peer, output }: NodePeersOptions,
 ): Promise<boolean> {
-  const objects = await listObjects(cluster.api, BGP_SESSION_STATES, {
-    namespace: await cluster.findMetallbNamespace(),
-  })
-  const sessions = objects
-    .flatMap(parseSessionRow)
-    .filter((row) => row.node === node && row.peer === (peer ?? row.peer))
+  const sessions = all.filter((row) => row.node === node && row.peer === (peer ?? row.peer))
   const structured = await formatStructuredOutput({ node, sessions }, output)
   if (structured !== null) io.write(structured)
   else if (sessions.length === 0)

@@ -231,6 +231,7 @@ function buildRequestStep(service: Service, model: ConfigModel | null): ExplainS
     ),
   ]
   const foreign = model && findForeignAddressRequest(service, model.poolIndex)
+  const holdsForeignRequest = foreign?.addresses.every((address) => service.ingress.some(({ ip }) => ip === address))
   const facts = [
     buildFact(
       true,
@@ -246,7 +247,7 @@ function buildRequestStep(service: Service, model: ConfigModel | null): ExplainS
       ...buildFact(false, message),
       restates: 'unknownAnnotation',
     })),
-    ...(foreign ? [buildFact(false, foreign.message)] : []),
+    ...(foreign ? [buildFact(holdsForeignRequest ? null : false, foreign.message)] : []),
   ]
   return { title: 'Request', facts }
 }
