@@ -6,6 +6,7 @@ import { type Finding, getAffectedObjectNames } from '../diagnostics/finding.ts'
 import { type DoctorCheckResult, type DoctorResponse, listUnknownReasons } from '../diagnostics/run-doctor-checks.ts'
 import { formatPluralizedCount } from '../lib/plural.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
+import type { DoctorResult } from './bundle/main.ts'
 import type { CommandContext } from './command-context.ts'
 import { queryController } from './daemon-client.ts'
 import { type CommandOutput, createUsageError } from './exit-codes-and-output.ts'
@@ -15,18 +16,32 @@ import { renderTerminalFindings, toTerminalFinding } from './render-findings.ts'
 import { buildClusterDoctorResponse, describeReportAge, readCluster } from './status/read-cluster.ts'
 import { type TerminalLayout, wrapText } from './terminal.ts'
 
+/** `probe` is the Service to probe now, or true for all. `bundle` is the path of a support archive to write. */
+export type DoctorOptions = DiagnosticOptions & Readonly<{ probe?: string | true; bundle?: string }>
+type ResultListener = (result: DoctorResult) => void
+
 const INDENT_COLUMNS = 6
 
-/** `probe` is the Service to probe now, or true for all. */
-export type DoctorOptions = DiagnosticOptions & Readonly<{ probe?: string | true }>
-
 /** Runs `doctor`. Returns 0 if there are no problems, 1 if there are any, and 2 if none were found but a check could not run. */
-export async function runDoctor(context: CommandContext, { output, runDir, probe }: DoctorOptions): Promise<number> {
+export async function runDoctor(context: CommandContext, options: DoctorOptions): Promise<number> {
+  const { bundle, runDir } = options
+  if (bundle === undefined) return await checkAndPrint(context, options, () => {})
+  if (runDir !== undefined)
+    throw createUsageError('--bundle reads from the API server; run it outside the controller, without --run-dir')
+  const { runWithBundle } = await import('./bundle/main.ts')
+  return await runWithBundle(context, bundle, (onResult) => checkAndPrint(context, options, onResult))
+}
+
+async function checkAndPrint(
+  context: CommandContext,
+  { output, runDir, probe }: DoctorOptions,
+  onResult: ResultListener,
+): Promise<number> {
   const { io } = context
   if (probe && runDir !== undefined) throw createUsageError('--probe needs the API server: run it with kubectl metallb')
   const { response, warnings } =
     runDir === undefined
-      ? await checkCluster(context, probe)
+      ? await checkCluster(context, probe, onResult)
       : { response: await queryController<DoctorResponse>(runDir, 'doctor'), warnings: [] }
   const explainCommand = context.formatCommand('explain', 'service', 'NAMESPACE/NAME')
   const { text, status } = renderDoctorReport(response, io.getLayout(), explainCommand)
@@ -34,14 +49,20 @@ export async function runDoctor(context: CommandContext, { output, runDir, probe
   return status
 }
 
-async function checkCluster({ connect, clock }: CommandContext, probe: DoctorOptions['probe']) {
+async function checkCluster(
+  { connect, clock }: CommandContext,
+  probe: DoctorOptions['probe'],
+  onResult: ResultListener,
+) {
   const cluster = await connect()
   const reading = await readCluster(cluster, clock, { fresh: { refresh: true } })
   const onDemandProbes = probe && (await probeClusterDataPaths(cluster, reading.sources.view, probe))
   const sources = { ...reading.sources, ...(onDemandProbes && { onDemandProbes }) }
   const { remarks = [], ...response } = await buildClusterDoctorResponse({ ...reading, sources })
   const age = describeReportAge(reading)
-  return { response: { ...response, remarks: age === null ? remarks : [...remarks, age] }, warnings: reading.warnings }
+  const result = { ...response, remarks: age === null ? remarks : [...remarks, age] }
+  onResult({ reading, response: result })
+  return { response: result, warnings: reading.warnings }
 }
 
 /**

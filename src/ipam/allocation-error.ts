@@ -270,3 +270,15 @@ export function createSharingConflictError(
   const message = `${found}: sharers of ${address} must all have externalTrafficPolicy Cluster, or all Local with one selector`
   return { code: 'trafficPolicyMismatch', message }
 }
+
+const QUOTED = String.raw`"(?:[^"\\]|\\.)*"`
+/** Matches the sharing keys in the message of `createSharingConflictError`, and in MetalLB's "sharing key" messages. */
+const QUOTED_SHARING_KEYS_PATTERN = new RegExp(`(?<=under the key |sharing key )${QUOTED}(?:, not ${QUOTED})?`, 'g')
+
+/**
+ * Replaces the quoted sharing keys in a message. They help the owner of a Service, who can read its Events, but must
+ * not reach logs or support bundles, because anyone who knows a key can share the address.
+ */
+export function replaceQuotedSharingKeys(message: string, replace: (quotedKey: string) => string): string {
+  return message.replace(QUOTED_SHARING_KEYS_PATTERN, (keys) => keys.replace(new RegExp(QUOTED, 'g'), replace))
+}

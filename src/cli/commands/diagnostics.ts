@@ -120,9 +120,11 @@ function defineDoctorCommand(): DocumentedCommand {
         comment: 'Check now that a Service connects through the nodes that announce it',
         args: 'doctor --probe=shop/web',
       },
+      { comment: 'Also write a support archive for a bug report', args: 'doctor --bundle support.tar.gz' },
     ],
   })
     .option('--probe [service]', 'have the speakers probe the Services, or this one, now; needs the operator role')
+    .option('--bundle <file>', 'also write objects, statuses and logs to this tar.gz file, without secrets')
     .addOption(createStructuredOutputOption('wide'))
     .addOption(createIgnoredAllNamespacesOption())
     .addOption(createLocalDaemonOption())

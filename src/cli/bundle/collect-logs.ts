@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the most recent log lines of the daemons for a support bundle. */
+import type { KubeApi } from '../../kube/api.ts'
+import { buildResourcePath, PODS } from '../../kube/api-resources.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { DAEMON_CONTAINERS } from './allowlist.ts'
+import { type BundleSource, tolerateFailure } from './collect-objects.ts'
+
+export const MAX_LOGS = 64
+export const MAX_LOG_LINES = 2000
+export const MAX_LOG_BYTES = 512 * 1024
+/** A compromised node could send a log without end. */
+const MAX_READ_BYTES = 16 * MAX_LOG_BYTES
+const MAX_CONCURRENT_LOGS = 16
+
+/** Logs with a lower `rank` are read first. `previous` selects the run before the last restart. */
+type LogSource = Readonly<{ pod: string; container: string; previous: boolean; rank: number }>
+
+/**
+ * Returns the logs by their path in the archive, not yet scrubbed. If there are too many, those of controllers and of
+ * containers that are not ready or have restarted are preferred.
+ */
+export async function collectLogs(
+  source: BundleSource,
+  pods: readonly unknown[],
+): Promise<ReadonlyMap<string, string>> {
+  const all = pods.flatMap(listLogSources).toSorted((a, b) => a.rank - b.rank)
+  if (all.length > MAX_LOGS) source.omissions.push(`logs: ${all.length - MAX_LOGS} of ${all.length} exceed the limit`)
+  const queue = all.slice(0, MAX_LOGS)
+  const logs = new Map<string, string>()
+  const readQueue = async (): Promise<void> => {
+    for (let next = queue.shift(); next; next = queue.shift()) {
+      const path = `logs/${next.pod.replaceAll(/[^a-z0-9.-]/g, '_')}_${next.container}${next.previous ? '_previous' : ''}.log`
+      const text = await tolerateFailure(path, readLog(source.api, source.namespace, next), source.omissions)
+      if (text !== null) logs.set(path, text)
+    }
+  }
+  await Promise.all(Array.from({ length: MAX_CONCURRENT_LOGS }, readQueue))
+  return logs
+}
+
+function listLogSources(object: unknown): readonly LogSource[] {
+  const pod = getNestedString(object, 'metadata', 'name')
+  const names = getNestedList(object, 'spec', 'containers').map((container) => getNestedString(container, 'name'))
+  return names
+    .filter((container) => DAEMON_CONTAINERS.has(container))
+    .flatMap((container) => {
+      const status = getNestedList(object, 'status', 'containerStatuses').find(
+        (one) => getNestedString(one, 'name') === container,
+      )
+      const hasRestarted = Number(getNestedField(status, 'restartCount')) > 0
+      const isHealthy = getNestedField(status, 'ready') === true && !hasRestarted
+      const rank = ['controller', 'fleet'].includes(container) ? 0 : !isHealthy ? 1 : container === 'speaker' ? 2 : 3
+      return (hasRestarted ? [false, true] : [false]).map((previous) => ({ pod, container, previous, rank }))
+    })
+}
+
+/** Returns the end of a log. A line that the size limit cuts is dropped, because half a secret would go unrecognized. */
+async function readLog(api: KubeApi, namespace: string, { pod, container, previous }: LogSource): Promise<string> {
+  const path = buildResourcePath(PODS, { namespace, name: pod, subresource: 'log' })
+  const query = { container, tailLines: String(MAX_LOG_LINES), ...(previous && { previous: 'true' }) }
+  const chunks: Buffer[] = []
+  let readBytes = 0
+  for await (const chunk of api.stream({ method: 'GET', path, query })) {
+    chunks.push(chunk)
+    readBytes += chunk.length
+    if (readBytes > MAX_READ_BYTES) break
+  }
+  const lines = Buffer.concat(chunks).subarray(-MAX_LOG_BYTES).toString().split('\n')
+  return lines.slice(readBytes > MAX_LOG_BYTES ? 1 : 0, readBytes > MAX_READ_BYTES ? -1 : undefined).join('\n')
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `doctor --bundle`, which writes a support archive that is safe to post in public. */
+import { type ApiResource, BGP_PEERS, EVENTS, PODS, SERVICES } from '../../kube/api-resources.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { VERSION } from '../../lib/version.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { describeError } from '../cluster/describe-error.ts'
+import type { CommandContext } from '../command-context.ts'
+import { buildClusterStatus, type ClusterReading } from '../status/read-cluster.ts'
+import { collectLogs, MAX_LOG_LINES } from './collect-logs.ts'
+import { type BundleSource, collectObjects, tolerateFailure } from './collect-objects.ts'
+import { Scrubber } from './scrubber.ts'
+import { FieldSelector } from './select-fields.ts'
+import { packArchive, validateArchivePath, writePrivateFile } from './write-archive.ts'
+
+/** What `doctor` has read from the cluster and what it has concluded. */
+export type DoctorResult = Readonly<{ reading: ClusterReading; response: unknown }>
+
+type ObjectLists = ReadonlyMap<ApiResource, readonly unknown[]>
+
+const DIRECTORY = 'metallb-support'
+const MAX_RESULT_CHARS = 16 * 1024 * 1024
+const MAX_PRINTED_OMISSIONS = 10
+const CONTENT_NOTICE =
+  'It contains IP and MAC addresses, host names, AS numbers, and the names of nodes, namespaces, Services, Pods and images.'
+const README = `This is a support bundle of metallb-ts, written by "doctor --bundle".
+
+${CONTENT_NOTICE}
+It contains no Secrets, ConfigMaps, passwords, tokens or kubeconfigs, and only selected fields, labels and annotations.
+Removed values read <redacted>. Equal sharing keys have the same <sharing-key-N>.
+
+  doctor.json, status.json  the results of these commands
+  versions.json             the versions of the CLI, the controller and Kubernetes
+  objects/                  one list for each kind; a kind that could not be read has no file
+  logs/                     up to ${MAX_LOG_LINES} recent lines of each daemon
+`
+
+/**
+ * Runs `doctor` and then writes the bundle, also if `doctor` has failed. `runDoctor` passes its result to the callback.
+ * Returns its exit status or throws its error. Throws a usage error if `file` cannot be written.
+ */
+export async function runWithBundle(
+  context: CommandContext,
+  file: string,
+  runDoctor: (onResult: (result: DoctorResult) => void) => Promise<number>,
+): Promise<number> {
+  validateArchivePath(file)
+  const cluster = await context.connect()
+  const outcome: { result?: DoctorResult } = {}
+  let status: number
+  try {
+    status = await runDoctor((result) => void (outcome.result = result))
+  } catch (error) {
+    if (error instanceof OperationalError)
+      await writeBundle(context, cluster, { file, doctor: outcome.result ?? describeError(error) })
+    throw error
+  }
+  await writeBundle(context, cluster, { file, doctor: outcome.result ?? 'there is no result' })
+  return status
+}
+
+/** `doctor` is the result of `doctor`, or the reason why there is none. */
+async function writeBundle(
+  { io, clock, trapInterrupts }: CommandContext,
+  cluster: Cluster,
+  { file, doctor }: Readonly<{ file: string; doctor: DoctorResult | string }>,
+): Promise<void> {
+  io.showProgress('collecting the support bundle')
+  const { files, omissions } = await collectFiles(cluster, doctor)
+  const missing =
+    omissions.length === 0
+      ? 'Nothing is missing.\n'
+      : `Not included:\n${omissions.map((line) => `  ${line}\n`).join('')}`
+  const entries = [['README.txt', `${README}\n${missing}`] as const, ...files]
+  const archive = await packArchive(
+    new Map(entries.map(([name, text]) => [`${DIRECTORY}/${name}`, text])),
+    new Date(clock.wallMs()),
+  )
+  trapInterrupts() // A signal must not end the process while the temporary file exists.
+  writePrivateFile(file, archive)
+  for (const line of omissions.slice(0, MAX_PRINTED_OMISSIONS)) io.warn(`not in the bundle: ${line}`)
+  if (omissions.length > MAX_PRINTED_OMISSIONS)
+    io.warn(`not in the bundle: ${omissions.length - MAX_PRINTED_OMISSIONS} more, which its README.txt lists`)
+  io.warn(`Wrote the support bundle ${file}, without Secrets, passwords and sharing keys.`)
+  io.warn(CONTENT_NOTICE)
+}
+
+/** Reads everything before it scrubs anything, because a secret from any object may occur in any text. */
+async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
+  const { api } = cluster
+  const scrubber = new Scrubber()
+  const omissions = typeof doctor === 'string' ? [`doctor.json and status.json: ${doctor}`] : []
+  const result = typeof doctor === 'string' ? null : doctor
+  const namespace = await tolerateFailure('objects and logs', cluster.findMetallbNamespace(), omissions)
+  const source = namespace === null ? null : { api, namespace, selector: new FieldSelector(scrubber), omissions }
+  const lists: ObjectLists = source ? addReportedPeers(await collectObjects(source), source, result) : new Map()
+  const logs = source ? await collectLogs(source, lists.get(PODS) ?? []) : new Map<string, string>()
+  if (!lists.has(PODS)) omissions.push('logs: the Pods are unknown')
+  const server = await tolerateFailure(
+    'version of Kubernetes',
+    api.request({ method: 'GET', path: '/version' }),
+    omissions,
+  )
+  const versions = {
+    cli: VERSION,
+    controller: result?.reading.controller.report?.version ?? null,
+    kubernetes: getNestedString(server, 'gitVersion') || null,
+  }
+  const results = result && { doctor: result.response, status: await buildClusterStatus(result.reading) }
+  for (const name of listPublicNames(lists)) scrubber.addPublicName(name)
+  const files = new Map<string, string>()
+  for (const [name, value] of Object.entries({ ...results, versions })) {
+    const text = `${JSON.stringify(scrubber.scrubValue(value), null, 1)}\n`
+    if (text.length > MAX_RESULT_CHARS) omissions.push(`${name}.json: it exceeds the size limit`)
+    else files.set(`${name}.json`, text)
+  }
+  for (const [{ plural }, objects] of lists) {
+    const lines = objects.map((object) => `\n${JSON.stringify(scrubber.scrubValue(object))}`)
+    files.set(`objects/${plural}.json`, `{"apiVersion":"v1","kind":"List","items":[${lines.join()}\n]}\n`)
+  }
+  for (const [path, text] of logs) files.set(path, scrubber.scrubLog(text))
+  // The URL of the API server is not needed, and may be reachable from the internet.
+  const host = URL.parse(cluster.server)?.hostname || cluster.server
+  return {
+    files,
+    omissions: omissions.map((line) => scrubber.scrubText(line.replaceAll(host, '<api-server>'))).toSorted(),
+  }
+}
+
+/** A viewer may not list BGPPeers, but the controller's report has copies without passwords. */
+function addReportedPeers(
+  lists: ObjectLists,
+  { selector, omissions }: BundleSource,
+  doctor: DoctorResult | null,
+): ObjectLists {
+  const reported = doctor?.reading.controller.report?.redactedObjects
+  if (lists.has(BGP_PEERS) || !reported) return lists
+  omissions.push("bgppeers: the file has the copies from the controller's last report instead, without status")
+  const peers = reported
+    .filter(({ kind }) => kind === BGP_PEERS.kind)
+    .map((peer) => ({ apiVersion: peer.apiVersion, kind: peer.kind, ...selector.select(peer.kind, peer) }))
+  return new Map([...lists, [BGP_PEERS, peers]])
+}
+
+function listPublicNames(lists: ObjectLists): ReadonlySet<string> {
+  const objects = [...lists].flatMap(([resource, items]) => (resource === EVENTS ? [] : items))
+  const addresses = (lists.get(SERVICES) ?? []).flatMap((service) => [
+    ...getNestedList(service, 'status', 'loadBalancer', 'ingress').map((ingress) => getNestedString(ingress, 'ip')),
+    getNestedString(getNestedField(service, 'metadata'), 'annotations', 'metallb.io/loadBalancerIPs'),
+  ])
+  const names = objects.flatMap((one) => ['name', 'namespace'].map((key) => getNestedString(one, 'metadata', key)))
+  return new Set([...names, ...addresses])
+}

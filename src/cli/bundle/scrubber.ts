@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Removes secrets from the text in a support bundle. It replaces the values that were seen in objects wherever they
+ * occur, and recognizes others by their context, because old Events and logs outlive the objects and a viewer may not
+ * read BGPPeers.
+ */
+import { replaceQuotedSharingKeys } from '../../ipam/allocation-error.ts'
+import { isRecord, tryParseJson } from '../../lib/unstructured.ts'
+
+export const REDACTED = '<redacted>'
+
+/** Longer strings are cut at a space, so that no part of a secret remains. */
+const MAX_STRING_CHARS = 8192
+/** A message quotes at most this many characters of a value, so a value is recognized by them alone. */
+const QUOTED_CHARS = 60
+const PREFIX_CHARS = 4
+const MAX_DEPTH = 32
+
+const SECRET_NAME = String.raw`(?:passw(?:or)?d|token|secret[-_]?key|(?:api|access|private)[-_]?key|client[-_]?secret|key-data|authorization|cookie)`
+const VALUE = String.raw`(?:\\"[^"]*"|"(?:[^"\\]|\\.)*"|'[^']*'(?:\\''[^']*')*|[^\s"']+)`
+const SECRET_FIELD_PATTERN = new RegExp(`${SECRET_NAME}$`, 'i')
+const SHARING_FIELD_PATTERN = /(?:allow-shared-ip|^sharingKey)$/
+const SHARING_ASSIGNMENT_PATTERN = new RegExp(String.raw`(allow-shared-ip(?:\\?":\s?|=|: ))(${VALUE})`, 'g')
+
+const PRIVATE_KEY_PATTERN = /-----BEGIN [A-Z ]{0,30}PRIVATE KEY-----.*?(?:-----END [A-Z ]{0,30}-----|$)/gs
+
+/** The first group of each pattern is kept, and the rest of the match is removed. */
+const SECRET_PATTERNS: readonly RegExp[] = [
+  /()\beyJ[\w-]{5,}\.[\w-]+\.[\w-]*/g, // A JSON Web Token.
+  /\b((?:Bearer|Basic) )[\w+/=.~-]{8,}/g,
+  /(:\/\/)[^\s/"]+(?=@)/g, // The user and password in a URL.
+  /(\?)[\w.%-]{1,64}=[^\s"']*/g, // The query of a URL.
+  /(\/)[0-9a-f]{32}(?![0-9a-f])/g, // The path of the webhook.
+  /(\bneighbor \S{1,64} password )\S+/g, // FRR's configuration, which MetalLB logs.
+  new RegExp(String.raw`(${SECRET_NAME}\\?["']?(?:=|: ?))${VALUE}`, 'gi'),
+]
+
+/** Collects the secrets of one bundle, and then cleans its contents. */
+export class Scrubber {
+  /** The known secrets by their first characters, each with its replacement. */
+  readonly #secrets = new Map<string, Map<string, string>>()
+  /** The lengths of the secrets in each entry of `#secrets`, in descending order. */
+  readonly #lengths = new Map<string, readonly number[]>()
+  readonly #pseudonyms = new Map<string, string>()
+  readonly #issuedPseudonyms = new Set<string>()
+
+  /** Registers a password or another credential, also in the encodings in which programs print it. */
+  addSecret(value: string): void {
+    if (!isDistinctive(value.trim())) return
+    const text = value.trim().toWellFormed()
+    for (const form of [text, encodeURIComponent(text), Buffer.from(text).toString('base64')])
+      this.#register(form, REDACTED)
+  }
+
+  /** Registers a sharing key. Every occurrence of one key gets the same pseudonym. */
+  addSharingKey(key: string): void {
+    const pseudonym = this.#getPseudonym(key)
+    if (isDistinctive(key)) this.#register(key, pseudonym)
+  }
+
+  /**
+   * Stops searching for the secrets that occur in `name`, which the bundle shows anyway. Many sharing keys equal the name
+   * or the address of their Service, and replacing that would both reveal the key and garble the bundle.
+   */
+  addPublicName(name: string): void {
+    for (let at = 0; at < name.length; at++) {
+      for (let found = this.#findSecret(name, at); found; found = this.#findSecret(name, at))
+        this.#secrets.get(found.secret.slice(0, PREFIX_CHARS))?.delete(found.secret)
+    }
+  }
+
+  /** Returns a copy of a JSON value with every string cleaned. */
+  scrubValue(value: unknown, depth = 0): unknown {
+    if (typeof value === 'string') return this.scrubText(value)
+    if (depth > MAX_DEPTH) return REDACTED
+    if (Array.isArray(value)) return value.map((item) => this.scrubValue(item, depth + 1))
+    if (!isRecord(value)) return value
+    const entries = Object.entries(value).map(([key, child]) => {
+      if (typeof child === 'string' && SHARING_FIELD_PATTERN.test(key)) return [key, this.#getPseudonym(child)]
+      const isSecret = SECRET_FIELD_PATTERN.test(key) && child !== '' && child !== null && typeof child !== 'boolean'
+      return [key, isSecret ? REDACTED : this.scrubValue(child, depth + 1)]
+    })
+    return Object.fromEntries(entries)
+  }
+
+  /** Cleans a log, whose lines may be JSON or plain text. */
+  scrubLog(log: string): string {
+    const lines = log.split('\n').map((line) => {
+      const record = line.startsWith('{') ? tryParseJson(line) : undefined
+      return record === undefined ? this.#scrubLine(line) : JSON.stringify(this.scrubValue(record))
+    })
+    // A private key in plain text spans several lines.
+    return lines.join('\n').replace(PRIVATE_KEY_PATTERN, REDACTED)
+  }
+
+  /** Cleans one string. */
+  scrubText(text: string): string {
+    return this.#scrubLine(text).replace(PRIVATE_KEY_PATTERN, REDACTED)
+  }
+
+  #scrubLine(text: string): string {
+    const bounded =
+      text.length > MAX_STRING_CHARS ? `${text.slice(0, text.lastIndexOf(' ', MAX_STRING_CHARS) + 1)}…` : text
+    const quote = (quoted: string) => JSON.stringify(this.#getPseudonym(unquote(quoted)))
+    const withoutKeys = this.#replaceKnown(replaceQuotedSharingKeys(bounded, quote)).replace(
+      SHARING_ASSIGNMENT_PATTERN,
+      (_, name: string, value: string) => {
+        const [, key = '', end = ''] = /^(.*?)([,;]?)$/s.exec(value) ?? []
+        return name + (/^\\?["']/.test(key) ? quote(key) : this.#getPseudonym(key)) + end
+      },
+    )
+    return SECRET_PATTERNS.reduce((result, pattern) => result.replace(pattern, `$1${REDACTED}`), withoutKeys)
+  }
+
+  /**
+   * Pseudonyms are serial numbers, because a hash of a short key could be reversed with a dictionary. An empty key means
+   * that the Service does not share, so it stays empty.
+   */
+  #getPseudonym(key: string): string {
+    if (key === '' || this.#issuedPseudonyms.has(key)) return key
+    const known = this.#pseudonyms.get(key)
+    if (known !== undefined) return known
+    const pseudonym = `<sharing-key-${this.#issuedPseudonyms.size + 1}>`
+    this.#issuedPseudonyms.add(pseudonym)
+    this.#pseudonyms.set(key, pseudonym)
+    if (key.length > QUOTED_CHARS) this.#pseudonyms.set(`${key.slice(0, QUOTED_CHARS)}…`, pseudonym)
+    return pseudonym
+  }
+
+  #register(secret: string, replacement: string): void {
+    const forms = [secret, secret.slice(0, QUOTED_CHARS)].flatMap((form) => [form, JSON.stringify(form).slice(1, -1)])
+    for (const form of forms) {
+      const prefix = form.slice(0, PREFIX_CHARS)
+      const similar = this.#secrets.get(prefix) ?? new Map<string, string>()
+      this.#secrets.set(prefix, similar.set(form, replacement))
+      const lengths = this.#lengths.get(prefix) ?? []
+      if (!lengths.includes(form.length))
+        this.#lengths.set(
+          prefix,
+          [...lengths, form.length].toSorted((a, b) => b - a),
+        )
+    }
+  }
+
+  /** Returns the longest secret that starts at an offset. The cost does not grow with the number of secrets. */
+  #findSecret(text: string, at: number): Readonly<{ secret: string; replacement: string }> | null {
+    const prefix = text.slice(at, at + PREFIX_CHARS)
+    const similar = this.#secrets.get(prefix)
+    if (!similar) return null
+    for (const length of this.#lengths.get(prefix) ?? []) {
+      const secret = text.slice(at, at + length)
+      const replacement = similar.get(secret)
+      if (replacement !== undefined) return { secret, replacement }
+    }
+    return null
+  }
+
+  #replaceKnown(text: string): string {
+    if (this.#secrets.size === 0) return text
+    let [result, copied] = ['', 0]
+    for (let at = 0; at < text.length; at++) {
+      const found = this.#findSecret(text, at)
+      if (!found) continue
+      result += text.slice(copied, at) + found.replacement
+      copied = at + found.secret.length
+      at = copied - 1
+    }
+    return result + text.slice(copied)
+  }
+}
+
+/**
+ * Returns whether a value is unlikely to occur in text by chance. A short word, such as the sharing key `shared`, is
+ * replaced only where the context marks it, because a gap in a known sentence would give it away.
+ */
+function isDistinctive(value: string): boolean {
+  if (/^<?(?:sharing-?|redacted)(?:-?key)?(?:-\d*)?>?$/.test(value)) return false // These occur in the replacements.
+  return value.length >= 8 || (value.length >= PREFIX_CHARS && /[a-z]/i.test(value) && /[^a-z]/i.test(value))
+}
+
+function unquote(quoted: string): string {
+  const parsed = tryParseJson(quoted)
+  return typeof parsed === 'string' ? parsed : quoted.replaceAll(/^\\?["']|\\?["']$/g, '')
+}

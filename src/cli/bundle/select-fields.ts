@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Copies the allowlisted parts of an object, and tells the scrubber about the secrets in the rest. */
+import {
+  asRecord,
+  getNestedField,
+  getNestedString,
+  isRecord,
+  toStringMap,
+  tryParseJson,
+} from '../../lib/unstructured.ts'
+import { suggestAnnotation } from '../../model/service-annotations.ts'
+import {
+  ALLOWED_ANNOTATIONS,
+  ALLOWED_FIELDS,
+  ALLOWED_FLAGS,
+  ALLOWED_LABELS,
+  ALLOWED_VARIABLES,
+  DAEMON_CONTAINERS,
+  METADATA_FIELDS,
+} from './allowlist.ts'
+import { REDACTED, type Scrubber } from './scrubber.ts'
+
+/** Allowed paths as a tree. A node without children allows everything below it. */
+type FieldTree = Map<string, FieldTree>
+
+const FIELD_TREES = new Map(
+  Object.entries(ALLOWED_FIELDS).map(([kind, paths]) => [kind, buildFieldTree([...METADATA_FIELDS, ...paths])]),
+)
+/** Matches keys that are meant for us, also if they are misspelled. Such a key is shown without its value. */
+const OWN_KEY_PATTERN = /^(?:[a-z]+\.)?met[a-z]{0,3}l-?b[a-z.]{0,16}\//
+const SECRET_WORD_PATTERN = /pass|token|secret|key|auth|credential/i
+
+/** Reduces objects to what a bundle may contain. The result must still pass through the scrubber. */
+export class FieldSelector {
+  readonly #scrubber: Scrubber
+  readonly #selectorLabels = new Set<string>()
+
+  constructor(scrubber: Scrubber) {
+    this.#scrubber = scrubber
+  }
+
+  /** Allows the labels that the selectors in the spec of a configuration object use. */
+  allowSelectedLabels(value: unknown): void {
+    if (typeof value !== 'object' || value === null) return
+    for (const key of Object.keys(asRecord(getNestedField(value, 'matchLabels')))) this.#selectorLabels.add(key)
+    if (getNestedString(value, 'operator') !== '') this.#selectorLabels.add(getNestedString(value, 'key'))
+    for (const child of Object.values(value)) this.allowSelectedLabels(child)
+  }
+
+  /** Registers the secrets in an object with the scrubber, including earlier ones in its last-applied annotation. */
+  registerSecrets(value: unknown): void {
+    if (typeof value !== 'object' || value === null) return
+    for (const [key, child] of Object.entries(value)) {
+      if (key === 'httpHeaders' && Array.isArray(child))
+        for (const header of child) this.#registerCredential(getNestedString(header, 'value'))
+      else if (typeof child !== 'string') this.registerSecrets(child)
+      else if (key === 'password') this.#scrubber.addSecret(child)
+      else if (key === 'sharingKey' || isSharingAnnotation(key)) this.#scrubber.addSharingKey(child)
+      else if (key.endsWith('/last-applied-configuration')) this.#registerLastApplied(tryParseJson(child))
+    }
+  }
+
+  /** Returns the allowed fields of an object. */
+  select(kind: string, object: unknown): Readonly<Record<string, unknown>> {
+    return asRecord(this.#copy(object, FIELD_TREES.get(kind) ?? buildFieldTree(METADATA_FIELDS)))
+  }
+
+  /** The annotation is arbitrary JSON, so only the known places are read. */
+  #registerLastApplied(object: unknown): void {
+    this.#scrubber.addSecret(getNestedString(object, 'spec', 'password'))
+    for (const [key, value] of Object.entries(toStringMap(getNestedField(object, 'metadata', 'annotations'))))
+      if (isSharingAnnotation(key)) this.#scrubber.addSharingKey(value)
+  }
+
+  /** The value may also be printed without its scheme, as in `Bearer VALUE`. */
+  #registerCredential(value: string): void {
+    for (const text of [value, value.slice(value.lastIndexOf(' ') + 1)]) this.#scrubber.addSecret(text)
+  }
+
+  #copy(value: unknown, tree: FieldTree): unknown {
+    if (tree.size === 0) return value
+    if (Array.isArray(value)) return value.map((item) => this.#copy(item, tree))
+    if (!isRecord(value)) return undefined
+    const present = [...tree].filter(([key]) => Object.hasOwn(value, key))
+    return Object.fromEntries(
+      present.map(([key, subtree]) => [key, this.#reduce(key, this.#copy(value[key], subtree))]),
+    )
+  }
+
+  #reduce(key: string, value: unknown): unknown {
+    switch (key) {
+      case 'password':
+        return value === '' ? '' : REDACTED
+      case 'annotations':
+        return selectEntries(value, (name) => ALLOWED_ANNOTATIONS.has(name))
+      case 'labels':
+        return selectEntries(value, (name) => ALLOWED_LABELS.has(name) || this.#selectorLabels.has(name))
+      case 'command':
+      case 'args':
+        return Array.isArray(value)
+          ? value.map((arg, at) => this.#selectArgument(String(arg), String(value[at - 1])))
+          : []
+      case 'env':
+        return Array.isArray(value) ? value.map((variable) => this.#selectVariable(variable)) : []
+      default:
+        return value
+    }
+  }
+
+  #selectArgument(argument: string, previous: string): string {
+    const [, flag = '', name = '', value] = /^(--?([a-z][a-z0-9-]{0,63}))(?:=(.*))?$/s.exec(argument) ?? []
+    const previousName = /^--?([a-z][a-z0-9-]*)$/.exec(previous)?.[1]
+    const previousFlag = ALLOWED_FLAGS.get(previousName ?? '')
+    if (ALLOWED_FLAGS.has(name) || DAEMON_CONTAINERS.has(argument) || previousFlag?.isBoolean === false) return argument
+    if (flag !== '' && value !== undefined) {
+      if (SECRET_WORD_PATTERN.test(name)) this.#registerCredential(value)
+      return `${flag}=${REDACTED}`
+    }
+    const mayBeValue = previousName !== undefined && !previousFlag
+    if (mayBeValue && SECRET_WORD_PATTERN.test(previous)) this.#registerCredential(argument)
+    return argument.startsWith('--') && flag !== '' && !mayBeValue ? flag : REDACTED
+  }
+
+  /** `valueFrom` contains only the names of other objects and fields. */
+  #selectVariable(variable: unknown): object {
+    const [name, value] = [getNestedString(variable, 'name'), getNestedString(variable, 'value')]
+    if (value === '') return { name, valueFrom: getNestedField(variable, 'valueFrom') }
+    if (ALLOWED_VARIABLES.has(name)) return { name, value }
+    if (SECRET_WORD_PATTERN.test(name)) this.#registerCredential(value)
+    const password = /:\/\/[^:/@]*:([^/]+)@/.exec(value)?.[1]
+    if (password !== undefined) this.#scrubber.addSecret(password)
+    return { name, value: REDACTED }
+  }
+}
+
+/** A misspelled key has no effect, but its value is still the sharing key, and the suggested fix repeats it. */
+function isSharingAnnotation(key: string): boolean {
+  return (
+    key.endsWith('/allow-shared-ip') ||
+    (OWN_KEY_PATTERN.test(key) && suggestAnnotation(key) === 'metallb.io/allow-shared-ip')
+  )
+}
+
+function selectEntries(map: unknown, isAllowed: (key: string) => boolean): object {
+  const entries = Object.entries(toStringMap(map)).flatMap(([key, value]) => {
+    if (isAllowed(key)) return [[key, value]]
+    return OWN_KEY_PATTERN.test(key) ? [[key, key.endsWith('/allow-shared-ip') ? value : REDACTED]] : []
+  })
+  return Object.fromEntries(entries)
+}
+
+function buildFieldTree(paths: readonly string[]): FieldTree {
+  const root: FieldTree = new Map()
+  for (const path of paths) {
+    let node = root
+    for (const key of path.split('.')) {
+      const child: FieldTree = node.get(key) ?? new Map()
+      node.set(key, child)
+      node = child
+    }
+  }
+  return root
+}
