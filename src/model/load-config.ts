@@ -28,6 +28,7 @@ import { groupObjectsByKind, type ObjectsByKind } from './group-by-kind.ts'
 import { reportLocalPrefConflicts } from './local-pref-conflicts.ts'
 import { formatList, quoteUserString } from './message-format.ts'
 import { areAllNodesExcludedControlPlane, type Node, parseNode } from './node.ts'
+import { assumeAllNodes, type NodeSelection } from './node-overlap.ts'
 import { parseBgpAdvertisement } from './parse-bgp-advertisement.ts'
 import { parseCommunityAliases } from './parse-community.ts'
 import { parseL2Advertisement } from './parse-l2-advertisement.ts'
@@ -87,16 +88,19 @@ export function loadConfig(
     poolReplacements,
   )
   const findSecret = (name: string) => index.get('Secret', name)
+  // The webhook lists the Nodes only after an error, so without them it needs every possible conflict as one.
+  const widen = <T extends NodeSelection>(object: T): T => (admission ? assumeAllNodes(object) : object)
   const parsedPeers = parseAll('BGPPeer', (object, reporter) => {
     return parseBgpPeer(object, { nodes, profiles, findSecret, listens }, reporter)
-  }).filter((peer) => peer !== null)
+  }).flatMap((peer) => (peer ? widen(peer) : []))
   const peerReplacements = new ReplacementGraph(index.list('BGPPeer'), report, admission)
   const peers = applyPeerReplacements(parsedPeers, peerReplacements, nodes)
   const aliases = parseCommunityAliases(index.list('Community'), report)
   const peerNames = new Set(index.list('BGPPeer').map(({ metadata }) => metadata.name))
   const l2 = parseAll('L2Advertisement', (object, reporter) => parseL2Advertisement(object, { pools, nodes }, reporter))
   const bgp = parseAll('BGPAdvertisement', (object, reporter) => {
-    return parseBgpAdvertisement(object, { pools, nodes, aliases, peers, peerNames }, reporter)
+    const parsed = parseBgpAdvertisement(object, { pools, nodes, aliases, peers, peerNames }, reporter)
+    return { ...parsed, advertisement: widen(parsed.advertisement) }
   })
 
   reportOverlaps(parsedPools, poolReplacements, report)

@@ -25,6 +25,11 @@ export function resolveNodeSelection(selectors: readonly Selector[], nodes: Node
   return { nodes: selectNodes(selectors, nodes), ...(isUnresolved && { unresolvedSelectors: selectors }) }
 }
 
+/** Returns an object that counts as sharing a node with every other while no Node is known. */
+export function assumeAllNodes<T extends NodeSelection>(object: T): T {
+  return object.unresolvedSelectors ? { ...object, unresolvedSelectors: [MATCH_ALL_SELECTOR] } : object
+}
+
 /** Returns whether two objects select a common node or, while no Node is known, whether they could. */
 export function haveCommonNode(a: NodeSelection, b: NodeSelection, nodes: Nodes): boolean {
   return findNodeOverlap(a, b, nodes) !== 'disjoint'

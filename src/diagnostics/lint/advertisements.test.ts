@@ -87,9 +87,9 @@ const PEERS: readonly WarningCase[] = [
     expected: ['BGPAdvertisement/b metadata.name reachesNoPeer', 'BGPPeer/p metadata.name unusedPeer'],
   },
   {
-    name: 'ignores disjoint node selectors if the input has no Nodes',
+    name: 'warns about contradictory node selectors even if the input has no Nodes',
     objects: [a, ...disjointNodes.slice(2)],
-    expected: [],
+    expected: ['BGPAdvertisement/b metadata.name reachesNoPeer', 'BGPPeer/p metadata.name unusedPeer'],
   },
   {
     name: 'warns about an advertisement whose nodes have no session with its named peer',
