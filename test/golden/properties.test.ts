@@ -67,7 +67,15 @@ for (const name of names) {
     const lists = ['services', 'pools'] as const
     const value = parseJsonLossless(one.text)
     assert(typeof value === 'object' && value !== null)
-    assert.deepEqual(Object.keys(value), ['problems', 'configured', 'services', 'pools', 'changes', 'ignored'])
+    assert.deepEqual(Object.keys(value), [
+      'problems',
+      'configured',
+      'services',
+      'pools',
+      'changes',
+      'ignored',
+      'assumptions',
+    ])
     for (const key of lists) {
       const list: unknown = Reflect.get(value, key)
       assert(Array.isArray(list))

@@ -89,13 +89,16 @@ function buildDependentRequests(lists: ReadonlyMap<ApiResource, readonly unknown
     // The names of ReplicaSets and of deleted Pods start with that of their workload.
     return pods.has(key) || workloads.some((workload) => key === workload || key.startsWith(`${workload}-`))
   }
-  const getServiceKey = (slice: unknown): string =>
-    `${getNestedString(slice, 'metadata', 'namespace')}/${getNestedString(slice, 'metadata', 'labels', 'kubernetes.io/service-name')}`
   return [
     { resource: ENDPOINT_SLICES, isWanted: (slice) => services.has(getServiceKey(slice)) },
     { resource: NAMESPACES, isWanted: (one) => namespaces.has(getNestedString(one, 'metadata', 'name')) },
     { resource: EVENTS, isWanted: isRelevantEvent },
   ]
+}
+
+function getServiceKey(slice: unknown): string {
+  const name = getNestedString(slice, 'metadata', 'labels', 'kubernetes.io/service-name')
+  return `${getNestedString(slice, 'metadata', 'namespace')}/${name}`
 }
 
 function getKey(reference: unknown): string {

@@ -122,10 +122,10 @@ function findServicesWithOpenFamilies({ cluster, model, services }: AssumptionIn
 
 function findDanglingReferences({ problems, services }: AssumptionInput): readonly string[] {
   const objects = problems.filter(({ transient, severity }) => transient && severity === 'error')
-  const codes = ['noPools', 'unknownPool', 'unknownReservation']
+  const codes = new Set(['noPools', 'unknownPool', 'unknownReservation'])
   return [
     ...objects.map(({ object }) => `${object.kind} ${object.name}`),
-    ...listKeys(services.filter(({ error }) => error && codes.includes(error.code))).map((key) => `Service ${key}`),
+    ...listKeys(services.filter(({ error }) => error && codes.has(error.code))).map((key) => `Service ${key}`),
   ]
 }
 
