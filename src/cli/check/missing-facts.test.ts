@@ -320,7 +320,7 @@ const SIMULATE_CASES: readonly SimulateCase[] = [
     assumptions: ['namespaces'],
   },
   {
-    name: 'says that an allocation error rests on an absent Namespace',
+    name: 'says that an allocation error depends on an absent Namespace',
     text: poolForNamespaces('team: a') + NODE + SERVED,
     row: /<pending> .*unless Namespace default, which is not in these files, has labels/,
     assumptions: ['namespaces'],

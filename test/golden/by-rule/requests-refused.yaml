@@ -14,7 +14,7 @@ items:
   - {apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: tiny}, spec: {addresses: [203.0.113.32/32], autoAssign: false}}
   - {apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: careful}, spec: {addresses: [203.0.113.254-203.0.113.255], autoAssign: false, avoidBuggyIPs: true}}
   - {apiVersion: v1, kind: Service, metadata: {name: exact}, spec: {type: LoadBalancer, loadBalancerIP: 192.0.2.9}}
-  - {apiVersion: v1, kind: Service, metadata: {name: family-differs}, spec: {type: LoadBalancer, loadBalancerIP: "2001:db8::9"}}
+  - {apiVersion: v1, kind: Service, metadata: {name: family-differs}, spec: {type: LoadBalancer, ipFamilies: [IPv4], loadBalancerIP: "2001:db8::9"}}
   - {apiVersion: v1, kind: Service, metadata: {name: pools-differ, annotations: {metallb.io/address-pool: a-manual}}, spec: {type: LoadBalancer, loadBalancerIP: 192.0.2.10}}
   - {apiVersion: v1, kind: Service, metadata: {name: pool-unknown, annotations: {metallb.io/address-pool: comon}}, spec: {type: LoadBalancer}}
   - {apiVersion: v1, kind: Service, metadata: {name: pool-of-others, annotations: {metallb.io/address-pool: shop-only}}, spec: {type: LoadBalancer}}
