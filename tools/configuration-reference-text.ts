@@ -85,6 +85,7 @@ These fields of a Service also matter:
 | on a Node | meaning |
 |---|---|
 | annotation \`metallb.io/drain\` | The node [hands its addresses over](guides/maintenance.md) to other nodes. The value is a human-readable reason. |
+| annotation \`metallb.io/acknowledged-warnings\` | Comma-separated codes of [warnings that are intended](guides/cli.md#acknowledging-a-warning). It also works on pools, advertisements, BGPPeers, BFDProfiles and Communities. |
 | label \`node.kubernetes.io/exclude-from-external-load-balancers\` | The node announces nothing. [Some clusters ignore it](errors.md#excludelabelignored). |
 
 [Flags](flags.md) and the [values of the Helm chart](../deploy/helm/metallb/values.yaml) configure the programs themselves.

@@ -18,7 +18,7 @@ import { type ClusterReader, NOOP_CLUSTER_READER } from '../cluster-state/diagno
 import { explain } from '../cluster-state/diagnostics/explain.ts'
 import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { Controller } from '../controller/controller.ts'
-import { type Finding, formatFindingSubject } from '../diagnostics/finding.ts'
+import { type Finding, formatFindingSubject, needsAttention } from '../diagnostics/finding.ts'
 import type { BgpSessionStatusRow } from '../diagnostics/status-response.ts'
 import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
@@ -256,12 +256,12 @@ async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promi
 
   const printed = [renderClusterStatus(status, LAYOUT), renderDoctorReport(doctor, LAYOUT)]
   for (const { text, status: exit } of printed) {
-    assert.equal(exit, status.findings.length > 0 ? 1 : 0)
+    assert.equal(exit, status.findings.some(needsAttention) ? 1 : 2, 'no speaker has reported an announcement')
     const flatText = text.replaceAll(/\s+/g, ' ')
     for (const { message, code } of status.findings)
       assert.equal(flatText.split(`${message} (${code})`).length, 2, `expected "${message}" exactly once in\n${text}`)
   }
-  assert.doesNotMatch(printed[1]?.text ?? '', /all addresses are announced/, 'no speaker has reported an announcement')
+  assert.notEqual(doctor.checks.find(({ subject }) => subject === 'Announcements')?.result, 'passed')
   for (const [at, explanation] of explanations.entries()) {
     const related = status.findings.filter(({ concerns }) => concerns?.includes(subjects[at]?.[2] ?? ''))
     assert.ok(

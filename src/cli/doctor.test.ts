@@ -2,20 +2,19 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { DoctorCheckResult } from '../diagnostics/run-doctor-checks.ts'
+import type { DoctorCheckResult, DoctorResponse } from '../diagnostics/run-doctor-checks.ts'
 import { renderDoctorReport } from './doctor.ts'
 
 const PLAIN = { width: 80, paint: (_: unknown, text: string) => text }
-const buildCheck = (group: string, title: string, fields: Partial<DoctorCheckResult> = {}): DoctorCheckResult => ({
-  group,
-  subject: title,
+const buildCheck = (subject: string, fields: Partial<DoctorCheckResult> = {}): DoctorCheckResult => ({
+  group: 'cluster',
+  subject,
   result: 'passed',
-  summary: '',
-  notChecked: [],
+  summary: 'no problem found',
   findings: [],
+  notChecked: [],
   ...fields,
 })
-const PASSING_CHECK = buildCheck('speakers', 'Kubernetes creates the speakers')
 const RP_FILTER_FINDING = {
   concerns: ['Node node-1'],
   code: 'reversePathFilter',
@@ -31,77 +30,138 @@ const POOL_FULL_FINDING = {
   fix: '',
 } as const
 
-test('renderDoctorReport prints a status mark per check, its findings, and each fix command on a separate line', () => {
-  const response = {
-    findings: [RP_FILTER_FINDING, POOL_FULL_FINDING],
-    checks: [
-      PASSING_CHECK,
-      buildCheck('nodes', 'the reverse-path filter does not drop client traffic', { findings: [0] }),
-      buildCheck('services', 'all Services have an address', { findings: [1] }),
-      buildCheck('services', 'no pool is full', { findings: [1] }),
-      buildCheck('services', 'all addresses are announced', { result: 'unknown', summary: 'no answer' }),
-    ],
-  }
-  assert.deepEqual(renderDoctorReport(response, PLAIN), {
-    status: 1,
-    text: `SPEAKERS
-  ✓ Kubernetes creates the speakers
+const DRAINED_NOTE = {
+  concerns: ['Node node-2'],
+  code: 'drained',
+  severity: 'note',
+  message: 'it is drained',
+  fix: '',
+} as const
+const ACKNOWLEDGED = { ...RP_FILTER_FINDING, acknowledgedBy: 'Node node-1' }
 
-NODES
-  ! the reverse-path filter does not drop client traffic
+const RESPONSE: DoctorResponse = {
+  findings: [{ ...RP_FILTER_FINDING, acknowledgeCommand: 'kubectl annotate' }, POOL_FULL_FINDING, DRAINED_NOTE],
+  checks: [
+    buildCheck('Pools', { notChecked: ['UDP ports'] }),
+    buildCheck('BGP sessions', { result: 'notApplicable', summary: 'no BGPPeer is in use' }),
+    buildCheck('Webhooks', { result: 'unknown', summary: 'no answer' }),
+    buildCheck('kube-proxy', { result: 'unknown', summary: 'no answer' }),
+    buildCheck('Drains', { summary: '1 node drained', findings: [2] }),
+    buildCheck('Reverse-path filter', { result: 'failed', summary: 'strict on 1 node', findings: [0] }),
+    buildCheck('Address allocation', { result: 'failed', summary: '0 of 1 allocated', findings: [1] }),
+    buildCheck('Announcements', { result: 'failed', summary: '0 of 1 announced', findings: [1] }),
+  ],
+}
+
+test('renderDoctorReport prints errors, warnings, unknown checks, notes and what is not checked, in this order', () => {
+  assert.equal(
+    renderDoctorReport(RESPONSE, PLAIN).text,
+    `✗ Address allocation: 0 of 1 allocated
+    default/web
+      pool lan is full; add addresses (poolExhausted)
+
+✗ Announcements: 0 of 1 announced
+      see poolExhausted above
+
+! Reverse-path filter: strict on 1 node
     node-1
       the reverse-path filter of eth1 is strict, and drops requests of clients
       that are reached by eth0 (reversePathFilter)
       run on the node:
         sysctl -w net.ipv4.conf.eth1.rp_filter=2
+      if this is intended, acknowledge the warning:
+        kubectl annotate
 
-SERVICES
-  ✗ all Services have an address
-    default/web
-      pool lan is full; add addresses (poolExhausted)
-  ✗ no pool is full
-      see poolExhausted above
-  ? all addresses are announced
-      unknown: no answer
+? Webhooks, kube-proxy: unknown
+      no answer
 
-2 problems found; 1 check could not run.
+Notes:
+  node-2
+      Note: it is drained (drained)
+
+Not checked:
+  - UDP ports
+
+2 checks passed, 1 not applicable; -v lists them.
+2 problems found; 2 checks could not run.
 Run "metallb explain service NAMESPACE/NAME" for a suggested fix.
 `,
-  })
+  )
 })
 
-const SUMMARY_CASES: readonly Readonly<{
-  name: string
-  checks: readonly DoctorCheckResult[]
-  status: number
-  summary: RegExp
-}>[] = [
-  { name: 'all checks pass', checks: [PASSING_CHECK], status: 0, summary: /\n\nNo problems found\.\n$/ },
+test('renderDoctorReport with verbose ticks only the checks that passed without a finding', () => {
+  const lines = renderDoctorReport(RESPONSE, PLAIN, { verbose: true }).text.split('\n')
+  assert.deepEqual(
+    lines.filter((line) => /^[✓i-] /.test(line)),
+    [
+      '✓ Pools: no problem found',
+      'i Drains: 1 node drained (see the notes)',
+      '- BGP sessions: not applicable: no BGPPeer is in use',
+    ],
+  )
+})
+
+const UNKNOWN_CHECK = buildCheck('a', { result: 'unknown', summary: 'x' })
+const FAILED_CHECK = buildCheck('b', { result: 'failed', findings: [0] })
+const SUMMARY_CASES: readonly (DoctorResponse & Readonly<{ name: string; status: number; expected: RegExp }>)[] = [
+  { name: 'all checks pass', findings: [], checks: [buildCheck('a')], status: 0, expected: /\nNo problems found\.\n$/ },
   {
-    name: 'a check finds a problem',
-    checks: [buildCheck('a', 'b', { findings: [0] })],
+    name: 'there is a warning',
+    findings: [RP_FILTER_FINDING],
+    checks: [FAILED_CHECK],
     status: 1,
-    summary: /\n1 problem found\.\n$/,
+    expected: /\n1 problem found\.\n$/,
   },
   {
     name: 'a check cannot run',
-    checks: [PASSING_CHECK, buildCheck('a', 'b', { result: 'unknown', summary: 'x' })],
+    findings: [],
+    checks: [UNKNOWN_CHECK],
     status: 2,
-    summary: /No problems found; 1 check could not run\.\n$/,
+    expected: /\nThe result is unknown: 1 check could not run\.\n$/,
+  },
+  {
+    name: 'one check fails and one cannot run',
+    findings: [RP_FILTER_FINDING],
+    checks: [UNKNOWN_CHECK, FAILED_CHECK],
+    status: 1,
+    expected: /\n1 problem found; 1 check could not run\.\n$/,
+  },
+  {
+    name: 'there is a note',
+    findings: [DRAINED_NOTE],
+    checks: [buildCheck('a', { findings: [0] })],
+    status: 0,
+    expected: /Note: it is drained[^]*No problems found/,
+  },
+  {
+    name: 'a warning is acknowledged',
+    findings: [ACKNOWLEDGED],
+    checks: [buildCheck('a', { findings: [0] })],
+    status: 0,
+    expected: /Acknowledged on Node node-1: the reverse-path/,
+  },
+  {
+    name: 'something cannot be checked by design',
+    findings: [],
+    checks: [buildCheck('a', { notChecked: ['UDP'] })],
+    status: 0,
+    expected: /^Not checked:\n {2}- UDP\n/,
   },
 ]
-for (const { name, checks, status, summary } of SUMMARY_CASES) {
-  test(`renderDoctorReport returns exit code ${status} when ${name}`, () => {
-    const report = renderDoctorReport({ findings: status === 1 ? [RP_FILTER_FINDING] : [], checks }, PLAIN)
+for (const { name, status, expected, ...response } of SUMMARY_CASES) {
+  test(`renderDoctorReport returns exit status ${status} when ${name}`, () => {
+    const report = renderDoctorReport(response, PLAIN)
     assert.equal(report.status, status)
-    assert.match(report.text, summary)
+    assert.match(report.text, expected)
   })
 }
 
-test('renderDoctorReport escapes terminal control characters in findings', () => {
-  const findings = [{ ...POOL_FULL_FINDING, message: 'a\u001b[2Jb', fix: 'c\u001b[2J' }]
-  assert.doesNotMatch(
-    renderDoctorReport({ findings, checks: [buildCheck('a', 'b', { findings: [0] })] }, PLAIN).text,
-    /(?!\n)\p{Cc}/u,
-  )
+test('renderDoctorReport escapes terminal control characters', () => {
+  const text = 'a\u001b[2Jb'
+  const findings = [{ ...POOL_FULL_FINDING, message: text, fix: text, acknowledgeCommand: text }]
+  const checks = [
+    { ...FAILED_CHECK, summary: text, notChecked: [text] },
+    { ...UNKNOWN_CHECK, summary: text },
+  ]
+  assert.doesNotMatch(renderDoctorReport({ findings, checks, remarks: [text] }, PLAIN).text, /(?!\n)\p{Cc}/u)
 })

@@ -2,8 +2,13 @@
 /** Implements `doctor`, which checks the installation for known problems. */
 
 import { computeExitStatus } from '../diagnostics/exit-status.ts'
-import { type Finding, getAffectedObjectNames } from '../diagnostics/finding.ts'
-import { type DoctorCheckResult, type DoctorResponse, listUnknownReasons } from '../diagnostics/run-doctor-checks.ts'
+import { compareFindings, type Finding, getAffectedObjectNames, needsAttention } from '../diagnostics/finding.ts'
+import {
+  type DoctorCheckResult,
+  type DoctorResponse,
+  listNotChecked,
+  listUnknownReasons,
+} from '../diagnostics/run-doctor-checks.ts'
 import { formatPluralizedCount } from '../lib/plural.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import type { DoctorResult } from './bundle/main.ts'
@@ -17,12 +22,13 @@ import { buildClusterDoctorResponse, describeReportAge, readCluster } from './st
 import { type TerminalLayout, wrapText } from './terminal.ts'
 
 /** `probe` is the Service to probe now, or true for all. `bundle` is the path of a support archive to write. */
-export type DoctorOptions = DiagnosticOptions & Readonly<{ probe?: string | true; bundle?: string }>
+export type DoctorOptions = DiagnosticOptions & Readonly<{ probe?: string | true; bundle?: string; verbose?: boolean }>
 type ResultListener = (result: DoctorResult) => void
 
-const INDENT_COLUMNS = 6
+const FINDING_INDENT_COLUMNS = 4
+const MESSAGE_INDENT_COLUMNS = 6
 
-/** Runs `doctor`. Returns 0 if there are no problems, 1 if there are any, and 2 if none were found but a check could not run. */
+/** Runs `doctor`. Returns the exit status that `computeExitStatus` defines. */
 export async function runDoctor(context: CommandContext, options: DoctorOptions): Promise<number> {
   const { bundle, runDir } = options
   if (bundle === undefined) return await checkAndPrint(context, options, () => {})
@@ -34,7 +40,7 @@ export async function runDoctor(context: CommandContext, options: DoctorOptions)
 
 async function checkAndPrint(
   context: CommandContext,
-  { output, runDir, probe }: DoctorOptions,
+  { output, runDir, probe, verbose }: DoctorOptions,
   onResult: ResultListener,
 ): Promise<number> {
   const { io } = context
@@ -44,7 +50,10 @@ async function checkAndPrint(
       ? await checkCluster(context, probe, onResult)
       : { response: await queryController<DoctorResponse>(runDir, 'doctor'), warnings: [] }
   const explainCommand = context.formatCommand('explain', 'service', 'NAMESPACE/NAME')
-  const { text, status } = renderDoctorReport(response, io.getLayout(), explainCommand)
+  const { text, status } = renderDoctorReport(response, io.getLayout(), {
+    explainCommand,
+    verbose: verbose === true || output === 'wide',
+  })
   await printDiagnostics(io, { response, text, warnings }, output)
   return status
 }
@@ -65,62 +74,128 @@ async function checkCluster(
   return { response: result, warnings: reading.warnings }
 }
 
+/** `verbose` also lists the checks that passed or do not apply. */
+export type DoctorRenderOptions = Readonly<{ explainCommand?: string; verbose?: boolean }>
+
 /**
- * Renders the `doctor` report as human-readable text, with a status mark for each check followed by its findings and
- * their fixes. Also returns the exit code for scripts.
+ * Renders the `doctor` report and returns it with the exit status. The order is that of urgency: failed checks with their
+ * findings, unknown checks, notes, and what cannot be checked.
  */
 export function renderDoctorReport(
-  { findings, checks, remarks = [] }: DoctorResponse,
+  response: DoctorResponse,
   layout: TerminalLayout,
-  explainCommand = 'metallb explain service NAMESPACE/NAME',
+  { explainCommand = 'metallb explain service NAMESPACE/NAME', verbose = false }: DoctorRenderOptions = {},
 ): CommandOutput {
-  const shown = new Set<Finding>()
-  const texts = [...Map.groupBy(checks, ({ group }) => group)].map(([group, groupChecks]) => {
-    const lines = groupChecks.flatMap((check) => renderCheck(check, { findings, shown }, layout))
-    return [layout.paint('title', group.toUpperCase()), ...lines, ''].join('\n')
-  })
-  const unknown = checks.filter((check) => check.result === 'unknown').length
-  const status = computeExitStatus(findings, listUnknownReasons(checks))
-  const hint = findings.some((one) => getAffectedObjectNames(one, 'Service').length > 0)
-    ? `Run "${explainCommand}" for a suggested fix.\n`
-    : ''
-  const notes = remarks.flatMap((remark) =>
-    wrapText(sanitizeForTerminal(`Note: ${remark}`), { width: layout.width, indent: 0 }),
-  )
+  const { findings, checks } = response
+  const problems = findings.filter(needsAttention)
+  const hasServices = problems.some((one) => getAffectedObjectNames(one, 'Service').length > 0)
+  const blocks = [
+    ...renderFailures(response, layout),
+    renderUnknown(checks, layout),
+    renderNotes(response, layout),
+    renderList(
+      'Not checked:',
+      listNotChecked(checks).flatMap((text) => renderBullet(text, layout)),
+      layout,
+    ),
+    verbose ? renderOtherChecks(checks, layout) : [],
+    [
+      ...(verbose ? [] : [formatHiddenChecks(checks)]),
+      formatSummary(problems.length, selectChecks(checks, 'unknown').length),
+      ...(hasServices ? [`Run "${explainCommand}" for a suggested fix.`] : []),
+    ],
+  ]
   return {
-    text: `${texts.join('\n')}\n${[formatSummary(findings.length, unknown), ...notes].join('\n')}\n${hint}`,
-    status,
+    text: blocks.flatMap((lines) => (lines.length === 0 ? [] : `${lines.join('\n')}\n`)).join('\n'),
+    status: computeExitStatus(findings, listUnknownReasons(checks)),
   }
 }
 
-function formatSummary(found: number, unknown: number): string {
-  const problems = found === 0 ? 'No problems found' : `${formatPluralizedCount(found, 'problem', 'problems')} found`
-  const skipped = unknown === 0 ? '' : `; ${formatPluralizedCount(unknown, 'check', 'checks')} could not run`
-  return `${problems}${skipped}.`
+function selectChecks(checks: readonly DoctorCheckResult[], wanted: DoctorCheckResult['result']) {
+  return checks.filter(({ result }) => result === wanted)
 }
 
-/**
- * Renders one check of `metallb doctor`. `shown` holds the findings that earlier checks have printed, and this check's
- * findings are added to it.
- */
-function renderCheck(
-  { subject, result, summary, findings: findingIndexes }: DoctorCheckResult,
-  { findings, shown }: Readonly<{ findings: readonly Finding[]; shown: Set<Finding> }>,
-  layout: TerminalLayout,
-): readonly string[] {
-  const { width, paint } = layout
-  const indentText = (text: string) => wrapText(sanitizeForTerminal(text), { width, indent: INDENT_COLUMNS })
-  const title = sanitizeForTerminal(`${subject}: ${summary}`)
-  if (result === 'unknown') return [`  ${paint('bad', '?')} ${subject}`, ...indentText(`unknown: ${summary}`)]
-  if (result === 'notApplicable') return [`  - ${title}`]
-  const checkFindings = findingIndexes.flatMap((at) => findings[at] ?? [])
-  if (checkFindings.length === 0) return [`  ${paint('good', '✓')} ${title}`]
-  const newFindings = checkFindings.filter((one) => !shown.has(one))
-  const repeatedCodes = new Set(checkFindings.filter((one) => shown.has(one)).map(({ code }) => code))
-  for (const one of newFindings) shown.add(one)
-  return [
-    `  ${paint('bad', checkFindings.some(({ severity }) => severity === 'error') ? '✗' : '!')} ${title}`,
-    ...renderTerminalFindings(newFindings.map(toTerminalFinding), layout, INDENT_COLUMNS - 2),
-    ...(repeatedCodes.size > 0 ? indentText(`see ${[...repeatedCodes].join(', ')} above`) : []),
+/** Renders one block for each failed check, errors first. A finding is printed under the first check that has it. */
+function renderFailures({ findings, checks }: DoctorResponse, layout: TerminalLayout): readonly (readonly string[])[] {
+  const failures = selectChecks(checks, 'failed').map((check) => {
+    const problems = check.findings.flatMap((at) => findings[at] ?? []).filter(needsAttention)
+    return { check, problems, isError: problems.some(({ severity }) => severity === 'error') }
+  })
+  const shown = new Set<Finding>()
+  return failures
+    // A node that drops traffic also makes other checks fail, so the data path comes first.
+    .toSorted((a, b) => Number(b.check.group === 'data path') - Number(a.check.group === 'data path'))
+    .toSorted((a, b) => Number(b.isError) - Number(a.isError))
+    .map(({ check: { subject, summary }, problems, isError }) => {
+      const repeatedCodes = new Set(problems.filter((one) => shown.has(one)).map(({ code }) => code))
+      const unseen = problems.filter((one) => !shown.has(one)).toSorted(compareFindings)
+      for (const one of unseen) shown.add(one)
+      return [
+        ...renderMarked(layout.paint('bad', isError ? '✗' : '!'), `${subject}: ${summary}`, layout),
+        ...(repeatedCodes.size > 0 ? indent(`see ${[...repeatedCodes].join(', ')} above`, layout) : []),
+        ...renderTerminalFindings(unseen.map(toTerminalFinding), layout, FINDING_INDENT_COLUMNS),
+      ]
+    })
+}
+
+/** Renders the unknown checks. Those with the same reason share one entry. */
+function renderUnknown(checks: readonly DoctorCheckResult[], layout: TerminalLayout): readonly string[] {
+  return [...Map.groupBy(selectChecks(checks, 'unknown'), ({ summary }) => summary)].flatMap(([reason, group]) => [
+    ...renderMarked(layout.paint('bad', '?'), `${group.map(({ subject }) => subject).join(', ')}: unknown`, layout),
+    ...indent(reason, layout),
+  ])
+}
+
+function renderNotes({ findings, remarks = [] }: DoctorResponse, layout: TerminalLayout): readonly string[] {
+  const notes = findings.filter((one) => !needsAttention(one)).toSorted(compareFindings)
+  const lines = [
+    ...renderTerminalFindings(notes.map(toTerminalFinding), layout),
+    ...remarks.flatMap((remark) => renderBullet(remark, layout)),
   ]
+  return renderList('Notes:', lines, layout)
+}
+
+function renderOtherChecks(checks: readonly DoctorCheckResult[], layout: TerminalLayout): readonly string[] {
+  return [
+    ...selectChecks(checks, 'passed').flatMap(({ subject, summary, findings }) =>
+      // A tick next to the summary of a note or of an acknowledged warning would contradict it.
+      findings.length === 0
+        ? renderMarked(layout.paint('good', '✓'), `${subject}: ${summary}`, layout)
+        : renderMarked('i', `${subject}: ${summary} (see the notes)`, layout),
+    ),
+    ...selectChecks(checks, 'notApplicable').flatMap(({ subject, summary }) =>
+      renderMarked('-', `${subject}: not applicable: ${summary}`, layout),
+    ),
+  ]
+}
+
+function renderList(title: string, lines: readonly string[], { paint }: TerminalLayout): readonly string[] {
+  return lines.length === 0 ? [] : [paint('title', title), ...lines]
+}
+
+function renderBullet(text: string, layout: TerminalLayout): readonly string[] {
+  return renderMarked('-', text, { ...layout, width: layout.width - 2 }).map((line) => `  ${line}`)
+}
+
+/** Renders text after a mark of one column, with a hanging indent. */
+function renderMarked(mark: string, text: string, { width }: TerminalLayout): readonly string[] {
+  return wrapText(sanitizeForTerminal(text), { width, indent: 2 }).map((line, at) =>
+    at === 0 ? `${mark} ${line.trimStart()}` : line,
+  )
+}
+
+function indent(text: string, { width }: TerminalLayout): readonly string[] {
+  return wrapText(sanitizeForTerminal(text), { width, indent: MESSAGE_INDENT_COLUMNS })
+}
+
+function formatHiddenChecks(checks: readonly DoctorCheckResult[]): string {
+  const passed = formatPluralizedCount(selectChecks(checks, 'passed').length, 'check')
+  return `${passed} passed, ${selectChecks(checks, 'notApplicable').length} not applicable; -v lists them.`
+}
+
+function formatSummary(found: number, unknown: number): string {
+  const problems = found === 0 ? 'No problems found' : `${formatPluralizedCount(found, 'problem')} found`
+  const skipped = `${formatPluralizedCount(unknown, 'check')} could not run`
+  if (unknown === 0) return `${problems}.`
+  return found === 0 ? `The result is unknown: ${skipped}.` : `${problems}; ${skipped}.`
 }

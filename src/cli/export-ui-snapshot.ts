@@ -63,7 +63,7 @@ async function readFromCluster({ io, clock, connect }: CommandContext): Promise<
   const cluster = await connect()
   const failures = new ReadFailures()
   const reading = await readCluster(cluster, clock, { fresh: {} })
-  for (const warning of reading.warnings) io.warn(`warning: ${warning}`)
+  for (const warning of reading.warnings) io.warn(`Warning: ${warning}`)
   const status = await buildClusterStatus(reading)
   const events = await failures.tolerate(
     'Event',

@@ -55,7 +55,7 @@ test('logs names a log that it cannot read, and does not conclude from it that n
   context.cluster.api.put(PODS, { metadata, spec: { containers: [{ name: 'speaker' }] } })
   context.cluster.api.fail({ name: 'lost' }, 'timeout')
   assert.deepEqual([await run(context, ['web']), context.stdout], [0, EXPECTED])
-  assert.match(context.stderr, /^warning: cannot read the log of container speaker of Pod lost: /)
+  assert.match(context.stderr, /^Warning: cannot read the log of container speaker of Pod lost: /)
   assert.equal(await run(context, ['other']), 2)
 })
 

@@ -38,11 +38,11 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
       try {
         const entries = await readMatchingEntries(cluster.api, container, { ...options, subject })
         if (entries.length === MAX_ENTRIES_PER_CONTAINER)
-          io.warn(`warning: showing only the first ${entries.length} lines of ${source}; use --since or --tail`)
+          io.warn(`Warning: showing only the first ${entries.length} lines of ${source}; use --since or --tail`)
         logs.push(entries)
       } catch (error) {
         if (!(error instanceof KubeError) || ['forbidden', 'unauthorized'].includes(error.kind.code)) throw error
-        io.warn(`warning: cannot read the log of ${source}: ${error.reason}`)
+        io.warn(`Warning: cannot read the log of ${source}: ${error.reason}`)
       }
     }
   }

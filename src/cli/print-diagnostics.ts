@@ -28,7 +28,7 @@ export async function printDiagnostics(
 ): Promise<void> {
   const structured = await formatStructuredOutput(response, format)
   if (structured !== null) {
-    for (const warning of warnings) io.warn(`warning: ${warning}`)
+    for (const warning of warnings) io.warn(`Warning: ${warning}`)
     return io.write(structured)
   }
   const { width, paint } = io.getLayout()

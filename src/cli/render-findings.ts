@@ -3,7 +3,13 @@
  * Renders diagnostic findings and their suggested commands for the terminal. Shared by `status`, `doctor` and
  * `explain`.
  */
-import { type Finding, formatFindingSubject, getAffectedObjectNames } from '../diagnostics/finding.ts'
+import {
+  type Finding,
+  formatFindingMessage,
+  formatFindingSubject,
+  getAffectedObjectNames,
+  needsAttention,
+} from '../diagnostics/finding.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import { type TerminalLayout, wrapText } from './terminal.ts'
 
@@ -15,6 +21,10 @@ export type TerminalFinding = Readonly<{
   headline: string
   messages: readonly string[]
   command?: readonly [label: string, command: string]
+  /** The command that acknowledges a warning. */
+  acknowledgeCommand?: string
+  /** Set for notes and acknowledged warnings, which need no attention. */
+  isInformational?: true
 }>
 
 /**
@@ -26,13 +36,15 @@ const INDENT_COLUMNS = 6
 
 /** Converts a diagnostic finding to the headline, message and suggested command shown in the terminal. */
 export function toTerminalFinding(finding: Finding): TerminalFinding {
-  const { message, code, fix } = finding
+  const { fix, acknowledgeCommand } = finding
   const label =
     getAffectedObjectNames(finding, 'Node').length > 0 && !fix.startsWith('kubectl') ? 'run on the node:' : 'run:'
   return {
     headline: formatFindingSubject(finding),
-    messages: [`${message} (${code})`],
+    messages: [formatFindingMessage(finding)],
     ...(fix !== '' && { command: [label, fix] }),
+    ...(acknowledgeCommand !== undefined && { acknowledgeCommand }),
+    ...(!needsAttention(finding) && { isInformational: true }),
   }
 }
 
@@ -45,21 +57,21 @@ export function renderTerminalFindings(
   { width, paint }: TerminalLayout,
   indent = 2,
 ): readonly string[] {
+  const renderCommand = (label: string, command: string) => [
+    ' '.repeat(INDENT_COLUMNS) + label,
+    ...wrapShellCommand(command, { width, indent: INDENT_COLUMNS + 2 }),
+  ]
   const lines = items
     .slice(0, MAX_ITEMS)
     // Items without a headline come first, because they would otherwise appear to belong to the preceding headline.
     .toSorted((a, b) => Number(a.headline !== '') - Number(b.headline !== ''))
-    .flatMap(({ headline, messages, command }) => [
-      ...(headline === ''
-        ? []
-        : wrapText(sanitizeForTerminal(headline), { width, indent }).map((line) => paint('bad', line))),
+    .flatMap(({ headline, messages, command, acknowledgeCommand, isInformational }) => [
+      ...(headline === '' ? [] : wrapText(sanitizeForTerminal(headline), { width, indent })).map((line) =>
+        isInformational ? line : paint('bad', line),
+      ),
       ...messages.flatMap((message) => wrapText(sanitizeForTerminal(message), { width, indent: INDENT_COLUMNS })),
-      ...(command
-        ? [
-            ' '.repeat(INDENT_COLUMNS) + command[0],
-            ...wrapShellCommand(command[1], { width, indent: INDENT_COLUMNS + 2 }),
-          ]
-        : []),
+      ...(command ? renderCommand(...command) : []),
+      ...(acknowledgeCommand ? renderCommand('if this is intended, acknowledge the warning:', acknowledgeCommand) : []),
     ])
   const omitted = items.length - MAX_ITEMS
   return omitted > 0 ? [...lines, `${' '.repeat(indent)}and ${omitted} more; use -o json to list all`] : lines

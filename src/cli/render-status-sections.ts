@@ -32,7 +32,7 @@ export function renderSections(
   layout: TerminalLayout,
 ): CommandOutput {
   const { width, paint } = layout
-  const sorted = sections.toSorted((a, b) => Number(b.items.length > 0) - Number(a.items.length > 0))
+  const sorted = sections.toSorted((a, b) => Number(hasProblem(b)) - Number(hasProblem(a)))
   const lines = sorted.flatMap(({ title, summary, items, rest = [] }) => {
     const summaryText = wrapText(summary, { width, indent: TITLE_WIDTH_COLUMNS + 2 })
       .join('\n')
@@ -45,6 +45,10 @@ export function renderSections(
   })
   return {
     text: `${[headline, '', ...lines].join('\n')}\n`,
-    status: sections.some(({ items }) => items.length > 0) ? EXIT_CODE.problemsFound : EXIT_CODE.ok,
+    status: sections.some(hasProblem) ? EXIT_CODE.problemsFound : EXIT_CODE.ok,
   }
+}
+
+function hasProblem({ items }: StatusSection): boolean {
+  return items.some(({ isInformational }) => !isInformational)
 }

@@ -11,7 +11,7 @@ const CLIENT = `Client Version: ${VERSION}\n`
 
 const CASES = [
   { name: 'prints both versions', status: 0, stderr: /^$/ },
-  { name: 'warns about another version', version: '99.0.0', status: 0, stderr: /^warning: version skew: / },
+  { name: 'warns about another version', version: '99.0.0', status: 0, stderr: /^Warning: version skew: / },
   { name: "ignores an earlier leader's report", pod: 'new', status: 2, stderr: /is unknown: .* from a former leader/ },
 ]
 for (const { name, version = VERSION, pod = 'old', status, stderr } of CASES) {

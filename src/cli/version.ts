@@ -24,7 +24,7 @@ export async function runVersion(context: CommandContext, { client, output }: Ve
     if (text === null && controllerVersion !== undefined) io.print(`Controller Version: ${controllerVersion}`)
   }
   const skew = controllerVersion && describeVersionSkew(controllerVersion)
-  if (skew) io.warn(`warning: ${skew}`)
+  if (skew) io.warn(`Warning: ${skew}`)
   return EXIT_CODE.ok
 }
 

@@ -315,7 +315,7 @@ test('doctor marks only the affected check as unknown when the input of that che
   assert.deepEqual(listUnknownReasons(checks), ['kube-proxy is not to be read'])
 })
 
-test('runDoctorChecks merges 2,000 Services with the same cause into one finding with a generic message', () => {
+test('runDoctorChecks merges 2,000 Services with the same cause into one finding', () => {
   const services = Array.from({ length: 2000 }, (_, index): ServiceStatusRow => {
     const [key, ip] = [`default/s${index}`, `2001:db8::${index}`]
     const message = `n1 should answer for ${ip} of ${key}: it does not`
@@ -326,7 +326,7 @@ test('runDoctorChecks merges 2,000 Services with the same cause into one finding
       message,
       concerns?.length,
     ]),
-    [['n1 should answer for its address of the Service: it does not', 2000]],
+    [['n1 should answer for 2001:db8::0 of default/s0: it does not; similar for 1999 more', 2000]],
   )
 })
 
@@ -354,4 +354,26 @@ test('doctor recommends a CRD update and marks the ARP/NDP probe check as unknow
   )
   assert.match(findings[0]?.message ?? '', /update the CRDs/)
   assert.match(listUnknownReasons(checks).join(), /CRD is outdated/)
+})
+
+test('runDoctorChecks reports a closed BFD port once, although each speaker names other nodes', () => {
+  const states = ['n1', 'n2', 'n3'].flatMap((node) =>
+    withSpeakerFinding('speakerBfdDown', `no BFD packets arrive at ${node}`).states.map((state) => ({
+      ...state,
+      metadata: { name: `speaker-${node}` },
+    })),
+  )
+  assert.deepEqual(
+    runDoctorChecks(buildSnapshot(HEALTHY, { states })).findings.map(({ concerns }) => concerns),
+    [['Node n1', 'Node n2', 'Node n3']],
+  )
+})
+
+test('runDoctorChecks passes no check of the speakers or their sessions while no speaker has reported', () => {
+  const { checks } = runDoctorChecks(buildSnapshot([...HEALTHY, buildPeerObject('tor')], { states: [] }))
+  const subjects = ['BGP sessions', 'Memberlist between speakers', 'MTU', 'Proxy ARP']
+  assert.deepEqual(
+    subjects.map((subject) => checks.find((check) => check.subject === subject)?.result),
+    subjects.map(() => 'unknown'),
+  )
 })

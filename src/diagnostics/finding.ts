@@ -46,6 +46,13 @@ export type Finding = Diagnostic &
      * and shared message are merged into one.
      */
     sharedMessage?: string
+    /**
+     * Identifies the cause if several objects describe it in different words. Findings with the same code, fix and key
+     * are merged into one.
+     */
+    mergeKey?: string
+    /** The command that acknowledges this warning. */
+    acknowledgeCommand?: string
     /** The affected objects, each as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
     concerns?: readonly string[]
     /** Group of the `doctor` check that produced the finding. It selects the section in the CLI output. */
@@ -63,8 +70,25 @@ export function needsAttention({ severity, acknowledgedBy }: Pick<Finding, 'seve
   return severity === 'error' || (severity === 'warning' && acknowledgedBy === undefined)
 }
 
+/** Orders findings for display: errors, warnings, acknowledged warnings, notes. */
+export function compareFindings(a: Finding, b: Finding): number {
+  return rankFinding(a) - rankFinding(b)
+}
+
+function rankFinding(finding: Finding): number {
+  if (needsAttention(finding)) return finding.severity === 'error' ? 0 : 1
+  return finding.severity === 'warning' ? 2 : 3
+}
+
+/** Formats a finding's message and code, and says so if it is a note or is acknowledged. */
+export function formatFindingMessage({ severity, acknowledgedBy, message, code }: Finding): string {
+  const label =
+    severity === 'note' ? 'Note: ' : acknowledgedBy === undefined ? '' : `Acknowledged on ${acknowledgedBy}: `
+  return `${label}${message} (${code})`
+}
+
 /** Returns the names of the objects of the given kind that a finding affects. */
-export function getAffectedObjectNames({ concerns = [] }: Finding, kind: string): readonly string[] {
+export function getAffectedObjectNames({ concerns = [] }: Pick<Finding, 'concerns'>, kind: string): readonly string[] {
   return concerns.flatMap((item) => (item.startsWith(`${kind} `) ? item.slice(kind.length + 1) : []))
 }
 

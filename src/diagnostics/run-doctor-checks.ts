@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the doctor checks and merges their results into one list of findings, deduplicated by root cause. */
+
 import { OperationalError } from '../lib/errors.ts'
+import { Acknowledgements } from './acknowledgements.ts'
 import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './checks/check.ts'
 import { DOCTOR_CHECKS } from './doctor-checks.ts'
-import { type Finding, getAffectedObjectNames, needsAttention } from './finding.ts'
+import { type Finding, needsAttention } from './finding.ts'
+import { CauseLinker } from './link-causes.ts'
+import { type MergedFinding, mergeFindings } from './merge-findings.ts'
 import { findUnreadableReason } from './status-response.ts'
 
 /** Result of one doctor check. */
@@ -28,80 +32,56 @@ export type DoctorResponse = Readonly<{
   remarks?: readonly string[]
 }>
 
-/**
- * Maps the code of a symptom to the code of its root cause. If the root cause is found, its finding lists the affected
- * Services and the symptom is omitted.
- */
-const ROOT_CAUSE_CODES: ReadonlyMap<string, string> = new Map([
-  ['speakersForbidden', 'speakersForbidden'],
-  ['noSpeakerOnEligibleNodes', 'speakerMissing'],
-  ['noSession', 'noSession'],
-  ['noMatchingAdvertisement', 'unadvertisedPool'],
-  ['announceFailed', 'interfaceMissing'],
-])
-/**
- * Matches an object name or an IP address in the message of a `doctor` finding, including an optional "the address" or
- * "Service" prefix.
- */
-const NAME_PATTERN = /(?:the address |Service )?([\w.:/-]*\w)/g
-
-/**
- * Runs the doctor checks on a cluster snapshot and returns the deduplicated findings. A check that throws an
- * OperationalError is marked as unknown.
- */
+/** Runs the doctor checks on a cluster snapshot, and returns their results and one finding for each cause. */
 export function runDoctorChecks(
   snapshot: ClusterSnapshot,
   checks: readonly DoctorCheck[] = DOCTOR_CHECKS,
 ): DoctorResponse {
-  const results = checks.map((check) => runCheck(check, snapshot))
-  const all = results.flatMap(({ found }) => found)
-  const causes = Map.groupBy(
-    all.filter((finding) => getAffectedObjectNames(finding, 'Service').length === 0),
-    ({ code }) => code,
-  )
-  const addresses = new Map(snapshot.overview.services.map((row) => [row.service, row.addresses]))
-  const attributed = results.flatMap(({ found }, check) => {
-    return found
-      .flatMap((item) => attributeToRootCauses(item, causes))
-      .map((finding) => ({ finding, check, general: generalizeMessage(finding, addresses) }))
+  const { overview, lintContext, namespace } = snapshot
+  const pools = new Map(overview.services.map(({ service, pool }) => [service, pool]))
+  const acknowledgements = new Acknowledgements(lintContext.objects, namespace, (key) => pools.get(key) ?? null)
+  const linker = new CauseLinker(snapshot)
+  const runs = checks.map((check) => {
+    const outcome = catchUnknown(() => check.run(snapshot))
+    const found = ('findings' in outcome ? outcome.findings : []).map((finding): Finding => {
+      const acknowledgedBy = acknowledgements.find(finding)
+      return { ...linker.link(finding), group: check.group, ...(acknowledgedBy !== undefined && { acknowledgedBy }) }
+    })
+    return { check, outcome, found: new Set(found) }
   })
-  const duplicates = [
-    ...Map.groupBy(attributed, ({ finding, general }) => `${finding.code} ${general} ${finding.fix}`).values(),
-  ]
-  return {
-    findings: duplicates.flatMap((group) => {
-      const [first] = group
-      if (!first) return []
-      const message = group.every(({ finding }) => finding.message === first.finding.message)
-        ? first.finding.message
-        : first.general
-      const severity =
-        (['error', 'warning'] as const).find((one) => group.some(({ finding }) => finding.severity === one)) ?? 'note'
-      return {
-        ...first.finding,
-        message,
-        severity,
-        concerns: [...new Set(group.flatMap(({ finding }) => finding.concerns ?? []))],
-      }
-    }),
-    checks: results.map(({ check }, index) => {
-      const findings = duplicates.flatMap((entries, at) => (entries.some((entry) => entry.check === index) ? at : []))
-      return { ...check, findings }
-    }),
-  }
+  const merged = mergeFindings(runs.flatMap(({ found }) => [...found]))
+  const findings = merged.map((one) => addAcknowledgeCommand(one, acknowledgements))
+  const results = runs.map(({ check: { group, subject, inputs = [] }, outcome, found }): DoctorCheckResult => {
+    const isOwn = (finding: Finding) => found.has(finding)
+    const indexes = merged.flatMap(({ members, symptoms }, at) =>
+      members.some(isOwn) || symptoms.some(isOwn) ? at : [],
+    )
+    const hasFailed =
+      found.values().some(needsAttention) ||
+      merged.some((one) => needsAttention(one.finding) && one.members.some(isOwn))
+    const verdict = decideResult(outcome, hasFailed, findUnreadableReason(overview, ...inputs))
+    return { group, subject, ...verdict, findings: indexes, notChecked: outcome.notChecked ?? [] }
+  })
+  return { findings, checks: results }
+}
+
+function addAcknowledgeCommand({ finding, members, symptoms }: MergedFinding, from: Acknowledgements): Finding {
+  if (finding.severity !== 'warning' || !needsAttention(finding)) return finding
+  const byCode = Map.groupBy([...members, ...symptoms].filter(needsAttention), ({ code }) => code)
+  // One code at a time, because two commands for one object would overwrite each other.
+  const [warnings = []] = byCode.values()
+  const acknowledgeCommand = from.buildCommand(warnings)
+  return acknowledgeCommand === '' ? finding : { ...finding, acknowledgeCommand }
+}
+
+/** Returns what the checks cannot verify by design. */
+export function listNotChecked(checks: readonly DoctorCheckResult[]): readonly string[] {
+  return [...new Set(checks.flatMap(({ notChecked }) => notChecked))]
 }
 
 /** Returns the distinct reasons why checks could not run. */
 export function listUnknownReasons(checks: readonly DoctorCheckResult[]): readonly string[] {
   return [...new Set(checks.flatMap(({ result, summary }) => (result === 'unknown' ? summary : [])))]
-}
-
-function runCheck({ group, subject, run, inputs = [] }: DoctorCheck, snapshot: ClusterSnapshot) {
-  const outcome = catchUnknown(() => run(snapshot))
-  const found = ('findings' in outcome ? outcome.findings : []).map((item): Finding => ({ ...item, group }))
-  const unreadable = findUnreadableReason(snapshot.overview, ...inputs)
-  const verdict = decideResult(outcome, found.some(needsAttention), unreadable)
-  return { found, check: { group, subject, ...verdict, notChecked: outcome.notChecked ?? [] } }
 }
 
 function catchUnknown(run: () => CheckOutcome): CheckOutcome {
@@ -123,38 +103,4 @@ function decideResult(
   if ('unknown' in outcome) return { result: 'unknown', summary: outcome.unknown }
   if ('notApplicable' in outcome) return { result: 'notApplicable', summary: outcome.notApplicable }
   return { result: 'passed', summary: outcome.summary }
-}
-
-/**
- * Maximum number of root-cause findings that `doctor` compares with the problem of one Service. This bounds the cost
- * when there are thousands of both.
- */
-const MAX_CAUSES = 50
-
-/**
- * Replaces a diagnostic finding about a Service with one finding for each root cause that its message mentions,
- * attributed to that Service. Returns the original finding if it mentions no root cause.
- */
-function attributeToRootCauses(finding: Finding, causes: ReadonlyMap<string, readonly Finding[]>): readonly Finding[] {
-  const possible = causes.get(ROOT_CAUSE_CODES.get(finding.code) ?? '')
-  if (!possible || getAffectedObjectNames(finding, 'Service').length === 0) return [finding]
-  const mentioned = new Set(Array.from(finding.message.matchAll(NAME_PATTERN), ([, word]) => word))
-  const named = possible
-    .slice(0, MAX_CAUSES)
-    .filter(({ concerns = [] }) => concerns.every((item) => mentioned.has(item.split(' ')[1])))
-  if (named.length === 0) return [finding]
-  return named.map((cause) => ({ ...cause, severity: finding.severity, concerns: finding.concerns ?? [] }))
-}
-
-/**
- * Returns the finding's message with the Service's name and addresses replaced by generic text, so that findings with
- * the same cause can be merged.
- */
-function generalizeMessage(finding: Finding, addresses: ReadonlyMap<string, readonly string[]>): string {
-  const [service] = getAffectedObjectNames(finding, 'Service')
-  if (service === undefined) return finding.message
-  const general = finding.message.replaceAll(NAME_PATTERN, (text, word: string) => {
-    return word === service ? 'the Service' : addresses.get(service)?.includes(word) ? 'its address' : text
-  })
-  return general.replace(/^its address: /, '')
 }

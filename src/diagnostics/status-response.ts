@@ -23,6 +23,8 @@ export type StatusResponse = ClusterOverview &
     findings: readonly Finding[]
     /** Reasons why some diagnostic checks of the cluster could not run. */
     unchecked: readonly string[]
+    /** What cannot be verified by design. It does not affect the exit status. */
+    notChecked?: readonly string[]
   }>
 
 /** The state of the cluster's nodes, pools, Services and BGP sessions, before diagnostic checks are run on it. */
@@ -285,11 +287,14 @@ export type PoolUtilization = Readonly<{
   used: number
   /** Number of addresses in the pool, or null if there are more than can ever be used. */
   total: number | null
+  /** Number of unused addresses that are reserved, retained or used by other hosts. Absent if there are none. */
+  unavailable?: number
 }>
 
 /** Formats a pool's utilization, such as `3 of 10 IPv4 addresses in use`. */
-export function formatPoolUtilization({ used, total }: PoolUtilization, family: string): string {
-  return `${used}${total === null ? '' : ` of ${total}`} ${family} addresses in use`
+export function formatPoolUtilization({ used, total, unavailable }: PoolUtilization, family: string): string {
+  const suffix = unavailable === undefined ? '' : `, ${unavailable} reserved or excluded`
+  return `${used}${total === null ? '' : ` of ${total}`} ${family} addresses in use${suffix}`
 }
 
 /** Formats a pool's next free addresses as `the next free addresses are …`. Returns '' if none is known. */

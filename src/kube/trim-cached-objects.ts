@@ -11,6 +11,7 @@
 
 import { type KubeObject, type ObjectMeta, REPLACED_OBJECTS_ANNOTATION } from '../lib/kube-object.ts'
 import { asRecord, getNestedList, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../model/acknowledgement-annotation.ts'
 import type { ApiResource } from './api-resources.ts'
 import { FieldSizeLimiter, measureJsonChars, measureMapEntryChars } from './field-size-limiter.ts'
 import { StringInterner } from './string-interner.ts'
@@ -49,7 +50,9 @@ const SPEC_ONLY = keepSections('spec')
 
 /** Prefix of the Node annotations that are cached. CNI plugins write many others and change them often. */
 const METALLB_PREFIX = 'metallb.io/'
-/** Kinds whose annotations are cached. Nodes and BGPPeers keep a subset, and all other kinds keep none. */
+/** The annotations that are cached for the metallb.io kinds that do not keep all. */
+const CONFIG_ANNOTATIONS: ReadonlySet<string> = new Set([REPLACED_OBJECTS_ANNOTATION, ACKNOWLEDGED_WARNINGS_ANNOTATION])
+/** Kinds whose annotations are cached. Nodes and the other metallb.io kinds keep a subset, and the rest keep none. */
 const KINDS_WITH_ANNOTATIONS: ReadonlySet<string> = new Set(['Service', 'Secret', 'GlobalService', 'IPAddressPool'])
 /**
  * Matches annotations under metallb.io, its subdomains and the legacy metallb.universe.tf prefix. Only these affect
@@ -129,12 +132,13 @@ export class ObjectTrimmer {
   }
 
   #trimAnnotations(annotations: unknown, limiter: FieldSizeLimiter): ObjectMeta['annotations'] {
-    const { kind } = this.#resource
-    if (!KINDS_WITH_ANNOTATIONS.has(kind) && kind !== 'BGPPeer' && kind !== 'Node') return EMPTY_MAP
+    const { group, kind } = this.#resource
+    const keepsAll = KINDS_WITH_ANNOTATIONS.has(kind)
+    if (!keepsAll && group !== 'metallb.io' && kind !== 'Node') return EMPTY_MAP
     const entries = listStringEntries(annotations)
     if (kind === 'Node') return this.#internEntries(entries.filter(([key]) => key.startsWith(METALLB_PREFIX)))
     const relevant = entries.filter(([key]) =>
-      kind === 'BGPPeer' ? key === REPLACED_OBJECTS_ANNOTATION : key !== LAST_APPLIED_ANNOTATION,
+      keepsAll ? key !== LAST_APPLIED_ANNOTATION : CONFIG_ANNOTATIONS.has(key),
     )
     const chosen = limiter.selectWithinLimit('metadata.annotations', relevant, {
       measure: measureMapEntryChars,

@@ -10,6 +10,8 @@ export type ObjectRef = Readonly<{ kind: string; namespace: string; name: string
 export type Problem = Diagnostic &
   Readonly<{
     severity: 'error' | 'warning'
+    /** The object whose annotation acknowledges this warning, as `Kind name`. Only `check` sets it. */
+    acknowledgedBy?: string
     object: ObjectRef
     /** Path of the invalid field, such as `spec.addresses[1]`, or '' if the problem concerns no field. */
     field: string

@@ -7,6 +7,7 @@
 
 import type { Problem } from '../lib/config-problem.ts'
 import { isAddressRetentionRecord, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
+import { formatTime } from '../lib/time-format.ts'
 import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { quoteUserString } from './message-format.ts'
@@ -260,9 +261,9 @@ export function buildRetentionStatus(record: RetentionRecord): UnstructuredObjec
   }
 }
 
-/** Returns the time at which a retained address becomes free, in RFC 3339 format with whole seconds. */
+/** Formats the time at which a retained address becomes free, for messages. */
 export function formatRetentionExpiry({ sinceMs, retainMs }: RetentionRecord): string {
-  return new Date(sinceMs + retainMs).toISOString().replace(/\.\d+/, '')
+  return formatTime(sinceMs + retainMs)
 }
 
 function getStrings(section: unknown, field: string): readonly string[] {

@@ -2,7 +2,9 @@
 /**
  * Reads MetalLB's Service annotations, under both the current prefix and the legacy prefix, which is still supported.
  */
+
 import { findClosestMatch } from '../lib/did-you-mean.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from './acknowledgement-annotation.ts'
 import { formatDidYouMeanHint, quoteUserString } from './message-format.ts'
 import { RESERVATION_ANNOTATION } from './reservation.ts'
 import type { Service } from './service-types.ts'
@@ -82,11 +84,11 @@ export function findUnknownAnnotations(
   })
   return [
     ...misspelt.slice(0, limit).map((key) => {
-      return {
-        field: 'annotations',
-        key,
-        message: `there is no annotation ${quoteUserString(key)}; ${formatSuggestion(key)}`,
-      } as const
+      const message =
+        key === ACKNOWLEDGED_WARNINGS_ANNOTATION
+          ? `the annotation ${key} has no effect on a Service; an administrator can set it on the IPAddressPool`
+          : `there is no annotation ${quoteUserString(key)}; ${formatSuggestion(key)}`
+      return { field: 'annotations', key, message } as const
     }),
     ...misplaced.map((key) => {
       const message = `the label ${quoteUserString(key)} has no effect; did you mean the annotation ${suggestAnnotation(key)}?`

@@ -30,8 +30,8 @@ export const NOT_ANNOUNCED_REASONS = [
 ] as const
 
 /**
- * Reason why no node announces a Service. `message` is human-readable, and `nodes` lists the nodes that the exclude
- * label excludes.
+ * Reason why no node announces a Service. `message` is human-readable, and `nodes` lists the nodes that are excluded
+ * by their label or lack a speaker.
  */
 export type NotAnnouncedStatus = Readonly<{
   reason: SkipReason | (typeof NOT_ANNOUNCED_REASONS)[number]
@@ -312,7 +312,7 @@ export function buildNoSpeakerStatus({ key }: Pick<Service, 'key'>, nodes: reado
   const message =
     `no speaker runs on ${formatList(nodes.toSorted())}, where ${key} should be announced; ` +
     'check the nodeSelector and the tolerations of the DaemonSet, and its Pods'
-  return { reason: 'noSpeakerOnEligibleNodes', message }
+  return { reason: 'noSpeakerOnEligibleNodes', message, nodes: nodes.toSorted() }
 }
 
 /**

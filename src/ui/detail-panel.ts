@@ -4,7 +4,13 @@
  */
 
 import type { ExplainFact, ExplainResponse, ExplainStep } from '../diagnostics/explain-response.ts'
-import { type Finding, formatFindingSubject } from '../diagnostics/finding.ts'
+import {
+  compareFindings,
+  type Finding,
+  formatFindingMessage,
+  formatFindingSubject,
+  needsAttention,
+} from '../diagnostics/finding.ts'
 import {
   formatDataPathSummary,
   formatForwardingSummary,
@@ -93,6 +99,7 @@ export function pickClusterPanelData(status: StatusResponse) {
     leader,
     version,
     notes,
+    notChecked: status.notChecked ?? [],
   }
 }
 
@@ -122,11 +129,19 @@ export function renderClusterPanel(data: ReturnType<typeof pickClusterPanelData>
       ? []
       : [createElement('p', { class: 'verdict bad' }, 'There are no valid pools, so no Service gets an address.')]),
     ...staleConfig.map(({ message }) => createElement('p', { class: 'verdict bad' }, capitalize(message), '.')),
-    ...(findings.length === 0
-      ? [createElement('p', { class: 'verdict' }, 'No problems found.')]
-      : renderFindings(findings)),
+    ...(findings.some(needsAttention)
+      ? []
+      : [
+          createElement(
+            'p',
+            { class: 'verdict' },
+            unchecked.length > 0 ? 'Some checks could not run.' : 'No problems found.',
+          ),
+        ]),
+    ...renderFindings(findings),
     ...data.notes.map((remark) => createMutedParagraph(`${remark}.`)),
-    ...unchecked.map((reason) => createMutedParagraph(`Not checked: ${reason}.`)),
+    ...unchecked.map((reason) => createMutedParagraph(`Unknown: ${reason}.`)),
+    ...data.notChecked.map((text) => createMutedParagraph(`Not checked: ${text}.`)),
     ...(l2Probe
       ? renderStep({ title: 'Layer 2', facts: [{ ok: null, subject: '', text: formatL2ProbeSummary(l2Probe) }] })
       : []),
@@ -146,25 +161,40 @@ export function renderClusterPanel(data: ReturnType<typeof pickClusterPanelData>
 }
 
 function renderFindings(findings: readonly Finding[]): readonly DomChild[] {
-  const items = findings.slice(0, MAX_FINDINGS).map((finding) => {
-    const { severity, message, code, fix } = finding
-    const head = formatFindingSubject(finding)
-    const content = [
-      ...(head === '' ? [] : [createElement('b', {}, head), createElement('br', {})]),
-      `${message} (${code})`,
-    ]
-    return createElement(
-      'li',
-      { class: 'bad' },
-      createElement('span', { class: 'mark' }, severity === 'error' ? MARKS.bad : '!'),
-      createElement('div', {}, ...content, ...(fix === '' ? [] : [createElement('pre', { tabindex: '0' }, fix)])),
-    )
-  })
+  const items = findings
+    .toSorted(compareFindings)
+    .slice(0, MAX_FINDINGS)
+    .map((finding) => {
+      const { severity, fix, acknowledgeCommand } = finding
+      const tone = severity === 'error' ? 'bad' : needsAttention(finding) ? 'warn' : 'quiet'
+      const head = formatFindingSubject(finding)
+      const content = [
+        ...(head === '' ? [] : [createElement('b', {}, head), createElement('br', {})]),
+        formatFindingMessage(finding),
+        ...(fix === '' ? [] : [createElement('pre', { tabindex: '0' }, fix)]),
+        ...(acknowledgeCommand === undefined
+          ? []
+          : [
+              createMutedParagraph('If this is intended, acknowledge the warning:'),
+              createElement('pre', { tabindex: '0' }, acknowledgeCommand),
+            ]),
+      ]
+      return createElement(
+        'li',
+        { class: tone },
+        createElement('span', { class: 'mark' }, { bad: MARKS.bad, warn: '!', quiet: 'i' }[tone]),
+        createElement('div', {}, ...content),
+      )
+    })
   const omitted = findings.length - MAX_FINDINGS
   const more = omitted > 0 ? [createMutedParagraph(`And ${omitted} more.`)] : []
   return items.length === 0
     ? []
-    : [createElement('h3', {}, 'Problems'), createElement('ul', { class: 'facts' }, ...items), ...more]
+    : [
+        createElement('h3', {}, findings.some(needsAttention) ? 'Problems' : 'Notes'),
+        createElement('ul', { class: 'facts' }, ...items),
+        ...more,
+      ]
 }
 
 /** Renders, in the web UI's detail panel, the Services that have an address in the selected range of a pool. */

@@ -2,7 +2,9 @@
 /**
  * Entry point of the web UI. Polls the controller's API while the browser tab is visible and redraws what has changed.
  */
+import { computeExitStatus } from '../diagnostics/exit-status.ts'
 import type { ExplainResponse } from '../diagnostics/explain-response.ts'
+import { needsAttention } from '../diagnostics/finding.ts'
 import {
   type AnnouncerChangeRow,
   type AnnouncerChangesResponse,
@@ -110,17 +112,21 @@ function getSnapshotFallbackText(message: string | undefined): string {
     : 'This snapshot includes explanations only for unhealthy Services. Use the live UI for other objects.'
 }
 
-function formatSummary({ services, nodes, sessions, conflicts, staleConfig, findings }: StatusResponse): string {
+function formatSummary(response: StatusResponse): string {
+  const { services, nodes, sessions, conflicts, staleConfig, findings, unchecked } = response
+  const problems = findings.filter(needsAttention).length
   const unhealthy = services.filter(isServiceUnhealthy).length
   const down = sessions?.filter(({ state }) => state !== 'Established').length ?? 0
   return [
     formatCount(services.length, 'Service'),
-    unhealthy === 0 ? 'all healthy' : `${unhealthy.toLocaleString('en')} unhealthy`,
+    ...(unhealthy > 0 ? [`${unhealthy.toLocaleString('en')} unhealthy`] : []),
+    ...(unhealthy === 0 && computeExitStatus(findings, unchecked) === 0 ? ['all healthy'] : []),
     formatCount(nodes.length, 'node'),
     ...(down > 0 ? [`${formatCount(down, 'BGP session')} down`] : []),
     ...(conflicts && conflicts.length > 0 ? [formatCount(conflicts.length, 'conflict')] : []),
     ...(staleConfig.length > 0 ? ['configuration not applied'] : []),
-    ...(findings.length > 0 ? [formatCount(findings.length, 'problem')] : []),
+    ...(problems > 0 ? [formatCount(problems, 'problem')] : []),
+    ...(unchecked.length > 0 ? ['some checks could not run'] : []),
   ].join(' · ')
 }
 

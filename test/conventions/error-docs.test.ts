@@ -4,6 +4,7 @@
  * an existing code.
  */
 
+import { FINDING_CODES } from '../../src/diagnostics/lint/acknowledged-codes.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WEBHOOK_DENIAL_CODES } from '../../src/admission/denial-codes.ts'
@@ -54,6 +55,14 @@ for (const [name, codes] of Object.entries(CODE_LISTS)) {
     )
   })
 }
+
+/** The lists whose codes are never a warning about a cluster. */
+const OTHER_LISTS = ['GLOBAL_SERVICE_CODES', 'MANIFEST_PROBLEM_CODES', 'SCHEMA_PROBLEM_CODES', 'WEBHOOK_CODES', 'CONFIGURATION_CODES', 'MEMBER_PROBLEM_CODES', 'GLOBAL_SERVICE_PROBLEM_CODES']
+
+test('the annotation that acknowledges warnings accepts every code that a finding can have', () => {
+  const codes = Object.entries(CODE_LISTS).flatMap(([name, list]): readonly string[] => (OTHER_LISTS.includes(name) ? [] : list))
+  assert.deepEqual(codes.filter((code) => !FINDING_CODES.includes(code)), [])
+})
 
 test('docs/errors.md has no duplicate sections and no sections for unknown codes', () => {
   const known = new Set<string>(Object.values(CODE_LISTS).flat())

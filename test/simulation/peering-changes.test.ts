@@ -124,7 +124,7 @@ test('a node announces a Service only while it has the sourceAddress of a BGPPee
   const node = await new PeeringNode(sim, { links: [LINK_WITHOUT_ADDRESSES] }).start()
   assert.deepEqual(getAnnouncementState(node), ['none', []])
   const [[, { skipReason }] = ['', { skipReason: {} }]] = node.speaker.view.decisions('bgp')
-  const message = 'BGPPeer tor receives no routes from this node: node iris1 does not have the sourceAddress 10.0.0.11'
+  const message = 'BGPPeer tor receives no routes from this node: the node does not have the sourceAddress 10.0.0.11'
   assert.deepEqual(skipReason, { reason: 'noPeer', message })
   node.links.replace([ETH0])
   await sim.waitUntil(() => tor.prefixes.includes(SERVICE_PREFIX), 10_000, 'the router has the route')

@@ -4,6 +4,8 @@
  * positions.
  */
 
+import { Acknowledgements } from '../../diagnostics/acknowledgements.ts'
+import { lintAcknowledgedCodes } from '../../diagnostics/lint/acknowledged-codes.ts'
 import { lintAdvertisements } from '../../diagnostics/lint/advertisements.ts'
 import type { ClusterNetwork, LintContext, LintRule } from '../../diagnostics/lint/lint-context.ts'
 import { lintNodeSelectors } from '../../diagnostics/lint/node-selectors.ts'
@@ -18,6 +20,7 @@ import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { loadConfig } from '../../model/load-config.ts'
 import { validateReservationObject } from '../../model/reservation.ts'
 import { isHandledLoadBalancerClass, parseService, type Service } from '../../model/service.ts'
+import { getAnnotation } from '../../model/service-annotations.ts'
 import { addNamespaceDefaults } from '../api-server-defaults.ts'
 import { applyGlobalServiceAddress, parseGlobalServices } from '../global-service-manifests.ts'
 import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../unrendered-templates.ts'
@@ -32,6 +35,7 @@ const RULES: readonly LintRule[] = [
   lintPools,
   lintAdvertisements,
   lintNodeSelectors,
+  lintAcknowledgedCodes,
   checkDeprecations,
   checkGlobalServices,
   checkAddressRequests,
@@ -89,13 +93,27 @@ export function collectProblems(
     one.kind === RESERVATION_KIND ? validateReservationObject(one, options.namespace) : [],
   )
   const found = [...configProblems, ...reservations, ...parsed.problems, ...globalServices.problems, ...warnings]
+  const marked = markAcknowledged(found, subject, options.namespace)
   // Locate the problems one object at a time, because locating reparses the YAML document and only the last one is
   // cached.
-  const byObject = Map.groupBy(truncateSimilar(found.map(downgradeTransient)), ({ object }) => getObjectRefKey(object))
+  const byObject = Map.groupBy(truncateSimilar(marked.map(downgradeTransient)), ({ object }) => getObjectRefKey(object))
   const located = [...byObject.values()].flat().map((problem) => files.locate(problem))
   return deduplicate([...truncateSimilar(files.problems.map(escalateUnknownField)), ...located]).toSorted(
     compareByPosition,
   )
+}
+
+function markAcknowledged(problems: readonly Problem[], context: LintContext, namespace: string): readonly Problem[] {
+  const pools = new Map(
+    context.services.map((service) => [service.key, getAnnotation(service, 'address-pool') || null]),
+  )
+  const acknowledgements = new Acknowledgements(context.objects, namespace, (key) => pools.get(key) ?? null)
+  return problems.map((problem) => {
+    const { kind, namespace: own, name } = problem.object
+    const concerns = [kind === 'Service' ? `Service ${own}/${name}` : `${kind} ${name}`]
+    const acknowledgedBy = acknowledgements.find({ ...problem, concerns })
+    return acknowledgedBy === undefined ? problem : { ...problem, acknowledgedBy }
+  })
 }
 
 function findUnusableKinds({ entries, problems }: ManifestObjects): ReadonlySet<string> {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the output formats of `check`: text, JSON, SARIF and GitHub Actions annotations. */
+
 import { isAbsolute, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { needsAttention } from '../../diagnostics/finding.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
@@ -80,9 +82,11 @@ function formatSkippedCount(others: number): string {
  * are 0.
  */
 function formatJson({ problems }: CheckReport): string {
-  const rows = problems.map(({ severity, object, field, code, message, file = '', line = 0, column = 0 }) => {
-    return { severity, ...object, field, code, message, file, line, column }
-  })
+  const rows = problems.map(
+    ({ severity, object, field, code, message, file = '', line = 0, column = 0, acknowledgedBy }) => {
+      return { severity, acknowledgedBy, ...object, field, code, message, file, line, column }
+    },
+  )
   return formatJsonOutput({ problems: rows, ...countBySeverity(problems) })
 }
 
@@ -119,7 +123,7 @@ function toSarifResult(problem: Problem, ruleIndex: number): object {
   return {
     ruleId: code,
     ruleIndex,
-    level: severity,
+    level: needsAttention(problem) ? severity : 'note',
     message: { text: formatProblemLine(problem) },
     locations: file === undefined ? [] : [{ physicalLocation }],
   }
@@ -149,7 +153,7 @@ function formatWorkflowCommand(problem: Problem): string {
   const pairs = properties.flatMap(([key, value]) =>
     value === undefined ? [] : `${key}=${escapeWorkflowProperty(String(value))}`,
   )
-  return `::${severity} ${pairs.join(',')}::${escapeWorkflowData(formatProblemLine(problem))}`
+  return `::${needsAttention(problem) ? severity : 'notice'} ${pairs.join(',')}::${escapeWorkflowData(formatProblemLine(problem))}`
 }
 
 /** Escapes the characters that the GitHub Actions runner decodes in the message of a workflow command. */

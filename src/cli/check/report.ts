@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the report that `check` produces and the names of its output formats. */
+import { needsAttention } from '../../diagnostics/finding.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 
@@ -26,13 +27,14 @@ export type CheckReport = Readonly<{
 export type ReportFormatter = (report: CheckReport) => string
 
 /** Formats a problem's object, field and message as one line, with terminal control characters replaced. */
-export function formatProblemLine({ object: { kind, name }, field, message }: Problem): string {
+export function formatProblemLine({ object: { kind, name }, field, message, acknowledgedBy }: Problem): string {
   const subject = [kind, name, field].filter((word) => word !== '').join(' ')
-  return sanitizeForTerminal(subject === '' ? message : `${subject}: ${message}`)
+  const text = acknowledgedBy === undefined ? message : `${message} (acknowledged on ${acknowledgedBy})`
+  return sanitizeForTerminal(subject === '' ? text : `${subject}: ${text}`)
 }
 
-/** Counts the errors and the warnings in a list of problems. */
+/** Counts the errors and the unacknowledged warnings in a list of problems. */
 export function countBySeverity(problems: readonly Problem[]): Readonly<{ errors: number; warnings: number }> {
   const errors = problems.filter(({ severity }) => severity === 'error').length
-  return { errors, warnings: problems.length - errors }
+  return { errors, warnings: problems.filter(needsAttention).length - errors }
 }

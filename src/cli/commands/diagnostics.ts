@@ -11,7 +11,7 @@ import { createLocalDaemonOption, findLocalRunDirectory } from './local-daemon.t
 import { createStructuredOutputOption } from './output-option.ts'
 
 const EXIT_STATUS =
-  '0 if no problem was found, 1 if there is one or no controller is the leader, 2 if something could not be checked.'
+  '1 if there is an error or an unacknowledged warning, otherwise 2 if the result of a check is unknown, otherwise 0.'
 const DATA_SOURCES =
   'The result is computed from API objects and the report that the leading controller publishes, so the viewer role is ' +
   'enough and no controller needs to run. With the operator role, the controller is asked for a fresh report.'
@@ -112,10 +112,11 @@ function defineExplainCommand(): DocumentedCommand {
 function defineDoctorCommand(): DocumentedCommand {
   return new DocumentedCommand('doctor', {
     summary: 'Check the installation for known problems',
-    description: `Run all checks for known problems, and print the command that fixes each problem.\n\n${DATA_SOURCES}`,
+    description: `Run all checks for known problems. Print the failed ones first, with the command that fixes each problem, then those whose result is unknown, notes, and what cannot be checked.\n\n${DATA_SOURCES}`,
     exitStatus: EXIT_STATUS,
     examples: [
       { comment: 'Check the installation', args: 'doctor' },
+      { comment: 'List every check with its result', args: 'doctor -v' },
       {
         comment: 'Check now that a Service connects through the nodes that announce it',
         args: 'doctor --probe=shop/web',
@@ -125,6 +126,7 @@ function defineDoctorCommand(): DocumentedCommand {
   })
     .option('--probe [service]', 'have the speakers probe the Services, or this one, now; needs the operator role')
     .option('--bundle <file>', 'also write objects, statuses and logs to this tar.gz file, without secrets')
+    .option('-v, --verbose', 'also list the checks that passed or do not apply, like -o wide')
     .addOption(createStructuredOutputOption('wide'))
     .addOption(createIgnoredAllNamespacesOption())
     .addOption(createLocalDaemonOption())

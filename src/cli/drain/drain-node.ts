@@ -3,8 +3,10 @@
  * Drains and undrains a node through its annotation (docs/dev/decisions/0019-drain.md). Only the node's speaker takes
  * part, so this works while no controller runs.
  */
+
 import { NODES } from '../../kube/api-resources.ts'
 import { findCondition } from '../../lib/kube-object.ts'
+import { formatTime } from '../../lib/time-format.ts'
 import { DRAIN_ANNOTATION } from '../../model/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { patchObject } from '../cluster/objects.ts'
@@ -71,7 +73,7 @@ export async function requestDrain(
   cluster: Cluster,
   { node, reason, isDryRun = false }: Readonly<{ node: string; reason: string; isDryRun?: boolean }>,
 ): Promise<string> {
-  const value = `${reason === '' ? '' : `${reason}, `}${new Date(clock.wallMs()).toISOString()}`
+  const value = `${reason === '' ? '' : `${reason}, `}${formatTime(clock.wallMs())}`
   await annotateNode(cluster, { node, annotation: DRAIN_ANNOTATION, value, isDryRun })
   return value
 }

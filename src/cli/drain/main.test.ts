@@ -259,5 +259,5 @@ test('undrain warns that a cordon may keep the node drained', async () => {
   const context = new FakeCommandContext()
   context.cluster.api.put(NODES, { metadata: { name: 'n1', annotations }, spec: { unschedulable: true } })
   assert.equal(await context.run(() => runUndrain(context, ['n1'], { dryRun: 'none' })), 0)
-  assert.match(context.stderr, /^warning: node n1 is cordoned/)
+  assert.match(context.stderr, /^Warning: node n1 is cordoned/)
 })

@@ -87,7 +87,7 @@ export async function runUndrain(
   }
   if (getNestedField(object, 'spec', 'unschedulable') === true)
     io.warn(
-      `warning: node ${node} is cordoned; a speaker with --drain-on-cordon keeps it drained until you uncordon it`,
+      `Warning: node ${node} is cordoned; a speaker with --drain-on-cordon keeps it drained until you uncordon it`,
     )
   return EXIT_CODE.ok
 }

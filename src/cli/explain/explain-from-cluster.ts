@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Computes the response of `explain` from API objects, with the same code as the controller. */
+
 import { explain } from '../../cluster-state/diagnostics/explain.ts'
 import { PODS_STEP_TITLE } from '../../cluster-state/diagnostics/explain-service.ts'
 import { hasAddressAndPodSelector } from '../../cluster-state/diagnostics/service-backend-checks.ts'
+import { computeExitStatus } from '../../diagnostics/exit-status.ts'
 import type { ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
 import { ON_DEMAND_PROBE_STEP_TITLE, type OnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { type DiagnosticInput, findUnreadableReason } from '../../diagnostics/status-response.ts'
@@ -15,7 +17,7 @@ import { isForbidden } from '../cluster/permissions.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
 import { probeAddressOwners } from '../live/client.ts'
 import { parseNamespacedName } from '../object-arguments.ts'
-import { type ClusterReading, describeReportAge, readCluster } from '../status/read-cluster.ts'
+import { type ClusterReading, describeReportAge, NO_LEADER_FINDING, readCluster } from '../status/read-cluster.ts'
 import type { ExplainTarget } from './parse-target.ts'
 import { explainServiceAsTenant } from './tenant-service.ts'
 
@@ -85,12 +87,11 @@ async function buildResult(
   const history = { findEntries: () => controller.history }
   const response = await explain({ ...sources, history, probeReplies }, { ...target, nowMs: sources.nowMs })
   const reasons = [...new Set(Object.values(sources.view.unreadable ?? {}))].toSorted()
-  const step: ExplainStep = { title: 'Not checked', facts: reasons.map((text) => ({ ok: null, subject: '', text })) }
-  const statusWithLeader = reasons.length === 0 ? EXIT_CODE.ok : EXIT_CODE.fatal
+  const step: ExplainStep = { title: 'Unknown', facts: reasons.map((text) => ({ ok: null, subject: '', text })) }
   return {
     response: reasons.length === 0 ? response : { ...response, steps: [...response.steps, step] },
     warnings,
-    statusIfHealthy: controller.missingLeader === null ? statusWithLeader : EXIT_CODE.problemsFound,
+    statusIfHealthy: computeExitStatus(controller.missingLeader === null ? [] : [NO_LEADER_FINDING], reasons),
   }
 }
 

@@ -29,7 +29,7 @@ export async function runExplain(
       ? await explainFromCluster(await context.connect(), clock, target)
       : await explainFromLocalController(runDir, target, options)
   if (!response.found) {
-    for (const warning of warnings) io.warn(`warning: ${warning}`)
+    for (const warning of warnings) io.warn(`Warning: ${warning}`)
     throw createUsageError(response.summary)
   }
   const section = response.code === null ? [] : (loadErrorCodeDocs().get(response.code) ?? [])

@@ -59,7 +59,7 @@ POOLS
     and 3 more
 
 HISTORY
-  2026-12-21 11:50:00  Failed to allocate IP
+  2026-12-21 11:50:00 UTC  Failed to allocate IP
 `,
   )
 })

@@ -5,9 +5,9 @@
  */
 
 import type { ExplainFact, ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
-import type { Remediation } from '../../diagnostics/finding.ts'
+import { compareFindings, type Remediation } from '../../diagnostics/finding.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
-import { formatApproximateAge } from '../../lib/time-format.ts'
+import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'
 import { renderTerminalFindings, toTerminalFinding, wrapShellCommand } from '../render-findings.ts'
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 
@@ -22,7 +22,9 @@ export function renderExplanation(
 ): string {
   const { kind, name, summary, isUnhealthy, code, since, at, history, remediation } = response
   const { width, paint } = layout
-  const duration = since === null ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
+  // For a healthy Service, `since` is the age of its address, which would read as the duration of the last clause.
+  const duration =
+    since === null || (code === null && !isUnhealthy) ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
   const headline = `${kind} ${name}: ${sanitizeForTerminal(response.headline ?? summary)}${duration}`
   // The suggested fix replaces the commands of the errors, and the general advice for the code.
   const findings = response.findings.map((one) => (remediation && one.severity === 'error' ? { ...one, fix: '' } : one))
@@ -31,7 +33,12 @@ export function renderExplanation(
     wrapText(headline, { width, indent: 0 }).map((line) => paint(isUnhealthy ? 'bad' : 'good', line)),
     ...(findings.length === 0
       ? []
-      : [[paint('title', title), ...renderTerminalFindings(findings.map(toTerminalFinding), layout)]]),
+      : [
+          [
+            paint('title', title),
+            ...renderTerminalFindings(findings.toSorted(compareFindings).map(toTerminalFinding), layout),
+          ],
+        ]),
     ...(remediation ? [renderRemediation(remediation, layout)] : []),
     ...condenseSteps(response).map((step) => renderStep(step, layout)),
     ...(history.length === 0 ? [] : [renderHistory(response, layout)]),
@@ -105,7 +112,7 @@ function renderFact({ ok, subject, text }: ExplainFact, { width, paint }: Termin
 
 function renderHistory({ history }: ExplainResponse, { width, paint }: TerminalLayout): readonly string[] {
   const lines = history.flatMap(({ at, message }) => {
-    return wrapText(`${at.slice(0, 19).replace('T', ' ')}  ${sanitizeForTerminal(message)}`, { width, indent: 2 })
+    return wrapText(`${formatTime(at)}  ${sanitizeForTerminal(message)}`, { width, indent: 2 })
   })
   return [paint('title', 'HISTORY'), ...lines]
 }

@@ -5,7 +5,7 @@
 
 import type { FleetMemberSummary, FleetStatusResponse, GlobalServiceSummary } from '../../fleet/status-response.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { formatApproximateAge } from '../../lib/time-format.ts'
+import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { CommandOutput } from '../exit-codes-and-output.ts'
 import { renderSections, type StatusSection } from '../render-status-sections.ts'
@@ -28,7 +28,7 @@ const FAILOVER_BLOCKING_CODES: ReadonlySet<FleetMemberSummary['code']> = new Set
  * controller's host.
  */
 export function renderFleetStatus(response: FleetStatusResponse, nowMs: number, layout: TerminalLayout): CommandOutput {
-  const at = new Date(nowMs).toISOString().slice(0, 19).replace('T', ' ')
+  const at = formatTime(nowMs)
   const baseSections = [
     buildServicesSection(response, nowMs),
     ...listStaleStatuses(response, nowMs),
@@ -36,7 +36,7 @@ export function renderFleetStatus(response: FleetStatusResponse, nowMs: number, 
     buildWitnessSection(response),
   ]
   const sections = response.services.length === 0 ? baseSections : [...baseSections, buildFailoverSection(response)]
-  return renderSections(`Fleet status from cluster ${response.cluster}, ${at} UTC`, sections, layout)
+  return renderSections(`Fleet status from cluster ${response.cluster}, ${at}`, sections, layout)
 }
 
 function buildServicesSection({ services: rows }: FleetStatusResponse, nowMs: number): StatusSection {

@@ -64,7 +64,7 @@ const WITHOUT_CHANGES: readonly Readonly<{
     options: { to: 'b' },
     unreachable: 'c',
     status: 1,
-    expected: /^blocked +d\/shop: cannot read it in cluster c[^]*warning: cannot use context c: /,
+    expected: /^blocked +d\/shop: cannot read it in cluster c[^]*Warning: cannot use context c: /,
   },
   {
     name: 'in a dry run that skips an unreachable cluster with --without',
@@ -85,7 +85,7 @@ const WITHOUT_CHANGES: readonly Readonly<{
     options: { to: 'b', contexts: ['a', 'b'], without: ['c'] },
     unreachable: 'a',
     status: 1,
-    expected: /^blocked +d\/shop: cannot read it in cluster a[^]*warning: cannot use context a: /,
+    expected: /^blocked +d\/shop: cannot read it in cluster a[^]*Warning: cannot use context a: /,
   },
   {
     name: 'if the target is unreachable',

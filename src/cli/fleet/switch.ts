@@ -130,7 +130,7 @@ async function connectNamed(
   for (const [index, { name, cause }] of failures.entries()) {
     if (index >= unidentified.size)
       throw createCommandError(`cannot use context ${name}, so nothing was changed: ${cause}`)
-    context.io.warn(`warning: cannot use context ${name}: ${cause}`)
+    context.io.warn(`Warning: cannot use context ${name}: ${cause}`)
   }
   return members.filter(({ name }) => !without.includes(name))
 }
@@ -152,7 +152,7 @@ async function discover(context: CommandContext, options: FleetSwitchOptions): P
       members.push(member)
     } catch (error) {
       // The plan shows which GlobalServices need this cluster.
-      context.io.warn(`warning: cannot use context ${name}: ${describeExpectedError(error)}`)
+      context.io.warn(`Warning: cannot use context ${name}: ${describeExpectedError(error)}`)
     }
   }
   return members

@@ -80,7 +80,7 @@ const CASES: readonly Readonly<{
     args: 'svc',
     arrange: ({ cluster }) => cluster.stopLeader(),
     stdout: [HEADER, WEB],
-    stderr: /^warning: no controller is the leader/,
+    stderr: /^Warning: no controller is the leader/,
     status: 1,
   },
   {

@@ -64,7 +64,7 @@ export async function runGet(context: CommandContext, args: readonly string[], o
   const cluster = await context.connect()
   const query = resolveQuery(target, allNamespaces ? '' : cluster.objectNamespace)
   const { listing, warnings, status } = await readListing(cluster, clock, query)
-  for (const warning of warnings) io.warn(`warning: ${warning}`)
+  for (const warning of warnings) io.warn(`Warning: ${warning}`)
   const scope = query.kind === 'service' && query.namespace !== '' ? ` in namespace ${query.namespace}` : ''
   const noun = query.kind === 'service' ? 'LoadBalancer Service' : query.kind
   if (query.name !== '' && listing.items.length === 0) {

@@ -203,7 +203,7 @@ async function drainTemporarily(
     // If the annotation cannot be read, it is most likely still that of this test.
     const current = await readDrainAnnotation(cluster, node).catch(() => null)
     if (current === null || current.startsWith(`${DRAIN_REASON}, `)) await undrainWithRetries(context, cluster, node)
-    else context.io.warn(`warning: someone else has drained node ${node} during the test, so it stays drained`)
+    else context.io.warn(`Warning: someone else has drained node ${node} during the test, so it stays drained`)
   }
 }
 

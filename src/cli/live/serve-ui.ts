@@ -106,7 +106,7 @@ function createEndpointProxy({ io }: CommandContext, cluster: Cluster, interrupt
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
       const message = describeError(error)
-      if (lastErrors.get(name) !== message && !interrupted.aborted) io.warn(`warning: ${message}`)
+      if (lastErrors.get(name) !== message && !interrupted.aborted) io.warn(`Warning: ${message}`)
       lastErrors.set(name, message)
       return buildTextResponse(503, message)
     }

@@ -201,7 +201,7 @@ test('move --force turns the problems of the target into warnings', async () => 
   const fixture = new MoveFixture()
   fixture.putService('new', [OTHER], { ports: [{ port: 8443 }] })
   assert.equal(await fixture.moveWithController({ force: true }), 0)
-  assert.equal(fixture.stderr, 'warning: default/new lacks port 80/TCP of default/old\n')
+  assert.equal(fixture.stderr, 'Warning: default/new lacks port 80/TCP of default/old\n')
 })
 
 for (const dryRun of ['client', 'server'] as const) {

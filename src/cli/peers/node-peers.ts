@@ -41,7 +41,7 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
     const namespace = await cluster.findMetallbNamespace()
     const sessions = (await listObjects(cluster.api, BGP_SESSION_STATES, { namespace })).flatMap(parseSessionRow)
     if (!sessions.some((row) => row.node === node)) await rejectUnknownNode(context, cluster, { node, sessions })
-    io.warn(`warning: routes and timers are not shown: ${error.message}`)
+    io.warn(`Warning: routes and timers are not shown: ${error.message}`)
     const hasSessions = await printSessionStates(context, sessions, { ...options, node })
     return hasSessions && error.kind.code === 'missingPermission' ? EXIT_CODE.ok : EXIT_CODE.fatal
   }

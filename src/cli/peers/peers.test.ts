@@ -28,10 +28,10 @@ test('renderPeersTable lists all peers and the number of suppressed routes', () 
   assert.equal(
     renderPeersTable(RESPONSE, NOW_MS),
     `BGP PEERS OF iris1
-  PEER    ADDRESS                    AS        STATE        AGE       ROUTES  BFD  LAST ERROR
-  tor-a   10.0.0.1                   64501     Established  01:02:03  2       Up
-  tor-b   [fd00::2]:1790 in VRF red  external  Active       00:01:05  -            cannot connect to fd00::2: connection refused
-  uplink  eth1                       external  noNeighbour  00:01:05  -            no router has been heard on eth1
+  PEER    ADDRESS                    AS        STATE        AGE     ROUTES  BFD  LAST ERROR
+  tor-a   10.0.0.1                   64501     Established  62 min  2       Up
+  tor-b   [fd00::2]:1790 in VRF red  external  Active       65 s    -            cannot connect to fd00::2: connection refused
+  uplink  eth1                       external  noNeighbour  65 s    -            no router has been heard on eth1
 
 1 route is suppressed; run "metallb peers NAME" for details.
 `,
@@ -47,7 +47,7 @@ const LOST_SESSION_CASES: readonly Readonly<{ name: string; fields: object; rowS
     name: 'reconnecting fails',
     fields: {},
     rowSuffix: 'maximum number of prefixes reached; now: cannot connect to fd00::2: connection refused',
-    details: /session lost +maximum number of prefixes reached \(00:01:05 ago\)\n +last error +cannot connect/,
+    details: /session lost +maximum number of prefixes reached \(65 s ago\)\n +last error +cannot connect/,
   },
   {
     name: 'reconnecting is blocked by BFD',
@@ -78,11 +78,11 @@ test('renderPeerDetails shows an established session with its timers, counters, 
     `BGP PEER tor-a
   address     10.0.0.1
   AS          64501, local 4200000000
-  state       Established for 01:02:03
+  state       Established for 62 min
   connection  10.0.0.11:40000 to 10.0.0.1:179, initiated by us
   router ID   10.0.0.1, local 10.0.0.11
   families    ipv4
-  last error  the hold timer expired (02:00:00 ago)
+  last error  the hold timer expired (2 h ago)
   routes      2 sent, 1 pending
   received    5 routes, 1 withdrawals (all ignored)
   timers      hold 30 s, keepalive 10 s
@@ -105,12 +105,12 @@ MESSAGES
 
 BFD
   profile       fast
-  state         Up for 01:02:03
+  state         Up for 62 min
   remote state  Up
   intervals     transmit every 50 ms, detection time 150 ms
   control       101 packets sent, 100 received
   echo          4 packets sent, 3 received
-  last down     the detection time has expired (02:00:00 ago)
+  last down     the detection time has expired (2 h ago)
   transitions   2 up, 1 down
 
 ROUTES SENT

@@ -2,6 +2,7 @@
 /** Renders the detailed view of one BGP peer for `metallb peers NAME`. */
 
 import { sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
+import { formatApproximateAge } from '../../lib/time-format.ts'
 import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatTableSection } from '../table.ts'
 import {
@@ -11,7 +12,6 @@ import {
   getScalarText,
   joinListField,
 } from './daemon-response.ts'
-import { formatUptimeSince } from './format-duration.ts'
 import { formatPeerEndpoint } from './render-table.ts'
 
 /**
@@ -69,7 +69,7 @@ function buildSessionRows(peer: unknown, nowMs: number): DetailRow[] {
       'state',
       since === ''
         ? getNestedString(peer, 'state')
-        : `${getNestedString(peer, 'state')} for ${formatUptimeSince(since, nowMs)}`,
+        : `${getNestedString(peer, 'state')} for ${formatApproximateAge(since, nowMs)}`,
     ],
     ['blocked by', formatDialBlocker(peer)],
     ['conflict', formatDialBlocker(peer) === '' ? getNestedString(peer, 'conflict') : ''],
@@ -170,7 +170,7 @@ function buildBfdRows(session: unknown, nowMs: number): DetailRow[] {
     ['profile', getNestedString(session, 'profile')],
     [
       'state',
-      `${state} for ${formatUptimeSince(getNestedString(session, 'since'), nowMs)}${diag === 'none' ? '' : `, diagnostic ${diag}`}`,
+      `${state} for ${formatApproximateAge(getNestedString(session, 'since'), nowMs)}${diag === 'none' ? '' : `, diagnostic ${diag}`}`,
     ],
     ['remote state', `${getNestedString(session, 'remoteState')}${remote === 'none' ? '' : `, diagnostic ${remote}`}`],
     [
@@ -193,7 +193,7 @@ function buildBfdRows(session: unknown, nowMs: number): DetailRow[] {
 function formatLastError(session: unknown, field: 'lastDown' | 'lastError', nowMs: number): string {
   const reason = getNestedString(session, field, 'reason')
   const source = getNestedString(session, field, 'source')
-  const age = formatUptimeSince(getNestedString(session, field, 'at'), nowMs)
+  const age = formatApproximateAge(getNestedString(session, field, 'at'), nowMs)
   return reason && `${reason} (${age} ago${source && `, from ${source}`})`
 }
 

@@ -2,10 +2,10 @@
 /** Renders the table of a node's BGP peers for `metallb peers`. */
 
 import { sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
+import { formatApproximateAge } from '../../lib/time-format.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatTableSection } from '../table.ts'
 import { getNeighborAddressOrInterface, getPeerAsn, getScalarText, isEstablished } from './daemon-response.ts'
-import { formatUptimeSince } from './format-duration.ts'
 
 const HEADERS = ['PEER', 'ADDRESS', 'AS', 'STATE', 'AGE', 'ROUTES', 'BFD', 'LAST ERROR']
 const BGP_PORT = '179'
@@ -49,7 +49,7 @@ function buildPeerRow(peer: unknown, nowMs: number): TableRow {
     formatPeerEndpoint(peer),
     getPeerAsn(peer),
     getNestedString(peer, 'dialBlocker', 'reason') || getNestedString(peer, 'state'),
-    formatUptimeSince(getNestedString(peer, 'since'), nowMs),
+    formatApproximateAge(getNestedString(peer, 'since'), nowMs),
     up ? getScalarText(peer, 'routes', 'sent') : '-',
     formatBfdState(peer),
     up ? '' : formatSessionError(peer),

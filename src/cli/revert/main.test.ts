@@ -106,7 +106,7 @@ test('runRevert stops at a ready speaker that does not announce on Layer 2, unti
   assert.deepEqual(cluster.log, [ON_DELETE, 'delete old-n1'])
   cluster.behavior.announcesLayer2 = true
   assert.equal(await cluster.run({ skippedNodes: ['n1'] }), 2)
-  assert.match(cluster.context.stderr, /^warning: the announcements of n1 are not verified/)
+  assert.match(cluster.context.stderr, /^Warning: the announcements of n1 are not verified/)
   assert.equal(cluster.log.at(-1), UPGRADE)
 })
 
@@ -251,7 +251,7 @@ test('runRevert still reports a node as unverified after it has resumed', async 
   assert.equal(await cluster.run({ skippedNodes: ['n1'] }), 2)
   cluster.behavior.helmFailsAt = null
   assert.equal(await cluster.run(), 2)
-  assert.match(cluster.context.stderr, /^warning: the announcements of n1 are not verified/)
+  assert.match(cluster.context.stderr, /^Warning: the announcements of n1 are not verified/)
 })
 
 test("runRevert waits for routes if the previous speaker reports no sessions, as MetalLB's own does", async () => {

@@ -78,7 +78,7 @@ function serveLiveApi({ cluster: { api } }: Context, respond: (path: string) => 
 }
 
 const NO_LEADER =
-  /^warning: no controller is the leader in namespace metallb-system: Pod controller-1 is Running \(CrashLoopBackOff\)/i
+  /^Warning: no controller is the leader in namespace metallb-system: Pod controller-1 is Running \(CrashLoopBackOff\)/i
 
 /** `expected` and `unexpected` apply to stderr followed by stdout, with all whitespace collapsed. */
 const CASES: readonly Readonly<{
@@ -99,7 +99,7 @@ const CASES: readonly Readonly<{
     name: 'says how old the published report is',
     command: 'doctor',
     status: 0,
-    expected: /No problems found\. Note: .* 0 s ago/,
+    expected: /Notes: .* 0 s ago .*No problems found\./,
   },
   {
     name: "uses the context's namespace",
@@ -147,7 +147,7 @@ const CASES: readonly Readonly<{
     command: 'doctor',
     arrange: (context) => context.cluster.setLeader({ pod: 'successor' }),
     status: 2,
-    expected: /\? the API server reaches the webhooks unknown: .* from a former leader/,
+    expected: /\? [^?]*Webhooks[^?]*: unknown .* from a former leader/,
   },
   ...['status', 'doctor', 'explain pool lan'].map((command) => ({
     name: 'shows the age of a stale report, and ignores its findings',
@@ -165,7 +165,7 @@ const CASES: readonly Readonly<{
     command: 'doctor',
     arrange: ({ cluster }) => cluster.api.delete(CONFIG_MAPS, REPORT),
     status: 2,
-    expected: /\? the objects of metallb\.io are valid unknown: the controller has not published its report/,
+    expected: /\? [^?]*Configuration[^?]*: unknown the controller has not published its report/,
     unexpected: /unknownSecret/,
   },
   {
@@ -200,7 +200,7 @@ const CASES: readonly Readonly<{
       publishReport(context, { redactedObjects: null })
     },
     status: 2,
-    expected: /NOT CHECKED .*list bgppeers\.metallb\.io/,
+    expected: /UNKNOWN .*list bgppeers\.metallb\.io/,
     unexpected: /reachesNoPeer/,
   },
   {
@@ -225,7 +225,7 @@ const CASES: readonly Readonly<{
     command: 'status',
     arrange: (context) => forbid(context, 'nodes', 'servicecidrs'),
     status: 2,
-    expected: /1 Announced .* NODES unknown .* NOT CHECKED .*list nodes at the cluster scope/,
+    expected: /1 Announced .* NODES unknown .* UNKNOWN .*list nodes at the cluster scope/,
   },
   {
     name: 'does not plan announcements without the Nodes',
@@ -247,7 +247,7 @@ const CASES: readonly Readonly<{
     command: 'doctor',
     arrange: (context) => forbid(context, 'leases'),
     status: 2,
-    expected: /\? a controller is the leader unknown: .*get leases/,
+    expected: /\? Leader election: unknown .*get leases/,
     unexpected: /noLeader/,
   },
   {
@@ -276,7 +276,7 @@ const CASES: readonly Readonly<{
     command: 'peers',
     arrange: (context) => forbid(context, 'leases'),
     status: 0,
-    expected: /^warning: whether a controller is the leader is unknown: .*get leases/,
+    expected: /^Warning: whether a controller is the leader is unknown: .*get leases/,
   },
   {
     name: 'says how old a finding from the published report is',
@@ -362,7 +362,7 @@ const CASES: readonly Readonly<{
     command: 'doctor',
     arrange: (context) => serveLiveApi(context, () => new Promise(() => {})),
     status: 0,
-    expected: /^SPEAKERS .* 4 s ago/,
+    expected: /^Notes: .* 4 s ago/,
   },
   {
     name: "shows the leader's recent decisions to an operator",
@@ -373,7 +373,7 @@ const CASES: readonly Readonly<{
         history: [{ service: 'default/web', msg: 'assigned' }],
       })),
     status: 0,
-    expected: /HISTORY assigned/,
+    expected: /HISTORY .*assigned/,
   },
   {
     name: "includes a speaker's probe for an operator",

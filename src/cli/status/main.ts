@@ -32,7 +32,7 @@ const REPORTED_CODES: ReadonlySet<string> = new Set([
   'noLocalEndpoints',
 ])
 
-/** Runs `status`. Returns 1 if there is a finding, else 2 if the CLI could not run a check, else 0. */
+/** Runs `status`. Returns the exit status that `computeExitStatus` defines. */
 export async function runStatus(context: CommandContext, options: StatusOptions): Promise<number> {
   const { io, clock } = context
   const read = await createStatusReader(context, options)
@@ -76,7 +76,7 @@ async function createStatusReader(
 async function printStatus(
   { io }: CommandContext,
   { response, warnings }: StatusResult,
-  { output, watch, runDir }: StatusOptions,
+  { output, watch }: StatusOptions,
 ): Promise<number> {
   const { text, status } = renderClusterStatus(response, io.getLayout())
   const hasTable = output === 'wide' && response.services.length > 0
@@ -84,8 +84,8 @@ async function printStatus(
   if (watch && !isStructuredFormat(output)) io.clearScreen()
   if (watch && output === 'yaml') io.write('---\n')
   if (watch && output === 'json') {
-    for (const warning of warnings) io.warn(`warning: ${warning}`)
+    for (const warning of warnings) io.warn(`Warning: ${warning}`)
     io.write(`${JSON.stringify(response)}\n`)
   } else await printDiagnostics(io, { response, text: text + table, warnings }, output)
-  return status === EXIT_CODE.ok && runDir === undefined && response.unchecked.length > 0 ? EXIT_CODE.fatal : status
+  return status
 }

@@ -123,20 +123,27 @@ export async function buildClusterStatus({ sources, controller }: ClusterReading
   }
 }
 
-/** Builds the `doctor` response, which starts with a check for the leader unless there is known to be one. */
+/** Builds the `doctor` response, with additional checks for what only the CLI reads. */
 export async function buildClusterDoctorResponse({ sources, controller }: ClusterReading): Promise<DoctorResponse> {
   const response = await buildDoctorResponse(sources)
-  if (controller.missingLeader === null && sources.view.unreadable?.Lease === undefined) return response
   const added = controller.missingLeader === null ? [] : [NO_LEADER_FINDING]
+  const { Lease, GlobalService, LastGoodConfig } = sources.view.unreadable ?? {}
+  const unread = Object.entries({ GlobalServices: GlobalService, 'Last valid configuration': LastGoodConfig }).flatMap(
+    ([subject, summary]): readonly DoctorCheckResult[] =>
+      summary === undefined
+        ? []
+        : [{ group: 'cluster', subject, result: 'unknown', summary, findings: [], notChecked: [] }],
+  )
+  if (added.length === 0 && Lease === undefined) return { ...response, checks: [...unread, ...response.checks] }
   const check: DoctorCheckResult = {
     group: 'cluster',
     subject: 'Leader election',
     result: added.length > 0 ? 'failed' : 'unknown',
-    summary: sources.view.unreadable?.Lease ?? 'no controller is the leader',
+    summary: Lease ?? 'no controller is the leader',
     notChecked: [],
     findings: added.map(() => response.findings.length),
   }
-  return { ...response, findings: [...response.findings, ...added], checks: [check, ...response.checks] }
+  return { ...response, findings: [...response.findings, ...added], checks: [check, ...unread, ...response.checks] }
 }
 
 /** Says how old the results are that come from a published report. Returns null if none were used. */

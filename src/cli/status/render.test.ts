@@ -109,7 +109,7 @@ POOLS
     },
     expected: `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
-CLUSTER        1 problem
+CLUSTER        1 warning
       a kind is left (obsoleteKind)
       run:
         kubectl delete crd x
@@ -156,7 +156,7 @@ SERVICES       1 Announced
 NODES          1 of 1 can announce
 POOLS
   lan  [#...................]  1 of 40 IPv4 addresses in use
-NOT CHECKED
+UNKNOWN
   the events of the cluster could not be read
 `,
   },
@@ -218,8 +218,8 @@ for (const { used, total, bar } of USAGE_BAR_CASES) {
   })
 }
 
-test('renderClusterStatus does not wrap the headline between date and time', () => {
+test('renderClusterStatus moves the leader to a second line if the headline is too long', () => {
   const response = { ...HEALTHY_STATUS, leader: 'metallb-controller-77c658c4b8-7pbpz' }
   const output = JSON.stringify(renderClusterStatus(response, { width: 80, paint: (_, text) => text }))
-  assert.match(output, /7pbpz,\\n2026-12-21 12:00:00 UTC/)
+  assert.match(output, /, 2026-12-21 12:00:00 UTC\\nleader \S+7pbpz\\n/)
 })

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders the controller's `status` response as a human-readable cluster overview. */
 
-import { type Finding, getAffectedObjectNames } from '../../diagnostics/finding.ts'
+import { computeExitStatus } from '../../diagnostics/exit-status.ts'
+import { compareFindings, type Finding, getAffectedObjectNames } from '../../diagnostics/finding.ts'
 import { canNodeAnnounce, listNodeOptOutReasons } from '../../diagnostics/status-findings.ts'
 import {
   formatDataPathSummary,
@@ -16,7 +17,7 @@ import {
 } from '../../diagnostics/status-response.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
-import { formatApproximateAge } from '../../lib/time-format.ts'
+import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'
 import { type CommandOutput } from '../exit-codes-and-output.ts'
 import { type TerminalFinding, toTerminalFinding } from '../render-findings.ts'
 import { renderSections, type StatusSection } from '../render-status-sections.ts'
@@ -35,11 +36,13 @@ const MAX_LISTED_ROWS = 8
 type SectionSummary = Omit<StatusSection, 'items'>
 
 /**
- * Renders the output of `metallb status`, with exit code 1 if there is any finding. Control characters in text from the
+ * Renders the output of `metallb status`, and returns it with the exit status. Control characters in text from the
  * cluster are escaped.
  */
 export function renderClusterStatus(response: StatusResponse, layout: TerminalLayout): CommandOutput {
-  const groups = Map.groupBy(response.findings, ({ group = 'cluster' }) => group.toUpperCase())
+  const groups = Map.groupBy(response.findings.toSorted(compareFindings), ({ group = 'cluster' }) =>
+    group.toUpperCase(),
+  )
   const known = [
     summarizeConfiguration,
     summarizeServices,
@@ -51,12 +54,11 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
     summarizeNodes,
     summarizePools,
     summarizeReservations,
-    summarizeSkippedChecks,
+    summarizeUnknown,
+    summarizeNotChecked,
   ].flatMap((part) => part(response) ?? [])
   const others = [...groups].flatMap(([title, groupFindings]): SectionSummary | readonly SectionSummary[] => {
-    return known.some((part) => part.title === title)
-      ? []
-      : { title, summary: formatPluralizedCount(groupFindings.length, 'problem') }
+    return known.some((part) => part.title === title) ? [] : { title, summary: countFindings(groupFindings) }
   })
   const { width } = layout
   const fitLine = (line: string) => (line.length + 2 <= width ? line : wrapText(line, { width: width - 2, indent: 0 }))
@@ -68,15 +70,24 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
       const items = (groups.get(title) ?? []).map((finding) => toItemWithState(finding, response))
       return { title, summary, items, rest: rest.flatMap(fitLine) }
     })
-  return renderSections(formatHeadline(response, width), sections, layout)
+  const { text } = renderSections(formatHeadline(response, width), sections, layout)
+  return { text, status: computeExitStatus(response.findings, response.unchecked) }
+}
+
+/** Counts findings by severity, such as `1 error, 2 notes`. */
+function countFindings(findings: readonly Finding[]): string {
+  const groups = Map.groupBy(findings, ({ severity, acknowledgedBy }) =>
+    acknowledgedBy === undefined ? severity : 'acknowledged warning',
+  )
+  return Array.from(groups, ([noun, { length }]) => formatPluralizedCount(length, noun)).join(', ')
 }
 
 function formatHeadline({ version, leader, at }: StatusResponse, width: number): string {
-  const leaderText = leader === null ? '' : `, leader ${leader}`
-  const source = sanitizeForTerminal(`metallb-ts ${version}${leaderText},`)
-  const time = sanitizeForTerminal(`${at.slice(0, 19).replace('T', ' ')} UTC`)
-  const line = `${source} ${time}`
-  return line.length <= width ? line : [...wrapText(source, { width, indent: 0 }), time].join('\n')
+  const [program, time] = [sanitizeForTerminal(`metallb-ts ${version}`), formatTime(at)]
+  if (leader === null) return `${program}, ${time}`
+  const leaderText = sanitizeForTerminal(`leader ${leader}`)
+  const line = `${program}, ${leaderText}, ${time}`
+  return line.length <= width ? line : `${program}, ${time}\n${leaderText}`
 }
 
 /**
@@ -100,9 +111,7 @@ function summarizeConfiguration({ staleConfig, findings }: StatusResponse): Sect
     return { title, summary: 'not applied because of errors', rest: staleConfig.map(({ message }) => message) }
   const groupFindings = findings.filter(({ group }) => group === 'configuration')
   // An error does not block the configuration if its object selects no node.
-  const errors = groupFindings.filter(({ severity }) => severity === 'error').length
-  const found =
-    errors > 0 ? formatPluralizedCount(errors, 'error') : formatPluralizedCount(groupFindings.length, 'warning')
+  const found = countFindings(groupFindings.toSorted(compareFindings))
   return groupFindings.length === 0 ? null : { title, summary: `in use, with ${found}` }
 }
 
@@ -149,19 +158,27 @@ function summarizeBgpSessions({ sessions: rows }: StatusResponse): SectionSummar
 }
 
 function summarizeNodes({ nodes: rows, configured, unreadable }: StatusResponse): SectionSummary {
-  if (unreadable?.Node ?? (!configured && unreadable?.LastGoodConfig)) return { title: 'NODES', summary: 'unknown' }
+  // Without a valid configuration, the response has no rows for the Nodes.
+  if (unreadable?.Node !== undefined || (!configured && rows.length === 0))
+    return { title: 'NODES', summary: 'unknown' }
   const rest = rows.flatMap((row) =>
     listNodeOptOutReasons(row).length > 0 ? `${row.name} ${listNodeOptOutReasons(row).join(', ')}` : [],
   )
-  return { title: 'NODES', summary: `${rows.filter(canNodeAnnounce).length} of ${rows.length} can announce`, rest }
+  const ability = unreadable?.Pod === undefined ? 'can announce' : 'are eligible; whether their speakers run is unknown'
+  return { title: 'NODES', summary: `${rows.filter(canNodeAnnounce).length} of ${rows.length} ${ability}`, rest }
 }
 
-function summarizeSkippedChecks({ unchecked: rest }: StatusResponse): SectionSummary | null {
+function summarizeUnknown({ unchecked: rest }: StatusResponse): SectionSummary | null {
+  return rest.length === 0 ? null : { title: 'UNKNOWN', summary: '', rest }
+}
+
+function summarizeNotChecked({ notChecked: rest = [] }: StatusResponse): SectionSummary | null {
   return rest.length === 0 ? null : { title: 'NOT CHECKED', summary: '', rest }
 }
 
 function summarizePools({ pools: rows, configured, unreadable }: StatusResponse): SectionSummary {
   if (!configured && unreadable?.LastGoodConfig) return { title: 'POOLS', summary: 'unknown' }
+  if (!configured && rows.length === 0) return { title: 'POOLS', summary: 'none in use' }
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
   const rest = rows.flatMap((row) => renderPoolLines(row, width))
   return { title: 'POOLS', summary: rows.length === 0 ? 'none: create an IPAddressPool' : '', rest }
@@ -189,7 +206,8 @@ function renderPoolLines({ name, ipv4, ipv6 }: PoolStatusRow, width: number): re
 }
 
 /** Renders a pool's usage bar. Any pool in use shows at least one mark, and only a full pool shows all of them. */
-function renderUsageBar({ used, total }: PoolUtilization): string {
+function renderUsageBar({ used: assigned, unavailable = 0, total }: PoolUtilization): string {
+  const used = assigned + unavailable
   const exact = total === null ? 0 : (used / total) * BAR_WIDTH_COLUMNS
   const marks =
     used === 0

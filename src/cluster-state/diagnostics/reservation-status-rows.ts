@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists reserved and retained addresses for `status`, `explain address` and the UI. */
+
 import type { ReservationStatusRow } from '../../diagnostics/status-response.ts'
+import { formatTime } from '../../lib/time-format.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { formatRetentionExpiry, getRetentionRecordName } from '../../model/reservation.ts'
@@ -18,8 +20,7 @@ export function buildReservationRows({
     const { addresses, service, namespaces } = reservation
     const owner = service || (namespaces.length === 0 ? 'no Service' : `namespace ${formatList(namespaces)}`)
     const holder = getNestedString(status, 'service')
-    const use =
-      holder === '' ? '' : `; ${holder} has had it since ${getNestedString(status, 'since').replace(/\.\d+/, '')}`
+    const use = holder === '' ? '' : `; ${holder} has had it since ${formatTime(getNestedString(status, 'since'))}`
     const description = `reserved for ${owner} by AddressReservation ${name}${use}`
     return { name, addresses, description, error: getNestedString(status, 'message') }
   })

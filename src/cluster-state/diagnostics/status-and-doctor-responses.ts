@@ -16,7 +16,13 @@ import {
   summarizeL2Probes,
 } from '../../diagnostics/l2-probe-summary.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
-import { type DoctorResponse, listUnknownReasons, runDoctorChecks } from '../../diagnostics/run-doctor-checks.ts'
+import {
+  type DoctorCheckResult,
+  type DoctorResponse,
+  listNotChecked,
+  listUnknownReasons,
+  runDoctorChecks,
+} from '../../diagnostics/run-doctor-checks.ts'
 import { markDeadSpeakerBgpSessionsUnknown } from '../../diagnostics/speaker-liveness.ts'
 import { canNodeAnnounce } from '../../diagnostics/status-findings.ts'
 import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
@@ -34,9 +40,11 @@ import {
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
+import { getPoolCapacity } from '../../ipam/free-ranges.ts'
 import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/infrastructure-addresses.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
 import { compareStrings } from '../../lib/compare.ts'
+import { OperationalError } from '../../lib/errors.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { asRecord, getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
@@ -76,8 +84,8 @@ export type StatusSources = Readonly<{
 
 /** Builds the cluster status that `metallb status` and the UI show, and on which `metallb explain` is based. */
 export async function buildStatusResponse(sources: StatusSources): Promise<StatusResponse> {
-  const { overview, findings, checks, hasCluster } = await collectFindings(sources, false)
-  return { ...overview, findings, unchecked: hasCluster ? listUnknownReasons(checks) : [] }
+  const { overview, findings, checks } = await collectFindings(sources, false)
+  return { ...overview, findings, unchecked: listUnknownReasons(checks), notChecked: listNotChecked(checks) }
 }
 
 /** Builds the `metallb doctor` response: the current findings together with the checks that produced them. */
@@ -88,11 +96,22 @@ export async function buildDoctorResponse(
   return { version: VERSION, findings, checks, remarks: formatServiceNotes(overview.services) }
 }
 
+const NO_KUBERNETES = 'the controller runs without Kubernetes'
+
+function throwNoKubernetes(): never {
+  throw new OperationalError({ code: 'unread' }, NO_KUBERNETES)
+}
+
 const NO_INSTALLATION = {
-  speakerCreationError: () => null,
-  kubeProxy: () => '',
-  obsoleteKinds: () => [],
-  webhookError: () => null,
+  speakerCreationError: throwNoKubernetes,
+  kubeProxy: throwNoKubernetes,
+  obsoleteKinds: throwNoKubernetes,
+  webhookError: throwNoKubernetes,
+}
+
+/** Without Kubernetes, the inputs that a check lacks do not exist, so the check does not apply. */
+function excuseWithoutKubernetes(check: DoctorCheckResult): DoctorCheckResult {
+  return check.result === 'unknown' ? { ...check, result: 'notApplicable', summary: NO_KUBERNETES } : check
 }
 
 async function collectFindings(sources: StatusSources, refresh: boolean) {
@@ -141,11 +160,8 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     unknownAnnotations: findAnnotationMistakes(view),
     certificate: sources.certificate?.() ?? null,
   }
-  return {
-    overview,
-    hasCluster: installation !== null,
-    ...runDoctorChecks({ ...(installation ?? NO_INSTALLATION), ...snapshot }),
-  }
+  const { findings, checks } = runDoctorChecks({ ...(installation ?? NO_INSTALLATION), ...snapshot })
+  return { overview, findings, checks: installation ? checks : checks.map(excuseWithoutKubernetes) }
 }
 
 async function buildOverview(
@@ -274,17 +290,23 @@ function buildNodeRows(
  * Builds a pool's row of the `metallb status` response. The leader uses its allocation table; followers use the
  * counters in the pool's status.
  */
-function buildPoolRow({ name, blocks, autoAssign, avoidBuggyIps }: Pool, view: ClusterView): PoolStatusRow {
-  const counted = view.getPoolCounters().find((pool) => pool.name === name)
+function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
+  const { name, blocks, autoAssign, avoidBuggyIps } = pool
+  const counted = view.getPoolCounters().find((counters) => counters.name === name)
   const stored = asRecord(view.statuses.get('IPAddressPool', name))
+  const isCounted = counted !== undefined || stored['assignedIPv4'] !== undefined
   const getCount = (field: keyof Omit<PoolCounters, 'name'>): number => Number(counted?.[field] ?? stored[field] ?? 0)
   return {
     name,
     addresses: blocks.map(({ text }) => text),
     autoAssign,
     avoidBuggyIps,
-    ipv4: toPoolUsage(getCount('assignedIPv4'), getCount('availableIPv4')),
-    ipv6: toPoolUsage(getCount('assignedIPv6'), getCount('availableIPv6')),
+    ipv4: isCounted
+      ? toPoolUsage(getCount('assignedIPv4'), getCount('availableIPv4'), getPoolCapacity(pool, 'ipv4'))
+      : null,
+    ipv6: isCounted
+      ? toPoolUsage(getCount('assignedIPv6'), getCount('availableIPv6'), getPoolCapacity(pool, 'ipv6'))
+      : null,
     next: (['ipv4', 'ipv6'] as const).flatMap((family) =>
       Array.from(Iterator.from(view.listFreeAddresses(name, family)).take(3), formatIp),
     ),
@@ -294,9 +316,11 @@ function buildPoolRow({ name, blocks, autoAssign, avoidBuggyIps }: Pool, view: C
 /** Pool counters saturate at the int64 maximum, which stands for any larger value. */
 const MAX_COUNT = Number(2n ** 63n - 1n)
 
-function toPoolUsage(used: number, free: number): PoolUtilization | null {
-  const total = used + free
-  return total === 0 ? null : { used, total: total >= MAX_COUNT ? null : total }
+function toPoolUsage(used: number, free: number, capacity: bigint): PoolUtilization | null {
+  const total = Number(capacity)
+  if (total === 0) return null
+  const unavailable = Number.isSafeInteger(total) ? total - used - free : 0
+  return { used, total: total >= MAX_COUNT ? null : total, ...(unavailable > 0 && { unavailable }) }
 }
 
 /** Builds a row of the `metallb status` response for every Service of type LoadBalancer. */

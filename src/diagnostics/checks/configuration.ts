@@ -4,6 +4,7 @@
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { configProblemsToFindings } from '../config-findings.ts'
 import type { Finding } from '../finding.ts'
+import { lintAcknowledgedCodes } from '../lint/acknowledged-codes.ts'
 import { lintAdvertisements } from '../lint/advertisements.ts'
 import type { LintRule } from '../lint/lint-context.ts'
 import { lintNodeSelectors } from '../lint/node-selectors.ts'
@@ -43,6 +44,7 @@ export const CONFIGURATION_CHECKS: readonly DoctorCheck[] = [
     explainUnused: explainBgpUnused,
   }),
   { group: 'configuration', subject: 'AddressReservations', inputs: ['AddressReservation'], run: checkReservations },
+  createLintCheck('Acknowledged warnings', lintAcknowledgedCodes, ['Node', 'BGPPeer']),
   createLintCheck('Advertisements', lintAdvertisements, ['BGPPeer', 'Node']),
   createLintCheck('Node selectors', lintNodeSelectors, ['Node', 'BGPPeer']),
 ]

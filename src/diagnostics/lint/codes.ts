@@ -22,6 +22,7 @@ export const LINT_CODES = [
   'deprecatedAnnotation',
   'unknownAnnotation',
   'foreignAddressAnnotation',
+  'unknownAcknowledgement',
   'deprecatedVersion',
   'legacyConfigMap',
   'duplicateAddressRequest',

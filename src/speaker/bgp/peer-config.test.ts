@@ -147,7 +147,7 @@ const BLOCKED_CASES: Readonly<{
     fields: { sourceAddress: mustParseIp('192.168.1.99') },
     context: {},
     reason: 'sourceAddressMissing',
-    message: /node n1 does not have the sourceAddress 192\.168\.1\.99/,
+    message: /the node does not have the sourceAddress 192\.168\.1\.99/,
   },
   {
     name: 'a passive peer without --bgp-listen',

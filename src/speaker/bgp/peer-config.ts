@@ -84,7 +84,7 @@ function buildTransport(peer: Peer, context: BgpPeerContext): BgpPeerTransport {
   if (context.leaving) return blockDial('nodeLeaving', context.leaving.message)
   if (peer.passive && !context.listens) return blockDial('notListening', PASSIVE_PEER_NO_LISTENER_MESSAGE)
   if (sourceAddress && !isAddressAssignedToLinks(sourceAddress, listLinksTowardPeer(peer, context.links)))
-    return blockDial('sourceAddressMissing', describeMissingSource(peer, context))
+    return blockDial('sourceAddressMissing', describeMissingSource(peer))
   if (context.strictStart && context.bfdUp === false)
     return blockDial('waitsForBfd', `its BFD profile ${peer.bfdProfile} has strictStart, and BFD is not up yet`)
   const address = resolvePeerAddress(peer, context)
@@ -116,8 +116,8 @@ function resolvePeerAddress(
   return { reason: 'noNeighbour', message: `no router has been discovered on interface ${name} yet; ${hint}` }
 }
 
-function describeMissingSource({ sourceAddress }: Peer, { node }: BgpPeerContext): string {
-  return `node ${node} does not have the sourceAddress ${sourceAddress ? formatIp(sourceAddress) : ''}`
+function describeMissingSource({ sourceAddress }: Peer): string {
+  return `the node does not have the sourceAddress ${sourceAddress ? formatIp(sourceAddress) : ''}`
 }
 
 function blockDial(reason: BgpNotDialingReason['reason'], message: string): BgpPeerTransport {

@@ -10,6 +10,7 @@ import {
   BGP_PEERS,
   BGP_SESSION_STATES,
   CONFIG_MAPS,
+  CONFIGURATION_STATES,
   ENDPOINT_SLICES,
   IP_ADDRESS_POOLS,
   L2_ADVERTISEMENTS,
@@ -66,6 +67,7 @@ export function createDiagnosedCluster(): FakeCommandContext {
     spec: { nodeName: 'node-1' },
     status: { phase: 'Running' },
   })
+  api.put(CONFIGURATION_STATES, inNamespace('speaker-node-1'))
   const labels = { 'metallb.io/service-namespace': 'default', 'metallb.io/service-name': 'web' }
   api.put(SERVICE_L2_STATUSES, inNamespace('l2-web', { ...labels, 'metallb.io/node': 'node-1' }))
   api.put(BGP_SESSION_STATES, {

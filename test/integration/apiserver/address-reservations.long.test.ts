@@ -334,7 +334,7 @@ test('kubectl metallb move needs --force for a target that cannot serve the clie
   assert.match(await runShell('kubectl metallb move old new --force'), /^2 error: .*leader/)
   assert.deepEqual(await listReservations(), [])
   await runLeader()
-  assert.match(await runShell('kubectl metallb move old dark --force'), /^0 [^]*warning: .* no ready IPv4 endpoint/)
+  assert.match(await runShell('kubectl metallb move old dark --force'), /^0 [^]*Warning: .* no ready IPv4 endpoint/)
   assert.equal(await waitForAddress(server, 'dark'), address)
 })
 

@@ -275,7 +275,7 @@ test('doctor detects an externally managed webhook certificate that expires soon
   await other.stop()
 })
 
-test('doctor exits with status 0 and marks every check as passed on a healthy cluster', async () => {
+test('doctor exits with status 0 and reports no problem on a healthy cluster', async () => {
   await waitForFindings('speakerMissing', true)
   await addSpeaker('n2')
   await waitForFindings('speakerMissing', false)
@@ -285,6 +285,6 @@ test('doctor exits with status 0 and marks every check as passed on a healthy cl
     ;({ status, text } = await runDoctor('table'))
   }
   assert.equal(status, 0, text)
-  assert.match(text, /✓ Kubernetes creates the speakers\n/)
+  assert.match(text, /^\d+ checks passed, \d+ not applicable; -v lists them\.$/m)
   assert.match(text, /\nNo problems found\.\n$/)
 })

@@ -240,7 +240,7 @@ test('without a controller, the commands say so first, show what the objects tel
   assert.match(status.out, /^Warning: no controller is the leader in namespace metallb-system/, status.err)
   assert.match(status.out, /the controller's report is stale.*\n {2}first +\[#/s)
   const table = await run(PLUGIN_PATH, 'get', 'svc', ...VIEWER)
-  assert.match(table.err, /^warning: no controller is the leader/)
+  assert.match(table.err, /^Warning: no controller is the leader/)
   assert.match(table.out, /^first +192\.168\.1\.\d+ +first /m)
   assert.deepEqual([status.status, table.status], [1, 1])
 })

@@ -125,7 +125,7 @@ test('events, doctor and status name the nodes and the port when two speakers re
   const closedMs = monotonicMs()
   await waitForNodeWarnings('SpeakerIndirectOnly', message)
   context.diagnostic(`both events after ${Math.round(monotonicMs() - closedMs)} ms`)
-  await waitForCliOutput('doctor', new RegExp(`! all speakers reach each other .*${message}`))
+  await waitForCliOutput('doctor', new RegExp(`! Memberlist between speakers: .*${message}`))
   await waitForCliOutput('status', new RegExp(`SPEAKERS .* node-1, node-2 ${message}`))
 })
 
@@ -137,7 +137,7 @@ test('when only BFD connects two speakers, the blocked gossip port is reported a
   context.diagnostic(`both events after ${Math.round(monotonicMs() - diedMs)} ms`)
   await waitForElectedOwners(BLOCKED_NODES)
   const fromMs = monotonicMs()
-  await waitForCliOutput('doctor', new RegExp(`✗ all speakers reach each other .*${message}`))
+  await waitForCliOutput('doctor', new RegExp(`✗ Memberlist between speakers: .*${message}`))
   await waitForCliOutput('status', new RegExp(`SPEAKERS .* node-1, node-2 ${message}`))
   // A speaker logs this when its memberlist would have declared the other speaker dead.
   for (const node of BLOCKED_NODES) await fixture.speaker(node).waitForLog(({ event }) => event === 'gossipPortBlocked')

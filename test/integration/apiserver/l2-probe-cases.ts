@@ -65,7 +65,7 @@ test("status, explain and doctor report an external host that responds for a Ser
     1,
   )
   assert.equal(await waitForCliOutput(new RegExp(message), 'explain', 'service', 'default/web'), 1)
-  assert.equal(await waitForCliOutput(new RegExp(`✗ no speaker gets unexpected replies .*${message}`), 'doctor'), 1)
+  assert.equal(await waitForCliOutput(new RegExp(`✗ ARP/NDP replies: .*${message}`), 'doctor'), 1)
   const runWhoHas = (node: NodeName) =>
     execFileSync(LAUNCHER, ['who-has', address, '--run-dir', fixture.getRunDirectory(node)], { encoding: 'utf8' })
   assert.equal(runWhoHas('node-1'), '{"instead":"node-2"}\n', 'the owner cannot receive its own reply')

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Decides which warnings an administrator has acknowledged, and builds the command that acknowledges one. */
+
+import type { KubeObject } from '../lib/kube-object.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION, listAcknowledgedCodes } from '../model/acknowledgement-annotation.ts'
+import { type Finding, getAffectedObjectNames } from './finding.ts'
+import { quoteShellArgument } from './suggested-object-edit.ts'
+
+/** The part of a finding or of a configuration problem that decides whether it is acknowledged. */
+export type Warning = Pick<Finding, 'code' | 'severity' | 'concerns' | 'pools'>
+
+/** Maximum number of objects in one suggested command. After it has run, the next ones are suggested. */
+const MAX_ANNOTATED_OBJECTS = 20
+
+/** Reports whether only administrators can write an object, so that its annotation may acknowledge warnings. */
+export function canAcknowledge({ apiVersion, kind, metadata }: KubeObject, namespace: string): boolean {
+  return kind === 'Node'
+    ? apiVersion === 'v1'
+    : apiVersion.startsWith('metallb.io/') && metadata.namespace === namespace
+}
+
+/** Looks up acknowledgements on the Nodes and on the metallb.io objects in the installation's namespace. */
+export class Acknowledgements {
+  readonly #objects: ReadonlyMap<string, KubeObject>
+  readonly #pools: readonly KubeObject[]
+  readonly #findPool: (service: string) => string | null
+
+  /** `findPool` returns the pool of a Service (`namespace/name`), or null if it has none. */
+  constructor(objects: readonly KubeObject[], namespace: string, findPool: (service: string) => string | null) {
+    const trusted = objects.filter((object) => canAcknowledge(object, namespace))
+    this.#objects = new Map(trusted.map((object) => [formatObject(object), object]))
+    this.#pools = trusted.filter(({ kind }) => kind === 'IPAddressPool')
+    this.#findPool = findPool
+  }
+
+  /** Returns the objects that acknowledge a warning, as `Kind name`. Returns undefined for errors and notes. */
+  find(warning: Warning): string | undefined {
+    if (warning.severity !== 'warning') return undefined
+    const isSet = (object: KubeObject) => listAcknowledgedCodes(object).includes(warning.code)
+    return this.#listOptions(warning)
+      .find((objects) => objects.every(isSet))
+      ?.map(formatObject)
+      .join(', ')
+  }
+
+  /** Returns the command that acknowledges all of these warnings, which have one code, or '' if no object can. */
+  buildCommand(warnings: readonly Warning[]): string {
+    const code = warnings[0]?.code ?? ''
+    const targets = [...new Set(warnings.flatMap((warning) => this.#listOptions(warning)[0] ?? []))]
+      .filter((object) => !listAcknowledgedCodes(object).includes(code))
+      .slice(0, MAX_ANNOTATED_OBJECTS)
+    const formatValue = (object: KubeObject) => [...listAcknowledgedCodes(object), code].join(',')
+    const groups = Map.groupBy(targets, (object) => `${object.kind} ${formatValue(object)}`)
+    return [...groups.values()]
+      .flatMap((objects) => {
+        const [first] = objects
+        if (!first) return []
+        const scope = first.kind === 'Node' ? [] : ['-n', first.metadata.namespace]
+        const names = objects.map(({ metadata }) => metadata.name)
+        const annotation = `${ACKNOWLEDGED_WARNINGS_ANNOTATION}=${formatValue(first)}`
+        const args = [...scope, 'annotate', '--overwrite', first.kind.toLowerCase(), ...names, annotation]
+        return `kubectl ${args.map(quoteShellArgument).join(' ')}`
+      })
+      .join(' && ')
+  }
+
+  /**
+   * Returns the ways to acknowledge a warning, each as the objects that must all have the annotation. The first is the
+   * one to suggest: a configuration object, because its annotation also covers nodes that join later.
+   */
+  #listOptions(warning: Warning): readonly (readonly KubeObject[])[] {
+    const { concerns = [], pools = [] } = warning
+    const lookUp = (keys: readonly string[]) => keys.flatMap((key) => this.#objects.get(key) ?? [])
+    const servicePools = getAffectedObjectNames(warning, 'Service').flatMap((key) => this.#findPool(key) ?? [])
+    const [ofFinding = [], ofServices = []] = [pools, servicePools].map((names) =>
+      lookUp([...new Set(names)].map((name) => `IPAddressPool ${name}`)),
+    )
+    const byKind = [...Map.groupBy(lookUp(concerns), ({ kind }) => kind).values()]
+    const isNodes = (objects: readonly KubeObject[]) => Number(objects[0]?.kind === 'Node')
+    const options = [ofFinding, ...byKind.toSorted((a, b) => isNodes(a) - isNodes(b)), ofServices].filter(
+      ({ length }) => length > 0,
+    )
+    // A warning about the installation, or about a Service without a pool, has no object of its own.
+    return options.length > 0 ? options : this.#pools.map((pool) => [pool])
+  }
+}
+
+function formatObject({ kind, metadata }: KubeObject): string {
+  return `${kind} ${metadata.name}`
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Warns about acknowledgements that name no known code. */
+
+import { ALLOCATION_ERROR_CODES } from '../../ipam/allocation-error.ts'
+import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/infrastructure-addresses.ts'
+import { formatFieldPath, type Problem } from '../../lib/config-problem.ts'
+import { findClosestMatch } from '../../lib/did-you-mean.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION, listAcknowledgedCodes } from '../../model/acknowledgement-annotation.ts'
+import { quoteUserString } from '../../model/message-format.ts'
+import { CONFIG_PROBLEM_CODES } from '../../model/problem-codes.ts'
+import { NOT_ANNOUNCED_REASONS } from '../../plan/not-announced-reason.ts'
+import { SKIP_REASONS } from '../../plan/skip-reason.ts'
+import { DOCTOR_FINDING_CODES, OTHER_LOAD_BALANCER_REASON } from '../doctor-codes.ts'
+import { SPEAKER_FINDING_SEVERITIES } from '../speaker-finding-codes.ts'
+import { LINT_CODES } from './codes.ts'
+import { buildLintWarning, type LintContext } from './lint-context.ts'
+
+/** The codes that findings about a cluster can have. */
+export const FINDING_CODES: readonly string[] = [
+  ...CONFIG_PROBLEM_CODES,
+  ...LINT_CODES,
+  ...DOCTOR_FINDING_CODES,
+  ...Object.keys(SPEAKER_FINDING_SEVERITIES),
+  ...ALLOCATION_ERROR_CODES,
+  ...SKIP_REASONS,
+  ...NOT_ANNOUNCED_REASONS,
+  INFRASTRUCTURE_ADDRESS_PROBLEM_CODE,
+  OTHER_LOAD_BALANCER_REASON,
+  'unknownField',
+]
+
+const FIELD = formatFieldPath(['metadata', 'annotations', ACKNOWLEDGED_WARNINGS_ANNOTATION])
+const MAX_WARNINGS_PER_OBJECT = 3
+
+/** Yields a warning for each unknown code in the annotation of a Node or a metallb.io object. */
+export function* lintAcknowledgedCodes({ objects }: LintContext): Iterable<Problem> {
+  for (const object of objects) {
+    if (object.kind !== 'Node' && !object.apiVersion.startsWith('metallb.io/')) continue
+    const unknown = listAcknowledgedCodes(object).filter((code) => !FINDING_CODES.includes(code))
+    for (const code of unknown.slice(0, MAX_WARNINGS_PER_OBJECT)) {
+      const suggestion = findClosestMatch(code, FINDING_CODES)
+      const hint =
+        suggestion === undefined ? 'list the codes of warnings, separated by commas' : `did you mean ${suggestion}?`
+      const message = `there is no warning with the code ${quoteUserString(code)}; ${hint}`
+      yield buildLintWarning(object, { field: FIELD, code: 'unknownAcknowledgement', message })
+    }
+  }
+}

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Merges findings so that each cause is reported once. It compares typed fields, and never looks into a message. */
+
+import { formatList } from '../model/message-format.ts'
+import {
+  type CauseReference,
+  compareFindings,
+  type Finding,
+  getAffectedObjectNames,
+  needsAttention,
+} from './finding.ts'
+
+/** One cause. `members` are the findings that report it, and `symptoms` those that it explains. */
+export type MergedFinding = Readonly<{ finding: Finding; members: readonly Finding[]; symptoms: readonly Finding[] }>
+
+type Group = Readonly<{ members: [Finding, ...Finding[]]; symptoms: Finding[] }>
+
+/** The sessions with one BGPPeer are one finding, but may be down for different reasons, so several are shown. */
+const MAX_MESSAGES_BY_CODE: ReadonlyMap<string, number> = new Map([['noSession', 3]])
+
+/** Groups findings by cause, in the order of their first report. A symptom whose cause is not found is kept. */
+export function mergeFindings(findings: readonly Finding[]): readonly MergedFinding[] {
+  const findAny = createCauseFinder(findings)
+  // A symptom is attributed only to findings that are not symptoms themselves, so a cycle cannot hide its findings.
+  const roots = new Set(findings.filter(({ causedBy }) => findAny(causedBy).length === 0))
+  const findRoots = createCauseFinder([...roots])
+  const groups = new Map<string, Group>()
+  const groupOf = new Map<Finding, Group>()
+  const symptoms = new Set(findings.filter((finding) => !roots.has(finding) && findRoots(finding.causedBy).length > 0))
+  for (const finding of findings.filter((one) => !symptoms.has(one))) {
+    const { code, fix, acknowledgedBy, mergeKey, sharedMessage, message } = finding
+    const key = JSON.stringify([code, fix, acknowledgedBy !== undefined, mergeKey ?? sharedMessage ?? message])
+    const existing = groups.get(key)
+    existing?.members.push(finding)
+    const group: Group = existing ?? { members: [finding], symptoms: [] }
+    groups.set(key, group)
+    groupOf.set(finding, group)
+  }
+  for (const [causedBy, alike] of Map.groupBy(symptoms, (symptom) => symptom.causedBy)) {
+    for (const group of new Set(findRoots(causedBy).map((cause) => groupOf.get(cause))))
+      for (const symptom of alike) group?.symptoms.push(symptom)
+  }
+  return Array.from(groups.values(), (group) => ({ ...group, finding: combine(group) }))
+}
+
+/** Indexes findings by code and object. Results are cached by list, which thousands of Services may share. */
+function createCauseFinder(findings: readonly Finding[]): (causes?: readonly CauseReference[]) => readonly Finding[] {
+  const entries = findings.flatMap((finding) =>
+    ['', ...(finding.concerns ?? [])].map((object) => ({ key: `${finding.code} ${object}`, finding })),
+  )
+  const index = Map.groupBy(entries, ({ key }) => key)
+  const cache = new Map<readonly CauseReference[], readonly Finding[]>()
+  const lookUp = ({ code, objects: [first = '', ...others] = [] }: CauseReference) =>
+    (index.get(`${code} ${first}`) ?? [])
+      .map(({ finding }) => finding)
+      .filter(({ concerns = [] }) => others.every((object) => concerns.includes(object)))
+  return (causes) => {
+    if (!causes) return []
+    const found = cache.get(causes) ?? causes.flatMap(lookUp)
+    cache.set(causes, found)
+    return found
+  }
+}
+
+/** Builds the finding of a group. It is as severe as its worst symptom, and lists all affected objects. */
+function combine({ members, symptoms }: Group): Finding {
+  const all = [...members, ...symptoms]
+  const worst = all.reduce((a, b) => (compareFindings(b, a) < 0 ? b : a))
+  const { causedBy: _causes, sharedMessage: _shared, mergeKey: _key, acknowledgedBy: _by, ...first } = members[0]
+  const collect = (select: (finding: Finding) => readonly string[] | undefined, from: readonly Finding[] = members) => [
+    ...new Set(from.flatMap((finding) => select(finding) ?? [])),
+  ]
+  const acknowledgers = collect(({ acknowledgedBy }) => (acknowledgedBy === undefined ? [] : [acknowledgedBy]), all)
+  return {
+    ...first,
+    message: describeMembers(members),
+    severity: worst.severity,
+    concerns: collect(({ concerns }) => concerns, all),
+    ...(first.pools && { pools: collect(({ pools }) => pools) }),
+    ...(first.peerNodes && { peerNodes: collect(({ peerNodes }) => peerNodes) }),
+    ...(worst.severity === 'warning' && !needsAttention(worst) && { acknowledgedBy: formatList(acknowledgers) }),
+  }
+}
+
+/** Returns the common message of the findings, or else the most frequent one with the objects that report it. */
+function describeMembers(members: Group['members']): string {
+  const [{ code, message, sharedMessage }] = members
+  const variants = [...Map.groupBy(members, (member) => member.message)]
+  if (variants.length === 1) return message
+  if (sharedMessage !== undefined) return sharedMessage
+  const shown = variants.toSorted(([, a], [, b]) => b.length - a.length).slice(0, MAX_MESSAGES_BY_CODE.get(code) ?? 1)
+  const clauses = shown.map(([text, reporters]) => {
+    const nodes = [...new Set(reporters.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))]
+    return nodes.length === 0 ? text : `on ${formatList(nodes)}, ${text}`
+  })
+  const others = members.length - shown.flatMap(([, reporters]) => reporters).length
+  return [...clauses, ...(others > 0 ? [`similar for ${others} more`] : [])].join('; ')
+}

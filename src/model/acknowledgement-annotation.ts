@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the annotation with which an administrator acknowledges warnings about an object. */
+
+import type { KubeObject } from '../lib/kube-object.ts'
+
+/** Annotation of a Node or a configuration object. The value is a comma-separated list of codes. */
+export const ACKNOWLEDGED_WARNINGS_ANNOTATION = 'metallb.io/acknowledged-warnings'
+
+/** A kubelet can annotate its Node, so the value is bounded. */
+const MAX_VALUE_LENGTH = 1000
+
+/** Returns the codes that an object's annotation lists. */
+export function listAcknowledgedCodes({ metadata }: KubeObject): readonly string[] {
+  const value = metadata.annotations[ACKNOWLEDGED_WARNINGS_ANNOTATION]
+  return value?.slice(0, MAX_VALUE_LENGTH).match(/[^\s,]+/g) ?? []
+}
