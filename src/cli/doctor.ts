@@ -122,20 +122,22 @@ function renderFailures({ findings, checks }: DoctorResponse, layout: TerminalLa
     return { check, problems, isError: problems.some(({ severity }) => severity === 'error') }
   })
   const shown = new Set<Finding>()
-  return failures
-    // A node that drops traffic also makes other checks fail, so the data path comes first.
-    .toSorted((a, b) => Number(b.check.group === 'data path') - Number(a.check.group === 'data path'))
-    .toSorted((a, b) => Number(b.isError) - Number(a.isError))
-    .map(({ check: { subject, summary }, problems, isError }) => {
-      const repeatedCodes = new Set(problems.filter((one) => shown.has(one)).map(({ code }) => code))
-      const unseen = problems.filter((one) => !shown.has(one)).toSorted(compareFindings)
-      for (const one of unseen) shown.add(one)
-      return [
-        ...renderMarked(layout.paint('bad', isError ? '✗' : '!'), `${subject}: ${summary}`, layout),
-        ...(repeatedCodes.size > 0 ? indent(`see ${[...repeatedCodes].join(', ')} above`, layout) : []),
-        ...renderTerminalFindings(unseen.map(toTerminalFinding), layout, FINDING_INDENT_COLUMNS),
-      ]
-    })
+  return (
+    failures
+      // A node that drops traffic also makes other checks fail, so the data path comes first.
+      .toSorted((a, b) => Number(b.check.group === 'data path') - Number(a.check.group === 'data path'))
+      .toSorted((a, b) => Number(b.isError) - Number(a.isError))
+      .map(({ check: { subject, summary }, problems, isError }) => {
+        const repeatedCodes = new Set(problems.filter((one) => shown.has(one)).map(({ code }) => code))
+        const unseen = problems.filter((one) => !shown.has(one)).toSorted(compareFindings)
+        for (const one of unseen) shown.add(one)
+        return [
+          ...renderMarked(layout.paint('bad', isError ? '✗' : '!'), `${subject}: ${summary}`, layout),
+          ...(repeatedCodes.size > 0 ? indent(`see ${[...repeatedCodes].join(', ')} above`, layout) : []),
+          ...renderTerminalFindings(unseen.map(toTerminalFinding), layout, FINDING_INDENT_COLUMNS),
+        ]
+      })
+  )
 }
 
 /** Renders the unknown checks. Those with the same reason share one entry. */

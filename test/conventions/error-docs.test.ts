@@ -4,12 +4,12 @@
  * an existing code.
  */
 
-import { FINDING_CODES } from '../../src/diagnostics/lint/acknowledged-codes.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WEBHOOK_DENIAL_CODES } from '../../src/admission/denial-codes.ts'
 import { STALE_CONFIG_CODE } from '../../src/daemon/config-problem-logger.ts'
 import { DOCTOR_FINDING_CODES, OTHER_LOAD_BALANCER_REASON } from '../../src/diagnostics/doctor-codes.ts'
+import { FINDING_CODES } from '../../src/diagnostics/lint/acknowledged-codes.ts'
 import { LINT_CODES } from '../../src/diagnostics/lint/codes.ts'
 import { SPEAKER_FINDING_SEVERITIES } from '../../src/diagnostics/speaker-finding-codes.ts'
 import { GLOBAL_SERVICE_PROBLEM_CODES } from '../../src/fleet/global-service-problems.ts'
@@ -57,11 +57,24 @@ for (const [name, codes] of Object.entries(CODE_LISTS)) {
 }
 
 /** The lists whose codes are never a warning about a cluster. */
-const OTHER_LISTS = ['GLOBAL_SERVICE_CODES', 'MANIFEST_PROBLEM_CODES', 'SCHEMA_PROBLEM_CODES', 'WEBHOOK_CODES', 'CONFIGURATION_CODES', 'MEMBER_PROBLEM_CODES', 'GLOBAL_SERVICE_PROBLEM_CODES']
+const OTHER_LISTS = [
+  'GLOBAL_SERVICE_CODES',
+  'MANIFEST_PROBLEM_CODES',
+  'SCHEMA_PROBLEM_CODES',
+  'WEBHOOK_CODES',
+  'CONFIGURATION_CODES',
+  'MEMBER_PROBLEM_CODES',
+  'GLOBAL_SERVICE_PROBLEM_CODES',
+]
 
 test('the annotation that acknowledges warnings accepts every code that a finding can have', () => {
-  const codes = Object.entries(CODE_LISTS).flatMap(([name, list]): readonly string[] => (OTHER_LISTS.includes(name) ? [] : list))
-  assert.deepEqual(codes.filter((code) => !FINDING_CODES.includes(code)), [])
+  const codes = Object.entries(CODE_LISTS).flatMap(([name, list]): readonly string[] =>
+    OTHER_LISTS.includes(name) ? [] : list,
+  )
+  assert.deepEqual(
+    codes.filter((code) => !FINDING_CODES.includes(code)),
+    [],
+  )
 })
 
 test('docs/errors.md has no duplicate sections and no sections for unknown codes', () => {

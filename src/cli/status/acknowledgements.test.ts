@@ -9,9 +9,24 @@ import { runDoctor } from '../doctor.ts'
 import { runStatus } from './main.ts'
 
 const CASES = [
-  { name: 'tells how to acknowledge a warning', value: '', status: 1, expected: /annotate --overwrite l2advertisement idle metallb\.io\/acknowledged-warnings=advertisesNoPool/ },
-  { name: 'still lists an acknowledged warning', value: 'advertisesNoPool', status: 0, expected: /Acknowledged on L2Advertisement idle: .*\(advertisesNoPool\)/ },
-  { name: 'reports a misspelt code', value: 'advertisesNoPol', status: 1, expected: /did you mean advertisesNoPool\? \(unknownAcknowledgement\)/ },
+  {
+    name: 'tells how to acknowledge a warning',
+    value: '',
+    status: 1,
+    expected: /annotate --overwrite l2advertisement idle metallb\.io\/acknowledged-warnings=advertisesNoPool/,
+  },
+  {
+    name: 'still lists an acknowledged warning',
+    value: 'advertisesNoPool',
+    status: 0,
+    expected: /Acknowledged on L2Advertisement idle: .*\(advertisesNoPool\)/,
+  },
+  {
+    name: 'reports a misspelt code',
+    value: 'advertisesNoPol',
+    status: 1,
+    expected: /did you mean advertisesNoPool\? \(unknownAcknowledgement\)/,
+  },
 ]
 for (const [command, run] of Object.entries({ status: runStatus, doctor: runDoctor })) {
   for (const { name, value, status, expected } of CASES) {
