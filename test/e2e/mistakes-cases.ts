@@ -17,7 +17,10 @@ import { AdminShellFixture } from './mistakes-fixture.ts'
 /** Time limit from making a mistake to the command that diagnoses it. Scenarios have their own limit. */
 const MAX_DIAGNOSIS_MS = 15_000
 const RUNS_ALL_SCENARIOS = process.env['METALLB_MISTAKES'] === 'all'
-/** The rounds that disturb the cluster most come last. */
+/**
+ * The rounds that disturb the cluster most come late. The one that restarts all Pods is not the last, because the grace
+ * period of starting controllers would delay the diagnoses that follow.
+ */
 const SCENARIO_ROUNDS = [
   INTENDED_SETUPS_ROUND,
   CONFIGURATION_ROUND,
@@ -26,8 +29,8 @@ const SCENARIO_ROUNDS = [
   LAYER2_ROUND,
   BGP_ROUND,
   MISSING_IMAGE_ROUND,
-  KUBE_PROXY_ROUND,
   MISSING_CRD_ROUND,
+  KUBE_PROXY_ROUND,
 ]
 
 let rootShell: AdminShellFixture

@@ -112,7 +112,9 @@ async function checkDiagnosis(
   for (const result of [status, doctor]) {
     admin.record(formatShellResult(result))
     if (!finding && exitStatus !== 0) continue
-    const contains = finding ? [new RegExp(`\\b${finding.code}\\b`)] : []
+    // `status` shortens a section with many findings. Its JSON output, which is complete, has been checked already.
+    const shortened = result === status ? '|and \\d+ more; use -o json' : ''
+    const contains = finding ? [new RegExp(`\\b${finding.code}\\b${shortened}`)] : []
     await collectFailure(run, () => assertResult(result, { line: result.line, status: exitStatus, contains }))
   }
   if (finding) await collectFailure(run, () => assertFinding(doctorJson, finding, exitStatus))
