@@ -35,6 +35,7 @@ test-all: packages-test native ## Run make test, and then the long stages: end-t
 test-matrix: test-kernels test-demos ## Run make test-kernels, make test-demos, the cluster tests with each version of Kubernetes in tools/kubernetes/, those of the chart with Helm 3, and migrate from each release of MetalLB
 	@for minor in $(notdir $(wildcard tools/kubernetes/*)); do \
 	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/run-tests.ts kubernetes apiserver apiserver-long || exit 1; done
+	@METALLB_ACCESS_MATRIX=full node --test test/integration/apiserver/missing-access.long.test.ts
 	@LINK_OUTAGES=10 node --test test/integration/netns/link-outage.long.test.ts
 	@METALLB_PROBE_ROUNDS=20 node --test test/integration/interop/network-daemons.long.test.ts
 	@METALLB_MISTAKES=all node --test test/e2e/mistakes.long.test.ts

@@ -259,7 +259,7 @@ const CASES: readonly Readonly<{
   },
   {
     name: 'names a missing CRD of the configuration',
-    command: 'status',
+    command: 'explain pool lan',
     arrange: ({ cluster }) => cluster.api.fail({ resource: 'ipaddresspools' }, 'notFound'),
     status: 2,
     expected: /^error: the CRD ipaddresspools\.metallb\.io is not installed/,
@@ -268,8 +268,8 @@ const CASES: readonly Readonly<{
     name: 'does not succeed without the CRD of BGPPeers, although the report has them',
     command,
     arrange: ({ cluster }: Context) => cluster.api.fail({ resource: 'bgppeers' }, 'notFound'),
-    status: 2,
-    expected: /^Warning: the CRD bgppeers\.metallb\.io is not installed/,
+    status: 1,
+    expected: /the CRD bgppeers\.metallb\.io is missing/,
   })),
   {
     name: 'says that the leader is unknown if the Lease is forbidden',
@@ -316,8 +316,8 @@ const CASES: readonly Readonly<{
     unexpected: /1 of 1 is ready/,
   },
   {
-    name: 'names a missing optional CRD',
-    command: 'status',
+    name: 'names a missing CRD that it does not need',
+    command: 'peers',
     arrange: ({ cluster }) => cluster.api.fail({ resource: 'addressreservations' }, 'notFound'),
     status: 0,
     expected: /^Warning: the CRD addressreservations\.ipam\.metallb\.io is not installed/,
@@ -394,7 +394,7 @@ const CASES: readonly Readonly<{
     arrange: (context) => {
       const metadata = { labels: { app: 'metallb' }, ownerReferences: [{ kind: 'DaemonSet', controller: true }] }
       context.cluster.api.patch(PODS, { namespace: NAMESPACE, name: 'speaker-1' }, { metadata })
-      forbid(context, 'serviceaccounts')
+      context.cluster.api.fail({ subresource: 'token' }, 'forbidden')
     },
     status: 0,
     expected: /default\/web has it.* not probed: missing permission to create serviceaccounts\/token/,

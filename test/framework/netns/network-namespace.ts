@@ -43,17 +43,21 @@ export function buildUnshareCommand(command: readonly string[]): [string, string
  * Runs a test file in a new network namespace, optionally under a wrapper command. Throws with its output if a test
  * fails.
  */
-export async function runTestsInNamespace(file: string, wrapper: readonly string[] = []): Promise<void> {
+export async function runTestsInNamespace(
+  file: string,
+  wrapper: readonly string[] = [],
+  timeoutMs = TIMEOUT_MS,
+): Promise<void> {
   buildNativeTestTool('test/integration/netns/tap.c')
   const { flags: testFlags, env } = buildNestedTestRun()
   const tests = [process.execPath, '--test', ...testFlags, '--test-reporter=spec', '--test-force-exit', file]
   const [executable, args] = buildUnshareCommand([...wrapper, ...tests])
   try {
-    await execute(executable, args, { cwd: ROOT, env, timeout: TIMEOUT_MS, maxBuffer: 1 << 24 })
+    await execute(executable, args, { cwd: ROOT, env, timeout: timeoutMs, maxBuffer: 1 << 24 })
   } catch (error) {
     // oxlint-disable-next-line preserve-caught-error -- the cause has all of the output once more
     throw new Error(
-      `${file} ${describeProcessFailure(error, TIMEOUT_MS)} in a namespace:\n${String(Reflect.get(Object(error), 'stdout'))}`,
+      `${file} ${describeProcessFailure(error, timeoutMs)} in a namespace:\n${String(Reflect.get(Object(error), 'stdout'))}`,
     )
   }
 }

@@ -54,6 +54,11 @@ export function listGrantedPermissions(
   })
 }
 
+/** Returns whether `rbac.listPods=false` removes a permission. The daemons do not require those. */
+export function isOptionalPermission({ namespace, verb, resource }: RbacPermission): boolean {
+  return namespace === '' && verb === 'list' && ['pods', 'deployments', 'statefulsets'].includes(resource)
+}
+
 const isBinding = (object: Manifest): object is Binding => /^(?:Cluster)?RoleBinding$/.test(object.kind)
 const isRole = (object: Manifest): object is Role => /^(?:Cluster)?Role$/.test(object.kind)
 

@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests what `status` and `doctor` say about missing CRDs and permissions, and about daemons that do not report. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
+import type { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
+import {
+  buildLoadBalancer,
+  createDiagnosedCluster,
+  publishReport,
+} from '../../../test/framework/fake/diagnosed-cluster.ts'
+import { CONTROLLER_REPORT_CONFIG_MAP } from '../../cluster-state/controller-report.ts'
+import { AccessEventWriter } from '../../daemon/access-event-writer.ts'
+import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
+import type { AccessProblem } from '../../diagnostics/access-problems.ts'
+import { CONFIG_MAPS, CONFIGURATION_STATES, PODS, SERVICES } from '../../kube/api-resources.ts'
+import { createLog } from '../../lib/log.ts'
+import { runDoctor } from '../doctor.ts'
+import { runStatus } from './main.ts'
+import { buildClusterDoctorResponse, readCluster } from './read-cluster.ts'
+
+type Context = FakeCommandContext
+
+const SPEAKER_POD = { namespace: NAMESPACE, name: 'speaker-1' }
+const CRD_RESOURCES = [
+  'addressreservations',
+  'bfdprofiles',
+  'bgpadvertisements',
+  'bgppeers',
+  'bgpsessionstates',
+  'communities',
+  'configurationstates',
+  'globalservices',
+  'ipaddresspools',
+  'l2advertisements',
+  'servicebgpstatuses',
+  'servicel2statuses',
+]
+const NO_STATUS_PATCH: AccessProblem = { code: 'permissionMissing', subject: 'patch configurationstates/status' }
+
+function writeState(context: Context, name: string, problems: readonly AccessProblem[], overrides: object = {}): void {
+  const access = { component: name === 'controller' ? 'controller' : 'speaker', node: '', problems } as const
+  const status = buildConfigurationStateStatus({ type: 'valid', summary: '', access, currentStatus: null, wallMs: 0 })
+  const metadata = { namespace: NAMESPACE, name }
+  context.cluster.api.put(CONFIGURATION_STATES, { metadata, status: { ...status, ...overrides } })
+}
+
+function createEventWriter({ cluster: { api }, clock }: Context, podName = SPEAKER_POD.name): AccessEventWriter {
+  const log = createLog('none')
+  return new AccessEventWriter({ api, clock, log, namespace: NAMESPACE, component: 'speaker', node: 'node-1', podName })
+}
+
+/** Turns the speaker Pod into a DaemonSet's that became ready `ageMs` ago, and leaves the state of its predecessor. */
+function replaceSpeakerPod({ cluster: { api }, clock }: Context, ageMs: number): void {
+  const lastTransitionTime = new Date(clock.wallMs() - ageMs).toISOString()
+  api.patch(PODS, SPEAKER_POD, {
+    metadata: { ownerReferences: [{ kind: 'DaemonSet' }] },
+    status: { conditions: [{ type: 'Ready', status: 'True', lastTransitionTime }] },
+  })
+  const metadata = { namespace: NAMESPACE, name: 'speaker-node-1', ownerReferences: [{ kind: 'Pod', uid: 'previous' }] }
+  api.put(CONFIGURATION_STATES, { metadata, status: { result: 'Valid' } })
+}
+
+function deleteReport({ cluster }: Context): void {
+  cluster.api.delete(CONFIG_MAPS, { namespace: NAMESPACE, name: CONTROLLER_REPORT_CONFIG_MAP })
+}
+
+const CASES: readonly Readonly<{
+  name: string
+  arrange(context: Context): unknown
+  status: number
+  expected?: RegExp
+  unexpected?: RegExp
+}>[] = [
+  ...CRD_RESOURCES.map((resource) => ({
+    name: `reports the missing CRD of ${resource} as an error`,
+    arrange: ({ cluster }: Context) => cluster.api.fail({ resource }, 'notFound'),
+    status: 1,
+    expected: new RegExp(`the CRD ${resource}\\.\\S*metallb\\.io is missing\\. Restart nothing`),
+    unexpected: /create an IPAddressPool|unadvertisedPool/,
+  })),
+  {
+    name: 'reports a missing CRD once, and says which daemons wait for it',
+    arrange: (context) => {
+      context.cluster.api.fail({ resource: 'ipaddresspools' }, 'notFound')
+      for (const name of ['controller', 'speaker-node-1'])
+        writeState(context, name, [{ code: 'crdMissing', subject: 'ipaddresspools.metallb.io', blocksStartup: true }])
+    },
+    status: 1,
+    expected: /is missing; a controller and a speaker wait for this/,
+    unexpected: /Restart nothing.*Restart nothing|is not installed/,
+  },
+  {
+    name: 'reports the missing CRD of BGPPeers to a user who may not list them',
+    arrange: (context) => {
+      context.cluster.api.fail({ resource: 'bgppeers' }, 'forbidden')
+      writeState(context, 'controller', [{ code: 'crdMissing', subject: 'bgppeers.metallb.io' }])
+    },
+    status: 1,
+    expected: /the CRD bgppeers\.metallb\.io is missing/,
+  },
+  {
+    name: 'reports objects that were not applied again after their CRD was restored',
+    arrange: (context) => writeState(context, 'controller', [{ code: 'configurationDeleted', subject: 'BFDProfile' }]),
+    status: 1,
+    expected: /objects of kind BFDProfile were deleted .* Restart nothing/,
+  },
+  {
+    name: 'names a missing permission of the controller',
+    arrange: (context) => writeState(context, 'controller', [{ code: 'permissionMissing', subject: 'list nodes' }]),
+    status: 1,
+    expected: /the controller lacks the RBAC permission to list nodes\. Restart nothing/,
+  },
+  {
+    name: 'reads a problem from its condition if the CRD has dropped the field',
+    arrange: (context) =>
+      writeState(context, 'speaker-node-1', [{ code: 'permissionMissing', subject: 'list nodes' }], {
+        accessProblems: [],
+      }),
+    status: 1,
+    expected: /the speaker lacks the RBAC permission to list nodes/,
+  },
+  {
+    name: 'names an informer that fails',
+    arrange: (context) =>
+      writeState(context, 'speaker-node-1', [{ code: 'informerNotSynced', subject: 'services', detail: 'status 500' }]),
+    status: 1,
+    expected: /the speaker cannot list or watch services \(status 500\)/,
+  },
+  {
+    name: 'reads the Event of a speaker that cannot write its ConfigurationState',
+    arrange: (context) => createEventWriter(context).update([NO_STATUS_PATCH]),
+    status: 1,
+    expected: /the speaker lacks the RBAC permission to patch configurationstates\/status/,
+  },
+  {
+    name: 'ignores that Event after the repair',
+    arrange: async (context) => {
+      const writer = createEventWriter(context)
+      await writer.update([NO_STATUS_PATCH])
+      await writer.update([])
+    },
+    status: 0,
+  },
+  {
+    name: 'ignores the Event of a Pod that no longer exists',
+    arrange: (context) => createEventWriter(context, 'speaker-0').update([NO_STATUS_PATCH]),
+    status: 0,
+  },
+  {
+    name: 'ignores an Event that is no longer renewed',
+    arrange: async (context) => {
+      await createEventWriter(context).update([NO_STATUS_PATCH])
+      context.clock.stepWallClock(200_000)
+      context.cluster.setLeader()
+    },
+    status: 0,
+  },
+  {
+    name: "takes it from the controller's report that the speakers cannot report at all",
+    arrange: (context) => publishReport(context, { speakerAccess: { value: [NO_STATUS_PATCH] } }),
+    status: 1,
+    expected: /the speaker lacks the RBAC permission to patch configurationstates\/status/,
+  },
+  {
+    name: 'reports a running speaker whose ServiceAccount was deleted',
+    arrange: ({ cluster }) => cluster.api.patch(PODS, SPEAKER_POD, { spec: { serviceAccountName: 'speaker' } }),
+    status: 1,
+    expected: /the ServiceAccount speaker of the speaker is missing/,
+  },
+  {
+    name: 'does not take the ConfigurationState of a previous Pod for that of a ready speaker',
+    arrange: (context) => replaceSpeakerPod(context, 60_000),
+    status: 2,
+    expected: /a speaker runs on node-1 but has not written its ConfigurationState/,
+  },
+  {
+    name: 'gives a new speaker time for its first report',
+    arrange: (context) => replaceSpeakerPod(context, 5000),
+    status: 0,
+  },
+  {
+    name: "does not call another load balancer's Service pending while --lb-class is unknown",
+    arrange: (context) => {
+      const ours = buildLoadBalancer('default/web', '192.0.2.10', { loadBalancerClass: 'example.com/lb' })
+      context.cluster.api.put(SERVICES, ours, buildLoadBalancer('shop/cart', ''))
+      deleteReport(context)
+    },
+    status: 2,
+    expected: /--lb-class is unknown/,
+    unexpected: /shop\/cart|none of type LoadBalancer/,
+  },
+  {
+    name: 'does not claim that there are no Services while --lb-class is unknown',
+    arrange: (context) => {
+      context.cluster.api.put(SERVICES, buildLoadBalancer('default/web', '', { loadBalancerClass: 'example.com/lb' }))
+      deleteReport(context)
+    },
+    status: 2,
+    unexpected: /none of type LoadBalancer|no Service has the type/,
+  },
+]
+
+for (const { name, arrange, status, expected, unexpected } of CASES) {
+  for (const [command, run] of Object.entries({ status: runStatus, doctor: runDoctor })) {
+    test(`${command} ${name}`, async () => {
+      const context = createDiagnosedCluster()
+      await arrange(context)
+      const actual = await context.run(() => run(context, { output: 'table' }))
+      const output = (context.stderr + context.stdout).replaceAll(/\s+/g, ' ')
+      if (expected) assert.match(output, expected)
+      if (unexpected) assert.doesNotMatch(output, unexpected)
+      assert.equal(actual, status, output)
+    })
+  }
+}
+
+test('doctor passes no check of Services, CRDs, permissions or informers without a leader', async () => {
+  const { cluster, clock } = createDiagnosedCluster()
+  cluster.stopLeader()
+  const { checks } = await buildClusterDoctorResponse(await readCluster(cluster, clock))
+  const dependent = checks.filter(
+    ({ group, subject }) => group === 'services' || /^(?:CRDs|RBAC|Informers)/.test(subject),
+  )
+  assert.deepEqual([...new Set(dependent.map(({ result }) => result))], ['unknown'])
+})
