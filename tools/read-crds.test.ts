@@ -151,6 +151,11 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
   ],
   'ConfigurationState v1beta1': [
     'status: object',
+    'status.accessProblems: []object',
+    'status.accessProblems[].blocksStartup: boolean',
+    'status.accessProblems[].code: string',
+    'status.accessProblems[].detail: string',
+    'status.accessProblems[].subject: string',
     'status.conditions: []object',
     'status.conditions[].lastTransitionTime!: date-time',
     'status.conditions[].message!: string',

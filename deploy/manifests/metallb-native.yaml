@@ -1232,6 +1232,31 @@ spec:
           status:
             description: Whether the configuration is valid.
             properties:
+              accessProblems:
+                description: The CRDs and RBAC permissions that the component lacks,
+                  and its informers that are not in sync.
+                items:
+                  description: One problem.
+                  properties:
+                    blocksStartup:
+                      description: Whether the component waits for this to finish
+                        starting.
+                      type: boolean
+                    code:
+                      description: The error code, such as crdMissing or permissionMissing.
+                      maxLength: 64
+                      type: string
+                    detail:
+                      description: The error that the API server returned.
+                      maxLength: 300
+                      type: string
+                    subject:
+                      description: The CRD, permission, kind or resource.
+                      maxLength: 300
+                      type: string
+                  type: object
+                maxItems: 128
+                type: array
               conditions:
                 description: The conditions of the component.
                 items:

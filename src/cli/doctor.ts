@@ -64,7 +64,7 @@ async function checkCluster(
   onResult: ResultListener,
 ) {
   const cluster = await connect()
-  const reading = await readCluster(cluster, clock, { fresh: { refresh: true } })
+  const reading = await readCluster(cluster, clock, { fresh: { refresh: true }, reportsMissingCrds: true })
   const onDemandProbes = probe && (await probeClusterDataPaths(cluster, reading.sources.view, probe))
   const sources = { ...reading.sources, ...(onDemandProbes && { onDemandProbes }) }
   const { remarks = [], ...response } = await buildClusterDoctorResponse({ ...reading, sources })

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the view of the cached objects that the diagnostics read. */
 import type { ConfigStore } from '../daemon/config-store.ts'
+import type { AccessProblem } from '../diagnostics/access-problems.ts'
 import type { ServiceAnnouncer, UnreadableInputs } from '../diagnostics/status-response.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
@@ -33,6 +34,8 @@ export type ClusterView = Readonly<{
   getExcludedAddresses(): ExcludedAddresses
   /** Returns the addresses that do not respond to the speakers' ARP or NDP probes. */
   getUnresponsiveAddresses?(): ReadonlyMap<string, string>
+  /** Returns the access problems of the controller that owns this view. The array is replaced when they change. */
+  getAccessProblems?(): readonly AccessProblem[]
   /** The inputs that are missing from this view. A controller has read all of them before it starts. */
   unreadable?: UnreadableInputs
 }>

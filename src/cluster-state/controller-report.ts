@@ -4,6 +4,7 @@
  * (docs/dev/decisions/0029-controller-report.md). The built-in `view` role can read it, so it must contain no secret.
  */
 import { createHash } from 'node:crypto'
+import { type AccessProblem, parseAccessProblems } from '../diagnostics/access-problems.ts'
 import type { PodSummary, ServiceBackends, TargetPortProbe } from '../diagnostics/backend-checks.ts'
 import type { ClusterSnapshot } from '../diagnostics/checks/check.ts'
 import type { Remediation } from '../diagnostics/finding.ts'
@@ -39,6 +40,8 @@ export type ControllerReport = Readonly<{
   kubeProxy: ReportedLookup<string>
   obsoleteKinds: ReportedLookup<readonly Remediation[]>
   webhookError: ReportedLookup<string | null>
+  /** The missing permission that keeps the speakers from writing their ConfigurationStates, if any. */
+  speakerAccess: ReportedLookup<readonly AccessProblem[]>
   certificate: ClusterSnapshot['certificate']
   /** The Pods of some Services. An entry applies only while the Service has the same `hashBackendSpec`. */
   backends: readonly Readonly<{ service: string; specHash: string; backends: ServiceBackends }>[]
@@ -71,6 +74,7 @@ export function parseControllerReport(report: unknown): ControllerReport | null 
       readList(value).map((item) => ({ message: readText(item, 'message'), fix: readText(item, 'fix') })),
     ),
     webhookError: parseLookup(report, 'webhookError', (value) => (value === null ? null : readText(value))),
+    speakerAccess: parseLookup(report, 'speakerAccess', (value) => parseAccessProblems(readList(value))),
     certificate: parseCertificate(getNestedField(report, 'certificate')),
     backends: readList(report, 'backends').map((entry) => ({
       service: readText(entry, 'service'),

@@ -24,7 +24,13 @@ import { listPlannedRoutes } from './diagnostics/planned-routes.ts'
 import { buildControllerReport, type ReportSources, runReportLookups } from './diagnostics/report-builder.ts'
 
 export type AdminEndpointDeps = Omit<StatusSources, 'nowMs'> &
-  Readonly<{ history: RecentLogBuffer; clock: Pick<Clock, 'wallMs'>; report?: ReportSources }>
+  Readonly<{
+    history: RecentLogBuffer
+    clock: Pick<Clock, 'wallMs'>
+    report?: ReportSources
+    /** Names the resources for which the controller waits before its caches are filled, or returns null once they are. */
+    listAwaited?: () => readonly string[] | null
+  }>
 
 /**
  * Creates the controller's admin API handlers, which cover every endpoint that a speaker has. `peers` returns the
@@ -34,6 +40,11 @@ export function createControllerAdminEndpoints(sources: AdminEndpointDeps): Admi
   const { view, history, leader, cluster, clock, report } = sources
   const { configuration } = view
   return {
+    explainUnavailable() {
+      const awaited = sources.listAwaited?.()
+      if (!awaited) return null
+      return `the controller has not read the cluster yet; it is waiting for ${awaited.join(', ') || 'the API server'}`
+    },
     state: () => ({
       program: 'controller',
       version: VERSION,

@@ -14,6 +14,7 @@ import { ServiceCache } from '../cluster-state/service-cache.ts'
 import { ConfigProblemLogger } from '../daemon/config-problem-logger.ts'
 import { ConfigStore } from '../daemon/config-store.ts'
 import { formatStaleConfigCause } from '../daemon/stale-config-messages.ts'
+import type { AccessProblem } from '../diagnostics/access-problems.ts'
 import { parseUnresponsiveAddresses } from '../diagnostics/l2-probe-report.ts'
 import {
   expandNotAnnouncedEntry,
@@ -65,6 +66,8 @@ export class Controller {
   /** The speakers' reports of addresses that do not respond to ARP or NDP probes, keyed by address. */
   readonly #unresponsiveAddresses: ConfigurationStateListIndex<string>
   #sourceProblems: readonly Problem[] = []
+  #accessProblems: readonly AccessProblem[] = []
+  #hasListed = false
   #pendingEvents: ObjectWatchEvent[] = []
   /** The Service reconciler of the current leadership term; null on a follower. */
   #reconciler: ServiceReconciler | null = null
@@ -133,6 +136,8 @@ export class Controller {
         this.#loop.trigger()
       },
     })
+    await this.#loop.idle()
+    this.#hasListed = true
     await this.idle()
     await this.#restoreLastGoodConfig()
     const pools = this.#configuration.model?.pools.length ?? 0
@@ -168,6 +173,18 @@ export class Controller {
     this.#statuses.discardPendingWrites()
   }
 
+  /** Replaces the access problems, which the leader writes to its ConfigurationState. */
+  setAccessProblems(problems: readonly AccessProblem[]): void {
+    if (problems === this.#accessProblems) return
+    this.#accessProblems = problems
+    if (this.#reconciler) this.#loop.trigger()
+  }
+
+  /** Whether the caches contain the initial lists. Until then they are empty, whatever the cluster contains. */
+  get hasListed(): boolean {
+    return this.#hasListed
+  }
+
   /** Whether this controller is the leader. */
   get isLeader(): boolean {
     return this.#reconciler !== null
@@ -196,6 +213,7 @@ export class Controller {
       services: this.#services,
       reservationStore: this.#reservationStore,
       allocations: this.#allocations,
+      getAccessProblems: () => this.#accessProblems,
       getUnresponsiveAddresses: () => this.#unresponsiveAddresses.all(),
       getExcludedAddresses: () => this.#networks.getExcludedAddresses(this.#configuration.model),
     }
@@ -346,9 +364,10 @@ export class Controller {
   #reportProblems(): void {
     const configProblems = [...this.#sourceProblems, ...this.#configuration.problems]
     this.#problemLog.report([...configProblems, ...this.#services.problems(), ...this.#reservationStore.problems()])
-    this.#reconciler?.reportProblems(configProblems, [
-      ...this.#sourceProblems,
-      ...this.#configuration.listReportedProblems(null),
-    ])
+    this.#reconciler?.reportProblems(
+      configProblems,
+      [...this.#sourceProblems, ...this.#configuration.listReportedProblems(null)],
+      this.#accessProblems,
+    )
   }
 }

@@ -9,9 +9,12 @@ import { type ClusterReader, createClusterReader } from '../cluster-state/diagno
 import { buildAnnouncementPlannerInput } from '../cluster-state/diagnostics/service-dry-run.ts'
 import { PodSecurityCheck } from '../cluster-state/pod-security-check.ts'
 import { SpeakerInventory } from '../cluster-state/speaker-inventory.ts'
+import { AccessEventWriter } from '../daemon/access-event-writer.ts'
+import { AccessMonitor, type AccessMonitorHooks } from '../daemon/access-monitor.ts'
 import { createDaemonKubeClient, type DaemonKubeClient, listWatchedConfigResources } from '../daemon/kube-client.ts'
 import { LeaderElectedReplica, type LeadershipCallbacks } from '../daemon/leader-elected-replica.ts'
 import type { Startable } from '../daemon/lifecycle.ts'
+import { listControllerPermissions } from '../daemon/required-permissions.ts'
 import { getLeaderPodName } from '../daemon/self-pod.ts'
 import type { ControllerFlags } from '../flags/daemon-flags.ts'
 import type { KubeApi } from '../kube/api.ts'
@@ -33,6 +36,7 @@ import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
 import { OtherClassAddressApprover } from './other-class-address-approver.ts'
 import { BgpPasswordCopier } from './secrets/bgp-password-copier.ts'
 import { ensureBootstrapSecrets } from './secrets/bootstrap.ts'
+import { createStartupStateWriter } from './status/configuration-state-writer.ts'
 import { findNotAnnouncedReason } from './status/not-announced-reason.ts'
 import { ScaledToZeroDetector } from './status/scaled-to-zero-detector.ts'
 
@@ -57,6 +61,8 @@ export type ControllerEnvironment = Pick<
     /** Returns the identity of the current leader, or null if it is unknown or there is no leader election. */
     leader(): string | null
     cluster: ClusterReader
+    /** Names the resources whose initial list is outstanding. Absent with a manifest directory. */
+    listAwaitedResources?: () => readonly string[]
     /** What the report for the CLI needs beyond the controller's view. Absent with a manifest directory. */
     reporting?: Pick<ReportPublisherOptions, 'api' | 'mayWrite' | 'listRedactedPeersAndSecrets'>
     /**
@@ -71,7 +77,17 @@ export type ControllerEnvironment = Pick<
  * Throws OperationalError if the credentials cannot be read.
  */
 export async function createClusterEnvironment(flags: ControllerFlags, log: Log): Promise<ControllerEnvironment> {
-  const { api, namespace } = await createDaemonKubeClient('controller', flags)
+  const { api: client, namespace } = await createDaemonKubeClient('controller', flags)
+  const access = new AccessMonitor({
+    api: client,
+    component: 'controller',
+    permissions: listControllerPermissions(namespace, flags['webhook-secret']),
+    intervalMs: flags['access-check-interval'],
+    clock,
+    log,
+    random: Math.random,
+  })
+  const { api } = access
   const deps = { api, namespace, clock, log }
   const resources = listWatchedResources(namespace)
   const replica = new LeaderElectedReplica({ ...deps, component: 'controller', lease: LEASE_NAME, flags, resources })
@@ -87,6 +103,8 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
 
   const join = (controller: Controller, runWhileLeading: LeaderTask): Startable => {
     const start = async () => {
+      const hooks = createAccessHooks(controller, replica, { ...deps, podName: flags['pod-name'] })
+      runInBackground('checking the access to the API server', access.run(hooks, signal))
       ensureBootstrapSecrets(flags, deps, signal)
       if (flags['webhook-mode'] !== 'onlywebhook') {
         await replica.joinElection(
@@ -153,7 +171,27 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
     ...readers,
     leader,
     cluster,
+    listAwaitedResources: () => access.listAwaitedResources(),
     join,
+  }
+}
+
+/** Routes the access problems to the ConfigurationState if this replica holds the Lease, and otherwise to an Event. */
+function createAccessHooks(
+  controller: Controller,
+  replica: LeaderElectedReplica,
+  deps: DaemonKubeClient & Readonly<{ podName: string; log: Log }>,
+): AccessMonitorHooks {
+  const event = new AccessEventWriter({ ...deps, clock, component: 'controller', node: '' })
+  const writeStartupState = createStartupStateWriter({ ...deps, clock, sink: replica.sink })
+  return {
+    async report(problems) {
+      controller.setAccessProblems(problems)
+      await writeStartupState(replica.mayWrite() && !controller.isLeader ? problems : [])
+      await event.update(problems, replica.mayWrite())
+    },
+    countDaemons: () => 1,
+    listDeletedKinds: () => replica.source.listDeletedKinds(),
   }
 }
 

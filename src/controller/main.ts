@@ -83,7 +83,13 @@ async function createController(
   }
   const sources = { ...common, view, leader, cluster, certificate, namespace }
   const report = reporting && { ...sources, ...reporting }
-  const endpoints = createControllerAdminEndpoints({ ...sources, history: flightRecorder, ...(report && { report }) })
+  const listAwaited = () => (controller.hasListed ? null : (environment.listAwaitedResources?.() ?? null))
+  const endpoints = createControllerAdminEndpoints({
+    ...sources,
+    listAwaited,
+    history: flightRecorder,
+    ...(report && { report }),
+  })
   const liveApi = api && createControllerLiveApi({ ...environment, api, endpoints, isLeader: () => view.isLeader() })
   Object.assign(exposed, { adminHandlers: endpoints, liveApi, api })
   const webhookChecks = {

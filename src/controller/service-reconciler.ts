@@ -15,6 +15,7 @@ import type {
   ServiceCacheChange,
 } from '../cluster-state/service-cache.ts'
 import { StatusWriteQueue } from '../daemon/status-write-queue.ts'
+import type { AccessProblem } from '../diagnostics/access-problems.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import { type AddressConflictWarning, type AllocationDecision, Allocator } from '../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from '../ipam/converge-service.ts'
@@ -224,8 +225,12 @@ export class ServiceReconciler {
    * Reports configuration problems: all of them as events, and `controllerProblems` in the controller's
    * ConfigurationState.
    */
-  reportProblems(problems: readonly Problem[], controllerProblems: readonly Problem[]): void {
-    writeConfigurationState(controllerProblems, { ...this.#options, writer: this.#writer })
+  reportProblems(
+    problems: readonly Problem[],
+    controllerProblems: readonly Problem[],
+    access: readonly AccessProblem[],
+  ): void {
+    writeConfigurationState(controllerProblems, access, { ...this.#options, writer: this.#writer })
     this.#configErrorEvents.report(problems)
   }
 

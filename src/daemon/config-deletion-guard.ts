@@ -64,6 +64,11 @@ export class ConfigDeletionGuard implements ObjectSource {
     })
   }
 
+  /** Returns the kinds of the objects that stay in use although they were deleted with their CRD or namespace. */
+  listDeletedKinds(): readonly string[] {
+    return [...new Set(this.#suppressedDeletions.values().map(({ object }) => object.kind))]
+  }
+
   refresh(): Promise<void> {
     return this.#source.refresh()
   }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { isDeepStrictEqual } from 'node:util'
+import { type AccessReport, buildAccessFindings } from '../diagnostics/access-problems.ts'
 import { type Finding, formatRemediation } from '../diagnostics/finding.ts'
 import { CONDITION_TYPE_PREFIX } from '../diagnostics/speaker-finding-codes.ts'
 import { buildSpeakerFindingsStatus } from '../diagnostics/speaker-findings.ts'
@@ -20,6 +21,8 @@ type ConfigStatusInput = Readonly<{
   findings?: readonly Finding[]
   /** Conditions that are no findings. */
   otherConditions?: readonly Condition[]
+  /** The daemon's missing CRDs and permissions and its failing informers. They make the result `Invalid`. */
+  access?: AccessReport
   /** Additional fields for the status of the ConfigurationState. Null, undefined and empty lists are omitted. */
   fields?: UnstructuredObject
   currentStatus: UnstructuredObject | null
@@ -33,13 +36,17 @@ type ConfigStatusInput = Readonly<{
  */
 export function buildConfigurationStateStatus({
   type,
-  summary,
-  findings = [],
   otherConditions = [],
+  summary: configSummary,
+  findings: nodeFindings = [],
+  access,
   fields = {},
   currentStatus,
   wallMs,
 }: ConfigStatusInput): UnstructuredObject | null {
+  const accessFindings = buildAccessFindings(access ? [access] : [])
+  const summary = [...accessFindings.map(({ message }) => message), configSummary].filter(Boolean).join('\n')
+  const findings = [...accessFindings, ...nodeFindings]
   const isValid = summary === ''
   const mainCondition = {
     type,
@@ -55,9 +62,11 @@ export function buildConfigurationStateStatus({
     return { ...condition, lastTransitionTime }
   })
   const nonEmptyFields = Object.fromEntries(
-    Object.entries({ ...fields, findings: buildSpeakerFindingsStatus(findings) }).filter(
-      ([, value]) => !isEmpty(value),
-    ),
+    Object.entries({
+      ...fields,
+      accessProblems: access?.problems,
+      findings: buildSpeakerFindingsStatus(nodeFindings),
+    }).filter(([, value]) => !isEmpty(value)),
   )
   const next = { result: isValid ? 'Valid' : 'Invalid', errorSummary: summary, conditions, ...nonEmptyFields }
   return isDeepStrictEqual(next, { errorSummary: '', ...currentStatus }) ? null : next

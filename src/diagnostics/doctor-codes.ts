@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+import { ACCESS_PROBLEM_CODES } from './access-problems.ts'
+
 /** Finding codes that only `metallb doctor` checks of a live cluster produce. See docs/errors.md. */
 export const DOCTOR_FINDING_CODES = [
   'noLeader',
+  ...ACCESS_PROBLEM_CODES,
   'strictArpOff',
   'webhookUnreachable',
   'certificateExpires',

@@ -8,7 +8,7 @@ import { DOCTOR_CHECKS } from './doctor-checks.ts'
 import { type Finding, needsAttention } from './finding.ts'
 import { CauseLinker } from './link-causes.ts'
 import { type MergedFinding, mergeFindings } from './merge-findings.ts'
-import { findUnreadableReason } from './status-response.ts'
+import { type DiagnosticInput, findUnreadableReason } from './status-response.ts'
 
 /** Result of one doctor check. */
 export type DoctorCheckResult = Readonly<{
@@ -32,6 +32,9 @@ export type DoctorResponse = Readonly<{
   remarks?: readonly string[]
 }>
 
+/** Inputs of every check of Services: which Services are ours, and a leader that keeps their status current. */
+const SERVICE_INPUTS: readonly DiagnosticInput[] = ['Leader', 'LoadBalancerClasses']
+
 /** Runs the doctor checks on a cluster snapshot, and returns their results and one finding for each cause. */
 export function runDoctorChecks(
   snapshot: ClusterSnapshot,
@@ -42,7 +45,7 @@ export function runDoctorChecks(
   const acknowledgements = new Acknowledgements(lintContext.objects, namespace, (key) => pools.get(key) ?? null)
   const linker = new CauseLinker(snapshot)
   const runs = checks.map((check) => {
-    const outcome = catchUnknown(() => check.run(snapshot))
+    const outcome = runCheck(check, snapshot)
     const found = ('findings' in outcome ? outcome.findings : []).map((finding): Finding => {
       const acknowledgedBy = acknowledgements.find(finding)
       return { ...linker.link(finding), group: check.group, ...(acknowledgedBy !== undefined && { acknowledgedBy }) }
@@ -59,7 +62,8 @@ export function runDoctorChecks(
     const hasFailed =
       found.values().some(needsAttention) ||
       merged.some((one) => needsAttention(one.finding) && one.members.some(isOwn))
-    const verdict = decideResult(outcome, hasFailed, findUnreadableReason(overview, ...inputs))
+    const groupInputs = group === 'services' ? SERVICE_INPUTS : []
+    const verdict = decideResult(outcome, hasFailed, findUnreadableReason(overview, ...inputs, ...groupInputs))
     return { group, subject, ...verdict, findings: indexes, notChecked: outcome.notChecked ?? [] }
   })
   return { findings, checks: results }
@@ -84,9 +88,12 @@ export function listUnknownReasons(checks: readonly DoctorCheckResult[]): readon
   return [...new Set(checks.flatMap(({ result, summary }) => (result === 'unknown' ? summary : [])))]
 }
 
-function catchUnknown(run: () => CheckOutcome): CheckOutcome {
+function runCheck(check: DoctorCheck, snapshot: ClusterSnapshot): CheckOutcome {
+  // A partial configuration would produce false findings, so only the checks of the installation run on it.
+  const partial = check.group === 'cluster' ? undefined : findUnreadableReason(snapshot.overview, 'Configuration')
+  if (partial !== undefined) return { unknown: partial }
   try {
-    return run()
+    return check.run(snapshot)
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown
     return { unknown: thrown.message }

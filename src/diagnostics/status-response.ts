@@ -98,6 +98,15 @@ export type DiagnosticInput =
   | 'GlobalService'
   | 'ControllerReport'
   | 'LastGoodConfig'
+  | 'ServiceAccount'
+  /** The configuration objects, which are unknown while the CRD of one of their kinds is missing. */
+  | 'Configuration'
+  /** The results of a leading controller, such as the conditions of Services. Without one they are out of date. */
+  | 'Leader'
+  /** The controller's --lb-class, which decides whether a Service without an address is ours. */
+  | 'LoadBalancerClasses'
+  /** The reports of all running speakers. */
+  | 'SpeakerState'
 
 /** Why each unreadable input could not be read, such as the missing permission. */
 export type UnreadableInputs = Readonly<Partial<Record<DiagnosticInput, string>>>

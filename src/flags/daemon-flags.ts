@@ -96,6 +96,12 @@ const CONTROLLER_AND_SPEAKER_FLAGS = {
     defaultValue: '',
   }),
   'lb-class': LB_CLASS_FLAG,
+  'access-check-interval': defineDurationFlag({
+    help: 'how often to check the own RBAC permissions and informers, and to report missing CRDs; 0 disables the check',
+    defaultValue: '20s',
+    min: '100ms',
+    max: '2m',
+  }),
   'pprof-bind-address': defineStringFlag({
     help: 'address of MetalLB’s pprof endpoint',
     defaultValue: '',

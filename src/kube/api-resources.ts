@@ -24,6 +24,7 @@ export const NAMESPACES = { ...defineResource('v1', 'namespaces', 'Namespace'), 
 export const SECRETS = defineResource('v1', 'secrets', 'Secret')
 export const CONFIG_MAPS = defineResource('v1', 'configmaps', 'ConfigMap')
 export const PODS = defineResource('v1', 'pods', 'Pod')
+export const SERVICE_ACCOUNTS = defineResource('v1', 'serviceaccounts', 'ServiceAccount')
 export const EVENTS = defineResource('v1', 'events', 'Event')
 export const ENDPOINT_SLICES = defineResource('discovery.k8s.io/v1', 'endpointslices', 'EndpointSlice')
 export const SERVICE_CIDRS = {

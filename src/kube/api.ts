@@ -3,6 +3,7 @@
  * Interface of the Kubernetes API client: requests, patch content types and errors. client.ts implements it over HTTPS.
  */
 import { OperationalError } from '../lib/errors.ts'
+import type { InformerRegistry } from './informer-health.ts'
 
 export const JSON_CONTENT_TYPE = 'application/json'
 export const MERGE_PATCH_CONTENT_TYPE = 'application/merge-patch+json'
@@ -98,6 +99,8 @@ export function formatMethodAndPath({ method, path }: Pick<KubeRequest, 'method'
 export interface KubeApi {
   /** Maximum size in bytes of one Kubernetes object in a list or watch response. Defaults to MAX_OBJECT_BYTES. */
   readonly maxObjectBytes?: number
+  /** If present, every reflector that uses this client registers here while it runs. */
+  readonly informers?: InformerRegistry
   /** Sends a request and returns the parsed JSON of a 2xx response, unvalidated. Never retries. Throws KubeError. */
   request(request: KubeRequest): Promise<unknown>
   /**

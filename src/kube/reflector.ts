@@ -17,6 +17,7 @@ import type { TimeSlicer } from '../lib/time-slicer.ts'
 import { getNestedString } from '../lib/unstructured.ts'
 import { type KubeApi, KubeError, type KubeErrorCode } from './api.ts'
 import { type ApiResource, buildResourcePath } from './api-resources.ts'
+import type { InformerFailure, InformerHealth, ObservedInformer } from './informer-health.ts'
 import { listAllObjects } from './list.ts'
 import type { ObjectStore } from './reflector-store.ts'
 import { computeRetryDelayMs } from './retry-backoff.ts'
@@ -92,7 +93,7 @@ const DENIAL_HINTS: Readonly<Partial<Record<KubeErrorCode, string>>> = {
 }
 
 /** Keeps an object store in sync with one Kubernetes resource by list and watch, and emits the changes as events. */
-export class Reflector {
+export class Reflector implements ObservedInformer {
   readonly #options: ReflectorOptions
   readonly #path: string
   readonly #stop = new AbortController()
@@ -127,6 +128,9 @@ export class Reflector {
   readonly #firstList = Promise.withResolvers<void>()
   #refreshWaiters: (() => void)[] = []
   #catchUpTimer: Timer | null = null
+  #isAwaited = true
+  #failure: InformerFailure | null = null
+  #failingSinceMs = 0
 
   constructor(options: ReflectorOptions) {
     const { resource, namespace } = options.watched
@@ -142,8 +146,17 @@ export class Reflector {
     return this.#firstList.promise
   }
 
+  get health(): InformerHealth {
+    return { resource: this.#options.watched.resource, isAwaited: this.#isAwaited, failure: this.#failure }
+  }
+
+  retryNow(): void {
+    if (this.#failure) this.#interrupt.abort()
+  }
+
   /** Lists and watches one Kubernetes resource until `stop` is called. A rejected promise indicates a bug. */
   async run(): Promise<void> {
+    this.#options.api.informers?.add(this)
     while (!this.#stop.signal.aborted) {
       try {
         if (this.#watchVersion === null) await this.#list()
@@ -154,6 +167,7 @@ export class Reflector {
         await this.#recover(thrown)
       }
     }
+    this.#options.api.informers?.delete(this)
   }
 
   /**
@@ -208,6 +222,7 @@ export class Reflector {
     }
     this.#clearDenial()
     for (const resolve of waiting) resolve()
+    this.#isAwaited = false
     this.#firstList.resolve()
     await this.#options.initialDelivery
   }
@@ -333,6 +348,8 @@ export class Reflector {
     // An immediate reconnect leaves no time for an etcd restore, so it needs no rollback check.
     this.#needsRollbackCheck ||= isUnavailable && (this.#failures > 1 || kind?.code === 'timeout')
     log.debug?.('a list or watch failed', { error: error.message })
+    const isConnectionLost = kind?.code === 'unavailable' && kind.status === 0
+    if (kind?.code !== 'expired') this.#recordFailure(isConnectionLost ? null : error)
     if (isDenied) this.#handleDenial(kind.code, error.message)
     else if (this.#failuresSinceUp > 1) onDown(error.message)
     this.#awaitsApi = isUnavailable
@@ -343,6 +360,18 @@ export class Reflector {
       this.#interrupt.signal,
     )
     this.#awaitsApi = false
+  }
+
+  #recordFailure(error: OperationalError<{ code: string }> | null): void {
+    const { api, clock } = this.#options
+    const before = this.#failure
+    if (!before) this.#failingSinceMs = clock.monotonicMs()
+    this.#failure = error && {
+      code: error.kind.code,
+      reason: error instanceof KubeError ? error.reason : error.message,
+      durationMs: clock.monotonicMs() - this.#failingSinceMs,
+    }
+    if (before?.code !== this.#failure?.code) api.informers?.onChange()
   }
 
   #handleDenial(code: KubeErrorCode, message: string): void {
@@ -377,12 +406,14 @@ export class Reflector {
    * cannot be listed.
    */
   #unblockWaiters(): void {
+    this.#isAwaited = false
     this.#firstList.resolve()
     this.#resolveRefreshes()
   }
 
   #markUp(): void {
     this.#failuresSinceUp = 0
+    this.#recordFailure(null)
     this.#options.onUp()
   }
 

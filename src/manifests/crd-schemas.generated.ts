@@ -655,6 +655,30 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
         "status": {
          "type": "object",
          "properties": {
+          "accessProblems": {
+           "type": "array",
+           "maxItems": 128,
+           "items": {
+            "type": "object",
+            "properties": {
+             "blocksStartup": {
+              "type": "boolean"
+             },
+             "code": {
+              "type": "string",
+              "maxLength": 64
+             },
+             "detail": {
+              "type": "string",
+              "maxLength": 300
+             },
+             "subject": {
+              "type": "string",
+              "maxLength": 300
+             }
+            }
+           }
+          },
           "conditions": {
            "type": "array",
            "items": {

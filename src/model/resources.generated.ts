@@ -261,6 +261,17 @@ export type CommunitySpec = Readonly<{
 
 /** Whether the configuration is valid. */
 export type ConfigurationStateStatus = Readonly<{
+  /** The CRDs and RBAC permissions that the component lacks, and its informers that are not in sync. */
+  accessProblems?: readonly Readonly<{
+    /** Whether the component waits for this to finish starting. */
+    blocksStartup?: boolean
+    /** The error code, such as crdMissing or permissionMissing. */
+    code?: string
+    /** The error that the API server returned. */
+    detail?: string
+    /** The CRD, permission, kind or resource. */
+    subject?: string
+  }>[]
   /** The conditions of the component. */
   conditions?: readonly Readonly<{
     /** When status last changed. */

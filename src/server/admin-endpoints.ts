@@ -19,7 +19,11 @@ type ResponseBody = Readonly<Record<string, unknown>>
  * is streamed as a JSON array item by item, so that 10,000 Services are never held in memory as text.
  */
 export type AdminApiHandlers = Readonly<Record<DaemonAdminEndpoint, () => ResponseBody>> &
-  Partial<ClusterAdminApiHandlers>
+  Partial<ClusterAdminApiHandlers> &
+  Readonly<{
+    /** Returns why the cluster-wide endpoints cannot respond yet, or null if they can. */
+    explainUnavailable?(): string | null
+  }>
 
 /** The handlers of the cluster-wide admin API endpoints. `params` holds the URL query parameters. */
 export type ClusterAdminApiHandlers = Readonly<
@@ -54,6 +58,8 @@ export async function serveAdminEndpoint(
   const handler = handlers[name]
   if (!handler && name === 'fleet') return buildTextResponse(404, 'only a fleet controller serves the fleet endpoint')
   if (!handler) return buildTextResponse(404, `only a controller serves the ${name} endpoint`)
+  const unavailable = CLUSTER_ADMIN_ENDPOINTS.some((one) => one === name) && handlers.explainUnavailable?.()
+  if (unavailable) return buildTextResponse(503, unavailable)
   const params = new URLSearchParams(url.replace(/^[^?]*/s, ''))
   const only = params.get('only')?.split(',')
   const fields = Object.entries(await handler(params)).filter(([field]) => only?.includes(field) ?? true)

@@ -6,13 +6,17 @@
 
 import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import { AccessEventWriter } from '../daemon/access-event-writer.ts'
+import { AccessMonitor } from '../daemon/access-monitor.ts'
 import { ConfigDeletionGuard } from '../daemon/config-deletion-guard.ts'
 import { CrdPresenceChecker } from '../daemon/crd-presence.ts'
 import { createDaemonKubeClient, type DaemonKubeClient, listWatchedConfigResources } from '../daemon/kube-client.ts'
 import { type KubeApiWithNamespace, readLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
 import type { DaemonContext, Startable } from '../daemon/lifecycle.ts'
 import { buildPermitIssuerWatch } from '../daemon/permit-issuer-configmap.ts'
+import { listSpeakerPermissions } from '../daemon/required-permissions.ts'
 import { fetchOwnPodOwnerReference } from '../daemon/self-pod.ts'
+import type { AccessProblem } from '../diagnostics/access-problems.ts'
 import { buildDataPathStatus } from '../diagnostics/data-path-report.ts'
 import { buildL2ProbeFindings, buildL2ProbeStatus } from '../diagnostics/l2-probe-report.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
@@ -20,6 +24,7 @@ import type { KubeApi } from '../kube/api.ts'
 import { ENDPOINT_SLICES, SECRETS, SERVICES } from '../kube/api-resources.ts'
 import { createInformerSet, type KubeInformerSet, type WatchedResource } from '../kube/informer-set.ts'
 import { ResourceVersionTracker } from '../kube/resource-versions.ts'
+import type { OwnerReference } from '../kube/status-writer.ts'
 import { runInBackground } from '../lib/background-task.ts'
 import { systemClock as clock, type Timer } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
@@ -87,7 +92,17 @@ export type SpeakerEnvironment = Readonly<{
  */
 export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonContext): Promise<SpeakerEnvironment> {
   const { log } = daemon
-  const { api, namespace } = await createDaemonKubeClient('speaker', flags)
+  const { api: client, namespace } = await createDaemonKubeClient('speaker', flags)
+  const access = new AccessMonitor({
+    api: client,
+    component: 'speaker',
+    permissions: listSpeakerPermissions(namespace),
+    intervalMs: flags['access-check-interval'],
+    clock,
+    log,
+    random: Math.random,
+  })
+  const { api } = access
   const kubeOptions = { api, namespace, clock, log }
   const kube = createInformerSet({
     ...kubeOptions,
@@ -111,6 +126,9 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
   let podName = flags['pod-name']
   const node = flags['node-name']
   const podQuery = { node, labels: flags['ml-labels'] }
+  let ownerLookup: Promise<OwnerReference | null> | undefined
+  const getOwner = () =>
+    (ownerLookup ??= fetchOwnPodOwnerReference({ ...kubeOptions, podName, search: podQuery }, signal))
 
   const createReporter = (components: SpeakerComponents): Startable => {
     const { speaker, forwarding } = components
@@ -120,11 +138,18 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
     const check = startNodeCheck(components, reporter, daemon)
     const freeAddressScan = createFreeAddressScanner(components, (networkInfo) => reporter.setNetworkInfo(networkInfo))
     const drainCounter = forwarding && createDrainCounter(speaker, forwarding, reporter)
+    // This cannot wait for `start`, which is not called until the informers have synced.
+    const hooks = {
+      report: createAccessReporter(reporter, getOwner, { ...kubeOptions, node, podName }),
+      countDaemons: () => speaker.view.members().size,
+      listDeletedKinds: () => source.listDeletedKinds(),
+    }
+    runInBackground('checking the access to the API server', access.run(hooks, signal))
     const start = async () => {
       await fresh
       await speaker.restoreLastGoodConfig() // The speaker may have started without the API server.
       await speaker.waitUntilIdle()
-      const owner = await fetchOwnPodOwnerReference({ ...kubeOptions, podName, search: podQuery }, signal)
+      const owner = await getOwner()
       podName = owner?.name ?? podName
       if (signal.aborted) return
       freeAddressScan.start()
@@ -161,6 +186,18 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
     isLastForwardingPod: () => willReplacementPodLackContainer('connections', { ...kubeOptions, podName }),
     acceptedOpenWithoutCapabilities: (peer) => hasAcceptedOpenWithoutCapabilities(peer, kubeOptions),
     createReporter,
+  }
+}
+
+function createAccessReporter(
+  reporter: SpeakerStatusReporter,
+  getOwner: () => Promise<OwnerReference | null>,
+  options: DaemonKubeClient & Readonly<{ node: string; podName: string; log: Log }>,
+): (problems: readonly AccessProblem[]) => Promise<void> {
+  const event = new AccessEventWriter({ ...options, component: 'speaker', clock })
+  return async (problems) => {
+    reporter.setAccessProblems(problems, problems.length > 0 ? await getOwner() : null)
+    await event.update(problems)
   }
 }
 

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
+import { ACCESS_EVENT_REASON, ACCESS_RESTORED_REASON } from '../../src/diagnostics/access-problems.ts'
 import { GOSSIP_BLOCKED_CODES } from '../../src/diagnostics/speaker-finding-codes.ts'
 import { convertCodeToApiReason } from '../../src/lib/event-condition-reason.ts'
 import { listRepoFiles, readRepoFile } from './repo-files.ts'
@@ -67,7 +68,7 @@ test('docs/events.md lists exactly the Event reasons that the sources emit', () 
   })
   assert.deepEqual(
     listed.toSorted((a, b) => a.localeCompare(b)),
-    [...new Set([...emitted, ...GOSSIP_BLOCKED_CODES])]
+    [...new Set([...emitted, ...GOSSIP_BLOCKED_CODES, ACCESS_EVENT_REASON, ACCESS_RESTORED_REASON])]
       .map(convertCodeToApiReason)
       .toSorted((a, b) => a.localeCompare(b)),
   )

@@ -20,8 +20,11 @@ export function describeError(error: OperationalError<{ code: string }>): string
   return `the CRD ${crd} is not installed. Apply the CRDs of metallb-ts, for example with "helm upgrade" or "kubectl apply -k deploy/manifests"`
 }
 
-/** Listing a resource that exists never results in 404, even in a namespace that does not exist. */
-function findMissingCrd({ kind, request }: KubeError): string | null {
+/**
+ * Returns the name of the CRD that a failed request shows to be missing, or null. Listing a resource that exists never
+ * results in 404, even in a namespace that does not exist.
+ */
+export function findMissingCrd({ kind, request }: KubeError): string | null {
   const permission = kind.code === 'notFound' && request ? getRequiredPermission(request) : null
   const isOurs = permission?.verb === 'list' && /(?:^|\.)metallb\.io$/.test(permission.group)
   return isOurs ? `${permission.resource}.${permission.group}` : null

@@ -4,7 +4,13 @@
  * default name. A search for labeled Pods or Leases would also find imitations, which any tenant can create.
  */
 import { type KubeApi } from '../../kube/api.ts'
-import { CUSTOM_RESOURCE_DEFINITIONS, DEPLOYMENTS, defineResource, NAMESPACES } from '../../kube/api-resources.ts'
+import {
+  CUSTOM_RESOURCE_DEFINITIONS,
+  DEPLOYMENTS,
+  defineResource,
+  NAMESPACES,
+  SERVICE_ACCOUNTS,
+} from '../../kube/api-resources.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
@@ -20,7 +26,6 @@ type NamespaceState = 'installed' | 'unknown' | 'upstream' | 'terminating' | 'em
 export type NotInstalledErrorKind = { code: 'notInstalled'; namespace: string; state: NamespaceState }
 
 const DEFAULT_NAMESPACE = 'metallb-system'
-const SERVICE_ACCOUNTS = defineResource('v1', 'serviceaccounts', 'ServiceAccount')
 const CLUSTER_ROLE_BINDINGS = {
   ...defineResource('rbac.authorization.k8s.io/v1', 'clusterrolebindings', 'ClusterRoleBinding'),
   namespaced: false,

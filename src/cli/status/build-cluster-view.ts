@@ -7,13 +7,17 @@ import { ServiceDryRunner } from '../../cluster-state/diagnostics/service-dry-ru
 import { NodeNetworkIndex } from '../../cluster-state/node-networks.ts'
 import { ServiceCache } from '../../cluster-state/service-cache.ts'
 import { ConfigStore } from '../../daemon/config-store.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../ipam/converge-service.ts'
 import { ReservationStore } from '../../ipam/reservation-store.ts'
-import { CONFIGURATION_STATES } from '../../kube/api-resources.ts'
+import { ADDRESS_ASSIGNED_CONDITION } from '../../ipam/service-status.ts'
+import { BGP_PEERS, CONFIGURATION_STATES } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
-import type { KubeObject } from '../../lib/kube-object.ts'
+import { findCondition, type KubeObject } from '../../lib/kube-object.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
 import { listPasswordSecretKeys } from '../../model/bgp-passwords-secret.ts'
 import { buildPlaceholderSecret } from '../../model/redact-bgp-passwords.ts'
+import { NO_LB_CLASS } from '../../model/service.ts'
 import type { ClusterObjects, ReadFailures } from './list-cluster-objects.ts'
 
 export type ViewInputs = Readonly<{
@@ -31,7 +35,10 @@ export type ViewInputs = Readonly<{
 export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView> {
   const { namespace, clock, objects, report } = inputs
   const configuration = new ConfigStore(namespace)
-  const services = new ServiceCache({ classes: report?.loadBalancerClasses ?? [], fillDefaults: false })
+  const services = new ServiceCache({
+    classes: report?.loadBalancerClasses ?? inferClasses(objects.cached),
+    fillDefaults: false,
+  })
   const statuses = new ConfigObjectStatusCache(namespace)
   const reservationStore = new ReservationStore(namespace)
   const networks = new NodeNetworkIndex({ namespace, clock, onChange: () => {} })
@@ -62,18 +69,30 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
   }
 }
 
+/** Returns the classes of the Services that a controller has written to, as a substitute for its --lb-class. */
+function inferClasses(objects: readonly KubeObject[]): readonly string[] {
+  const handled = objects.filter(
+    (object) =>
+      object.kind === 'Service' &&
+      (ALLOCATED_FROM_POOL_ANNOTATION in object.metadata.annotations ||
+        'status' in findCondition(object, ADDRESS_ASSIGNED_CONDITION)),
+  )
+  return [...new Set(handled.map(({ spec }) => getNestedString(spec, 'loadBalancerClass') || NO_LB_CLASS))]
+}
+
 /**
  * Returns the BGPPeers, from the report if the user may not list them, and stand-ins for the objects that the CLI never
  * reads: their Secrets and the ConfigMap bgpextras. A Secret that the report does not cover is assumed to be valid, and
  * is recorded as unreadable.
  */
 function selectBgpObjects({ namespace, objects, report, hasLeader, failures }: ViewInputs): readonly KubeObject[] {
-  const { reasons, missingCrds } = failures
+  const { reasons } = failures
+  const hasCrd = !failures.missingCrds.has(`${BGP_PEERS.plural}.${BGP_PEERS.group}`)
   const reportedPeers = report?.redactedObjects?.filter(({ kind }) => kind === 'BGPPeer') ?? []
   const current = reasons.ControllerReport === undefined ? (report?.redactedObjects ?? null) : null
   // The controller keeps the last BGPPeers while their CRD is missing, so its report does not make up for that.
-  if (current && !missingCrds.has('BGPPeer')) delete reasons.BGPPeer
-  if (!hasLeader && !current && !missingCrds.has('BGPPeer') && reasons.BGPPeer !== undefined)
+  if (current && hasCrd) delete reasons.BGPPeer
+  if (!hasLeader && !current && hasCrd && reasons.BGPPeer !== undefined)
     reasons.BGPPeer += ', and no controller publishes a current copy'
   const peers = objects.peers ?? reportedPeers
   const reportedKeys = listPasswordSecretKeys(current ? reportedPeers : [])

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the API objects that the diagnostics need, in parallel and once each, and records what could not be read. */
 import { AnnouncementIndex } from '../../cluster-state/announcement-index.ts'
+import { ACCESS_EVENT_REASON } from '../../diagnostics/access-problems.ts'
 import type { DiagnosticInput } from '../../diagnostics/status-response.ts'
-import { hasKubeErrorCode } from '../../kube/api.ts'
+import { hasKubeErrorCode, type KubeError } from '../../kube/api.ts'
 import {
   ADDRESS_RESERVATIONS,
   type ApiResource,
@@ -14,9 +15,11 @@ import {
   DAEMON_SETS,
   DEPLOYMENTS,
   EVENTS,
+  GLOBAL_SERVICES,
   NAMESPACES,
   NODES,
   PODS,
+  SERVICE_ACCOUNTS,
   SERVICE_BGP_STATUSES,
   SERVICE_CIDRS,
   SERVICE_L2_STATUSES,
@@ -29,13 +32,13 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { describeError } from '../cluster/describe-error.ts'
+import { describeError, findMissingCrd } from '../cluster/describe-error.ts'
 
 /** Collects why inputs of the diagnostics could not be read. */
 export class ReadFailures {
   readonly reasons: Partial<Record<DiagnosticInput, string>> = {}
-  /** A message for each input whose CRD is not installed. */
-  readonly missingCrds = new Map<DiagnosticInput, string>()
+  /** The error of each list whose CRD is not installed, by the name of the CRD. */
+  readonly missingCrds = new Map<string, KubeError>()
 
   /** Awaits the read of an input. If it fails with an OperationalError, records the reason and returns null. */
   async tolerate<T>(input: DiagnosticInput, reading: Promise<T>): Promise<T | null> {
@@ -46,10 +49,23 @@ export class ReadFailures {
       const isAbsent = hasKubeErrorCode(error, 'notFound')
       // Kubernetes has ServiceCIDRs only since 1.33.
       if (isAbsent && input === 'ServiceCIDR') return null
-      if (isAbsent) this.missingCrds.set(input, describeError(error))
+      const crd = isAbsent ? findMissingCrd(error) : null
+      if (isAbsent && crd !== null) this.missingCrds.set(crd, error)
       // The controller runs without the CRD of AddressReservations, and then none exist.
       if (!isAbsent || input !== 'AddressReservation') this.reasons[input] = describeError(error)
       return null
+    }
+  }
+
+  /** Awaits the list of a kind of configuration object. Only a missing CRD is tolerated. */
+  async tolerateMissingCrd(listing: Promise<readonly KubeObject[]>): Promise<readonly KubeObject[]> {
+    try {
+      return await listing
+    } catch (error) {
+      if (!hasKubeErrorCode(error, 'notFound')) throw error
+      this.missingCrds.set(findMissingCrd(error) ?? error.reason, error)
+      this.reasons.Configuration = 'the configuration is unknown without its CRDs'
+      return []
     }
   }
 }
@@ -67,17 +83,21 @@ export type ClusterObjects = Readonly<{
   configurationStates: readonly unknown[] | null
   sessionStates: readonly unknown[] | null
   conflictEvents: readonly unknown[] | null
+  accessEvents: readonly unknown[] | null
+  serviceAccounts: readonly unknown[] | null
+  globalServices: readonly unknown[] | null
 }>
 
 type ListScope = Readonly<{ namespace?: string; fieldSelector?: string }>
 
 /**
  * Lists the objects of the installation in `namespace`. Throws the error of the list of Services or of a kind of
- * configuration object other than BGPPeers, because nothing can be diagnosed without those.
+ * configuration object other than BGPPeers, because nothing can be diagnosed without those. With
+ * `toleratesMissingCrds`, a missing CRD of such a kind is recorded as the unreadable input `Configuration` instead.
  */
 export async function listClusterObjects(
   cluster: Cluster,
-  namespace: string,
+  { namespace, toleratesMissingCrds = false }: Readonly<{ namespace: string; toleratesMissingCrds?: boolean }>,
   failures: ReadFailures,
 ): Promise<ClusterObjects> {
   const lister = new Lister(cluster)
@@ -86,7 +106,14 @@ export async function listClusterObjects(
   const configResources = CONFIG_RESOURCES.filter((resource) => resource !== BGP_PEERS)
   const required = Promise.allSettled([
     lister.listTrimmed(SERVICES),
-    ...configResources.map((resource) => lister.listTrimmed(resource, own)),
+    ...configResources
+      .map((resource) => lister.listTrimmed(resource, own))
+      .map((listing) => (toleratesMissingCrds ? failures.tolerateMissingCrd(listing) : listing)),
+  ])
+  const others = Promise.all([
+    failures.tolerate('Event', lister.listRaw(EVENTS, { ...own, fieldSelector: `reason=${ACCESS_EVENT_REASON}` })),
+    failures.tolerate('ServiceAccount', lister.listRaw(SERVICE_ACCOUNTS, own)),
+    failures.tolerate('GlobalService', lister.listRaw(GLOBAL_SERVICES, {})),
   ])
   const workloadLists = Promise.all([
     failures.tolerate('Deployment', lister.listRaw(DEPLOYMENTS, own)),
@@ -107,6 +134,7 @@ export async function listClusterObjects(
       failures.tolerate('AddressReservation', lister.listTrimmed(ADDRESS_RESERVATIONS, own)),
     ])
   const workloads = (await workloadLists).flatMap((objects) => objects ?? [])
+  const [accessEvents, serviceAccounts, globalServices] = await others
   const lists = (await required).map((result) => {
     if (result.status === 'rejected') throw result.reason
     return result.value
@@ -124,6 +152,9 @@ export async function listClusterObjects(
     configurationStates,
     sessionStates,
     conflictEvents,
+    accessEvents,
+    serviceAccounts,
+    globalServices,
   }
 }
 

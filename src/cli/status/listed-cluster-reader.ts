@@ -13,13 +13,14 @@ import { SpeakerInventoryBuilder } from '../../cluster-state/speaker-inventory.t
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
 import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks/check.ts'
 import { findComponentWorkload } from '../../diagnostics/rollout.ts'
-import { EVENTS, GLOBAL_SERVICES } from '../../kube/api-resources.ts'
+import { EVENTS } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
 import { isFleetManaged } from '../../model/fleet-annotations.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { listObjects } from '../cluster/objects.ts'
+import { listAccessReports } from './daemon-access.ts'
 import type { ClusterObjects, ReadFailures } from './list-cluster-objects.ts'
 
 export type ReaderInputs = Readonly<{
@@ -37,10 +38,10 @@ export type ReaderInputs = Readonly<{
 export async function createListedClusterReader(cluster: Cluster, inputs: ReaderInputs): Promise<ClusterReader> {
   const { view, objects, report, failures, nowMs } = inputs
   const isShared = Iterator.from(view.services.values()).some(({ service }) => isFleetManaged(service))
-  const [installation, globalServices] = await Promise.all([
-    readInstallation(cluster, inputs),
-    isShared ? failures.tolerate('GlobalService', listObjects(cluster.api, GLOBAL_SERVICES)) : [],
-  ])
+  // Without a shared Service, GlobalServices are listed only to find out whether their CRD is missing.
+  if (!isShared) delete failures.reasons.GlobalService
+  const globalServices = isShared ? objects.globalServices : []
+  const installation = await readInstallation(cluster, inputs)
   const builder = new SpeakerInventoryBuilder()
   for (const pod of objects.pods ?? []) builder.addPod(pod)
   for (const state of objects.configurationStates ?? []) builder.addConfigurationState(state)
@@ -83,6 +84,9 @@ async function readInstallation(cluster: Cluster, inputs: ReaderInputs): Promise
     kubeProxy: toAccessor(report?.kubeProxy ?? unreported),
     obsoleteKinds: toAccessor(report?.obsoleteKinds ?? unreported),
     webhookError: toAccessor(report?.webhookError ?? unreported),
+    speakerAccess: toAccessor(report?.speakerAccess ?? unreported),
+    accessReports: listAccessReports(objects, inputs.nowMs),
+    missingCrds: [...failures.missingCrds.keys()],
   }
 }
 

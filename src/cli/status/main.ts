@@ -66,7 +66,7 @@ async function createStatusReader(
   }
   const cluster = await connect()
   return async () => {
-    const reading = await readCluster(cluster, clock, { fresh: {} })
+    const reading = await readCluster(cluster, clock, { fresh: {}, reportsMissingCrds: true })
     const response = await buildClusterStatus(reading)
     const age = response.findings.some(({ code }) => REPORTED_CODES.has(code)) ? describeReportAge(reading) : null
     return { response, warnings: age === null ? reading.warnings : [...reading.warnings, age] }

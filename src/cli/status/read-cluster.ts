@@ -14,9 +14,11 @@ import type { Clock } from '../../lib/clock.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { describeError } from '../cluster/describe-error.ts'
 import { getClusterTimeMs } from '../cluster/installation.ts'
 import type { NamespacedName } from '../object-arguments.ts'
 import { buildClusterView } from './build-cluster-view.ts'
+import { describeUnreportedSpeakers } from './daemon-access.ts'
 import { listClusterObjects, ReadFailures } from './list-cluster-objects.ts'
 import { createListedClusterReader } from './listed-cluster-reader.ts'
 import {
@@ -34,8 +36,15 @@ export type ClusterReading = Readonly<{
   warnings: readonly string[]
 }>
 
-/** `fresh` asks the leader for a fresh report. `service` is a Service whose endpoints are read as well. */
-export type ReadOptions = Readonly<{ fresh?: FreshReportRequest; service?: NamespacedName }>
+/**
+ * `fresh` asks the leader for a fresh report. `service` is a Service whose endpoints are read as well. A command that
+ * sets `reportsMissingCrds` shows them as findings, and so gets neither an error nor a warning for them.
+ */
+export type ReadOptions = Readonly<{
+  fresh?: FreshReportRequest
+  service?: NamespacedName
+  reportsMissingCrds?: boolean
+}>
 
 /** The finding that the CLI adds to those of the shared checks, which a controller cannot make about itself. */
 export const NO_LEADER_FINDING: Finding = {
@@ -52,16 +61,17 @@ export const NO_LEADER_FINDING: Finding = {
  * KubeError if Services or the configuration cannot be listed, or an OperationalError if nothing is installed.
  */
 export async function readClusterStatus(cluster: Cluster, clock: Clock): Promise<StatusResponse> {
-  return await buildClusterStatus(await readCluster(cluster, clock))
+  return await buildClusterStatus(await readCluster(cluster, clock, { reportsMissingCrds: true }))
 }
 
 /** Reads everything that the diagnostics need. Throws like `readClusterStatus`. */
 export async function readCluster(cluster: Cluster, clock: Clock, options: ReadOptions = {}): Promise<ClusterReading> {
   const { api } = cluster
+  const { reportsMissingCrds = false } = options
   const namespace = await cluster.findMetallbNamespace()
   const failures = new ReadFailures()
   const [objects, reported, endpoints = null] = await Promise.all([
-    listClusterObjects(cluster, namespace, failures),
+    listClusterObjects(cluster, { namespace, toleratesMissingCrds: reportsMissingCrds }, failures),
     readControllerState(cluster, { clock, failures, fresh: options.fresh }),
     options.service && failures.tolerate('EndpointSlice', fetchServiceEndpoints(api, options.service)),
   ])
@@ -69,6 +79,7 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   const { leader, report } = controller
   const readLastGood = () => failures.tolerate('LastGoodConfig', readLastGoodConfigMap({ api, namespace }))
   const common = { objects, failures, nowMs: getClusterTimeMs(cluster, clock) }
+  recordUnknownState(failures, controller, describeUnreportedSpeakers(objects, common.nowMs))
   const view = await buildClusterView({ ...common, namespace, clock, report, hasLeader: leader !== null, readLastGood })
   const current = failures.reasons.ControllerReport === undefined ? report : null
   const reader = await createListedClusterReader(cluster, { ...common, view, report: current, endpoints })
@@ -79,7 +90,16 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
     certificate: () => current?.certificate ?? null,
     nowMs: common.nowMs,
   }
-  return { sources, controller, warnings: listWarnings(controller, failures) }
+  const missingCrds = reportsMissingCrds ? [] : [...failures.missingCrds.values()].map(describeError).toSorted()
+  return { sources, controller, warnings: [...listWarnings(controller, failures), ...missingCrds] }
+}
+
+/** Records the inputs that are unknown because a daemon does not provide them, although every request may have succeeded. */
+function recordUnknownState({ reasons }: ReadFailures, controller: ControllerState, unreported: string | null): void {
+  if (controller.missingLeader !== null) reasons.Leader = 'no controller is the leader'
+  if (!controller.report && reasons.ControllerReport !== undefined)
+    reasons.LoadBalancerClasses = reasons.ControllerReport
+  if (unreported !== null) reasons.SpeakerState = unreported
 }
 
 /** Removes a Service's Pods from a published report if its endpoints show that their readiness has changed since. */
@@ -103,9 +123,11 @@ function listWarnings({ missingLeader, report }: ControllerState, failures: Read
   return [
     missingLeader,
     leaseProblem && `whether a controller is the leader is unknown: ${leaseProblem}`,
-    reportProblem && (report ? reportProblem : `${reportProblem}; assuming that it runs without --lb-class`),
+    reportProblem &&
+      (report
+        ? reportProblem
+        : `${reportProblem}, so its --lb-class is unknown; Services that it has not written to are omitted`),
     report && describeVersionSkew(report.version),
-    ...[...failures.missingCrds.values()].toSorted(),
     lastGoodProblem && `the last valid configuration, which may be in use, is unknown: ${lastGoodProblem}`,
   ].filter((warning) => typeof warning === 'string')
 }

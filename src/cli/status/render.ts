@@ -115,14 +115,14 @@ function summarizeConfiguration({ staleConfig, findings }: StatusResponse): Sect
   return groupFindings.length === 0 ? null : { title, summary: `in use, with ${found}` }
 }
 
-function summarizeServices({ services: rows }: StatusResponse): SectionSummary {
+function summarizeServices({ services: rows, unreadable }: StatusResponse): SectionSummary {
   const counts = SERVICE_STATES.flatMap((state) => {
     const number = rows.filter((row) => row.state === state).length
     return number === 0 ? [] : `${number} ${state}`
   })
   return {
     title: 'SERVICES',
-    summary: counts.join(', ') || 'none of type LoadBalancer',
+    summary: counts.join(', ') || (unreadable?.LoadBalancerClasses ? 'unknown' : 'none of type LoadBalancer'),
     rest: formatServiceNotes(rows),
   }
 }
@@ -177,7 +177,8 @@ function summarizeNotChecked({ notChecked: rest = [] }: StatusResponse): Section
 }
 
 function summarizePools({ pools: rows, configured, unreadable }: StatusResponse): SectionSummary {
-  if (!configured && unreadable?.LastGoodConfig) return { title: 'POOLS', summary: 'unknown' }
+  if (unreadable?.Configuration ?? (!configured && unreadable?.LastGoodConfig))
+    return { title: 'POOLS', summary: 'unknown' }
   if (!configured && rows.length === 0) return { title: 'POOLS', summary: 'none in use' }
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
   const rest = rows.flatMap((row) => renderPoolLines(row, width))

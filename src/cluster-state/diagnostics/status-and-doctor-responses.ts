@@ -159,6 +159,10 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     dataPath,
     unknownAnnotations: findAnnotationMistakes(view),
     certificate: sources.certificate?.() ?? null,
+    accessReports: [
+      ...(installation?.accessReports ?? []),
+      { component: 'controller', node: '', problems: view.getAccessProblems?.() ?? [] } as const,
+    ],
   }
   const { findings, checks } = runDoctorChecks({ ...(installation ?? NO_INSTALLATION), ...snapshot })
   return { overview, findings, checks: installation ? checks : checks.map(excuseWithoutKubernetes) }
@@ -325,7 +329,10 @@ function toPoolUsage(used: number, free: number, capacity: bigint): PoolUtilizat
 
 /** Builds a row of the `metallb status` response for every Service of type LoadBalancer. */
 function buildServiceRows(view: ClusterView, announcers: AnnouncersByService): readonly ServiceStatusRow[] {
+  const areClassesKnown = view.unreadable?.LoadBalancerClasses === undefined
   return [...view.services.values()].flatMap((entry) => {
+    // A Service that the controller has not written to may belong to another load balancer.
+    if (!areClassesKnown && !entry.current.condition && !entry.current.pool) return []
     return entry.service.type === 'LoadBalancer' ? buildCheckedServiceRow(entry, view, announcers) : []
   })
 }

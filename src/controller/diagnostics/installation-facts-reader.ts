@@ -10,6 +10,7 @@ import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { findLegacyConfigMap, findObsoleteCrds } from '../migration/legacy-resources.ts'
+import { fetchSpeakerAccessProblems } from './speaker-access-lookup.ts'
 import { checkWebhookReachability } from './webhook-probe.ts'
 
 export type InstallationReaderDeps = Readonly<{
@@ -48,7 +49,7 @@ export function createInstallationReader(
 
 async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<InstallationState> {
   const { api, clock } = deps
-  const [creationFailure, kubeProxy, obsoleteKinds, uncalled] = await Promise.all([
+  const [creationFailure, kubeProxy, obsoleteKinds, uncalled, speakerAccess] = await Promise.all([
     runLookup(clock, deps.podSecurityCheck.getCreationFailure()),
     runLookup(clock, fetchKubeProxyConfig(api)),
     runLookup(
@@ -56,8 +57,9 @@ async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<Ins
       Promise.all([findObsoleteCrds(api), findLegacyConfigMap(api, deps.namespace)]).then((found) => found.flat()),
     ),
     runLookup(clock, deps.hasWebhooks ? checkWebhookReachability(deps) : Promise.resolve(null)),
+    runLookup(clock, fetchSpeakerAccessProblems(api, deps.namespace)),
   ])
-  return { speakerCreationError: creationFailure, kubeProxy, obsoleteKinds, webhookError: uncalled }
+  return { speakerCreationError: creationFailure, kubeProxy, obsoleteKinds, webhookError: uncalled, speakerAccess }
 }
 
 function toFailedLookup(error: OperationalError<{ code: string }>): FetchedValueOrThrow<never> {

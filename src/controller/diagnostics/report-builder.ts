@@ -21,7 +21,10 @@ export type ReportSources = Pick<StatusSources, 'view' | 'cluster' | 'leader' | 
   }>
 
 /** The part of the report that costs API requests and probes. */
-export type ReportLookups = Pick<ControllerReport, 'at' | 'kubeProxy' | 'obsoleteKinds' | 'webhookError' | 'backends'>
+export type ReportLookups = Pick<
+  ControllerReport,
+  'at' | 'kubeProxy' | 'obsoleteKinds' | 'webhookError' | 'speakerAccess' | 'backends'
+>
 
 /** Together these limits keep the report below the 1 MiB that a ConfigMap may hold. */
 const MAX_OBJECTS_BYTES = 600_000
@@ -50,6 +53,7 @@ export async function runReportLookups(
     kubeProxy: toLookup(() => extractStrictArpSettings(installation?.kubeProxy() ?? '')),
     obsoleteKinds: toLookup(() => installation?.obsoleteKinds() ?? []),
     webhookError: toLookup(() => installation?.webhookError() ?? null),
+    speakerAccess: toLookup(() => installation?.speakerAccess?.() ?? []),
     backends,
   }
 }

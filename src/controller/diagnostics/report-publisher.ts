@@ -29,6 +29,7 @@ export async function publishReports(options: ReportPublisherOptions, signal: Ab
   const writer = new ReportWriter(options)
   let retryDelayMs = MIN_RETRY_DELAY_MS
   while (!signal.aborted) {
+    const accessProblems = options.view.getAccessProblems?.()
     const lookups = await runReportLookups(options, { refresh: true })
     const startMs = clock.monotonicMs()
     let hasFailed = hasFailedLookup(lookups)
@@ -37,12 +38,15 @@ export async function publishReports(options: ReportPublisherOptions, signal: Ab
       isWritable &&= await writer.writeIfChanged(lookups)
       hasFailed ||= !isWritable
       await sleep(clock, CHANGE_CHECK_INTERVAL_MS, signal)
+      // A permission that was restored may be what the failed request needed.
+      if (hasFailed && options.view.getAccessProblems?.() !== accessProblems) break
     }
     retryDelayMs = hasFailed ? Math.min(2 * retryDelayMs, REPORT_INTERVAL_MS) : MIN_RETRY_DELAY_MS
   }
 }
 
-function hasFailedLookup({ kubeProxy, obsoleteKinds, webhookError }: ReportLookups): boolean {
+function hasFailedLookup({ kubeProxy, obsoleteKinds, webhookError, speakerAccess }: ReportLookups): boolean {
+  if ('error' in speakerAccess || speakerAccess.value.length > 0) return true
   return 'error' in kubeProxy || 'error' in obsoleteKinds || 'error' in webhookError || webhookError.value !== null
 }
 

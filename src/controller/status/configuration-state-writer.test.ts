@@ -29,7 +29,7 @@ async function collectWrites(...lists: Problem[][]) {
   const clock = { ...systemClock, wallMs: () => wallMs }
   const statuses = new ConfigObjectStatusCache('metallb-system')
   for (const list of lists) {
-    writeConfigurationState(list, { statuses, writer, clock, namespace: 'metallb-system' })
+    writeConfigurationState(list, [], { statuses, writer, clock, namespace: 'metallb-system' })
     await writer.waitForFlush()
     wallMs += 1000
   }

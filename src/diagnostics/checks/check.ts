@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines a check of `metallb doctor`, its input and its possible outcomes. */
 
+import type { AccessProblem, AccessReport } from '../access-problems.ts'
 import type { ServiceBackends } from '../backend-checks.ts'
 import type { Finding, Remediation } from '../finding.ts'
 import type { LintContext } from '../lint/lint-context.ts'
@@ -27,6 +28,12 @@ export type InstallationState = Readonly<{
   obsoleteKinds: FetchedValueOrThrow<readonly Remediation[]>
   /** Error that the API server gets when it calls the admission webhooks, or null if the call succeeds. */
   webhookError: FetchedValueOrThrow<string | null>
+  /** The missing permission that keeps the speakers from writing their ConfigurationStates, as the controller sees it. */
+  speakerAccess?: FetchedValueOrThrow<readonly AccessProblem[]>
+  /** The access problems that are known from other sources than the ConfigurationStates. */
+  accessReports?: readonly AccessReport[]
+  /** The CRDs that the CLI has found to be missing. */
+  missingCrds?: readonly string[]
 }>
 
 /** The evaluated results of the data path probes. `errors` says why speakers did not respond to `doctor --probe`. */

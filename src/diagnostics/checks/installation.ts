@@ -5,6 +5,7 @@ import { formatTime } from '../../lib/time-format.ts'
 import { checkStrictArp } from '../kube-proxy-strict-arp.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
+import { API_ACCESS_CHECKS } from './api-access.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, summarizeFindings } from './check.ts'
 import { isControllerInTransition } from './pods.ts'
 import { listLiveSpeakerStates, reportNoSpeakerStates } from './speaker-reports.ts'
@@ -19,6 +20,7 @@ const CERT_EXPIRY_THRESHOLD_MS = 14 * DAY_MS
 const NO_WEBHOOKS = { notApplicable: 'the controller serves no webhooks' }
 
 export const INSTALLATION_CHECKS: readonly DoctorCheck[] = [
+  ...API_ACCESS_CHECKS,
   { group: 'cluster', subject: 'kube-proxy', inputs: ['ControllerReport'], run: checkKubeProxy },
   { group: 'cluster', subject: 'Webhooks', inputs: ['ControllerReport'], run: checkWebhooks },
   { group: 'cluster', subject: 'Webhook certificate', inputs: ['ControllerReport'], run: checkCertificate },

@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { formatConfigErrorSummary } from '../../daemon/config-problem-logger.ts'
 import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
+import type { AccessProblem } from '../../diagnostics/access-problems.ts'
 import {
   buildCordonedDuringDrainCondition,
   CORDONED_DURING_DRAIN_CONDITION,
@@ -46,6 +47,7 @@ export class ConfigurationStateReporter {
    * set them.
    */
   readonly #fields = new Map<string, UnstructuredObject>()
+  #accessProblems: readonly AccessProblem[] = []
   #drained: DrainResult | null = null
   #isUndrained = false
   #node: Pick<Node, 'drain' | 'cordoned'> | null = null
@@ -79,6 +81,13 @@ export class ConfigurationStateReporter {
     if (summary === this.#summary) return
     this.#summary = summary
     this.#sync()
+  }
+
+  /** Replaces the access problems. They are written even before `start`, because they may be what prevents it. */
+  setAccessProblems(problems: readonly AccessProblem[]): void {
+    if (problems === this.#accessProblems) return
+    this.#accessProblems = problems
+    this.#sync(true)
   }
 
   /**
@@ -138,15 +147,15 @@ export class ConfigurationStateReporter {
   }
 
   #buildCordonConditions() {
-    if (!this.#node) return []
+    if (!this.#node || !this.#isStarted) return []
     this.#wasCordoned ??=
       findCondition({ status: this.#current }, CORDONED_DURING_DRAIN_CONDITION)['type'] !== undefined
     return this.#wasCordoned ? [buildCordonedDuringDrainCondition(this.#node.cordoned)] : []
   }
 
   #sync(isUrgent = false): void {
-    const { clock, namespace, write } = this.#options
-    if (!this.#isStarted || this.#summary === null) return
+    const { clock, namespace, node, write } = this.#options
+    if ((!this.#isStarted || this.#summary === null) && this.#accessProblems.length === 0) return
     const isDrained = this.#drained !== null
     const drained = {
       code: 'nodeDrained',
@@ -158,7 +167,8 @@ export class ConfigurationStateReporter {
     const { externalHosts, ...lists } = this.#networkInfo
     const status = buildConfigurationStateStatus({
       type: 'configReconcilerValid',
-      summary: this.#summary,
+      summary: this.#summary ?? '',
+      access: { component: 'speaker', node, problems: this.#accessProblems },
       findings: isDrained ? [...findings, drained] : findings,
       otherConditions: [...this.#buildCordonConditions(), ...(this.#isUndrained ? [UNDRAINED_CONDITION] : [])],
       fields: {

@@ -5,6 +5,7 @@
  */
 
 import { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
+import type { AccessProblem } from '../../diagnostics/access-problems.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import { buildNotAnnouncedStatus } from '../../diagnostics/not-announced-report.ts'
 import type { KubeApi } from '../../kube/api.ts'
@@ -268,6 +269,12 @@ export class SpeakerStatusReporter {
     this.#bgpUpdates.start()
     this.#sessionStates.start()
     this.#state.start()
+  }
+
+  /** Replaces the access problems in the ConfigurationState. It may be called before `start`, and so needs `owner`. */
+  setAccessProblems(problems: readonly AccessProblem[], owner: OwnerReference | null): void {
+    this.#owner ??= owner
+    this.#state.setAccessProblems(problems)
   }
 
   /**

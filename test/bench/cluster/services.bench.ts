@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Measures allocation latency, API requests and memory usage with 2,000 and 10,000 Services in a cluster. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { AuditEvent } from '../../framework/apiserver/audit-log.ts'
+import { type AuditEvent, isSelfReview } from '../../framework/apiserver/audit-log.ts'
 import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { buildService } from '../../framework/apiserver/object-builders.ts'
 import type { Measurement } from '../measurement.ts'
@@ -101,8 +101,9 @@ function computeRatePerSecond(events: readonly AuditEvent[]): number {
 const PER_SERVICE = new Set(['services', 'events'])
 
 /**
- * Counts the controller's API requests while idle, and its writes after irrelevant changes. Lease renewals are
- * excluded. The report for the CLI costs up to 37 requests every five minutes (docs/dev/decisions/0029-controller-report.md).
+ * Counts the controller's API requests while idle, and its writes after irrelevant changes. Lease renewals and the
+ * permission reviews (docs/dev/decisions/0030-api-access-checks.md) have a fixed rate and are
+ * excluded. The report for the CLI costs up to 39 requests every five minutes (docs/dev/decisions/0029-controller-report.md).
  * This measurement ends before the second report is due, so it checks that nothing else has caused one.
  */
 async function measureIdle({ server }: BenchClusterFixture): Promise<Measurement[]> {
@@ -238,7 +239,9 @@ const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + 
 const CONTROLLER = 'system:serviceaccount:metallb-system:controller'
 
 function filterControllerRequests(events: readonly AuditEvent[]): AuditEvent[] {
-  return events.filter(({ user, objectRef }) => user.username === CONTROLLER && objectRef?.resource !== 'leases')
+  return events.filter(
+    (event) => event.user.username === CONTROLLER && event.objectRef?.resource !== 'leases' && !isSelfReview(event),
+  )
 }
 
 function filterControllerWrites(events: readonly AuditEvent[]): AuditEvent[] {

@@ -47,6 +47,11 @@ export function readAuditLog(file: string): AuditEvent[] {
   return lines.map((line): AuditEvent => JSON.parse(line))
 }
 
+/** Returns whether the request is a daemon's periodic review of its own permissions. It is a POST, but stores nothing. */
+export function isSelfReview({ objectRef }: AuditEvent): boolean {
+  return objectRef?.resource === 'selfsubjectrulesreviews'
+}
+
 /** Returns whether authorization denied the request. Status 403 alone does not tell, since webhooks use it as well. */
 export function isDeniedByRbac({ annotations }: AuditEvent): boolean {
   return annotations?.['authorization.k8s.io/decision'] === 'forbid'

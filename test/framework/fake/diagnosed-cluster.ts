@@ -89,6 +89,7 @@ export function buildReport({ clock }: FakeCommandContext, changes: Partial<Cont
     kubeProxy: { value: '' },
     obsoleteKinds: { value: [] },
     webhookError: { value: null },
+    speakerAccess: { value: [] },
     certificate: null,
     backends: [],
     ...changes,

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 import { readInstallManifests, readManifests } from '../../framework/apiserver/apply-manifests.ts'
-import type { AuditEvent } from '../../framework/apiserver/audit-log.ts'
+import { type AuditEvent, isSelfReview } from '../../framework/apiserver/audit-log.ts'
 import { MetallbProcess, type MetallbProcessOptions } from '../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import { type ObjectsByName, waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
@@ -117,19 +117,27 @@ export function assertValidAllocations(addresses: ReadonlyMap<string, string>, l
 
 /**
  * Returns the controller's API writes from audit event `since` on, as `verb resource name`. The periodic ones are
- * excluded: Lease renewals, the report for the CLI, and its webhook probe, which is a dry run.
+ * excluded: Lease renewals, permission reviews, the report for the CLI, and its webhook probe, which is a dry run.
  */
 export function listControllerWrites(server: ApiServer, since: number): string[] {
   return server
     .readAuditEvents()
     .slice(since)
-    .filter((event) => isControllerRequest(event) && !READ_VERBS.has(event.verb) && !isPeriodicWrite(event))
+    .filter(
+      (event) =>
+        isControllerRequest(event) && !READ_VERBS.has(event.verb) && !isPeriodicWrite(event) && !isSelfReview(event),
+    )
     .map(({ verb, objectRef }) => `${verb} ${objectRef?.resource} ${objectRef?.name ?? ''}`.trim())
 }
 
 function isPeriodicWrite({ objectRef, requestURI }: AuditEvent): boolean {
   const isWebhookProbe = objectRef?.resource === 'communities' && requestURI.includes('dryRun=All')
-  return objectRef?.resource === 'leases' || objectRef?.name === 'metallb-controller-report' || isWebhookProbe
+  return (
+    objectRef?.resource === 'leases' ||
+    objectRef?.name === 'metallb-controller-report' ||
+    isWebhookProbe ||
+    objectRef?.resource === 'subjectaccessreviews'
+  )
 }
 
 function isControllerRequest({ userAgent, stage }: AuditEvent): boolean {

@@ -41,6 +41,29 @@ spec:
               description: Whether the configuration is valid.
               type: object
               properties:
+                accessProblems:
+                  description: The CRDs and RBAC permissions that the component lacks, and its informers that are not in sync.
+                  type: array
+                  maxItems: 128
+                  items:
+                    description: One problem.
+                    type: object
+                    properties:
+                      blocksStartup:
+                        description: Whether the component waits for this to finish starting.
+                        type: boolean
+                      code:
+                        description: The error code, such as crdMissing or permissionMissing.
+                        type: string
+                        maxLength: 64
+                      detail:
+                        description: The error that the API server returned.
+                        type: string
+                        maxLength: 300
+                      subject:
+                        description: The CRD, permission, kind or resource.
+                        type: string
+                        maxLength: 300
                 conditions:
                   description: The conditions of the component.
                   type: array

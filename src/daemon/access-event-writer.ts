@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reports a daemon's access problems in an Event while it cannot write its ConfigurationState. The two need different
+ * roles, so the loss of one role or binding cannot hide itself.
+ */
+import {
+  ACCESS_EVENT_ANNOTATION,
+  ACCESS_EVENT_REASON,
+  ACCESS_EVENT_RENEWAL_MS,
+  ACCESS_RESTORED_REASON,
+  type AccessProblem,
+  type AccessReport,
+  buildAccessFindings,
+} from '../diagnostics/access-problems.ts'
+import { hasKubeErrorCode, type KubeApi, KubeError, MERGE_PATCH_CONTENT_TYPE } from '../kube/api.ts'
+import { buildResourcePath, CONFIGURATION_STATES, EVENTS } from '../kube/api-resources.ts'
+import type { Clock } from '../lib/clock.ts'
+import type { Log } from '../lib/log.ts'
+
+export type AccessEventWriterOptions = Omit<AccessReport, 'problems'> &
+  Readonly<{
+    api: Pick<KubeApi, 'request'>
+    namespace: string
+    /** The name of the daemon's Pod, or '' if it is unknown. */
+    podName: string
+    clock: Clock
+    log: Log
+  }>
+
+const MAX_MESSAGE_LENGTH = 1000
+
+/** Keeps one Event up to date. Its name is fixed, so that a restarted container continues with the same Event. */
+export class AccessEventWriter {
+  readonly #options: AccessEventWriterOptions
+  #written: readonly AccessProblem[] = []
+  #writtenAtMs = 0
+
+  constructor(options: AccessEventWriterOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Writes the Event if it is needed, or was needed earlier for these problems. `isStateOwner` is false for a controller
+   * that does not hold the Lease. A failed write is repeated by the next call.
+   */
+  async update(problems: readonly AccessProblem[], isStateOwner = true): Promise<void> {
+    const { clock, log } = this.#options
+    const affectsState = problems.some(({ subject }) => subject.includes(CONFIGURATION_STATES.plural))
+    const isNeeded = this.#written.length > 0 || (problems.length > 0 && (affectsState || !isStateOwner))
+    const isCurrent = problems === this.#written && clock.monotonicMs() - this.#writtenAtMs < ACCESS_EVENT_RENEWAL_MS
+    if (!isNeeded || isCurrent) return
+    try {
+      await this.#write(problems)
+      this.#written = problems
+      this.#writtenAtMs = clock.monotonicMs()
+    } catch (thrown) {
+      if (!(thrown instanceof KubeError)) throw thrown
+      log.debug?.('cannot write the Event about access problems', { error: thrown.message })
+    }
+  }
+
+  async #write(problems: readonly AccessProblem[]): Promise<void> {
+    const { api, namespace, component, node, podName, clock } = this.#options
+    const involved =
+      podName === ''
+        ? { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', name: node ? `speaker-${node}` : component }
+        : { apiVersion: 'v1', kind: 'Pod', name: podName }
+    const name = `${involved.name}.api-access`
+    const messages = buildAccessFindings([{ component, node, problems }]).map(({ message }) => message)
+    const body = {
+      apiVersion: 'v1',
+      kind: 'Event',
+      metadata: { name, namespace, annotations: { [ACCESS_EVENT_ANNOTATION]: JSON.stringify(problems) } },
+      involvedObject: { ...involved, namespace },
+      type: problems.length > 0 ? 'Warning' : 'Normal',
+      reason: problems.length > 0 ? ACCESS_EVENT_REASON : ACCESS_RESTORED_REASON,
+      message: messages.join('\n').slice(0, MAX_MESSAGE_LENGTH) || 'no CRD, permission or informer problem remains',
+      source: { component: `metallb-${component}`, host: node },
+      lastTimestamp: `${new Date(clock.wallMs()).toISOString().slice(0, 19)}Z`,
+    }
+    try {
+      const path = buildResourcePath(EVENTS, { namespace, name })
+      await api.request({ method: 'PATCH', path, contentType: MERGE_PATCH_CONTENT_TYPE, body })
+    } catch (thrown) {
+      if (!hasKubeErrorCode(thrown, 'notFound', 'forbidden')) throw thrown
+      const created = { ...body, count: 1, firstTimestamp: body.lastTimestamp }
+      await api.request({ method: 'POST', path: buildResourcePath(EVENTS, { namespace }), body: created })
+    }
+  }
+}

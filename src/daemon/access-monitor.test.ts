@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the access monitor with a real informer, in simulated time. */
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { type TestContext, test } from 'node:test'
+import { SimClock } from '../../test/framework/fake/clock.ts'
+import type { AccessProblem } from '../diagnostics/access-problems.ts'
+import { type KubeApi, KubeError, type KubeErrorCode, type KubeRequest } from '../kube/api.ts'
+import { IP_ADDRESS_POOLS } from '../kube/api-resources.ts'
+import { createInformerSet } from '../kube/informer-set.ts'
+import { ResourceVersionTracker } from '../kube/resource-versions.ts'
+import { createLog } from '../lib/log.ts'
+import { AccessMonitor } from './access-monitor.ts'
+
+const LIST_POOLS = { namespace: 'own', group: 'metallb.io', resource: 'ipaddresspools', verb: 'list', name: '' }
+const PERMISSIONS = [LIST_POOLS, { ...LIST_POOLS, verb: 'patch' }]
+const POOLS = 'ipaddresspools.metallb.io'
+
+type Failure = Readonly<{ code: KubeErrorCode; status: number }>
+
+/** An API server whose permissions and failures a test can change at any time. */
+class StubApi implements KubeApi {
+  verbs = ['list', 'patch']
+  listFailure: Failure | null = null
+  reviewCount = 0
+
+  request({ method }: KubeRequest): Promise<unknown> {
+    if (method === 'PATCH') return Promise.reject(createError({ code: 'forbidden', status: 403 }))
+    if (method === 'GET') return Promise.resolve({ metadata: { resourceVersion: '1' } })
+    this.reviewCount++
+    return Promise.resolve({ status: { resourceRules: [{ apiGroups: ['*'], resources: ['*'], verbs: this.verbs }] } })
+  }
+
+  async *stream(request: KubeRequest): AsyncGenerator<Buffer> {
+    if (this.listFailure) throw createError(this.listFailure)
+    request.onOpen?.()
+    if (request.query?.['watch'] === undefined) yield Buffer.from('{"metadata":{"resourceVersion":"1"},"items":[]}')
+    else if (request.signal) await once(request.signal, 'abort')
+  }
+
+  close(): void {}
+}
+
+const createError = (failure: Failure) => new KubeError({ ...failure, retryAfterMs: null }, `status ${failure.status}`)
+
+function startMonitor(t: TestContext, { daemons = 1, ...changes }: Partial<StubApi> & { daemons?: number } = {}) {
+  const [server, clock, stopping] = [Object.assign(new StubApi(), changes), new SimClock(), new AbortController()]
+  const common = { clock, log: createLog('none'), random: () => 1 }
+  const monitor = new AccessMonitor({
+    ...common,
+    api: server,
+    component: 'speaker',
+    permissions: PERMISSIONS,
+    intervalMs: 20_000,
+  })
+  const reports: (readonly AccessProblem[])[] = []
+  const report = (problems: readonly AccessProblem[]) => Promise.resolve(void reports.push(problems))
+  const running = monitor.run({ report, countDaemons: () => daemons, listDeletedKinds: () => [] }, stopping.signal)
+  const resources = [{ resource: IP_ADDRESS_POOLS }]
+  const informers = createInformerSet({
+    ...common,
+    api: monitor.api,
+    versions: new ResourceVersionTracker(),
+    resources,
+  })
+  const starting = informers.start({ onEvents: () => {}, onProblems: () => {} })
+  t.after(async () => {
+    stopping.abort()
+    await Promise.all([informers.stop(), running, starting])
+  })
+  return { server, clock, monitor, reports }
+}
+
+const INFORMER_CASES: readonly Readonly<{ name: string; server: Partial<StubApi>; expected: readonly object[] }>[] = [
+  {
+    name: 'a missing CRD',
+    server: { listFailure: { code: 'notFound', status: 404 } },
+    expected: [{ code: 'crdMissing', subject: POOLS, blocksStartup: true }],
+  },
+  {
+    name: 'only the permission for a denied list',
+    server: { listFailure: { code: 'forbidden', status: 403 }, verbs: ['patch'] },
+    expected: [{ code: 'permissionMissing', subject: `list ${POOLS} in namespace own`, blocksStartup: true }],
+  },
+  {
+    name: 'a list that keeps failing',
+    server: { listFailure: { code: 'unavailable', status: 500 } },
+    expected: [{ code: 'informerNotSynced', subject: POOLS, detail: 'status 500', blocksStartup: true }],
+  },
+  { name: 'nothing for a lost connection', server: { listFailure: { code: 'unavailable', status: 0 } }, expected: [] },
+]
+
+for (const { name, server: changes, expected } of INFORMER_CASES) {
+  test(`AccessMonitor reports ${name} within 30 s, and nothing after the repair`, async (t) => {
+    const { server, clock, monitor, reports } = startMonitor(t, changes)
+    await clock.advance(30_000)
+    assert.deepEqual(reports.at(-1), expected)
+    assert.match(monitor.listAwaitedResources().join(), /^ipaddresspools/)
+    Object.assign(server, { listFailure: null, verbs: ['list', 'patch'] })
+    await clock.advance(30_000)
+    assert.deepEqual([reports.at(-1), monitor.listAwaitedResources()], [[], []])
+  })
+}
+
+const NO_PATCH = [{ code: 'permissionMissing', subject: `patch ${POOLS} in namespace own` }]
+
+test('AccessMonitor reports a permission that no request has needed within 25 s', async (t) => {
+  const { server, clock, reports } = startMonitor(t)
+  await clock.advance(5001)
+  server.verbs = ['list']
+  await clock.advance(25_000)
+  assert.deepEqual(reports.at(-1), NO_PATCH)
+})
+
+test('AccessMonitor does not wait for its interval after a denied request', async (t) => {
+  const { server, clock, monitor, reports } = startMonitor(t)
+  await clock.advance(11_000)
+  server.verbs = ['list']
+  await assert.rejects(monitor.api.request({ method: 'PATCH', path: '/' }), KubeError)
+  await clock.advance(5001)
+  assert.deepEqual(reports.at(-1), NO_PATCH)
+})
+
+test('AccessMonitor ignores the denials of an API server that has just started', async (t) => {
+  const { server, clock, reports } = startMonitor(t, { verbs: [], listFailure: { code: 'forbidden', status: 403 } })
+  await clock.advance(2000)
+  assert.equal(server.reviewCount, 1)
+  Object.assign(server, { listFailure: null, verbs: ['list', 'patch'] })
+  await clock.advance(60_000)
+  assert.deepEqual(reports.flat(), [])
+})
+
+test('AccessMonitor confirms a problem promptly, and keeps the reviews of 1,000 speakers below 10 requests per second', async (t) => {
+  const { server, clock, reports } = startMonitor(t, { daemons: 1000, verbs: ['list'] })
+  await clock.advance(10_001)
+  assert.deepEqual(reports.at(-1), NO_PATCH)
+  await clock.advance(990_000)
+  assert.ok(server.reviewCount > 1 && server.reviewCount <= 10, `${server.reviewCount} reviews in 1,000 s`)
+})

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks that a daemon has its RBAC permissions and that its informers are in sync, periodically and whenever a request
+ * is denied (docs/dev/decisions/0030-api-access-checks.md).
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { type AccessProblem, buildAccessFindings } from '../diagnostics/access-problems.ts'
+import { hasKubeErrorCode, type KubeApi, KubeError, type KubeRequest } from '../kube/api.ts'
+import type { ObservedInformer } from '../kube/informer-health.ts'
+import { findMissingPermissions, type RequiredPermission } from '../kube/self-access-review.ts'
+import { applyJitter } from '../lib/backoff.ts'
+import { type Clock, sleep } from '../lib/clock.ts'
+import type { Log } from '../lib/log.ts'
+import { deriveAccessProblems, getProblemKey } from './derive-access-problems.ts'
+
+export type AccessMonitorOptions = Readonly<{
+  api: KubeApi
+  component: 'controller' | 'speaker'
+  permissions: readonly RequiredPermission[]
+  /** The value of --access-check-interval. With 0, nothing is checked. */
+  intervalMs: number
+  clock: Clock
+  log: Log
+  random(): number
+}>
+
+export type AccessMonitorHooks = Readonly<{
+  /** Receives the complete list of problems after each check. It is the same array as long as nothing has changed. */
+  report(problems: readonly AccessProblem[]): Promise<void>
+  /** Returns the number of daemons that share the request budget. */
+  countDaemons(): number
+  listDeletedKinds(): readonly string[]
+}>
+
+/**
+ * Minimum time between two checks, before jitter. A problem is reported only if two consecutive checks find it, because
+ * an API server that has just started denies all requests for a second or two.
+ */
+const MIN_CHECK_GAP_MS = 5000
+/** Limit for the checks of all speakers together. They have the same permissions, so one of them soon notices a change. */
+const MAX_CLUSTER_REQUESTS_PER_SECOND = 10
+
+/** Detects the access problems of one daemon. */
+export class AccessMonitor {
+  /** The client that the daemon must use, so that its informers and its denied requests are observed. */
+  readonly api: KubeApi
+  readonly #options: AccessMonitorOptions
+  readonly #informers = new Set<ObservedInformer>()
+  #problems: readonly AccessProblem[] = []
+  /** The keys of the problems that the last check found, confirmed or not. */
+  #suspected: ReadonlySet<string> = new Set()
+  /** Aborted to request a check before the interval ends. */
+  #wake = new AbortController()
+  #requestCount = 0
+
+  constructor(options: AccessMonitorOptions) {
+    const { api } = options
+    this.#options = options
+    this.api = {
+      request: (request) =>
+        api.request(request).catch((thrown: unknown) => {
+          if (hasKubeErrorCode(thrown, 'forbidden') && this.#problems.length === 0) this.#wake.abort()
+          throw thrown
+        }),
+      stream: (request) => api.stream(request),
+      close: () => api.close(),
+      informers: {
+        add: (informer) => this.#informers.add(informer),
+        delete: (informer) => this.#informers.delete(informer),
+        onChange: () => this.#wake.abort(),
+      },
+    }
+  }
+
+  /** Names the resources whose initial list is outstanding, each with the API server's error if there was one. */
+  listAwaitedResources(): readonly string[] {
+    const awaited = [...this.#informers].map(({ health }) => health).filter(({ isAwaited }) => isAwaited)
+    return [
+      ...new Set(awaited.map(({ resource, failure }) => resource.plural + (failure ? ` (${failure.reason})` : ''))),
+    ]
+  }
+
+  /** Runs the checks until `signal` aborts. The first one is delayed, so that it does not slow down the start. */
+  async run(hooks: AccessMonitorHooks, signal: AbortSignal): Promise<void> {
+    const { clock, intervalMs, random } = this.#options
+    if (intervalMs === 0) return
+    signal.addEventListener('abort', () => this.#wake.abort())
+    const gapMs = Math.min(MIN_CHECK_GAP_MS, intervalMs)
+    await sleep(clock, applyJitter(gapMs, random()), this.#wake.signal)
+    let isConfirming = false
+    while (!signal.aborted) {
+      this.#wake = new AbortController()
+      await this.#check(hooks)
+      if (signal.aborted) return
+      await hooks.report(this.#problems)
+      const isSettled = this.#suspected.size === this.#problems.length
+      // The check that confirms a new problem does not wait for the budget. The pause after it makes up for both.
+      isConfirming = !isSettled && !isConfirming
+      const budgetMs = isConfirming
+        ? 0
+        : (this.#requestCount * hooks.countDaemons() * 1000) / MAX_CLUSTER_REQUESTS_PER_SECOND
+      if (!isConfirming) this.#requestCount = 0
+      const pauseMs = Math.max(applyJitter(gapMs, random()), budgetMs)
+      await sleep(clock, pauseMs, signal)
+      // The jitter also spreads the checks of speakers that started together and are limited by the budget.
+      const remainingMs = Math.max(applyJitter(intervalMs, random()) - pauseMs, (random() * budgetMs) / 2)
+      if (isSettled) await sleep(clock, remainingMs, this.#wake.signal)
+    }
+  }
+
+  async #check(hooks: AccessMonitorHooks): Promise<void> {
+    const missingPermissions = await this.#reviewPermissions()
+    if (!missingPermissions) return
+    const informers = [...this.#informers].map(({ health }) => health)
+    const found = deriveAccessProblems({ missingPermissions, informers, deletedKinds: hooks.listDeletedKinds() })
+    const confirmed = found.filter((problem) => this.#suspected.has(getProblemKey(problem)))
+    this.#suspected = new Set(found.map(getProblemKey))
+    // Without this, an informer would stay in its backoff for up to 30 s after the repair.
+    for (const informer of this.#informers) {
+      const code = informer.health.failure?.code
+      if (code !== 'notFound' && (code !== 'forbidden' || missingPermissions.length > 0)) continue
+      this.#requestCount++
+      informer.retryNow()
+    }
+    if (isDeepStrictEqual(confirmed, this.#problems)) return
+    this.#problems = confirmed
+    const { component, log } = this.#options
+    for (const { code, message } of buildAccessFindings([{ component, node: '', problems: confirmed }]))
+      log.error(message, { code })
+    if (confirmed.length === 0) log.info('no CRD, permission or informer problem remains')
+  }
+
+  /** Returns null if the API server does not respond. The last result then stands, and nothing could be reported anyway. */
+  async #reviewPermissions(): Promise<readonly RequiredPermission[] | null> {
+    const { api, permissions, log } = this.#options
+    const request = (review: KubeRequest) => {
+      this.#requestCount++
+      return api.request(review)
+    }
+    try {
+      return await findMissingPermissions({ request }, permissions)
+    } catch (thrown) {
+      if (!(thrown instanceof KubeError)) throw thrown
+      log.debug?.('cannot review the RBAC permissions', { error: thrown.message })
+      this.#suspected = new Set(this.#problems.map(getProblemKey))
+      return null
+    }
+  }
+}

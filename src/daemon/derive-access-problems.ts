@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Derives a daemon's access problems from its missing permissions and its informers, with one problem for each cause. */
+import { type AccessProblem, parseAccessProblems } from '../diagnostics/access-problems.ts'
+import type { InformerHealth } from '../kube/informer-health.ts'
+import { formatRequiredPermission, type RequiredPermission } from '../kube/self-access-review.ts'
+
+export type AccessObservations = Readonly<{
+  missingPermissions: readonly RequiredPermission[]
+  informers: readonly InformerHealth[]
+  /** The kinds of the objects that stay in use although they were deleted with their CRD or namespace. */
+  deletedKinds: readonly string[]
+}>
+
+/** Time for which lists or watches must fail with a transient error, such as a 429 or 500, before they are reported. */
+const MIN_FAILURE_DURATION_MS = 10_000
+
+/** Returns the problems within the limits of the ConfigurationState CRD, at most one for each code and subject. */
+export function deriveAccessProblems(observations: AccessObservations): readonly AccessProblem[] {
+  const { missingPermissions, informers, deletedKinds } = observations
+  const problems = [
+    ...missingPermissions.map((permission) => ({
+      code: 'permissionMissing',
+      subject: formatRequiredPermission(permission),
+      blocksStartup: informers.some((informer) => informer.isAwaited && isDeniedFor(informer, permission)),
+    })),
+    // Several informers may watch one resource. The last problem with a subject is kept, so awaited ones come last.
+    ...informers
+      .filter((informer) => !missingPermissions.some((permission) => isDeniedFor(informer, permission)))
+      .toSorted((a, b) => Number(a.isAwaited) - Number(b.isAwaited))
+      .flatMap(describeFailure),
+    ...deletedKinds.map((subject) => ({ code: 'configurationDeleted', subject })),
+  ]
+  return parseAccessProblems([...new Map(problems.map((problem) => [getProblemKey(problem), problem])).values()])
+}
+
+/** Returns the identity of a problem, which does not depend on the wording of the API server's error. */
+export function getProblemKey({ code, subject }: Readonly<{ code: string; subject: string }>): string {
+  return `${code} ${subject}`
+}
+
+function isDeniedFor({ resource, failure }: InformerHealth, permission: RequiredPermission): boolean {
+  const isRead = permission.verb === 'list' || permission.verb === 'watch'
+  const isSameResource = permission.resource === resource.plural && permission.group === resource.group
+  return failure?.code === 'forbidden' && isRead && isSameResource
+}
+
+function describeFailure({ resource: { plural, group }, failure, isAwaited }: InformerHealth) {
+  if (!failure) return []
+  const common = { subject: `${plural}${group && `.${group}`}`, blocksStartup: isAwaited }
+  if (failure.code === 'notFound' && group.endsWith('metallb.io')) return [{ ...common, code: 'crdMissing' }]
+  if (failure.durationMs < MIN_FAILURE_DURATION_MS) return []
+  return [{ ...common, code: 'informerNotSynced', detail: failure.reason }]
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lists the RBAC permissions that the controller and the speaker need. A test compares them with templates/rbac.yaml. */
+import { CONFIG_RESOURCES } from '../kube/api-resources.ts'
+import { ANY_NAME, type RequiredPermission } from '../kube/self-access-review.ts'
+
+/** `verbs` and `resources` are separated by spaces. A resource is `plural[/subresource][.group]`. */
+type Rule = Readonly<{ verbs: string; resources: string; names?: readonly string[] }>
+type Rules = Readonly<{ cluster: readonly Rule[]; namespace: readonly Rule[] }>
+
+const CRDS = 'customresourcedefinitions.apiextensions.k8s.io'
+const CONFIG_CRD_NAMES = CONFIG_RESOURCES.map(({ plural, group }) => `${plural}.${group}`)
+const SPEAKER_STATUSES = 'servicel2statuses.metallb.io servicebgpstatuses.metallb.io bgpsessionstates.metallb.io'
+
+const listCommonRules = (namespace: string): Rules => ({
+  cluster: [
+    { verbs: 'list watch', resources: 'services nodes' },
+    { verbs: 'create patch', resources: 'events' },
+    { verbs: 'get', resources: CRDS, names: CONFIG_CRD_NAMES },
+    { verbs: 'create', resources: 'tokenreviews.authentication.k8s.io subjectaccessreviews.authorization.k8s.io' },
+  ],
+  namespace: [
+    { verbs: 'list watch', resources: CONFIG_CRD_NAMES.join(' ') },
+    { verbs: 'get', resources: 'namespaces', names: [namespace] },
+    { verbs: 'list watch create', resources: 'configurationstates.metallb.io' },
+    { verbs: 'list watch', resources: 'configmaps', names: ['bgpextras', 'metallb-approved-addresses'] },
+    { verbs: 'get', resources: 'configmaps', names: ['metallb-last-valid'] },
+    { verbs: 'get list', resources: 'pods' },
+  ],
+})
+
+/** The permission to list the Pods of all namespaces is absent, because `rbac.listPods=false` removes it on purpose. */
+const listControllerRules = (webhookSecret: string): Rules => ({
+  cluster: [
+    { verbs: 'list watch', resources: 'namespaces' },
+    { verbs: 'patch', resources: 'services/status' },
+    { verbs: 'list', resources: 'events endpointslices.discovery.k8s.io servicecidrs.networking.k8s.io' },
+    { verbs: 'list', resources: 'globalservices.fleet.metallb.io' },
+    {
+      verbs: 'list watch patch',
+      resources: 'validatingwebhookconfigurations.admissionregistration.k8s.io',
+      names: ['metallb-webhook-configuration'],
+    },
+    { verbs: 'list watch patch', resources: CRDS, names: ['bgppeers.metallb.io'] },
+    { verbs: 'get', resources: CRDS, names: ['addresspools.metallb.io'] },
+    { verbs: 'get', resources: 'configmaps', names: ['kube-proxy'] },
+  ],
+  namespace: [
+    { verbs: 'create', resources: 'leases.coordination.k8s.io communities.metallb.io' },
+    { verbs: 'get watch update', resources: 'leases.coordination.k8s.io', names: ['metallb-controller'] },
+    { verbs: 'list watch', resources: SPEAKER_STATUSES },
+    { verbs: 'patch', resources: 'ipaddresspools/status.metallb.io bgppeers/status.metallb.io' },
+    { verbs: 'list watch create patch delete', resources: 'addressreservations.ipam.metallb.io' },
+    { verbs: 'get', resources: 'configmaps', names: ['config'] },
+    { verbs: 'patch', resources: 'configurationstates/status.metallb.io', names: ['controller'] },
+    {
+      verbs: 'create patch',
+      resources: 'configmaps',
+      names: ['metallb-last-valid', 'metallb-approved-addresses', 'metallb-controller-report'],
+    },
+    { verbs: 'list watch create', resources: 'secrets' },
+    { verbs: 'patch', resources: 'secrets', names: [webhookSecret, 'metallb-bgp-passwords'] },
+    { verbs: 'get', resources: 'deployments.apps', names: [ANY_NAME] },
+  ],
+})
+
+const SPEAKER_RULES: Rules = {
+  cluster: [{ verbs: 'list watch', resources: 'endpointslices.discovery.k8s.io' }],
+  namespace: [
+    { verbs: 'list watch create delete', resources: SPEAKER_STATUSES },
+    { verbs: 'patch', resources: 'servicel2statuses/status.metallb.io servicebgpstatuses/status.metallb.io' },
+    { verbs: 'patch', resources: 'bgpsessionstates/status.metallb.io configurationstates/status.metallb.io' },
+    { verbs: 'list watch', resources: 'configmaps', names: ['metallb-permit-issuer'] },
+    { verbs: 'list watch', resources: 'secrets', names: ['metallb-bgp-passwords'] },
+    { verbs: 'get', resources: 'daemonsets.apps', names: [ANY_NAME] },
+  ],
+}
+
+/** Returns the permissions that a controller in `namespace` needs. `webhookSecret` is the value of --webhook-secret. */
+export function listControllerPermissions(namespace: string, webhookSecret: string): readonly RequiredPermission[] {
+  return expandRules([listCommonRules(namespace), listControllerRules(webhookSecret)], namespace)
+}
+
+/** Returns the permissions that a speaker in `namespace` needs. */
+export function listSpeakerPermissions(namespace: string): readonly RequiredPermission[] {
+  return expandRules([listCommonRules(namespace), SPEAKER_RULES], namespace)
+}
+
+function expandRules(all: readonly Rules[], ownNamespace: string): readonly RequiredPermission[] {
+  return all.flatMap(({ cluster, namespace }) => [
+    ...cluster.flatMap((rule) => expandRule(rule, '')),
+    ...namespace.flatMap((rule) => expandRule(rule, ownNamespace)),
+  ])
+}
+
+function expandRule({ verbs, resources, names = [''] }: Rule, namespace: string): readonly RequiredPermission[] {
+  return resources.split(' ').flatMap((qualified) => {
+    const [resource = '', ...labels] = qualified.split('.')
+    const group = labels.join('.')
+    return verbs.split(' ').flatMap((verb) => names.map((name) => ({ namespace, group, resource, verb, name })))
+  })
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Describes why a daemon cannot use the Kubernetes API as it needs to: a missing CRD, a missing RBAC permission or an
+ * informer that is not in sync (docs/dev/decisions/0030-api-access-checks.md). The daemons and the CLI use the same wording.
+ */
+import { sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
+import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../lib/unstructured.ts'
+import type { Finding } from './finding.ts'
+
+export const ACCESS_PROBLEM_CODES = [
+  'crdMissing',
+  'configurationDeleted',
+  'permissionMissing',
+  'serviceAccountMissing',
+  'informerNotSynced',
+] as const
+export type AccessProblemCode = (typeof ACCESS_PROBLEM_CODES)[number]
+
+/** One entry of `ConfigurationState.status.accessProblems`. */
+export type AccessProblem = Readonly<{
+  code: AccessProblemCode
+  /** What is missing, for display: the name of a CRD, a kind, a permission, a ServiceAccount or a watched resource. */
+  subject: string
+  /** The API server's error, if the code does not explain it. */
+  detail?: string
+  /** Present if the daemon cannot finish its initial sync because of this problem. */
+  blocksStartup?: true
+}>
+
+/** The problems of one process. `node` is '' for a controller, and if the problems apply to all speakers. */
+export type AccessReport = Readonly<{
+  component: 'controller' | 'speaker'
+  node: string
+  problems: readonly AccessProblem[]
+}>
+
+/** Size limits of `status.accessProblems` in the ConfigurationState CRD. */
+export const MAX_ACCESS_PROBLEMS = 128
+export const MAX_ACCESS_TEXT_LENGTH = 300
+/** Reason and annotation of the Event in which a daemon reports its problems if it cannot write its ConfigurationState. */
+export const ACCESS_EVENT_REASON = 'APIAccessFailed'
+export const ACCESS_EVENT_ANNOTATION = 'metallb.io/access-problems'
+/** Reason that replaces ACCESS_EVENT_REASON in that Event once the problems have ended. */
+export const ACCESS_RESTORED_REASON = 'APIAccessRestored'
+/** Interval at which a daemon renews that Event. */
+export const ACCESS_EVENT_RENEWAL_MS = 60_000
+const MAX_EVENT_AGE_MS = 3 * ACCESS_EVENT_RENEWAL_MS
+const MAX_LISTED_SUBJECTS = 12
+
+/** The CRDs whose objects users write. A daemon does not start without them. */
+const CONFIG_CRD_PATTERN = /^(?:ipaddresspools|(?:l2|bgp)advertisements|bgppeers|bfdprofiles|communities)\./
+const REINSTALL = 'repeat your "helm upgrade" or "kubectl apply"'
+
+/** Parses an untrusted list of access problems, and bounds it. */
+export function parseAccessProblems(entries: readonly unknown[]): readonly AccessProblem[] {
+  return entries.slice(0, MAX_ACCESS_PROBLEMS).flatMap((entry) => {
+    const readText = (field: string) =>
+      sanitizeStatusMessage(getNestedString(entry, field).slice(0, MAX_ACCESS_TEXT_LENGTH))
+    const code = ACCESS_PROBLEM_CODES.find((one) => one === getNestedField(entry, 'code'))
+    const [subject, detail] = [readText('subject'), readText('detail')]
+    if (code === undefined || subject === '') return []
+    const isBlocking = getNestedField(entry, 'blocksStartup') === true
+    return { code, subject, ...(detail !== '' && { detail }), ...(isBlocking && { blocksStartup: true as const }) }
+  })
+}
+
+/** Parses the Events with the reason ACCESS_EVENT_REASON. It skips those that their daemon has stopped renewing. */
+export function parseAccessEvents(events: readonly unknown[], nowMs: number): readonly AccessReport[] {
+  return events.flatMap((event) => {
+    if (!(nowMs - Date.parse(getNestedString(event, 'lastTimestamp')) < MAX_EVENT_AGE_MS)) return []
+    const entries = tryParseJson(getNestedString(event, 'metadata', 'annotations', ACCESS_EVENT_ANNOTATION))
+    return {
+      component: getNestedString(event, 'source', 'component') === 'metallb-speaker' ? 'speaker' : 'controller',
+      node: sanitizeStatusMessage(getNestedString(event, 'source', 'host').slice(0, MAX_ACCESS_TEXT_LENGTH)),
+      problems: parseAccessProblems(getNestedList(entries)),
+    } as const
+  })
+}
+
+/**
+ * Builds one error for each cause: one for all missing CRDs, one for the deleted configuration, and for the other codes
+ * one per component. `missingCrds` are CRDs that the caller has found to be missing itself.
+ */
+export function buildAccessFindings(
+  reports: readonly AccessReport[],
+  missingCrds: readonly string[] = [],
+): readonly Finding[] {
+  const observed = missingCrds.map((subject): AccessProblem => ({ code: 'crdMissing', subject }))
+  const entries = [...reports, { component: 'controller', node: '', problems: observed } as const].flatMap(
+    ({ problems, ...reporter }) => problems.map((problem): Entry => ({ ...reporter, ...problem })),
+  )
+  // The advice for a missing CRD includes applying its objects again.
+  const isCrdMissing = entries.some(({ code, subject }) => code === 'crdMissing' && CONFIG_CRD_PATTERN.test(subject))
+  return ACCESS_PROBLEM_CODES.flatMap((code) => {
+    const matching = entries.filter(
+      (entry) => entry.code === code && !(isCrdMissing && code === 'configurationDeleted'),
+    )
+    const isShared = code === 'crdMissing' || code === 'configurationDeleted'
+    return Array.from(Map.groupBy(matching, ({ component }) => isShared || component).values(), (group): Finding => {
+      const nodes = new Set(isShared ? [] : group.flatMap(({ node }) => node || []))
+      const concerns = [...nodes].toSorted().map((node) => `Node ${node}`)
+      return { code, severity: 'error', message: describeProblems(code, group), fix: '', concerns }
+    })
+  })
+}
+
+type Entry = AccessProblem & Omit<AccessReport, 'problems'>
+
+function describeProblems(code: AccessProblemCode, entries: readonly Entry[]): string {
+  const subjects = [...new Set(entries.map(({ subject }) => subject))].toSorted()
+  const omitted = subjects.length - MAX_LISTED_SUBJECTS
+  const list = `${subjects.slice(0, MAX_LISTED_SUBJECTS).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`
+  const daemon = `the ${entries[0]?.component}`
+  const waiting = describeWaiting(entries)
+  switch (code) {
+    case 'crdMissing': {
+      const missing = subjects.length === 1 ? `the CRD ${list} is missing` : `the CRDs ${list} are missing`
+      return subjects.some((name) => CONFIG_CRD_PATTERN.test(name))
+        ? `${missing}${waiting}. Restart nothing, because only running daemons keep the last configuration. To restore the CRDs, ${REINSTALL}, then apply all your configuration objects with one command`
+        : `${missing}${waiting}. Restart nothing. To restore the CRDs, ${REINSTALL}`
+    }
+    case 'configurationDeleted':
+      return `objects of kind ${list} were deleted together with their CRD or namespace. Restart nothing, because only running daemons still have them. Apply all your configuration objects again with one command`
+    case 'permissionMissing':
+      return `${daemon} lacks the RBAC permission to ${list}${waiting}. Restart nothing. To restore the roles and their bindings, ${REINSTALL}; with rbac.create=false, add the permission to your own roles`
+    case 'serviceAccountMissing':
+      return `the ServiceAccount ${list} of ${daemon} is missing, so the API server rejects its token. To restore it, ${REINSTALL}, and only then restart the Pods`
+    case 'informerNotSynced':
+      return `${daemon} cannot list or watch ${list} (${entries[0]?.detail ?? 'no reason given'}), so it misses changes${waiting}. Restart nothing: it retries, and continues when the API server serves the resource`
+  }
+}
+
+function describeWaiting(entries: readonly Entry[]): string {
+  const blocked = new Set(entries.flatMap(({ blocksStartup, component }) => (blocksStartup ? component : [])))
+  if (blocked.size === 0) return ''
+  const daemons = [...blocked].toSorted().map((component) => `a ${component}`)
+  return `; ${daemons.join(' and ')} ${blocked.size === 1 ? 'waits' : 'wait'} for this to finish starting`
+}

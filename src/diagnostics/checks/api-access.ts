@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks that the CRDs exist, that the daemons have their RBAC permissions, and that their informers are in sync. */
+
+import { OperationalError } from '../../lib/errors.ts'
+import { sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
+import { findCondition } from '../../lib/kube-object.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import {
+  type AccessProblemCode,
+  type AccessReport,
+  buildAccessFindings,
+  parseAccessProblems,
+} from '../access-problems.ts'
+import type { Finding } from '../finding.ts'
+import { CONDITION_TYPE_PREFIX } from '../speaker-finding-codes.ts'
+import { getSpeakerNodeName } from '../speaker-liveness.ts'
+import type { DiagnosticInput } from '../status-response.ts'
+import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, reportUnreadable } from './check.ts'
+import { listLiveSpeakerStates, reportNoSpeakerStates } from './speaker-reports.ts'
+
+/** The daemons report these problems themselves, so nothing is known about a daemon that does not report. */
+const DAEMON_REPORTS: readonly DiagnosticInput[] = [
+  'ConfigurationState',
+  'Event',
+  'ServiceAccount',
+  'Leader',
+  'SpeakerState',
+]
+
+export const API_ACCESS_CHECKS: readonly DoctorCheck[] = [
+  createAccessCheck('CRDs', ['crdMissing', 'configurationDeleted'], {
+    passed: 'none found missing',
+    failed: 'missing, or restored without their objects',
+  }),
+  createAccessCheck('RBAC permissions', ['permissionMissing', 'serviceAccountMissing'], {
+    passed: 'no daemon reports a missing one',
+    failed: 'incomplete',
+  }),
+  createAccessCheck('Informers', ['informerNotSynced'], {
+    passed: 'no daemon reports a failing one',
+    failed: 'not in sync',
+  }),
+]
+
+function createAccessCheck(
+  subject: string,
+  codes: readonly AccessProblemCode[],
+  summaries: Readonly<{ passed: string; failed: string }>,
+): DoctorCheck {
+  const run = (snapshot: ClusterSnapshot): CheckOutcome => {
+    const { reports, lookupError } = collectReports(snapshot)
+    const all = buildAccessFindings(reports, snapshot.missingCrds)
+    const findings = codes.flatMap((code) => {
+      const matching = all.filter((finding) => finding.code === code)
+      return matching.length > 0 ? matching : readConditions(snapshot, code)
+    })
+    if (findings.length > 0) return { findings, summary: summaries.failed }
+    if (!snapshot.states) return reportUnreadable(snapshot.overview, 'ConfigurationState')
+    if (lookupError !== null && codes.includes('permissionMissing')) return { unknown: lookupError }
+    const withoutSpeakers = listLiveSpeakerStates(snapshot).length === 0 && reportNoSpeakerStates(snapshot)
+    if (withoutSpeakers && 'unknown' in withoutSpeakers) return withoutSpeakers
+    // An informer that fails for a missing CRD or permission is reported by those checks, but it is not in sync.
+    if (all.length > 0 && codes.includes('informerNotSynced'))
+      return { unknown: 'informers cannot be checked while a CRD or a permission is missing' }
+    return { findings, summary: summaries.passed }
+  }
+  return { group: 'cluster', subject, inputs: DAEMON_REPORTS, run }
+}
+
+/** Returns the ConfigurationStates that a running daemon keeps current. */
+function listCurrentStates(snapshot: ClusterSnapshot): readonly unknown[] {
+  const hasLeader = snapshot.overview.unreadable?.Leader === undefined
+  return [...(hasLeader ? (snapshot.states ?? []).filter(isControllerState) : []), ...listLiveSpeakerStates(snapshot)]
+}
+
+function isControllerState(state: unknown): boolean {
+  return getNestedString(state, 'metadata', 'name') === 'controller'
+}
+
+function collectReports(snapshot: ClusterSnapshot): Readonly<{ reports: AccessReport[]; lookupError: string | null }> {
+  const fromStates = listCurrentStates(snapshot).map((state): AccessReport => {
+    const problems = parseAccessProblems(getNestedList(state, 'status', 'accessProblems'))
+    return isControllerState(state)
+      ? { component: 'controller', node: '', problems }
+      : { component: 'speaker', node: getSpeakerNodeName(state), problems }
+  })
+  const reports = [...fromStates, ...(snapshot.accessReports ?? [])]
+  try {
+    const problems = snapshot.speakerAccess?.() ?? []
+    return { reports: [...reports, { component: 'speaker', node: '', problems }], lookupError: null }
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError)) throw thrown
+    return { reports, lookupError: thrown.message }
+  }
+}
+
+/** Reads a problem from the conditions of those ConfigurationStates whose outdated CRD lacks `status.accessProblems`. */
+function readConditions(snapshot: ClusterSnapshot, code: AccessProblemCode): readonly Finding[] {
+  return listCurrentStates(snapshot).flatMap((state) => {
+    const condition = findCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
+    if (condition['status'] !== 'True' || getNestedList(state, 'status', 'accessProblems').length > 0) return []
+    return { code, severity: 'error', message: sanitizeStatusMessage(getNestedString(condition, 'message')), fix: '' }
+  })
+}
