@@ -51,13 +51,12 @@ export function renderExplanation(
 /** Joins steps with the same title, and replaces each fact that restates a printed problem by a reference to it. */
 function condenseSteps({ steps, findings, code }: ExplainResponse): readonly ExplainStep[] {
   const printed = new Set([code, ...findings.map((finding) => finding.code)])
-  const condense = (fact: ExplainFact) => {
-    if (fact.restates === undefined || !printed.has(fact.restates)) return fact
-    return fact.subject === '' ? [] : { ...fact, text: 'see above' }
-  }
-  return [...Map.groupBy(steps, ({ title }) => title)]
-    .map(([title, group]) => ({ title, facts: group.flatMap(({ facts }) => facts).flatMap(condense) }))
-    .filter(({ facts }) => facts.length > 0)
+  const condense = (fact: ExplainFact) =>
+    fact.restates !== undefined && printed.has(fact.restates) ? { ...fact, text: 'see above' } : fact
+  return [...Map.groupBy(steps, ({ title }) => title)].map(([title, group]) => ({
+    title,
+    facts: group.flatMap(({ facts }) => facts).map(condense),
+  }))
 }
 
 /** Renders the section of docs/errors.md for an error code as wrapped terminal text. */

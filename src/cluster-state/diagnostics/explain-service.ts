@@ -154,10 +154,8 @@ function buildClusterNetworkSteps(
     const network = ip && networks.find(({ range }) => doRangesOverlap(range, convertIpToRange(ip)))
     if (!network) return []
     const hint = 'do not announce it, but give the pool addresses that nothing in the cluster uses'
-    return buildFact(
-      false,
-      `${address} is in the ${network.use} network ${network.text}; ${hint} (poolOverlapsNetwork)`,
-    )
+    const text = `${address} is in the ${network.use} network ${network.text}; ${hint}`
+    return { ...buildFact(false, text), restates: 'poolOverlapsNetwork' }
   })
   return facts.length === 0 ? [] : [{ title: 'Networks', facts }]
 }
@@ -384,6 +382,8 @@ export function buildPerNodeExplanationSteps(service: Service, context: NodeStep
         skipped.get(node) ?? buildSkipFact(node, hasNoOwner ? { ...plan, reason: row.code ?? plan.reason } : plan, row)
       )
     }
+    if (row.state === 'Conflict' && isReported('layer2', node))
+      return buildFact(false, 'announces the address, but its ARP/NDP probe fails', node)
     const planned = buildAnnouncingFact(node, 'answer ARP and NDP requests', isReported('layer2', node))
     return planned.ok === false ? { ...planned, text: planned.text + formatSpeakerFindings(node, speakers) } : planned
   })

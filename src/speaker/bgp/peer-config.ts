@@ -113,7 +113,10 @@ function resolvePeerAddress(
     return { reason: 'interfaceMissing', message: `this node has no interface ${name}` }
   if (neighbour !== null) return `${neighbour}%${name}`
   const hint = 'enable IPv6 router advertisements on the router, or use peerAddress'
-  return { reason: 'noNeighbour', message: `no router has been discovered on interface ${name} yet; ${hint}` }
+  return {
+    reason: 'noNeighbour',
+    message: `no router advertisement has arrived on interface ${name} (those of our own nodes are ignored); ${hint}`,
+  }
 }
 
 function describeMissingSource({ sourceAddress }: Peer): string {
