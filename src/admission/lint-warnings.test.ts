@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -7,6 +8,7 @@ import {
   buildPoolObject,
   NAMESPACE,
 } from '../../test/framework/builders/model/kube-objects.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../model/acknowledgement-annotation.ts'
 import { parseCidr } from '../net/prefix.ts'
 import { buildLintWarnings } from './lint-warnings.ts'
 
@@ -43,6 +45,15 @@ const CASES = [
     existing: [buildRestricted('node1')],
     object: FAR,
     expected: /^(?!.*did you mean)/,
+  },
+  {
+    name: 'a pool that acknowledges being in another network',
+    existing: [ALL],
+    object: {
+      ...FAR,
+      metadata: { ...FAR.metadata, annotations: { [ACKNOWLEDGED_WARNINGS_ANNOTATION]: 'poolOutsideNetworks' } },
+    },
+    expected: /^$/,
   },
   { name: 'a correct advertisement', existing: [], object: ALL, expected: /^$/ },
 ]

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Warns when an object is applied that is valid, but will probably not do what its author wants. */
+
 import { lintIneffectiveRestrictions } from '../diagnostics/lint/ineffective-restrictions.ts'
 import { buildLintWarning } from '../diagnostics/lint/lint-context.ts'
 import { lintNodeSelectors } from '../diagnostics/lint/node-selectors.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject } from '../lib/kube-object.ts'
+import { listAcknowledgedCodes } from '../model/acknowledgement-annotation.ts'
 import { loadConfig } from '../model/load-config.ts'
 import { formatList } from '../model/message-format.ts'
 import { doesPoolOverlapNetwork } from '../model/pool.ts'
@@ -31,8 +33,14 @@ export function buildLintWarnings(object: KubeObject, input: AdmissionLintInput)
   const before = new Set(after.every(isOwn) ? [] : lint(input).map(formatAdmissionProblem))
   return after
     .filter((problem) => isOwn(problem) || !before.has(formatAdmissionProblem(problem)))
+    .filter((problem) => !isAcknowledged(problem, objects))
     .slice(0, MAX_WARNINGS)
     .map(formatAdmissionProblem)
+}
+
+function isAcknowledged({ code, object: ref }: Problem, objects: readonly KubeObject[]): boolean {
+  const object = objects.find((one) => getObjectKey(one) === getObjectRefKey(ref))
+  return object !== undefined && listAcknowledgedCodes(object).includes(code)
 }
 
 function lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): readonly Problem[] {

@@ -99,7 +99,13 @@ export function explainDataPath(
 function buildResultFact(result: ObservedDataPathResult, nowMs: number): ExplainFact {
   const { address: subject, port, node, outcome, from, probedAtMs } = result
   const origin = `${from} ${formatApproximateAge(probedAtMs, nowMs)} ago`
-  if (isDataPathFailure(outcome)) return { ok: false, subject, text: describeDataPathFailure(result, outcome, origin) }
+  if (isDataPathFailure(outcome))
+    return {
+      ok: false,
+      subject,
+      text: describeDataPathFailure(result, outcome, origin),
+      restates: DATA_PATH_FAILED_CODE,
+    }
   if (outcome === 'ok')
     return { ok: true, subject, text: `port ${port} connects through ${node} (probed from ${origin})` }
   const reason = isDataPathSkipReason(outcome) ? DATA_PATH_SKIP_LABELS[outcome] : 'no probe has finished yet'

@@ -3,6 +3,7 @@
 
 import { getNestedList } from '../lib/unstructured.ts'
 import type { ClusterSnapshot } from './checks/check.ts'
+import { listAdvertisementCauses } from './config-findings.ts'
 import { OTHER_LOAD_BALANCER_REASON } from './doctor-codes.ts'
 import { type CauseReference, type Finding, getAffectedObjectNames } from './finding.ts'
 import { parseL2ProbeReports } from './l2-probe-summary.ts'
@@ -93,16 +94,11 @@ export class CauseLinker {
           })),
         )
       }
-      case 'noMatchingAdvertisement': {
-        const ads = [
-          ...l2.map(({ name }) => `L2Advertisement ${name}`),
-          ...bgp.map(({ name }) => `BGPAdvertisement ${name}`),
-        ]
+      case 'noMatchingAdvertisement':
         return [
-          ...referTo(['unadvertisedPool'], [`IPAddressPool ${pool}`]),
-          ...referTo(['selectsNoNode', 'unknownLabel'], ads),
+          ...referTo(['unadvertisedPool', 'poolOverlapsNetwork'], [`IPAddressPool ${pool}`]),
+          ...listAdvertisementCauses(pool, lintContext),
         ]
-      }
       case 'noPeer':
         return referTo(
           ['reachesNoPeer'],
