@@ -60,8 +60,15 @@ const MAX_TEMPLATES = 3
 const MAX_TYPO_CANDIDATES = 10
 /** A pool is extended only inside these private, shared and documentation networks. Other addresses have an owner. */
 const UNOWNED_NETWORKS = [
-  ...['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', 'fc00::/7'],
-  ...['192.0.2.0/24', '198.51.100.0/24', '203.0.113.0/24', '2001:db8::/32'],
+  '10.0.0.0/8',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '100.64.0.0/10',
+  'fc00::/7',
+  '192.0.2.0/24',
+  '198.51.100.0/24',
+  '203.0.113.0/24',
+  '2001:db8::/32',
 ].flatMap((text) => parseCidr(text) ?? [])
 const EXAMPLE_RANGE = '192.168.1.240-192.168.1.250'
 

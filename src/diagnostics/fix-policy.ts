@@ -84,7 +84,7 @@ export function staysInRequestedPool({ service, model }: ServiceState, after: Se
   return wanted.length === 0 || wanted.some(({ name }) => name === findAssignedPool(after))
 }
 
-/** Returns a sentence for each finding about the pool in which a fix leaves the Service, other than those it resolves. */
+/** Returns a caution for each finding about the pool in which a fix leaves the Service, other than those it resolves. */
 export function listPoolCautions(after: ServiceState, findings: readonly Finding[]): readonly string[] {
   const pool = findAssignedPool(after) ?? ''
   const concernsPool = (finding: Finding) =>

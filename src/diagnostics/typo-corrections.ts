@@ -35,7 +35,7 @@ function correctFields(section: UnstructuredObject, objects: readonly KubeObject
     const corrected =
       field in NAME_FIELDS
         ? correctWords(given.map(String), names)
-        : given.map((selector) => correctSelector(selector as LabelSelector, labels))
+        : given.map((selector) => correctSelector(asRecord(selector), labels))
     if (!isDeepStrictEqual(corrected, given)) changes[field] = corrected
   }
   return changes

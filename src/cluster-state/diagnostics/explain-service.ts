@@ -392,8 +392,8 @@ export function buildPerNodeExplanationSteps(service: Service, context: NodeStep
     if (!plan.announce) return buildSkipFact(node, plan, row)
     const formatSessionState = (peer: string) => {
       const down = sessions.find((one) => one.node === node && one.peer === peer && one.state !== 'Established')
-      const reason = row.code === 'noSession' ? '' : down?.message
-      return down ? ` (${[down.state, reason].filter(Boolean).join(': ')})` : ''
+      const detail = row.code === 'noSession' ? '' : down?.message
+      return down ? ` (${[down.state, detail].filter(Boolean).join(': ')})` : ''
     }
     const routes = new Set(
       plan.routes.map(({ peer, route }) => `${formatCidr(route.prefix)} to ${peer}${formatSessionState(peer)}`),

@@ -65,12 +65,14 @@ function* warnIfCovered(narrow: Advertisement, wide: Advertisement): Generator<P
 
 function addsAttributes({ spec }: KubeObject, { spec: other }: KubeObject): boolean {
   const differs = (field: string) => !isDeepStrictEqual(getNestedField(spec, field), getNestedField(other, field))
-  const getLengths = (one: unknown) =>
-    [getNestedField(one, 'aggregationLength') ?? 32, getNestedField(one, 'aggregationLengthV6') ?? 128].join()
   return (
     ATTRIBUTES.some((field) => getNestedField(spec, field) !== undefined && differs(field)) ||
-    getLengths(spec) !== getLengths(other)
+    !isDeepStrictEqual(getAggregationLengths(spec), getAggregationLengths(other))
   )
+}
+
+function getAggregationLengths(spec: unknown): readonly unknown[] {
+  return [getNestedField(spec, 'aggregationLength') ?? 32, getNestedField(spec, 'aggregationLengthV6') ?? 128]
 }
 
 /** Compares what a field selects. Without Nodes, node selectors are compared as they are written. */
