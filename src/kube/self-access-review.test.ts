@@ -30,13 +30,13 @@ const CASES = [
 ]
 
 for (const { name, rule, needs, webhook, isMissing } of CASES) {
+  const request = ({ path, body }: KubeRequest) => {
+    const resourceRules = getNestedString(body, 'spec', 'namespace') === 'own' ? [{ ...RULE, ...rule }] : []
+    const isRules = path.endsWith('/selfsubjectrulesreviews')
+    const status = isRules ? { resourceRules, incomplete: webhook !== undefined } : { allowed: webhook === 'allows' }
+    return Promise.resolve({ status })
+  }
   test(`findMissingPermissions ${name}`, async () => {
-    const request = ({ path, body }: KubeRequest) => {
-      const resourceRules = getNestedString(body, 'spec', 'namespace') === 'own' ? [{ ...RULE, ...rule }] : []
-      const isRules = path.endsWith('/selfsubjectrulesreviews')
-      const status = isRules ? { resourceRules, incomplete: webhook !== undefined } : { allowed: webhook === 'allows' }
-      return Promise.resolve({ status })
-    }
     const permission = { ...PERMISSION, ...needs }
     assert.deepEqual(await findMissingPermissions({ request }, [permission]), isMissing ? [permission] : [])
   })

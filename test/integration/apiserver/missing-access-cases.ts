@@ -114,12 +114,13 @@ function buildBindingRemoval(binding: Manifest): Removal {
   }
 }
 
+const listInstalled = (pattern: RegExp) => INSTALLED.filter(({ kind }) => pattern.test(kind))
+
 function selectRemovals(): readonly Removal[] {
-  const ofKind = (pattern: RegExp) => INSTALLED.filter(({ kind }) => pattern.test(kind))
   const all = [
-    ...ofKind(/^CustomResourceDefinition$/).map(buildCrdRemoval),
-    ...ofKind(/Role$/).flatMap(buildPermissionRemovals),
-    ...ofKind(/RoleBinding$/).map(buildBindingRemoval),
+    ...listInstalled(/^CustomResourceDefinition$/).map(buildCrdRemoval),
+    ...listInstalled(/Role$/).flatMap(buildPermissionRemovals),
+    ...listInstalled(/RoleBinding$/).map(buildBindingRemoval),
   ]
   const defaults = all.filter(({ name }) => DEFAULT_CASES.has(name))
   assert.equal(defaults.length, DEFAULT_CASES.size)
