@@ -256,12 +256,12 @@ async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promi
 
   const printed = [renderClusterStatus(status, LAYOUT), renderDoctorReport(doctor, LAYOUT)]
   for (const { text, status: exit } of printed) {
-    assert.equal(exit, status.findings.some(needsAttention) ? 1 : 2, 'no speaker has reported an announcement')
+    assert.equal(exit, status.findings.some(needsAttention) ? 1 : status.unchecked.length > 0 ? 2 : 0)
     const flatText = text.replaceAll(/\s+/g, ' ')
     for (const { message, code } of status.findings)
       assert.equal(flatText.split(`${message} (${code})`).length, 2, `expected "${message}" exactly once in\n${text}`)
   }
-  assert.notEqual(doctor.checks.find(({ subject }) => subject === 'Announcements')?.result, 'passed')
+  assert.doesNotMatch(doctor.checks.find(({ subject }) => subject === 'Announcements')?.summary ?? '', /^[1-9]/)
   for (const [at, explanation] of explanations.entries()) {
     const related = status.findings.filter(({ concerns }) => concerns?.includes(subjects[at]?.[2] ?? ''))
     assert.ok(

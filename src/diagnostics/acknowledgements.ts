@@ -76,10 +76,11 @@ export class Acknowledgements {
       lookUp([...new Set(names)].map((name) => `IPAddressPool ${name}`)),
     )
     const byKind = [...Map.groupBy(lookUp(concerns), ({ kind }) => kind).values()]
-    const isNodes = (objects: readonly KubeObject[]) => Number(objects[0]?.kind === 'Node')
-    const options = [ofFinding, ...byKind.toSorted((a, b) => isNodes(a) - isNodes(b)), ofServices].filter(
-      ({ length }) => length > 0,
-    )
+    const options = [
+      ofFinding,
+      ...byKind.toSorted((a, b) => Number(a[0]?.kind === 'Node') - Number(b[0]?.kind === 'Node')),
+      ofServices,
+    ].filter(({ length }) => length > 0)
     // A warning about the installation, or about a Service without a pool, has no object of its own.
     return options.length > 0 ? options : this.#pools.map((pool) => [pool])
   }

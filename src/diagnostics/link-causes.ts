@@ -74,8 +74,6 @@ export class CauseLinker {
     const { overview, lintContext } = this.#snapshot
     const { l2ByPool, bgpByPool } = lintContext.draft.model
     const [l2, bgp] = [l2ByPool.get(pool) ?? [], bgpByPool.get(pool) ?? []]
-    const listNodes = (ads: readonly Readonly<{ nodes: ReadonlySet<string> }>[]) =>
-      [...new Set(ads.flatMap(({ nodes }) => [...nodes]))].map((node) => `Node ${node}`)
     switch (reason) {
       case 'speakersForbidden':
         return SPEAKERS_FORBIDDEN
@@ -118,9 +116,14 @@ function linkNode(finding: Finding): CauseFields {
   const { code, cause, pools } = finding
   if (PER_SPEAKER_CODES.has(code)) return { mergeKey: JSON.stringify([cause, pools]) }
   if (code === 'noSession') return { mergeKey: getAffectedObjectNames(finding, 'BGPPeer').join() }
+  if (code === 'nodeDrained') return { causedBy: referTo(['undrainForgotten'], finding.concerns ?? []) }
   return code === 'speakerMissing' ? { causedBy: SPEAKERS_FORBIDDEN } : {}
 }
 
 function referTo(codes: readonly string[], objects: readonly string[]): readonly CauseReference[] {
   return codes.flatMap((code) => objects.map((object) => ({ code, objects: [object] })))
+}
+
+function listNodes(ads: readonly Readonly<{ nodes: ReadonlySet<string> }>[]): readonly string[] {
+  return [...new Set(ads.flatMap(({ nodes }) => [...nodes]))].map((node) => `Node ${node}`)
 }

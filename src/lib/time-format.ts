@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Formats times and durations for people. Structured output and API objects use RFC 3339 instead. */
+/** Formats times and durations for display. Structured output and API objects use RFC 3339 instead. */
 
 const SECOND_MS = 1000
 const MINUTE_S = 60

@@ -57,7 +57,7 @@ for (const [name, codes] of Object.entries(CODE_LISTS)) {
 }
 
 /** The lists whose codes are never a warning about a cluster. */
-const OTHER_LISTS = [
+const OTHER_LISTS = new Set([
   'GLOBAL_SERVICE_CODES',
   'MANIFEST_PROBLEM_CODES',
   'SCHEMA_PROBLEM_CODES',
@@ -65,11 +65,11 @@ const OTHER_LISTS = [
   'CONFIGURATION_CODES',
   'MEMBER_PROBLEM_CODES',
   'GLOBAL_SERVICE_PROBLEM_CODES',
-]
+])
 
 test('the annotation that acknowledges warnings accepts every code that a finding can have', () => {
   const codes = Object.entries(CODE_LISTS).flatMap(([name, list]): readonly string[] =>
-    OTHER_LISTS.includes(name) ? [] : list,
+    OTHER_LISTS.has(name) ? [] : list,
   )
   assert.deepEqual(
     codes.filter((code) => !FINDING_CODES.includes(code)),

@@ -87,10 +87,13 @@ function summarizeServices(findings: readonly Finding[]): CheckOutcome {
   })
 }
 
+function isUnsatisfied({ state }: ServiceStatusRow): boolean {
+  return state === 'Pending' || state === 'RequestRejected'
+}
+
 function checkAllocation(snapshot: ClusterSnapshot): CheckOutcome {
   const { services } = snapshot.overview
   if (services.length === 0) return NO_SERVICES
-  const isUnsatisfied = ({ state }: ServiceStatusRow) => state === 'Pending' || state === 'RequestRejected'
   const satisfied = services.length - services.filter(isUnsatisfied).length
   const isNew = ({ code, since }: ServiceStatusRow) =>
     code === null && snapshot.nowMs - Date.parse(since ?? '') < ALLOCATION_GRACE_MS
@@ -112,10 +115,17 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
   const announced = rows.filter(({ state, announcers }) => state !== 'NotAnnounced' && (announcers?.length ?? 0) > 0)
   const unconfirmed = rows.filter(({ state }) => state === 'Assigned').length
   const services = formatPluralizedCount(rows.length, 'Service')
-  // The status objects are missing for a moment in each failover. If that lasts, a speaker reports the reason.
-  if (findings.length === 0 && unconfirmed === rows.length && listLiveSpeakerStates(snapshot).length === 0) {
-    const reason = findUnreadableReason(snapshot.overview, 'ServiceL2Status', 'ServiceBGPStatus')
-    return { unknown: reason ?? 'no speaker has reported an announcement yet' }
+  if (findings.length === 0 && unconfirmed === rows.length) {
+    const reason = 'no speaker has reported an announcement yet'
+    if (rows.some(({ announcers }) => announcers === null))
+      return {
+        unknown:
+          findUnreadableReason(snapshot.overview, 'ServiceL2Status', 'ServiceBGPStatus') ??
+          'the announcing nodes are not known here',
+      }
+    // The status objects are missing for a moment in each failover. If that lasts, a speaker reports the reason.
+    const hasSpeakers = listLiveSpeakerStates(snapshot).length > 0
+    return hasSpeakers ? { notApplicable: reason, notChecked: [`Announcements: ${reason}`] } : { unknown: reason }
   }
   const suffix = unconfirmed === 0 ? '' : `, ${unconfirmed} not confirmed yet`
   const idle = rows.filter(({ state }) => state === 'ScaledToZero')
