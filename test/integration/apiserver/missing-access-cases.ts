@@ -75,14 +75,15 @@ function listLost(daemon: Daemon, original: Manifest, replacement?: Manifest): r
 function splitRules(role: Manifest) {
   return getNestedList(role, 'rules').flatMap((rule) => {
     const read = (field: string) => getNestedList(rule, field).map(String)
-    const names = read('resourceNames').length > 0 ? read('resourceNames').map((name) => [name]) : [[]]
+    const names =
+      read('resourceNames').length > 0 ? read('resourceNames').map((name) => ({ resourceNames: [name] })) : [{}]
     return read('resources').flatMap((resource) =>
       read('verbs').flatMap((verb) =>
-        names.map((resourceNames) => ({
+        names.map((restriction) => ({
           apiGroups: read('apiGroups'),
           resources: [resource],
           verbs: [verb],
-          resourceNames,
+          ...restriction,
         })),
       ),
     )
