@@ -112,8 +112,6 @@ async function scaleToZeroAndBack(scene: Scene): Promise<void> {
   await runKubectl(fixture, 'rollout', 'status', 'deployment/echo', '--timeout=90s')
   await applyYaml(fixture, NEW_SERVICE)
   // An alarm that a grace period has only postponed would appear once that period ends.
-  const isSettled = (status: unknown) =>
-    getNestedList(status, 'services').length === 5 && isFullyServing(status) && hasNoMaintenance(status)
   await waitForStatus(scene, 'the cluster has settled', isSettled)
   await sleep(5000)
 }
@@ -142,4 +140,8 @@ function areAllServicesIn(status: unknown, state: string): boolean {
 function isFullyServing(status: unknown): boolean {
   const established = getNestedList(status, 'sessions').filter((row) => getNestedString(row, 'state') === 'Established')
   return established.length === 3 && areAllServicesIn(status, 'Announced')
+}
+
+function isSettled(status: unknown): boolean {
+  return getNestedList(status, 'services').length === 5 && isFullyServing(status) && hasNoMaintenance(status)
 }

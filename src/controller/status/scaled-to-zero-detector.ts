@@ -110,11 +110,14 @@ export class ScaledToZeroDetector {
 }
 
 function parseWorkload(kind: string, object: unknown): Workload {
-  const copy = (text: string) => copyStringToReleaseParent(text.slice(0, MAX_TEXT_CHARS))
   const labels = Object.entries(toStringMap(getNestedField(object, 'spec', 'template', 'metadata', 'labels')))
   return {
-    title: `${kind} ${copy(getNestedString(object, 'metadata', 'name'))}`,
+    title: `${kind} ${truncate(getNestedString(object, 'metadata', 'name'))}`,
     isScaledToZero: getNestedField(object, 'spec', 'replicas') === 0,
-    labels: Object.fromEntries(labels.slice(0, MAX_LABELS).map(([key, value]) => [copy(key), copy(value)])),
+    labels: Object.fromEntries(labels.slice(0, MAX_LABELS).map(([key, value]) => [truncate(key), truncate(value)])),
   }
+}
+
+function truncate(text: string): string {
+  return copyStringToReleaseParent(text.slice(0, MAX_TEXT_CHARS))
 }
