@@ -24,7 +24,7 @@ metadata: { name: new, namespace: default, annotations: { metallb.io/address-poo
 spec: { type: LoadBalancer, selector: { app: echo }, ports: [{ port: 80, targetPort: 8080 }] }
 `
 
-type Scene = Readonly<{ fixture: ConnectionForwardingFixture; sampler: DiagnosticsSampler }>
+type SampledCluster = Readonly<{ fixture: ConnectionForwardingFixture; sampler: DiagnosticsSampler }>
 
 test('status and doctor exit with 0 in every second of an upgrade, a reboot of a drained node and a scale to 0', async (t) => {
   const fixture = await createConnectionForwardingFixture()
@@ -55,19 +55,19 @@ async function waitUntilHealthy(fixture: ConnectionForwardingFixture): Promise<v
 }
 
 /** Replaces all speakers and all controllers. */
-async function upgrade(scene: Scene): Promise<void> {
-  const { fixture, sampler } = scene
+async function upgrade(cluster: SampledCluster): Promise<void> {
+  const { fixture, sampler } = cluster
   sampler.beginPhase('upgrade')
   const values = 'speaker.logLevel=warn,controller.logLevel=warn'
   await runHelm(fixture, 'upgrade', 'metallb', CHART_DIRECTORY, '--reuse-values', '--set', values)
   for (const workload of ['deployment/metallb-controller', 'daemonset/metallb-speaker'])
     await runKubectl(fixture, 'rollout', 'status', workload, ...METALLB_NAMESPACE_ARGS, '--timeout=150s')
-  await waitForStatus(scene, 'the upgraded cluster serves', isFullyServing)
+  await waitForStatus(cluster, 'the upgraded cluster serves', isFullyServing)
 }
 
 /** Follows docs/guides/maintenance.md, and keeps the node off until Kubernetes has noticed. */
-async function rebootDrainedNode(scene: Scene): Promise<void> {
-  const { fixture, sampler } = scene
+async function rebootDrainedNode(cluster: SampledCluster): Promise<void> {
+  const { fixture, sampler } = cluster
   const node = fixture.nodes.find(({ name }) => name === NODE) ?? assert.fail(`there is no ${NODE}`)
   const runCommand = async (...args: readonly string[]) => {
     const { status, stdout, stderr } = await runPlugin(fixture.server.kubeconfig, args)
@@ -77,11 +77,11 @@ async function rebootDrainedNode(scene: Scene): Promise<void> {
   await runCommand('drain', NODE, '--reason', 'new kernel')
   await runKubectl(fixture, 'drain', NODE, '--ignore-daemonsets', '--grace-period=5', '--timeout=90s')
   // The node must be reported as down for its own sake, and not because its speaker has just been upgraded.
-  await waitForStatus(scene, 'the grace periods have ended', hasNoMaintenance)
+  await waitForStatus(cluster, 'the grace periods have ended', hasNoMaintenance)
 
   sampler.beginPhase('node off')
   await node.powerOff()
-  await waitForStatus(scene, `${NODE} is lost`, (status) => getNestedField(findNode(status), 'ready') === false)
+  await waitForStatus(cluster, `${NODE} is lost`, (status) => getNestedField(findNode(status), 'ready') === false)
   assert.equal(getNestedField(findNode(sampler.latestStatus), 'maintenance'), 'down')
   await sleep(5000)
 
@@ -89,7 +89,7 @@ async function rebootDrainedNode(scene: Scene): Promise<void> {
   await node.powerOn()
   await runKubectl(fixture, 'wait', `node/${NODE}`, '--for=condition=Ready', '--timeout=90s')
   await waitForStatus(
-    scene,
+    cluster,
     'its speaker starts',
     (status) => getNestedField(findNode(status), 'maintenance') === 'restarting',
   )
@@ -98,25 +98,29 @@ async function rebootDrainedNode(scene: Scene): Promise<void> {
   await runKubectl(fixture, 'uncordon', NODE)
   await sleep(3000)
   await runCommand('undrain', NODE)
-  await waitForStatus(scene, `${NODE} is back`, isFullyServing)
+  await waitForStatus(cluster, `${NODE} is back`, isFullyServing)
 }
 
-async function scaleToZeroAndBack(scene: Scene): Promise<void> {
-  const { fixture, sampler } = scene
+async function scaleToZeroAndBack(cluster: SampledCluster): Promise<void> {
+  const { fixture, sampler } = cluster
   sampler.beginPhase('scale to 0')
   await runKubectl(fixture, 'scale', 'deployment/echo', '--replicas=0')
-  await waitForStatus(scene, 'all Services are idle', (status) => areAllServicesIn(status, 'ScaledToZero'))
+  await waitForStatus(cluster, 'all Services are idle', (status) => areAllServicesIn(status, 'ScaledToZero'))
 
   sampler.beginPhase('scale up and new Service')
   await runKubectl(fixture, 'scale', 'deployment/echo', '--replicas=4')
   await runKubectl(fixture, 'rollout', 'status', 'deployment/echo', '--timeout=90s')
   await applyYaml(fixture, NEW_SERVICE)
   // An alarm that a grace period has only postponed would appear once that period ends.
-  await waitForStatus(scene, 'the cluster has settled', isSettled)
+  await waitForStatus(cluster, 'the cluster has settled', isSettled)
   await sleep(5000)
 }
 
-async function waitForStatus({ sampler }: Scene, what: string, holds: (status: unknown) => boolean): Promise<void> {
+async function waitForStatus(
+  { sampler }: SampledCluster,
+  what: string,
+  holds: (status: unknown) => boolean,
+): Promise<void> {
   await pollUntil(
     () => (Boolean(sampler.latestStatus) && holds(sampler.latestStatus)) || undefined,
     () => `expected that ${what}, but status is ${JSON.stringify(sampler.latestStatus)}`,

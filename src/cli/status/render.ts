@@ -157,13 +157,16 @@ function summarizeBgpSessions({ sessions: rows }: StatusResponse): SectionSummar
   return { title: 'BGP SESSIONS', summary: `${up.length} of ${rows.length} established` }
 }
 
-function summarizeNodes({ nodes: rows, configured, unreadable }: StatusResponse): SectionSummary {
+function summarizeNodes({ nodes: rows, findings, configured, unreadable }: StatusResponse): SectionSummary {
   // Without a valid configuration, the response has no rows for the Nodes.
   if (unreadable?.Node !== undefined || (!configured && rows.length === 0))
     return { title: 'NODES', summary: 'unknown' }
-  const rest = rows.flatMap((row) =>
-    listNodeOptOutReasons(row).length > 0 ? `${row.name} ${listNodeOptOutReasons(row).join(', ')}` : [],
-  )
+  const drainFindings = findings.filter(({ code }) => code === 'nodeDrained' || code === 'undrainForgotten')
+  const described = new Set(drainFindings.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))
+  const rest = rows.flatMap((row) => {
+    const reasons = listNodeOptOutReasons(described.has(row.name) ? { ...row, drained: null } : row)
+    return reasons.length > 0 ? `${row.name} ${reasons.join(', ')}` : []
+  })
   const ability = unreadable?.Pod === undefined ? 'can announce' : 'are eligible; whether their speakers run is unknown'
   return { title: 'NODES', summary: `${rows.filter(canNodeAnnounce).length} of ${rows.length} ${ability}`, rest }
 }
