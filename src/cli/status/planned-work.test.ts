@@ -47,7 +47,7 @@ class Fixture {
     this.context.clock.stepWallClock(2 * LONG_AGO_SECONDS * 1000)
     publishReport(this.context)
     this.api.put(NODES, buildNodeObject('node-2'))
-    for (const node of ['node-1', 'node-2']) this.report(node, {})
+    for (const node of ['node-1', 'node-2']) this.report(node, { result: 'Valid' })
     for (const name of ['speaker-1', 'speaker-2', 'controller-1', 'controller-2']) this.putPod(name)
     this.putSession({})
     this.putWorkload('speaker', LONG_AGO_SECONDS)

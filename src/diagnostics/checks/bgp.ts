@@ -49,7 +49,7 @@ function checkSession(
   const finding = checkBgpSession(row, nodeFinding)
   if (!finding || !node || (row.state === UNKNOWN_SESSION_STATE && nodeFinding)) return finding
   const concerns = [`Node ${row.node}`, `BGPPeer ${row.peer}`]
-  if (listNodeOptOutReasons(node).length > 0) return nodeFinding && { ...nodeFinding, concerns }
+  if (listNodeOptOutReasons(node).length > 0) return null
   if (node.maintenance === undefined || !isAnyEstablished) return finding
   return buildTransitionNote('the BGP session is not established yet after a restart or a drain', concerns)
 }

@@ -3,6 +3,7 @@
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
+import { ACCESS_PROBLEM_CODES } from '../access-problems.ts'
 import type { Finding } from '../finding.ts'
 import {
   buildTransitionNote,
@@ -21,7 +22,7 @@ export const POD_CHECKS: readonly DoctorCheck[] = [
 ]
 
 /** A daemon that cannot use the API does not become ready. */
-const ACCESS_CAUSES = ['crdMissing', 'permissionMissing', 'informerNotSynced'].map((code) => ({ code }))
+const ACCESS_CAUSES = ACCESS_PROBLEM_CODES.map((code) => ({ code }))
 
 /**
  * Reports whether a controller is being replaced, or has gone down with a drained node. The API server may then send a
