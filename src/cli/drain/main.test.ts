@@ -100,7 +100,7 @@ for (const { name, status, lines, ...setup } of HANDOVER_CASES) {
     const context = createContext(setup)
     assert.equal(await drainNode(context), status)
     assert.deepEqual(context.stdout.split('\n'), [...lines, ''])
-    assert.match(readAnnotation(context), /^a\/b, \d{4}-.*Z$/)
+    assert.match(readAnnotation(context), /^a\/b, \d{4}-.* UTC$/)
   })
 }
 
