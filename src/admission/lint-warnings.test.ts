@@ -8,7 +8,7 @@ import {
   buildPoolObject,
   NAMESPACE,
 } from '../../test/framework/builders/model/kube-objects.ts'
-import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../model/acknowledgement-annotation.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../lib/kube-object.ts'
 import { parseCidr } from '../net/prefix.ts'
 import { buildLintWarnings } from './lint-warnings.ts'
 

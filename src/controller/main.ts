@@ -96,7 +96,7 @@ async function createController(
     validateReservation: (object: KubeObject) => validateReservation(object, view),
     getImpactWarnings: (change: ConfigObjectChange) => buildImpactWarnings(change, buildImpactAnalysisInput(view)),
     getLintWarnings: (object: KubeObject) => {
-      const { objects, namespace } = view.configuration
+      const { objects } = view.configuration
       return buildLintWarnings(object, { objects, namespace, nodeNetworks: controller.listNodeNetworks() })
     },
     getExcludedAddresses: () => collectNonServiceAddresses(view, cluster),

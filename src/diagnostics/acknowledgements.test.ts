@@ -8,8 +8,7 @@ import {
   buildPoolObject,
   NAMESPACE,
 } from '../../test/framework/builders/model/kube-objects.ts'
-import type { KubeObject } from '../lib/kube-object.ts'
-import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../model/acknowledgement-annotation.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION, type KubeObject } from '../lib/kube-object.ts'
 import { Acknowledgements, type Warning } from './acknowledgements.ts'
 
 const annotate = (object: KubeObject, value = 'other, some', namespace = object.metadata.namespace): KubeObject => ({

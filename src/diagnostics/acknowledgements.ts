@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides which warnings an administrator has acknowledged, and builds the command that acknowledges one. */
 
-import type { KubeObject } from '../lib/kube-object.ts'
-import { ACKNOWLEDGED_WARNINGS_ANNOTATION, listAcknowledgedCodes } from '../model/acknowledgement-annotation.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION, type KubeObject } from '../lib/kube-object.ts'
+import { listAcknowledgedCodes } from '../model/acknowledgement-annotation.ts'
 import { type Finding, getAffectedObjectNames } from './finding.ts'
 import { quoteShellArgument } from './suggested-object-edit.ts'
 

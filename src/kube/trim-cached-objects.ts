@@ -9,9 +9,13 @@
  * Nothing is validated here. A field of the wrong type is kept so that the parser can report it by name.
  */
 
-import { type KubeObject, type ObjectMeta, REPLACED_OBJECTS_ANNOTATION } from '../lib/kube-object.ts'
+import {
+  ACKNOWLEDGED_WARNINGS_ANNOTATION,
+  type KubeObject,
+  type ObjectMeta,
+  REPLACED_OBJECTS_ANNOTATION,
+} from '../lib/kube-object.ts'
 import { asRecord, getNestedList, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
-import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../model/acknowledgement-annotation.ts'
 import type { ApiResource } from './api-resources.ts'
 import { FieldSizeLimiter, measureJsonChars, measureMapEntryChars } from './field-size-limiter.ts'
 import { StringInterner } from './string-interner.ts'

@@ -166,6 +166,9 @@ export interface StatusAndEventSink {
 /** Annotation with which an IPAddressPool or BGPPeer names the objects that it replaces. */
 export const REPLACED_OBJECTS_ANNOTATION = 'metallb.io/replaces'
 
+/** Annotation of a Node or a configuration object that lists acknowledged warning codes, separated by commas. */
+export const ACKNOWLEDGED_WARNINGS_ANNOTATION = 'metallb.io/acknowledged-warnings'
+
 /** Kind of the custom resource that reserves addresses and records their previous owners. */
 export const RESERVATION_KIND = 'AddressReservation'
 

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines the annotation with which an administrator acknowledges warnings about an object. */
+/** Reads the annotation with which an administrator acknowledges warnings about an object. */
 
-import type { KubeObject } from '../lib/kube-object.ts'
-
-/** Annotation of a Node or a configuration object. The value is a comma-separated list of codes. */
-export const ACKNOWLEDGED_WARNINGS_ANNOTATION = 'metallb.io/acknowledged-warnings'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION, type KubeObject } from '../lib/kube-object.ts'
 
 /** A kubelet can annotate its Node, so the value is bounded. */
 const MAX_VALUE_LENGTH = 1000

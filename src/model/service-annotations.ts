@@ -4,7 +4,7 @@
  */
 
 import { findClosestMatch } from '../lib/did-you-mean.ts'
-import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from './acknowledgement-annotation.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../lib/kube-object.ts'
 import { formatDidYouMeanHint, quoteUserString } from './message-format.ts'
 import { RESERVATION_ANNOTATION } from './reservation.ts'
 import type { Service } from './service-types.ts'

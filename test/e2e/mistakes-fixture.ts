@@ -64,7 +64,7 @@ export class AdminShellFixture {
   readonly #appliedObjects: object[] = []
   readonly #routers: BirdRouter[] = []
 
-  private constructor(clusterFixture: E2eFixture, shared: SharedState, title: string) {
+  constructor(clusterFixture: E2eFixture, shared: SharedState, title: string) {
     this.cluster = clusterFixture
     this.#shared = shared
     this.#transcriptFile = join(TRANSCRIPT_DIRECTORY, `${title.replaceAll(/\W+/g, '-').toLowerCase()}.txt`)

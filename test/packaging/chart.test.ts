@@ -34,11 +34,12 @@ test('the chart turns speaker.layer2 values into flags and rejects an invalid fa
   assert.throws(() => renderWithLayer2('failback: never'), /failback/)
 })
 
+const renderWithDataPathProbes = (value: string) =>
+  renderChart(`{speaker: {dataPathProbes: ${value}}}`, '--show-only', 'templates/speaker.yaml')
+
 test('the Helm value speaker.dataPathProbes becomes a command-line flag only if it is false', () => {
-  const render = (value: string) =>
-    renderChart(`{speaker: {dataPathProbes: ${value}}}`, '--show-only', 'templates/speaker.yaml')
-  assert.match(render('false'), /- --data-path-probes=false\n/)
-  assert.doesNotMatch(render('true'), /data-path-probes/)
+  assert.match(renderWithDataPathProbes('false'), /- --data-path-probes=false\n/)
+  assert.doesNotMatch(renderWithDataPathProbes('true'), /data-path-probes/)
 })
 
 const renderWithPreferReady = (value: string) =>

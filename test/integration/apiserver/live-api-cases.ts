@@ -29,6 +29,7 @@ import { createScratchDirectory } from '../../framework/apiserver/scratch-direct
 import { runIp } from '../../framework/netns/network-namespace.ts'
 import { bind } from './cli-fixture.ts'
 import { NAMESPACE_FLAGS, startController } from './controller-fixture.ts'
+import { createFakeSpeakerPod } from './fake-speaker-pod.ts'
 import { API_SERVER_ADDRESS, MemberlistFixture, NODE_NAMES } from './speaker-memberlist-fixture.ts'
 
 const namespace = 'metallb-system'
@@ -419,27 +420,8 @@ async function startThirdSpeaker(): Promise<void> {
   await speaker.waitForLog('ready')
 }
 
-/** Creates a tenant's Pod that looks like a speaker. Its node sorts first, and must not be chosen as the client. */
-async function addImpostor(): Promise<void> {
-  const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'DaemonSet', name: 'speaker', uid: 'speaker' }]
-  const metadata = {
-    name: 'impostor',
-    namespace: 'default',
-    labels: { app: 'metallb', component: 'speaker' },
-    ownerReferences,
-  }
-  const pod: Manifest = {
-    apiVersion: 'v1',
-    kind: 'Pod',
-    metadata,
-    spec: { nodeName: 'node-0', containers: [{ name: 'speaker', image: 'none' }] },
-  }
-  await fixture.server.client.create(pod)
-  await fixture.server.client.patchStatus(pod, { phase: 'Running' })
-}
-
 test("failover-test, with the permissions of the example's Job, probes from a third node while the address moves away and back", async () => {
-  await Promise.all([...NODE_NAMES.map(startBackend), startThirdSpeaker(), addImpostor()])
+  await Promise.all([...NODE_NAMES.map(startBackend), startThirdSpeaker(), createFakeSpeakerPod(fixture.server)])
   const user = ['--kubeconfig', fixture.server.kubeconfig, '--as', `system:serviceaccount:${namespace}:failover-test`]
   const { status, out, err } = await runCli(
     'failover-test',

@@ -30,6 +30,9 @@ function buildSharingService(name: string, key: string) {
 }
 
 let fixture: CliFixture
+const isConflictRecorded = async () =>
+  (await writeBundle('admin')).get('objects/events.json')?.includes('make the keys equal') ? true : undefined
+
 before(async () => {
   fixture = await CliFixture.start()
   await fixture.install()
@@ -56,9 +59,7 @@ before(async () => {
   await client.create({ apiVersion: 'v1', kind: 'Pod', metadata, spec: { containers: [container] } })
   await waitForAddress(fixture.server, 'first')
   await client.apply(buildSharingService('second', 'CANARY-second'))
-  const isRecorded = async () =>
-    (await writeBundle('admin')).get('objects/events.json')?.includes('make the keys equal') ? true : undefined
-  await pollUntil(isRecorded, () => 'the controller should record the conflict of the sharing keys', 30_000)
+  await pollUntil(isConflictRecorded, () => 'the controller should record the conflict of the sharing keys', 30_000)
 })
 after(() => fixture.stop())
 
