@@ -10,6 +10,7 @@ import { IP_ADDRESS_POOLS } from '../kube/api-resources.ts'
 import { createInformerSet } from '../kube/informer-set.ts'
 import { ResourceVersionTracker } from '../kube/resource-versions.ts'
 import { createLog } from '../lib/log.ts'
+import { getNestedString } from '../lib/unstructured.ts'
 import { AccessMonitor } from './access-monitor.ts'
 
 const LIST_POOLS = { namespace: 'own', group: 'metallb.io', resource: 'ipaddresspools', verb: 'list', name: '' }
@@ -22,12 +23,18 @@ type Failure = Readonly<{ code: KubeErrorCode; status: number }>
 class StubApi implements KubeApi {
   verbs = ['list', 'patch']
   listFailure: Failure | null = null
+  reviewFailure: Failure | null = null
+  /** Whether the authorizer is a webhook, which cannot list its rules. */
+  isWebhook = false
   reviewCount = 0
 
-  request({ method }: KubeRequest): Promise<unknown> {
+  request({ method, body }: KubeRequest): Promise<unknown> {
     if (method === 'PATCH') return Promise.reject(createError({ code: 'forbidden', status: 403 }))
     if (method === 'GET') return Promise.resolve({ metadata: { resourceVersion: '1' } })
     this.reviewCount++
+    if (this.reviewFailure) return Promise.reject(createError(this.reviewFailure))
+    const allowed = this.verbs.includes(getNestedString(body, 'spec', 'resourceAttributes', 'verb'))
+    if (this.isWebhook) return Promise.resolve({ status: { incomplete: true, allowed } })
     return Promise.resolve({ status: { resourceRules: [{ apiGroups: ['*'], resources: ['*'], verbs: this.verbs }] } })
   }
 
@@ -87,6 +94,11 @@ const INFORMER_CASES: readonly Readonly<{ name: string; server: Partial<StubApi>
     server: { listFailure: { code: 'unavailable', status: 500 } },
     expected: [{ code: 'informerNotSynced', subject: POOLS, detail: 'status 500', blocksStartup: true }],
   },
+  {
+    name: 'a list that keeps failing while the reviews fail too',
+    server: { listFailure: { code: 'unavailable', status: 500 }, reviewFailure: { code: 'unavailable', status: 500 } },
+    expected: [{ code: 'informerNotSynced', subject: POOLS, detail: 'status 500', blocksStartup: true }],
+  },
   { name: 'nothing for a lost connection', server: { listFailure: { code: 'unavailable', status: 0 } }, expected: [] },
 ]
 
@@ -137,3 +149,43 @@ test('AccessMonitor confirms a problem promptly, and keeps the reviews of 1,000 
   await clock.advance(990_000)
   assert.ok(server.reviewCount > 1 && server.reviewCount <= 10, `${server.reviewCount} reviews in 1,000 s`)
 })
+
+test('AccessMonitor keeps a confirmed problem while the reviews fail, and confirms no other', async (t) => {
+  const { server, clock, reports } = startMonitor(t, { verbs: ['list'] })
+  await clock.advance(10_001)
+  server.verbs = []
+  await clock.advance(20_000)
+  server.reviewFailure = { code: 'unavailable', status: 503 }
+  await clock.advance(60_000)
+  assert.deepEqual(reports.at(-1), NO_PATCH)
+})
+
+const LOAD_CASES: readonly Readonly<{
+  name: string
+  server: Parameters<typeof startMonitor>[1]
+  maxReviews: number
+  expected: readonly object[]
+}>[] = [
+  {
+    name: 'an authorizer that cannot list its rules',
+    server: { daemons: 1000, isWebhook: true, verbs: ['list'] },
+    maxReviews: 36,
+    expected: NO_PATCH,
+  },
+  {
+    name: 'an unreachable API server',
+    server: { daemons: 1000, reviewFailure: { code: 'unavailable', status: 0 } },
+    maxReviews: 36,
+    expected: [],
+  },
+  { name: 'a cluster of unknown size', server: { daemons: 0, verbs: ['list'] }, maxReviews: 40, expected: NO_PATCH },
+]
+
+for (const { name, server: changes, maxReviews, expected } of LOAD_CASES) {
+  test(`AccessMonitor sends at most ${maxReviews} reviews in an hour with ${name}`, async (t) => {
+    const { server, clock, reports } = startMonitor(t, changes)
+    await clock.advance(3_600_000)
+    assert.deepEqual(reports.at(-1), expected)
+    assert.ok(server.reviewCount > 1 && server.reviewCount <= maxReviews, `${server.reviewCount} reviews`)
+  })
+}

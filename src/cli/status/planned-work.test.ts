@@ -10,6 +10,7 @@ import {
   publishReport,
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { buildCordonedDuringDrainCondition, UNDRAINED_CONDITION } from '../../diagnostics/drain-report.ts'
+import { ADDRESS_ASSIGNED_CONDITION } from '../../ipam/service-status.ts'
 import {
   BGP_SESSION_STATES,
   CONFIGURATION_STATES,
@@ -22,6 +23,7 @@ import {
   SERVICES,
 } from '../../kube/api-resources.ts'
 import { runDoctor } from '../doctor.ts'
+import { runExplain } from '../explain/main.ts'
 import { runStatus } from './main.ts'
 import { readClusterStatus } from './read-cluster.ts'
 
@@ -110,6 +112,11 @@ class Fixture {
     const [code, message] = ['speakerUnreachable', 'open port 7946']
     const conditions = [{ type: `metallb.io/${code}`, status: 'True', message }]
     this.report(node, { conditions, findings: [{ code, message, cause: 'NoResponse', peerNodes: [peer] }] })
+  }
+
+  reportInvalid(age: number): void {
+    const conditions = [{ type: 'configReconcilerValid', status: 'False', lastTransitionTime: this.ago(age) }]
+    this.report('node-2', { result: 'Invalid', errorSummary: 'the memberlist key is empty', conditions })
   }
 
   drain(): void {
@@ -372,6 +379,49 @@ const CASES: readonly Readonly<{
     },
     expected: ['note scaledToZero'],
   },
+  {
+    name: 'a Service that is scaled to 0 and whose request was rejected',
+    arrange({ api }) {
+      const conditions = [
+        { type: 'metallb.io/Announced', status: 'False', reason: 'ScaledToZero', message: 'idle' },
+        { type: ADDRESS_ASSIGNED_CONDITION, status: 'True', reason: 'UnknownPool', message: 'no such pool' },
+      ]
+      api.patch(SERVICES, WEB, { status: { conditions } })
+    },
+    expected: ['error unknownPool'],
+  },
+  {
+    name: 'a speaker that stays unready with an error that only it sees',
+    arrange(fixture) {
+      fixture.putPod('speaker-2', { isReady: false })
+      fixture.reportInvalid(30)
+    },
+    expected: ['error speakerConfigInvalid'],
+    message: /the memberlist key is empty/,
+  },
+  {
+    name: 'a ready speaker that rejects a configuration which is valid for the CLI',
+    arrange: (fixture) => fixture.reportInvalid(30),
+    expected: ['error speakerConfigInvalid'],
+  },
+  {
+    name: 'a speaker that has just begun to wait for a Secret',
+    arrange: (fixture) => fixture.reportInvalid(2),
+    expected: [TRANSITION],
+  },
+  {
+    name: 'a Service whose announcement no speaker ever confirms',
+    arrange({ api, context }) {
+      api.delete(SERVICE_L2_STATUSES, { namespace: NAMESPACE, name: 'l2-web' })
+      publishReport(context, { unconfirmedServices: ['default/web'] })
+    },
+    expected: ['warning announcementUnconfirmed'],
+  },
+  {
+    name: "a Service whose announcement was confirmed after the controller's report",
+    arrange: ({ context }) => publishReport(context, { unconfirmedServices: ['default/web'] }),
+    expected: [],
+  },
   ...[
     { age: 1, expected: [TRANSITION] },
     { age: 15, expected: ['error noIPAllocated'] },
@@ -396,5 +446,19 @@ for (const { name, arrange, expected, message } of CASES) {
     if (message) assert.match(findings[0]?.message ?? '', message)
     for (const run of [runStatus, runDoctor])
       assert.equal(await context.run(() => run(context, { output: 'table' })), exitStatus, context.stdout)
+  })
+}
+
+for (const { name, pod, exitStatus, summary } of [
+  { name: 'is in a crash loop', pod: { main: waitFor('CrashLoopBackOff') }, exitStatus: 1, summary: /no node announces/ },
+  { name: 'is being replaced', pod: { age: 2, main: CREATING }, exitStatus: 0, summary: /announced by node-1/ },
+]) {
+  test(`explain exits with ${exitStatus} for a Service whose only status object is from a speaker that ${name}`, async () => {
+    const fixture = new Fixture()
+    const { context } = fixture
+    fixture.putPod('speaker-1', pod)
+    const status = await context.run(() => runExplain(context, ['service', 'default/web'], { output: 'table' }))
+    assert.equal(status, exitStatus, context.stdout)
+    assert.match(context.stdout.replaceAll(/\s+/g, ' '), summary)
   })
 }

@@ -381,8 +381,46 @@ test('AnnouncedConditionReconciler gives a workload that leaves 0 replicas one g
   await clock.advance(NOT_ANNOUNCED_GRACE_MS)
   assert.deepEqual(takeWrites(), ['default/web False scaledToZero'])
   setReason('noEndpoints')
-  await clock.advance(NOT_ANNOUNCED_REASON_REFRESH_MS)
+  await clock.advance(15_000)
   assert.deepEqual(takeWrites(), [])
   await clock.advance(NOT_ANNOUNCED_GRACE_MS)
   assert.deepEqual(takeWrites(), ['default/web False noEndpoints'])
+})
+
+for (const idleSeconds of [11, 26, 41, 100]) {
+  test(`AnnouncedConditionReconciler reports within 30 s a scale-up that fails after ${idleSeconds} s at 0 replicas`, async () => {
+    const { clock, conditions, lead, takeWrites, setReason } = createFixture()
+    await lead()
+    setReason('scaledToZero')
+    conditions.setService('default/web', WITH_ADDRESS)
+    for (let second = 0; second < idleSeconds; second++) await clock.advance(1000)
+    setReason('noEndpoints')
+    for (let second = 0; second < 27; second++) await clock.advance(1000)
+    assert.deepEqual(takeWrites(), ['default/web False scaledToZero', 'default/web False noEndpoints'])
+  })
+}
+
+test('AnnouncedConditionReconciler lists a Service as unconfirmed after 20 s without a status object or a reason', async () => {
+  const { clock, conditions, lead, setReason } = createFixture()
+  await lead()
+  setReason(null)
+  conditions.setService('default/web', WITH_ADDRESS)
+  await clock.advance(19_000)
+  assert.deepEqual(conditions.listUnconfirmed(), [])
+  await clock.advance(2000)
+  assert.deepEqual(conditions.listUnconfirmed(), ['default/web'])
+  setReason('noEndpoints')
+  await clock.advance(NOT_ANNOUNCED_REASON_REFRESH_MS)
+  assert.deepEqual(conditions.listUnconfirmed(), [])
+})
+
+test('AnnouncedConditionReconciler allows for the write rate limit before it lists Services as unconfirmed', async () => {
+  const { clock, conditions, lead, setReason } = createFixture()
+  await lead()
+  setReason(null)
+  for (let at = 0; at < 800; at++) conditions.setService(`tenant/web-${at}`, WITH_ADDRESS)
+  await clock.advance(45_000)
+  assert.equal(conditions.listUnconfirmed().length, 0)
+  await clock.advance(6000)
+  assert.equal(conditions.listUnconfirmed().length, 800)
 })
