@@ -22,6 +22,8 @@ export type ClusterView = Readonly<{
    * follower.
    */
   listAnnouncers(): ReadonlyMap<string, readonly ServiceAnnouncer[]> | null
+  /** Returns the Services for which the leader has long seen neither an announcement nor a reason for its absence. */
+  listUnconfirmedServices?(): readonly string[]
   configuration: Pick<
     ConfigStore,
     'model' | 'problems' | 'listReportedProblems' | 'updates' | 'staleParts' | 'objects' | 'previewMerge' | 'namespace'

@@ -43,12 +43,14 @@ export type ControllerReport = Readonly<{
   /** The missing permission that keeps the speakers from writing their ConfigurationStates, if any. */
   speakerAccess: ReportedLookup<readonly AccessProblem[]>
   certificate: ClusterSnapshot['certificate']
+  /** Up to MAX_LIST_ITEMS Services for which speakers have long reported nothing. It is absent if there are none. */
+  unconfirmedServices?: readonly string[]
   /** The Pods of some Services. An entry applies only while the Service has the same `hashBackendSpec`. */
   backends: readonly Readonly<{ service: string; specHash: string; backends: ServiceBackends }>[]
 }>
 
 const MAX_TEXT_CHARS = 1000
-const MAX_LIST_ITEMS = 100
+export const MAX_LIST_ITEMS = 100
 const PROBE_RESULTS = ['open', 'refused', 'undeclared', 'timeout'] as const
 const SECRET_NAME = /^[a-z0-9][-a-z0-9.]{0,252}$/
 
@@ -63,6 +65,7 @@ export function parseControllerReport(report: unknown): ControllerReport | null 
   const [version, atMs] = [readText(report, 'version'), Date.parse(readText(report, 'at'))]
   if (version === '' || Number.isNaN(atMs)) return null
   const objects = getNestedField(report, 'redactedObjects')
+  const unconfirmedServices = readList(report, 'unconfirmedServices').map((key) => readText(key))
   return {
     version,
     at: new Date(atMs).toISOString(),
@@ -76,6 +79,7 @@ export function parseControllerReport(report: unknown): ControllerReport | null 
     webhookError: parseLookup(report, 'webhookError', (value) => (value === null ? null : readText(value))),
     speakerAccess: parseLookup(report, 'speakerAccess', (value) => parseAccessProblems(readList(value))),
     certificate: parseCertificate(getNestedField(report, 'certificate')),
+    ...(unconfirmedServices.length > 0 && { unconfirmedServices }),
     backends: readList(report, 'backends').map((entry) => ({
       service: readText(entry, 'service'),
       specHash: readText(entry, 'specHash'),

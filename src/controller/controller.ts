@@ -208,6 +208,7 @@ export class Controller {
       listFreeAddresses: (pool, family) => this.#reconciler?.listFreeAddresses(pool, family) ?? [],
       getErrorCount: () => this.#problemLog.errors,
       listAnnouncers: () => this.#announcedReconciler?.listAnnouncers() ?? null,
+      listUnconfirmedServices: () => this.#announcedReconciler?.listUnconfirmed() ?? [],
       statuses: this.#statuses,
       configuration: this.#configuration,
       services: this.#services,

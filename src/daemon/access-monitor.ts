@@ -7,7 +7,11 @@ import { isDeepStrictEqual } from 'node:util'
 import { type AccessProblem, buildAccessFindings } from '../diagnostics/access-problems.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError, type KubeRequest } from '../kube/api.ts'
 import type { ObservedInformer } from '../kube/informer-health.ts'
-import { findMissingPermissions, type RequiredPermission } from '../kube/self-access-review.ts'
+import {
+  findMissingPermissions,
+  formatRequiredPermission,
+  type RequiredPermission,
+} from '../kube/self-access-review.ts'
 import { applyJitter } from '../lib/backoff.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
@@ -27,7 +31,7 @@ export type AccessMonitorOptions = Readonly<{
 export type AccessMonitorHooks = Readonly<{
   /** Receives the complete list of problems after each check. It is the same array as long as nothing has changed. */
   report(problems: readonly AccessProblem[]): Promise<void>
-  /** Returns the number of daemons that share the request budget. */
+  /** Returns the number of daemons that share the request budget, or 0 if it is not known yet. */
   countDaemons(): number
   listDeletedKinds(): readonly string[]
 }>
@@ -39,6 +43,11 @@ export type AccessMonitorHooks = Readonly<{
 const MIN_CHECK_GAP_MS = 5000
 /** Limit for the checks of all speakers together. They have the same permissions, so one of them soon notices a change. */
 const MAX_CLUSTER_REQUESTS_PER_SECOND = 10
+/**
+ * A daemon that cannot start does not know how many others there are. Its interval is multiplied by the minutes that it
+ * has waited, up to this limit, at which it still renews its Event in time.
+ */
+const MAX_STARTUP_SLOWDOWN = 6
 
 /** Detects the access problems of one daemon. */
 export class AccessMonitor {
@@ -49,6 +58,8 @@ export class AccessMonitor {
   #problems: readonly AccessProblem[] = []
   /** The keys of the problems that the last check found, confirmed or not. */
   #suspected: ReadonlySet<string> = new Set()
+  /** The result of the last successful review. */
+  #missingPermissions: readonly RequiredPermission[] = []
   /** Aborted to request a check before the interval ends. */
   #wake = new AbortController()
   #requestCount = 0
@@ -87,6 +98,7 @@ export class AccessMonitor {
     signal.addEventListener('abort', () => this.#wake.abort())
     const gapMs = Math.min(MIN_CHECK_GAP_MS, intervalMs)
     await sleep(clock, applyJitter(gapMs, random()), this.#wake.signal)
+    const startMs = clock.monotonicMs()
     let isConfirming = false
     while (!signal.aborted) {
       this.#wake = new AbortController()
@@ -102,8 +114,10 @@ export class AccessMonitor {
       if (!isConfirming) this.#requestCount = 0
       const pauseMs = Math.max(applyJitter(gapMs, random()), budgetMs)
       await sleep(clock, pauseMs, signal)
+      const waitedMinutes = hooks.countDaemons() === 0 ? (clock.monotonicMs() - startMs) / 60_000 : 0
+      const slowdown = Math.min(Math.max(1, waitedMinutes), MAX_STARTUP_SLOWDOWN)
       // The jitter also spreads the checks of speakers that started together and are limited by the budget.
-      const remainingMs = Math.max(applyJitter(intervalMs, random()) - pauseMs, (random() * budgetMs) / 2)
+      const remainingMs = Math.max(applyJitter(slowdown * intervalMs, random()) - pauseMs, (random() * budgetMs) / 2)
       if (isSettled) await sleep(clock, remainingMs, this.#wake.signal)
     }
   }
@@ -130,7 +144,10 @@ export class AccessMonitor {
     if (confirmed.length === 0) log.info('no CRD, permission or informer problem remains')
   }
 
-  /** Returns null if the API server does not respond. The last result then stands, and nothing could be reported anyway. */
+  /**
+   * Returns null if the API server does not respond. The last result then stands, and nothing could be reported anyway.
+   * If it responds with an error, the permissions that are already reported are returned, so that informers are still checked.
+   */
   async #reviewPermissions(): Promise<readonly RequiredPermission[] | null> {
     const { api, permissions, log } = this.#options
     const request = (review: KubeRequest) => {
@@ -138,10 +155,14 @@ export class AccessMonitor {
       return api.request(review)
     }
     try {
-      return await findMissingPermissions({ request }, permissions)
+      this.#missingPermissions = await findMissingPermissions({ request }, permissions)
+      return this.#missingPermissions
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown
       log.debug?.('cannot review the RBAC permissions', { error: thrown.message })
+      const reported = new Set(this.#problems.map(({ subject }) => subject))
+      if (thrown.kind.status !== 0)
+        return this.#missingPermissions.filter((one) => reported.has(formatRequiredPermission(one)))
       this.#suspected = new Set(this.#problems.map(getProblemKey))
       return null
     }

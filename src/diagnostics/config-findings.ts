@@ -5,7 +5,7 @@ import { formatProblem, type Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { asRecord } from '../lib/unstructured.ts'
 import { getNames } from '../model/message-format.ts'
-import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
+import { CONTROL_PLANE_LABELS, EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
 import { selectPools } from '../model/resolve-selectors.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
 import type { CauseReference, Finding } from './finding.ts'
@@ -73,7 +73,8 @@ function indexAdvertisementCauses(context: LintContext): ReadonlyMap<string, rea
 function buildFixCommand(problem: Problem, context: LintContext): string {
   switch (problem.code) {
     case 'allNodesExcluded':
-      return `kubectl label nodes --all ${EXCLUDE_FROM_LB_LABEL}-`
+      // kubeadm excludes the control plane on purpose, so those nodes keep the label.
+      return `kubectl label nodes -l '!${CONTROL_PLANE_LABELS.join(',!')}' ${EXCLUDE_FROM_LB_LABEL}-`
     case 'poolOverlapsNode': {
       const pool = context.draft.model.pools.find(({ name }) => name === problem.object.name)
       const addresses = pool

@@ -123,7 +123,9 @@ const CASES: readonly Case[] = [
     name: 'reports that all Nodes are excluded from load balancers',
     objects: [buildNode('n1', '192.168.1.11', excluded), ...HEALTHY.slice(2)],
     fields: {},
-    expected: [['allNodesExcluded', 'Node n1', /^kubectl label nodes -l '!\S+\/control-plane,!\S+\/master' \S+balancers-$/]],
+    expected: [
+      ['allNodesExcluded', 'Node n1', /^kubectl label nodes -l '!\S+\/control-plane,!\S+\/master' \S+balancers-$/],
+    ],
   },
   {
     name: 'ignores the exclude label if all Nodes are control plane nodes',

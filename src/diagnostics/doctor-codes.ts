@@ -13,6 +13,8 @@ export const DOCTOR_FINDING_CODES = [
   'nodeLost',
   'speakerMissing',
   'speakerNotReady',
+  'speakerConfigInvalid',
+  'announcementUnconfirmed',
   'controllerNotReady',
   'containerFailing',
   'transitionInProgress',

@@ -4,8 +4,14 @@
  * reported.
  */
 import { getNestedString } from '../lib/unstructured.ts'
+import { formatList } from '../model/message-format.ts'
 import { parseSpeakerFinding } from './speaker-findings.ts'
-import { type BgpSessionStatusRow, type NodeStatusRow, UNKNOWN_SESSION_STATE } from './status-response.ts'
+import {
+  type BgpSessionStatusRow,
+  type NodeStatusRow,
+  type ServiceStatusRow,
+  UNKNOWN_SESSION_STATE,
+} from './status-response.ts'
 
 /** Returns the names of the nodes that are not ready, are down for maintenance, or whose speaker is not running. */
 export function findNodesWithDeadSpeaker(nodes: readonly NodeStatusRow[]): ReadonlySet<string> {
@@ -49,4 +55,21 @@ export function markDeadSpeakerBgpSessionsUnknown(
   const unknown = { state: UNKNOWN_SESSION_STATE, bfd: 'N/A', message: 'its speaker does not answer' }
   const rows = reported.map((row) => (unresponsive.has(row.node) ? { ...row, ...unknown } : row))
   return rows.toSorted((a, b) => Number(a.state === 'Established') - Number(b.state === 'Established'))
+}
+
+/**
+ * Marks the Services as not announced whose only status objects were left behind by speakers that no longer run. Such
+ * objects last as long as the speaker's Pod. A speaker that is stopped for planned work does not count.
+ */
+export function markDeadSpeakerServicesNotAnnounced(
+  rows: readonly ServiceStatusRow[],
+  nodes: readonly NodeStatusRow[],
+): readonly ServiceStatusRow[] {
+  const stopped = new Set(nodes.flatMap(({ name, pod, maintenance }) => (pod === undefined || maintenance ? [] : name)))
+  return rows.map((row) => {
+    if (row.state !== 'Announced' || !row.announcers?.every(({ node }) => stopped.has(node))) return row
+    const names = formatList([...new Set(row.announcers.map(({ node }) => node))].toSorted())
+    const message = `no speaker runs on ${names}, where it was last announced, and no other node has reported announcing it`
+    return { ...row, state: 'NotAnnounced', code: 'noSpeakerOnEligibleNodes', message, announcers: [], since: null }
+  })
 }

@@ -136,7 +136,7 @@ function getLeavingReason(
   return kubeletReportsShutdown || taints.includes(SHUTDOWN_TAINT) ? 'shuttingDown' : null
 }
 
-const CONTROL_PLANE_LABELS = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master']
+export const CONTROL_PLANE_LABELS = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master']
 
 /**
  * Returns whether all Nodes are control-plane nodes with the exclude-from-external-load-balancers label. kubeadm, Talos

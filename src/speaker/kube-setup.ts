@@ -141,7 +141,8 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
     // This cannot wait for `start`, which is not called until the informers have synced.
     const hooks = {
       report: createAccessReporter(reporter, getOwner, { ...kubeOptions, node, podName }),
-      countDaemons: () => speaker.view.members().size,
+      // The Nodes count too, because the memberlist shrinks during a partition.
+      countDaemons: () => Math.max(speaker.view.members().size, speaker.view.configuration.model?.nodes.size ?? 0),
       listDeletedKinds: () => source.listDeletedKinds(),
     }
     runInBackground('checking the access to the API server', access.run(hooks, signal))

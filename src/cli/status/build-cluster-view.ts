@@ -66,6 +66,7 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
     getPoolCounters: () => counters,
     listFreeAddresses: (pool, family) => (table?.pool(pool) ? table.listFree(pool, family) : []),
     listAnnouncers: () => announcers,
+    listUnconfirmedServices: () => report?.unconfirmedServices ?? [],
   }
 }
 

@@ -450,7 +450,12 @@ for (const { name, arrange, expected, message } of CASES) {
 }
 
 for (const { name, pod, exitStatus, summary } of [
-  { name: 'is in a crash loop', pod: { main: waitFor('CrashLoopBackOff') }, exitStatus: 1, summary: /no node announces/ },
+  {
+    name: 'is in a crash loop',
+    pod: { main: waitFor('CrashLoopBackOff') },
+    exitStatus: 1,
+    summary: /no node announces/,
+  },
   { name: 'is being replaced', pod: { age: 2, main: CREATING }, exitStatus: 0, summary: /announced by node-1/ },
 ]) {
   test(`explain exits with ${exitStatus} for a Service whose only status object is from a speaker that ${name}`, async () => {

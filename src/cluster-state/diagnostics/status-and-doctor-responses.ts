@@ -23,7 +23,10 @@ import {
   listUnknownReasons,
   runDoctorChecks,
 } from '../../diagnostics/run-doctor-checks.ts'
-import { markDeadSpeakerBgpSessionsUnknown } from '../../diagnostics/speaker-liveness.ts'
+import {
+  markDeadSpeakerBgpSessionsUnknown,
+  markDeadSpeakerServicesNotAnnounced,
+} from '../../diagnostics/speaker-liveness.ts'
 import { canNodeAnnounce } from '../../diagnostics/status-findings.ts'
 import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
 import {
@@ -157,6 +160,7 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     addressConflicts,
     backends,
     dataPath,
+    unconfirmedServices: view.listUnconfirmedServices?.() ?? [],
     unknownAnnotations: findAnnotationMistakes(view),
     certificate: sources.certificate?.() ?? null,
     accessReports: [
@@ -190,14 +194,14 @@ async function buildOverview(
   })
   // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left behind.
   const hasReports = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
-  const rows = buildServiceRows(view, announcers)
+  const nodeRows = buildNodeRows(view, { speakers, stalled, announcers })
+  const nodes = addNodeMaintenance(nodeRows, { rollout, states: states ?? [], nowMs })
+  const rows = markDeadSpeakerServicesNotAnnounced(buildServiceRows(view, announcers), nodes)
   const services = (hasReports ? rows.map(createProbeResultMerger(reports)) : rows).toSorted(compareServiceRows)
   const l2Probe = hasReports && summarizeL2Probes(reports, services)
   const staleParts = listStaleConfigParts(configuration)
   const reservationRows = buildReservationRows(view.reservationStore)
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
-  const nodeRows = buildNodeRows(view, { speakers, stalled, announcers })
-  const nodes = addNodeMaintenance(nodeRows, { rollout, states: states ?? [], nowMs })
   const connectionForwarding = hasReports && states && summarizeConnectionForwarding(states, nodes)
   return {
     at: new Date(nowMs).toISOString(),
@@ -378,7 +382,10 @@ export function buildServiceRow(
     const since = getTransitionTime(ADDRESS_ASSIGNED_CONDITION) ?? object.metadata.creationTimestamp ?? null
     return { ...common, state: 'Pending', code, message, since }
   }
-  if (announced?.status === 'False' && failure?.reason !== OTHER_LOAD_BALANCER_REASON) {
+  // Being scaled to 0 is only a note, which must not hide a rejected request.
+  const isFailureFirst =
+    failure && (failure.reason === OTHER_LOAD_BALANCER_REASON || announced?.reason === 'scaledToZero')
+  if (announced?.status === 'False' && !isFailureFirst) {
     const intendedState = announced.reason === 'scaledToZero' ? 'ScaledToZero' : 'Standby'
     const state = isIntentionallyNotAnnounced(announced.reason) ? intendedState : 'NotAnnounced'
     return {

@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the controller's report for the CLI (cluster-state/controller-report.ts). */
-import { type ControllerReport, hashBackendSpec, type ReportedLookup } from '../../cluster-state/controller-report.ts'
+import {
+  type ControllerReport,
+  hashBackendSpec,
+  MAX_LIST_ITEMS,
+  type ReportedLookup,
+} from '../../cluster-state/controller-report.ts'
 import { prioritizeForPodCheck } from '../../cluster-state/diagnostics/service-backend-checks.ts'
 import type { StatusSources } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { findPodToDiagnose, type PodSummary, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
@@ -23,7 +28,7 @@ export type ReportSources = Pick<StatusSources, 'view' | 'cluster' | 'leader' | 
 /** The part of the report that costs API requests and probes. */
 export type ReportLookups = Pick<
   ControllerReport,
-  'at' | 'kubeProxy' | 'obsoleteKinds' | 'webhookError' | 'speakerAccess' | 'backends'
+  'at' | 'kubeProxy' | 'obsoleteKinds' | 'webhookError' | 'speakerAccess' | 'unconfirmedServices' | 'backends'
 >
 
 /** Together these limits keep the report below the 1 MiB that a ConfigMap may hold. */
@@ -48,12 +53,14 @@ export async function runReportLookups(
     const entry = found && { service, specHash: hashBackendSpec(object), backends: reduceBackends(found) }
     return entry && measureJsonBytes(entry) <= MAX_BACKEND_ENTRY_BYTES ? entry : []
   })
+  const unconfirmedServices = view.listUnconfirmedServices?.().slice(0, MAX_LIST_ITEMS) ?? []
   return {
     at: new Date(clock.wallMs()).toISOString(),
     kubeProxy: toLookup(() => extractStrictArpSettings(installation?.kubeProxy() ?? '')),
     obsoleteKinds: toLookup(() => installation?.obsoleteKinds() ?? []),
     webhookError: toLookup(() => installation?.webhookError() ?? null),
     speakerAccess: toLookup(() => installation?.speakerAccess?.() ?? []),
+    ...(unconfirmedServices.length > 0 && { unconfirmedServices }),
     backends,
   }
 }

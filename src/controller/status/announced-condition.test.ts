@@ -414,6 +414,18 @@ test('AnnouncedConditionReconciler lists a Service as unconfirmed after 20 s wit
   assert.deepEqual(conditions.listUnconfirmed(), [])
 })
 
+test('AnnouncedConditionReconciler lists a Service as unconfirmed that was scaled up but is never announced', async () => {
+  const { clock, conditions, lead, setReason } = createFixture()
+  await lead()
+  setReason('scaledToZero')
+  conditions.setService('default/web', WITH_ADDRESS)
+  for (let second = 0; second < 60; second++) await clock.advance(1000)
+  assert.deepEqual(conditions.listUnconfirmed(), [])
+  setReason(null)
+  for (let second = 0; second < 27; second++) await clock.advance(1000)
+  assert.deepEqual(conditions.listUnconfirmed(), ['default/web'])
+})
+
 test('AnnouncedConditionReconciler allows for the write rate limit before it lists Services as unconfirmed', async () => {
   const { clock, conditions, lead, setReason } = createFixture()
   await lead()

@@ -12,7 +12,7 @@ import type {
   SpeakerStatusWatch,
 } from '../../cluster-state/announcement-index.ts'
 import type { BgpSessionCount } from '../../cluster-state/bgp-session-index.ts'
-import { MAX_CONDITION_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
+import { MAX_CONDITION_WRITES_PER_SECOND, MAX_SPEAKER_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
 import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
 import type { ServiceCondition } from '../../ipam/service-status.ts'
 import { runInBackground } from '../../lib/background-task.ts'
@@ -32,6 +32,12 @@ export const NOT_ANNOUNCED_GRACE_MS = 10_000
  * reports changes of speakers or endpoints.
  */
 export const NOT_ANNOUNCED_REASON_REFRESH_MS = 30_000
+/** The same interval for a workload that is scaled to 0. With one grace period, a failed scale-up is reported in 30 s. */
+const SCALED_TO_ZERO_REFRESH_MS = 15_000
+/** Time after the grace period in which a status object or a reason is expected, if the speakers have no backlog. */
+const CONFIRMATION_TIMEOUT_MS = 10_000
+/** The speakers may each have to write a few objects for a Service, and do not share the Services evenly. */
+const CONFIRMATION_MS_PER_SERVICE = (3 * 1000) / MAX_SPEAKER_WRITES_PER_SECOND
 /**
  * Time that each unannounced Service adds to the interval for refreshing the reasons in Announced conditions. It limits
  * the lookup rate when many Services are affected.
@@ -64,8 +70,14 @@ type TrackedService = {
   isStrict: boolean
 }
 
-/** `isScalingUp` is set once the grace period has been restarted because the workload has left 0 replicas. */
-type UnannouncedService = { graceEndMs: number; nextLookupMs: number; isScalingUp?: boolean }
+type UnannouncedService = {
+  graceEndMs: number
+  nextLookupMs: number
+  /** Set once the grace period has been restarted because the workload has left 0 replicas. */
+  isScalingUp?: boolean
+  /** The time since which the lookups have found no reason, so that a condition with an earlier one is outdated. */
+  unexplainedSinceMs?: number | undefined
+}
 
 /**
  * The state of a Service that affects its Announced condition. `isStrict` marks a Service that at most one cluster
@@ -182,6 +194,16 @@ export class AnnouncedConditionReconciler {
     return this.#hasSynced ? (this.#watch?.all() ?? null) : null
   }
 
+  /** Returns the Services for which neither a status object nor a reason has appeared in time. */
+  listUnconfirmed(): readonly string[] {
+    const timeoutMs = CONFIRMATION_TIMEOUT_MS + this.#services.size * CONFIRMATION_MS_PER_SERVICE
+    const cutoffMs = this.#options.clock.monotonicMs() - timeoutMs
+    return [...this.#unannounced].flatMap(([key, { graceEndMs, unexplainedSinceMs = Number.POSITIVE_INFINITY }]) => {
+      const hasReason = this.#services.get(key)?.lastWritten?.status === 'False'
+      return (hasReason ? unexplainedSinceMs : graceEndMs) < cutoffMs ? key : []
+    })
+  }
+
   /** Returns the BGP session counts by BGPPeer name, or null until the status objects have been listed. */
   getSessionCounts(): ReadonlyMap<string, BgpSessionCount> | null {
     return this.#hasSynced ? (this.#watch?.getSessionCounts() ?? null) : null
@@ -243,6 +265,11 @@ export class AnnouncedConditionReconciler {
     if (!tracked || !this.#hasSynced || wasUnannounced !== this.#unannounced.has(key)) return
     tracked.lastWritten = condition
     write(key, condition)
+    const unannounced = this.#unannounced.get(key)
+    if (!unannounced || condition.reason !== 'scaledToZero') return
+    // The next lookup was scheduled before this reason was known.
+    unannounced.nextLookupMs = Math.min(unannounced.nextLookupMs, nowMs + SCALED_TO_ZERO_REFRESH_MS)
+    this.#scheduleCheck(unannounced.nextLookupMs)
   }
 
   /**
@@ -254,8 +281,9 @@ export class AnnouncedConditionReconciler {
     const [unannounced, lastWritten] = [this.#unannounced.get(key), this.#services.get(key)?.lastWritten]
     if (!this.#watch || !this.#hasSynced) return null
     if (!unannounced) return lastWritten?.status === 'False' ? ANNOUNCED_AGAIN : null
-    const diagnosis =
-      clock.monotonicMs() < unannounced.graceEndMs ? null : await diagnose(key, this.#watch.getDownSessions(key))
+    if (clock.monotonicMs() < unannounced.graceEndMs) return null
+    const diagnosis = await diagnose(key, this.#watch.getDownSessions(key))
+    unannounced.unexplainedSinceMs = diagnosis ? undefined : (unannounced.unexplainedSinceMs ?? clock.monotonicMs())
     if (diagnosis && this.#restartGraceForScaleUp(key, diagnosis)) return null
     if (!diagnosis || (lastWritten?.reason === diagnosis.reason && lastWritten.message === diagnosis.message))
       return null
@@ -300,17 +328,16 @@ export class AnnouncedConditionReconciler {
     const namespaces = Map.groupBy(this.#unannounced.keys(), getTenantOfKey)
     for (const [key, unannounced] of this.#unannounced) {
       if ((isStale ? unannounced.graceEndMs : unannounced.nextLookupMs) <= nowMs) {
-        const isStrict = this.#services.get(key)?.isStrict
+        const { isStrict, lastWritten } = this.#services.get(key) ?? {}
+        const refreshMs =
+          lastWritten?.reason === 'scaledToZero' ? SCALED_TO_ZERO_REFRESH_MS : NOT_ANNOUNCED_REASON_REFRESH_MS
         // Many unannounced Services in one namespace must not lengthen the refresh interval of other namespaces.
         const lookups = Math.min(
           this.#unannounced.size,
           (namespaces.get(getTenantOfKey(key))?.length ?? 0) * namespaces.size,
         )
         unannounced.nextLookupMs =
-          nowMs +
-          (isStrict
-            ? NOT_ANNOUNCED_GRACE_MS
-            : Math.max(NOT_ANNOUNCED_REASON_REFRESH_MS, lookups * REFRESH_INTERVAL_PER_SERVICE_MS))
+          nowMs + (isStrict ? NOT_ANNOUNCED_GRACE_MS : Math.max(refreshMs, lookups * REFRESH_INTERVAL_PER_SERVICE_MS))
         this.#queue.add(key)
       }
       this.#scheduleCheck(unannounced.nextLookupMs)

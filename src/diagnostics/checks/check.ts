@@ -60,6 +60,8 @@ export type ClusterSnapshot = InstallationState &
     addressConflicts: readonly Finding[]
     /** Findings about Service annotations and labels that have no effect, usually because of a typo. */
     unknownAnnotations: readonly Finding[]
+    /** The Services for which the leader has long seen neither an announcement nor a reason for its absence. */
+    unconfirmedServices?: readonly string[]
     /** Backend Pods of a subset of the Services, keyed by `namespace/name`. */
     backends: ReadonlyMap<string, ServiceBackends>
     /** The evaluated results of the speakers' data path probes. */

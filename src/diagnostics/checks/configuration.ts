@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks the objects of metallb.io. */
 
+import { sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
+import { findCondition } from '../../lib/kube-object.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import { ACCESS_PROBLEM_CODES } from '../access-problems.ts'
 import { configProblemsToFindings } from '../config-findings.ts'
 import type { Finding } from '../finding.ts'
 import { lintAcknowledgedCodes } from '../lint/acknowledged-codes.ts'
@@ -9,6 +13,9 @@ import { lintAdvertisements } from '../lint/advertisements.ts'
 import type { LintRule } from '../lint/lint-context.ts'
 import { lintNodeSelectors } from '../lint/node-selectors.ts'
 import { lintPools } from '../lint/pools.ts'
+import { buildTransitionNote, isWithinRolloutGrace } from '../rollout.ts'
+import { CONDITION_TYPE_PREFIX } from '../speaker-finding-codes.ts'
+import { getSpeakerNodeName } from '../speaker-liveness.ts'
 import type { DiagnosticInput } from '../status-response.ts'
 import {
   type CheckOutcome,
@@ -18,17 +25,14 @@ import {
   explainLayer2Unused,
   summarizeFindings,
 } from './check.ts'
-import { createSpeakerCheck } from './speaker-reports.ts'
+import { createSpeakerCheck, listLiveSpeakerStates } from './speaker-reports.ts'
 
 export const CONFIGURATION_CHECKS: readonly DoctorCheck[] = [
   {
     group: 'configuration',
     subject: 'Configuration',
     inputs: ['BGPPeer', 'Secret', 'Node'],
-    run: ({ overview: { staleConfig, warnings }, lintContext }) =>
-      summarizeObjects(
-        configProblemsToFindings([...staleConfig.flatMap(({ errors }) => errors), ...warnings], lintContext),
-      ),
+    run: checkConfiguration,
   },
   createLintCheck('Pools', lintPools, ['Node', 'ServiceCIDR', 'ConfigurationState']),
   createSpeakerCheck({
@@ -48,6 +52,31 @@ export const CONFIGURATION_CHECKS: readonly DoctorCheck[] = [
   createLintCheck('Advertisements', lintAdvertisements, ['BGPPeer', 'Node']),
   createLintCheck('Node selectors', lintNodeSelectors, ['Node', 'BGPPeer']),
 ]
+
+function checkConfiguration(snapshot: ClusterSnapshot): CheckOutcome {
+  const { staleConfig, warnings } = snapshot.overview
+  const problems = [...staleConfig.flatMap(({ errors }) => errors), ...warnings]
+  const findings = configProblemsToFindings(problems, snapshot.lintContext)
+  // The speakers repeat an error that is found here.
+  if (findings.some(({ severity }) => severity === 'error')) return summarizeObjects(findings)
+  const rejections = listLiveSpeakerStates(snapshot).flatMap((state) => findRejection(state, snapshot.nowMs) ?? [])
+  return summarizeObjects([...findings, ...rejections])
+}
+
+/** Returns the error that only a speaker sees, because it has another version or cannot use one of its files. */
+function findRejection(state: unknown, nowMs: number): Finding | null {
+  const hasAccessProblem = ACCESS_PROBLEM_CODES.some(
+    (code) => findCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)['status'] === 'True',
+  )
+  if (getNestedString(state, 'status', 'result') !== 'Invalid' || hasAccessProblem) return null
+  const concerns = [`Node ${getSpeakerNodeName(state)}`]
+  const sinceMs = Date.parse(getNestedString(findCondition(state, 'configReconcilerValid'), 'lastTransitionTime'))
+  const summary = sanitizeStatusMessage(getNestedString(state, 'status', 'errorSummary'))
+  const message = `the speaker cannot use its configuration: ${summary}`
+  // A speaker may see a new object before the Secret that it needs.
+  if (isWithinRolloutGrace(sinceMs, nowMs)) return buildTransitionNote(message, concerns)
+  return { code: 'speakerConfigInvalid', severity: 'error', message, fix: '', concerns }
+}
 
 function createLintCheck(subject: string, rule: LintRule, inputs: readonly DiagnosticInput[]): DoctorCheck {
   return {

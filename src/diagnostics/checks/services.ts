@@ -2,6 +2,7 @@
 /** Checks that Services have their addresses, are announced, and are the only users of those addresses. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { ACCESS_PROBLEM_CODES } from '../access-problems.ts'
 import { findClosedTargetPorts } from '../backend-checks.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../doctor-codes.ts'
 import { type Finding, getAffectedObjectNames } from '../finding.ts'
@@ -21,6 +22,8 @@ import { createSpeakerCheck, listLiveSpeakerStates, listSkippedProbes } from './
 
 /** Time that the controller gets to allocate an address to a new Service, which covers a change of leader. */
 const ALLOCATION_GRACE_MS = 10_000
+
+const UNCONFIRMED_CAUSES = [...ACCESS_PROBLEM_CODES, 'speakerConfigInvalid'].map((code) => ({ code }))
 
 const NO_SERVICES = { notApplicable: 'no Service has the type LoadBalancer' }
 
@@ -111,7 +114,7 @@ function checkAllocation(snapshot: ClusterSnapshot): CheckOutcome {
 function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
   const rows = snapshot.overview.services.filter(({ addresses }) => addresses.length > 0)
   if (rows.length === 0) return { notApplicable: 'no Service has an address' }
-  const findings = findServices(snapshot, ({ state }) => state === 'NotAnnounced')
+  const findings = [...findServices(snapshot, ({ state }) => state === 'NotAnnounced'), ...findUnconfirmed(snapshot)]
   const announced = rows.filter(({ state, announcers }) => state !== 'NotAnnounced' && (announcers?.length ?? 0) > 0)
   const unconfirmed = rows.filter(({ state }) => state === 'Assigned').length
   const services = formatPluralizedCount(rows.length, 'Service')
@@ -131,6 +134,22 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
   const idle = rows.filter(({ state }) => state === 'ScaledToZero')
   const notes = idle.map((row): Finding => ({ ...buildServiceFinding(row), severity: 'note' }))
   return { findings: [...findings, ...notes], summary: `${announced.length} of ${services} announced${suffix}` }
+}
+
+/** Reports the Services that have lacked a status object for longer than a failover or a write backlog explains. */
+function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }: ClusterSnapshot): readonly Finding[] {
+  // Each new speaker Pod writes its status objects again, and MetalLB's speakers may write none until they are replaced.
+  if (nodes.some(({ maintenance }) => maintenance === 'restarting')) return []
+  const overdue = new Set(unconfirmedServices)
+  const message =
+    'no speaker has reported an announcement or a reason against it; check in the logs of the speakers that each reaches the API server'
+  const finding = { code: 'announcementUnconfirmed', severity: 'warning', message, fix: '' } as const
+  return services
+    .filter(
+      ({ service, state, announcers }) =>
+        ['Assigned', 'ScaledToZero'].includes(state) && announcers?.length === 0 && overdue.has(service),
+    )
+    .map(({ service }) => ({ ...finding, concerns: [`Service ${service}`], causedBy: UNCONFIRMED_CAUSES }))
 }
 
 function checkTargetPorts({ backends }: ClusterSnapshot): CheckOutcome {
