@@ -19,8 +19,8 @@ import {
   type ServiceStatusRow,
   type StatusResponse,
 } from '../diagnostics/status-response.ts'
+import { formatTime } from '../lib/time-format.ts'
 import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
-import { formatTimeOfDay } from './failover-list.ts'
 import { formatCount } from './service-labels.ts'
 import { renderServiceList } from './service-list.ts'
 
@@ -33,9 +33,9 @@ const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
  */
 export function renderExplanationPanel(response: ExplainResponse): readonly DomChild[] {
   const { summary, isUnhealthy, code, since, steps, remediation, history } = response
-  const facts = [code, since === null ? null : `since ${formatTimeOfDay(since)}`].filter((text) => text !== null)
+  const facts = [code, since === null ? null : `since ${formatTime(since)}`].filter((text) => text !== null)
   const historyFacts = history.map(
-    ({ at, message }): ExplainFact => ({ ok: null, subject: formatTimeOfDay(at), text: message }),
+    ({ at, message }): ExplainFact => ({ ok: null, subject: formatTime(at), text: message }),
   )
   return [
     createElement('p', { class: isUnhealthy ? 'verdict bad' : 'verdict' }, capitalize(summary), '.'),

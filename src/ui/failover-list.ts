@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { AnnouncerChangeRow, StatusResponse } from '../diagnostics/status-response.ts'
+import { formatTime } from '../lib/time-format.ts'
 import { createElement, createMutedParagraph, createSvgElement, type DomChild } from './dom.ts'
 import { buildSelectionHref, type UiSelection } from './selection.ts'
 import { formatCount } from './service-labels.ts'
@@ -40,18 +41,11 @@ function renderFailoverItem({ at, service, node, protocol }: AnnouncerChangeRow)
   return createElement(
     'li',
     {},
-    createElement('time', { datetime: at }, formatTimeOfDay(at)),
+    createElement('time', { datetime: at }, formatTime(at)),
     createElement('a', { href: buildSelectionHref('service', service) }, service),
     createElement('span', {}, '→ ', createElement('a', { href: buildSelectionHref('node', node) }, node)),
     createElement('span', { class: 'faint' }, protocol === 'bgp' ? 'BGP' : 'Layer 2'),
   )
-}
-
-/** Formats an ISO 8601 timestamp as the local time of day, including the date if it is not today. */
-export function formatTimeOfDay(iso: string): string {
-  const time = new Date(iso)
-  const text = time.toLocaleTimeString('en-GB')
-  return time.toDateString() === new Date().toDateString() ? text : `${time.toLocaleDateString('en-CA')} ${text}`
 }
 
 /** Maximum number of nodes for which the web UI draws the failover timeline. It would be unreadable with more. */

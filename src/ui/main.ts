@@ -11,6 +11,7 @@ import {
   isServiceUnhealthy,
   type StatusResponse,
 } from '../diagnostics/status-response.ts'
+import { formatTime } from '../lib/time-format.ts'
 import { pickClusterPanelData, renderClusterPanel, renderExplanationPanel, renderRangePanel } from './detail-panel.ts'
 import {
   createElement,
@@ -21,7 +22,7 @@ import {
   redrawIfChanged,
   requireElementById,
 } from './dom.ts'
-import { formatTimeOfDay, renderFailoverList } from './failover-list.ts'
+import { renderFailoverList } from './failover-list.ts'
 import { findServicesInRange } from './pool-cells.ts'
 import { renderPoolGrids } from './pool-grids.ts'
 import { parseSelection, type UiSelection } from './selection.ts'
@@ -151,7 +152,7 @@ async function refreshStatus(): Promise<void> {
   const freshness = requireElementById('freshness')
   freshness.classList.toggle('bad', !latest || (!latest.isLeader && latest.leader !== null))
   if (!latest) {
-    const since = status ? ` since ${formatTimeOfDay(status.at)}` : ''
+    const since = status ? ` since ${formatTime(status.at)}` : ''
     freshness.textContent = `✕ No response${since}. If this persists, run kubectl metallb ui again.`
     return
   }
@@ -162,9 +163,9 @@ async function refreshStatus(): Promise<void> {
 }
 
 function formatFreshness({ at, isLeader, leader }: StatusResponse): string {
-  if (snapshot) return `Snapshot taken ${new Date(at).toLocaleString('en-GB')}`
+  if (snapshot) return `Snapshot taken ${formatTime(at)}`
   const isFollower = !isLeader && leader !== null
-  return `live, ${formatTimeOfDay(at)}${isFollower ? ' · this controller is not the leader' : ''}`
+  return `live, ${formatTime(at)}${isFollower ? ' · this controller is not the leader' : ''}`
 }
 
 /**

@@ -369,7 +369,7 @@ test('ui serves the page and live data only at the printed URL, rejects cross-si
   const { value: line = await text(child.stderr) } = await createInterface(child.stdout)[Symbol.asyncIterator]().next()
   const [url] = /http:\/\/127\.0\.0\.1:\d+\/\S*/.exec(line) ?? assert.fail(line)
   for (const path of ['/', '/api/v1/status']) assert.equal((await fetch(new URL(path, url))).status, 403, path)
-  assert.match(await (await fetch(url)).text(), /<title>MetalLB/)
+  assert.match(await (await fetch(url)).text(), /<title>metallb-ts/)
   assert.match(await (await fetch(`${url}api/v1/explain?kind=service&name=default/web`)).text(), new RegExp(address))
   assert.equal((await fetch(`${url}api/v1/status`, { headers: { origin: 'http://other.example' } })).status, 403)
   assert.equal((await fetch(`${url}api/v1/state`)).status, 404)

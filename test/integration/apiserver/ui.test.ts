@@ -144,7 +144,7 @@ test('the UI never renders text from the cluster as HTML', async () => {
   await page.locator('#answer .verdict', { hasText: '<img' }).waitFor()
   assert.ok((await page.locator('#answer').innerText()).includes(XSS_PAYLOAD.slice(0, 10)))
   assert.equal(await page.locator('img').count(), 0)
-  assert.equal(await page.title(), 'MetalLB')
+  assert.equal(await page.title(), 'metallb-ts')
   await page.close()
 })
 
