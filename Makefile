@@ -32,7 +32,7 @@ test: packages-test native ## Run what CI runs, in at most 20 minutes (STAGES="c
 test-all: packages-test native ## Run make test, and then the long stages: end-to-end tests, every guide, migrations, disruptions and benchmarks
 	@node tools/run-tests.ts $(or $(STAGES),all)
 
-test-matrix: test-kernels test-demos ## Run make test-kernels, make test-demos, the cluster tests with each version of Kubernetes in tools/kubernetes/, those of the chart with Helm 3, and migrate from each release of MetalLB
+test-matrix: test-kernels test-demos ## Run make test-kernels, make test-demos, the cluster tests with each version of Kubernetes in tools/kubernetes/, those of the chart with Helm 3, all operator mistakes and missing permissions, and migrate from each release of MetalLB
 	@for minor in $(notdir $(wildcard tools/kubernetes/*)); do \
 	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/run-tests.ts kubernetes apiserver apiserver-long || exit 1; done
 	@METALLB_ACCESS_MATRIX=full node --test test/integration/apiserver/missing-access.long.test.ts
