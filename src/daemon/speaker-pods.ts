@@ -17,6 +17,12 @@ export function isSpeakerPod(pod: unknown): boolean {
   return COMPONENT_LABELS.some((label) => getNestedString(pod, 'metadata', 'labels', label) === SPEAKER)
 }
 
+/** Returns whether a Pod of the installation runs metallb-ts, and not upstream MetalLB. */
+export function isMetallbTsPod(pod: unknown): boolean {
+  const [first, second] = COMPONENT_LABELS.map((label) => getNestedString(pod, 'metadata', 'labels', label))
+  return first !== '' && first === second
+}
+
 /** The label selector for the speakers of metallb-ts. Pod labels can be trusted only in its own namespace. */
 export const OWN_SPEAKER_LABEL_SELECTOR = `component=${SPEAKER}`
 
@@ -45,12 +51,12 @@ export function isDaemonSetPod(pod: unknown): boolean {
  * terminated.
  */
 export function listUpstreamSpeakerNodes(pods: readonly unknown[]): readonly string[] {
-  const upstreamPods = pods.filter((pod) => {
-    const isMetallbTs = COMPONENT_LABELS.every((label) => getNestedString(pod, 'metadata', 'labels', label) === SPEAKER)
-    return (
-      isSpeakerPod(pod) && !isMetallbTs && !['Succeeded', 'Failed'].includes(getNestedString(pod, 'status', 'phase'))
-    )
-  })
+  const upstreamPods = pods.filter(
+    (pod) =>
+      isSpeakerPod(pod) &&
+      !isMetallbTsPod(pod) &&
+      !['Succeeded', 'Failed'].includes(getNestedString(pod, 'status', 'phase')),
+  )
   return [...new Set(upstreamPods.map((pod) => getNestedString(pod, 'spec', 'nodeName')))]
     .filter((node) => node !== '')
     .toSorted()

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the most recent log lines of the daemons for a support bundle. */
+import { isMetallbTsPod } from '../../daemon/speaker-pods.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { buildResourcePath, PODS } from '../../kube/api-resources.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
@@ -24,7 +25,11 @@ export async function collectLogs(
   source: BundleSource,
   pods: readonly unknown[],
 ): Promise<ReadonlyMap<string, string>> {
-  const all = pods.flatMap(listLogSources).toSorted((a, b) => a.rank - b.rank)
+  // During a migration, MetalLB's containers have the same names. At the debug level they log whole objects.
+  const own = pods.filter(isMetallbTsPod)
+  const foreign = pods.filter((pod) => !isMetallbTsPod(pod)).flatMap(listLogSources)
+  if (foreign.length > 0) source.omissions.push('logs: those of MetalLB are left out, because they may contain secrets')
+  const all = own.flatMap(listLogSources).toSorted((a, b) => a.rank - b.rank)
   if (all.length > MAX_LOGS) source.omissions.push(`logs: ${all.length - MAX_LOGS} of ${all.length} exceed the limit`)
   const queue = all.slice(0, MAX_LOGS)
   const logs = new Map<string, string>()

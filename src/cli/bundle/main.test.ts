@@ -33,6 +33,8 @@ after(() => rmSync(root, { recursive: true }))
 const NAMESPACE = 'metallb-system'
 const SHARING = 'metallb.io/allow-shared-ip'
 const WEBHOOK_PATH = '0123456789abcdef0123456789abcdef'
+const UPSTREAM_LABELS = { app: 'metallb', component: 'speaker' }
+const SPEAKER_LABELS = { ...UPSTREAM_LABELS, 'app.kubernetes.io/component': 'speaker' }
 const METADATA = {
   labels: { 'example.com/owner': 'CANARY-label' },
   annotations: {
@@ -77,7 +79,7 @@ function createClusterWithCanaries(): FakeCommandContext {
   const context = createDiagnosedCluster()
   const { api } = context.cluster
   const own = (name: string) => ({ ...METADATA, namespace: NAMESPACE, name })
-  const workload = { ...own('speaker-1'), labels: { app: 'metallb', component: 'speaker' } }
+  const workload = { ...own('speaker-1'), labels: SPEAKER_LABELS }
   api.patch(NODES, { name: 'node-1' }, { metadata: { ...METADATA, labels: { ...METADATA.labels, rack: 'r1' } } })
   api.patch(L2_ADVERTISEMENTS, own('lan'), { spec: { nodeSelectors: [{ matchLabels: { rack: 'r1' } }] } })
   api.put(BGP_PEERS, {
@@ -185,6 +187,30 @@ test('doctor --bundle lists what a viewer may not read, and works without a cont
   assert.match(files.get('doctor.json') ?? '', /noLeader/)
 })
 
+test("doctor --bundle leaves out the logs of MetalLB's speakers", async () => {
+  const context = createClusterWithCanaries()
+  context.cluster.api.put(PODS, {
+    metadata: { namespace: NAMESPACE, name: 'old', labels: UPSTREAM_LABELS },
+    spec: POD_SPEC,
+  })
+  const files = await runBundle(context)
+  assert.deepEqual([files.has('logs/old_speaker.log'), files.has('logs/speaker-1_speaker.log')], [false, true])
+  assert.match(files.get('README.txt') ?? '', /logs: those of MetalLB are left out/)
+})
+
+test('doctor --bundle removes the address of the API server from every file', async () => {
+  const context = createClusterWithCanaries()
+  const { host, hostname } = new URL(context.cluster.server)
+  context.cluster.api.put(EVENTS, {
+    metadata: { namespace: 'default', name: 'c' },
+    message: `cannot reach ${host}`,
+    source: { component: 'metallb-speaker' },
+  })
+  const files = await runBundle(context)
+  assert.match(files.get('objects/events.json') ?? '', /cannot reach <redacted>/)
+  for (const [name, text] of files) assert(!text.includes(hostname), name)
+})
+
 test('doctor --bundle writes the rest if doctor cannot run', async () => {
   const context = createDiagnosedCluster()
   context.cluster.api.fail({ resource: 'services', verb: 'list' }, 'unavailable')
@@ -197,7 +223,7 @@ test('doctor --bundle limits the size of lists and logs, and says so', async () 
   const context = createDiagnosedCluster()
   const { api } = context.cluster
   for (let index = 0; index <= MAX_LOGS; index++) {
-    const metadata = { namespace: NAMESPACE, name: `p${index}`, labels: { app: 'metallb' } }
+    const metadata = { namespace: NAMESPACE, name: `p${index}`, labels: SPEAKER_LABELS }
     api.put(PODS, { metadata, spec: { containers: [{ name: index === MAX_LOGS ? 'controller' : 'speaker' }] } })
   }
   const message = 'x'.repeat(MAX_KIND_CHARS)

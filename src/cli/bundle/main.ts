@@ -89,7 +89,7 @@ async function writeBundle(
 /** Reads everything before it scrubs anything, because a secret from any object may occur in any text. */
 async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
   const { api } = cluster
-  const scrubber = new Scrubber()
+  const scrubber = createScrubber(cluster)
   const omissions = typeof doctor === 'string' ? [`doctor.json and status.json: ${doctor}`] : []
   const result = typeof doctor === 'string' ? null : doctor
   const namespace = await tolerateFailure('objects and logs', cluster.findMetallbNamespace(), omissions)
@@ -120,12 +120,22 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
     files.set(`objects/${plural}.json`, `{"apiVersion":"v1","kind":"List","items":[${lines.join()}\n]}\n`)
   }
   for (const [path, text] of logs) files.set(path, scrubber.scrubLog(text))
-  // The URL of the API server is not needed, and may be reachable from the internet.
   const host = URL.parse(cluster.server)?.hostname || cluster.server
   return {
     files,
     omissions: omissions.map((line) => scrubber.scrubText(line.replaceAll(host, '<api-server>'))).toSorted(),
   }
+}
+
+/**
+ * Creates a scrubber that also removes the address of the API server, which errors quote and which may be reachable from
+ * the internet. An IP address is removed only together with its port, because it may be that of a node.
+ */
+function createScrubber({ server }: Cluster): Scrubber {
+  const scrubber = new Scrubber()
+  const url = URL.parse(server)
+  if (url) scrubber.addSecret(/\.[a-z]/.test(url.hostname) ? url.hostname : `${url.hostname}:${url.port || 443}`)
+  return scrubber
 }
 
 /** A viewer may not list BGPPeers, but the controller's report has copies without passwords. */

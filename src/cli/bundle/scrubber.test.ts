@@ -63,6 +63,18 @@ const CASES: readonly Readonly<{ name: string; keys?: readonly string[]; text: s
     text: 'ingress-nginx-udp requests metallb.io/allow-shared-ip: ingress-nginx, and more',
     expected: 'ingress-nginx-udp requests metallb.io/allow-shared-ip: <sharing-key-1>, and more',
   },
+  {
+    name: 'a password after a word that is itself a known secret',
+    keys: ['password'],
+    text: 'neighbor 10.0.0.1 password cisco',
+    expected: 'neighbor 10.0.0.1 <sharing-key-1> <redacted>',
+  },
+  {
+    name: 'all of two secrets that overlap',
+    keys: ['first-key', 'key-second'],
+    text: 'saw first-key-second',
+    expected: 'saw <sharing-key-1>',
+  },
   { name: 'nothing in a message about a password', text: 'the password is wrong', expected: 'the password is wrong' },
 ]
 

@@ -35,6 +35,9 @@ const SECRET_PATTERNS: readonly RegExp[] = [
   new RegExp(String.raw`(${SECRET_NAME}\\?["']?(?:=|: ?))${VALUE}`, 'gi'),
 ]
 
+/** A secret in a text, from the offset `start` up to but not including `end`. */
+type SecretMatch = Readonly<{ start: number; end: number; getReplacement(): string }>
+
 /** Collects the secrets of one bundle, and then cleans its contents. */
 export class Scrubber {
   /** The known secrets by their first characters, each with its replacement. */
@@ -95,21 +98,31 @@ export class Scrubber {
 
   /** Cleans one string. */
   scrubText(text: string): string {
-    return this.#scrubLine(text).replace(PRIVATE_KEY_PATTERN, REDACTED)
+    return this.#scrubLine(text.replace(PRIVATE_KEY_PATTERN, REDACTED))
   }
 
   #scrubLine(text: string): string {
     const bounded =
       text.length > MAX_STRING_CHARS ? `${text.slice(0, text.lastIndexOf(' ', MAX_STRING_CHARS) + 1)}…` : text
-    const quote = (quoted: string) => JSON.stringify(this.#getPseudonym(unquote(quoted)))
-    const withoutKeys = this.#replaceKnown(replaceQuotedSharingKeys(bounded, quote)).replace(
-      SHARING_ASSIGNMENT_PATTERN,
-      (_, name: string, value: string) => {
-        const [, key = '', end = ''] = /^(.*?)([,;]?)$/s.exec(value) ?? []
-        return name + (/^\\?["']/.test(key) ? quote(key) : this.#getPseudonym(key)) + end
-      },
-    )
-    return SECRET_PATTERNS.reduce((result, pattern) => result.replace(pattern, `$1${REDACTED}`), withoutKeys)
+    const marked = replaceQuotedSharingKeys(bounded, (quoted) => this.#quotePseudonym(quoted))
+    // All rules read the same text. Otherwise a known value such as `password` would erase the context of another secret.
+    return replaceMatches(marked, [
+      ...this.#findKnownSecrets(marked),
+      ...this.#findSharingAssignments(marked),
+      ...findSecretsByContext(marked),
+    ])
+  }
+
+  #quotePseudonym(quoted: string): string {
+    return JSON.stringify(this.#getPseudonym(unquote(quoted)))
+  }
+
+  #findSharingAssignments(text: string): readonly SecretMatch[] {
+    return Array.from(text.matchAll(SHARING_ASSIGNMENT_PATTERN), ({ index, 1: name = '', 2: value = '' }) => {
+      const key = value.replace(/[,;]$/, '')
+      const getReplacement = () => (/^\\?["']/.test(key) ? this.#quotePseudonym(key) : this.#getPseudonym(key))
+      return { start: index + name.length, end: index + name.length + key.length, getReplacement }
+    })
   }
 
   /**
@@ -155,18 +168,34 @@ export class Scrubber {
     return null
   }
 
-  #replaceKnown(text: string): string {
-    if (this.#secrets.size === 0) return text
-    let [result, copied] = ['', 0]
-    for (let at = 0; at < text.length; at++) {
-      const found = this.#findSecret(text, at)
-      if (!found) continue
-      result += text.slice(copied, at) + found.replacement
-      copied = at + found.secret.length
-      at = copied - 1
+  #findKnownSecrets(text: string): readonly SecretMatch[] {
+    const matches: SecretMatch[] = []
+    for (let start = 0; this.#secrets.size > 0 && start < text.length; start++) {
+      const found = this.#findSecret(text, start)
+      if (found) matches.push({ start, end: start + found.secret.length, getReplacement: () => found.replacement })
     }
-    return result + text.slice(copied)
+    return matches
   }
+}
+
+function findSecretsByContext(text: string): readonly SecretMatch[] {
+  return SECRET_PATTERNS.flatMap((pattern) =>
+    Array.from(text.matchAll(pattern), ({ index, 0: match, 1: kept = '' }) => ({
+      start: index + kept.length,
+      end: index + match.length,
+      getReplacement: () => REDACTED,
+    })),
+  )
+}
+
+/** Replaces the matches. Overlapping ones are removed together, and get the replacement of the first and longest. */
+function replaceMatches(text: string, matches: readonly SecretMatch[]): string {
+  let [result, copied] = ['', 0]
+  for (const { start, end, getReplacement } of matches.toSorted((a, b) => a.start - b.start || b.end - a.end)) {
+    if (start >= copied) result += text.slice(copied, start) + getReplacement()
+    copied = Math.max(copied, end)
+  }
+  return result + text.slice(copied)
 }
 
 /**
