@@ -2894,7 +2894,7 @@ rules:
     resources: [endpointslices]
     verbs: [get, list]
   - apiGroups: [networking.k8s.io]
-    resources: [servicecidrs]
+    resources: [servicecidrs, networkpolicies]
     verbs: [get, list]
   # For fleet check, which finds the pools in any namespace.
   - apiGroups: [metallb.io]
@@ -2925,7 +2925,7 @@ rules:
     resources: [endpointslices]
     verbs: [get, list]
   - apiGroups: [networking.k8s.io]
-    resources: [servicecidrs]
+    resources: [servicecidrs, networkpolicies]
     verbs: [get, list]
   # For fleet check, which finds the pools in any namespace.
   - apiGroups: [metallb.io]

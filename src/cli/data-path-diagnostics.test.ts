@@ -20,6 +20,7 @@ import {
   type DataPathResult,
 } from '../diagnostics/data-path-report.ts'
 import type { OnDemandDataPathProbes } from '../diagnostics/data-path-results.ts'
+import { ANNOUNCED_CONDITION } from '../ipam/service-status.ts'
 import { systemClock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'
 import { renderDoctorReport } from './doctor.ts'
@@ -48,19 +49,35 @@ type Scenario = Readonly<{
   deadSpeaker?: string
   closedTargetPort?: Name
   webhookError?: string
+  /** The peers that the NetworkPolicy of the namespace admits. */
+  admitted?: readonly object[]
+  speakerAgeMs?: number
+  /** For how long the Services have been announced, and the ConfigurationState has been unchanged. */
+  settledMs?: number
   onDemandProbes?: OnDemandDataPathProbes
 }>
 
-function buildService(name: Name) {
+const formatTimeAgo = (ageMs: number) => new Date(NOW_MS - ageMs).toISOString()
+
+function buildService(name: Name, settledMs = 0) {
   const ports = [{ port: 80 }, ...(name === 'api' ? [{ port: 53, protocol: 'UDP' }] : [])]
   const spec = { type: 'LoadBalancer', ports, externalTrafficPolicy: name === 'local' ? 'Local' : 'Cluster' }
-  const status = { loadBalancer: { ingress: [{ ip: ADDRESSES[name] }] } }
+  const announced = { type: ANNOUNCED_CONDITION, status: 'True', lastTransitionTime: formatTimeAgo(settledMs) }
+  const status = { loadBalancer: { ingress: [{ ip: ADDRESSES[name] }] }, conditions: [announced] }
   return buildCoreObject('Service', name, { spec, status }, { namespace: 'shop' })
+}
+
+function buildNode(name: string, at: number) {
+  return { ...buildNodeObject(name), status: { addresses: [{ type: 'InternalIP', address: `192.168.1.${at + 1}` }] } }
 }
 
 function createClusterReader(scenario: Scenario): ClusterReader {
   const { results, reportAgeMs = 0, deadSpeaker, closedTargetPort, webhookError = null } = scenario
   const dataPath = buildDataPathStatus(buildDataPathReport(results, NOW_MS - reportAgeMs))
+  const { admitted, speakerAgeMs, settledMs = 0 } = scenario
+  const metadata = { name: 'speaker-node-1', managedFields: [{ time: formatTimeAgo(settledMs) }] }
+  const pod = { name: 's', component: 'speaker', node: 'node-1', isReady: true, isTerminating: false } as const
+  const pods = [{ ...pod, changedMs: NOW_MS - (speakerAgeMs ?? 0), failures: [], schedulingError: '' }]
   const running = NODES.filter((name) => name !== deadSpeaker)
   const ports = [{ target: 8080, result: 'refused', openPort: 80 }] as const
   const backends = { selector: {}, pods: [], isComplete: true, ports }
@@ -68,7 +85,10 @@ function createClusterReader(scenario: Scenario): ClusterReader {
   return {
     ...NOOP_CLUSTER_READER,
     speakers: () => Promise.resolve(new Map(running.map((name) => [name, { drainsOnCordon: false }]))),
-    states: () => Promise.resolve([{ metadata: { name: 'speaker-node-1' }, status: { dataPath } }]),
+    states: () => Promise.resolve([{ metadata, status: { dataPath } }]),
+    rollout: () => Promise.resolve(speakerAgeMs === undefined ? null : { pods }),
+    networkPolicies: () =>
+      Promise.resolve(admitted ? [{ metadata: { name: 'office' }, spec: { ingress: [{ from: admitted }] } }] : null),
     pods: () => Promise.resolve(new Map(closedTargetPort ? [[`shop/${closedTargetPort}`, backends]] : [])),
     installation: () => Promise.resolve({ ...installation, webhookError: () => webhookError }),
   }
@@ -77,7 +97,7 @@ function createClusterReader(scenario: Scenario): ClusterReader {
 async function diagnose(scenario: Scenario) {
   const api = new MemoryApiServer()
   const config = [buildPoolObject('lan', ['192.0.2.1-192.0.2.30']), buildL2Advertisement('lan', {})]
-  api.apply(...NODES.map((name) => buildNodeObject(name)), ...config, ...NAMES.map(buildService))
+  api.apply(...NODES.map(buildNode), ...config, ...NAMES.map((name) => buildService(name, scenario.settledMs)))
   const client = api.createClient()
   const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
   const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
@@ -103,6 +123,8 @@ const buildOnDemand = (results: readonly DataPathResult[], errors: readonly stri
   onDemandProbes: { results: new Map([['node-1', results]]), errors, notChecked: [] },
 })
 const TIMEOUT = buildResult('web', 'timeout')
+const OFFICE = [{ ipBlock: { cidr: '203.0.113.0/24' } }]
+const LONG_MS = 16 * 60_000
 
 /** `findings` has the severity and the objects of each finding `dataPathFailed`. `message` matches the first. */
 const CASES: readonly Readonly<
@@ -163,12 +185,48 @@ const CASES: readonly Readonly<
   { name: 'the node is a former announcer', results: [{ ...TIMEOUT, node: 'node-2' }], result: 'notApplicable' },
   { name: 'the address is a former one', results: [{ ...TIMEOUT, address: '192.0.2.9' }], result: 'notApplicable' },
   { name: 'the probing speaker is dead', results: [TIMEOUT], deadSpeaker: 'node-1', result: 'notApplicable' },
-  { name: 'a failure is stale', results: [TIMEOUT], reportAgeMs: 16 * 60_000, result: 'notApplicable' },
+  { name: 'a failure is stale', results: [TIMEOUT], reportAgeMs: LONG_MS, result: 'unknown' },
+  { name: 'a success is stale', results: [buildResult('web', 'ok')], reportAgeMs: LONG_MS, result: 'unknown' },
   {
-    name: 'a success is stale',
-    results: [buildResult('web', 'ok')],
-    reportAgeMs: 16 * 60_000,
+    name: 'a restarted speaker has a stale report',
+    results: [TIMEOUT],
+    reportAgeMs: LONG_MS,
+    speakerAgeMs: 5000,
     result: 'notApplicable',
+  },
+  {
+    name: 'no speaker ever reports a probe',
+    results: [],
+    settledMs: LONG_MS,
+    speakerAgeMs: LONG_MS,
+    result: 'unknown',
+  },
+  {
+    name: 'a restarted speaker has no report',
+    results: [],
+    settledMs: LONG_MS,
+    speakerAgeMs: 5000,
+    result: 'notApplicable',
+  },
+  {
+    name: 'a NetworkPolicy admits only outside clients',
+    results: [buildResult('local', 'timeout')],
+    admitted: OFFICE,
+    result: 'notApplicable',
+  },
+  {
+    name: "a NetworkPolicy admits only outside clients, but the Pods see the nodes' addresses",
+    results: [TIMEOUT],
+    admitted: OFFICE,
+    result: 'failed',
+    findings: ['error Service shop/web'],
+  },
+  {
+    name: 'a NetworkPolicy admits only its own namespace',
+    results: [buildResult('local', 'timeout')],
+    admitted: [{ podSelector: {} }],
+    result: 'failed',
+    findings: ['error Service shop/local'],
   },
   {
     name: '--probe finds a repair',
@@ -224,6 +282,20 @@ test('doctor lists what the probes cannot verify as not checked', async () => {
   const expected =
     /shop\/web: no other node.*\n.*shop\/local: .*NetworkPolicy.*\n.*ports of shop\/api.*\n.* yet.*\n.*import policy/
   assert.match(check?.notChecked.join('\n') ?? '', expected)
+})
+
+test('status lists a Service whose NetworkPolicy admits only outside clients as announced and not checked', async () => {
+  const { status } = await diagnose({ results: [buildResult('local', 'timeout')], admitted: OFFICE })
+  assert.equal(status.services.find(({ service }) => service === 'shop/local')?.state, 'Announced')
+  assert.match(status.notChecked?.join('\n') ?? '', /shop\/local: the NetworkPolicy office admits outside clients/)
+})
+
+test('doctor --probe no longer counts a data path that it has probed as pending', async () => {
+  const { status } = await diagnose({
+    results: NAMES.map((name) => buildResult(name, 'pending')),
+    ...buildOnDemand(NAMES.map((name) => buildResult(name, 'ok'))),
+  })
+  assert.deepEqual([status.dataPath?.ok, status.dataPath?.pending], [4, 0])
 })
 
 test('explain service says from which node a probe was sent, and when', async () => {

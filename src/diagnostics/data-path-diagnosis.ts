@@ -20,8 +20,11 @@ import type { ObservedDataPathResult } from './status-response.ts'
 export type DataPathServiceFacts = Readonly<{
   /** Whether the check of the Service's Pods has found a closed targetPort. */
   hasClosedTargetPort(service: string): boolean
-  /** Whether the Service has `externalTrafficPolicy: Local`, so that its Pods see the address of the probing node. */
-  keepsClientAddress(service: string): boolean
+  /**
+   * Whether the Service may admit outside clients although it rejects the probe: it has `externalTrafficPolicy: Local`, so
+   * its Pods see the address of the probing node, and its NetworkPolicies are not known to reject all clients.
+   */
+  mayAdmitOnlyClients(service: string): boolean
 }>
 
 type Failure = ObservedDataPathResult & Readonly<{ outcome: DataPathFailure }>
@@ -116,8 +119,7 @@ function buildServiceFinding(
     othersWork && outcome !== 'reset'
       ? `the last probes of other ports or Services succeeded, so check first whether a NetworkPolicy blocks the Pods (${DATA_PATH_OPT_OUT_HINT}); otherwise ${describeNodeCauses(where)}`
       : describeLikelyCauses(outcome, where)
-  // Only Pods that see the client's address can admit outside clients and still reject the probe.
-  const mayBeIntended = outcome === 'timeout' && facts.keepsClientAddress(service)
+  const mayBeIntended = outcome === 'timeout' && facts.mayAdmitOnlyClients(service)
   const concerns = [`Service ${service}`]
   return [
     {

@@ -14,12 +14,18 @@ export const DATA_PATH_FAILURE_LABELS: Readonly<Record<DataPathFailure, string>>
   unreachable: 'ICMP unreachable',
 }
 
-export const DATA_PATH_SKIP_LABELS: Readonly<Record<DataPathSkipReason, string>> = {
+const DATA_PATH_SKIP_LABELS: Readonly<Record<DataPathSkipReason, string>> = {
   noTcpPort: 'only TCP is probed, not UDP or SCTP',
-  noPeerOnLink: 'no other node is on the link of the announcing node',
+  noPeerOnLink: 'no other node reaches the announcing node on a shared link',
   sourceRanges: 'loadBalancerSourceRanges exclude the probing node',
   noReadyEndpoints: 'there is no ready endpoint',
   turnedOff: 'probes are turned off, for example because a NetworkPolicy admits only outside clients',
+}
+
+/** Says why a result with a skip reason is not checked. */
+export function describeSkipReason(reason: DataPathSkipReason, networkPolicy: string | undefined): string {
+  if (networkPolicy === undefined) return DATA_PATH_SKIP_LABELS[reason]
+  return `the NetworkPolicy ${networkPolicy} admits outside clients but not the probing node; ${DATA_PATH_PROBE_ANNOTATION}=false on the Service stops the Events and the alert about its probes`
 }
 
 /** What no speaker can observe about BGP. FRR, for example, discards all eBGP routes unless it has an import policy. */
@@ -33,7 +39,7 @@ export function describeUnprobedPorts(ports: readonly ServicePort[]): string | n
   return probed.size === 0 || others.length === 0 ? null : `port${others.length === 1 ? '' : 's'} ${formatList(others)}`
 }
 
-export const UNPROBED_PORTS_REASON = 'only the first four TCP ports of a Service are probed'
+export const UNPROBED_PORTS_REASON = 'UDP and SCTP ports, and TCP ports after the first four, are not probed'
 
 /** The way out for a Service that rejects the probes on purpose. */
 export const DATA_PATH_OPT_OUT_HINT = `if it admits only outside clients on purpose, annotate the Service with ${DATA_PATH_PROBE_ANNOTATION}=false`

@@ -53,7 +53,7 @@ export type DataPathNodeCounts = Readonly<{
 }>
 
 export type DataPathReport = Readonly<{
-  /** When the speaker built the report, or 0 if it has published none. */
+  /** When the speaker built the report, or when its probes stalled. It is 0 if the speaker has published none. */
   updatedAtMs: number
   nodes: readonly DataPathNodeCounts[]
   /** Failures first. */
@@ -63,7 +63,10 @@ export type DataPathReport = Readonly<{
 /** Asks a speaker to probe now: the given Service (`namespace/name`), or with null those that most need a probe. */
 export type OnDemandDataPathRequest = Readonly<{ service: string | null }>
 
-/** The fresh results of an on-demand probe. `omitted` counts the targets that the speaker did not probe. */
+/**
+ * The fresh results of an on-demand probe, in which `pending` is a failure that is not confirmed yet. `omitted` counts the
+ * targets that the speaker did not probe.
+ */
 export type OnDemandDataPathResult = Readonly<{ results: readonly DataPathResult[]; omitted: number }>
 
 /** Number of targets that one speaker probes for one on-demand request. */

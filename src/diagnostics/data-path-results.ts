@@ -71,7 +71,7 @@ export function collectDataPathResults(
     const merged = [...new Map([...results, ...fresh].map((result) => [getDataPathTargetKey(result), result])).values()]
     return {
       listed: merged.flatMap((result) => (live.has(result.node) && isCurrent(result) ? { ...result, from } : [])),
-      unlisted: subtractListed(nodes, results).filter(({ node }) => live.has(node) && announcing.has(node)),
+      unlisted: subtractListed(nodes, [...results, ...merged.slice(results.length)]).filter(({ node }) => live.has(node) && announcing.has(node)),
     }
   })
   return {
@@ -104,6 +104,7 @@ function createAnnouncerFilter({ services, mayBgpBeSampled }: Cluster): (result:
   }
 }
 
+/** A result that only an on-demand probe lists may still be counted as pending. */
 function subtractListed(
   nodes: readonly DataPathNodeCounts[],
   results: readonly DataPathResult[],
@@ -112,6 +113,7 @@ function subtractListed(
   for (const { node, outcome } of results) {
     const [counts, field] = [remaining.get(node), getCountField(outcome)]
     if (counts && counts[field] > 0) counts[field]--
+    else if (counts && counts.pending > 0) counts.pending--
   }
   return [...remaining.values()]
 }

@@ -6,8 +6,8 @@ import { formatList } from '../model/message-format.ts'
 import type { ServicePort } from '../model/service-types.ts'
 import {
   DATA_PATH_FAILED_CODE,
-  DATA_PATH_SKIP_LABELS,
   describeDataPathFailure,
+  describeSkipReason,
   describeUnprobedPorts,
   UNPROBED_PORTS_REASON,
 } from './data-path-messages.ts'
@@ -60,19 +60,19 @@ export function summarizeDataPath(
 }
 
 /** Returns one line for each reason why Services are not probed. */
-export function listSkippedDataPaths({ listed, unlisted, staleNodes }: CurrentDataPathResults): readonly string[] {
+export function listSkippedDataPaths({ listed, unlisted }: CurrentDataPathResults): readonly string[] {
   const byOutcome = Map.groupBy(listed, ({ outcome }) => outcome)
   const lines = DATA_PATH_SKIP_REASONS.flatMap((reason) => {
-    const services = [...new Set(byOutcome.get(reason)?.map(({ service }) => service))].toSorted()
-    return services.length === 0 ? [] : `the data path of ${formatList(services)}: ${DATA_PATH_SKIP_LABELS[reason]}`
+    const byText = Map.groupBy(byOutcome.get(reason) ?? [], (one) => describeSkipReason(reason, one.networkPolicy))
+    return Array.from(byText, ([text, results]) => {
+      const services = [...new Set(results.map(({ service }) => service))].toSorted()
+      return `the data path of ${formatList(services)}: ${text}`
+    })
   })
   const more = unlisted.reduce((sum, { skipped }) => sum + skipped, 0)
   return [
     ...lines,
     ...(more > 0 ? [`the data path of ${formatPluralizedCount(more, 'more address')}: no probe is sent`] : []),
-    ...(staleNodes.length > 0
-      ? [`the data paths that are probed from ${formatList(staleNodes)}: the results are out of date`]
-      : []),
   ]
 }
 
@@ -108,6 +108,8 @@ function buildResultFact(result: ObservedDataPathResult, nowMs: number): Explain
     }
   if (outcome === 'ok')
     return { ok: true, subject, text: `port ${port} connects through ${node} (probed from ${origin})` }
-  const reason = isDataPathSkipReason(outcome) ? DATA_PATH_SKIP_LABELS[outcome] : 'no probe has finished yet'
+  const reason = isDataPathSkipReason(outcome)
+    ? describeSkipReason(outcome, result.networkPolicy)
+    : 'no probe has finished yet'
   return { ok: null, subject, text: `not checked through ${node}: ${reason}` }
 }

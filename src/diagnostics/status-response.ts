@@ -173,8 +173,11 @@ export type DataPathSummary = Readonly<{
   oldestProbeAt: string | null
 }>
 
-/** The result of a data path probe, with the node that sent it. */
-export type ObservedDataPathResult = DataPathResult & Readonly<{ from: string }>
+/**
+ * The result of a data path probe, with the node that sent it. The outcome `sourceRanges` has `networkPolicy` if the
+ * ranges that exclude that node are those of the named NetworkPolicy.
+ */
+export type ObservedDataPathResult = DataPathResult & Readonly<{ from: string; networkPolicy?: string }>
 
 /** Formats the counts of the data path probes, such as `3 of 4 connected, 1 not probed yet`. */
 export function formatDataPathSummary({ ok, failed, pending, skipped }: DataPathSummary): string {

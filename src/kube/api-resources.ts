@@ -31,6 +31,7 @@ export const SERVICE_CIDRS = {
   ...defineResource('networking.k8s.io/v1', 'servicecidrs', 'ServiceCIDR'),
   namespaced: false,
 }
+export const NETWORK_POLICIES = defineResource('networking.k8s.io/v1', 'networkpolicies', 'NetworkPolicy')
 export const LEASES = defineResource('coordination.k8s.io/v1', 'leases', 'Lease')
 export const DEPLOYMENTS = defineResource('apps/v1', 'deployments', 'Deployment')
 export const STATEFUL_SETS = defineResource('apps/v1', 'statefulsets', 'StatefulSet')

@@ -124,7 +124,7 @@ function registerObservability(
 function createDataPathReporter(prober: SpeakerComponents['dataPathProber'], speaker: Speaker): DataPathReporter {
   const reporter = new DataPathReporter({
     node: speaker.view.node,
-    listResults: () => prober.results(),
+    buildReport: () => prober.report(),
     getUid: (service) => speaker.services.get(service)?.uid,
     clock,
   })

@@ -38,6 +38,7 @@ export const ROLE_RULES: readonly RoleRule[] = [
       'events',
       'endpointslices.discovery.k8s.io',
       'servicecidrs.networking.k8s.io',
+      'networkpolicies.networking.k8s.io',
       'ipaddresspools.metallb.io',
       GLOBAL_SERVICES,
     ],

@@ -25,3 +25,12 @@ test('probeDataPaths asks at most 32 speakers, and says what it left out', async
   assert.equal(results.size, 32)
   assert.match(notChecked.join('\n'), /^32 more data paths, .*\nthe data paths of 8 more speakers, /)
 })
+
+test('probeDataPaths reports a failure that the speaker could not confirm in time as an error', async () => {
+  const target = { service: 'shop/web', address: '192.0.2.1', port: 80, protocol: 'layer2', node: 'b' }
+  const { errors } = await probeDataPaths({
+    nodes: ['a'],
+    request: () => Promise.resolve({ results: [{ ...target, outcome: 'pending' }] }),
+  })
+  assert.match(errors.join(), /probes of shop\/web did not connect/)
+})

@@ -6,7 +6,7 @@ import { type DataPathResult, parseOnDemandDataPathResult } from '../../diagnost
 import type { OnDemandDataPathProbes } from '../../diagnostics/data-path-results.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { joinClauses } from '../../model/message-format.ts'
+import { formatList, joinClauses } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { parseNamespacedName } from '../object-arguments.ts'
@@ -43,7 +43,7 @@ export async function probeClusterDataPaths(
   return isMissing ? { ...probes, errors: [`--probe failed: no speaker has probed ${service}`] } : probes
 }
 
-/** Asks the speakers to probe, and gathers their results. A speaker that fails is named in `errors`. */
+/** Asks the speakers to probe, and gathers their results. `errors` names failed speakers and unconfirmed failures. */
 export async function probeDataPaths({ nodes, request }: SpeakerProbeClient): Promise<OnDemandDataPathProbes> {
   const results = new Map<string, readonly DataPathResult[]>()
   const errors = new Set(nodes.length === 0 ? ['no speaker is running'] : [])
@@ -63,6 +63,10 @@ export async function probeDataPaths({ nodes, request }: SpeakerProbeClient): Pr
     }
   }
   await Promise.all(Array.from({ length: MAX_CONCURRENT_REQUESTS }, work))
+  const unconfirmed = [...results.values()].flat().filter(({ outcome }) => outcome === 'pending')
+  const services = [...new Set(unconfirmed.map(({ service }) => service))].toSorted()
+  if (services.length > 0)
+    errors.add(`the first probes of ${formatList(services)} did not connect; run it again to confirm that`)
   const unasked = nodes.length - MAX_SPEAKERS
   const leftOut = [
     ...(omitted > 0 ? [formatPluralizedCount(omitted, 'more data path')] : []),

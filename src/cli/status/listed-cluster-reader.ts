@@ -13,9 +13,10 @@ import { SpeakerInventoryBuilder } from '../../cluster-state/speaker-inventory.t
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
 import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks/check.ts'
 import { findComponentWorkload } from '../../diagnostics/rollout.ts'
-import { EVENTS } from '../../kube/api-resources.ts'
+import { buildResourcePath, EVENTS, NETWORK_POLICIES } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
 import { isFleetManaged } from '../../model/fleet-annotations.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -34,7 +35,7 @@ export type ReaderInputs = Readonly<{
   nowMs: number
 }>
 
-/** Creates the reader, after listing the objects that only some clusters need. The reader sends no further requests. */
+/** Creates the reader, after listing the objects that only some clusters need. It requests only NetworkPolicies later. */
 export async function createListedClusterReader(cluster: Cluster, inputs: ReaderInputs): Promise<ClusterReader> {
   const { view, objects, report, failures, nowMs } = inputs
   const isShared = Iterator.from(view.services.values()).some(({ service }) => isFleetManaged(service))
@@ -65,8 +66,23 @@ export async function createListedClusterReader(cluster: Cluster, inputs: Reader
     endpoints: () => Promise.resolve(inputs.endpoints),
     pods: (services) => Promise.resolve(selectReportedBackends(report, services)),
     serviceCidrs: () => Promise.resolve(objects.serviceCidrs),
+    networkPolicies: (namespace) => listNetworkPolicies(cluster, namespace),
     globalServices: (one) =>
       Promise.resolve(globalRows?.filter(({ service }) => !one || service === `${one.namespace}/${one.name}`) ?? null),
+  }
+}
+
+const MAX_NETWORK_POLICIES = 100
+
+/** Returns null if the list fails or is too long. A failed probe then remains a finding, so nothing is unknown. */
+async function listNetworkPolicies({ api }: Cluster, namespace: string): Promise<readonly unknown[] | null> {
+  const path = buildResourcePath(NETWORK_POLICIES, { namespace })
+  try {
+    const list = await api.request({ method: 'GET', path, query: { limit: String(MAX_NETWORK_POLICIES) } })
+    return getNestedString(list, 'metadata', 'continue') === '' ? getNestedList(list, 'items') : null
+  } catch (error) {
+    if (error instanceof OperationalError) return null
+    throw error
   }
 }
 

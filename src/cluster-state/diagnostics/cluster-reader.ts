@@ -64,6 +64,8 @@ export type ClusterReader = Readonly<{
   pods: BackendPodProber
   /** Lists the ServiceCIDRs. Also resolves with null before Kubernetes 1.33, which does not have them. */
   serviceCidrs(): Promise<readonly KubeObject[] | null>
+  /** Lists the NetworkPolicies of a namespace. Only the CLI has the permission; the controller resolves with null. */
+  networkPolicies(namespace: string): Promise<readonly unknown[] | null>
   /** Lists all GlobalServices, or only the one for the given Service. */
   globalServices(service?: Pick<Service, 'namespace' | 'name'>): Promise<readonly GlobalServiceStatusRow[] | null>
 }>
@@ -81,6 +83,7 @@ export const NOOP_CLUSTER_READER: ClusterReader = {
   endpoints: () => Promise.resolve(null),
   pods: () => Promise.resolve(new Map()),
   serviceCidrs: () => Promise.resolve(null),
+  networkPolicies: () => Promise.resolve(null),
   globalServices: () => Promise.resolve(null),
 }
 
@@ -131,6 +134,7 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
     moves: () => asked(listEvents('nodeAssigned').then(parseNodeAssignedEvents)),
     endpoints: (service) => asked(fetchServiceEndpoints(api, service)),
     pods: deps.pods,
+    networkPolicies: () => Promise.resolve(null),
     serviceCidrs() {
       const trimmer = new ObjectTrimmer(SERVICE_CIDRS)
       return asked(

@@ -6,14 +6,40 @@ import { findClosedTargetPorts, type ServiceBackends } from '../../diagnostics/b
 import type { DataPathCheckInput } from '../../diagnostics/checks/check.ts'
 import { diagnoseDataPath } from '../../diagnostics/data-path-diagnosis.ts'
 import { describeUnprobedPorts, UNPROBED_PORTS_REASON } from '../../diagnostics/data-path-messages.ts'
-import { collectDataPathResults, type OnDemandDataPathProbes } from '../../diagnostics/data-path-results.ts'
+import { evaluateNetworkPolicies, type PolicyVerdict } from '../../diagnostics/data-path-policies.ts'
+import {
+  isDataPathFailure,
+  MAX_DATA_PATH_REPORT_AGE_MS,
+  parseDataPathReport,
+} from '../../diagnostics/data-path-report.ts'
+import {
+  type CurrentDataPathResults,
+  collectDataPathResults,
+  type OnDemandDataPathProbes,
+} from '../../diagnostics/data-path-results.ts'
 import { listSkippedDataPaths, mergeDataPathResults, summarizeDataPath } from '../../diagnostics/data-path-summary.ts'
-import { type ClusterOverview, compareServiceRows } from '../../diagnostics/status-response.ts'
+import { type RolloutState, readLastWriteMs } from '../../diagnostics/rollout.ts'
+import { getSpeakerNodeName } from '../../diagnostics/speaker-liveness.ts'
+import {
+  type ClusterOverview,
+  compareServiceRows,
+  type ObservedDataPathResult,
+} from '../../diagnostics/status-response.ts'
+import { ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
+import { findCondition } from '../../lib/kube-object.ts'
+import { getTenantOfKey } from '../../lib/tenant-fair-share.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
+import { parseReportedNetworks } from '../../model/node-network.ts'
+import { type Ip, parseIp } from '../../net/ip.ts'
+import { isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
 import type { ClusterView } from '../cluster-view.ts'
+import type { ClusterReader } from './cluster-reader.ts'
 
 type Sources = Readonly<{
   view: Pick<ClusterView, 'services'>
+  cluster: Pick<ClusterReader, 'networkPolicies'>
+  rollout: RolloutState | null
   /** The ConfigurationStates, or null if they could not be read. */
   states: readonly unknown[] | null
   backends: ReadonlyMap<string, ServiceBackends>
@@ -21,19 +47,28 @@ type Sources = Readonly<{
   onDemand: OnDemandDataPathProbes | undefined
 }>
 
+/** Bounds the requests for NetworkPolicies. The failures in further namespaces remain findings. */
+const MAX_POLICY_NAMESPACES = 16
+/** After an address has moved, one speaker may withdraw its report over a minute before another publishes one. */
+const REPORT_HANDOVER_MS = 90_000
+
 /** Returns the overview with the results of the data path probes, and the input of their check. */
-export function addDataPathResults(
+export async function addDataPathResults(
   overview: ClusterOverview,
-  { view, states, backends, nowMs, onDemand }: Sources,
-): Readonly<{ overview: ClusterOverview; dataPath: DataPathCheckInput }> {
+  sources: Sources,
+): Promise<Readonly<{ overview: ClusterOverview; dataPath: DataPathCheckInput }>> {
+  const { view, states, backends, nowMs, onDemand } = sources
   const mayBgpBeSampled = overview.services.length * overview.nodes.length > MAX_PER_NODE_BGP_STATUSES / 2
-  const results = collectDataPathResults({ ...overview, mayBgpBeSampled }, { states: states ?? [], nowMs, onDemand })
+  const reported = collectDataPathResults({ ...overview, mayBgpBeSampled }, { states: states ?? [], nowMs, onDemand })
+  const verdicts = await evaluateFailures(reported.listed, overview, sources)
+  const results = { ...reported, listed: reported.listed.map((result) => skipIfIntended(result, verdicts.get(result))) }
+  const blocked = new Set([...verdicts].flatMap(([{ service }, { type }]) => (type === 'noClients' ? service : [])))
   const findings = diagnoseDataPath(results, {
     hasClosedTargetPort(service) {
       const pods = backends.get(service)
       return pods !== undefined && findClosedTargetPorts(service, pods).length > 0
     },
-    keepsClientAddress: (service) => view.services.get(service)?.service.externalTrafficPolicy === 'Local',
+    mayAdmitOnlyClients: (service) => keepsClientAddress(view, service) && !blocked.has(service),
   })
   const partlyProbed = overview.services.flatMap(({ service, state }) =>
     state === 'Announced' && describeUnprobedPorts(view.services.get(service)?.service.ports ?? []) ? service : [],
@@ -43,8 +78,97 @@ export function addDataPathResults(
     ...(partlyProbed.length > 0 ? [`some ports of ${formatList(partlyProbed)}: ${UNPROBED_PORTS_REASON}`] : []),
     ...(onDemand?.notChecked ?? []),
   ]
-  const dataPath = { findings, notChecked, errors: onDemand?.errors ?? [] }
+  const dataPath = {
+    findings,
+    notChecked,
+    errors: [...listStalledProbes(results, sources), ...(onDemand?.errors ?? [])],
+  }
   if (results.listed.length === 0 && results.unlisted.length === 0) return { overview, dataPath }
   const services = mergeDataPathResults(overview.services, results).toSorted(compareServiceRows)
   return { overview: { ...overview, services, dataPath: summarizeDataPath(services, results) }, dataPath }
+}
+
+/** With externalTrafficPolicy Cluster, the Pods see a node's address for all clients, and so treat the probe like them. */
+function keepsClientAddress(view: Sources['view'], service: string): boolean {
+  return view.services.get(service)?.service.externalTrafficPolicy === 'Local'
+}
+
+function skipIfIntended(result: ObservedDataPathResult, verdict: PolicyVerdict | undefined): ObservedDataPathResult {
+  return verdict?.type === 'outsideOnly'
+    ? { ...result, outcome: 'sourceRanges', networkPolicy: verdict.policy }
+    : result
+}
+
+/** Evaluates the NetworkPolicies for the failures that may be intended, where they can be read. */
+async function evaluateFailures(
+  listed: readonly ObservedDataPathResult[],
+  overview: ClusterOverview,
+  { view, cluster, states }: Sources,
+): Promise<ReadonlyMap<ObservedDataPathResult, PolicyVerdict>> {
+  const failures = listed.filter(
+    ({ service, outcome }) => isDataPathFailure(outcome) && keepsClientAddress(view, service),
+  )
+  const byNamespace = [...Map.groupBy(failures, ({ service }) => getTenantOfKey(service))]
+  const verdicts = new Map<ObservedDataPathResult, PolicyVerdict>()
+  const evaluations = byNamespace.slice(0, MAX_POLICY_NAMESPACES).map(async ([namespace, results]) => {
+    const policies = await cluster.networkPolicies(namespace)
+    for (const result of results) {
+      const cached = view.services.get(result.service)
+      if (!cached || !policies) continue
+      const port = getNestedList(cached.object.spec, 'ports').find(
+        (one) => getNestedField(one, 'port') === result.port && (getNestedString(one, 'protocol') || 'TCP') === 'TCP',
+      )
+      const connection = {
+        podLabels: cached.service.podSelector,
+        targetPort: getNestedString(port, 'targetPort') || Number(getNestedField(port, 'targetPort') ?? result.port),
+        sources: listProbeSources(result, overview, states ?? []),
+      }
+      verdicts.set(result, evaluateNetworkPolicies(policies, connection))
+    }
+  })
+  await Promise.all(evaluations)
+  return verdicts
+}
+
+/** Returns the addresses that a probe may have had as its source: those in the network of the target, or the Node's. */
+function listProbeSources(
+  { address, from }: ObservedDataPathResult,
+  { nodes }: ClusterOverview,
+  states: readonly unknown[],
+): readonly Ip[] {
+  const target = parseIp(address)
+  const state = states.find((one) => getSpeakerNodeName(one) === from)
+  const onLink = parseReportedNetworks(getNestedField(state, 'status')).flatMap(({ prefix, nodeAddresses = [] }) => {
+    const network = parseCidr(prefix)
+    return target && network && isIpInCidrPrefix(network, target) ? nodeAddresses : []
+  })
+  const addresses = onLink.length > 0 ? onLink : (nodes.find(({ name }) => name === from)?.addresses ?? [])
+  return addresses.flatMap((text) => parseIp(text) ?? []).filter(({ family }) => family === target?.family)
+}
+
+/** Says which results should exist by now but do not. A speaker that has started recently may still have an old report. */
+function listStalledProbes(
+  { staleNodes }: CurrentDataPathResults,
+  { view, states, rollout, nowMs }: Sources,
+): readonly string[] {
+  const isOld = (atMs: number) => nowMs - atMs > MAX_DATA_PATH_REPORT_AGE_MS
+  const started = rollout?.pods.filter(({ component, changedMs }) => component === 'speaker' && !isOld(changedMs)) ?? []
+  const stalled = staleNodes.filter((name) => !started.some(({ node }) => node === name))
+  const advice = `for ${MAX_DATA_PATH_REPORT_AGE_MS / 60_000} minutes; check the speakers' logs and the nodes' clocks`
+  if (stalled.length > 0) return [`no data path probe has been reported from ${formatList(stalled)} ${advice}`]
+  const speakerStates = (states ?? []).filter((state) =>
+    getNestedString(state, 'metadata', 'name').startsWith('speaker-'),
+  )
+  const isSettledWithoutReport = (state: unknown) => {
+    const writtenMs = readLastWriteMs(state)
+    return writtenMs > 0 && nowMs - writtenMs > REPORT_HANDOVER_MS && parseDataPathReport(state).updatedAtMs === 0
+  }
+  if (started.length > 0 || speakerStates.length === 0 || !speakerStates.every(isSettledWithoutReport)) return []
+  const isLongAnnounced = Iterator.from(view.services.values()).some(({ object }) => {
+    const condition = findCondition(object, ANNOUNCED_CONDITION)
+    return condition['status'] === 'True' && isOld(Date.parse(getNestedString(condition, 'lastTransitionTime')))
+  })
+  return isLongAnnounced
+    ? [`no speaker has reported a data path probe, although Services have been announced ${advice}`]
+    : []
 }

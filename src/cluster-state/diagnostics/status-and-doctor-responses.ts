@@ -136,8 +136,8 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     getCreationFailure,
   })
   const services = baseOverview.services.map(addRemediation).map((row) => addBackendFindings(row, backends, view))
-  const probeSources = { view, states, backends, nowMs, onDemand: sources.onDemandProbes }
-  const { overview, dataPath } = addDataPathResults({ ...baseOverview, services }, probeSources)
+  const probeSources = { view, cluster, states, rollout, backends, nowMs, onDemand: sources.onDemandProbes }
+  const { overview, dataPath } = await addDataPathResults({ ...baseOverview, services }, probeSources)
   const { objects, problems, namespace } = view.configuration
   const unusable = new Set([
     ...problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind),

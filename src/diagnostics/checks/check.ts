@@ -36,7 +36,7 @@ export type InstallationState = Readonly<{
   missingCrds?: readonly string[]
 }>
 
-/** The evaluated results of the data path probes. `errors` says why speakers did not respond to `doctor --probe`. */
+/** The evaluated results of the data path probes. `errors` says why results that should exist are missing. */
 export type DataPathCheckInput = Readonly<{
   findings: readonly Finding[]
   notChecked: readonly string[]

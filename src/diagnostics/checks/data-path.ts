@@ -19,7 +19,7 @@ export const DATA_PATH_CHECKS: readonly DoctorCheck[] = [
 
 /**
  * A Service that has not been probed yet is listed as not checked and is not unknown, because every start of a speaker
- * and every new Service passes through that state.
+ * and every new Service passes through that state. A speaker whose probes have stalled is in `errors`.
  */
 function checkDataPath(snapshot: ClusterSnapshot): CheckOutcome {
   const { overview, nowMs, dataPath: { findings = [], notChecked: skipped = [], errors = [] } = {} } = snapshot

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import { isDataPathFailure } from '../../diagnostics/data-path-report.ts'
+import { isDataPathFailure, MAX_DATA_PATH_REPORT_AGE_MS } from '../../diagnostics/data-path-report.ts'
 import { sleep } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import { ClusterRateLimiter } from '../status/cluster-rate-limiter.ts'
@@ -200,6 +200,36 @@ test('DataPathProber limits an on-demand probe of all Services, and counts the o
   assert.deepEqual([results.length, omitted], [16, 24])
   assert.ok(results.every(({ probedAtMs }) => probedAtMs >= startMs))
 })
+
+test('DataPathProber confirms a new fault of a node on demand, and returns unconfirmed failures as pending', async () => {
+  const { clock, prober, network } = await startProber(40)
+  network.respond = () => 'timeout'
+  const response = prober.probeOnDemand({ service: null })
+  await clock.advance(13_000)
+  const outcomes = new Set((await response).results.map(({ outcome }) => outcome))
+  assert.deepEqual(outcomes, new Set(['timeout', 'pending']))
+})
+
+test("DataPathProber finds a fault of one Service within 10 min, despite another namespace's 2000 Services", async () => {
+  const { clock, network, set, listFailed } = await startProber(2000)
+  set('shop/web')
+  await clock.advance(10_000)
+  network.respond = (service) => (service === 'shop/web' ? 'timeout' : 'ok')
+  await clock.advance(600_000)
+  assert.deepEqual(listFailed(), ['shop/web'])
+})
+
+for (const { outcome, isOutOfDate } of [
+  { outcome: 'pending', isOutOfDate: true },
+  { outcome: 'noPeerOnLink', isOutOfDate: false },
+] as const) {
+  test(`DataPathProber's report is ${isOutOfDate ? 'out of date' : 'current'} if all probes end as ${outcome}`, async () => {
+    const { clock, prober, network } = await startProber(1)
+    network.respond = () => outcome
+    await clock.advance(MAX_DATA_PATH_REPORT_AGE_MS + 10_000)
+    assert.equal(clock.wallMs() - prober.report().updatedAtMs > MAX_DATA_PATH_REPORT_AGE_MS, isOutOfDate)
+  })
+}
 
 test('DataPathProber sends nothing after stop', async () => {
   const { clock, prober, probes } = await startProber(40)

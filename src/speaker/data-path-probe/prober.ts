@@ -8,6 +8,7 @@ import {
   type DataPathReport,
   type DataPathResult,
   isDataPathFailure,
+  MAX_DATA_PATH_REPORT_AGE_MS,
   MAX_ON_DEMAND_DATA_PATH_TARGETS,
   type OnDemandDataPathRequest,
   type OnDemandDataPathResult,
@@ -53,6 +54,8 @@ export class DataPathProber {
   readonly #listeners: DataPathResultListener[] = []
   #syncTimer: Timer | null = null
   #probeTimer: Timer | null = null
+  /** Monotonic time of the last completed probe, or of the first target. It is null while there is nothing to probe. */
+  #progressMs: number | null = null
   #isWaitingForSlot = false
   #isRunning = false
 
@@ -73,9 +76,17 @@ export class DataPathProber {
     return this.#table.values()
   }
 
-  /** Builds the bounded report of the current results. Takes time linear in the number of targets. */
+  /**
+   * Builds the bounded report of the current results. Takes time linear in the number of targets. If no probe has
+   * completed for a long time, the report is dated to the last one, so that readers treat it as out of date.
+   */
   report(): DataPathReport {
-    return buildDataPathReport(this.results(), this.#options.clock.wallMs())
+    const { clock } = this.#options
+    const stalledMs = this.#progressMs === null ? 0 : clock.monotonicMs() - this.#progressMs
+    return buildDataPathReport(
+      this.results(),
+      clock.wallMs() - (stalledMs > MAX_DATA_PATH_REPORT_AGE_MS ? stalledMs : 0),
+    )
   }
 
   /** Queues a Service whose plan, ports or endpoints may have changed, so that its targets are updated later. */
@@ -104,8 +115,9 @@ export class DataPathProber {
 
   /**
    * Probes a Service, or the targets with failed and then with the oldest results, ahead of all others but within the
-   * rate limit. Resolves when each has a new confirmed result, or after `timeoutMs` with those that have one. For a
-   * single Service, the results include the targets that are skipped.
+   * rate limit. Resolves when each has a new confirmed result, or after `timeoutMs` with those that have one. A
+   * target whose failure is not confirmed by then is returned as `pending`. For a single Service, the results include the
+   * targets that are skipped.
    */
   async probeOnDemand(
     { service }: OnDemandDataPathRequest,
@@ -116,11 +128,11 @@ export class DataPathProber {
     const all = service === null ? [...this.#table.values()].filter(({ port }) => port !== 0) : this.#table.get(service)
     const chosen = all.toSorted(compareByUrgency).slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
     const [startMs, startWallMs] = [clock.monotonicMs(), clock.wallMs()]
+    const isRetrying = (target: DataPathTarget) => this.#table.isFailing(target) && !isDataPathFailure(target.outcome)
     for (const target of chosen) {
       // A retry keeps its delay, or frequent requests would confirm a failure within a moment.
-      const isRetrying = this.#table.isFailing(target) && !isDataPathFailure(target.outcome)
-      if (target.port !== 0 && !isRetrying && !this.#inFlight.has(target))
-        this.#table.schedule.addUrgent(target, startMs)
+      if (target.port !== 0 && !isRetrying(target) && !this.#inFlight.has(target))
+        this.#table.schedule.addOnDemand(target)
     }
     this.#probeNext()
     const isCurrent = (target: DataPathTarget) => this.#table.get(target.service).includes(target)
@@ -128,7 +140,10 @@ export class DataPathProber {
       port === 0 || outcome === 'noPeerOnLink' || probedAtMs >= startWallMs
     while (this.#isRunning && !chosen.filter(isCurrent).every(isFresh) && clock.monotonicMs() - startMs < timeoutMs)
       await sleep(clock, ON_DEMAND_POLL_INTERVAL_MS)
-    const results = chosen.filter((target) => isCurrent(target) && isFresh(target))
+    const results = chosen.filter(isCurrent).flatMap((target): readonly DataPathResult[] => {
+      if (isFresh(target)) return [target]
+      return isRetrying(target) ? [{ ...target, outcome: 'pending', probedAtMs: 0 }] : []
+    })
     return { results, omitted: all.length - results.length }
   }
 
@@ -154,6 +169,8 @@ export class DataPathProber {
     const { clock } = this.#options
     this.#probeTimer?.cancel()
     const delayMs = this.#table.schedule.dueMs - clock.monotonicMs()
+    const isIdle = delayMs === Number.POSITIVE_INFINITY && this.#inFlight.size === 0
+    this.#progressMs = isIdle ? null : (this.#progressMs ?? clock.monotonicMs())
     if (delayMs <= 0) runInBackground('probing the data path', this.#probeInNextSlot())
     else if (Number.isFinite(delayMs)) this.#probeTimer = clock.after(Math.ceil(delayMs), () => this.#probeNext())
   }
@@ -164,15 +181,15 @@ export class DataPathProber {
     await waitForSlot()
     this.#isWaitingForSlot = false
     const target = this.#isRunning ? this.#table.schedule.take(clock.monotonicMs()) : undefined
-    this.#probeNext()
-    if (!target) return
     // The Service may have opted out, or its address may have been released, since its targets were last updated.
-    if (this.#planned.has(target.service)) this.#syncService(target.service)
-    if (this.#table.get(target.service).includes(target)) {
+    if (target && this.#planned.has(target.service)) this.#syncService(target.service)
+    if (target && this.#table.get(target.service).includes(target)) {
       this.#inFlight.add(target)
+      this.#probeNext()
       const outcome = await transport.probe(target, this.#table.isFailing(target))
       this.#inFlight.delete(target)
       if (!this.#isRunning) return
+      if (outcome !== 'pending') this.#progressMs = clock.monotonicMs()
       // In a large cluster, an address can move between two other nodes without a new plan on this node.
       if (outcome !== 'ok') this.#syncService(target.service)
       this.#table.record(target, outcome, { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() })

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which target a speaker probes next. Retries and on-demand probes come first, then changed Services, and then
- * the other Services of a node through which a probe has just failed. Periodic probes get every other slot when they are
- * due, so that neither a tenant's churn nor a large fault can starve them.
+ * Decides which target a speaker probes next. Retries come first, then on-demand probes, then changed Services, and then
+ * the other Services of a node through which a probe has just failed. Periodic probes get every other remaining slot when
+ * they are due, so that neither a tenant's churn nor a large fault can starve them.
  */
-import { FairQueue, getTenantOfKey } from '../../lib/tenant-fair-share.ts'
+import { FairQueue, getTenantOfKey, TenantQuota } from '../../lib/tenant-fair-share.ts'
 
 export type ScheduledTarget = Readonly<{ service: string; node: string; address: string }>
 
@@ -23,9 +23,15 @@ export function formatPathKey({ node, address }: ScheduledTarget): string {
   return address.includes(':') ? `${node}/ipv6` : node
 }
 
-/** Targets that are probed periodically. Each announcing node and IP family is served in turn. */
+/**
+ * Targets that are probed periodically. Each announcing node and IP family is served in turn. The targets of a namespace
+ * beyond MAX_TARGETS_PER_ROUND share every other turn, so that they cannot delay those of other namespaces for hours.
+ */
 class PeriodicQueue<Target extends ScheduledTarget> {
-  readonly #queue = new FairQueue<Target>()
+  readonly #withinQuota = new FairQueue<Target>()
+  readonly #beyondQuota = new FairQueue<Target>()
+  readonly #quota = new TenantQuota(MAX_TARGETS_PER_ROUND)
+  #wasWithinQuota = false
   readonly #roundMs: number
   #size = 0
   #lastMs = Number.NEGATIVE_INFINITY
@@ -42,12 +48,19 @@ class PeriodicQueue<Target extends ScheduledTarget> {
 
   /** Adds a target that is not in the queue. */
   add(target: Target): void {
-    this.#queue.add(formatPathKey(target), target)
+    const namespace = getTenantOfKey(target.service)
+    if (this.#quota.allows(namespace)) {
+      this.#quota.charge(namespace, 1)
+      this.#withinQuota.add(formatPathKey(target), target)
+    } else this.#beyondQuota.add(formatPathKey(target), target)
     this.#size++
   }
 
   delete(target: Target): void {
-    if (this.#queue.delete(formatPathKey(target), target)) this.#size--
+    const path = formatPathKey(target)
+    if (this.#withinQuota.delete(path, target)) this.#quota.charge(getTenantOfKey(target.service), -1)
+    else if (!this.#beyondQuota.delete(path, target)) return
+    this.#size--
   }
 
   takeDue(nowMs: number): Target | undefined {
@@ -57,7 +70,12 @@ class PeriodicQueue<Target extends ScheduledTarget> {
   }
 
   take(path?: string): Target | undefined {
-    const target = this.#queue.take((key) => path === undefined || key === path)
+    const isWanted = (key: string) => path === undefined || key === path
+    const beyond = this.#wasWithinQuota ? this.#beyondQuota.take(isWanted) : undefined
+    const within = beyond ? undefined : this.#withinQuota.take(isWanted)
+    const target = beyond ?? within ?? this.#beyondQuota.take(isWanted)
+    this.#wasWithinQuota = within !== undefined
+    if (within) this.#quota.charge(getTenantOfKey(within.service), -1)
     if (target) this.#size--
     return target
   }
@@ -65,8 +83,9 @@ class PeriodicQueue<Target extends ScheduledTarget> {
 
 /** The queues of a speaker's data path probes. A target is in at most one queue, and `take` removes it. */
 export class DataPathSchedule<Target extends ScheduledTarget> {
-  /** The due time of each retry or on-demand probe. There are few, because no other probe starts while one is due. */
-  readonly #urgent = new Map<Target, number>()
+  /** The due time of each retry. There are few, because no other probe starts while one is due. */
+  readonly #retries = new Map<Target, number>()
+  readonly #onDemand = new Set<Target>()
   readonly #changed = new FairQueue<Target>()
   readonly #suspect = new Set<Target>()
   readonly #periodic = { failed: new PeriodicQueue<Target>(8000), healthy: new PeriodicQueue<Target>(15_000) }
@@ -74,13 +93,18 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
 
   /** The monotonic time at which the next probe is due, or infinity if there are no targets. */
   get dueMs(): number {
-    if (!this.#changed.isEmpty || this.#suspect.size > 0) return Number.NEGATIVE_INFINITY
-    return Math.min(this.#periodic.failed.dueMs, this.#periodic.healthy.dueMs, ...this.#urgent.values())
+    if (this.#onDemand.size > 0 || !this.#changed.isEmpty || this.#suspect.size > 0) return Number.NEGATIVE_INFINITY
+    return Math.min(this.#periodic.failed.dueMs, this.#periodic.healthy.dueMs, ...this.#retries.values())
   }
 
-  addUrgent(target: Target, dueMs: number): void {
+  addRetry(target: Target, dueMs: number): void {
     this.delete(target)
-    this.#urgent.set(target, dueMs)
+    this.#retries.set(target, dueMs)
+  }
+
+  addOnDemand(target: Target): void {
+    this.delete(target)
+    this.#onDemand.add(target)
   }
 
   addChanged(target: Target): void {
@@ -105,7 +129,8 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
   }
 
   delete(target: Target): void {
-    this.#urgent.delete(target)
+    this.#retries.delete(target)
+    this.#onDemand.delete(target)
     this.#changed.delete(getTenantOfKey(target.service), target)
     this.#suspect.delete(target)
     this.#periodic.failed.delete(target)
@@ -114,7 +139,8 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
 
   /** Removes and returns the next target that is due, if there is one. */
   take(nowMs: number): Target | undefined {
-    for (const [target, dueMs] of this.#urgent) if (dueMs <= nowMs && this.#urgent.delete(target)) return target
+    for (const [target, dueMs] of this.#retries) if (dueMs <= nowMs && this.#retries.delete(target)) return target
+    for (const target of this.#onDemand) if (this.#onDemand.delete(target)) return target
     const { failed, healthy } = this.#periodic
     const mayBePeriodic = !this.#wasPeriodic || (this.#changed.isEmpty && this.#suspect.size === 0)
     const periodic = mayBePeriodic ? (failed.dueMs <= healthy.dueMs ? failed : healthy).takeDue(nowMs) : undefined

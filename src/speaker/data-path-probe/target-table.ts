@@ -116,7 +116,7 @@ export class DataPathTargetTable {
     }
     const neededCount = target.outcome === 'ok' ? ATTEMPTS_TO_CONFIRM : ATTEMPTS_TO_CONFIRM_NEW
     if (count < neededCount && !isDataPathFailure(target.outcome))
-      return this.schedule.addUrgent(target, monotonicMs + RETRY_DELAY_MS)
+      return this.schedule.addRetry(target, monotonicMs + RETRY_DELAY_MS)
     this.schedule.addPeriodic(target, 'failed')
     this.#setOutcome(target, outcome, wallMs)
   }

@@ -82,7 +82,7 @@ const CASES: readonly Readonly<{
   {
     name: 'no socket can be opened',
     replies: [{ type: 'notSent' }],
-    expected: 'noPeerOnLink',
+    expected: 'pending',
     expectedSyns: ['mac-a 64'],
   },
 ]

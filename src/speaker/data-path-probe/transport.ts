@@ -19,8 +19,11 @@ export type DataPathTransportOptions = Readonly<{
   clock: Clock
 }>
 
-/** The result of a single probe. `noPeerOnLink` means that this node could not send it. */
-export type DataPathAttemptOutcome = 'ok' | 'noPeerOnLink' | DataPathFailure
+/**
+ * The result of a single probe. `noPeerOnLink` means that this node does not reach the other on a link, and `pending`
+ * that it could not open a socket.
+ */
+export type DataPathAttemptOutcome = 'ok' | 'noPeerOnLink' | 'pending' | DataPathFailure
 
 type Destination = Pick<DataPathAssignment, 'address' | 'node' | 'nextHop'>
 type ResolvedMac = Readonly<{ mac: Promise<string | null>; atMs: number }>
@@ -68,7 +71,7 @@ export class DataPathTransport {
       await probeQueue.waitForSlot()
       result = await sender.send({ ...request, ttl: DIRECT_PATH_TTL })
     }
-    if (result.type === 'notSent') return 'noPeerOnLink'
+    if (result.type === 'notSent') return 'pending'
     return result.type === 'synAck' ? 'ok' : result.type
   }
 

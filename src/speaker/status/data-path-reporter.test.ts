@@ -2,7 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { DataPathOutcome, DataPathReport, DataPathResult } from '../../diagnostics/data-path-report.ts'
+import {
+  buildDataPathReport,
+  type DataPathOutcome,
+  type DataPathReport,
+  type DataPathResult,
+} from '../../diagnostics/data-path-report.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import { DataPathReporter } from './data-path-reporter.ts'
 
@@ -15,7 +20,7 @@ function createFixture() {
   const events: EventWrite[] = []
   const reporter = new DataPathReporter({
     node: 'node-1',
-    listResults: () => results.values(),
+    buildReport: () => buildDataPathReport(results.values(), clock.wallMs()),
     getUid: () => 'u',
     clock,
   })

@@ -3,7 +3,6 @@
 
 import { describeDataPathFailure, describeLikelyCauses } from '../../diagnostics/data-path-messages.ts'
 import {
-  buildDataPathReport,
   DATA_PATH_EVENT_INTERVAL_MS,
   DATA_PATH_REPORT_INTERVAL_MS,
   type DataPathReport,
@@ -17,7 +16,7 @@ import type { EventWrite } from '../../lib/kube-object.ts'
 export type DataPathReporterOptions = Readonly<{
   /** The node of this speaker, which sends the probes. */
   node: string
-  listResults(): Iterable<DataPathResult>
+  buildReport(): DataPathReport
   /** Returns the UID of a Service (`namespace/name`), if it is known. */
   getUid(service: string): string | undefined
   clock: Clock
@@ -113,10 +112,10 @@ export class DataPathReporter {
   }
 
   #publish(): void {
-    const { clock, listResults } = this.#options
+    const { clock, buildReport } = this.#options
     this.#next = null
     this.#publishedAtMs = clock.monotonicMs()
-    this.#report = buildDataPathReport(listResults(), clock.wallMs())
+    this.#report = buildReport()
     this.#sink?.report(this.#report)
     for (const [key, atMs] of this.#lastEventMs)
       if (this.#publishedAtMs - atMs >= DATA_PATH_EVENT_INTERVAL_MS) this.#lastEventMs.delete(key)
