@@ -71,7 +71,9 @@ export function collectDataPathResults(
     const merged = [...new Map([...results, ...fresh].map((result) => [getDataPathTargetKey(result), result])).values()]
     return {
       listed: merged.flatMap((result) => (live.has(result.node) && isCurrent(result) ? { ...result, from } : [])),
-      unlisted: subtractListed(nodes, [...results, ...merged.slice(results.length)]).filter(({ node }) => live.has(node) && announcing.has(node)),
+      unlisted: subtractListed(nodes, [...results, ...merged.slice(results.length)]).filter(
+        ({ node }) => live.has(node) && announcing.has(node),
+      ),
     }
   })
   return {

@@ -40,7 +40,7 @@ export type CliResult = Readonly<{ status: number; output: string }>
 export const BGP_PASSWORD = 'hunter2-of-the-router'
 /** A namespace about which the tenant must learn nothing. */
 export const OTHER_NAMESPACE = 'other-team'
-const CONTROLLER_LABELS = { app: 'metallb', component: 'controller' }
+const CONTROLLER_LABELS = { app: 'metallb', component: 'controller', 'app.kubernetes.io/component': 'controller' }
 const RBAC_GROUP = 'rbac.authorization.k8s.io'
 
 export class CliFixture {
