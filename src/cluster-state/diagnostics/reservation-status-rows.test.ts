@@ -38,7 +38,7 @@ test('status, explain address and the UI show retained addresses, reserved addre
   const sources = { view: controller.view, cluster: NOOP_CLUSTER_READER, leader: () => null, nowMs: 0 }
   const status = await buildStatusResponse(sources)
   const [retained, reserved] = [
-    'retained for shop/web until 2126-01-01T01:00:00Z',
+    'retained for shop/web until 2126-01-01 01:00:00 UTC',
     'reserved for namespace edge by AddressReservation door',
   ]
 
