@@ -142,13 +142,13 @@ export type L2ProbeSummary = Readonly<{
 
 /** Human-readable labels for the results of the ARP/NDP probes that verify Layer 2 addresses. */
 export const PROBE_RESULT_LABELS = {
-  ok: 'seen from outside',
-  pending: 'not checked yet',
-  unverified: 'not checked from outside',
+  ok: 'verified by ARP/NDP',
+  pending: 'not verified yet',
+  unverified: 'not verified',
 } as const
 
 /**
- * Formats the result counts of the ARP/NDP probes of Layer 2 addresses, such as `3 seen from outside, 1 not checked
+ * Formats the result counts of the ARP/NDP probes of Layer 2 addresses, such as `3 verified by ARP/NDP, 1 not checked
  * yet`.
  */
 export function formatL2ProbeSummary({ ok, failed, pending, unverified }: L2ProbeSummary): string {

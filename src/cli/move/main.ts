@@ -124,7 +124,7 @@ async function approveTarget(
   }
   const { problems, warnings } = checkTarget({ ...state, addresses, slices: await client.listTargetSlices() })
   for (const warning of warnings) io.warn(`Warning: ${warning}`)
-  for (const problem of problems) io.warn(`${options.force ? 'warning' : 'error'}: ${problem}`)
+  for (const problem of problems) io.warn(`${options.force ? 'Warning' : 'error'}: ${problem}`)
   if (problems.length === 0 || options.force) return true
   io.warn(`Nothing was changed, because clients of ${addresses.join(' and ')} would fail. To move anyway, add --force.`)
   return false

@@ -178,7 +178,7 @@ test('vtysh "show ip bgp json" lists routes by prefix with FRR\'s field names', 
 test('vtysh "show bgp neighbors" prints the details of all neighbors or of the named one', () => {
   const text = renderCommand('show bgp neighbors')
   assert.deepEqual(text.match(/^BGP PEER .*$/gm), ['BGP PEER tor-a', 'BGP PEER tor-b', 'BGP PEER uplink'])
-  assert.match(text, /^ {2}state +Established for 01:02:03$/m)
+  assert.match(text, /^ {2}state +Established for 62 min$/m)
   assert.doesNotMatch(renderCommand('show bgp neighbors fd00::2'), /tor-a/)
 })
 

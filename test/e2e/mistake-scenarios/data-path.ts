@@ -138,7 +138,9 @@ export const FIREWALL_ROUND: ScenarioRound = {
     createDataPathScenario({
       name: 'status reports the one of three BGP next hops whose firewall drops forwarded packets',
       async prepare(admin) {
-        await admin.startRouter(4, 64500)
+        const { host } = await admin.startRouter(4, 64500)
+        // By default, Linux hashes only the addresses, so all of the client's connections would use one next hop.
+        await host.run(['sysctl', '-qw', 'net.ipv4.fib_multipath_hash_policy=1'])
         await routeClientViaRouter(admin, 4)
         await admin.apply(...buildBgpService('multipath', 4))
       },

@@ -78,8 +78,8 @@ test("status, explain and doctor report an external host that responds for a Ser
     `--who-has-result=${runWhoHas('node-2')}`,
   )
   await fixture.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
-  await waitForCliOutput(/SERVICES 1 Announced LAYER 2 1 seen from outside/, 'status')
-  await waitForCliOutput(/announced by node-1, seen from outside/, 'explain', 'service', 'default/web')
+  await waitForCliOutput(/SERVICES 1 Announced LAYER 2 1 verified by ARP\/NDP/, 'status')
+  await waitForCliOutput(/announced by node-1, verified by ARP\/NDP/, 'explain', 'service', 'default/web')
 })
 
 const reportsAnnounceFailed = (web?: Manifest) => formatCondition(web, 'Announced') === 'False announceFailed'

@@ -115,10 +115,10 @@ test('the UI shows ARP/NDP probe results, indirectly reachable speakers and the 
   })
   const page = await openPage(UI_URL)
   await page.locator('#answer li', { hasText: `${relayed} (speakerIndirectOnly)` }).waitFor()
-  await page.locator('#answer li', { hasText: '1 seen from outside, 3 not checked yet' }).waitFor()
+  await page.locator('#answer li', { hasText: '1 verified by ARP/NDP, 3 not verified yet' }).waitFor()
   await page.locator('#answer li', { hasText: 'preserved on 1 of 3 nodes, 12 forwarded to another node' }).waitFor()
   await page.locator('#service-list a.fine', { hasText: 'default/web' }).waitFor()
-  await page.locator('#service-list a.quiet', { hasText: /default\/api.*worker-2, not checked yet/ }).waitFor()
+  await page.locator('#service-list a.quiet', { hasText: /default\/api.*worker-2, not verified yet/ }).waitFor()
   await page.close()
 })
 
