@@ -86,7 +86,9 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   const running = expectedNodes.filter(
     ({ ready, speaker, pod, maintenance }) => ready && speaker === true && pod === undefined && maintenance !== 'down',
   )
-  return { findings, summary: `${running.length} of ${expectedNodes.length} ready with a running speaker` }
+  const drained = expectedNodes.filter((node) => node.drained !== null).length
+  const summary = `${running.length} of ${expectedNodes.length} ready with a running speaker`
+  return { findings, summary: drained === 0 ? summary : `${summary}, ${drained} drained` }
 }
 
 /** Returns a warning, by node name, for each node that is still drained although its maintenance seems to be over. */

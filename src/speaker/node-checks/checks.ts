@@ -170,7 +170,7 @@ function checkMtu({ links, memberlist }: NodeCheckInput): NodeCheckFailure | nul
   if (smaller.length === 0) return null
   const mtu = Math.min(...smaller.map((one) => one.mtu))
   const names = formatList(smaller.map(({ name }) => name))
-  const message = `${link.name} sends packets of up to ${link.mtu} bytes, and ${names} in the same network receives ${mtu} at most`
+  const message = `${link.name} has an MTU of ${link.mtu}, but it is ${mtu} on ${names} in the same network`
   return { message, fix: `ip link set dev ${link.name} mtu ${mtu}` }
 }
 

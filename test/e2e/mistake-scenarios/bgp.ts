@@ -16,7 +16,7 @@ import {
 } from './scenario.ts'
 
 const MESH_BFD_RULE = { nodes: ALL_NODES, table: 'inet mesh', hook: 'input', rule: 'udp dport 7947' }
-const NO_ROUTER = /no router has been discovered on interface eth0.*router advertisements.*peerAddress/
+const NO_ROUTER = /no router advertisement has arrived on interface eth0.*router advertisements.*peerAddress/
 const WRONG_AS = /AS 64501.*64500|myASN/
 const MISSING_PASSWORD = /a password that only the router has/
 const MISSING_SOURCE = /sourceAddress 192\.168\.1\.21/

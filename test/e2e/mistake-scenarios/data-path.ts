@@ -139,8 +139,13 @@ export const FIREWALL_ROUND: ScenarioRound = {
       name: 'status reports the one of three BGP next hops whose firewall drops forwarded packets',
       async prepare(admin) {
         const { host } = await admin.startRouter(4, 64500)
-        // By default, Linux hashes only the addresses, so all of the client's connections would use one next hop.
-        await host.run(['sysctl', '-qw', 'net.ipv4.fib_multipath_hash_policy=1'])
+        // Hash policy 1 would use the hash of the client's socket, so a retransmitted SYN would reach another node.
+        await host.run([
+          'sysctl',
+          '-qw',
+          'net.ipv4.fib_multipath_hash_fields=0x37',
+          'net.ipv4.fib_multipath_hash_policy=3',
+        ])
         await routeClientViaRouter(admin, 4)
         await admin.apply(...buildBgpService('multipath', 4))
       },
