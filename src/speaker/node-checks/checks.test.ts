@@ -162,7 +162,7 @@ const CASES: readonly Case[] = [
     name: "mtuMismatch if the local MTU is larger than another node's",
     fields: { links: [makeLink('eth0', '192.168.1.11', 9000)] },
     objects: [],
-    expected: { mtuMismatch: /up to 9000 bytes, and n2 .* 1500 at most: run ip link set dev eth0 mtu 1500$/ },
+    expected: { mtuMismatch: /MTU of 9000, but it is 1500 on n2 .*: run ip link set dev eth0 mtu 1500$/ },
   },
   {
     name: "nothing if the local MTU is smaller than another node's",
