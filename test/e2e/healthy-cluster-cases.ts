@@ -88,11 +88,7 @@ async function rebootDrainedNode(cluster: SampledCluster): Promise<void> {
   sampler.beginPhase('node boots')
   await node.powerOn()
   await runKubectl(fixture, 'wait', `node/${NODE}`, '--for=condition=Ready', '--timeout=90s')
-  await waitForStatus(
-    cluster,
-    'its speaker starts',
-    (status) => getNestedField(findNode(status), 'maintenance') === 'restarting',
-  )
+  await waitForStatus(cluster, 'its speaker runs', (status) => isSpeakerRunning(findNode(status)))
 
   sampler.beginPhase('uncordon and undrain')
   await runKubectl(fixture, 'uncordon', NODE)
@@ -130,6 +126,10 @@ async function waitForStatus(
 
 function findNode(status: unknown): unknown {
   return getNestedList(status, 'nodes').find((node) => getNestedString(node, 'name') === NODE)
+}
+
+function isSpeakerRunning(node: unknown): boolean {
+  return getNestedField(node, 'speaker') === true && getNestedField(node, 'maintenance') !== 'down'
 }
 
 function hasNoMaintenance(status: unknown): boolean {
