@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../../src/lib/unstructured.ts'
 
-const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
+/** The bundle starts fast enough to run once per second, unlike the sources. `make image` builds it. */
+const PLUGIN = join(import.meta.dirname, '../../dist/cli/kubectl-metallb.cjs')
 const COMMANDS = ['status', 'doctor'] as const
 const INTERVAL_MS = 1000
 const COMMAND_TIMEOUT_MS = 60_000
@@ -19,7 +20,7 @@ type Sample = Readonly<{ phase: string; seconds: number; alarms: readonly string
 export function runPlugin(kubeconfig: string, args: readonly string[]): Promise<PluginResult> {
   const options = { env: { ...process.env, KUBECONFIG: kubeconfig }, timeout: COMMAND_TIMEOUT_MS }
   return new Promise((resolve) => {
-    const child = execFile(PLUGIN, args, options, (_, stdout, stderr) => {
+    const child = execFile(process.execPath, [PLUGIN, ...args], options, (_, stdout, stderr) => {
       resolve({ status: child.exitCode, stdout, stderr })
     })
   })
