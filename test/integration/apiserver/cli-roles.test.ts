@@ -44,7 +44,13 @@ const COMMANDS: readonly CommandCase[] = [
     withoutController: { ...WARNS.withoutController, needs: 'admin' },
   },
   { line: 'peers', needs: 'viewer', status: 0, output: /No BGP sessions found/, ...WARNS },
-  { line: 'explain svc/pending', needs: 'tenant', status: 1, output: /no address: 192\.0\.2\.9 belongs to a Service/ },
+  {
+    line: 'explain svc/pending',
+    needs: 'tenant',
+    status: 1,
+    // A tenant gets the cause in the first line, and the other users get it under a heading.
+    output: /no address(?::| \(for \d+ \w+\) PROBLEMS default\/pending) 192\.0\.2\.9 belongs to a Service/,
+  },
   { line: 'explain pool lan', needs: 'viewer', status: 1, output: /pool lan: 3 of 9/, ...WARNS },
   {
     line: `check ${MANIFEST}`,

@@ -61,7 +61,7 @@ test('drain hands the address to the other node before the drained node stops an
   const { status, out, err } = await runPlugin('drain', 'node/node-1', '--reason', 'new kernel', '--timeout', '30s')
   assert.equal(out, `${WEB_MOVED}node node-1 is drained and announces nothing\n`, err)
   const { metadata } = await fixture.server.client.get('/api/v1/nodes/node-1')
-  assert.match(metadata.annotations?.['metallb.io/drain'] ?? '', /^new kernel, [\d:.TZ-]+$/)
+  assert.match(metadata.annotations?.['metallb.io/drain'] ?? '', /^new kernel, \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/)
   assert.equal(status, 0)
   await prober.waitForSoleOwner(fixture.getMac('node-2'))
 })

@@ -132,6 +132,7 @@ const LARGE_INTEGER_DIFFERENCE =
 const INTENDED_DIFFERENCES: readonly RegExp[] = [
   // The server accepts a list as a timestamp. Only components write this status.
   /^ConfigurationState v1beta1 status\.conditions\.0\.lastTransitionTime: \[.*\]: only we refuse it/,
+  /^ConfigurationState v1beta1 status\.dataPath\.(?:updateTime|nodes\.0\.oldestProbeTime|results\.0\.probeTime): \[.*\]: only we refuse it/,
   /^GlobalService v1alpha1 status\.lastHeartbeatTime: \[.*\]: only we refuse it/,
   // Duplicate condition types are not detected offline, because this status is never read from a file.
   /^ConfigurationState v1beta1 status\.conditions: .* only the server refuses it: .* Duplicate value/,
