@@ -379,3 +379,17 @@ test('runDoctorChecks passes no check of the speakers or their sessions while no
     subjects.map(() => 'unknown'),
   )
 })
+
+for (const { probed, expected } of [
+  { probed: [], expected: 'notApplicable' },
+  { probed: ['timeout', 'refused'], expected: 'notApplicable' },
+  { probed: ['open', 'timeout'], expected: 'passed' },
+  { probed: ['open', 'undeclared'], expected: 'failed' },
+] as const) {
+  test(`the check of target ports is ${expected} with the probe results [${probed.join(', ')}]`, () => {
+    const ports = probed.map((result) => ({ target: 80, result }))
+    const backends = new Map([[WEB.service, { selector: {}, pods: [], isComplete: true, ports }]])
+    const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { backends }))
+    assert.equal(checks.find(({ subject }) => subject === 'Target ports')?.result, expected)
+  })
+}

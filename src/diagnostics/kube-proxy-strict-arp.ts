@@ -33,8 +33,9 @@ export function checkStrictArp(text: string): Remediation | null {
   return { message, fix: '' }
 }
 
-/** Reduces a KubeProxyConfiguration (YAML) to the settings that `checkStrictArp` reads. */
+/** Reduces a KubeProxyConfiguration (YAML) to the settings that `checkStrictArp` reads. '' (there is none) stays ''. */
 export function extractStrictArpSettings(text: string): string {
+  if (text === '') return ''
   const quote = (field: string) => JSON.stringify(readYamlScalar(field, text).slice(0, 20))
   // The suggested command applies only to kubeadm's exact spelling.
   return `mode: ${quote('mode')}\nstrictARP: ${text.includes('strictARP: false') ? 'false' : quote('strictARP')}\n`

@@ -113,6 +113,11 @@ test('the report omits the BGPPeers if they would not fit into a ConfigMap', asy
   assert.equal(readLatest()?.redactedObjects, null)
 })
 
+test('the report has no kube-proxy settings if the cluster has no kube-proxy ConfigMap', async (t) => {
+  const { readLatest } = await startPublisher(t, { kubeProxy: '' })
+  assert.deepEqual(readLatest()?.kubeProxy, { value: '' })
+})
+
 for (const kubeProxy of [
   'mode: ipvs\nipvs:\n  strictARP: false',
   'mode: "ipvs"',

@@ -153,9 +153,15 @@ function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }:
 }
 
 function checkTargetPorts({ backends }: ClusterSnapshot): CheckOutcome {
-  if (backends.size === 0) return { notApplicable: 'no Pod was probed' }
+  const probes = [...backends.values()].flatMap(({ ports }) => ports)
+  if (probes.length === 0) return { notApplicable: 'no Pod was probed' }
   const findings = [...backends].flatMap(([service, pods]) => findClosedTargetPorts(service, pods))
-  return findings.length > 0 ? summarizeServices(findings) : { findings, summary: 'no probed Pod refused a connection' }
+  if (findings.length > 0) return summarizeServices(findings)
+  // A NetworkPolicy may drop or reject the controller's probe, so the other results prove nothing.
+  const open = probes.filter(({ result }) => result === 'open').length
+  if (open > 0) return { findings, summary: `${open} of ${probes.length} probed accept connections` }
+  const reason = 'no Pod accepted a connection from the controller, perhaps because of a NetworkPolicy'
+  return { notApplicable: reason, notChecked: [`Target ports: ${reason}`] }
 }
 
 function checkProbeReplies(snapshot: ClusterSnapshot): CheckOutcome {
