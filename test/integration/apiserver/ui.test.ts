@@ -15,6 +15,7 @@ import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { protectWithSecretPath } from '../../../src/cli/live/serve-ui.ts'
+import { ROLLOUT_GRACE_MS } from '../../../src/diagnostics/rollout.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
 import { asRecord } from '../../../src/lib/unstructured.ts'
 import { buildJsonResponse, createRequestListener } from '../../../src/server/http-response.ts'
@@ -101,7 +102,6 @@ test('the UI groups Services with the same cause into one finding, and shows the
   await page.locator('#answer li', { hasText: 'ImagePullBackOff: load the image on worker-4' }).waitFor()
   const mainText = await page.locator('main').innerText()
   assert.equal(mainText.split('pool edge is full').length, 2)
-  assert.match(mainText, /worker-2; BGPPeer tor-b\s+the session with router is down: .*a firewall, or another password/)
   await page.screenshot({ path: join(SCREENSHOT_DIRECTORY, 'findings.png') })
   await page.close()
 })
@@ -267,6 +267,18 @@ async function measureRenderSeconds(path: string): Promise<number> {
   await page.close()
   return metrics.find(({ name }) => name === 'TaskDuration')?.value ?? Number.NaN
 }
+
+// This test comes late because the session is only a note while the speaker Pods of the fixture are new.
+test('the UI shows why a BGP session is down once its speaker has had time to open it', async () => {
+  const page = await openPage(UI_URL)
+  const finding = page.locator('#answer li', { hasText: 'the session with router is down' })
+  await finding.waitFor({ timeout: 2 * ROLLOUT_GRACE_MS })
+  assert.match(
+    await finding.innerText(),
+    /worker-2; BGPPeer tor-b\s+the session with router is down: .*a firewall, or another password/,
+  )
+  await page.close()
+})
 
 test('the UI reports that the controller is unreachable and how to reconnect', async () => {
   const page = await browser.newPage()
