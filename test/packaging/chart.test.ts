@@ -84,6 +84,15 @@ test("the chart's NOTES recommend setting runbookUrl if alerts are enabled witho
   }
 })
 
+test("the chart's NOTES create the same objects as docs/start.md", {
+  skip: process.env['METALLB_HELM'] === '3',
+}, () => {
+  const notes = runHelm(['install', 'metallb', CHART_DIRECTORY, '--dry-run=client', '--namespace=metallb-system'])
+  const example = readFileSync(new URL('../../examples/basics/pool.yaml', import.meta.url), 'utf8')
+  const parse = (text: string): unknown[] => parseAllDocuments(text).map((document) => document.toJS())
+  assert.deepEqual(parse(/<<END\n(.*?)\nEND$/ms.exec(notes)?.[1] ?? ''), parse(example))
+})
+
 function listRenderedAlerts(values: string): ReadonlySet<string> {
   const text = renderChart(values, '--show-only', 'templates/alerts.yaml')
   return new Set([...text.matchAll(/alert: MetalLB(\w+)/g)].map(([, name = '']) => name))
