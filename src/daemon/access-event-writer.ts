@@ -41,7 +41,7 @@ export class AccessEventWriter {
 
   /**
    * Writes the Event if it is needed, or was needed earlier for these problems. `isStateOwner` is false for a controller
-   * that does not hold the Lease. A failed write is repeated by the next call.
+   * that does not hold the Lease, and for a fleet controller. A failed write is repeated by the next call.
    */
   async update(problems: readonly AccessProblem[], isStateOwner = true): Promise<void> {
     const { clock, log } = this.#options

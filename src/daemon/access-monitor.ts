@@ -4,7 +4,7 @@
  * is denied (docs/dev/decisions/0030-api-access-checks.md).
  */
 import { isDeepStrictEqual } from 'node:util'
-import { type AccessProblem, buildAccessFindings } from '../diagnostics/access-problems.ts'
+import { type AccessProblem, type AccessReport, buildAccessFindings } from '../diagnostics/access-problems.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError, type KubeRequest } from '../kube/api.ts'
 import type { ObservedInformer } from '../kube/informer-health.ts'
 import {
@@ -19,7 +19,7 @@ import { deriveAccessProblems, getProblemKey } from './derive-access-problems.ts
 
 export type AccessMonitorOptions = Readonly<{
   api: KubeApi
-  component: 'controller' | 'speaker'
+  component: AccessReport['component']
   permissions: readonly RequiredPermission[]
   /** The value of --access-check-interval. With 0, nothing is checked. */
   intervalMs: number

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives a daemon's access problems from its missing permissions and its informers, with one problem for each cause. */
 import { type AccessProblem, parseAccessProblems } from '../diagnostics/access-problems.ts'
+import { SERVICE_CIDRS } from '../kube/api-resources.ts'
 import type { InformerHealth } from '../kube/informer-health.ts'
 import { formatRequiredPermission, type RequiredPermission } from '../kube/self-access-review.ts'
 
@@ -46,6 +47,8 @@ function isDeniedFor({ resource, failure }: InformerHealth, permission: Required
 
 function describeFailure({ resource: { plural, group }, failure, isAwaited }: InformerHealth) {
   if (!failure) return []
+  // Kubernetes has ServiceCIDRs only since 1.33.
+  if (failure.code === 'notFound' && plural === SERVICE_CIDRS.plural) return []
   const common = { subject: `${plural}${group && `.${group}`}`, blocksStartup: isAwaited }
   if (failure.code === 'notFound' && group.endsWith('metallb.io')) return [{ ...common, code: 'crdMissing' }]
   if (failure.durationMs < MIN_FAILURE_DURATION_MS) return []

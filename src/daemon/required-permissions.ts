@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Lists the RBAC permissions that the controller and the speaker need. A test compares them with templates/rbac.yaml. */
+/** Lists the RBAC permissions that the daemons need. A test compares them with the roles in the chart. */
 import { CONFIG_RESOURCES } from '../kube/api-resources.ts'
 import { ANY_NAME, type RequiredPermission } from '../kube/self-access-review.ts'
 
@@ -75,6 +75,39 @@ const SPEAKER_RULES: Rules = {
   ],
 }
 
+const listFleetRules = (namespace: string): Rules => ({
+  cluster: [
+    { verbs: 'list watch', resources: 'globalservices.fleet.metallb.io services nodes' },
+    { verbs: 'list watch', resources: 'endpointslices.discovery.k8s.io servicecidrs.networking.k8s.io' },
+    { verbs: 'patch', resources: 'globalservices/status.fleet.metallb.io services/status' },
+    { verbs: 'create patch', resources: 'events' },
+    {
+      verbs: 'get',
+      resources: CRDS,
+      names: ['globalservices.fleet.metallb.io', 'ipaddresspools.metallb.io', 'bgpadvertisements.metallb.io'],
+    },
+    { verbs: 'create', resources: 'tokenreviews.authentication.k8s.io subjectaccessreviews.authorization.k8s.io' },
+  ],
+  namespace: [
+    { verbs: 'list watch', resources: 'ipaddresspools.metallb.io bgpadvertisements.metallb.io' },
+    { verbs: 'list watch', resources: 'bgpsessionstates.metallb.io secrets' },
+    { verbs: 'get', resources: 'namespaces', names: [namespace] },
+    { verbs: 'create', resources: 'leases.coordination.k8s.io configurationstates.metallb.io' },
+    { verbs: 'get watch update', resources: 'leases.coordination.k8s.io', names: ['metallb-fleet'] },
+    { verbs: 'list watch create patch', resources: 'configmaps', names: ['metallb-permit-issuer'] },
+    { verbs: 'create patch', resources: 'configmaps', names: ['metallb-fleet-report'] },
+    { verbs: 'list watch', resources: 'configurationstates.metallb.io', names: ['fleet'] },
+    { verbs: 'patch', resources: 'configurationstates/status.metallb.io', names: ['fleet'] },
+    { verbs: 'create patch', resources: 'events' },
+    { verbs: 'get list watch', resources: 'pods' },
+  ],
+})
+
+const EXTERNAL_DNS_RULES: Rules = {
+  cluster: [{ verbs: 'list create patch delete', resources: 'dnsendpoints.externaldns.k8s.io' }],
+  namespace: [],
+}
+
 /** Returns the permissions that a controller in `namespace` needs. `webhookSecret` is the value of --webhook-secret. */
 export function listControllerPermissions(namespace: string, webhookSecret: string): readonly RequiredPermission[] {
   return expandRules([listCommonRules(namespace), listControllerRules(webhookSecret)], namespace)
@@ -83,6 +116,14 @@ export function listControllerPermissions(namespace: string, webhookSecret: stri
 /** Returns the permissions that a speaker in `namespace` needs. */
 export function listSpeakerPermissions(namespace: string): readonly RequiredPermission[] {
   return expandRules([listCommonRules(namespace), SPEAKER_RULES], namespace)
+}
+
+/** Returns the permissions that a fleet controller in `namespace` needs in its own cluster. */
+export function listFleetPermissions(
+  namespace: string,
+  flags: Readonly<{ 'external-dns': boolean }>,
+): readonly RequiredPermission[] {
+  return expandRules([listFleetRules(namespace), ...(flags['external-dns'] ? [EXTERNAL_DNS_RULES] : [])], namespace)
 }
 
 function expandRules(all: readonly Rules[], ownNamespace: string): readonly RequiredPermission[] {

@@ -27,9 +27,12 @@ export type AccessProblem = Readonly<{
   blocksStartup?: true
 }>
 
+/** What messages call each daemon. */
+export const DAEMON_TITLES = { controller: 'controller', speaker: 'speaker', fleet: 'fleet controller' } as const
+
 /** The problems of one process. `node` is '' for a controller, and if the problems apply to all speakers. */
 export type AccessReport = Readonly<{
-  component: 'controller' | 'speaker'
+  component: keyof typeof DAEMON_TITLES
   node: string
   problems: readonly AccessProblem[]
 }>
@@ -69,8 +72,9 @@ export function parseAccessEvents(events: readonly unknown[], nowMs: number): re
   return events.flatMap((event) => {
     if (!(nowMs - Date.parse(getNestedString(event, 'lastTimestamp')) < MAX_EVENT_AGE_MS)) return []
     const entries = tryParseJson(getNestedString(event, 'metadata', 'annotations', ACCESS_EVENT_ANNOTATION))
+    const source = getNestedString(event, 'source', 'component')
     return {
-      component: getNestedString(event, 'source', 'component') === 'metallb-speaker' ? 'speaker' : 'controller',
+      component: (['speaker', 'fleet'] as const).find((one) => source === `metallb-${one}`) ?? 'controller',
       node: sanitizeStatusMessage(getNestedString(event, 'source', 'host').slice(0, MAX_ACCESS_TEXT_LENGTH)),
       problems: parseAccessProblems(getNestedList(entries)),
     } as const
@@ -110,7 +114,7 @@ function describeProblems(code: AccessProblemCode, entries: readonly Entry[]): s
   const subjects = [...new Set(entries.map(({ subject }) => subject))].toSorted()
   const omitted = subjects.length - MAX_LISTED_SUBJECTS
   const list = `${subjects.slice(0, MAX_LISTED_SUBJECTS).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`
-  const daemon = `the ${entries[0]?.component}`
+  const daemon = `the ${DAEMON_TITLES[entries[0]?.component ?? 'controller']}`
   const waiting = describeWaiting(entries)
   switch (code) {
     case 'crdMissing': {
@@ -133,6 +137,6 @@ function describeProblems(code: AccessProblemCode, entries: readonly Entry[]): s
 function describeWaiting(entries: readonly Entry[]): string {
   const blocked = new Set(entries.flatMap(({ blocksStartup, component }) => (blocksStartup ? component : [])))
   if (blocked.size === 0) return ''
-  const daemons = [...blocked].toSorted().map((component) => `a ${component}`)
+  const daemons = [...blocked].toSorted().map((component) => `a ${DAEMON_TITLES[component]}`)
   return `; ${daemons.join(' and ')} ${blocked.size === 1 ? 'waits' : 'wait'} for this to finish starting`
 }

@@ -14,10 +14,10 @@ export const ROLLOUT_GRACE_MS = 25_000
 /** A container that cannot start or has crashed. `reason` is the word that kubectl shows, such as `ImagePullBackOff`. */
 export type ContainerFailure = Readonly<{ container: string; image: string; reason: string }>
 
-/** The Pod of a speaker or a controller. */
+/** The Pod of a speaker, a controller or a fleet controller. */
 export type ComponentPod = Readonly<{
   name: string
-  component: 'speaker' | 'controller'
+  component: 'speaker' | 'controller' | 'fleet'
   /** The Pod's node, or '' if it is not scheduled. */
   node: string
   /** Null until the scheduler or the kubelet has reported on the Pod. */
@@ -63,7 +63,7 @@ export function buildTransitionNote(message: string, concerns: readonly string[]
   return { code: 'transitionInProgress', severity: 'note', message, fix: '', concerns }
 }
 
-/** Parses a Pod of the installation's namespace. Returns null if it has ended, or is no speaker or controller. */
+/** Parses a Pod of the installation's namespace. Returns null if it has ended, or belongs to none of our daemons. */
 export function parseComponentPod(pod: unknown): ComponentPod | null {
   const component = getComponent(pod)
   const deadlineMs = readTimeMs(pod, 'metadata', 'deletionTimestamp')
@@ -123,7 +123,8 @@ function getComponent(pod: unknown): ComponentPod['component'] | undefined {
   const getLabel = (key: string) => getNestedString(pod, 'metadata', 'labels', key)
   if (getLabel('component') === 'speaker' || getLabel('app.kubernetes.io/component') === 'speaker') return 'speaker'
   // Other software in the same namespace may have a component of this name.
-  return getLabel('app') === 'metallb' && getLabel('component') === 'controller' ? 'controller' : undefined
+  if (getLabel('app') !== 'metallb') return undefined
+  return (['controller', 'fleet'] as const).find((component) => component === getLabel('component'))
 }
 
 function hasCrashed(terminated: unknown): boolean {

@@ -44,7 +44,8 @@ export function runDoctorChecks(
   const pools = new Map(overview.services.map(({ service, pool }) => [service, pool]))
   const acknowledgements = new Acknowledgements(lintContext.objects, namespace, (key) => pools.get(key) ?? null)
   const linker = new CauseLinker(snapshot)
-  const runs = checks.map((check) => {
+  const installed = checks.filter((check) => check.isInstalled?.(snapshot) ?? true)
+  const runs = installed.map((check) => {
     const outcome = runCheck(check, snapshot)
     const found = ('findings' in outcome ? outcome.findings : []).map((finding): Finding => {
       const acknowledgedBy = acknowledgements.find(finding)

@@ -86,6 +86,12 @@ const COMMON_FLAGS = {
     defaultValue: '/run/metallb',
     env: 'METALLB_RUN_DIR',
   }),
+  'access-check-interval': defineDurationFlag({
+    help: 'how often to check the own RBAC permissions and informers, and to report missing CRDs; 0 disables the check',
+    defaultValue: '20s',
+    min: '100ms',
+    max: '2m',
+  }),
 }
 
 /** Flags that both the controller and the speaker accept. */
@@ -96,12 +102,6 @@ const CONTROLLER_AND_SPEAKER_FLAGS = {
     defaultValue: '',
   }),
   'lb-class': LB_CLASS_FLAG,
-  'access-check-interval': defineDurationFlag({
-    help: 'how often to check the own RBAC permissions and informers, and to report missing CRDs; 0 disables the check',
-    defaultValue: '20s',
-    min: '100ms',
-    max: '2m',
-  }),
   'pprof-bind-address': defineStringFlag({
     help: 'address of MetalLB’s pprof endpoint',
     defaultValue: '',

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Entry point of `metallb fleet-controller`. Each component is created once, in dependency order. */
 
-import { createDaemonKubeClient } from '../daemon/kube-client.ts'
-import { initializeDaemon, runUntilStopped, SHUTDOWN_TIMEOUT_MS } from '../daemon/lifecycle.ts'
+import { AccessEventWriter } from '../daemon/access-event-writer.ts'
+import { AccessMonitor, type AccessMonitorHooks } from '../daemon/access-monitor.ts'
+import { createDaemonKubeClient, type DaemonKubeClient } from '../daemon/kube-client.ts'
+import { type DaemonContext, initializeDaemon, runUntilStopped, SHUTDOWN_TIMEOUT_MS } from '../daemon/lifecycle.ts'
+import { listFleetPermissions } from '../daemon/required-permissions.ts'
 import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
 import type { FleetFlags } from '../flags/daemon-flags.ts'
 import { isValidClusterName } from '../fleet/global-service-status-codec.ts'
+import { runInBackground } from '../lib/background-task.ts'
 import { awaitWithTimeout } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { createFleetReplica } from './create-replica.ts'
@@ -25,18 +29,43 @@ export async function main(flags: FleetFlags, warnings: readonly string[]): Prom
   readiness.markNotReady('objects', 'waiting for the initial list from the API server')
   const access = await waitForUsableFiles(() => createDaemonKubeClient('fleet', flags), daemon)
   if (access) {
-    const replica = createFleetReplica(flags, { ...daemon, ...access })
+    const stopping = new AbortController()
+    const monitor = createAccessMonitor(flags, { ...daemon, ...access })
+    const replica = createFleetReplica(flags, { ...daemon, ...access, api: monitor.api })
     Object.assign(daemon.exposed, { adminHandlers: replica.documents, api: access.api })
     await runUntilStopped(daemon, {
       start: async () => {
+        runInBackground('checking the access to the API server', monitor.run(stopping.signal))
         await replica.start()
         readiness.markReady('objects')
       },
       stop: async () => {
+        stopping.abort()
         await awaitWithTimeout(clock, SHUTDOWN_TIMEOUT_MS, replica.stop())
         access.api.close()
       },
     })
   }
   await daemon.close()
+}
+
+/** Creates the monitor of the access to the local cluster. Every replica reports its problems in an Event of its Pod. */
+function createAccessMonitor(
+  flags: FleetFlags,
+  { api, namespace, clock, log }: DaemonKubeClient & Pick<DaemonContext, 'clock' | 'log'>,
+) {
+  const common = { api, clock, log, component: 'fleet' } as const
+  const event = new AccessEventWriter({ ...common, namespace, node: '', podName: flags['pod-name'] })
+  const monitor = new AccessMonitor({
+    ...common,
+    permissions: listFleetPermissions(namespace, flags),
+    intervalMs: flags['access-check-interval'],
+    random: Math.random,
+  })
+  const hooks: AccessMonitorHooks = {
+    report: (problems) => event.update(problems, false),
+    countDaemons: () => 1,
+    listDeletedKinds: () => [],
+  }
+  return { api: monitor.api, run: (signal: AbortSignal) => monitor.run(hooks, signal) }
 }

@@ -70,6 +70,10 @@ rules:
     resources: [customresourcedefinitions]
     resourceNames: [globalservices.fleet.metallb.io, ipaddresspools.metallb.io, bgpadvertisements.metallb.io]
     verbs: [get]
+  # To report missing permissions. The Role has the same rule, so that the loss of either role can be reported.
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create, patch]
   # To authorise clients that read metrics by HTTPS.
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
@@ -171,6 +175,10 @@ rules:
     resources: [configurationstates/status]
     resourceNames: [fleet]
     verbs: [patch]
+  # To report missing permissions, also after the loss of the ClusterRole.
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create, patch]
   # The controller's Pod owns the ConfigurationState. The PowerDNS and HAProxy Pods are listed in order to configure them.
   - apiGroups: [""]
     resources: [pods]

@@ -13,8 +13,9 @@ import { CONTROLLER_REPORT_CONFIG_MAP } from '../../cluster-state/controller-rep
 import { AccessEventWriter } from '../../daemon/access-event-writer.ts'
 import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
 import type { AccessProblem } from '../../diagnostics/access-problems.ts'
-import { CONFIG_MAPS, CONFIGURATION_STATES, PODS, SERVICES } from '../../kube/api-resources.ts'
+import { CONFIG_MAPS, CONFIGURATION_STATES, DEPLOYMENTS, LEASES, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { createLog } from '../../lib/log.ts'
+import { FLEET_CONTROLLER_LEASE } from '../cluster/installation.ts'
 import { runDoctor } from '../doctor.ts'
 import { runStatus } from './main.ts'
 import { buildClusterDoctorResponse, readCluster } from './read-cluster.ts'
@@ -22,6 +23,7 @@ import { buildClusterDoctorResponse, readCluster } from './read-cluster.ts'
 type Context = FakeCommandContext
 
 const SPEAKER_POD = { namespace: NAMESPACE, name: 'speaker-1' }
+const FLEET_POD = { namespace: NAMESPACE, name: 'fleet-1' }
 const CRD_RESOURCES = [
   'addressreservations',
   'bfdprofiles',
@@ -63,6 +65,33 @@ function replaceSpeakerPod({ cluster: { api }, clock }: Context, ageMs: number):
 
 function deleteReport({ cluster }: Context): void {
   cluster.api.delete(CONFIG_MAPS, { namespace: NAMESPACE, name: CONTROLLER_REPORT_CONFIG_MAP })
+}
+
+/** Installs one fleet controller, whose Pod is `ageMs` old. Without `renewedAgoMs`, there is no Lease. */
+function installFleet(
+  { cluster: { api }, clock }: Context,
+  {
+    ageMs = 600_000,
+    isReady = true,
+    renewedAgoMs,
+  }: Readonly<{ ageMs?: number; isReady?: boolean; renewedAgoMs?: number }>,
+): void {
+  const formatAgo = (ms: number) => new Date(clock.wallMs() - ms).toISOString()
+  const labels = { app: 'metallb', component: 'fleet' }
+  api.put(DEPLOYMENTS, {
+    metadata: { namespace: NAMESPACE, name: 'fleet' },
+    spec: { replicas: 1, template: { metadata: { labels } } },
+    status: { observedGeneration: 1 },
+  })
+  api.put(PODS, {
+    metadata: { ...FLEET_POD, labels, creationTimestamp: formatAgo(ageMs) },
+    status: { phase: 'Running', conditions: [{ type: 'Ready', status: isReady ? 'True' : 'False' }] },
+  })
+  if (renewedAgoMs === undefined) return
+  api.put(LEASES, {
+    metadata: { namespace: NAMESPACE, name: FLEET_CONTROLLER_LEASE },
+    spec: { holderIdentity: 'fleet-1_0', leaseDurationSeconds: 15, renewTime: formatAgo(renewedAgoMs) },
+  })
 }
 
 const CASES: readonly Readonly<{
@@ -178,6 +207,61 @@ const CASES: readonly Readonly<{
     name: 'gives a new speaker time for its first report',
     arrange: (context) => replaceSpeakerPod(context, 5000),
     status: 0,
+  },
+  {
+    name: 'does not mention a fleet controller that is not installed',
+    arrange: () => {},
+    status: 0,
+    unexpected: /fleet/i,
+  },
+  {
+    name: 'accepts a leading fleet controller',
+    arrange: (context) => installFleet(context, { renewedAgoMs: 0 }),
+    status: 0,
+  },
+  {
+    name: 'names a missing permission of the fleet controller as the only cause',
+    arrange: async (context) => {
+      installFleet(context, { isReady: false })
+      const { cluster, clock } = context
+      const options = { api: cluster.api, clock, log: createLog('none'), namespace: NAMESPACE, node: '' }
+      const writer = new AccessEventWriter({ ...options, component: 'fleet', podName: FLEET_POD.name })
+      await writer.update([{ code: 'permissionMissing', subject: 'list nodes', blocksStartup: true }], false)
+    },
+    status: 1,
+    expected: /the fleet controller lacks the RBAC permission to list nodes; a fleet controller waits/,
+    unexpected: /do not fail over/,
+  },
+  {
+    name: 'reports a fleet controller without a leader',
+    arrange: (context) => installFleet(context, { renewedAgoMs: 60_000 }),
+    status: 1,
+    expected: /no fleet controller is the leader, so GlobalServices do not fail over/,
+  },
+  {
+    name: 'reports a fleet controller that is not ready',
+    arrange: (context) => installFleet(context, { isReady: false, renewedAgoMs: 0 }),
+    status: 1,
+    expected: /0 of 1 fleet controller are ready/,
+  },
+  {
+    name: 'gives a new fleet controller time to start',
+    arrange: (context) => installFleet(context, { isReady: false, ageMs: 5000 }),
+    status: 0,
+  },
+  {
+    name: 'gives a ready fleet controller time to take over an expired Lease',
+    arrange: (context) => installFleet(context, { renewedAgoMs: 17_000 }),
+    status: 0,
+  },
+  {
+    name: 'reports a running fleet controller whose ServiceAccount was deleted',
+    arrange: (context) => {
+      installFleet(context, { renewedAgoMs: 0 })
+      context.cluster.api.patch(PODS, FLEET_POD, { spec: { serviceAccountName: 'fleet' } })
+    },
+    status: 1,
+    expected: /the ServiceAccount fleet of the fleet controller is missing/,
   },
   {
     name: "does not call another load balancer's Service pending while --lb-class is unknown",

@@ -3,6 +3,7 @@
 import { isDaemonSetPod, isSpeakerPod, listUpstreamSpeakerNodes } from '../../daemon/speaker-pods.ts'
 import { MAX_SPEAKER_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
 import { type AccessReport, parseAccessEvents } from '../../diagnostics/access-problems.ts'
+import { parseComponentPod } from '../../diagnostics/rollout.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { ClusterObjects } from './list-cluster-objects.ts'
@@ -27,10 +28,10 @@ export function listAccessReports(
   )
   const accounts = serviceAccounts && new Set(serviceAccounts.map((account) => getMetadata(account, 'name')))
   const withoutAccount = (pods ?? []).filter(isRunning).flatMap((pod): AccessReport[] => {
-    const component = getNestedString(pod, 'metadata', 'labels', 'component')
+    const component = parseComponentPod(pod)?.component
     const subject = getNestedString(pod, 'spec', 'serviceAccountName')
     const isMissing = subject !== '' && accounts?.has(subject) === false
-    if (!isMissing || (component !== 'speaker' && component !== 'controller')) return []
+    if (!isMissing || component === undefined) return []
     return [{ component, node: '', problems: [{ code: 'serviceAccountMissing', subject }] }]
   })
   return [...parseAccessEvents(current, nowMs), ...withoutAccount]

@@ -12,14 +12,17 @@ import { findSpeakerCreationFailure } from '../../cluster-state/pod-security-che
 import { SpeakerInventoryBuilder } from '../../cluster-state/speaker-inventory.ts'
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
 import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks/check.ts'
-import { findComponentWorkload } from '../../diagnostics/rollout.ts'
+import { findComponentWorkload, parseComponentPod } from '../../diagnostics/rollout.ts'
 import { buildResourcePath, EVENTS, NETWORK_POLICIES } from '../../kube/api-resources.ts'
+import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
 import { isFleetManaged } from '../../model/fleet-annotations.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { describeError } from '../cluster/describe-error.ts'
+import { FLEET_CONTROLLER_LEASE, readLeader } from '../cluster/installation.ts'
 import { listObjects } from '../cluster/objects.ts'
 import { listAccessReports } from './daemon-access.ts'
 import type { ClusterObjects, ReadFailures } from './list-cluster-objects.ts'
@@ -32,6 +35,7 @@ export type ReaderInputs = Readonly<{
   /** The endpoints of the Service that is being explained, if any. */
   endpoints: readonly Endpoint[] | null
   failures: ReadFailures
+  clock: Clock
   nowMs: number
 }>
 
@@ -103,6 +107,25 @@ async function readInstallation(cluster: Cluster, inputs: ReaderInputs): Promise
     speakerAccess: toAccessor(report?.speakerAccess ?? unreported),
     accessReports: listAccessReports(objects, inputs.nowMs),
     missingCrds: [...failures.missingCrds.keys()],
+    ...(await readFleetController(cluster, inputs)),
+  }
+}
+
+/** Reads the fleet controller's Lease, but only if Kubernetes has acted on its Deployment or on one of its Pods. */
+async function readFleetController(
+  cluster: Cluster,
+  { objects, clock }: ReaderInputs,
+): Promise<Pick<InstallationState, 'fleet'>> {
+  const workload = findComponentWorkload(objects.workloads, 'fleet')
+  const hasPod = objects.pods?.map(parseComponentPod).some((pod) => pod?.component === 'fleet' && pod.isReady !== null)
+  if (!objects.pods || (!workload && !hasPod)) return {}
+  try {
+    return {
+      fleet: { workload, leader: toAccessor({ value: await readLeader(cluster, clock, FLEET_CONTROLLER_LEASE) }) },
+    }
+  } catch (error) {
+    if (!(error instanceof OperationalError)) throw error
+    return { fleet: { workload, leader: toAccessor<null>({ error: describeError(error) }) } }
   }
 }
 

@@ -82,7 +82,7 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   recordUnknownState(failures, controller, describeUnreportedSpeakers(objects, common.nowMs))
   const view = await buildClusterView({ ...common, namespace, clock, report, hasLeader: leader !== null, readLastGood })
   const current = failures.reasons.ControllerReport === undefined ? report : null
-  const reader = await createListedClusterReader(cluster, { ...common, view, report: current, endpoints })
+  const reader = await createListedClusterReader(cluster, { ...common, clock, view, report: current, endpoints })
   const sources = {
     view: { ...view, ...(Object.keys(failures.reasons).length > 0 && { unreadable: failures.reasons }) },
     cluster: reader,

@@ -5,7 +5,7 @@ import type { AccessProblem, AccessReport } from '../access-problems.ts'
 import type { ServiceBackends } from '../backend-checks.ts'
 import type { Finding, Remediation } from '../finding.ts'
 import type { LintContext } from '../lint/lint-context.ts'
-import type { RolloutState } from '../rollout.ts'
+import type { ComponentWorkload, RolloutState } from '../rollout.ts'
 import type { ClusterOverview, DiagnosticInput } from '../status-response.ts'
 
 /**
@@ -34,6 +34,11 @@ export type InstallationState = Readonly<{
   accessReports?: readonly AccessReport[]
   /** The CRDs that the CLI has found to be missing. */
   missingCrds?: readonly string[]
+  /** Present if the CLI has found a fleet controller. `leader` is the holder of its Lease, or null if there is none. */
+  fleet?: Readonly<{
+    workload: ComponentWorkload | undefined
+    leader: FetchedValueOrThrow<Readonly<{ isActive: boolean; renewedAtMs: number }> | null>
+  }>
 }>
 
 /** The evaluated results of the data path probes. `errors` says why results that should exist are missing. */
@@ -98,6 +103,8 @@ export type DoctorCheck = Readonly<{
   subject: string
   /** While one of these inputs is unreadable, the result is unknown unless the check fails. */
   inputs?: readonly DiagnosticInput[]
+  /** If this returns false, the check is not even listed, because its component is not installed. */
+  isInstalled?(snapshot: ClusterSnapshot): boolean
   /** Runs the check. Throwing an OperationalError is equivalent to returning `unknown` with its message. */
   run(snapshot: ClusterSnapshot): CheckOutcome
 }>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks that all containers of the speakers and controllers run, and that their Pods become ready. */
+/** Checks that all containers of the speakers and controllers run, that their Pods become ready, and that a fleet controller leads. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
-import { ACCESS_PROBLEM_CODES } from '../access-problems.ts'
+import { ACCESS_PROBLEM_CODES, DAEMON_TITLES } from '../access-problems.ts'
 import type { Finding } from '../finding.ts'
 import {
   buildTransitionNote,
@@ -16,8 +16,21 @@ import {
 import { findUnresponsiveSpeakers, getSpeakerNodeName } from '../speaker-liveness.ts'
 import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
 
+const FLEET_CHECK = {
+  group: 'cluster',
+  inputs: ['Pod', 'Deployment'],
+  isInstalled: ({ fleet }: ClusterSnapshot) => fleet !== undefined,
+} as const
+
 export const POD_CHECKS: readonly DoctorCheck[] = [
-  { group: 'cluster', subject: 'Controller Pods', inputs: ['Pod', 'Deployment'], run: checkControllerPods },
+  {
+    group: 'cluster',
+    subject: 'Controller Pods',
+    inputs: ['Pod', 'Deployment'],
+    run: (snapshot) => checkControllerPods(snapshot, 'controller'),
+  },
+  { ...FLEET_CHECK, subject: 'Fleet controller Pods', run: (snapshot) => checkControllerPods(snapshot, 'fleet') },
+  { ...FLEET_CHECK, subject: 'Fleet leader election', run: checkFleetLeader },
   { group: 'speakers', subject: 'Speaker Pods', inputs: ['Pod', 'DaemonSet'], run: checkSpeakerPods },
 ]
 
@@ -65,19 +78,38 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
   return { findings, summary: `${pods.filter(({ isReady }) => isReady).length} of ${pods.length} ready` }
 }
 
-function checkControllerPods(snapshot: ClusterSnapshot): CheckOutcome {
-  const workload = snapshot.rollout?.controllers
-  const pods = listPods(snapshot, 'controller').filter(({ isTerminating }) => !isTerminating)
+function checkFleetLeader(snapshot: ClusterSnapshot): CheckOutcome {
+  const { fleet, namespace, nowMs, accessReports = [] } = snapshot
+  const leader = fleet?.leader()
+  if (leader?.isActive) return { findings: [], summary: 'a fleet controller is the leader' }
+  const summary = 'no fleet controller is the leader'
+  const pods = listPods(snapshot, 'fleet')
+  const { desired = 0, changedMs = 0 } = fleet?.workload ?? {}
+  const isHandover =
+    pods.some((pod) => isPodInTransition(pod, nowMs)) ||
+    (pods.some(({ isReady }) => isReady) && isWithinRolloutGrace(leader?.renewedAtMs ?? 0, nowMs)) ||
+    (pods.length === 0 && desired > 0 && isWithinRolloutGrace(changedMs, nowMs))
+  if (isHandover) return { findings: [buildTransitionNote('the fleet controllers are electing a leader')], summary }
+  const message = `${summary}, so GlobalServices do not fail over; see "kubectl describe deployments,pods -n ${namespace} -l app=metallb,component=fleet" and the logs of these Pods`
+  const isExplained = accessReports.some(({ component }) => component === 'fleet')
+  const causedBy = isExplained ? ACCESS_CAUSES : []
+  return { findings: [{ code: 'noLeader', severity: 'error', message, fix: '', causedBy }], summary }
+}
+
+function checkControllerPods(snapshot: ClusterSnapshot, component: 'controller' | 'fleet'): CheckOutcome {
+  const title = DAEMON_TITLES[component]
+  const workload = component === 'fleet' ? snapshot.fleet?.workload : snapshot.rollout?.controllers
+  const pods = listPods(snapshot, component).filter(({ isTerminating }) => !isTerminating)
   if (!workload && pods.every(({ isReady }) => isReady === null))
-    return { notApplicable: 'Kubernetes has not reported on a controller Pod' }
+    return { notApplicable: `Kubernetes has not reported on a ${title} Pod` }
   const desired = workload?.desired ?? pods.length
   const ready = pods.filter(({ isReady }) => isReady).length
   const summary = `${ready} of ${desired} ready`
-  const count = `${ready} of ${formatPluralizedCount(desired, 'controller')} ${ready === 1 ? 'is' : 'are'} ready`
+  const count = `${ready} of ${formatPluralizedCount(desired, title)} ${ready === 1 ? 'is' : 'are'} ready`
   const unready = pods.filter(({ isReady, failures }) => !isReady || failures.length > 0)
   const findings = unready.flatMap((pod) => checkControllerPod(pod, snapshot, { count, isAnyReady: ready > 0 }))
   if (!workload || pods.length >= desired) return { findings, summary }
-  return { findings: [...findings, describeMissingPods(workload, count, snapshot.nowMs)], summary }
+  return { findings: [...findings, describeMissingPods(workload, { count, title }, snapshot.nowMs)], summary }
 }
 
 function checkControllerPod(
@@ -86,10 +118,11 @@ function checkControllerPod(
   { count, isAnyReady }: Readonly<{ count: string; isAnyReady: boolean }>,
 ): readonly Finding[] {
   const { name, node, failures, schedulingError } = pod
+  const title = DAEMON_TITLES[pod.component]
   const concerns = [`Pod ${name}`]
   if (failures.length > 0)
     return failures.map((failure) => buildWarning('containerFailing', describeContainerFailure(failure), concerns))
-  if (isPodInTransition(pod, nowMs)) return [buildTransitionNote('a controller is starting', concerns)]
+  if (isPodInTransition(pod, nowMs)) return [buildTransitionNote(`a ${title} is starting`, concerns)]
   // With a required anti-affinity, the replacement of an evicted Pod has to wait for the drained node.
   const awaited = overview.nodes.find(
     (row) =>
@@ -97,7 +130,7 @@ function checkControllerPod(
       (row.name === node || (schedulingError !== '' && lintContext.draft.model.nodes.get(row.name)?.cordoned)),
   )
   if (awaited && isAnyReady)
-    return [buildTransitionNote(`a controller waits for the maintenance of ${awaited.name} to end`, concerns)]
+    return [buildTransitionNote(`a ${title} waits for the maintenance of ${awaited.name} to end`, concerns)]
   const cause =
     schedulingError === ''
       ? 'read the events and the log of the Pod that is not'
@@ -106,9 +139,13 @@ function checkControllerPod(
   return [{ ...buildWarning('controllerNotReady', `${count}; ${cause}`, concerns), causedBy }]
 }
 
-function describeMissingPods({ creationError, changedMs }: ComponentWorkload, count: string, nowMs: number): Finding {
+function describeMissingPods(
+  { creationError, changedMs }: ComponentWorkload,
+  { count, title }: Readonly<{ count: string; title: string }>,
+  nowMs: number,
+): Finding {
   if (creationError === '' && isWithinRolloutGrace(changedMs, nowMs))
-    return buildTransitionNote('a controller Pod is being created')
+    return buildTransitionNote(`a ${title} Pod is being created`)
   const cause = creationError === '' ? 'read the events of the Deployment' : creationError
   return buildWarning('controllerNotReady', `${count}, and Kubernetes creates no more Pods: ${cause}`, [])
 }

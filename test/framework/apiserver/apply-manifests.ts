@@ -44,6 +44,11 @@ export function readInstallManifests(part?: 'rbac' | 'webhooks'): Manifest[] {
   return readManifests(INSTALL_MANIFEST).filter(part ? isPartOf[part] : () => true)
 }
 
+/** Returns the objects that `kubectl apply -k deploy/manifests/fleet` adds. */
+export function readFleetManifests(): Manifest[] {
+  return readManifests(join(INSTALL_MANIFEST, '../fleet/fleet.yaml'))
+}
+
 /**
  * Applies objects, or a source accepted by `readManifests`: Namespaces and CRDs first, then the rest eight at a time.
  * Throws an `ApiStatusError` if one is rejected.

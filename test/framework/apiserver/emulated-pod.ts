@@ -10,7 +10,7 @@ import { createScratchDirectory } from './scratch-directory.ts'
 import { waitForObject } from './wait-for-objects.ts'
 
 export type EmulatedPod = Readonly<{
-  component: 'controller' | 'speaker'
+  component: 'controller' | 'speaker' | 'fleet'
   name: string
   node: string
   /** Pod IP. For speakers, which use the host network, this is the node's address. */

@@ -300,7 +300,8 @@ function findRbacMismatches({ server }: FleetGuideCluster, name: string): readon
   const account = { name, namespace: NAMESPACE }
   return findPermissionMismatches(
     account,
-    listGrantedPermissions(account, FLEET_MANIFESTS),
+    // Events are written only while a permission or a CRD is missing, which missing-access-cases.ts tests.
+    listGrantedPermissions(account, FLEET_MANIFESTS).filter(({ resource }) => resource !== 'events'),
     listAuditedRequests(`system:serviceaccount:${NAMESPACE}:${name}`, server.readAuditEvents()),
   )
 }

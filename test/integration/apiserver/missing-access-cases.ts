@@ -2,10 +2,12 @@
 /**
  * Removes each CRD, RBAC permission and binding of the chart in turn. `status` and `doctor` must name it and exit 1,
  * before and after a restart of the affected daemons, and `status` must exit 0 again after the repair. Only one case of
- * each kind runs unless METALLB_ACCESS_MATRIX is `full`. missing-access.long.test.ts runs this file in a network namespace.
+ * each kind runs unless METALLB_ACCESS_MATRIX is `full`, or `fleet` for the cases of the fleet controller.
+ * missing-access.long.test.ts runs this file in a network namespace.
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { DAEMON_TITLES } from '../../../src/diagnostics/access-problems.ts'
 import { formatRequiredPermission } from '../../../src/kube/self-access-review.ts'
 import { getNestedList, getNestedString } from '../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
@@ -17,6 +19,7 @@ import {
   CONFIGURATION,
   DAEMONS,
   type Daemon,
+  HAS_FLEET,
   INSTALLED,
   type StatusResult,
 } from './missing-access-fixture.ts'
@@ -100,7 +103,7 @@ function buildPermissionRemovals(role: Manifest): readonly Removal[] {
     if (!lost) return []
     // The name of the workload depends on the Helm release, so the daemons do not print it.
     const permission = formatRequiredPermission(lost.group === 'apps' ? { ...lost, name: '' } : lost)
-    const describe = (daemon: Daemon) => `the ${daemon} lacks the RBAC permission to ${permission}`
+    const describe = (daemon: Daemon) => `the ${DAEMON_TITLES[daemon]} lacks the RBAC permission to ${permission}`
     const name = `${permission} from the ${role.kind} ${role.metadata.name}`
     return { name, originals: [role] as const, replacement, daemons, describe }
   })
@@ -111,7 +114,7 @@ function buildBindingRemoval(binding: Manifest): Removal {
     name: `the ${binding.kind} ${binding.metadata.name}`,
     originals: [binding],
     daemons: DAEMONS.filter((daemon) => listLost(daemon, binding).length > 0),
-    describe: (daemon) => `the ${daemon} lacks the RBAC permission to`,
+    describe: (daemon) => `the ${DAEMON_TITLES[daemon]} lacks the RBAC permission to`,
   }
 }
 
@@ -126,9 +129,9 @@ function selectRemovals(): readonly Removal[] {
   const defaults = all.filter(({ name }) => DEFAULT_CASES.has(name))
   assert.equal(defaults.length, DEFAULT_CASES.size)
   const [shard = 0, count = 1] = (process.env['METALLB_ACCESS_SHARD'] ?? '0/1').split('/').map(Number)
-  return (process.env['METALLB_ACCESS_MATRIX'] === 'full' ? all : defaults).filter(
-    (_, index) => index % count === shard,
-  )
+  const withoutFleet = process.env['METALLB_ACCESS_MATRIX'] === 'full' ? all : defaults
+  const selected = HAS_FLEET ? all.filter(({ daemons }) => daemons.includes('fleet')) : withoutFleet
+  return selected.filter((_, index) => index % count === shard)
 }
 
 let fixture: AccessFixture
@@ -173,6 +176,7 @@ async function waitUntilReported(
 ): Promise<void> {
   const texts = (daemons.length > 0 ? daemons : DAEMONS).map(describe)
   const isReportedBy = async (daemon: Daemon) => {
+    if (daemon === 'fleet') return await fixture.hasAccessEvent(daemon)
     const state = await fixture.readState(daemon)
     if (state.startsWith('Invalid') && state.includes(describe(daemon))) return true
     // An Event is acceptable only if the removal keeps the daemon from writing its ConfigurationState.
@@ -190,8 +194,9 @@ async function waitUntilReported(
 }
 
 function waitUntilHealthy(): Promise<void> {
+  const stateOwners = DAEMONS.filter((daemon) => daemon !== 'fleet')
   const areStatesValid = async () =>
-    (await Promise.all(DAEMONS.map((daemon) => fixture.readState(daemon)))).every((state) => state === 'Valid')
+    (await Promise.all(stateOwners.map((daemon) => fixture.readState(daemon)))).every((state) => state === 'Valid')
   return fixture.waitForStatus(
     'exit status 0, an announced Service and valid ConfigurationStates',
     async ({ status, isAnnounced }) => status === 0 && isAnnounced && (await areStatesValid()),

@@ -8,7 +8,7 @@ import { ACCESS_EVENT_REASON } from '../../../src/diagnostics/access-problems.ts
 import { getNestedList, getNestedString, tryParseJson } from '../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
-import { applyManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
+import { applyManifests, readFleetManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { createServiceAccountUser, NAMESPACE } from '../../framework/apiserver/credentials.ts'
 import { createPod } from '../../framework/apiserver/emulated-pod.ts'
 import { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
@@ -23,8 +23,10 @@ import { createScratchDirectory } from '../../framework/apiserver/scratch-direct
 import { createVethPairWithoutIpv6, runIp } from '../../framework/netns/network-namespace.ts'
 import { bind, CliFixture } from './cli-fixture.ts'
 
-export type Daemon = 'controller' | 'speaker'
-export const DAEMONS: readonly Daemon[] = ['controller', 'speaker']
+/** Only the fleet part of the matrix installs a fleet controller. */
+export const HAS_FLEET = process.env['METALLB_ACCESS_MATRIX'] === 'fleet'
+export type Daemon = 'controller' | 'speaker' | 'fleet'
+export const DAEMONS: readonly Daemon[] = ['controller', 'speaker', ...(HAS_FLEET ? (['fleet'] as const) : [])]
 
 /** What `status -o json` returned. `errors` has the messages of the findings with the severity error. */
 export type StatusResult = Readonly<{ status: number; errors: readonly string[]; isAnnounced: boolean; output: string }>
@@ -33,13 +35,15 @@ const NODE = 'node-1'
 const ADDRESS = '10.0.0.1'
 const STATES = `/apis/metallb.io/v1beta1/namespaces/${NAMESPACE}/configurationstates`
 const EVENTS = `/api/v1/namespaces/${NAMESPACE}/events`
-const LEASE = `/apis/coordination.k8s.io/v1/namespaces/${NAMESPACE}/leases/metallb-controller`
-const STATE_NAMES = { controller: 'controller', speaker: `speaker-${NODE}` }
+const LEASES = `/apis/coordination.k8s.io/v1/namespaces/${NAMESPACE}/leases`
+const STATE_NAMES = { controller: 'controller', speaker: `speaker-${NODE}`, fleet: 'fleet' }
 const POLL_INTERVAL_MS = 200
 const TIMEOUT_MS = 40_000
 
 /** The webhooks are omitted, because every restart of the controller would make them unreachable for a while. */
-export const INSTALLED = readInstallManifests().filter(({ kind }) => kind !== 'ValidatingWebhookConfiguration')
+export const INSTALLED = [...readInstallManifests(), ...(HAS_FLEET ? readFleetManifests() : [])].filter(
+  ({ kind }) => kind !== 'ValidatingWebhookConfiguration',
+)
 export const CONFIGURATION = [
   buildPool('lan', '10.0.0.100-10.0.0.109'),
   buildMetallbObject('L2Advertisement', 'lan', {}),
@@ -95,7 +99,7 @@ export class AccessFixture {
       await client.send('DELETE', `${STATES}/${STATE_NAMES[daemon]}`)
       await client.send('DELETE', `${EVENTS}/${daemon}.api-access`)
       // A controller that may not read its Pod has another identity, and would wait for the Lease to expire.
-      if (daemon === 'controller') await client.send('DELETE', LEASE)
+      if (daemon !== 'speaker') await client.send('DELETE', `${LEASES}/metallb-${daemon}`)
       this.#processes.set(daemon, this.#spawn(daemon))
     }
   }
@@ -151,8 +155,11 @@ export class AccessFixture {
     // A new run directory has no checkpoint, as in a new Pod.
     const files = ['--kubeconfig', this.server.createKubeconfig(daemon), '--run-dir', createScratchDirectory(daemon)]
     const common = ['--pod-name', daemon, '--port=0', '--health-probe-port=0', '--access-check-interval=300ms']
-    const own =
-      daemon === 'speaker' ? ['--node-name', NODE, '--l2-probes=false'] : ['--webhook-mode=disabled', '--ui-port=0']
-    return new MetallbProcess([daemon, ...files, ...common, ...own], { env: { METALLB_NAMESPACE: NAMESPACE } })
+    const command = {
+      controller: ['controller', '--webhook-mode=disabled', '--ui-port=0'],
+      speaker: ['speaker', '--node-name', NODE, '--l2-probes=false'],
+      fleet: ['fleet-controller', '--cluster=a'],
+    }[daemon]
+    return new MetallbProcess([...command, ...files, ...common], { env: { METALLB_NAMESPACE: NAMESPACE } })
   }
 }
