@@ -41,7 +41,8 @@ test('the fleet controller also checks the permissions that the chart grants for
       (verb) => `${String(verb)} ${read('resources')}.${read('apiGroups')} cluster-wide`,
     )
   })
-  const list = (isEnabled: boolean) =>
-    new Set(listFleetPermissions(NAMESPACE, { 'external-dns': isEnabled }).map(formatRequiredPermission))
-  assert.deepEqual(list(true).difference(list(false)), new Set(granted))
+  const [enabled = [], disabled] = [true, false].map((isEnabled) =>
+    listFleetPermissions(NAMESPACE, { 'external-dns': isEnabled }).map(formatRequiredPermission),
+  )
+  assert.deepEqual(new Set(enabled).difference(new Set(disabled)), new Set(granted))
 })

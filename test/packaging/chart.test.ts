@@ -89,8 +89,9 @@ test("the chart's NOTES create the same objects as docs/start.md", {
 }, () => {
   const notes = runHelm(['install', 'metallb', CHART_DIRECTORY, '--dry-run=client', '--namespace=metallb-system'])
   const example = readFileSync(new URL('../../examples/basics/pool.yaml', import.meta.url), 'utf8')
-  const parse = (text: string): unknown[] => parseAllDocuments(text).map((document) => document.toJS())
-  assert.deepEqual(parse(/<<END\n(.*?)\nEND$/ms.exec(notes)?.[1] ?? ''), parse(example))
+  const texts = [/<<END\n(.*?)\nEND$/ms.exec(notes)?.[1] ?? '', example]
+  const [actual, expected] = texts.map((text) => parseAllDocuments(text).map((document): unknown => document.toJS()))
+  assert.deepEqual(actual, expected)
 })
 
 function listRenderedAlerts(values: string): ReadonlySet<string> {
