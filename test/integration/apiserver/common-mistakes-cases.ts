@@ -184,7 +184,7 @@ test('kubectl describe shows a command that fixes Pod Security forbidding the on
 })
 
 test('kubectl describe explains a missing advertisement, and creating one fixes it', async () => {
-  await waitForDescribedEvent('service', 'web', /no L2Advertisement .* its pool tiny; create an L2Advertisement/)
+  await waitForDescribedEvent('service', 'web', /no L2Advertisement .* its pool tiny .*; create an L2Advertisement/)
   await applyOrFail(buildMetallbObject('L2Advertisement', 'tiny', { ipAddressPools: ['tiny'] }))
   await waitForAnnounced('web')
 })

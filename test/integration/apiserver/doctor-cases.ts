@@ -130,7 +130,7 @@ test('doctor, status and the stale-config metric report an invalid BGPPeer that 
   const invalidPeer = await client.create(buildMetallbObject('BGPPeer', 'odd', spec, 'v1beta2'))
   await waitForFindings('unknownBfdProfile', true)
   const status = spawnSync(LAUNCHER, ['status', '--run-dir', pod.runDirectory], { encoding: 'utf8' })
-  assert.match(status.stdout, /in use, with 1 error\s+BGPPeer odd /)
+  assert.match(status.stdout, /in use, with 1 error, 1 warning\s+BGPPeer odd spec\.bfdProfile: /)
   const metrics = await fetch(`http://${pod.address}:7472/metrics`)
   assert.match(await metrics.text(), /^metallb_k8s_client_config_stale_bool 1$/m)
   const state = await client.get(`/apis/metallb.io/v1beta1/namespaces/${NAMESPACE}/configurationstates/controller`)
