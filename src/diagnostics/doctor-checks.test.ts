@@ -231,7 +231,7 @@ const CASES: readonly Case[] = [
     name: 'reports that the API server cannot call the webhooks',
     objects: HEALTHY,
     fields: { webhookError: () => 'connection refused' },
-    expected: [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443/]],
+    expected: [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443 .* caBundle /]],
   },
   {
     name: 'reports an expiring self-managed webhook certificate',

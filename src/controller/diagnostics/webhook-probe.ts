@@ -39,7 +39,7 @@ export async function checkWebhookReachability({ api, namespace }: WebhookProbeD
   const path = buildResourcePath(COMMUNITIES, { namespace })
   try {
     await api.request({ method: 'POST', path, query: { dryRun: 'All' }, body, timeoutMs: PROBE_TIMEOUT_MS })
-    return 'it accepts an invalid object'
+    return 'it accepted an invalid object in a dry run'
   } catch (error) {
     if (!(error instanceof KubeError)) throw error
     return parseFailureReason(error)

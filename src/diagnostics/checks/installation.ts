@@ -56,7 +56,9 @@ function checkWebhooks(snapshot: ClusterSnapshot): CheckOutcome {
     const note = buildTransitionNote(`a call of the webhooks failed while a controller starts or stops (${reason})`)
     return { findings: [note], summary: 'a call failed while a controller starts or stops' }
   }
-  const message = `the API server cannot call the webhooks, so invalid objects are not rejected (${reason}); let it reach port 9443 of the controllers`
+  const message =
+    `the API server cannot call the webhooks, so it cannot validate the configuration (${reason}); let it reach port 9443 ` +
+    'of the controllers, and check that the caBundle of the ValidatingWebhookConfiguration matches their certificate'
   return {
     findings: [{ code: 'webhookUnreachable', severity: 'error', message, fix: '' }],
     summary: 'unreachable from the API server',
