@@ -64,3 +64,13 @@ test('the CLI lists diagnostic findings without a headline before findings that 
   const lines = renderTerminalFindings(items, { width: 80, paint: (_, text) => text }).map((line) => line.trim())
   assert.deepEqual(lines, ['BGPPeer tor hears no route', 'shop/web', 'nothing advertises its pool'])
 })
+
+test('the CLI lists an error before warnings, and separates its headline from warnings that have none', () => {
+  const items = [
+    { headline: '', messages: ['first warning'] },
+    { headline: '', messages: ['second warning'] },
+    { headline: 'shop/web', messages: ['error'], isError: true as const },
+  ]
+  const lines = renderTerminalFindings(items, { width: 80, paint: (_, text) => text }).map((line) => line.trim())
+  assert.deepEqual(lines, ['shop/web', 'error', 'other findings', 'first warning', 'second warning'])
+})

@@ -23,6 +23,8 @@ export type TerminalFinding = Readonly<{
   command?: readonly [label: string, command: string]
   /** The command that acknowledges a warning. */
   acknowledgeCommand?: string
+  /** Set for errors, which are printed before everything else. */
+  isError?: true
   /** Set for notes and acknowledged warnings, which need no attention. */
   isInformational?: true
 }>
@@ -44,6 +46,7 @@ export function toTerminalFinding(finding: Finding): TerminalFinding {
     messages: [formatFindingMessage(finding)],
     ...(fix !== '' && { command: [label, fix] }),
     ...(acknowledgeCommand !== undefined && { acknowledgeCommand }),
+    ...(finding.severity === 'error' && { isError: true }),
     ...(!needsAttention(finding) && { isInformational: true }),
   }
 }
@@ -61,20 +64,31 @@ export function renderTerminalFindings(
     ' '.repeat(INDENT_COLUMNS) + label,
     ...wrapShellCommand(command, { width, indent: INDENT_COLUMNS + 2 }),
   ]
-  const lines = items
-    .slice(0, MAX_ITEMS)
-    // Items without a headline come first, because they would otherwise appear to belong to the preceding headline.
-    .toSorted((a, b) => Number(a.headline !== '') - Number(b.headline !== ''))
-    .flatMap(({ headline, messages, command, acknowledgeCommand, isInformational }) => [
+  const lines = orderForDisplay(items.slice(0, MAX_ITEMS)).flatMap(
+    ({ headline, messages, command, acknowledgeCommand, isInformational }) => [
       ...(headline === '' ? [] : wrapText(sanitizeForTerminal(headline), { width, indent })).map((line) =>
         isInformational ? line : paint('bad', line),
       ),
       ...messages.flatMap((message) => wrapText(sanitizeForTerminal(message), { width, indent: INDENT_COLUMNS })),
       ...(command ? renderCommand(...command) : []),
       ...(acknowledgeCommand ? renderCommand('if this is intended, acknowledge the warning:', acknowledgeCommand) : []),
-    ])
+    ],
+  )
   const omitted = items.length - MAX_ITEMS
   return omitted > 0 ? [...lines, `${' '.repeat(indent)}and ${omitted} more; use -o json to list all`] : lines
+}
+
+/**
+ * Puts errors first. An item without a headline would appear to belong to the preceding headline, so such items lead
+ * the errors and the other items, and get a headline of their own where they follow one.
+ */
+function orderForDisplay(items: readonly TerminalFinding[]): readonly TerminalFinding[] {
+  const rank = ({ isError, headline }: TerminalFinding) => (isError ? 0 : 2) + (headline === '' ? 0 : 1)
+  return items
+    .toSorted((a, b) => rank(a) - rank(b))
+    .map((item, at, sorted) =>
+      item.headline === '' && sorted[at - 1]?.headline ? { ...item, headline: 'other findings' } : item,
+    )
 }
 
 /** Matches one POSIX shell word, including its quotes. */

@@ -77,8 +77,19 @@ test('renderExplanation prints a cause once, and the advice for its code if ther
   assert.equal(text.split(message).length - 1, 1)
   assert.match(
     text,
-    /✗ lan: see above\n.*ABOUT poolExhausted\n {2}No address is free\.\n\n {2}Add a range to the pool\.\n$/s,
+    /✗ lan: see poolExhausted above\n.*ABOUT poolExhausted\n {2}No address is free\.\n\n {2}Add a range to the pool\.\n$/s,
   )
+})
+
+test('renderExplanation refers to the root cause that has replaced the finding which a fact restates', () => {
+  const fact = { ok: false, subject: 'node-1', text: 'no advertisement', restates: 'noMatchingAdvertisement' }
+  const response: ExplainResponse = {
+    ...POOL_FULL_RESPONSE,
+    code: 'noMatchingAdvertisement',
+    findings: [{ code: 'unadvertisedPool', severity: 'error', message: 'nothing advertises pool lan', fix: '' }],
+    steps: [{ title: 'Layer 2', facts: [fact] }],
+  }
+  assert.match(renderExplanation(response, [], plain), /✗ node-1: see unadvertisedPool above\n/)
 })
 
 test('parseErrorCodeDocs splits the Markdown by error code and omits headings', () => {

@@ -50,9 +50,15 @@ export function renderExplanation(
 
 /** Joins steps with the same title, and replaces each fact that restates a printed problem by a reference to it. */
 function condenseSteps({ steps, findings, code }: ExplainResponse): readonly ExplainStep[] {
-  const printed = new Set([code, ...findings.map((finding) => finding.code)])
-  const condense = (fact: ExplainFact) =>
-    fact.restates !== undefined && printed.has(fact.restates) ? { ...fact, text: 'see above' } : fact
+  const printed = new Set(findings.map((finding) => finding.code))
+  const errors = findings.filter(({ severity }) => severity === 'error')
+  // A root cause replaces the finding that has the response's own code.
+  const rootCauses = [...new Set(errors.map((finding) => finding.code))].join(', ') || 'the summary'
+  const condense = (fact: ExplainFact) => {
+    const { restates } = fact
+    if (restates === undefined || (restates !== code && !printed.has(restates))) return fact
+    return { ...fact, text: `see ${printed.has(restates) ? restates : rootCauses} above` }
+  }
   return [...Map.groupBy(steps, ({ title }) => title)].map(([title, group]) => ({
     title,
     facts: group.flatMap(({ facts }) => facts).map(condense),

@@ -69,6 +69,22 @@ const DB: ServiceStatusRow = {
   message: 'no available IPs',
 }
 
+test('renderClusterStatus names an unannounced Service under SERVICES if its cause is in another section', () => {
+  const cause = { code: 'unadvertisedPool', severity: 'error', message: 'nothing advertises it', fix: '' } as const
+  const { text } = renderClusterStatus(
+    {
+      ...HEALTHY_STATUS,
+      services: [{ ...WEB, state: 'NotAnnounced', since: null }],
+      findings: [{ ...cause, group: 'configuration', concerns: ['IPAddressPool lan', 'Service default/web'] }],
+    },
+    { width: 80, paint: (_, line) => line },
+  )
+  assert.match(
+    text,
+    /1 NotAnnounced\n {2}default\/web 192\.0\.2\.1 NotAnnounced: see unadvertisedPool under CONFIGURATION\n/,
+  )
+})
+
 const CASES: Readonly<{ name: string; changes: Partial<StatusResponse>; expected: string }>[] = [
   {
     name: 'renderClusterStatus prints one summary line per section for a healthy cluster',

@@ -2,7 +2,12 @@
 /** Renders the controller's `status` response as a human-readable cluster overview. */
 
 import { computeExitStatus } from '../../diagnostics/exit-status.ts'
-import { compareFindings, type Finding, getAffectedObjectNames } from '../../diagnostics/finding.ts'
+import {
+  compareFindings,
+  type Finding,
+  formatFindingSubject,
+  getAffectedObjectNames,
+} from '../../diagnostics/finding.ts'
 import { canNodeAnnounce, listNodeOptOutReasons } from '../../diagnostics/status-findings.ts'
 import {
   formatDataPathSummary,
@@ -13,6 +18,7 @@ import {
   type PoolStatusRow,
   type PoolUtilization,
   SERVICE_STATES,
+  type ServiceStatusRow,
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
@@ -24,9 +30,7 @@ import { renderSections, type StatusSection } from '../render-status-sections.ts
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 
 const BAR_WIDTH_COLUMNS = 20
-/**
- * Maximum number of GlobalServices, and of reserved or retained addresses, that `metallb status` lists individually.
- */
+/** Maximum number of GlobalServices, of reserved or retained addresses, and of references to other sections. */
 const MAX_LISTED_ROWS = 8
 
 /**
@@ -97,12 +101,32 @@ function formatHeadline({ version, leader, at }: StatusResponse, width: number):
 function toItemWithState(finding: Finding, { services: rows, at }: StatusResponse): TerminalFinding {
   const [only] = finding.concerns?.length === 1 ? getAffectedObjectNames(finding, 'Service') : []
   const row = only === undefined ? undefined : rows.find(({ service }) => service === only)
-  if (!row) return toTerminalFinding(finding)
-  const duration = row.since === null ? '' : ` for ${formatApproximateAge(row.since, Date.parse(at))}`
-  return {
-    ...toTerminalFinding(finding),
-    headline: `${[row.service, ...row.addresses, row.state].join(' ')}${duration}`,
-  }
+  return { ...toTerminalFinding(finding), ...(row && { headline: formatServiceState(row, at) }) }
+}
+
+function formatServiceState({ service, addresses, state, since }: ServiceStatusRow, at: string): string {
+  const duration = since === null ? '' : ` for ${formatApproximateAge(since, Date.parse(at))}`
+  return `${[service, ...addresses, state].join(' ')}${duration}`
+}
+
+/** Names the pending and unannounced Services whose cause is printed in another section, and refers to that section. */
+function listServiceCauseReferences({ services: rows, findings, at }: StatusResponse): readonly string[] {
+  const down = new Map(
+    rows.filter(({ state }) => state === 'Pending' || state === 'NotAnnounced').map((row) => [row.service, row]),
+  )
+  const lines = findings.flatMap((finding) => {
+    const { group = 'cluster', severity, code } = finding
+    if (group === 'services' || severity !== 'error') return []
+    const affected = getAffectedObjectNames(finding, 'Service').flatMap((name) => down.get(name) ?? [])
+    const [first] = affected
+    if (!first) return []
+    const subject =
+      affected.length === 1
+        ? formatServiceState(first, at)
+        : formatFindingSubject({ ...finding, concerns: affected.map(({ service }) => `Service ${service}`) })
+    return `${subject}: see ${code} under ${group.toUpperCase()}`
+  })
+  return [...new Set(lines)].slice(0, MAX_LISTED_ROWS)
 }
 
 function summarizeConfiguration({ staleConfig, findings }: StatusResponse): SectionSummary | null {
@@ -115,7 +139,8 @@ function summarizeConfiguration({ staleConfig, findings }: StatusResponse): Sect
   return groupFindings.length === 0 ? null : { title, summary: `in use, with ${found}` }
 }
 
-function summarizeServices({ services: rows, unreadable }: StatusResponse): SectionSummary {
+function summarizeServices(response: StatusResponse): SectionSummary {
+  const { services: rows, unreadable } = response
   const counts = SERVICE_STATES.flatMap((state) => {
     const number = rows.filter((row) => row.state === state).length
     return number === 0 ? [] : `${number} ${state}`
@@ -123,7 +148,7 @@ function summarizeServices({ services: rows, unreadable }: StatusResponse): Sect
   return {
     title: 'SERVICES',
     summary: counts.join(', ') || (unreadable?.LoadBalancerClasses ? 'unknown' : 'none of type LoadBalancer'),
-    rest: formatServiceNotes(rows),
+    rest: [...listServiceCauseReferences(response), ...formatServiceNotes(rows)],
   }
 }
 

@@ -372,6 +372,7 @@ export function buildPerNodeExplanationSteps(service: Service, context: NodeStep
   const isReported = (protocol: 'layer2' | 'bgp', node: string) => {
     return row.announcers?.some((one) => one.node === node && one.protocol === protocol) ?? null
   }
+  const [forLayer2, forBgp] = [model.l2ByPool, model.bgpByPool].map((ads) => (ads.get(row.pool ?? '') ?? []).length > 0)
   const skipped = explainSkippedNodes(service, context)
   const remaining = { ...clusterState, speakers: clusterState.speakers.difference(skipped) }
   const layer2 = nodes.map((node): ExplainFact => {
@@ -389,6 +390,8 @@ export function buildPerNodeExplanationSteps(service: Service, context: NodeStep
   })
   const bgp = nodes.map((node): ExplainFact => {
     const plan = planBgp(service, endpoints, { clusterState, node })
+    if (!plan.announce && plan.reason === 'notOwner' && !forBgp)
+      return buildFact(null, `no BGPAdvertisement selects pool ${row.pool}`, node)
     if (!plan.announce) return buildSkipFact(node, plan, row)
     const formatSessionState = (peer: string) => {
       const down = sessions.find((one) => one.node === node && one.peer === peer && one.state !== 'Established')
@@ -401,7 +404,6 @@ export function buildPerNodeExplanationSteps(service: Service, context: NodeStep
     return buildAnnouncingFact(node, `send ${formatList([...routes])}`, isReported('bgp', node))
   })
   // Omit a protocol that no advertisement selects for this pool, unless the same is true of the other protocol.
-  const [forLayer2, forBgp] = [model.l2ByPool, model.bgpByPool].map((ads) => (ads.get(row.pool ?? '') ?? []).length > 0)
   return [
     ...(forLayer2 || !forBgp ? [{ title: 'Layer 2', facts: mergeEqualFacts(layer2) }] : []),
     ...(forBgp || (!forLayer2 && model.peers.length > 0) ? [{ title: 'BGP', facts: mergeEqualFacts(bgp) }] : []),

@@ -131,7 +131,7 @@ before(async () => {
   await fixture.startRouter('router-2', { asn: 64_501, remoteAs: 64_500 })
   await Promise.all(NODES.map(async (node) => await startSpeakerPod(fixture, node)))
   for (const name of ['first', 'second', 'third']) await createService(name, 'small')
-  await createService('silent', 'forgotten')
+  await createService('dark', 'forgotten')
 })
 
 test('the runbooks find the causes of an exhausted pool, a pending Service and an unannounced Service', async () => {
@@ -144,10 +144,10 @@ test('the runbooks find the causes of an exhausted pool, a pending Service and a
     /default\/third Pending .* pool small is full:.* SUGGESTED FIX kubectl /,
     third,
   )
-  const unannounced = { placeholders: { 'NAMESPACE/SERVICE': 'default/silent' } }
+  const unannounced = { placeholders: { 'NAMESPACE/SERVICE': 'default/dark' } }
   await assertRunbookFindsCause(
     'MetalLBServiceNotAnnounced',
-    /1 NotAnnounced, .* default\/silent: .* no L2Advertisement .* SUGGESTED FIX kubectl /,
+    /1 NotAnnounced, .* default\/dark \S+ NotAnnounced .*: see unadvertisedPool .* service default\/dark: .* add an L2Advertisement .* SUGGESTED FIX kubectl /,
     unannounced,
   )
 })
@@ -189,7 +189,7 @@ test("the address conflict runbook finds the external host that uses a Service's
 })
 
 test('the runbooks find a firewall that blocks the memberlist port, and then a dead node', async () => {
-  await assertRunbookFindsCause('MetalLBSpeakerNotInMemberlist', /✗ all speakers reach each other .* open port 7946/)
+  await assertRunbookFindsCause('MetalLBSpeakerNotInMemberlist', /✗ Memberlist between speakers: [^✗!]* open port 7946/)
   await fixture.speaker('node-2').kill()
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }
   await cluster.client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown' }] })
@@ -201,7 +201,7 @@ test('the runbooks find a firewall that blocks the memberlist port, and then a d
 test('the runbooks find an expiring webhook certificate and an invalid object that the API server accepted', async () => {
   await assertRunbookFindsCause(
     'MetalLBCertificateExpiring',
-    /the webhook certificate expires on .* renew the files in --cert-dir/,
+    /the webhook certificate expires at .* renew the files in --cert-dir/,
   )
   await applyManifests(cluster.client, [buildMetallbObject('BGPAdvertisement', 'tagged', { communities: ['nowhere'] })])
   await assertRunbookFindsCause(
