@@ -115,8 +115,9 @@ async function diagnose(scenario: Scenario) {
   }
   const [status, doctor] = [await buildStatusResponse(sources), await buildDoctorResponse(sources)]
   const explanation = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: NOW_MS })
+  const nodes = await Promise.all(NODES.map((name) => explain(sources, { kind: 'node', name, nowMs: NOW_MS })))
   await controller.stop()
-  return { status, doctor, explanation, check: doctor.checks.find(({ group }) => group === 'data path') }
+  return { status, doctor, explanation, nodes, check: doctor.checks.find(({ group }) => group === 'data path') }
 }
 
 const buildOnDemand = (results: readonly DataPathResult[], errors: readonly string[] = []) => ({
@@ -181,6 +182,13 @@ const CASES: readonly Readonly<
     result: 'failed',
     findings: ['warning Service shop/local'],
     message: /metallb\.io\/data-path-probes=false/,
+  },
+  {
+    name: 'some connections to two Services of a node fail',
+    results: [buildResult('web', 'intermittent'), buildResult('api', 'intermittent')],
+    result: 'failed',
+    findings: ['error Service shop/web, Service shop/api'],
+    message: /^some connections through node-3 fail.*selector.*node-3 reaches the Pods.*CNI/,
   },
   { name: 'the node is a former announcer', results: [{ ...TIMEOUT, node: 'node-2' }], result: 'notApplicable' },
   { name: 'the address is a former one', results: [{ ...TIMEOUT, address: '192.0.2.9' }], result: 'notApplicable' },
@@ -303,6 +311,23 @@ test('explain service says from which node a probe was sent, and when', async ()
   assert.deepEqual(explanation.steps.find(({ title }) => title === 'Data path')?.facts, [
     { ok: true, subject: '192.0.2.1', text: 'port 80 connects through node-3 (probed from node-1 20 s ago)' },
   ])
+})
+
+test('doctor and explain qualify a successful probe by what it cannot see', async () => {
+  const { check, explanation } = await diagnose({ results: [buildResult('web', 'ok')] })
+  const facts = explanation.steps.filter(({ title }) => title === 'Not checked').flatMap((step) => step.facts)
+  for (const lines of [check?.notChecked ?? [], facts.map(({ text }) => text)])
+    assert.match(lines.join(), /filters that treat outside clients differently.*only some Pods/)
+})
+
+test('explain node is unhealthy only for the node through which a probe fails', async () => {
+  const { nodes } = await diagnose({ results: [TIMEOUT] })
+  assert.deepEqual(
+    nodes.map(({ isUnhealthy }) => isUnhealthy),
+    [false, false, true],
+  )
+  assert.match(nodes[2]?.summary ?? '', /but probes of shop\/web fail through it$/)
+  assert.match(nodes[2]?.findings[0]?.message ?? '', /IP forwarding/)
 })
 
 for (const { name, events, expected } of [

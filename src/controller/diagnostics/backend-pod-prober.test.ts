@@ -29,6 +29,11 @@ const buildPod = (status: object, spec: object = {}) => ({ metadata: { name: 'p'
 const buildReadyPod = (...ports: readonly object[]) => {
   return buildPod({ podIP: HOST, conditions: [{ type: 'Ready', status: 'True' }] }, { containers: [{ ports }] })
 }
+/** Builds a ready Pod that listens on no port. */
+const buildWorkerPod = (lastTransitionTime: string) => ({
+  ...buildPod({ podIP: '127.0.32.2', conditions: [{ type: 'Ready', status: 'True', lastTransitionTime }] }),
+  metadata: { name: 'worker' },
+})
 const buildPendingPod = (message: string, spec = {}) =>
   buildPod({ conditions: [{ type: 'PodScheduled', status: 'False', message }] }, spec)
 const HTTP = { name: 'http', containerPort: OPEN, protocol: 'TCP' }
@@ -44,6 +49,30 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
     items: [buildReadyPod(), buildPod({})],
     port: { targetPort: OPEN },
     expected: /^true 1 of 2 is ready,true a Pod answers on port \d+$/,
+  },
+  {
+    name: 'Pod check names the one of five ready Pods that does not listen',
+    items: [...Array.from({ length: 4 }, () => buildReadyPod()), buildWorkerPod('2020-01-01T00:00:00Z')],
+    port: { targetPort: OPEN },
+    expected: /false the ready Pod worker refuses connections on port \d+.*spec\.selector/,
+  },
+  {
+    name: 'Pod check gives a Pod that has just become ready time to listen',
+    items: [buildWorkerPod(new Date().toISOString()), buildReadyPod()],
+    port: { targetPort: OPEN },
+    expected: /true a Pod answers on port \d+$/,
+  },
+  {
+    name: 'Pod check ignores a Pod without the named target port, which is no endpoint',
+    items: [buildWorkerPod('2020-01-01T00:00:00Z'), buildReadyPod(HTTP)],
+    port: { targetPort: 'http' },
+    expected: /true a Pod answers on port http$/,
+  },
+  {
+    name: 'Pod check points to the readiness probe of a Pod that is not ready',
+    items: [buildPod({})],
+    port: {},
+    expected: /p is not ready: check its readiness probe/,
   },
   {
     name: 'Pod check resolves a named target port',

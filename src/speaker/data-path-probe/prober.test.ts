@@ -22,7 +22,7 @@ const SPEC: DataPathTargetSpec = {
 }
 
 /** Starts a prober for `count` Services. The address of each target is the key of its Service, to identify its probes. */
-async function startProber(count: number) {
+async function startProber(count: number, hasSeenDirectServerReturn = false) {
   const clock = new SimClock()
   const specs = new Map<string, DataPathTargetSpec>()
   const probes: string[] = []
@@ -34,6 +34,7 @@ async function startProber(count: number) {
     listTargets: (service) => [specs.get(service) ?? []].flat(),
     waitForSlot: () => limiter.waitForSlot(),
     transport: {
+      hasSeenDirectServerReturn,
       async probe({ address, node }) {
         probes.push(address)
         const outcome = network.respond(address, node)
@@ -237,3 +238,75 @@ test('DataPathProber sends nothing after stop', async () => {
   await clock.advance(30_000)
   assert.deepEqual([probes, clock.pendingTimerCount], [[], 0])
 })
+
+/** Returns a network on which the probes of each Service follow a repeating pattern, with `x` for a timeout. */
+function createPattern(pattern: string): (service: string) => DataPathAttemptOutcome {
+  const counts = new Map<string, number>()
+  return (service) => {
+    const count = counts.get(service) ?? 0
+    counts.set(service, count + 1)
+    return pattern[count % pattern.length] === 'x' ? 'timeout' : 'ok'
+  }
+}
+
+for (const pattern of ['x.', 'x..', 'xx.x..xxx.', 'x.......']) {
+  test(`DataPathProber reports the pattern ${pattern} as intermittent until it ends`, async () => {
+    const { clock, prober, network, listFailed } = await startProber(1)
+    network.respond = createPattern(pattern)
+    await clock.advance(40_000)
+    const changes: unknown[] = []
+    prober.listen((_, current) => void changes.push(current?.outcome))
+    await clock.advance(300_000)
+    assert.deepEqual([prober.report().results[0]?.outcome, changes], ['intermittent', []])
+    network.respond = () => 'ok'
+    await clock.advance(25_000)
+    assert.deepEqual(listFailed(), [])
+  })
+}
+
+for (const { name, pattern, isDirect } of [
+  { name: 'the loss of one probe in 20', pattern: 'x'.padEnd(20, '.'), isDirect: false },
+  { name: 'three short outages', pattern: 'x.xx..x'.padEnd(1000, '.'), isDirect: false },
+  { name: 'the replies that direct server return hides', pattern: 'x..', isDirect: true },
+]) {
+  test(`DataPathProber does not report ${name}`, async () => {
+    const { clock, network, reported } = await startProber(1, isDirect)
+    network.respond = createPattern(pattern)
+    await clock.advance(600_000)
+    assert.deepEqual([...reported], [])
+  })
+}
+
+test('DataPathProber reports a complete failure that follows an intermittent one', async () => {
+  const { clock, prober, network } = await startProber(1)
+  network.respond = createPattern('x.')
+  await clock.advance(40_000)
+  network.respond = () => 'reset'
+  await clock.advance(60_000)
+  assert.equal(prober.report().results[0]?.outcome, 'reset')
+})
+
+test("DataPathProber finds an intermittent failure despite those of another namespace's 40 Services", async () => {
+  const { clock, network, set, listFailed } = await startProber(40)
+  set('shop/web')
+  await clock.advance(10_000)
+  network.respond = createPattern('x..')
+  await clock.advance(300_000)
+  assert.ok(listFailed().includes('shop/web'))
+  network.respond = () => 'ok'
+  await clock.advance(150_000)
+  assert.deepEqual(listFailed(), [])
+})
+
+for (const { pattern, expected } of [
+  { pattern: '.', expected: 'ok' },
+  { pattern: '.x', expected: 'pending' },
+]) {
+  test(`DataPathProber returns ${expected} for an on-demand probe of a Service with the pattern ${pattern}`, async () => {
+    const { clock, prober, network } = await startProber(40)
+    network.respond = createPattern(pattern)
+    const response = prober.probeOnDemand({ service: 'default/s0' })
+    await clock.advance(13_000)
+    assert.equal((await response).results[0]?.outcome, expected)
+  })
+}
