@@ -1366,9 +1366,9 @@ spec:
                           maxLength: 253
                           type: string
                         outcome:
-                          description: One of ok, the failures timeout, reset and
-                            unreachable, and the reasons for sending no probe, which
-                            are noTcpPort, noPeerOnLink, sourceRanges, noReadyEndpoints
+                          description: One of ok, the failures timeout, reset, unreachable
+                            and intermittent, and the reasons for sending no probe,
+                            which are noTcpPort, noPeerOnLink, sourceRanges, noReadyEndpoints
                             and turnedOff.
                           maxLength: 64
                           type: string

@@ -137,11 +137,13 @@ function parsePortProbe(probe: unknown): readonly TargetPortProbe[] {
   const [target, openPort] = [getNestedField(probe, 'target'), getNestedField(probe, 'openPort')]
   const result = PROBE_RESULTS.find((name) => name === getNestedField(probe, 'result'))
   if (result === undefined) return []
+  const refusingPod = readText(getNestedField(probe, 'refusingPod'))
   return [
     {
       target: typeof target === 'number' ? target : readText(target),
       result,
       ...(typeof openPort === 'number' && { openPort }),
+      ...(refusingPod !== '' && { refusingPod }),
     },
   ]
 }

@@ -14,6 +14,8 @@ export type PodSummary = Readonly<{
   /** The Pod IP as reported by the kubelet, or '' if it has none. */
   address: string
   isReady: boolean
+  /** When a ready Pod became ready, in milliseconds since the epoch. Absent if that is not known. */
+  readySinceMs?: number
   /** Reason why a container is waiting, such as `ImagePullBackOff`, or '' if all containers are running. */
   waitingReason: string
   /** The scheduler's message if the Pod is unschedulable, and '' otherwise. */
@@ -26,12 +28,14 @@ export type PodSummary = Readonly<{
 /**
  * Result of a TCP probe of a targetPort on the ready Pods of a Service. `undeclared` means that no container has a port
  * with this name. `timeout` is inconclusive, because a NetworkPolicy may drop the probe. `openPort` is another
- * port on which a refusing Pod accepts connections.
+ * port on which a refusing Pod accepts connections. `refusingPod` names a Pod that refuses them although the port is
+ * `open` on another.
  */
 export type TargetPortProbe = Readonly<{
   target: number | string
   result: 'open' | 'refused' | 'undeclared' | 'timeout'
   openPort?: number
+  refusingPod?: string
 }>
 
 /**
@@ -58,12 +62,15 @@ export function parsePodSummary(pod: unknown): PodSummary {
     .flatMap((container) => getNestedList(container, 'ports'))
     .filter((port) => getNestedString(port, 'protocol') === 'TCP')
   const scheduled = findCondition('PodScheduled')
+  const ready = findCondition('Ready')
+  const isReady =
+    getNestedString(ready, 'status') === 'True' && getNestedString(pod, 'metadata', 'deletionTimestamp') === ''
+  const readySinceMs = Date.parse(getNestedString(ready, 'lastTransitionTime'))
   return {
     name: getNestedString(pod, 'metadata', 'name'),
     address: getNestedString(pod, 'status', 'podIP'),
-    isReady:
-      getNestedString(findCondition('Ready'), 'status') === 'True' &&
-      getNestedString(pod, 'metadata', 'deletionTimestamp') === '',
+    isReady,
+    ...(isReady && readySinceMs > 0 && { readySinceMs }),
     waitingReason:
       states.map((item) => /^\w{0,40}/.exec(getNestedString(item, 'state', 'waiting', 'reason'))?.[0]).find(Boolean) ??
       '',
@@ -101,10 +108,8 @@ export function diagnoseUnreadyPods(
   }
   const name = `its Pod ${truncateName(pod.name)}`
   if (pod.schedulingError === '') {
-    return {
-      message: `${name} is ${pod.waitingReason === '' ? 'not ready' : `in ${pod.waitingReason}`}: kubectl describe pod says why`,
-      fix: '',
-    }
+    const state = pod.waitingReason === '' ? 'not ready: check its readiness probe;' : `in ${pod.waitingReason}:`
+    return { message: `${name} is ${state} kubectl describe pod says why`, fix: '' }
   }
   const requiredLabels = Object.entries(pod.nodeSelector)
   const cordoned = [...nodes].flatMap(({ name: node, cordoned: isCordoned, labels }) => {
@@ -141,7 +146,12 @@ function buildFact(ok: boolean | null, text: string): ExplainFact {
   return { ok, subject: '', text }
 }
 
-function buildPortFact({ target, result, openPort }: TargetPortProbe): ExplainFact {
+function buildPortFact({ target, result, openPort, refusingPod }: TargetPortProbe): ExplainFact {
+  if (refusingPod !== undefined)
+    return buildFact(
+      false,
+      `the ready Pod ${truncateName(refusingPod)} refuses connections on port ${target}, which other Pods accept: check that spec.selector should match it, and give it a readiness probe`,
+    )
   if (result === 'open') return buildFact(true, `a Pod answers on port ${target}`)
   if (result === 'timeout')
     return buildFact(
@@ -161,11 +171,16 @@ function buildPortFact({ target, result, openPort }: TargetPortProbe): ExplainFa
   )
 }
 
-/** Returns a finding for each targetPort of a Service on which definitely no Pod accepts connections. */
+/**
+ * Returns an error for each targetPort of a Service on which definitely no Pod accepts connections. It is a warning if
+ * only some Pods refuse them, because a NetworkPolicy may reject the controller for just those.
+ */
 export function findClosedTargetPorts(service: string, { ports }: ServiceBackends): readonly Finding[] {
-  return ports.map(buildPortFact).flatMap(({ ok, text: message }) => {
+  return ports.flatMap((port) => {
+    const { ok, text: message } = buildPortFact(port)
+    const severity = port.result === 'open' ? 'warning' : 'error'
     const concerns = [`Service ${service}`]
-    return ok === false ? { code: 'targetPortClosed', severity: 'error', message, fix: '', concerns } : []
+    return ok === false ? { code: 'targetPortClosed', severity, message, fix: '', concerns } : []
   })
 }
 

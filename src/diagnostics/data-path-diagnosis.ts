@@ -39,12 +39,14 @@ export function diagnoseDataPath(
   facts: DataPathServiceFacts,
 ): readonly Finding[] {
   const failures = listed.filter((result): result is Failure => isDataPathFailure(result.outcome))
-  const passed = listed.filter(({ outcome }) => outcome === 'ok')
+  const passed = listed.filter(({ outcome }) => outcome === 'ok' || outcome === 'intermittent')
   const successes = {
     nodes: new Set([...passed, ...unlisted.filter(({ ok }) => ok > 0)].map(({ node }) => node)),
-    ports: new Set(passed.map(getPortKey)),
+    ports: new Set(passed.filter(({ outcome }) => outcome === 'ok').map(getPortKey)),
   }
-  const suspects = failures.filter(({ service }) => !facts.hasClosedTargetPort(service))
+  const suspects = failures.filter(
+    ({ service, outcome }) => outcome !== 'intermittent' && !facts.hasClosedTargetPort(service),
+  )
   const byNode = [...Map.groupBy(suspects, ({ node }) => node).values()]
   const ofBrokenNodes = byNode.filter((ofNode) => isNodeTheCause(ofNode, successes))
   const explained = new Set(ofBrokenNodes.flat())
@@ -116,7 +118,7 @@ function buildServiceFinding(
   const where = nodes.length === 1 ? first.node : 'each'
   const othersWork = nodes.every((node) => successes.nodes.has(node))
   const causes =
-    othersWork && outcome !== 'reset'
+    othersWork && outcome !== 'reset' && outcome !== 'intermittent'
       ? `the last probes of other ports or Services succeeded, so check first whether a NetworkPolicy blocks the Pods (${DATA_PATH_OPT_OUT_HINT}); otherwise ${describeNodeCauses(where)}`
       : describeLikelyCauses(outcome, where)
   const mayBeIntended = outcome === 'timeout' && facts.mayAdmitOnlyClients(service)
@@ -126,6 +128,9 @@ function buildServiceFinding(
       ...BASE,
       severity: mayBeIntended ? 'warning' : 'error',
       message: `${address}: ${symptom}; ${causes}`,
+      ...(outcome === 'intermittent' && {
+        sharedMessage: `some connections through ${formatList(nodes)} fail; ${causes}`,
+      }),
       concerns,
       causedBy: [{ code: 'targetPortClosed', objects: concerns }],
     },

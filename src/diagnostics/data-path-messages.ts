@@ -12,6 +12,7 @@ export const DATA_PATH_FAILURE_LABELS: Readonly<Record<DataPathFailure, string>>
   timeout: 'timeout',
   reset: 'connection refused',
   unreachable: 'ICMP unreachable',
+  intermittent: 'some probes fail',
 }
 
 const DATA_PATH_SKIP_LABELS: Readonly<Record<DataPathSkipReason, string>> = {
@@ -32,6 +33,10 @@ export function describeSkipReason(reason: DataPathSkipReason, networkPolicy: st
 export const ROUTER_POLICY_NOT_CHECKED =
   'whether the router accepts the routes: check its import policy and its routing table'
 
+/** What a successful probe does not prove. */
+export const PROBE_LIMITS_NOT_CHECKED =
+  'filters that treat outside clients differently, because the probes come from nodes; a fault of only some Pods may take minutes to show'
+
 /** Names the ports that are not probed although others of the Service are. Returns null if there are none. */
 export function describeUnprobedPorts(ports: readonly ServicePort[]): string | null {
   const probed = new Set(selectDataPathProbePorts(ports))
@@ -50,16 +55,19 @@ export function describeDataPathFailure(
   failure: DataPathFailure,
   from: string,
 ): string {
-  return `port ${port} does not connect through ${node} (${DATA_PATH_FAILURE_LABELS[failure]}, probed from ${from})`
+  const verb = failure === 'intermittent' ? 'does not always connect' : 'does not connect'
+  return `port ${port} ${verb} through ${node} (${DATA_PATH_FAILURE_LABELS[failure]}, probed from ${from})`
 }
 
 /** Lists the causes on an announcing node that can make a probe fail. `node` may be a name or a noun phrase. */
 export function describeNodeCauses(node: string): string {
-  return `check that kube-proxy runs on ${node} and has its rules, and that no host firewall there drops forwarded packets`
+  return `check that kube-proxy runs on ${node} and has its rules, that no host firewall there drops forwarded packets, and that IP forwarding is on`
 }
 
 /** Lists all likely causes of a failure, for a reader who has no results of other Services or nodes to compare. */
 export function describeLikelyCauses(failure: DataPathFailure, node: string): string {
+  if (failure === 'intermittent')
+    return `check that the selector matches only Pods that listen on the targetPort, and that ${node} reaches the Pods of all nodes (the routes of the Pod network, the CNI plugin)`
   if (failure === 'reset')
     return `check that the Pods listen on the targetPort, that kube-proxy runs on ${node} and has its rules, and that no firewall or NetworkPolicy rejects the connection`
   return `${describeNodeCauses(node)}; a NetworkPolicy may also block the Pods: ${DATA_PATH_OPT_OUT_HINT}`

@@ -8,8 +8,11 @@ import { interleaveByTenant } from '../lib/tenant-fair-share.ts'
 import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
 import { parseIp } from '../net/ip.ts'
 
-/** How a probe can fail: no reply, a TCP reset, or an ICMP destination unreachable message. */
-export const DATA_PATH_FAILURES = ['timeout', 'reset', 'unreachable'] as const
+/**
+ * How probes can fail: no reply, a TCP reset, or an ICMP destination unreachable message. `intermittent` means that they
+ * keep alternating between one of these and success.
+ */
+export const DATA_PATH_FAILURES = ['timeout', 'reset', 'unreachable', 'intermittent'] as const
 export type DataPathFailure = (typeof DATA_PATH_FAILURES)[number]
 
 /** Why no probe is sent. `turnedOff` stands for both the annotation of the Service and the flag of the speaker. */

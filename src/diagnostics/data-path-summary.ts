@@ -9,11 +9,12 @@ import {
   describeDataPathFailure,
   describeSkipReason,
   describeUnprobedPorts,
+  PROBE_LIMITS_NOT_CHECKED,
   UNPROBED_PORTS_REASON,
 } from './data-path-messages.ts'
 import { DATA_PATH_SKIP_REASONS, isDataPathFailure, isDataPathSkipReason } from './data-path-report.ts'
 import { type CurrentDataPathResults, getCountField } from './data-path-results.ts'
-import type { ExplainFact, ExplainStep } from './explain-response.ts'
+import { type ExplainFact, type ExplainStep, NOT_CHECKED_STEP_TITLE } from './explain-response.ts'
 import type { ClusterOverview, DataPathSummary, ObservedDataPathResult, ServiceStatusRow } from './status-response.ts'
 
 /** With BGP, a Service has a result for each of up to hundreds of nodes. */
@@ -93,7 +94,11 @@ export function explainDataPath(
     ...(facts.length === 0 ? [missing] : []),
     ...(unprobed === null ? [] : [`not checked: ${unprobed}; ${UNPROBED_PORTS_REASON}`]),
   ]
-  return [{ title: 'Data path', facts: [...facts, ...notes.map((text) => ({ ok: null, subject: '', text }))] }]
+  const limits = { title: NOT_CHECKED_STEP_TITLE, facts: [{ ok: null, subject: '', text: PROBE_LIMITS_NOT_CHECKED }] }
+  return [
+    { title: 'Data path', facts: [...facts, ...notes.map((text) => ({ ok: null, subject: '', text }))] },
+    ...(facts.some(({ ok }) => ok) ? [limits] : []),
+  ]
 }
 
 function buildResultFact(result: ObservedDataPathResult, nowMs: number): ExplainFact {

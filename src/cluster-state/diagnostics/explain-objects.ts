@@ -2,6 +2,7 @@
 /** Implements `metallb explain` for addresses, pools, BGP peers and nodes. */
 
 import { ROUTER_POLICY_NOT_CHECKED } from '../../diagnostics/data-path-messages.ts'
+import { isDataPathFailure } from '../../diagnostics/data-path-report.ts'
 import { type ExplainFact, type ExplainStep, NOT_CHECKED_STEP_TITLE } from '../../diagnostics/explain-response.ts'
 import { explainOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { canNodeAnnounce, listNodeOptOutReasons, stripFixCommand } from '../../diagnostics/status-findings.ts'
@@ -211,11 +212,17 @@ export function explainNode({ name }: Node, { status }: ExplainContext): Explana
   const announcesClause = row?.announces
     ? `, and announces ${services.length === 1 ? '1 Service' : `${services.length} Services`}`
     : ''
+  const failing = status.services.flatMap(({ service, dataPath }) =>
+    dataPath?.some(({ node, outcome }) => node === name && isDataPathFailure(outcome)) ? service : [],
+  )
+  const failureClause = failing.length === 0 ? '' : `, but probes of ${formatList(failing)} fail through it`
   return {
     ...EMPTY_EXPLANATION,
     summary:
-      row && canNodeAnnounce(row) ? `it can announce${announcesClause}` : `nothing new is announced from it${reason}`,
-    concerns: [`Node ${name}`],
+      row && canNodeAnnounce(row)
+        ? `it can announce${announcesClause}${failureClause}`
+        : `nothing new is announced from it${reason}`,
+    concerns: [`Node ${name}`, ...failing.map((service) => `Service ${service}`)],
     steps: services.length === 0 ? [] : [{ title: 'Services', facts: buildServiceFacts(services) }],
   }
 }

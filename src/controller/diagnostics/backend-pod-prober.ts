@@ -27,13 +27,11 @@ import { getNestedField, getNestedList, getNestedString, toStringMap } from '../
  * limits the queued Pod list requests per namespace.
  */
 export const MAX_POD_CHECKED_SERVICES_PER_QUERY = 30
-/**
- * Limits of the diagnostic check of one Service: the number of Pods that are read, of ports that are probed, and of
- * ready Pods on which they are probed.
- */
+/** Limits of the diagnostic check of one Service: the number of Pods that are read and probed, and of their ports. */
 const MAX_PODS = 10
 const MAX_PORTS = 4
-const MAX_PROBED_PODS = 3
+/** A Pod without a readiness probe is ready before it listens, which must not make every rollout a finding. */
+const LISTEN_GRACE_MS = 20_000
 /**
  * Maximum number of concurrent Pod lists, in total and per namespace. Very many or very large Pods make a list slow.
  */
@@ -79,7 +77,7 @@ export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodPr
     const { namespace, resourceVersion: version } = service.metadata
     const found = await slots.run(namespace, () => readPods(service, { api, clock, slices: slicer }))
     if (!found) return
-    const backends = { ...found, ports: await probePodTargetPorts(service.spec, found.pods) }
+    const backends = { ...found, ports: await probePodTargetPorts(service.spec, found.pods, clock.wallMs()) }
     cache.set(formatServiceKey(service), { version, atMs: clock.monotonicMs(), backends })
   }
   const refresh = (service: KubeObject) => {
@@ -184,6 +182,7 @@ function truncatePodStrings({
   name,
   address,
   isReady,
+  readySinceMs,
   waitingReason,
   schedulingError,
   nodeSelector,
@@ -193,6 +192,7 @@ function truncatePodStrings({
     name: truncateString(name),
     address: truncateString(address),
     isReady,
+    ...(readySinceMs !== undefined && { readySinceMs }),
     waitingReason: truncateString(waitingReason),
     schedulingError: truncateString(schedulingError),
     nodeSelector: Object.fromEntries(
@@ -206,27 +206,37 @@ function truncateString(text: string): string {
   return copyStringToReleaseParent(text.slice(0, MAX_TEXT_CHARS))
 }
 
-/** Probes the TCP target ports in a Service's `spec` on some of its ready Pods. */
+/** Probes the TCP target ports in a Service's `spec` on its ready Pods. `nowMs` is the wall-clock time. */
 export async function probePodTargetPorts(
   spec: unknown,
   pods: readonly PodSummary[],
+  nowMs: number,
 ): Promise<readonly TargetPortProbe[]> {
-  const ready = pods.filter(({ isReady, address }) => isReady && isIP(address) !== 0).slice(0, MAX_PROBED_PODS)
+  const ready = pods.filter(({ isReady, address }) => isReady && isIP(address) !== 0).slice(0, MAX_PODS)
   const ports = getNestedList(spec, 'ports').filter((port) => getNestedString(port, 'protocol') === 'TCP')
-  return ready.length === 0 ? [] : await Promise.all(ports.slice(0, MAX_PORTS).map((port) => probePort(port, ready)))
+  return ready.length === 0
+    ? []
+    : await Promise.all(ports.slice(0, MAX_PORTS).map((port) => probePort(port, ready, nowMs)))
 }
 
-async function probePort(servicePort: unknown, pods: readonly PodSummary[]): Promise<TargetPortProbe> {
+async function probePort(servicePort: unknown, pods: readonly PodSummary[], nowMs: number): Promise<TargetPortProbe> {
   const servicePortNumber = Number(getNestedField(servicePort, 'port'))
   const target =
     getNestedString(servicePort, 'targetPort') || Number(getNestedField(servicePort, 'targetPort') ?? servicePortNumber)
-  let refusing: PodSummary | undefined
+  const refusingPods: PodSummary[] = []
+  let isOpen = false
   for (const pod of pods) {
     const port = typeof target === 'number' ? target : pod.ports.find(({ name }) => name === target)?.port
     const outcome = port === undefined ? null : await probeTcpPort(pod.address, port)
-    if (outcome === 'open' || outcome === 'timeout') return { target, result: outcome }
-    if (outcome) refusing = pod
+    if (outcome === 'timeout' && !isOpen) return { target, result: outcome }
+    // One timeout is all that fits into the time limit of a query.
+    if (outcome === 'timeout') break
+    if (outcome === 'refused') refusingPods.push(pod)
+    isOpen ||= outcome === 'open'
   }
+  const settled = refusingPods.find(({ readySinceMs = 0 }) => nowMs - readySinceMs >= LISTEN_GRACE_MS)
+  if (isOpen) return { target, result: 'open', ...(settled && { refusingPod: settled.name }) }
+  const refusing = refusingPods.at(-1)
   if (!refusing) return { target, result: 'undeclared' }
   // Some CNI plugins refuse connections to enforce a NetworkPolicy. Another open port on the same Pod rules that out.
   const { address, ports } = refusing

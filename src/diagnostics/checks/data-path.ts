@@ -2,7 +2,7 @@
 /** Checks that traffic to a Service gets through the node that announces it. */
 
 import { formatApproximateAge } from '../../lib/time-format.ts'
-import { ROUTER_POLICY_NOT_CHECKED } from '../data-path-messages.ts'
+import { PROBE_LIMITS_NOT_CHECKED, ROUTER_POLICY_NOT_CHECKED } from '../data-path-messages.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
 import { formatDataPathSummary } from '../status-response.ts'
 import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
@@ -30,6 +30,7 @@ function checkDataPath(snapshot: ClusterSnapshot): CheckOutcome {
   const notChecked = [
     ...skipped,
     ...(isIncomplete ? ['the data paths that no speaker has probed yet; doctor --probe probes them now'] : []),
+    ...(counts && counts.ok > 0 ? [PROBE_LIMITS_NOT_CHECKED] : []),
     ...(usesBgp ? [ROUTER_POLICY_NOT_CHECKED] : []),
   ]
   const summary = counts ? formatDataPathSummary(counts) : 'no speaker has reported a probe yet'

@@ -286,12 +286,12 @@ test('DataPathProber reports a complete failure that follows an intermittent one
   assert.equal(prober.report().results[0]?.outcome, 'reset')
 })
 
-test("DataPathProber finds an intermittent failure despite those of another namespace's 40 Services", async () => {
+test("DataPathProber finds an intermittent failure within 15 min, despite those of another namespace's 40 Services", async () => {
   const { clock, network, set, listFailed } = await startProber(40)
   set('shop/web')
   await clock.advance(10_000)
   network.respond = createPattern('x..')
-  await clock.advance(300_000)
+  await clock.advance(900_000)
   assert.ok(listFailed().includes('shop/web'))
   network.respond = () => 'ok'
   await clock.advance(150_000)

@@ -29,7 +29,7 @@ export type DataPathProberOptions = Readonly<{
   listTargets(service: string): readonly DataPathTargetSpec[]
   /** Resolves when the rate limit allows one more probe. */
   waitForSlot(): Promise<void>
-  transport: Pick<DataPathTransport, 'probe'>
+  transport: Pick<DataPathTransport, 'probe' | 'hasSeenDirectServerReturn'>
   /** Called by `stop`, to close the sockets. */
   onStop?(): void
   clock: Clock
@@ -117,34 +117,47 @@ export class DataPathProber {
    * Probes a Service, or the targets with failed and then with the oldest results, ahead of all others but within the
    * rate limit. Resolves when each has a new confirmed result, or after `timeoutMs` with those that have one. A
    * target whose failure is not confirmed by then is returned as `pending`. For a single Service, the results include the
-   * targets that are skipped.
+   * targets that are skipped, and a series of probes looks for intermittent failures.
    */
   async probeOnDemand(
     { service }: OnDemandDataPathRequest,
     timeoutMs = ON_DEMAND_DATA_PATH_TIMEOUT_MS,
   ): Promise<OnDemandDataPathResult> {
-    const { clock } = this.#options
+    const [{ clock }, { flaps }] = [this.#options, this.#table]
     if (service !== null) this.#syncService(service)
     const all = service === null ? [...this.#table.values()].filter(({ port }) => port !== 0) : this.#table.get(service)
     const chosen = all.toSorted(compareByUrgency).slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
     const [startMs, startWallMs] = [clock.monotonicMs(), clock.wallMs()]
-    const isRetrying = (target: DataPathTarget) => this.#table.isFailing(target) && !isDataPathFailure(target.outcome)
-    for (const target of chosen) {
-      // A retry keeps its delay, or frequent requests would confirm a failure within a moment.
-      if (target.port !== 0 && !isRetrying(target) && !this.#inFlight.has(target))
-        this.#table.schedule.addOnDemand(target)
-    }
-    this.#probeNext()
+    for (const target of chosen) if (service !== null && target.outcome === 'ok') flaps.observe(target)
+    this.#addOnDemand(chosen)
     const isCurrent = (target: DataPathTarget) => this.#table.get(target.service).includes(target)
     const isFresh = ({ port, outcome, probedAtMs }: DataPathTarget) =>
       port === 0 || outcome === 'noPeerOnLink' || probedAtMs >= startWallMs
-    while (this.#isRunning && !chosen.filter(isCurrent).every(isFresh) && clock.monotonicMs() - startMs < timeoutMs)
+    const isInSeries = (target: DataPathTarget) => target.outcome === 'ok' && flaps.isObserved(target)
+    const isDone = (target: DataPathTarget) => isFresh(target) && !isInSeries(target)
+    while (this.#isRunning && !chosen.filter(isCurrent).every(isDone) && clock.monotonicMs() - startMs < timeoutMs) {
+      this.#addOnDemand(chosen.filter(isInSeries))
       await sleep(clock, ON_DEMAND_POLL_INTERVAL_MS)
+    }
     const results = chosen.filter(isCurrent).flatMap((target): readonly DataPathResult[] => {
-      if (isFresh(target)) return [target]
-      return isRetrying(target) ? [{ ...target, outcome: 'pending', probedAtMs: 0 }] : []
+      const isUnconfirmed = this.#isRetrying(target) || (isInSeries(target) && flaps.isSuspected(target))
+      if (isUnconfirmed) return [{ ...target, outcome: 'pending', probedAtMs: 0 }]
+      return isFresh(target) ? [target] : []
     })
     return { results, omitted: all.length - results.length }
+  }
+
+  #addOnDemand(targets: readonly DataPathTarget[]): void {
+    for (const target of targets) {
+      // A retry keeps its delay, or frequent requests would confirm a failure within a moment.
+      if (target.port !== 0 && !this.#isRetrying(target) && !this.#inFlight.has(target))
+        this.#table.schedule.addOnDemand(target)
+    }
+    this.#probeNext()
+  }
+
+  #isRetrying(target: DataPathTarget): boolean {
+    return this.#table.isFailing(target) && !isDataPathFailure(target.outcome)
   }
 
   #scheduleSync(delayMs: number): void {
@@ -192,6 +205,7 @@ export class DataPathProber {
       if (outcome !== 'pending') this.#progressMs = clock.monotonicMs()
       // In a large cluster, an address can move between two other nodes without a new plan on this node.
       if (outcome !== 'ok') this.#syncService(target.service)
+      if (transport.hasSeenDirectServerReturn) this.#table.flaps.delete(target)
       this.#table.record(target, outcome, { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() })
     }
     this.#probeNext()

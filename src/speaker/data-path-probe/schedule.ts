@@ -114,6 +114,12 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
     this.#changed.add(namespace, target)
   }
 
+  /** Has a target probed again soon, without delaying changed Services or starving the periodic probes. */
+  addSuspect(target: Target): void {
+    this.delete(target)
+    this.#suspect.add(target)
+  }
+
   addPeriodic(target: Target, queue: 'failed' | 'healthy'): void {
     this.delete(target)
     this.#periodic[queue].add(target)

@@ -10,6 +10,7 @@ import {
   isDataPathFailure,
 } from '../../diagnostics/data-path-report.ts'
 import type { DataPathAssignment } from '../../plan/data-path-targets.ts'
+import { FlapDetector } from './flap-detector.ts'
 import { DataPathSchedule, formatPathKey } from './schedule.ts'
 import type { DataPathAttemptOutcome } from './transport.ts'
 
@@ -38,10 +39,13 @@ const RETRY_DELAY_MS = 2000
 const ATTEMPTS_TO_CONFIRM = 3
 /** A target that has never passed gets more time, because kube-proxy and a new Pod may lag behind the API server. */
 const ATTEMPTS_TO_CONFIRM_NEW = 5
+/** An intermittent failure becomes a complete one only after more failures in a row than chance explains. */
+const ATTEMPTS_TO_CONFIRM_FLAPPING = 10
 const MIN_PRIORITIZE_INTERVAL_MS = 60_000
 
 export class DataPathTargetTable {
   readonly schedule = new DataPathSchedule<DataPathTarget>()
+  readonly flaps = new FlapDetector<DataPathTarget>()
   readonly #onChange: DataPathResultListener
   readonly #targets = new Map<string, readonly DataPathTarget[]>()
   readonly #streaks = new Map<DataPathTarget, FailureStreak>()
@@ -79,6 +83,7 @@ export class DataPathTargetTable {
     for (const target of before.filter((one) => !targets.includes(one))) {
       this.schedule.delete(target)
       this.#streaks.delete(target)
+      this.flaps.delete(target)
       this.#onChange(target, null)
     }
     for (const target of targets.filter((one) => !before.includes(one))) {
@@ -92,13 +97,24 @@ export class DataPathTargetTable {
   record(target: DataPathTarget, outcome: DataPathAttemptOutcome, time: ProbeTime): void {
     if (!this.get(target.service).includes(target)) return
     if (isDataPathFailure(outcome)) return this.#recordFailure(target, outcome, time)
-    const [streak, hadFailed] = [this.#streaks.get(target), isDataPathFailure(target.outcome)]
+    if (outcome === 'ok') return this.#recordPass(target, time)
     this.#streaks.delete(target)
+    this.flaps.delete(target)
     this.schedule.addPeriodic(target, 'healthy')
-    this.#setOutcome(target, outcome, outcome === 'ok' ? time.wallMs : 0)
-    if (outcome !== 'ok') return
+    this.#setOutcome(target, outcome, 0)
+  }
+
+  #recordPass(target: DataPathTarget, { monotonicMs, wallMs }: ProbeTime): void {
+    const streak = this.#streaks.get(target)
+    const hadFailed = isCompleteFailure(target.outcome)
+    this.#streaks.delete(target)
+    if (streak && target.outcome === 'ok') this.flaps.observe(target)
+    this.flaps.recordPass(target, streak !== undefined)
+    if (this.flaps.isObserved(target)) this.schedule.addSuspect(target)
+    else this.schedule.addPeriodic(target, 'healthy')
+    this.#setOutcome(target, this.flaps.isFlapping(target) ? 'intermittent' : 'ok', wallMs)
     const path = formatPathKey(target)
-    this.#passedMs.set(path, time.monotonicMs)
+    this.#passedMs.set(path, monotonicMs)
     if (!hadFailed) return
     this.schedule.prioritizePath(path, 'failed')
     if (!streak?.isIsolated) this.#withdrawNodeFailures(path)
@@ -118,7 +134,8 @@ export class DataPathTargetTable {
     if (count < neededCount && !isDataPathFailure(target.outcome))
       return this.schedule.addRetry(target, monotonicMs + RETRY_DELAY_MS)
     this.schedule.addPeriodic(target, 'failed')
-    this.#setOutcome(target, outcome, wallMs)
+    if (count >= ATTEMPTS_TO_CONFIRM_FLAPPING) this.flaps.delete(target)
+    this.#setOutcome(target, this.flaps.isFlapping(target) ? 'intermittent' : outcome, wallMs)
   }
 
   /**
@@ -127,7 +144,7 @@ export class DataPathTargetTable {
    */
   #withdrawNodeFailures(path: string): void {
     for (const [target, { isIsolated }] of this.#streaks) {
-      if (isIsolated || formatPathKey(target) !== path || !isDataPathFailure(target.outcome)) continue
+      if (isIsolated || formatPathKey(target) !== path || !isCompleteFailure(target.outcome)) continue
       this.#streaks.delete(target)
       this.#setOutcome(target, 'pending', 0)
     }
@@ -139,6 +156,10 @@ export class DataPathTargetTable {
     target.probedAtMs = probedAtMs
     if (previous) this.#onChange(previous, target)
   }
+}
+
+function isCompleteFailure(outcome: DataPathOutcome): boolean {
+  return isDataPathFailure(outcome) && outcome !== 'intermittent'
 }
 
 /** Lists each field, because an object that is built with spread syntax takes more memory. */

@@ -23,7 +23,7 @@ export type DataPathTransportOptions = Readonly<{
  * The result of a single probe. `noPeerOnLink` means that this node does not reach the other on a link, and `pending`
  * that it could not open a socket.
  */
-export type DataPathAttemptOutcome = 'ok' | 'noPeerOnLink' | 'pending' | DataPathFailure
+export type DataPathAttemptOutcome = 'ok' | 'noPeerOnLink' | 'pending' | Exclude<DataPathFailure, 'intermittent'>
 
 type Destination = Pick<DataPathAssignment, 'address' | 'node' | 'nextHop'>
 type ResolvedMac = Readonly<{ mac: Promise<string | null>; atMs: number }>
@@ -34,6 +34,8 @@ const MAC_RECHECK_MS = 5000
 const DIRECT_PATH_TTL = 3
 
 export class DataPathTransport {
+  /** Set once a Pod's node has replied directly. The replies of Pods on this node then never appear on the link. */
+  hasSeenDirectServerReturn = false
   readonly #options: DataPathTransportOptions
   /** The MAC addresses of the probed nodes, by node and interface index. */
   readonly #macs = new Map<string, ResolvedMac>()
@@ -70,6 +72,7 @@ export class DataPathTransport {
     if (result.type === 'synAck' && (findNode(result.senderMac) ?? target.node) !== target.node) {
       await probeQueue.waitForSlot()
       result = await sender.send({ ...request, ttl: DIRECT_PATH_TTL })
+      this.hasSeenDirectServerReturn ||= result.type === 'synAck'
     }
     if (result.type === 'notSent') return 'pending'
     return result.type === 'synAck' ? 'ok' : result.type

@@ -168,7 +168,7 @@ spec:
                             type: string
                             maxLength: 253
                           outcome:
-                            description: One of ok, the failures timeout, reset and unreachable, and the reasons for sending no probe, which are
+                            description: One of ok, the failures timeout, reset, unreachable and intermittent, and the reasons for sending no probe, which are
                               noTcpPort, noPeerOnLink, sourceRanges, noReadyEndpoints and turnedOff.
                             type: string
                             maxLength: 64

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Detects targets whose probes alternate between failure and success, as they do if only some Pods of a Service can be
+ * reached. The retries that confirm a complete failure would hide that.
+ */
+import { getTenantOfKey } from '../../lib/tenant-fair-share.ts'
+
+/** One outage, however long, is a single recovery. Random packet loss of 1% rarely causes this many in a short series. */
+const RECOVERIES_TO_CONFIRM = 4
+/** Consecutive successes that end the observation. A confirmed failure needs more, so that its report does not flap. */
+const PASSES_TO_DISMISS = 12
+const PASSES_TO_CLEAR = 24
+/** These limits bound the additional probes, and the time that it takes to clear all reports after a repair. */
+const MAX_TARGETS = 16
+const MAX_TARGETS_PER_NAMESPACE = 4
+
+export class FlapDetector<Target extends Readonly<{ service: string }>> {
+  /** `recoveries` counts the successes that directly followed a failure, and `passes` those since the last failure. */
+  readonly #observed = new Map<Target, { recoveries: number; passes: number }>()
+
+  /** Starts to observe a target, unless too many are observed already. */
+  observe(target: Target): void {
+    if (this.#observed.has(target) || this.#observed.size >= MAX_TARGETS) return
+    const namespace = getTenantOfKey(target.service)
+    const others = [...this.#observed.keys()].filter(({ service }) => getTenantOfKey(service) === namespace)
+    if (others.length < MAX_TARGETS_PER_NAMESPACE) this.#observed.set(target, { recoveries: 0, passes: 0 })
+  }
+
+  delete(target: Target): void {
+    this.#observed.delete(target)
+  }
+
+  /** Records a successful probe. `isRecovery` means that the previous probe of the target failed. */
+  recordPass(target: Target, isRecovery: boolean): void {
+    const counts = this.#observed.get(target)
+    if (!counts) return
+    counts.recoveries += Number(isRecovery)
+    counts.passes = isRecovery ? 1 : counts.passes + 1
+    if (counts.passes >= (this.isFlapping(target) ? PASSES_TO_CLEAR : PASSES_TO_DISMISS)) this.delete(target)
+  }
+
+  isObserved(target: Target): boolean {
+    return this.#observed.has(target)
+  }
+
+  /** Reports whether a target has failed repeatedly, but not yet often enough to be reported. */
+  isSuspected(target: Target): boolean {
+    return (this.#observed.get(target)?.recoveries ?? 0) > 1 && !this.isFlapping(target)
+  }
+
+  isFlapping(target: Target): boolean {
+    return (this.#observed.get(target)?.recoveries ?? 0) >= RECOVERIES_TO_CONFIRM
+  }
+}
