@@ -43,3 +43,16 @@ test('BgpSessionCounters passes each message to its observer once', () => {
     ['received', MALFORMED],
   ])
 })
+
+test('BgpSessionCounters remembers the NOTIFICATION that ended a session until the next one is established', () => {
+  const counters = new BgpSessionCounters()
+  counters.received({ type: 'notification', code: 6, subcode: 1, data: new Uint8Array() })
+  counters.recordEnd('down', { reason: 'too many prefixes', atMs: 1 })
+  counters.recordEnd('failed', { reason: 'connection refused', atMs: 2 })
+  assert.equal(counters.lastError?.afterNotification, 'too many prefixes')
+  counters.recordUp()
+  counters.received(KEEPALIVE)
+  counters.recordEnd('down', { reason: 'the hold timer expired', atMs: 3 })
+  counters.recordEnd('failed', { reason: 'connection refused', atMs: 4 })
+  assert.equal(counters.lastError?.afterNotification, undefined)
+})

@@ -247,6 +247,12 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     message: /node-c answers.*node-b has no ready endp/,
   },
   {
+    name: 'with policy Local whose endpoint is on a node that is not selected',
+    testCase: { service: buildService(local), spec: { l2: [buildL2Advertisement(['node-b'])] } },
+    reason: 'notOwner',
+    message: /node-b has no ready endpoint.*; its Pods run on node-c, which no L2Advertisement selects for it$/,
+  },
+  {
     name: 'with policy Local whose endpoint has no node',
     testCase: { service: buildService(local), endpoints: [buildReadyEndpoint(null)] },
     reason: 'notOwner',

@@ -66,6 +66,18 @@ type Case = Readonly<{
 const CASES: readonly Case[] = [
   { name: 'a healthy node', fields: {}, objects: [LAN, buildL2Advertisement('lan')], expected: {} },
   {
+    name: 'layer2Disabled if a speaker without CAP_NET_RAW is selected by an L2Advertisement',
+    fields: { l2Disabled: true },
+    objects: [LAN, buildL2Advertisement('lan')],
+    expected: { layer2Disabled: /lacks the capability NET_RAW/ },
+  },
+  {
+    name: 'nothing if a speaker without CAP_NET_RAW announces only by BGP',
+    fields: { l2Disabled: true },
+    objects: [FAR, buildBgpAdvertisement('far')],
+    expected: {},
+  },
+  {
     name: "noCarrier if the link to a pool's network has no carrier",
     fields: { links: [{ ...ETH0, carrier: false }, ETH1] },
     objects: [LAN, buildL2Advertisement('lan')],

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests that `status` and `explain` name the cause when one node of several cannot announce. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
+import type { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
+import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
+import { BGP_SESSION_STATES, CONFIGURATION_STATES, DAEMON_SETS, EVENTS, NODES, PODS } from '../../kube/api-resources.ts'
+import { runExplain } from '../explain/main.ts'
+import { runStatus } from './main.ts'
+
+type Api = FakeCommandContext['cluster']['api']
+
+const LABELS = { component: 'speaker', 'app.kubernetes.io/component': 'speaker' }
+const buildMetadata = (name: string) => ({ metadata: { namespace: NAMESPACE, name, labels: LABELS } })
+
+function addNodeWithoutSession(api: Api, name: string, annotations = {}): void {
+  const node = buildNodeObject(name)
+  api.put(NODES, { ...node, metadata: { ...node.metadata, annotations } })
+  api.put(PODS, { ...buildMetadata(`speaker-${name}`), spec: { nodeName: name }, status: { phase: 'Running' } })
+  api.put(CONFIGURATION_STATES, buildMetadata(`speaker-${name}`))
+  const status = { node: name, bgpPeer: 'tor', peer: '10.0.0.254', bgpStatus: 'Active', message: 'closed' }
+  api.put(BGP_SESSION_STATES, { ...buildMetadata(`${name}-tor`), status })
+}
+
+function rejectSpeakerPod(api: Api, desiredNumberScheduled: number): void {
+  api.put(NODES, buildNodeObject('node-2'))
+  api.put(DAEMON_SETS, {
+    ...buildMetadata('speaker'),
+    spec: { template: buildMetadata('') },
+    status: { observedGeneration: 1, desiredNumberScheduled },
+  })
+  const involvedObject = { kind: 'DaemonSet', name: 'speaker' }
+  api.put(EVENTS, { ...buildMetadata('e'), reason: 'FailedCreate', involvedObject, message: 'violates PodSecurity' })
+}
+
+function disableLayer2(api: Api): void {
+  const finding = { code: 'layer2Disabled', message: 'no CAP_NET_RAW' }
+  const conditions = [{ type: 'metallb.io/layer2Disabled', status: 'True', message: finding.message }]
+  api.put(CONFIGURATION_STATES, { ...buildMetadata('speaker-node-1'), status: { conditions, findings: [finding] } })
+}
+
+const CASES: readonly Readonly<{ name: string; explain?: string[]; arrange(api: Api): void; expected: RegExp }>[] = [
+  {
+    name: 'status names the taint of a node without a speaker',
+    arrange(api) {
+      const taints = ['node.kubernetes.io/unschedulable', 'dedicated'].map((key) => ({ key, effect: 'NoSchedule' }))
+      api.put(NODES, { ...buildNodeObject('node-2'), spec: { taints } })
+    },
+    expected: /no speaker runs.* the node has the taint dedicated \(speakerMissing\)/,
+  },
+  {
+    name: 'status names Pod Security if it rejects only one speaker',
+    arrange: (api) => rejectSpeakerPod(api, 2),
+    expected: /node-2 Pod Security forbids new speaker Pods.*enforce=privileged/,
+  },
+  {
+    name: 'status ignores an old rejection if the DaemonSet has all its Pods',
+    arrange: (api) => rejectSpeakerPod(api, 1),
+    expected: /^(?!.*Pod Security).*speakerMissing/,
+  },
+  {
+    name: 'status does not count a speaker without CAP_NET_RAW as fully able to announce',
+    arrange: disableLayer2,
+    expected: /NODES 0 of 1 can announce, 1 more only by BGP node-1 no CAP_NET_RAW/,
+  },
+  {
+    name: 'explain node says that a speaker without CAP_NET_RAW announces only by BGP',
+    explain: ['node', 'node-1'],
+    arrange: disableLayer2,
+    expected: /^node node-1: it can announce only by BGP/,
+  },
+  {
+    name: 'status suggests adding a neighbor if only some nodes have no session',
+    arrange: (api) => addNodeWithoutSession(api, 'node-2'),
+    expected: /is down: closed; other nodes have a session.* as a neighbor/,
+  },
+  {
+    name: 'explain peer refers to the problems only for the nodes that they list',
+    explain: ['peer', 'tor'],
+    arrange(api) {
+      addNodeWithoutSession(api, 'node-2')
+      addNodeWithoutSession(api, 'node-3', { 'metallb.io/drain': 'work' })
+    },
+    expected: /node-2: see above.* node-3: Active: closed/,
+  },
+]
+for (const { name, explain, arrange, expected } of CASES) {
+  test(name, async () => {
+    const context = createDiagnosedCluster()
+    arrange(context.cluster.api)
+    const options = { output: 'table' }
+    const status = await context.run(() =>
+      explain ? runExplain(context, explain, options) : runStatus(context, options),
+    )
+    assert.match(context.stdout.replaceAll(/\s+/g, ' '), expected)
+    assert.equal(status, 1)
+  })
+}
