@@ -46,7 +46,7 @@ test('BgpSessionCounters passes each message to its observer once', () => {
 
 test('BgpSessionCounters remembers the NOTIFICATION that ended a session until the next one is established', () => {
   const counters = new BgpSessionCounters()
-  counters.received({ type: 'notification', code: 6, subcode: 1, data: new Uint8Array() })
+  counters.received({ type: 'notification', code: 6, subcode: 1, data: new Uint8Array(), reason: '' })
   counters.recordEnd('down', { reason: 'too many prefixes', atMs: 1 })
   counters.recordEnd('failed', { reason: 'connection refused', atMs: 2 })
   assert.equal(counters.lastError?.afterNotification, 'too many prefixes')

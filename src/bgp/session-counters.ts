@@ -38,6 +38,9 @@ export class BgpSessionCounters {
   /** Most recent error that ended an Established BGP session. */
   lastDown: TimestampedError | null = null
   readonly #onMessage: BgpMessageObserver | null
+  #wasLastMessageNotification = false
+  /** Why the peer ended the last established session, or '' if it sent no NOTIFICATION. */
+  #peerReason = ''
 
   constructor(onMessage: BgpMessageObserver | null = null) {
     this.#onMessage = onMessage
@@ -49,11 +52,17 @@ export class BgpSessionCounters {
 
   recordEnd(type: 'down' | 'failed', error: TimestampedError): void {
     this.counters[type === 'down' ? 'downs' : 'failures']++
-    this.lastError = error
-    if (type === 'down') this.lastDown = error
+    if (type === 'down') {
+      this.lastDown = error
+      this.#peerReason = this.#wasLastMessageNotification ? error.reason : ''
+    }
+    // A router that has shut a session down refuses further attempts without repeating why.
+    const isFollowUp = this.#peerReason !== '' && this.#peerReason !== error.reason
+    this.lastError = isFollowUp ? { ...error, afterNotification: this.#peerReason } : error
   }
 
   received(message: BgpMessage | MalformedMessage): void {
+    this.#wasLastMessageNotification = !('malformed' in message) && message.type === 'notification'
     if ('malformed' in message) this.counters.malformed++
     else this.counters.received[message.type]++
     if ('updateError' in message && message.updateError !== null) this.counters.updateErrors++

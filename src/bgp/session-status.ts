@@ -26,8 +26,11 @@ export type BgpSessionCounts = Readonly<{
   updateErrors: number
 }>
 
-/** An error message and its time in milliseconds since the Unix epoch. `source` is the local address, if known. */
-export type TimestampedError = Readonly<{ reason: string; atMs: number; source?: string }>
+/**
+ * An error message and its time in milliseconds since the Unix epoch. `source` is the local address, if known. A failed
+ * attempt has `afterNotification` if the peer ended the last established session, with the reason for that.
+ */
+export type TimestampedError = Readonly<{ reason: string; atMs: number; source?: string; afterNotification?: string }>
 
 export type BgpSessionStatus = Readonly<{
   state: BgpState

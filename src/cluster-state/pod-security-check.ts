@@ -108,9 +108,13 @@ export class PodSecurityCheck {
 
 /**
  * Returns the latest failure to create a speaker Pod from the `FailedCreate` events of the DaemonSets in `namespace`,
- * or null if no event concerns a speaker.
+ * or null if no event concerns a speaker. `hasSpeakers` means that speakers run which were created before the failure.
  */
-export function findSpeakerCreationFailure(events: readonly unknown[], namespace: string): PodCreationFailure | null {
+export function findSpeakerCreationFailure(
+  events: readonly unknown[],
+  namespace: string,
+  hasSpeakers = false,
+): PodCreationFailure | null {
   const event = events.findLast((one) => getNestedString(one, 'involvedObject', 'name').endsWith('speaker'))
   if (event === undefined) return null
   const [eventMessage, daemonSet] = [
@@ -118,13 +122,14 @@ export function findSpeakerCreationFailure(events: readonly unknown[], namespace
     getNestedString(event, 'involvedObject', 'name'),
   ]
   const isPodSecurity = eventMessage.includes('PodSecurity')
+  const effect = hasSpeakers ? 'some nodes have none' : 'no address is announced'
   const remediation = {
-    message: 'Pod Security forbids the speakers, so no address is announced',
+    message: `Pod Security forbids ${hasSpeakers ? 'new speaker Pods' : 'the speakers'}, so ${effect}`,
     fix: `kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=privileged`,
   }
   const message = isPodSecurity
     ? formatRemediation(remediation)
-    : `no speaker Pod can be created, so no address is announced: ${eventMessage}`
+    : `no speaker Pod can be created, so ${effect}: ${eventMessage}`
   return {
     reason: 'speakersForbidden',
     message,

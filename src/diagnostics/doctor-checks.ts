@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the checks that `metallb doctor` runs against a live cluster, in output order. */
 
+import { AGGREGATE_CHECK } from './checks/aggregates.ts'
 import { BGP_CHECKS } from './checks/bgp.ts'
 import type { DoctorCheck } from './checks/check.ts'
 import { CONFIGURATION_CHECKS } from './checks/configuration.ts'
@@ -22,4 +23,5 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   ...BGP_CHECKS,
   ...CONFIGURATION_CHECKS,
   ...SERVICE_CHECKS,
+  AGGREGATE_CHECK,
 ]

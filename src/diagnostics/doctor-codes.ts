@@ -23,6 +23,7 @@ export const DOCTOR_FINDING_CODES = [
   'bfdDown',
   'targetPortClosed',
   'dataPathFailed',
+  'aggregateCoversLocalService',
 ] as const
 
 /** Condition reason for a Service whose address another load balancer controller keeps overwriting. */

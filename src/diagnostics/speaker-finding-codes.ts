@@ -18,6 +18,7 @@ export const SPEAKER_FINDING_SEVERITIES = {
   checkpointFailed: 'warning',
   interfaceMissing: 'warning',
   noCarrier: 'warning',
+  layer2Disabled: 'warning',
   healthCheckNeverPassed: 'warning',
   failbackPending: 'note',
   poolOutsideNetworks: 'warning',

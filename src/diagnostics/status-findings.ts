@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives findings from the Service, node and BGP session rows of the status response. */
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
-import type { Finding } from './finding.ts'
+import { type Finding, getAffectedObjectNames } from './finding.ts'
 import { formatSpeakerPodHint } from './remediation-hints.ts'
 import { buildTransitionNote } from './rollout.ts'
 import {
@@ -97,4 +97,9 @@ export function listNodeOptOutReasons({ excluded, leaving, drained }: NodeStatus
 /** Reports whether nothing prevents a node from announcing addresses. */
 export function canNodeAnnounce(row: NodeStatusRow): boolean {
   return row.ready && row.speaker !== false && !row.networkUnavailable && listNodeOptOutReasons(row).length === 0
+}
+
+/** Returns the nodes that should announce on Layer 2, but whose speakers can use only BGP. */
+export function listBgpOnlyNodes(findings: readonly Finding[]): ReadonlySet<string> {
+  return new Set(findings.flatMap((one) => (one.code === 'layer2Disabled' ? getAffectedObjectNames(one, 'Node') : [])))
 }

@@ -268,7 +268,12 @@ function explainMissingInterface(node: string, election: ElectionContext): strin
 function explainNoEligibleNode(election: ElectionContext): string {
   const nodes = new Set(election.ads.flatMap((ad) => [...ad.nodes]))
   const reasons = [...nodes].toSorted().map((name) => `${name} ${getIneligibleReason(name, election)}`)
-  return `no node can answer for ${election.ip}: ${formatList(reasons)}`
+  const unselected = [...(election.serving?.difference(nodes) ?? [])].toSorted()
+  const pods =
+    unselected.length === 0
+      ? ''
+      : `; its Pods run on ${formatList(unselected)}, which no L2Advertisement selects for it`
+  return `no node can answer for ${election.ip}: ${formatList(reasons)}${pods}`
 }
 
 /**

@@ -305,8 +305,8 @@ async function createComponents(
     membership?.speakerList.listMissing().some((ip) => lookUpNeighborMac(ip) === mac) ?? false
   conflicts.suppressReports((mac) => macResolver.isNodeOrProxy(mac) || isMissingPeerMac(mac))
   return {
+    ...layer2,
     speaker,
-    responder,
     membership,
     bgpAnnouncer,
     conflicts,
@@ -315,7 +315,6 @@ async function createComponents(
     l2Prober,
     dataPathProber,
     dataPathReporter: createDataPathReporter(dataPathProber, speaker),
-    links,
     excludeInterfaces,
   }
 }

@@ -18,6 +18,8 @@ import type { DataPathReporter } from './status/data-path-reporter.ts'
 export type SpeakerComponents = Readonly<{
   speaker: Speaker
   responder: Pick<L2Responder, 'findUnusable'>
+  /** Whether this process is not permitted to answer ARP and NDP requests. */
+  l2Disabled: boolean
   membership: MembershipComponents | null
   bgpAnnouncer: BgpSessionReconciler
   conflicts: AddressConflictReporter

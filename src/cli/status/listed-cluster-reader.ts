@@ -12,7 +12,7 @@ import { findSpeakerCreationFailure } from '../../cluster-state/pod-security-che
 import { SpeakerInventoryBuilder } from '../../cluster-state/speaker-inventory.ts'
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
 import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks/check.ts'
-import { findComponentWorkload, parseComponentPod } from '../../diagnostics/rollout.ts'
+import { findComponentWorkload, isWithinRolloutGrace, parseComponentPod } from '../../diagnostics/rollout.ts'
 import { buildResourcePath, EVENTS, NETWORK_POLICIES } from '../../kube/api-resources.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -94,10 +94,12 @@ async function readInstallation(cluster: Cluster, inputs: ReaderInputs): Promise
   const { view, objects, report, failures } = inputs
   const { namespace } = view.configuration
   const filter = { namespace, fieldSelector: 'reason=FailedCreate,involvedObject.kind=DaemonSet' }
-  const events = objects.pods?.some(isSpeakerPod)
-    ? []
-    : objects.pods && (await failures.tolerate('Event', listObjects(cluster.api, EVENTS, filter)))
-  const creationError = events && { value: findSpeakerCreationFailure(events, namespace) }
+  const hasSpeakers = objects.pods?.some(isSpeakerPod) ?? false
+  const events =
+    hasSpeakers && !isSpeakerPodOverdue(inputs)
+      ? []
+      : objects.pods && (await failures.tolerate('Event', listObjects(cluster.api, EVENTS, filter)))
+  const creationError = events && { value: findSpeakerCreationFailure(events, namespace, hasSpeakers) }
   const unreported = { error: failures.reasons.ControllerReport ?? '' }
   return {
     speakerCreationError: toAccessor(creationError ?? { error: failures.reasons.Pod ?? failures.reasons.Event ?? '' }),
@@ -109,6 +111,12 @@ async function readInstallation(cluster: Cluster, inputs: ReaderInputs): Promise
     missingCrds: [...failures.missingCrds.keys()],
     ...(await readFleetController(cluster, inputs)),
   }
+}
+
+/** Events outlive their cause, so they count only while the DaemonSet has lacked a Pod for longer than a rollout explains. */
+function isSpeakerPodOverdue({ objects, nowMs }: ReaderInputs): boolean {
+  const { desired = 0, changedMs = 0 } = findComponentWorkload(objects.workloads, 'speaker') ?? {}
+  return desired > (objects.pods?.filter(isSpeakerPod).length ?? 0) && !isWithinRolloutGrace(changedMs, nowMs)
 }
 
 /** Reads the fleet controller's Lease, but only if Kubernetes has acted on its Deployment or on one of its Pods. */

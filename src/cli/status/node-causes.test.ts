@@ -82,7 +82,7 @@ const CASES: readonly Readonly<{ name: string; explain?: string[]; arrange(api: 
       addNodeWithoutSession(api, 'node-2')
       addNodeWithoutSession(api, 'node-3', { 'metallb.io/drain': 'work' })
     },
-    expected: /node-2: see above.* node-3: Active: closed/,
+    expected: /node-2: see noSession above.* node-3: Active: closed/,
   },
 ]
 for (const { name, explain, arrange, expected } of CASES) {

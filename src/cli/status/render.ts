@@ -8,7 +8,7 @@ import {
   formatFindingSubject,
   getAffectedObjectNames,
 } from '../../diagnostics/finding.ts'
-import { canNodeAnnounce, listNodeOptOutReasons } from '../../diagnostics/status-findings.ts'
+import { canNodeAnnounce, listBgpOnlyNodes, listNodeOptOutReasons } from '../../diagnostics/status-findings.ts'
 import {
   formatDataPathSummary,
   formatForwardingSummary,
@@ -193,7 +193,10 @@ function summarizeNodes({ nodes: rows, findings, configured, unreadable }: Statu
     return reasons.length > 0 ? `${row.name} ${reasons.join(', ')}` : []
   })
   const ability = unreadable?.Pod === undefined ? 'can announce' : 'are eligible; whether their speakers run is unknown'
-  return { title: 'NODES', summary: `${rows.filter(canNodeAnnounce).length} of ${rows.length} ${ability}`, rest }
+  const able = new Set(rows.filter(canNodeAnnounce).map(({ name }) => name))
+  const bgpOnly = able.intersection(listBgpOnlyNodes(findings)).size
+  const suffix = bgpOnly === 0 ? '' : `, ${bgpOnly} more only by BGP`
+  return { title: 'NODES', summary: `${able.size - bgpOnly} of ${rows.length} ${ability}${suffix}`, rest }
 }
 
 function summarizeUnknown({ unchecked: rest }: StatusResponse): SectionSummary | null {

@@ -58,7 +58,7 @@ export async function addDataPathResults(
   sources: Sources,
 ): Promise<Readonly<{ overview: ClusterOverview; dataPath: DataPathCheckInput }>> {
   const { view, states, backends, nowMs, onDemand } = sources
-  const mayBgpBeSampled = overview.services.length * overview.nodes.length > MAX_PER_NODE_BGP_STATUSES / 2
+  const mayBgpBeSampled = mayBgpStatusesBeSampled(overview)
   const reported = collectDataPathResults({ ...overview, mayBgpBeSampled }, { states: states ?? [], nowMs, onDemand })
   const verdicts = await evaluateFailures(reported.listed, overview, sources)
   const results = { ...reported, listed: reported.listed.map((result) => skipIfIntended(result, verdicts.get(result))) }
@@ -86,6 +86,11 @@ export async function addDataPathResults(
   if (results.listed.length === 0 && results.unlisted.length === 0) return { overview, dataPath }
   const services = mergeDataPathResults(overview.services, results).toSorted(compareServiceRows)
   return { overview: { ...overview, services, dataPath: summarizeDataPath(services, results) }, dataPath }
+}
+
+/** Reports whether the cluster is so large that only one of the nodes that announce a Service by BGP may report it. */
+export function mayBgpStatusesBeSampled({ services, nodes }: ClusterOverview): boolean {
+  return services.length * nodes.length > MAX_PER_NODE_BGP_STATUSES / 2
 }
 
 /** With externalTrafficPolicy Cluster, the Pods see a node's address for all clients, and so treat the probe like them. */

@@ -5,7 +5,12 @@ import { ROUTER_POLICY_NOT_CHECKED } from '../../diagnostics/data-path-messages.
 import { isDataPathFailure } from '../../diagnostics/data-path-report.ts'
 import { type ExplainFact, type ExplainStep, NOT_CHECKED_STEP_TITLE } from '../../diagnostics/explain-response.ts'
 import { explainOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
-import { canNodeAnnounce, listNodeOptOutReasons, stripFixCommand } from '../../diagnostics/status-findings.ts'
+import {
+  canNodeAnnounce,
+  listBgpOnlyNodes,
+  listNodeOptOutReasons,
+  stripFixCommand,
+} from '../../diagnostics/status-findings.ts'
 import {
   type BgpSessionStatusRow,
   formatNextFreeAddresses,
@@ -154,6 +159,12 @@ export function explainPeer({ name, nodes, overlapsWith }: Peer, { status }: Exp
   const sessions = status.sessions?.filter(({ peer }) => peer === name) ?? null
   const up = sessions?.filter(({ state }) => state === 'Established').length ?? 0
   const unreported = sessions ? new Set(nodes).difference(new Set(sessions.map(({ node }) => node))) : []
+  const listed = new Set(
+    status.findings.flatMap(({ code, concerns = [] }) =>
+      code === 'noSession' && concerns.includes(`BGPPeer ${name}`) ? concerns : [],
+    ),
+  )
+  const facts = sessions?.map((row) => buildSessionFact(row, listed.has(`Node ${row.node}`))) ?? []
   const summary = sessions
     ? `${up} of ${nodes.size} sessions are established`
     : 'the state of its sessions is not known here'
@@ -161,10 +172,7 @@ export function explainPeer({ name, nodes, overlapsWith }: Peer, { status }: Exp
     ...EMPTY_EXPLANATION,
     summary: nodes.size === 0 ? 'it selects no node' : summary,
     concerns: [`BGPPeer ${name}`, ...Array.from(unreported, (node) => `Node ${node}`)],
-    steps: [
-      ...(sessions?.length ? [{ title: 'Sessions', facts: sessions.map(buildSessionFact) }] : []),
-      ...(up > 0 ? [IMPORT_POLICY_STEP] : []),
-    ],
+    steps: [...(facts.length > 0 ? [{ title: 'Sessions', facts }] : []), ...(up > 0 ? [IMPORT_POLICY_STEP] : [])],
   }
 }
 
@@ -196,11 +204,12 @@ function explainReplaced(by: readonly string[], what: string): Explanation {
   return { ...EMPTY_EXPLANATION, summary: `${formatList(by)} replaced it, and took over all its ${what}`, steps: [] }
 }
 
-function buildSessionFact({ node, state, bfd, message }: BgpSessionStatusRow): ExplainFact {
-  if (state !== 'Established')
-    return { ok: false, subject: node, text: message === '' ? state : `${state}: ${message}`, restates: 'noSession' }
+/** `isListed` means that a finding names the session. None does for a node that is drained or restarting. */
+function buildSessionFact({ node, state, bfd, message }: BgpSessionStatusRow, isListed: boolean): ExplainFact {
+  const text = message === '' ? state : `${state}: ${message}`
+  if (state !== 'Established') return { ok: false, subject: node, text, ...(isListed && { restates: 'noSession' }) }
   if (bfd === 'down') return { ok: false, subject: node, text: 'Established, but its BFD session is down' }
-  return { ok: message === '' || null, subject: node, text: message === '' ? state : `${state}: ${message}` }
+  return { ok: message === '' || null, subject: node, text }
 }
 
 /** Explains whether a node can announce addresses, and which Services it announces. */
@@ -215,12 +224,13 @@ export function explainNode({ name }: Node, { status }: ExplainContext): Explana
   const failing = status.services.flatMap(({ service, dataPath }) =>
     dataPath?.some(({ node, outcome }) => node === name && isDataPathFailure(outcome)) ? service : [],
   )
+  const limit = listBgpOnlyNodes(status.findings).has(name) ? ' only by BGP' : ''
   const failureClause = failing.length === 0 ? '' : `, but probes of ${formatList(failing)} fail through it`
   return {
     ...EMPTY_EXPLANATION,
     summary:
       row && canNodeAnnounce(row)
-        ? `it can announce${announcesClause}${failureClause}`
+        ? `it can announce${limit}${announcesClause}${failureClause}`
         : `nothing new is announced from it${reason}`,
     concerns: [`Node ${name}`, ...failing.map((service) => `Service ${service}`)],
     steps: services.length === 0 ? [] : [{ title: 'Services', facts: buildServiceFacts(services) }],

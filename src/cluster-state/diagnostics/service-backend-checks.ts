@@ -28,6 +28,13 @@ export function prioritizeForPodCheck({ services }: ClusterView, focus: string |
     .map(({ object }) => object)
 }
 
+/** Returns the keys of the Services with externalTrafficPolicy Local. */
+export function listLocalServices({ services }: ClusterView): ReadonlySet<string> {
+  return new Set(
+    [...services.values()].flatMap(({ service }) => (service.externalTrafficPolicy === 'Local' ? service.key : [])),
+  )
+}
+
 function getResourceVersion({ object }: CachedService): number {
   return Number(object.metadata.resourceVersion) || 0
 }

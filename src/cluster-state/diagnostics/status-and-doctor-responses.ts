@@ -64,10 +64,15 @@ import type { CachedService } from '../service-cache.ts'
 import type { RunningSpeakers } from '../speaker-inventory.ts'
 import { findAddressConflicts } from './address-conflicts.ts'
 import type { ClusterReader } from './cluster-reader.ts'
-import { addDataPathResults } from './data-path-overview.ts'
+import { addDataPathResults, mayBgpStatusesBeSampled } from './data-path-overview.ts'
 import { checkNonServiceAddressConflict, collectNonServiceAddresses } from './non-service-addresses.ts'
 import { buildReservationRows } from './reservation-status-rows.ts'
-import { addBackendFindings, findAnnotationMistakes, prioritizeForPodCheck } from './service-backend-checks.ts'
+import {
+  addBackendFindings,
+  findAnnotationMistakes,
+  listLocalServices,
+  prioritizeForPodCheck,
+} from './service-backend-checks.ts'
 import { getDrainOnCordonPolicy } from './service-dry-run.ts'
 import { createRemediationResolver } from './service-remediation.ts'
 
@@ -160,6 +165,8 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     addressConflicts,
     backends,
     dataPath,
+    localServices: listLocalServices(view),
+    mayBgpBeSampled: mayBgpStatusesBeSampled(overview),
     unconfirmedServices: view.listUnconfirmedServices?.() ?? [],
     unknownAnnotations: findAnnotationMistakes(view),
     certificate: sources.certificate?.() ?? null,

@@ -15,6 +15,8 @@ import {
 } from './check.ts'
 import { listLiveSpeakerStates } from './speaker-reports.ts'
 
+const NEIGHBOR_HINT = "other nodes have a session, so check that the router has this node's address as a neighbor"
+
 export const BGP_CHECKS: readonly DoctorCheck[] = [
   { group: 'bgp sessions', subject: 'BGP sessions', inputs: ['BGPPeer', 'Node'], run: checkSessions },
   { group: 'bgp sessions', subject: 'BFD with routers', inputs: ['BGPSessionState'], run: checkBfdSessions },
@@ -33,8 +35,9 @@ function checkSessions(snapshot: ClusterSnapshot): CheckOutcome {
   }
   const nodesByName = new Map(nodes.map((node) => [node.name, node]))
   const established = sessions.filter(({ state }) => state === 'Established')
+  const workingPeers = new Set(established.map(({ peer }) => peer))
   return {
-    findings: sessions.flatMap((row) => checkSession(row, nodesByName.get(row.node), established.length > 0) ?? []),
+    findings: sessions.flatMap((row) => checkSession(row, nodesByName.get(row.node), workingPeers) ?? []),
     summary: `${established.length} of ${sessions.length} established`,
   }
 }
@@ -43,14 +46,16 @@ function checkSessions(snapshot: ClusterSnapshot): CheckOutcome {
 function checkSession(
   row: BgpSessionStatusRow,
   node: NodeStatusRow | undefined,
-  isAnyEstablished: boolean,
+  workingPeers: ReadonlySet<string>,
 ): Finding | null {
   const nodeFinding = node ? checkNodeStatus(node) : null
   const finding = checkBgpSession(row, nodeFinding)
   if (!finding || !node || (row.state === UNKNOWN_SESSION_STATE && nodeFinding)) return finding
   const concerns = [`Node ${row.node}`, `BGPPeer ${row.peer}`]
   if (listNodeOptOutReasons(node).length > 0) return null
-  if (node.maintenance === undefined || !isAnyEstablished) return finding
+  if (node.maintenance === undefined && row.state === 'Active' && workingPeers.has(row.peer))
+    return { ...finding, message: `${finding.message}; ${NEIGHBOR_HINT}` }
+  if (node.maintenance === undefined || workingPeers.size === 0) return finding
   return buildTransitionNote('the BGP session is not established yet after a restart or a drain', concerns)
 }
 

@@ -16,7 +16,7 @@ export type FetchedValueOrThrow<T> = () => T
 
 /** Installation state that the doctor checks read from the API server. */
 export type InstallationState = Readonly<{
-  /** Reason why Kubernetes cannot create speaker Pods, or null if a speaker Pod exists. */
+  /** Reason why Kubernetes cannot create speaker Pods, or null if none is known to be missing for that reason. */
   speakerCreationError: FetchedValueOrThrow<Readonly<{
     reason: string
     message: string
@@ -67,6 +67,10 @@ export type ClusterSnapshot = InstallationState &
     unknownAnnotations: readonly Finding[]
     /** The Services for which the leader has long seen neither an announcement nor a reason for its absence. */
     unconfirmedServices?: readonly string[]
+    /** The Services (`namespace/name`) with externalTrafficPolicy Local. */
+    localServices?: ReadonlySet<string>
+    /** Whether only one of the nodes that announce a Service by BGP may report it. */
+    mayBgpBeSampled?: boolean
     /** Backend Pods of a subset of the Services, keyed by `namespace/name`. */
     backends: ReadonlyMap<string, ServiceBackends>
     /** The evaluated results of the speakers' data path probes. */

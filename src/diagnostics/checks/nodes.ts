@@ -2,6 +2,8 @@
 /** Checks the nodes, their speaker Pods and what the speakers report about their hosts. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { formatList } from '../../model/message-format.ts'
 import { findSpeakersWithoutForwarding } from '../conn-forwarding-status.ts'
 import { readUncordonTime } from '../drain-report.ts'
 import type { Finding } from '../finding.ts'
@@ -48,8 +50,8 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
   }),
   createSpeakerCheck({
     group: 'nodes',
-    subject: 'Carrier of Layer 2 interfaces',
-    codes: ['noCarrier'],
+    subject: 'Carrier and capability for Layer 2',
+    codes: ['noCarrier', 'layer2Disabled'],
     explainUnused: explainLayer2Unused,
   }),
   createSpeakerCheck({
@@ -69,16 +71,19 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
 
 function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   const { overview } = snapshot
-  const { draft } = snapshot.lintContext
+  const { draft, objects } = snapshot.lintContext
   const { nodes } = overview
   const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
   // A node that no advertisement selects does not need a speaker Pod.
   const expectedNodes = nodes.filter(
     ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
   )
+  const nodeObjects = new Map(objects.flatMap((one) => (one.kind === 'Node' ? [[one.metadata.name, one]] : [])))
   const forgotten = findForgottenDrains(snapshot)
   const findings = expectedNodes.flatMap((node) => {
     const [finding, reminder] = [checkNodeStatus(node), forgotten.get(node.name)]
+    if (finding?.code === 'speakerMissing' && node.pod === undefined)
+      return { ...finding, message: finding.message + describeTaints(nodeObjects.get(node.name)) }
     return (finding?.code === 'nodeDrained' && reminder) || (finding ?? [])
   })
   if (findings.length === 0 && nodes.some(({ speaker }) => speaker === null)) return reportUnreadable(overview, 'Pod')
@@ -89,6 +94,15 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   const drained = expectedNodes.filter((node) => node.drained !== null).length
   const summary = `${running.length} of ${expectedNodes.length} ready with a running speaker`
   return { findings, summary: drained === 0 ? summary : `${summary}, ${drained} drained` }
+}
+
+/** Names a Node's taints as a clause, except those about its conditions, which every DaemonSet tolerates or outlasts. */
+function describeTaints(node: unknown): string {
+  const keys = getNestedList(node, 'spec', 'taints').map((taint) => getNestedString(taint, 'key'))
+  const custom = keys.filter((key) => !key.startsWith('node.kubernetes.io/'))
+  return custom.length === 0
+    ? ''
+    : `; the node has the ${custom.length === 1 ? 'taint' : 'taints'} ${formatList(custom)}`
 }
 
 /** Returns a warning, by node name, for each node that is still drained although its maintenance seems to be over. */

@@ -24,5 +24,8 @@ function checkSpeakerCreation({ speakerCreationError }: ClusterSnapshot): CheckO
   const creationError = speakerCreationError()
   if (!creationError) return { findings: [], summary: 'no error reported' }
   const { reason: code, message, remediation } = creationError
-  return { findings: [{ code, severity: 'error', message, fix: '', ...remediation }], summary: 'no Pod was created' }
+  return {
+    findings: [{ code, severity: 'error', message, fix: '', ...remediation }],
+    summary: 'Pods cannot be created',
+  }
 }

@@ -39,6 +39,8 @@ export type NodeCheckInput = Readonly<{
    * The interfaces that L2Advertisements require on this node but on which it cannot answer ARP/NDP. Defaults to none.
    */
   unusable?: readonly UnusableInterface[]
+  /** Whether the speaker lacks the capability to answer ARP and NDP requests. */
+  l2Disabled?: boolean
   /** The memberlist state; null if the memberlist is disabled. */
   memberlist: Readonly<{
     /** The local memberlist bind address. */
@@ -85,6 +87,7 @@ const CHECKS: readonly (readonly [SpeakerFindingCode, (input: NodeCheckInput) =>
   ['interfaceMissing', (input) => checkUnusableInterfaces(input) ?? checkInterfacesExist(input)],
   ['hostPortInUse', describePortConflicts],
   ['noCarrier', checkCarrier],
+  ['layer2Disabled', checkLayer2Capability],
   ['poolOutsideNetworks', checkL2PoolsOnLink],
   ['poolInsideNetwork', checkBgpPoolsOffLink],
 ]
@@ -122,6 +125,14 @@ function checkSpeakersReachable({ memberlist, model }: NodeCheckInput): NodeChec
     message: `the speakers of ${formatList(tcpOnly)} answer by TCP only; open port ${memberlist.port}/UDP between the nodes`,
     peerNodes: tcpOnly,
     cause: 'UDPBlocked',
+  }
+}
+
+function checkLayer2Capability({ l2Disabled, model, node }: NodeCheckInput): NodeCheckFailure | null {
+  if (!l2Disabled || !model?.l2ByPool.values().some((ads) => ads.some(({ nodes }) => nodes.has(node)))) return null
+  return {
+    message:
+      'the speaker lacks the capability NET_RAW, so it cannot announce on Layer 2; add it to securityContext.capabilities.add of the speaker container',
   }
 }
 

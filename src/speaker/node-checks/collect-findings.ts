@@ -25,6 +25,7 @@ export function collectNodeFindings(
     node,
     model: configuration.model,
     links: local,
+    l2Disabled: parts.l2Disabled,
     unusable: configuration.model
       ? listUnusableInterfaces(listRequiredInterfaces(configuration.model, node), responder)
       : [],

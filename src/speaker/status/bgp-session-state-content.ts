@@ -108,7 +108,8 @@ function getBgpStatus({ session, dialBlocker }: BgpPeerStatus): string {
 
 function getStatusMessage({ session, dialBlocker }: BgpPeerStatus): string {
   if (session.state === 'Established') return describeMissingCapabilities(session)
-  return dialBlocker?.message ?? session.lastError?.reason ?? ''
+  const { reason = '', afterNotification } = session.lastError ?? {}
+  return dialBlocker?.message ?? (afterNotification ? `${reason}; before that, ${afterNotification}` : reason)
 }
 
 /** Formats a BGPPeer's address or interface for the label metallb.io/peer and the field `peer`. */

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks that no aggregate route attracts the traffic of a Local Service to a node without one of its endpoints. */
+
+import { formatPluralizedCount } from '../../lib/plural.ts'
+import type { BgpAdvertisement } from '../../model/advertisement.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import { formatList } from '../../model/message-format.ts'
+import { type Ip, parseIp } from '../../net/ip.ts'
+import { formatCidr } from '../../net/prefix.ts'
+import { getAggregatePrefix } from '../../plan/bgp-routes.ts'
+import type { Finding } from '../finding.ts'
+import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, summarizeFindings } from './check.ts'
+
+/** A Service with the nodes that announce it by BGP. `isLocal` stands for `externalTrafficPolicy: Local`. */
+export type RoutedService = Readonly<{
+  service: string
+  pool: string | null
+  addresses: readonly string[]
+  nodes: readonly string[]
+  isLocal: boolean
+}>
+
+type Aggregate = Readonly<{ ad: BgpAdvertisement; prefix: string; routed: RoutedService }>
+
+export const AGGREGATE_CHECK: DoctorCheck = {
+  group: 'services',
+  subject: 'Aggregate routes',
+  inputs: ['Node', 'ServiceBGPStatus'],
+  isInstalled: ({ lintContext }) =>
+    lintContext.draft.bgp.some(({ advertisement: ad }) => ad.aggregationLength < 32 || ad.aggregationLengthV6 < 128),
+  run: checkAggregates,
+}
+
+function checkAggregates({ overview, lintContext, localServices, mayBgpBeSampled }: ClusterSnapshot): CheckOutcome {
+  if (!localServices?.size) return { notApplicable: 'no Service has externalTrafficPolicy Local' }
+  if (mayBgpBeSampled) {
+    const reason = 'in a cluster of this size, not every node reports its routes'
+    return { notApplicable: reason, notChecked: [`whether aggregate routes cover Local Services: ${reason}`] }
+  }
+  // A speaker that has just started has reported only some of its routes.
+  const settling = new Set(overview.nodes.flatMap(({ name, maintenance }) => (maintenance ? name : [])))
+  const services = overview.services.map(({ service, pool, addresses, announcers }) => {
+    const nodes = (announcers ?? []).flatMap(({ node, protocol }) => (protocol === 'bgp' ? node : []))
+    const isLocal = localServices.has(service)
+    return { service, pool, addresses, isLocal, nodes: nodes.filter((node) => !settling.has(node)) }
+  })
+  const findings = findAggregatedLocalServices(services, lintContext.draft.model)
+  return summarizeFindings(findings, {
+    passed: 'none leads to a node without a local endpoint',
+    failed: `${formatPluralizedCount(findings.length, 'route leads', 'routes lead')} to nodes without a local endpoint`,
+  })
+}
+
+/** Returns a warning for each aggregate that some node announces although it does not announce a Local Service in it. */
+export function findAggregatedLocalServices(
+  services: readonly RoutedService[],
+  model: ConfigModel,
+): readonly Finding[] {
+  const aggregates = services.filter(({ nodes }) => nodes.length > 0).flatMap((one) => listAggregates(one, model))
+  const groups = Map.groupBy(aggregates, ({ ad, prefix }) => `${ad.name} ${prefix}`)
+  return [...groups.values()].flatMap((group): Finding | readonly Finding[] => {
+    const [first] = group
+    if (!first) return []
+    const { ad, prefix } = first
+    const senders = new Set(group.flatMap(({ routed }) => routed.nodes)).intersection(ad.nodes)
+    const listOthers = ({ nodes }: RoutedService) => [...senders.difference(new Set(nodes))]
+    const affected = group.map(({ routed }) => routed).filter((one) => one.isLocal && listOthers(one).length > 0)
+    if (affected.length === 0) return []
+    const nodes = [...new Set(affected.flatMap(listOthers))].toSorted()
+    return {
+      code: 'aggregateCoversLocalService',
+      severity: 'warning',
+      message: `${formatList(nodes)} ${nodes.length === 1 ? 'announces' : 'announce'} ${prefix} without an endpoint of every Service in it that has externalTrafficPolicy Local, so some connections are dropped; advertise host routes (remove the aggregation length from BGPAdvertisement ${ad.name}), or use the policy Cluster`,
+      fix: '',
+      concerns: [`BGPAdvertisement ${ad.name}`, ...affected.map(({ service }) => `Service ${service}`)],
+    }
+  })
+}
+
+/** Lists the aggregates of a Service, except those whose peers also get a more specific route. */
+function listAggregates(routed: RoutedService, { bgpByPool, peers }: ConfigModel): readonly Aggregate[] {
+  const ads = bgpByPool.get(routed.pool ?? '') ?? []
+  const isOverridden = (ad: BgpAdvertisement, ip: Ip) => {
+    const longer = ads.filter((other) => getLength(other, ip) > getLength(ad, ip))
+    return peers.every(({ name }) => !selectsPeer(ad, name) || longer.some((other) => selectsPeer(other, name)))
+  }
+  return routed.addresses
+    .flatMap((address) => parseIp(address) ?? [])
+    .flatMap((ip) =>
+      ads
+        .filter((ad) => getLength(ad, ip) < (ip.family === 'ipv4' ? 32 : 128) && !isOverridden(ad, ip))
+        .map((ad) => ({ ad, prefix: formatCidr(getAggregatePrefix(ip, ad)), routed })),
+    )
+}
+
+function getLength({ aggregationLength, aggregationLengthV6 }: BgpAdvertisement, { family }: Ip): number {
+  return family === 'ipv4' ? aggregationLength : aggregationLengthV6
+}
+
+function selectsPeer({ peers }: BgpAdvertisement, name: string): boolean {
+  return peers.size === 0 || peers.has(name)
+}
