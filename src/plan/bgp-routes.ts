@@ -46,6 +46,7 @@ function supportsFamily({ address, dualStackAddressFamily }: Peer, family: IpFam
   return address === null || dualStackAddressFamily || address.family === family
 }
 
+/** Returns the prefix that an advertisement announces for an address. */
 export function getAggregatePrefix(ip: Ip, { aggregationLength, aggregationLengthV6 }: BgpAdvertisement): Cidr {
   const prefixBits = ip.family === 'ipv4' ? aggregationLength : aggregationLengthV6
   return { family: ip.family, first: maskIp(ip, prefixBits).bits, prefixBits }
