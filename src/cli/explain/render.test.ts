@@ -89,7 +89,9 @@ test('renderExplanation refers to the root cause that has replaced the finding w
     findings: [{ code: 'unadvertisedPool', severity: 'error', message: 'nothing advertises pool lan', fix: '' }],
     steps: [{ title: 'Layer 2', facts: [fact] }],
   }
-  assert.match(renderExplanation(response, [], plain), /✗ node-1: see unadvertisedPool above\n/)
+  const text = renderExplanation({ ...response, remediation: null }, ['General advice for the symptom.'], plain)
+  assert.match(text, /✗ node-1: see unadvertisedPool above\n/)
+  assert.doesNotMatch(text, /ABOUT|General advice/)
 })
 
 test('parseErrorCodeDocs splits the Markdown by error code and omits headings', () => {

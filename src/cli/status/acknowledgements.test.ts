@@ -22,10 +22,10 @@ const CASES = [
     expected: /Acknowledged on L2Advertisement idle: .*\(advertisesNoPool\)/,
   },
   {
-    name: 'reports a misspelt code',
+    name: 'reports a misspelt code, and does not suggest acknowledging the misspelling',
     value: 'advertisesNoPol',
     status: 1,
-    expected: /did you mean advertisesNoPool\? \(unknownAcknowledgement\)/,
+    expected: /did you mean advertisesNoPool\? \(unknownAcknowledgement\)(?! if this is intended)/,
   },
 ]
 for (const [command, run] of Object.entries({ status: runStatus, doctor: runDoctor })) {
