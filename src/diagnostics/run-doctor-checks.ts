@@ -72,6 +72,8 @@ export function runDoctorChecks(
 
 function addAcknowledgeCommand({ finding, members, symptoms }: MergedFinding, from: Acknowledgements): Finding {
   if (finding.severity !== 'warning' || !needsAttention(finding)) return finding
+  // A misspelt acknowledgement should be corrected, which takes no more work than acknowledging it.
+  if (finding.code === 'unknownAcknowledgement') return finding
   const byCode = Map.groupBy([...members, ...symptoms].filter(needsAttention), ({ code }) => code)
   // One code at a time, because two commands for one object would overwrite each other.
   const [warnings = []] = byCode.values()

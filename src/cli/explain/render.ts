@@ -44,8 +44,13 @@ export function renderExplanation(
     ...(history.length === 0 ? [] : [renderHistory(response, layout)]),
   ]
   const text = parts.map((lines) => `${lines.join('\n')}\n`).join('\n')
-  if (code === null || section.length === 0 || remediation) return text
+  if (code === null || section.length === 0 || remediation || hasRootCause(response)) return text
   return `${text}\n${renderErrorCodeDocs(code, section, layout)}`
+}
+
+/** Reports whether a root cause has replaced the finding with the response's code, whose advice would then mislead. */
+function hasRootCause({ findings, code }: ExplainResponse): boolean {
+  return findings.some(({ severity }) => severity === 'error') && findings.every((finding) => finding.code !== code)
 }
 
 /** Joins steps with the same title, and replaces each fact that restates a printed problem by a reference to it. */

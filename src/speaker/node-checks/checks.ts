@@ -272,7 +272,7 @@ function checkL2PoolsOnLink({ node, model, links }: NodeCheckInput): NodeCheckFa
   const outside = l2Pools.filter((pool) => !networks.some((network) => doesPoolOverlapNetwork(pool, network)))
   if (networks.length === 0 || outside.length === 0) return null
   const available = formatList(networks.map(formatCidr))
-  const message = `pool ${formatPoolNames(outside)} is announced on Layer 2, and no network of this node contains it (${available}), so hosts send no ARP/NDP requests for its addresses; use addresses from that network, or announce the pool by BGP. If your router has a route for the pool on this link, which no node can see, acknowledge this warning on the pool`
+  const message = `pool ${formatPoolNames(outside)} is announced on Layer 2, and no network of this node contains it (${available}), so hosts send no ARP/NDP requests for its addresses; use addresses from that network, or announce the pool by BGP. If your router has a route for the pool on this link, which no node can see, nothing needs to change`
   return { message, pools: outside.map(({ name }) => name) }
 }
 
