@@ -72,7 +72,9 @@ async function keepRunning({ directory, server, traffic }: E2eFixture, ok: boole
   const enter = `test/framework/netns/enter ${basename(directory)} client`
   process.stdout.write(`\nThe demo keeps running until Ctrl-C. The logs are in ${directory}. To explore from the client, run in another terminal:
   ${enter} ${server.kubectl} --kubeconfig ${server.kubeconfig} get pods -A -o wide
-  ${enter} curl -s http://192.168.1.240/\n`)
+  ${enter} curl -s http://192.168.1.240/
+  ${enter} bin/kubectl-metallb --kubeconfig ${server.kubeconfig} get services
+Instead of "get services", also try "status", "doctor" and "explain service default/web".\n`)
   return await new Promise<never>(() => {})
 }
 

@@ -18,11 +18,12 @@ test('the cluster demo cleans up after a killed run, and with --keep its printed
   killed.assertCleanedUp()
   await next.waitForOutput('The demo keeps running until Ctrl-C')
   const hints = next.output.split('\n').filter((line) => line.startsWith('  test/framework/netns/enter '))
-  const [pods = '', response = ''] = hints.map((hint) =>
+  const [pods = '', response = '', services = ''] = hints.map((hint) =>
     execFileSync('sh', ['-c', hint], { cwd: ROOT, encoding: 'utf8' }),
   )
   assert.equal(pods.match(/ speaker-\w+ +1\/1 +Running /g)?.length, 3, pods)
   assert.match(response, /"pod":"web-/)
+  assert.match(services, /^web +192\.168\.1\.240 +first-pool /m)
   next.child.kill('SIGINT')
   assert.equal(await next.waitForExit(), 0, next.output)
   next.assertCleanedUp()

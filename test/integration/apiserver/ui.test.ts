@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests the web UI in a real browser with data from a running controller. Screenshots are saved in build/test/page/;
- * review them after every change to the UI. live-api-cases.ts tests how `kubectl metallb ui` serves the same page.
+ * review them after every change to the UI, and copy laptop.png to docs/images/page.png.
+ * live-api-cases.ts tests how `kubectl metallb ui` serves the same page.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
