@@ -15,7 +15,7 @@ import type { DoctorResult } from './bundle/main.ts'
 import type { CommandContext } from './command-context.ts'
 import { queryController } from './daemon-client.ts'
 import { type CommandOutput, createUsageError } from './exit-codes-and-output.ts'
-import { probeClusterDataPaths } from './live/probe-data-path.ts'
+import { describeOnDemandProbes, probeClusterDataPaths } from './live/probe-data-path.ts'
 import { type DiagnosticOptions, printDiagnostics } from './print-diagnostics.ts'
 import { renderTerminalFindings, toTerminalFinding } from './render-findings.ts'
 import { buildClusterDoctorResponse, describeReportAge, readCluster } from './status/read-cluster.ts'
@@ -68,8 +68,8 @@ async function checkCluster(
   const onDemandProbes = probe && (await probeClusterDataPaths(cluster, reading.sources.view, probe))
   const sources = { ...reading.sources, ...(onDemandProbes && { onDemandProbes }) }
   const { remarks = [], ...response } = await buildClusterDoctorResponse({ ...reading, sources })
-  const age = describeReportAge(reading)
-  const result = { ...response, remarks: age === null ? remarks : [...remarks, age] }
+  const added = [describeReportAge(reading), onDemandProbes && describeOnDemandProbes(onDemandProbes)]
+  const result = { ...response, remarks: [...remarks, ...added.flatMap((remark) => remark || [])] }
   onResult({ reading, response: result })
   return { response: result, warnings: reading.warnings }
 }

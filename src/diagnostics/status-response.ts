@@ -148,7 +148,7 @@ export const PROBE_RESULT_LABELS = {
 } as const
 
 /**
- * Formats the result counts of the ARP/NDP probes of Layer 2 addresses, such as `3 verified by ARP/NDP, 1 not checked
+ * Formats the result counts of the ARP/NDP probes of Layer 2 addresses, such as `3 verified by ARP/NDP, 1 not verified
  * yet`.
  */
 export function formatL2ProbeSummary({ ok, failed, pending, unverified }: L2ProbeSummary): string {

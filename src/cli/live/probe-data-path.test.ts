@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LiveApiError } from './client.ts'
-import { probeDataPaths } from './probe-data-path.ts'
+import { describeOnDemandProbes, probeDataPaths } from './probe-data-path.ts'
 
 test('probeDataPaths keeps the results of the other speakers if one fails or sends an invalid response', async () => {
   const { results, errors } = await probeDataPaths({
@@ -33,4 +33,15 @@ test('probeDataPaths reports a failure that the speaker could not confirm in tim
     request: () => Promise.resolve({ results: [{ ...target, outcome: 'pending' }] }),
   })
   assert.match(errors.join(), /probes of shop\/web did not connect/)
+})
+
+test('describeOnDemandProbes names the first paths that connected, and returns null if none did', () => {
+  const path = { address: '10.0.0.1', port: 80, protocol: 'layer2', node: 'b', probedAtMs: 1 } as const
+  const reached = ['a', 'b', 'c', 'd'].map((name) => ({ ...path, service: `ns/${name}`, outcome: 'ok' }) as const)
+  const pending = { ...path, service: 'ns/0', outcome: 'pending' } as const
+  assert.match(
+    describeOnDemandProbes({ results: new Map([['a', [pending, ...reached]]]) }) ?? '',
+    /^--probe reached ns\/a \(10\.0\.0\.1 port 80\) from a through b; ns\/b .*; ns\/c .*; 1 more$/,
+  )
+  assert.equal(describeOnDemandProbes({ results: new Map([['a', [pending]]]) }), null)
 })

@@ -18,6 +18,7 @@ export type SpeakerProbeClient = Readonly<{ nodes: readonly string[]; request(no
 /** Both limits stay below those of the controller's live API, which relays the requests. */
 const MAX_SPEAKERS = 32
 const MAX_CONCURRENT_REQUESTS = 6
+const MAX_LISTED_PATHS = 3
 
 /**
  * Probes the Service that `argument` names, or with `true` those that most need it. Throws a usage error for an unknown
@@ -77,4 +78,17 @@ export async function probeDataPaths({ nodes, request }: SpeakerProbeClient): Pr
     errors: errors.size === 0 ? [] : [`--probe failed: ${joinClauses([...errors].toSorted(), '; ')}`],
     notChecked: leftOut.map((what) => `${what}, which exceed the limits of --probe; their last periodic results count`),
   }
+}
+
+/** Returns a remark that says which probes connected, or null if none did. Failures are findings instead. */
+export function describeOnDemandProbes({ results }: Pick<OnDemandDataPathProbes, 'results'>): string | null {
+  const paths = [...results].flatMap(([prober, probes]) =>
+    probes
+      .filter(({ outcome }) => outcome === 'ok')
+      .map(({ service, address, port, node }) => `${service} (${address} port ${port}) from ${prober} through ${node}`),
+  )
+  if (paths.length === 0) return null
+  const listed = paths.toSorted().slice(0, MAX_LISTED_PATHS)
+  const rest = paths.length > listed.length ? [`${paths.length - listed.length} more`] : []
+  return `--probe reached ${[...listed, ...rest].join('; ')}`
 }

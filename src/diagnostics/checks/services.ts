@@ -166,14 +166,21 @@ function checkTargetPorts({ backends }: ClusterSnapshot): CheckOutcome {
 
 function checkProbeReplies(snapshot: ClusterSnapshot): CheckOutcome {
   const findings = findServices(snapshot, ({ state }) => state === 'Conflict')
-  const notChecked = listSkippedProbes(snapshot)
+  const notChecked = [...listSkippedProbes(snapshot)]
   if (findings.length > 0) return { ...summarizeServices(findings), notChecked }
   // An outdated CRD prunes the status fields that hold the probe results.
   if (listLiveSpeakerStates(snapshot).some(hasOutdatedCrd)) return { unknown: 'the ConfigurationState CRD is outdated' }
   const { l2Probe } = snapshot.overview
   if (!l2Probe) return { notApplicable: 'no address is announced on Layer 2', notChecked }
   const summary = formatL2ProbeSummary(l2Probe)
-  return l2Probe.ok === 0 ? { notApplicable: summary, notChecked } : { findings, summary, notChecked }
+  const unverified = l2Probe.pending + l2Probe.unverified
+  if (unverified > 0)
+    notChecked.push(
+      `the ARP/NDP replies for ${formatPluralizedCount(unverified, 'address')}, which no other node has verified`,
+    )
+  return l2Probe.ok === 0
+    ? { notApplicable: 'no other node has reported a reply', notChecked }
+    : { findings, summary, notChecked }
 }
 
 /**
