@@ -191,8 +191,12 @@ async function main(names: readonly string[]): Promise<void> {
   }
   const early = new Map(stages.filter(({ start }) => start === 'early').map((stage) => [stage, runStage(stage)]))
   const reports: Report[] = []
-  for (const stage of stages) {
+  for (const [at, stage] of stages.entries()) {
     if (stage.length !== 'quick') startBackgroundStages(stages, early)
+    const next = stages[at + 1]
+    // A selection of stages may omit the predecessor, and another stage may not tolerate the load.
+    const isPaired = next?.start === 'withPrevious' && TEST_STAGES[TEST_STAGES.indexOf(stage) + 1] === next
+    if (isPaired) early.set(next, runStage(next))
     const latest = await reportStage(stage, async () => await (early.get(stage) ?? runStage(stage)))
     reports.push(latest)
     if (stage.length === 'quick' && latest.outcome.counts.failed > 0) break

@@ -7,14 +7,14 @@ import type { CountingMode } from './stage-results.ts'
 /**
  * One stage of the test run. Up to three of its commands run concurrently, since tests often wait. Stages normally run
  * in sequence. An `early` stage starts before all others. `background` stages are CPU-bound and run one after another
- * at idle priority, starting with the first stage that mostly waits. The results of both kinds are still
- * reported in sequence.
+ * at idle priority, starting with the first stage that mostly waits. A `withPrevious` stage runs at the same time as the
+ * one before it, because both mostly wait for protocol timers. The results of all kinds are still reported in sequence.
  */
 export type TestStage = Readonly<{
   name: string
   counting: CountingMode
   commands: readonly (readonly string[])[]
-  start?: 'early' | 'background'
+  start?: 'early' | 'background' | 'withPrevious'
   /** `quick` stages are part of `make check`. `long` stages run only in `make test-all`. */
   length?: 'quick' | 'long'
 }>
@@ -44,14 +44,14 @@ export const TEST_STAGES: readonly TestStage[] = [
     `test/integration/netns/@(${SERIAL_TESTS.netns}).test.ts`,
   ),
   defineTestStage('contract', 2, `test/integration/contract/!(${SERIAL_TESTS.contract}|*.long).test.ts`),
+  { ...defineCheckStage('coredns', 'tools/build-coredns'), start: 'background' },
   defineTestStage(
     'netns',
     2,
     `test/integration/netns/!(${SERIAL_TESTS.netns}|*.long).test.ts`,
     'test/framework/{cluster,netns,routers}/**/*.test.ts',
   ),
-  { ...defineCheckStage('coredns', 'tools/build-coredns'), start: 'background' },
-  defineTestStage('interop', 2, 'test/integration/interop/!(*.long).test.ts'),
+  { ...defineTestStage('interop', 2, 'test/integration/interop/!(*.long).test.ts'), start: 'withPrevious' },
   // Takes minutes if the Kubernetes binaries are not cached, and no time otherwise.
   { ...defineCheckStage('kubernetes', 'tools/build-kubernetes', 'node'), start: 'early' },
   { ...defineCheckStage('helm', 'tools/build-helm'), start: 'early' },
