@@ -22,7 +22,7 @@ const MIN_RUNS = 100
 const MS_PER_MB = 2000
 const SLACK_MS = 500
 const MAX_COST_RATIO = 3
-const OUTPUT_KEYS = ['problems', 'configured', 'services', 'pools', 'changes', 'ignored']
+const OUTPUT_KEYS = ['problems', 'configured', 'services', 'pools', 'changes', 'ignored', 'assumptions']
 
 // The command does this at startup too.
 snapshotProcessEnv()
