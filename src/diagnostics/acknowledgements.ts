@@ -22,14 +22,20 @@ export function canAcknowledge({ apiVersion, kind, metadata }: KubeObject, names
 /** Looks up acknowledgements on the Nodes and on the metallb.io objects in the installation's namespace. */
 export class Acknowledgements {
   readonly #objects: ReadonlyMap<string, KubeObject>
-  readonly #pools: readonly KubeObject[]
+  readonly #firstPool: KubeObject | undefined
+  /** The first pool that acknowledges each code. Searching all pools for each warning would take quadratic time. */
+  readonly #poolByCode: ReadonlyMap<string, KubeObject>
   readonly #findPool: (service: string) => string | null
 
   /** `findPool` returns the pool of a Service (`namespace/name`), or null if it has none. */
   constructor(objects: readonly KubeObject[], namespace: string, findPool: (service: string) => string | null) {
     const trusted = objects.filter((object) => canAcknowledge(object, namespace))
     this.#objects = new Map(trusted.map((object) => [formatObject(object), object]))
-    this.#pools = trusted.filter(({ kind }) => kind === 'IPAddressPool')
+    const pools = trusted.filter(({ kind }) => kind === 'IPAddressPool')
+    this.#firstPool = pools[0]
+    this.#poolByCode = new Map(
+      pools.toReversed().flatMap((pool) => listAcknowledgedCodes(pool).map((code) => [code, pool] as const)),
+    )
     this.#findPool = findPool
   }
 
@@ -81,8 +87,10 @@ export class Acknowledgements {
       ...byKind.toSorted((a, b) => Number(a[0]?.kind === 'Node') - Number(b[0]?.kind === 'Node')),
       ofServices,
     ].filter(({ length }) => length > 0)
-    // A warning about the installation, or about a Service without a pool, has no object of its own.
-    return options.length > 0 ? options : this.#pools.map((pool) => [pool])
+    if (options.length > 0) return options
+    // A warning about the installation, or about a Service without a pool, has no object of its own. Any pool will do.
+    const pool = this.#poolByCode.get(warning.code) ?? this.#firstPool
+    return pool ? [[pool]] : []
   }
 }
 
