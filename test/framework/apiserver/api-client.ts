@@ -32,6 +32,8 @@ export type ManifestList = Readonly<{ metadata: { resourceVersion: string }; ite
 export type WatchEvent = Readonly<{ type: 'ADDED' | 'MODIFIED' | 'DELETED' | 'BOOKMARK' | 'ERROR'; object: Manifest }>
 
 const MAX_CONNECTIONS = 16
+/** The API server closes a connection that was idle for 90 s, and resets a request that is sent at that moment. */
+const IDLE_TIMEOUT_MS = 30_000
 
 export class ApiClient {
   readonly #url: string
@@ -42,7 +44,7 @@ export class ApiClient {
   constructor({ url, ca, token }: { url: string; ca: Buffer; token: string }) {
     this.#url = url
     this.#token = token
-    this.#agent = new Agent({ ca, keepAlive: true, maxSockets: MAX_CONNECTIONS })
+    this.#agent = new Agent({ ca, keepAlive: true, maxSockets: MAX_CONNECTIONS, timeout: IDLE_TIMEOUT_MS })
   }
 
   /**
