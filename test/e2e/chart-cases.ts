@@ -117,7 +117,7 @@ async function runPlugin(...args: readonly string[]): Promise<string> {
 test('kubectl metallb status and explain describe the installation', async () => {
   const status = await runPlugin('status')
   process.stdout.write(status)
-  assert.match(status, /, leader metallb-controller-\S+,\s/)
+  assert.match(status, /\bleader metallb-controller-\S+/)
   assert.match(status, /^SERVICES +1 Announced$/m)
   assert.match(status, /^NODES +3 of 3 can announce$/m)
   const explanation = await runPlugin('explain', 'service', 'default/shop')
