@@ -140,6 +140,16 @@ class Fixture {
   }
 }
 
+function putKilledSpeaker(
+  fixture: Fixture,
+  { killedAge, sandboxAge }: Readonly<{ killedAge: number; sandboxAge: number }>,
+): void {
+  const terminated = { exitCode: 137, reason: 'Error', finishedAt: fixture.ago(killedAge) }
+  const sandbox = { type: 'PodReadyToStartContainers', status: 'False', lastTransitionTime: fixture.ago(sandboxAge) }
+  const conditions = [{ type: 'Ready', status: 'False' }, sandbox]
+  fixture.putPod('speaker-2', { main: { state: { terminated } }, status: { conditions } })
+}
+
 const waitFor = (reason: string) => ({ state: { waiting: { reason } } })
 const CREATING = waitFor('ContainerCreating')
 const TRANSITION = 'note transitionInProgress'
@@ -317,6 +327,21 @@ const CASES: readonly Readonly<{
       fixture.putPod('speaker-2', { main: { state: { terminated } } })
     },
     expected: [TRANSITION],
+  },
+  {
+    name: 'a speaker that was killed by a reboot, and starts again',
+    arrange: (fixture) => putKilledSpeaker(fixture, { killedAge: 60, sandboxAge: 2 }),
+    expected: [TRANSITION],
+  },
+  {
+    name: 'a speaker that was killed by a reboot, and does not start again',
+    arrange: (fixture) => putKilledSpeaker(fixture, { killedAge: 120, sandboxAge: 60 }),
+    expected: ['warning speakerMissing'],
+  },
+  {
+    name: 'a speaker that was killed after its sandbox had started',
+    arrange: (fixture) => putKilledSpeaker(fixture, { killedAge: 1, sandboxAge: 5 }),
+    expected: ['warning speakerMissing'],
   },
   {
     name: 'a drained node that has just been uncordoned',
