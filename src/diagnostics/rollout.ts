@@ -74,7 +74,12 @@ export function parseComponentPod(pod: unknown): ComponentPod | null {
     .flatMap((field) => getNestedList(pod, 'status', field))
     .slice(0, MAX_CONTAINERS)
   const deletedMs = deadlineMs - 1000 * Number(getNestedField(pod, 'metadata', 'deletionGracePeriodSeconds') ?? 0)
-  const startedMs = Math.max(readTimeMs(pod, 'metadata', 'creationTimestamp'), ...containers.map(getOrderlyChangeMs))
+  const changeTimesMs = containers.map((container) => getOrderlyChangeMs(container, pod))
+  const startedMs = Math.max(
+    readTimeMs(pod, 'metadata', 'creationTimestamp'),
+    readSandboxChangeMs(pod),
+    ...changeTimesMs,
+  )
   const [ready, scheduled] = [findCondition(pod, 'Ready')['status'], findCondition(pod, 'PodScheduled')]
   const isUnschedulable = scheduled['status'] === 'False'
   return {
@@ -127,21 +132,28 @@ function getComponent(pod: unknown): ComponentPod['component'] | undefined {
   return (['controller', 'fleet'] as const).find((component) => component === getLabel('component'))
 }
 
-function hasCrashed(terminated: unknown): boolean {
+/** Returns when the Pod last lost or gained its sandbox, which a reboot replaces and the crash of a container does not. */
+function readSandboxChangeMs(pod: unknown): number {
+  return readTimeMs(findCondition(pod, 'PodReadyToStartContainers'), 'lastTransitionTime')
+}
+
+/** A container that a reboot has killed may have the reason `Error`, but it has ended before its sandbox was replaced. */
+function hasCrashed(terminated: unknown, pod: unknown): boolean {
   const exitCode = getNestedField(terminated, 'exitCode') ?? 0
-  return exitCode !== 0 && !REBOOT_REASONS.has(getNestedString(terminated, 'reason'))
+  const isFromEarlierSandbox = readTimeMs(terminated, 'finishedAt') < readSandboxChangeMs(pod)
+  return exitCode !== 0 && !isFromEarlierSandbox && !REBOOT_REASONS.has(getNestedString(terminated, 'reason'))
 }
 
 /** A start after a crash does not count, because a crash loop would otherwise renew its grace period forever. */
-function getOrderlyChangeMs(container: unknown): number {
+function getOrderlyChangeMs(container: unknown, pod: unknown): number {
   const end = getNestedField(container, 'state', 'terminated') ?? getNestedField(container, 'lastState', 'terminated')
-  if (hasCrashed(end)) return 0
+  if (hasCrashed(end, pod)) return 0
   return Math.max(readTimeMs(container, 'state', 'running', 'startedAt'), readTimeMs(end, 'finishedAt'))
 }
 
 function parseFailure(status: unknown, pod: unknown): ContainerFailure | null {
   const terminated = getNestedField(status, 'state', 'terminated')
-  const reason = hasCrashed(terminated)
+  const reason = hasCrashed(terminated, pod)
     ? getNestedString(terminated, 'reason') || 'Error'
     : getNestedString(status, 'state', 'waiting', 'reason')
   if (STARTING_REASONS.has(reason)) return null
