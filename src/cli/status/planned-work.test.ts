@@ -336,12 +336,12 @@ const CASES: readonly Readonly<{
   {
     name: 'a speaker that was killed by a reboot, and does not start again',
     arrange: (fixture) => putKilledSpeaker(fixture, { killedAge: 120, sandboxAge: 60 }),
-    expected: ['warning speakerMissing'],
+    expected: ['error speakerMissing'],
   },
   {
     name: 'a speaker that was killed after its sandbox had started',
     arrange: (fixture) => putKilledSpeaker(fixture, { killedAge: 1, sandboxAge: 5 }),
-    expected: ['warning speakerMissing'],
+    expected: ['error speakerMissing'],
   },
   {
     name: 'a drained node that has just been uncordoned',
