@@ -200,7 +200,7 @@ function replaceMatches(text: string, matches: readonly SecretMatch[]): string {
 
 /**
  * Returns whether a value is unlikely to occur in text by chance. A short word, such as the sharing key `shared`, is
- * replaced only where the context marks it, because a gap in a known sentence would give it away.
+ * replaced only where the context marks it, because a gap in a known message would give it away.
  */
 function isDistinctive(value: string): boolean {
   if (/^<?(?:sharing-?|redacted)(?:-?key)?(?:-\d*)?>?$/.test(value)) return false // These occur in the replacements.
