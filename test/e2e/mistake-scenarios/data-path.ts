@@ -32,6 +32,9 @@ type DataPathFault = Required<Pick<MistakeScenario, 'name' | 'prepare' | 'inject
     cause: RegExp
   }>
 
+/** Scenarios are prepared concurrently, but a speaker runs only one on-demand probe at a time. */
+let lastProbe: Promise<unknown> = Promise.resolve()
+
 /**
  * Creates a scenario that breaks a Service after a client and a probe have reached it, so that only a repeated probe can
  * detect the fault.
@@ -45,7 +48,10 @@ function createDataPathScenario({ name, service, ip, node, cause, ...steps }: Da
       await steps.prepare(admin)
       await admin.waitForClient(ip, 'succeeds')
       const line = `kubectl metallb doctor --probe=default/${service}`
-      await waitForCommand(admin, { line, status: 0, contains: [], lacks: new RegExp(`default/${service}\\b`) })
+      const contains = [new RegExp(`--probe reached default/${service}\\b`)]
+      const probe = () => waitForCommand(admin, { line, status: 0, contains })
+      lastProbe = lastProbe.then(probe, probe)
+      await lastProbe
     },
     inject: steps.inject,
     finding: {
