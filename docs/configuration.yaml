@@ -370,6 +370,7 @@ metadata:
   name: web
   annotations:
     metallb.io/healthCheckNodePort: "8080"
+    metallb.io/data-path-probes: 'false'
 spec:
   type: LoadBalancer
   ports:
