@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Measures allocation latency, API requests and memory usage with 2,000 and 10,000 Services in a cluster. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type AuditEvent, isSelfReview } from '../../framework/apiserver/audit-log.ts'
+import { type AuditEvent } from '../../framework/apiserver/audit-log.ts'
 import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { buildService } from '../../framework/apiserver/object-builders.ts'
 import type { Measurement } from '../measurement.ts'
@@ -239,9 +239,7 @@ const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + 
 const CONTROLLER = 'system:serviceaccount:metallb-system:controller'
 
 function filterControllerRequests(events: readonly AuditEvent[]): AuditEvent[] {
-  return events.filter(
-    (event) => event.user.username === CONTROLLER && event.objectRef?.resource !== 'leases' && !isSelfReview(event),
-  )
+  return events.filter((event) => event.user.username === CONTROLLER && event.objectRef?.resource !== 'leases')
 }
 
 function filterControllerWrites(events: readonly AuditEvent[]): AuditEvent[] {

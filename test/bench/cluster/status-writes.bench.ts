@@ -4,7 +4,7 @@
  * server.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type AuditEvent, isSelfReview } from '../../framework/apiserver/audit-log.ts'
+import { type AuditEvent } from '../../framework/apiserver/audit-log.ts'
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import type { Measurement } from '../measurement.ts'
@@ -91,9 +91,7 @@ async function waitForQuiescence(fixture: BenchClusterFixture): Promise<void> {
 }
 
 function listSpeakerWrites({ server }: BenchClusterFixture): AuditEvent[] {
-  return server
-    .readAuditEvents()
-    .filter((event) => event.user.username === SPEAKER && WRITE_VERBS.has(event.verb) && !isSelfReview(event))
+  return server.readAuditEvents().filter((event) => event.user.username === SPEAKER && WRITE_VERBS.has(event.verb))
 }
 
 /** Returns the highest number of writes in any sliding window of one second. */

@@ -41,14 +41,17 @@ export function writeAuditPolicy(file: string): void {
   writeFileSync(file, POLICY)
 }
 
-/** Reads the events from an audit log file, ignoring an incomplete last line. */
+/**
+ * Reads the events from an audit log file, ignoring an incomplete last line. Self-reviews are left out, because their
+ * timer would add them to any interval in which a test counts requests.
+ */
 export function readAuditLog(file: string): AuditEvent[] {
   const lines = (readFileIfExists(file) ?? '').split('\n').slice(0, -1)
-  return lines.map((line): AuditEvent => JSON.parse(line))
+  return lines.map((line): AuditEvent => JSON.parse(line)).filter((event) => !isSelfReview(event))
 }
 
 /** Returns whether the request is a daemon's periodic review of its own permissions. It is a POST, but stores nothing. */
-export function isSelfReview({ objectRef }: AuditEvent): boolean {
+function isSelfReview({ objectRef }: AuditEvent): boolean {
   return objectRef?.resource === 'selfsubjectrulesreviews'
 }
 

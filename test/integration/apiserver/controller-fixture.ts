@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 import { readInstallManifests, readManifests } from '../../framework/apiserver/apply-manifests.ts'
-import { type AuditEvent, isSelfReview } from '../../framework/apiserver/audit-log.ts'
+import { type AuditEvent } from '../../framework/apiserver/audit-log.ts'
 import { MetallbProcess, type MetallbProcessOptions } from '../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import { type ObjectsByName, waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
@@ -123,10 +123,7 @@ export function listControllerWrites(server: ApiServer, since: number): string[]
   return server
     .readAuditEvents()
     .slice(since)
-    .filter(
-      (event) =>
-        isControllerRequest(event) && !READ_VERBS.has(event.verb) && !isPeriodicWrite(event) && !isSelfReview(event),
-    )
+    .filter((event) => isControllerRequest(event) && !READ_VERBS.has(event.verb) && !isPeriodicWrite(event))
     .map(({ verb, objectRef }) => `${verb} ${objectRef?.resource} ${objectRef?.name ?? ''}`.trim())
 }
 

@@ -81,7 +81,8 @@ export class RequestDelayingProxy {
   }
 
   #forward({ incoming, body, response }: BufferedRequest): void {
-    this.forwarded.push(formatRequestLine(incoming))
+    // A daemon reviews its own permissions on a timer, with a POST that stores nothing.
+    if (!incoming.url?.endsWith('/selfsubjectrulesreviews')) this.forwarded.push(formatRequestLine(incoming))
     const { hostname, port } = this.#target
     const { host: _, ...headers } = incoming.headers
     const options = { hostname, port, method: incoming.method, path: incoming.url, headers, agent: this.#agent }
