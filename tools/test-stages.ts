@@ -25,7 +25,7 @@ const TEST_TIMEOUT_MS = 300_000
 /** Tests that run one file at a time, because they measure latency or CPU time, or need much CPU. */
 const SERIAL_TESTS = {
   contract: 'arp-ndp|bfd-fast-path|bfd-mesh|bfd-router|unauthenticated-flood',
-  netns: 'attacks|demo|health|multi-cluster-bgp|native-addon-stress',
+  netns: 'demo|multi-cluster-bgp',
 }
 
 export const TEST_STAGES: readonly TestStage[] = [

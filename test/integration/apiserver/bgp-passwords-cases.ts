@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests how a BGPPeer's password gets from its Secret to a speaker that has no permission to read that Secret. The
- * tests run in order. bgp-passwords.test.ts runs this file in a network namespace.
+ * tests run in order. bgp-passwords.long.test.ts runs this file in a network namespace.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests that an invalid object affects only itself, and that a restart in that state changes nothing, because the
- * controller and speaker start from the last valid configuration. The tests run in order. invalid-config-startup.test.ts runs
+ * controller and speaker start from the last valid configuration. The tests run in order. invalid-config-startup.long.test.ts runs
  * this file in a network namespace.
  */
 import assert from 'node:assert/strict'

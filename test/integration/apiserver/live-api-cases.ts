@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests the live API with a real API server, two controllers and three speakers. The controller's Service leads to the
- * follower, so every request is relayed. live-api.test.ts runs this file in network namespaces, because the API server
+ * follower, so every request is relayed. live-api.long.test.ts runs this file in network namespaces, because the API server
  * does not proxy to loopback addresses.
  */
 import assert from 'node:assert/strict'

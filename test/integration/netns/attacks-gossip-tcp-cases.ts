@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests TCP attacks on the speakers' memberlist port by a host without the gossip key. attacks.test.ts runs this file.
+ * Tests TCP attacks on the speakers' memberlist port by a host without the gossip key. attacks-gossip-tcp.long.test.ts runs this file.
  * To run it by hand, use `node test/framework/netns/run-script-in-sandbox.ts $PWD/test/integration/netns/attacks-gossip-tcp-cases.ts
  * '[]'`, where the argument is a wrapper command that limits a speaker's memory.
  */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests Services with a node health check whose endpoint is absent, appears and disappears. health.test.ts runs this
+ * Tests Services with a node health check whose endpoint is absent, appears and disappears. health-check.long.test.ts runs this
  * file.
  */
 import assert from 'node:assert/strict'
@@ -12,7 +12,7 @@ import type { ArpProber } from './arp-prober.ts'
 import { HealthCheckFixture } from './health-fixture.ts'
 
 const directory = getSandboxDirectory()
-assert(directory, 'this file is run by health.test.ts, in a sandbox')
+assert(directory, 'this file is run by health-check.long.test.ts, in a sandbox')
 await initSandbox()
 // The launcher may wait for this process, but the IPC channel must not keep this process alive.
 process.channel?.unref()

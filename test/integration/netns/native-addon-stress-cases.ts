@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Stress tests of the native addon: floods, lost netlink notifications and badly timed pauses.
- * native-addon-stress.test.ts runs this file in a network namespace.
+ * native-addon-stress.long.test.ts runs this file in a network namespace.
  */
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
