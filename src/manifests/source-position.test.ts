@@ -78,3 +78,12 @@ test('ManifestPositionIndex reports 1-based lines and columns', () => {
     ],
   )
 })
+
+test('ManifestPositionIndex locates fields in the first 1,000 documents with problems, and only the document in others', () => {
+  const document = 'kind: A\nspec: 1\n'
+  const index = new ManifestPositionIndex(document.repeat(1001))
+  const findLine = (at: number) =>
+    index.locateField({ start: at * document.length, end: (at + 1) * document.length, path: [] }, 'spec').line
+  const lines = Array.from({ length: 1001 }, (_, at) => findLine(at))
+  assert.deepEqual([...lines.slice(-2), findLine(0)], [2000, 2001, 2])
+})

@@ -17,9 +17,13 @@ export type SourcePosition = Readonly<{ line: number; column: number }>
  */
 export type ManifestLocation = Readonly<{ start: number; end: number; path: FieldPath }>
 
+/** Without a limit, a file in which every document has a problem would be parsed twice. */
+const MAX_REPARSED_DOCUMENTS = 1000
+
 /** The text of one manifest file, with lookups from offsets and field paths to lines and columns. */
 export class ManifestPositionIndex {
   readonly text: string
+  readonly #reparsedStarts = new Set<number>()
   #lineStarts: readonly number[] | null = null
   /**
    * The most recently parsed YAML document of a manifest file. It is cached only until the next event loop iteration,
@@ -52,11 +56,15 @@ export class ManifestPositionIndex {
 
   /**
    * Returns the line and column of an object's field in the manifest file, or of the field's nearest existing parent.
+   * Returns the start of the document if parsing it again would cost too much.
    */
   locateField({ start, end, path }: ManifestLocation, field: string): SourcePosition {
     const document = this.text.slice(start, end)
-    if (this.#lastDocument?.start !== start)
-      this.cacheDocument(start, isCheapToReparse(document) ? parseYamlDocument(document).contents : null)
+    if (this.#lastDocument?.start !== start) {
+      if (this.#reparsedStarts.size < MAX_REPARSED_DOCUMENTS) this.#reparsedStarts.add(start)
+      const isAffordable = this.#reparsedStarts.has(start) && isCheapToReparse(document)
+      this.cacheDocument(start, isAffordable ? parseYamlDocument(document).contents : null)
+    }
     const contents = this.#lastDocument?.contents
     const offset = contents
       ? findFieldOffset(contents, [...path, ...parseFieldPath(field)])
