@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests that the condition, event, log line and metric of an unannounced Service agree. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { after, test } from 'node:test'
 import { buildL2Advertisement, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import type { AnnouncementIndexHooks } from '../cluster-state/announcement-index.ts'
@@ -17,12 +17,12 @@ import { registerServiceMetrics } from './metrics.ts'
 /** Creates a clock whose timers fire immediately and advance its time. */
 function createInstantClock(): Clock {
   let nowMs = 0
-  const after = (delayMs: number, fire: () => void) =>
+  const schedule = (delayMs: number, fire: () => void) =>
     systemClock.after(0, () => {
       nowMs += delayMs
       fire()
     })
-  return { monotonicMs: () => nowMs, wallMs: () => nowMs, after }
+  return { monotonicMs: () => nowMs, wallMs: () => nowMs, after: schedule }
 }
 
 const web: KubeObject = {
@@ -35,7 +35,11 @@ const NO_SESSIONS = { all: [], hasOnlyInactiveStatuses: false }
 const REASON = { reason: 'noEndpoints', message: 'default/web has no endpoint that can serve, on any node' } as const
 
 /** Starts a leading controller. No speaker announces anything until `announce` is called. */
-async function startLeader(api: MemoryApiServer, clock = createInstantClock()) {
+async function startLeader(
+  api: MemoryApiServer,
+  clock = createInstantClock(),
+  reason: NotAnnouncedStatus | null = REASON,
+) {
   const lines: string[] = []
   const speakerState: {
     hooks: AnnouncementIndexHooks | null
@@ -44,7 +48,7 @@ async function startLeader(api: MemoryApiServer, clock = createInstantClock()) {
   } = {
     hooks: null,
     isAnnounced: false,
-    reason: REASON,
+    reason,
   }
   const client = api.createClient()
   const controller = new Controller({
@@ -72,6 +76,8 @@ async function startLeader(api: MemoryApiServer, clock = createInstantClock()) {
       diagnose: async (_, __, reports) => speakerState.reason ?? reports.getReportedReason(() => true),
     },
   })
+  // A controller that a failed test leaves running would keep the process of all unit tests alive.
+  after(() => controller.stop())
   await controller.start()
   const announce = (isAnnounced: boolean) => {
     speakerState.isAnnounced = isAnnounced
@@ -130,10 +136,8 @@ test('Controller records one notAnnounced event per transition, and the next lea
 test('Controller does not report a Service that other clusters serve as unhealthy', async () => {
   const api = new MemoryApiServer()
   api.apply(buildPoolObject('a', ['192.0.2.0/24']), web)
-  const { controller, announce, readSeries, speakerState } = await startLeader(api)
-  announce(true)
-  speakerState.reason = { reason: 'clusterWithdrawn', message: 'other clusters serve it' }
-  announce(false)
+  const withdrawn = { reason: 'clusterWithdrawn', message: 'other clusters serve it' } as const
+  const { controller, readSeries } = await startLeader(api, createInstantClock(), withdrawn)
   await until(() => getAnnouncedCondition(api)?.reason === 'clusterWithdrawn')
   await controller.idle()
   const events = api.eventWrites.filter(({ reason }) => reason === 'notAnnounced')
@@ -148,10 +152,10 @@ test('Controller does not report a Service that other clusters serve as unhealth
 test('Controller updates the reason of the Announced condition after a configuration change', async () => {
   const clock = createInstantClock()
   const never = { cancel: () => {} }
-  const after: Clock['after'] = (delayMs, fire) => (delayMs > 60_000 ? never : clock.after(delayMs, fire))
+  const schedule: Clock['after'] = (delayMs, fire) => (delayMs > 60_000 ? never : clock.after(delayMs, fire))
   const api = new MemoryApiServer()
   api.apply(buildPoolObject('a', ['192.0.2.0/24']), web)
-  const { controller, speakerState } = await startLeader(api, { ...clock, after })
+  const { controller, speakerState } = await startLeader(api, { ...clock, after: schedule })
   await until(() => getAnnouncedCondition(api)?.reason === REASON.reason)
   speakerState.reason = { reason: 'announceFailed', message: 'no node has interface eth9' }
   api.apply(buildL2Advertisement('lan', { interfaces: ['eth9'] }))
@@ -172,8 +176,7 @@ test("Controller copies a speaker's reason for not announcing to the Service, bu
   }
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { ...metadata, name: 'a', namespace: '' } }
   api.apply(buildPoolObject('a', ['192.0.2.0/24']), web, node)
-  const { controller, speakerState, readSeries } = await startLeader(api)
-  speakerState.reason = null
+  const { controller, readSeries } = await startLeader(api, createInstantClock(), null)
   api.apply(
     buildState('a', {
       l2Probe: { failures: [{ code: 'addressUnresponsive', message: 'nobody answers', addresses: ['192.0.2.0'] }] },
