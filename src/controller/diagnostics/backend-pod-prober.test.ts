@@ -21,6 +21,7 @@ const server = createServer((socket) => socket.destroy()).listen(0, HOST)
 await once(server, 'listening')
 after(() => server.close())
 const OPEN = Number(getNestedField(server.address(), 'port'))
+const NOW = '2027-01-01T00:00:00Z'
 const NODES = ['n1', 'n2'].map((name) =>
   parseNode({ ...buildNodeObject(name, { name }), spec: { unschedulable: true } }),
 )
@@ -58,7 +59,7 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
   },
   {
     name: 'Pod check gives a Pod that has just become ready time to listen',
-    items: [buildWorkerPod(new Date().toISOString()), buildReadyPod()],
+    items: [buildWorkerPod(NOW), buildReadyPod()],
     port: { targetPort: OPEN },
     expected: /true a Pod answers on port \d+$/,
   },
@@ -140,7 +141,7 @@ for (const { name, items, port, expected } of CASES) {
     const backends = (
       await createBackendPodProber(
         createApi(() => streamList(items)),
-        systemClock,
+        { ...systemClock, wallMs: () => Date.parse(NOW) },
       )([buildService('web', port)])
     ).get('shop/web')
     assert.ok(backends)
