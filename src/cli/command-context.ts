@@ -23,8 +23,8 @@ export type CommandIo = Readonly<{
    * the text changes. Any other output stops the spinner.
    */
   showProgress(text: string): void
-  /** Asks a yes-or-no question. Resolves with null if stdin is not a terminal. */
-  confirm(question: string): Promise<boolean | null>
+  /** Prompts for a yes or no. Resolves with null if stdin is not a terminal. */
+  confirm(prompt: string): Promise<boolean | null>
 }>
 
 export type CommandContext = Readonly<{

@@ -15,7 +15,7 @@ export type DiagnosticOptions = Readonly<{
 export type DiagnosticOutput = Readonly<{
   /** The result for the structured formats. */
   response: unknown
-  /** The result for people, styled with `io.getLayout()`. */
+  /** The human-readable result, styled with `io.getLayout()`. */
   text: string
   warnings: readonly string[]
 }>

@@ -54,9 +54,9 @@ export function createTerminalIo({ stdin, stdout, stderr, env }: Streams): Termi
       else if (line !== lastProgress) write(`${line}\n`, stderr)
       lastProgress = line
     },
-    async confirm(question) {
+    async confirm(text) {
       stopProgress()
-      return stdin.isTTY ? /^y(es)?$/i.test(await ask(`${toOneLine(question)} [y/N] `, { stdin, stderr })) : null
+      return stdin.isTTY ? /^y(es)?$/i.test(await ask(`${toOneLine(text)} [y/N] `, { stdin, stderr })) : null
     },
     stopProgress,
     releaseSignals() {
@@ -71,11 +71,11 @@ function toOneLine(text: string): string {
 }
 
 /** Reads one line. Ctrl-C and Ctrl-D result in an empty answer. */
-function ask(question: string, { stdin, stderr }: Pick<Streams, 'stdin' | 'stderr'>): Promise<string> {
+function ask(text: string, { stdin, stderr }: Pick<Streams, 'stdin' | 'stderr'>): Promise<string> {
   const prompt = createInterface({ input: stdin, output: stderr })
   return new Promise((resolve) => {
     prompt.once('SIGINT', () => prompt.close()).once('close', () => resolve(''))
-    prompt.question(question, (answer) => {
+    prompt.question(text, (answer) => {
       resolve(answer.trim())
       prompt.close()
     })

@@ -83,9 +83,9 @@ export class DelegatedAuthorizer {
     })
   }
 
-  /** Returns the cached decision for `question`, or else calls `review` within the concurrency limit. */
-  async #decide(question: string, source: string, review: () => Promise<AccessDecision>): Promise<AccessDecision> {
-    const key = createHash('sha256').update(question).digest('base64')
+  /** Returns the cached decision for `subject`, or else calls `review` within the concurrency limit. */
+  async #decide(subject: string, source: string, review: () => Promise<AccessDecision>): Promise<AccessDecision> {
+    const key = createHash('sha256').update(subject).digest('base64')
     const cached = this.#cache.get(key)
     if (cached && this.#clock.monotonicMs() < cached.expiresAtMs) return cached.decision
     const inFlight = this.#inFlightReviews.get(source) ?? 0

@@ -58,7 +58,7 @@ export function createLiveHandler({ getLiveApi, getAuthorizer, clock, log }: Liv
       const decision = await authorizer.authenticate(getHeader(request, TOKEN_HEADER), { username, audience }, source)
       if (decision === 'allowed') return await handleWithinLimits(() => live.handle(request, path))
       if (decision === 'busy') return buildTextResponse(429, 'too many tokens are being reviewed: try again')
-      // The status is never 403, so that the CLI can tell this from the API server's refusal to proxy the request.
+      // The status is never 403, so that the CLI can distinguish this from a Forbidden error of the service proxy.
       return buildTextResponse(401, `expected a token of ${username} with audience ${audience} in ${TOKEN_HEADER}`)
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error

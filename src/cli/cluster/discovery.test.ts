@@ -33,7 +33,7 @@ const CASES: readonly Readonly<{
   expected: string | RegExp
 }>[] = [
   {
-    name: 'follows the CRD, even if metallb-system has a look-alike',
+    name: 'follows the CRD, even if metallb-system has objects with the same labels',
     setUp(cluster) {
       putCrd(cluster, 'lb')
       for (const namespace of ['metallb-system', 'lb']) putDeployment(cluster, namespace)
@@ -102,7 +102,7 @@ for (const { name, setUp, override, expected } of CASES) {
   })
 }
 
-test("readLeader judges the Lease by the API server's clock", async () => {
+test("readLeader checks the expiry of the Lease against the API server's clock", async () => {
   const { cluster, clock } = new FakeCommandContext()
   cluster.setLeader()
   cluster.stopLeader()

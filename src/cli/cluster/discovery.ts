@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Finds the namespace in which metallb-ts is installed. Candidates come only from cluster-scoped objects and from the
- * default name. A search for labeled Pods or Leases would also find the look-alikes that any tenant can create.
+ * default name. A search for labeled Pods or Leases would also find imitations, which any tenant can create.
  */
 import { type KubeApi } from '../../kube/api.ts'
 import { CUSTOM_RESOURCE_DEFINITIONS, DEPLOYMENTS, defineResource, NAMESPACES } from '../../kube/api-resources.ts'

@@ -24,7 +24,7 @@ export function formatPermission(permission: Permission): string {
   return `${verb} ${formatResource(permission)}${name && ` ${JSON.stringify(name)}`} ${scope}`
 }
 
-/** Reports whether a thrown value is the API server's refusal of a request (status 403). */
+/** Reports whether a thrown value is a Forbidden error of the API server (status 403). */
 export function isForbidden(thrown: unknown): thrown is KubeError {
   return hasKubeErrorCode(thrown, 'forbidden')
 }

@@ -81,7 +81,7 @@ function defineDrainCommand(): DocumentedCommand {
       'them, and print what became of each. A GlobalService that no other cluster can serve remains. The cluster ' +
       'stays drained until you run fleet undrain, even if this command is interrupted or times out.',
     exitStatus:
-      '0 if all traffic has moved, 1 if a GlobalService remains or is unserved, and 2 if the fleet controller did not ' +
+      '0 if all traffic has moved, 1 if a GlobalService remains or has an outage, and 2 if the fleet controller did not ' +
       'confirm the drain.',
     examples: [{ comment: 'Drain cluster a before an upgrade', args: 'fleet drain a --context a' }],
   })

@@ -42,7 +42,7 @@ const HELP: CommandHelp = {
       args: 'revert-to-metallb metallb metallb/metallb --chart-version 0.16.1 -f old-values.yaml --dry-run',
     },
     {
-      comment: 'Revert without a question, and pass a flag on to Helm',
+      comment: 'Revert without a confirmation prompt, and pass a flag on to Helm',
       args: 'revert-to-metallb metallb metallb/metallb --chart-version 0.16.1 -f old-values.yaml --yes -- --timeout 10m',
     },
     { comment: 'Check a cluster without Helm', args: 'revert-to-metallb --check-manifests metallb-native.yaml' },

@@ -8,7 +8,7 @@ export type NameKind = CompletionKind | 'namespace'
 
 export type CompletionPlan = Readonly<{
   command: Command
-  /** The text to complete: the last word, or its part after `--flag=`. */
+  /** The text to complete: the final argument, or its part after `--flag=`. */
   prefix: string
   /** Candidates that the definitions contain. They are not yet filtered by `prefix`. */
   candidates: readonly Candidate[]

@@ -184,7 +184,7 @@ for (const { name, statuses, options, status, output, stderr = /^$/ } of CONNECT
   })
 }
 
-const REFUSAL_CASES = [
+const ERROR_CASES = [
   { name: 'an unknown node', args: ['node/n9'], stderr: /node n9 does not exist/ },
   { name: 'a node without a speaker', args: ['node', 'no-speaker'], stderr: /no speaker reports for node no-speaker/ },
   { name: 'two nodes', args: ['n1', 'n2'], stderr: /exactly one node/ },
@@ -194,7 +194,7 @@ const REFUSAL_CASES = [
   { name: 'a reason with a control sequence', options: { reason: '\u001b[2J' }, stderr: /one line of text/ },
   { name: 'a reason of 501 characters', options: { reason: 'x'.repeat(501) }, stderr: /longer than 500/ },
 ]
-for (const { name, args, options, stderr } of REFUSAL_CASES) {
+for (const { name, args, options, stderr } of ERROR_CASES) {
   test(`drain refuses ${name} and writes nothing`, async () => {
     const context = createContext()
     assert.equal(await drainNode(context, options, args), 2)

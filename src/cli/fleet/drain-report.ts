@@ -6,18 +6,18 @@ import type { GlobalServiceCopy } from './global-services.ts'
 /**
  * - `moved`: other clusters serve it now
  * - `remains`: the drained cluster still serves it
- * - `unserved`: no cluster serves it any more
+ * - `outage`: no cluster serves it any more
  * - `unknown`: its status does not reflect the drain, so it may be stale
  */
 export type DrainOutcome = Readonly<{
   key: string
-  outcome: 'moved' | 'remains' | 'unserved' | 'unknown'
+  outcome: 'moved' | 'remains' | 'outage' | 'unknown'
   message: string
 }>
 
 /**
  * Compares the GlobalServices of `cluster` before and after they were annotated. Omits those that the cluster served
- * at neither time, unless an earlier run of the drain has left them unserved.
+ * at neither time, unless an earlier run of the drain has left them without a serving cluster.
  */
 export function evaluateDrain(
   cluster: string,
@@ -31,8 +31,8 @@ export function evaluateDrain(
     if (servedBefore.has(key) && !isDrained)
       return [{ key, outcome: 'unknown', message: `the fleet controller of ${cluster} has not confirmed the drain` }]
     if (serving.includes(cluster)) return [{ key, outcome: 'remains', message }]
-    if (serving.length === 0 && isDrained && endpoints > 0) return [{ key, outcome: 'unserved', message }]
-    return servedBefore.get(key) ? [{ key, outcome: serving.length > 0 ? 'moved' : 'unserved', message }] : []
+    if (serving.length === 0 && isDrained && endpoints > 0) return [{ key, outcome: 'outage', message }]
+    return servedBefore.get(key) ? [{ key, outcome: serving.length > 0 ? 'moved' : 'outage', message }] : []
   })
 }
 

@@ -20,7 +20,7 @@ const OUTCOMES = [
   { name: 'another cluster has taken over', before: 'a', after: 'b', drained: true, expected: ['moved'], status: 0 },
   { name: 'the cluster still serves', before: 'a', after: 'a,b', drained: true, expected: ['remains'], status: 1 },
   { name: 'the cluster has begun to serve', before: 'b', after: 'a', drained: true, expected: ['remains'], status: 1 },
-  { name: 'no cluster serves afterwards', before: 'a', after: '', drained: true, expected: ['unserved'], status: 1 },
+  { name: 'no cluster serves afterwards', before: 'a', after: '', drained: true, expected: ['outage'], status: 1 },
   { name: 'only a similar name serves', before: 'aa', after: 'aa', drained: true, expected: [], status: 0 },
   { name: 'the status predates the drain', before: 'b', after: 'b', drained: false, expected: ['unknown'], status: 2 },
 ]
@@ -93,10 +93,10 @@ test('fleet undrain removes only the drain annotation, and points out a switch',
   assert.match(context.stdout, /remain switched to another cluster\. .* fleet switch --back\n$/)
 })
 
-test('fleet drain does not report success when run again while its drain leaves a GlobalService unserved', async () => {
+test('fleet drain does not report success when run again while its drain leaves a GlobalService without a serving cluster', async () => {
   const context = createContext({ drained: true, traffic: '', message: 'no cluster serves' })
   for (const attempt of ['first', 'second']) {
     assert.equal(await context.run(() => runFleetDrain(context, 'a', { dryRun: 'none' })), 1, attempt)
-    assert.equal(context.stdout, 'unserved d/shop: no cluster serves\n')
+    assert.equal(context.stdout, 'outage   d/shop: no cluster serves\n')
   }
 })

@@ -12,7 +12,7 @@ import { withErrorContext } from './fleet-members.ts'
 import {
   annotateGlobalService,
   assertClusterName,
-  createRefusalError,
+  createCommandError,
   findReportedClusterName,
   formatDryRunSuffix,
   formatOutcomeLine,
@@ -95,7 +95,7 @@ async function annotateAll(
   signal: AbortSignal,
 ): Promise<void> {
   for (const copy of copies) {
-    if (signal.aborted) throw createRefusalError('interrupted')
+    if (signal.aborted) throw createCommandError('interrupted')
     if ((copy.annotations[DRAIN_ANNOTATION] ?? '') === change.value) continue
     await ignoreNotFound(annotateGlobalService(cluster.api, copy, { annotation: DRAIN_ANNOTATION, ...change }))
   }

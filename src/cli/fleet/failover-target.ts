@@ -9,7 +9,7 @@ import { createUsageError } from '../exit-codes-and-output.ts'
 import type { NamespacedName } from '../object-arguments.ts'
 import {
   type CopyStatus,
-  createRefusalError,
+  createCommandError,
   type GlobalServiceCopy,
   getGlobalService,
   readObjectName,
@@ -35,19 +35,19 @@ export async function readFailoverTarget(
   options: Readonly<{ url?: string; force?: boolean }>,
 ): Promise<FailoverTarget> {
   const service = await getGlobalService(api, name)
-  if (!service) throw createRefusalError(`GlobalService ${name.namespace}/${name.name} was not found`)
+  if (!service) throw createCommandError(`GlobalService ${name.namespace}/${name.name} was not found`)
   const { key, status } = service
-  if (!status) throw createRefusalError(`GlobalService ${key} has no status; check the fleet controller`)
+  if (!status) throw createCommandError(`GlobalService ${key} has no status; check the fleet controller`)
   if (!status.serving.includes(status.cluster))
-    throw createRefusalError(
+    throw createCommandError(
       `cluster ${status.cluster} does not serve ${key}, so it cannot fail over: ${status.message}`,
     )
   if (status.serving.length === 1 && status.standby.length === 0 && !options.force)
-    throw createRefusalError(`no other cluster can take over: ${status.message}. To test it anyway, add --force`)
+    throw createCommandError(`no other cluster can take over: ${status.message}. To test it anyway, add --force`)
   const spec = getNestedField(await getObject(api, SERVICES, name), 'spec')
   const workloads = await listWorkloads(api, name.namespace, toStringMap(getNestedField(spec, 'selector')))
   if (workloads.length === 0)
-    throw createRefusalError(`Service ${key} selects the Pods of no Deployment or StatefulSet that has replicas`)
+    throw createCommandError(`Service ${key} selects the Pods of no Deployment or StatefulSet that has replicas`)
   const url = options.url ?? buildDefaultUrl(service, getNestedField(getNestedList(spec, 'ports')[0], 'port'))
   if (!/^https?:\/\//.test(url) || !URL.canParse(url))
     throw createUsageError(`invalid URL ${quoteUserString(url)}: pass an http or https URL with --url`)
@@ -75,7 +75,7 @@ async function listWorkloads(
 
 function buildDefaultUrl({ key, address, hostnames: [hostname = ''] }: GlobalServiceCopy, port: unknown): string {
   if (address === '' && !HOSTNAME_PATTERN.test(hostname))
-    throw createRefusalError(`${key} has no address or hostname that can be requested; pass a URL with --url`)
-  if (typeof port !== 'number') throw createRefusalError(`Service ${key} has no port; pass a URL with --url`)
+    throw createCommandError(`${key} has no address or hostname that can be requested; pass a URL with --url`)
+  if (typeof port !== 'number') throw createCommandError(`Service ${key} has no port; pass a URL with --url`)
   return `http://${address.includes(':') ? `[${address}]` : address || hostname}:${port}/`
 }

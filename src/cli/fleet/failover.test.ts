@@ -59,7 +59,7 @@ function createFixture({ service, deployment = 'shop', argument = 'd/shop' }: Se
   return { context, api, state, run }
 }
 
-const REFUSALS: readonly (Setup &
+const ERROR_CASES: readonly (Setup &
   Readonly<{ name: string; options?: Partial<FleetFailoverTestOptions>; expected: RegExp }>)[] = [
   {
     name: 'no other cluster can serve',
@@ -94,7 +94,7 @@ const REFUSALS: readonly (Setup &
     expected: /http:\/\/203\.0\.113\.10\/ already fails, so nothing was changed/,
   },
 ]
-for (const { name, options, expected, ...setup } of REFUSALS) {
+for (const { name, options, expected, ...setup } of ERROR_CASES) {
   test(`fleet failover-test refuses to start if ${name}`, async () => {
     const { context, api, run } = createFixture(setup)
     assert.deepEqual([await run(options), api.writes, context.stdout], [2, [], ''])

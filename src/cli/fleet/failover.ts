@@ -18,7 +18,7 @@ import { describeExpectedError } from './fleet-members.ts'
 import {
   buildWriteQuery,
   type CopyStatus,
-  createRefusalError,
+  createCommandError,
   formatDryRunSuffix,
   GLOBAL_SERVICE_KIND_NAMES,
   getGlobalService,
@@ -108,7 +108,7 @@ async function measureFailover(run: FailoverRun, sampler: RequestSampler): Promi
       endpoints >= status.endpoints && (service.hasDelayedFailback || serving.join() === status.serving.join()),
   })
   await sleep(clock, OBSERVATION_MS, signal)
-  if (signal.aborted) throw createRefusalError('the test was interrupted; the replicas are restored')
+  if (signal.aborted) throw createCommandError('the test was interrupted; the replicas are restored')
   const afterwards = await sampler.summarize(restoredMs, clock.monotonicMs())
   const during = await sampler.summarize(scaledDownMs, restoredMs)
   const phases = { before, [`without ${status.cluster}`]: during, afterwards }
@@ -131,9 +131,9 @@ async function measureBaseline(run: FailoverRun, sampler: RequestSampler): Promi
   context.io.showProgress(`Requesting ${url.href}`)
   await sleep(context.clock, OBSERVATION_MS, signal)
   const summary = await sampler.summarize(Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY)
-  if (signal.aborted) throw createRefusalError('the test was interrupted; nothing was changed')
+  if (signal.aborted) throw createCommandError('the test was interrupted; nothing was changed')
   if (summary.failed > 0)
-    throw createRefusalError(`${url.href} already fails, so nothing was changed: ${formatRequestSummary(summary)}`)
+    throw createCommandError(`${url.href} already fails, so nothing was changed: ${formatRequestSummary(summary)}`)
   context.io.print(`${url.href} responds: ${status.message}`)
   return summary
 }

@@ -8,7 +8,7 @@ import { quoteUserString } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { listObjects } from '../cluster/objects.ts'
 import type { FleetMember } from './fleet-members.ts'
-import { createInvalidValueError, createRefusalError, readObjectName } from './global-services.ts'
+import { createCommandError, createInvalidValueError, readObjectName } from './global-services.ts'
 
 export type FleetInstallation = FleetMember &
   Readonly<{
@@ -32,7 +32,7 @@ export async function readFleetInstallation(cluster: Cluster): Promise<FleetInst
     .flatMap((env) => (getNestedString(env, 'name') === 'METALLB_CLUSTER' ? getNestedString(env, 'value') : []))
     .join(' ')
   if (name === '') {
-    throw createRefusalError(
+    throw createCommandError(
       `namespace ${namespace} has no fleet controller with a cluster name; install it with the chart values fleet.enabled and fleet.cluster`,
     )
   }
@@ -64,7 +64,7 @@ export function assertAllClustersNamed(others: readonly MemberWithCredentials[],
   for (const { name, credentials } of others) {
     const missing = credentials.find(({ cluster }) => !named.has(cluster))
     if (!missing) continue
-    throw createRefusalError(
+    throw createCommandError(
       `cluster ${name} also reads cluster ${quoteUserString(missing.cluster)}; add its context to --with, or skip it with --force`,
     )
   }

@@ -4,7 +4,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError } from '../cluster/describe-error.ts'
 import type { CommandContext } from '../command-context.ts'
-import { createRefusalError } from './global-services.ts'
+import { createCommandError } from './global-services.ts'
 
 /** A connection together with the name that the cluster has in the fleet. */
 export type FleetMember = Readonly<{ name: string; cluster: Cluster }>
@@ -20,7 +20,7 @@ export async function withErrorContext<T>(work: Promise<T>, explain: (cause: str
   try {
     return await work
   } catch (error) {
-    throw createRefusalError(explain(describeExpectedError(error)))
+    throw createCommandError(explain(describeExpectedError(error)))
   }
 }
 
@@ -44,7 +44,7 @@ export async function connectMembers<T extends FleetMember>(
 export function assertDistinctNames(members: readonly FleetMember[]): void {
   for (const [name, [first, second]] of Map.groupBy(members, (member) => member.name)) {
     if (!first || !second) continue
-    throw createRefusalError(
+    throw createCommandError(
       `contexts ${first.cluster.contextName} and ${second.cluster.contextName} both belong to a cluster named ${name}; each cluster needs its own name`,
     )
   }

@@ -54,8 +54,8 @@ export function createInvalidValueError(what: string, expected: string): Operati
   return new OperationalError({ code: 'invalidValue' }, message)
 }
 
-/** Creates the error for a command that refuses to start. */
-export function createRefusalError(message: string): OperationalError<{ code: 'refused' }> {
+/** Creates the error for a command that cannot start or continue. */
+export function createCommandError(message: string): OperationalError<{ code: 'refused' }> {
   return new OperationalError({ code: 'refused' }, message)
 }
 
@@ -142,7 +142,7 @@ export async function annotateGlobalService(
 export function findReportedClusterName({ contextName }: Cluster, copies: readonly GlobalServiceCopy[]): string {
   const names = [...new Set(copies.flatMap(({ status }) => status?.cluster ?? []))]
   if (names.length === 1 && names[0] !== undefined) return names[0]
-  throw createRefusalError(
+  throw createCommandError(
     names.length === 0
       ? `no GlobalService in context ${contextName} has a status; check that one exists and that the fleet controller is running`
       : `the GlobalServices in context ${contextName} report different cluster names (${formatList(names)}); check the fleet controller`,
@@ -152,14 +152,16 @@ export function findReportedClusterName({ contextName }: Cluster, copies: readon
 /** Throws unless the context leads to the cluster that the user named. Acting on another one could stop all traffic. */
 export function assertClusterName({ contextName }: Cluster, actual: string, expected: string): void {
   if (actual === expected) return
-  throw createRefusalError(
+  throw createCommandError(
     `context ${contextName} belongs to cluster ${actual}, not ${expected}; select the context of ${expected} with --context`,
   )
 }
 
+const OUTCOME_COLUMNS = 8
+
 /** Formats one line of a plan or result, such as `moved    default/shop: b serves`. */
 export function formatOutcomeLine(outcome: string, key: string, detail: string): string {
-  return `${outcome.padEnd('unserved'.length)} ${key}: ${detail}`
+  return `${outcome.padEnd(OUTCOME_COLUMNS)} ${key}: ${detail}`
 }
 
 /** Returns what kubectl appends to the lines of a dry run. */

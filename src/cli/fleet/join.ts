@@ -20,7 +20,7 @@ import {
   formatMemberNames,
   withErrorContext,
 } from './fleet-members.ts'
-import { assertClusterName, buildWriteQuery, createRefusalError, formatDryRunSuffix } from './global-services.ts'
+import { assertClusterName, buildWriteQuery, createCommandError, formatDryRunSuffix } from './global-services.ts'
 import { buildReaderSecret, type KubeconfigSecret } from './kubeconfig-secret.ts'
 import { readFleetReport } from './read-report.ts'
 
@@ -54,7 +54,7 @@ export async function runFleetJoin(context: CommandContext, name: string, option
   const signal = context.trapInterrupts()
   const advice = `Run the command again to finish, or undo it with ${context.formatCommand('fleet', 'leave', name, '--with', options.with.join(','))}`
   for (const write of writes) {
-    if (signal.aborted) throw createRefusalError(`interrupted before all Secrets were written. ${advice}`)
+    if (signal.aborted) throw createCommandError(`interrupted before all Secrets were written. ${advice}`)
     const what = `secret/${write.secret.metadata.name}`
     const where = `in cluster ${write.reader.name}`
     await withErrorContext(writeSecret(write, dryRun), (cause) => `cannot write ${what} ${where}: ${cause}. ${advice}`)
@@ -100,7 +100,7 @@ async function planWrites(
       // The credentials that the other clusters have for each other are not renewed.
       if (source === reader.name || (stored.length > 0 && reader.name !== subject && source !== subject)) continue
       if (stored.length > 0 && !force && !stored.some(({ kubeconfig }) => kubeconfig.includes(`"${secret.server}"`))) {
-        throw createRefusalError(
+        throw createCommandError(
           `cluster ${reader.name} already reads a cluster named ${source}, but not at ${secret.server}. Give each cluster its own name, or pass the address with --server ${source}=URL. If the address has changed, add --force`,
         )
       }
@@ -119,7 +119,7 @@ async function checkReplaceable(
   const existing = await getObject(cluster.api, SECRETS, { namespace, name })
   if (existing === null) return false
   if (getNestedString(existing, 'metadata', 'labels', KUBECONFIG_SECRET_CLUSTER_LABEL) === source) return true
-  throw createRefusalError(
+  throw createCommandError(
     `the Secret ${namespace}/${name} in cluster ${reader} is not labeled as the credentials of cluster ${source}; delete it or rename the cluster`,
   )
 }

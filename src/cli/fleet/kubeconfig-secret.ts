@@ -17,7 +17,7 @@ import { getObject } from '../cluster/objects.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { type FleetInstallation, getFlagValues } from './fleet-installation.ts'
 import type { FleetMember } from './fleet-members.ts'
-import { createInvalidValueError, createRefusalError } from './global-services.ts'
+import { createCommandError, createInvalidValueError } from './global-services.ts'
 
 export type KubeconfigSecret = Readonly<{
   metadata: Readonly<{
@@ -48,7 +48,7 @@ export async function buildReaderSecret(member: FleetInstallation, server: Serve
   const { name, namespace } = member
   const secretName = `metallb-fleet-${name}`
   if (secretName === READER_ACCOUNT)
-    throw createRefusalError(`a cluster cannot be named ${name}, because the Secret ${secretName} has another purpose`)
+    throw createCommandError(`a cluster cannot be named ${name}, because the Secret ${secretName} has another purpose`)
   const nameServers = getFlagValues(member, '--dns-name-servers').flatMap((entry) =>
     entry.startsWith(`${name}=`) ? entry.slice(name.length + 1) : [],
   )
@@ -76,10 +76,10 @@ export async function buildLeasesSecret(member: FleetMember, server: ServerOverr
 
 async function readToken({ api }: Cluster, account: Account, messageIfMissing: string): Promise<string> {
   const secret = await getObject(api, SECRETS, account)
-  if (secret === null) throw createRefusalError(messageIfMissing)
+  if (secret === null) throw createCommandError(messageIfMissing)
   const token = Buffer.from(getNestedString(secret, 'data', 'token'), 'base64').toString()
   if (token === '')
-    throw createRefusalError(`Kubernetes has not put a token into the Secret ${account.name} yet; try again`)
+    throw createCommandError(`Kubernetes has not put a token into the Secret ${account.name} yet; try again`)
   if (TOKEN_PATTERN.test(token)) return token
   throw createInvalidValueError(`the token in the Secret ${account.name}`, 'only letters, digits, ".", "_" and "-"')
 }

@@ -13,7 +13,7 @@ import {
   readMemberWithCredentials,
 } from './fleet-installation.ts'
 import { assertDistinctNames, connectMembers, formatMemberNames, withErrorContext } from './fleet-members.ts'
-import { assertClusterName, createRefusalError, formatDryRunSuffix, listGlobalServices } from './global-services.ts'
+import { assertClusterName, createCommandError, formatDryRunSuffix, listGlobalServices } from './global-services.ts'
 
 export type FleetLeaveOptions = Readonly<{ with: readonly string[]; force?: boolean; dryRun: DryRunMode }>
 
@@ -44,7 +44,7 @@ export async function runFleetLeave(
   const signal = context.trapInterrupts()
   const advice = 'Run the command again to finish'
   for (const { member, secretName } of deletions) {
-    if (signal.aborted) throw createRefusalError(`interrupted before all Secrets were deleted. ${advice}`)
+    if (signal.aborted) throw createCommandError(`interrupted before all Secrets were deleted. ${advice}`)
     await withErrorContext(
       deleteSecret(member, secretName, dryRun),
       (cause) => `cannot delete secret/${secretName} in cluster ${member.name}: ${cause}. ${advice}`,
@@ -65,12 +65,12 @@ async function readLeavingCluster(context: CommandContext, name: string): Promis
   assertClusterName(member.cluster, member.name, name)
   const keys = (await listGlobalServices(member.cluster.api)).map(({ key }) => key)
   if (keys.length > 0) {
-    throw createRefusalError(
+    throw createCommandError(
       `cluster ${name} would serve its GlobalServices without regard to the other clusters; delete them there first: ${formatList(keys)}`,
     )
   }
   if (getFlagValues(member, '--dns-zones').length > 0) {
-    throw createRefusalError(
+    throw createCommandError(
       `the DNS server of cluster ${name} would answer NXDOMAIN for the hostnames of the other clusters; disable fleet.dns there first`,
     )
   }

@@ -55,7 +55,7 @@ function createFleet() {
 }
 
 type Fleet = ReturnType<typeof createFleet>
-type Refusal = Readonly<{
+type ErrorCase = Readonly<{
   name: string
   prepare?(fleet: Fleet): void
   options?: Partial<FleetJoinOptions>
@@ -78,7 +78,7 @@ test('fleet join writes the missing Secrets into the namespace of each installat
   assert.deepEqual([await join(), written], [0, listWrites('patch')])
 })
 
-const COMMON_REFUSALS: readonly Refusal[] = [
+const COMMON_ERROR_CASES: readonly ErrorCase[] = [
   { name: '--with omits a cluster', options: { with: ['a'] }, expected: /cluster a also reads cluster "b"/ },
   { name: 'the context is of another cluster', prepare: ({ install }) => install('c', 'd'), expected: /d, not c/ },
   {
@@ -93,7 +93,7 @@ const COMMON_REFUSALS: readonly Refusal[] = [
   },
   { name: 'a cluster has an invalid name', prepare: ({ install }) => install('b', '../b'), expected: /is invalid/ },
 ]
-const JOIN_REFUSALS: readonly Refusal[] = [
+const JOIN_ERROR_CASES: readonly ErrorCase[] = [
   {
     name: 'the last cluster has a forged token',
     prepare: ({ putSecret }) => putSecret('c', { name: 'metallb-fleet-reader' }, { token: encode('x"\n---') }),
@@ -126,7 +126,7 @@ const JOIN_REFUSALS: readonly Refusal[] = [
     expected: /--server names cluster x/,
   },
 ]
-const LEAVE_REFUSALS: readonly Refusal[] = [
+const LEAVE_ERROR_CASES: readonly ErrorCase[] = [
   {
     name: 'the cluster has GlobalServices',
     prepare: ({ getApi }) => getApi('c').put(GLOBAL_SERVICES, buildGlobalService('c')),
@@ -139,8 +139,8 @@ const LEAVE_REFUSALS: readonly Refusal[] = [
   },
 ]
 for (const command of ['join', 'leave'] as const) {
-  const refusals = [...COMMON_REFUSALS, ...(command === 'join' ? JOIN_REFUSALS : LEAVE_REFUSALS)]
-  for (const { name, prepare, options, expected } of refusals) {
+  const errorCases = [...COMMON_ERROR_CASES, ...(command === 'join' ? JOIN_ERROR_CASES : LEAVE_ERROR_CASES)]
+  for (const { name, prepare, options, expected } of errorCases) {
     test(`fleet ${command} writes nothing if ${name}`, async () => {
       const fleet = createFleet()
       fleet.putCredentials('a', 'c')

@@ -9,7 +9,7 @@ import { formatIp } from '../../net/ip.ts'
 import { formatApproximateAge } from '../peers/format-duration.ts'
 import { parseGlobalServiceCopy } from './global-services.ts'
 
-/** What a GlobalService's status said when it was last written. `updated` is its age, or '' if it has none. */
+/** The last written status of a GlobalService. `updated` is its age, or '' if it has none. */
 export type StoredStatus = Readonly<{
   namespace: string
   name: string

@@ -15,7 +15,7 @@ import {
 } from './fleet-members.ts'
 import {
   assertClusterName,
-  createRefusalError,
+  createCommandError,
   findReportedClusterName,
   formatOutcomeLine,
   GLOBAL_SERVICE_KIND_NAMES,
@@ -91,7 +91,7 @@ async function prepare(
   const members = contexts ? await connectNamed(context, contexts, without) : await discover(context, options)
   if (to !== null && !members.some(({ name }) => name === to)) {
     const found = formatMemberNames(members)
-    throw createRefusalError(`found no context for cluster ${to}, only for ${found}; name all with --contexts`)
+    throw createCommandError(`found no context for cluster ${to}, only for ${found}; name all with --contexts`)
   }
   const keys = names.map((text) => {
     const defaultNamespace = members[0]?.cluster.objectNamespace ?? 'default'
@@ -129,7 +129,7 @@ async function connectNamed(
   const unidentified = new Set(without).difference(new Set([...contextNames, ...members.map(({ name }) => name)]))
   for (const [index, { name, cause }] of failures.entries()) {
     if (index >= unidentified.size)
-      throw createRefusalError(`cannot use context ${name}, so nothing was changed: ${cause}`)
+      throw createCommandError(`cannot use context ${name}, so nothing was changed: ${cause}`)
     context.io.warn(`warning: cannot use context ${name}: ${cause}`)
   }
   return members.filter(({ name }) => !without.includes(name))

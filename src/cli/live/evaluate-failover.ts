@@ -5,7 +5,7 @@ import type { DrainReport, Handover } from '../drain/handover.ts'
 
 /**
  * The outcome of one client's probe. `node` is null for the command of `--client`. `latestStartMs` is the time, on the
- * CLI's monotonic clock, by which the probe must have started, judging by when its result arrived.
+ * CLI's monotonic clock, by which the probe must have started, given the arrival time of its result.
  */
 export type ProbeOutcome = Readonly<
   { node: string | null } & ({ result: TcpProbeResult; latestStartMs: number } | { error: string })

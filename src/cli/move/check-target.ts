@@ -87,8 +87,8 @@ function checkEndpoints(
   const served = new Set(
     serving.flatMap((slice) => getNestedList(slice, 'ports').map((port) => getNestedString(port, 'name'))),
   )
-  const unserved = ports.filter(({ name }) => !served.has(name)).map(({ id }) => id)
-  return unserved.length === 0 ? [] : [`${problem} for ${formatPorts(unserved)}; check the targetPort`]
+  const unreadyPorts = ports.filter(({ name }) => !served.has(name)).map(({ id }) => id)
+  return unreadyPorts.length === 0 ? [] : [`${problem} for ${formatPorts(unreadyPorts)}; check the targetPort`]
 }
 
 /** An absent `ready` means ready. A terminating endpoint can be ready, with publishNotReadyAddresses, but not for long. */

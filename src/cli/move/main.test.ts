@@ -120,7 +120,7 @@ test('move plans again if the reservation changes between its read and its write
   assert.equal(getNestedString(fixture.reservation, 'spec', 'service'), 'default/third')
 })
 
-const REFUSAL_CASES: readonly Readonly<{
+const ERROR_CASES: readonly Readonly<{
   name: string
   prepare?(fixture: MoveFixture): void
   options?: Partial<MoveOptions>
@@ -187,7 +187,7 @@ const REFUSAL_CASES: readonly Readonly<{
   },
   { name: 'a name is invalid', names: { source: 'd/-A', target: 'new' }, status: 2, stderr: /invalid name/ },
 ]
-for (const { name, prepare, options, names, status, stderr } of REFUSAL_CASES) {
+for (const { name, prepare, options, names, status, stderr } of ERROR_CASES) {
   test(`move writes nothing if ${name}`, async () => {
     const fixture = new MoveFixture()
     prepare?.(fixture)

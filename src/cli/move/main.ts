@@ -181,7 +181,7 @@ async function reportCompleted({ context, client }: MoveRun, request: MoveReques
   return EXIT_CODE.ok
 }
 
-/** Undoes a rejected request, which would otherwise take effect as soon as its obstacle disappears. */
+/** Undoes a rejected request, which would otherwise take effect as soon as the reason for the rejection is gone. */
 async function withdrawRejectedMove({ context, client }: MoveRun, message: string): Promise<number> {
   context.io.warn(`error: the controller rejected the move: ${message}`)
   const outcome = await cancelMove(client)

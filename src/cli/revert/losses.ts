@@ -17,11 +17,11 @@ import {
 } from '../../model/service-annotations.ts'
 import type { Service } from '../../model/service-types.ts'
 import { type Ip, isSameIp, parseIp } from '../../net/ip.ts'
+import type { PreflightInput } from './blockers.ts'
 import { findLostFields } from './metallb-fields.ts'
-import type { PreflightInput } from './refusals.ts'
 import { findContainer, getContainerFlag, isAtLeast, type RevertTarget } from './target.ts'
 
-/** Something that stops working. `names` are the affected objects of one kind, and `effect` completes a sentence. */
+/** Something that stops working. `names` are the affected objects of one kind, and `effect` is the text that follows them. */
 export type Loss = Readonly<{ kind: string; names: readonly string[]; effect: string }>
 
 /** Speaker flags for features that MetalLB lacks, with the values that turn them off. */

@@ -9,6 +9,7 @@ import { describeError } from '../cluster/describe-error.ts'
 import { hasOnDeleteStrategy } from '../cluster/revert-state.ts'
 import type { CommandContext } from '../command-context.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
+import { findBlockers } from './blockers.ts'
 import { type Checkpoint, readCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import {
   createHelmRunner,
@@ -22,7 +23,6 @@ import { findLeftovers } from './leftovers.ts'
 import { findLosses, formatLoss } from './losses.ts'
 import { createPodExec, type PodExec } from './pod-exec.ts'
 import { type Installation, listDaemonPods, readPreflightObjects, readSpeakerDaemonSet } from './read-cluster.ts'
-import { findRefusals } from './refusals.ts'
 import { SpeakerReplacer, stopIfInterrupted } from './replace-speakers.ts'
 import {
   describeLeftovers,
@@ -147,7 +147,7 @@ async function runPreflight(revert: Revert): Promise<Readonly<{ isRefused: boole
   const { context, options, installation, release, target, daemonSet, checkpoint } = revert
   const objects = await readPreflightObjects(installation)
   const input = { objects, namespace: installation.namespace, target }
-  const refusals = findRefusals(input)
+  const blockers = findBlockers(input)
   const losses = findLosses(input, daemonSet).map(formatLoss)
   const gaps = listVerificationGaps(target, new Set(objects.map(({ kind }) => kind)))
   const hasNewTemplate = checkpoint !== null || (release === null && options.checkManifests === undefined)
@@ -158,18 +158,18 @@ async function runPreflight(revert: Revert): Promise<Readonly<{ isRefused: boole
   ])
   const lines = [
     `${checkpoint ? 'Resuming the revert' : 'Checked the revert'} to MetalLB ${target.version} in ${target.bgpMode} BGP mode.`,
-    ...formatSection('MetalLB would reject the configuration or announce nothing:', refusals),
+    ...formatSection('MetalLB would reject the configuration or announce nothing:', blockers),
     ...formatSection('These stop working:', losses),
     ...formatSection(
       'These cannot be verified:',
       gaps.map(({ text }) => text),
     ),
-    ...formatSection('Plan:', refusals.length > 0 ? [] : listPlanSteps(release?.name ?? null, [...nodes])),
+    ...formatSection('Plan:', blockers.length > 0 ? [] : listPlanSteps(release?.name ?? null, [...nodes])),
     '',
   ]
   for (const line of lines) context.io.print(line)
   const needsConfirmation = losses.length > 0 || gaps.some(({ hidesOutage }) => hidesOutage)
-  return { isRefused: refusals.length > 0, needsConfirmation }
+  return { isRefused: blockers.length > 0, needsConfirmation }
 }
 
 async function execute(revert: Revert): Promise<number> {

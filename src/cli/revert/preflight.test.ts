@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests the preflight: refusals.ts, losses.ts and metallb-fields.ts. */
+/** Tests the preflight: blockers.ts, losses.ts and metallb-fields.ts. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CONFIG_RESOURCES } from '../../kube/api-resources.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { CRD_SCHEMAS } from '../../manifests/crd-schemas.generated.ts'
+import { findBlockers } from './blockers.ts'
 import { findLosses, formatLoss } from './losses.ts'
 import { NEWER_FIELDS } from './metallb-fields.ts'
-import { findRefusals } from './refusals.ts'
 import type { RevertTarget } from './target.ts'
 
 const namespace = 'metallb-system'
@@ -88,7 +88,7 @@ function assertResults(results: readonly string[], expected: RegExp | undefined)
   if (expected) assert.match(results.join(''), expected)
 }
 
-const REFUSAL_CASES: readonly Case[] = [
+const BLOCKER_CASES: readonly Case[] = [
   { name: 'a plain configuration in native mode', objects: [pool('a'), peer('a'), bgp('a'), l2('a')], target: NATIVE },
   {
     name: 'a pool that replaces another',
@@ -212,9 +212,9 @@ const REFUSAL_CASES: readonly Case[] = [
   },
 ]
 
-for (const { name, objects, target, expected } of REFUSAL_CASES) {
-  test(`findRefusals ${expected ? 'refuses' : 'accepts'} ${name}`, () => {
-    assertResults(findRefusals({ objects, namespace, target: { ...TARGET, ...target } }), expected)
+for (const { name, objects, target, expected } of BLOCKER_CASES) {
+  test(`findBlockers ${expected ? 'refuses' : 'accepts'} ${name}`, () => {
+    assertResults(findBlockers({ objects, namespace, target: { ...TARGET, ...target } }), expected)
   })
 }
 

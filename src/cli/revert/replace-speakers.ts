@@ -184,23 +184,23 @@ export class SpeakerReplacer {
     return result.ok ? parseFrrSummary(result.stdout) : { error: `vtysh failed in Pod ${pod.name}: ${result.error}` }
   }
 
-  /** Polls until `findObstacle` returns null instead of a reason to keep waiting. */
-  async #waitFor(subject: string, findObstacle: () => Promise<string | null>): Promise<void> {
+  /** Polls until `getWaitReason` returns null instead of a reason to keep waiting. */
+  async #waitFor(subject: string, getWaitReason: () => Promise<string | null>): Promise<void> {
     const { context, timeoutMs, signal } = this.#options
-    let obstacle: string | null = null
+    let waitReason: string | null = null
     const options = { clock: context.clock, timeoutMs, intervalMs: POLL_INTERVAL_MS, signal }
     const { outcome } = await pollUntil(options, async () => {
-      obstacle = await findObstacle().catch((thrown: unknown) => {
+      waitReason = await getWaitReason().catch((thrown: unknown) => {
         // The API server itself may be behind an address that is moving.
         if (hasKubeErrorCode(thrown, 'unavailable', 'timeout', 'throttled')) return thrown.message
         throw thrown
       })
-      if (obstacle === null) return true
-      context.io.showProgress(`Waiting for ${subject}: ${obstacle}`)
+      if (waitReason === null) return true
+      context.io.showProgress(`Waiting for ${subject}: ${waitReason}`)
       return undefined
     })
     if (outcome === 'done') return
     const event = outcome === 'timeout' ? `timed out after ${timeoutMs / 1000} s` : 'interrupted while'
-    throw new OperationalError({ code: outcome }, `${event} waiting for ${subject}: ${obstacle}`)
+    throw new OperationalError({ code: outcome }, `${event} waiting for ${subject}: ${waitReason}`)
   }
 }

@@ -161,7 +161,7 @@ async function buildOverview(
     model: configuration.model,
     speakers,
   })
-  // Without the Nodes, the reports of live speakers cannot be told from those that dead speakers have left behind.
+  // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left behind.
   const hasReports = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
   const rows = buildServiceRows(view, announcers)
   const services = (hasReports ? rows.map(createProbeResultMerger(reports)) : rows).toSorted(compareBySeverity)

@@ -87,8 +87,8 @@ export class FakeCommandContext implements CommandContext {
   stderr = ''
   /** The texts passed to `showProgress`, without immediate repetitions. They are not part of `stderr`. */
   readonly progress: string[] = []
-  readonly questions: string[] = []
-  /** The answer to every question. Null means that stdin is not a terminal. */
+  readonly prompts: string[] = []
+  /** The answer to every prompt. Null means that stdin is not a terminal. */
   answer: boolean | null = null
   readonly #clusters: ReadonlyMap<string, FakeCluster>
   #interrupted = new AbortController()
@@ -101,8 +101,8 @@ export class FakeCommandContext implements CommandContext {
     clearScreen: () => {},
     warn: (line) => void (this.stderr += toLine(line)),
     showProgress: (text) => void (this.progress.at(-1) === text || this.progress.push(text)),
-    confirm: (question) => {
-      this.questions.push(question)
+    confirm: (prompt) => {
+      this.prompts.push(prompt)
       return Promise.resolve(this.answer)
     },
   }

@@ -20,7 +20,7 @@ type Outcome = Readonly<{ status: number; output: RegExp; needs?: User }>
 type CommandCase = Outcome &
   Readonly<{
     line: string
-    /** The least privileged user who gets the outcome. The others must be told which permission they lack. */
+    /** The least privileged user who gets the outcome. The others must get an error that names the missing permission. */
     needs: User
     /** The outcome if it differs without a controller. */
     withoutController?: Outcome

@@ -41,7 +41,7 @@ const FRR_ONLY_PEER_FIELDS = [
 const USE_FRR = 'or choose a BGP mode with FRR'
 
 /** Returns one message for each reason not to revert. Each names the object and what to change. */
-export function findRefusals({ objects, namespace, target }: PreflightInput): readonly string[] {
+export function findBlockers({ objects, namespace, target }: PreflightInput): readonly string[] {
   const results = objects.map((object) => validateAgainstCrdSchema(object))
   const pruned = results.flatMap((result) => (result.ok ? pruneForTarget(result.object, target) : []))
   // With `metallbNodes`, messages about overlaps do not recommend the annotation metallb.io/replaces.
