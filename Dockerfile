@@ -29,10 +29,10 @@ FROM dependencies AS debug-tools
 COPY deploy/image/stay.c deploy/image/
 RUN build-step debug-layer
 
-# The C programs: the launcher, the native addon and the connection forwarding agent.
+# The C programs: the launcher, the native addon and the nftables agent.
 FROM dependencies AS native
 COPY src/os/native src/os/native
-COPY src/conn-forwarding/native src/conn-forwarding/native
+COPY src/nftables-agent/native src/nftables-agent/native
 COPY tools/build-native tools/
 COPY deploy/image/launcher.c LICENSE ./
 RUN build-step native-programs

@@ -18,7 +18,7 @@ import { hasOutdatedCrd } from './speaker-findings.ts'
 import type { ConnectionForwardingSummary, NodeStatusRow } from './status-response.ts'
 
 const DISABLED_CODE = 'forwardingDisabled' satisfies SpeakerFindingCode
-const AGENT_MISSING_CODE = 'forwardingAgentMissing' satisfies SpeakerFindingCode
+const AGENT_MISSING_CODE = 'nftablesAgentMissing' satisfies SpeakerFindingCode
 
 /**
  * Aggregates the status of forwarding established connections between nodes from the ConfigurationStates of running
@@ -58,11 +58,11 @@ export function summarizeConnectionForwarding(
 
 /**
  * Returns a finding for each speaker that is not configured to forward established connections between nodes while
- * other speakers are. Such a speaker cannot itself report that its forwarding agent is missing.
+ * other speakers are. Such a speaker cannot itself report that its nftables agent is missing.
  */
 export function findSpeakersWithoutForwarding(summary: ConnectionForwardingSummary | undefined): readonly Finding[] {
   const message =
-    'the speaker runs without the connection forwarding agent, which other speakers have; finish the rollout of the speakers'
+    'the speaker runs without the nftables agent, which other speakers have; finish the rollout of the speakers'
   return (summary?.unconfiguredNodes ?? []).map((node) => {
     return { code: AGENT_MISSING_CODE, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] }
   })

@@ -158,10 +158,10 @@ const CASES: readonly Case[] = [
     expected: [['forwardingDisabled', 'Node n1', /^IPVS$/]],
   },
   {
-    name: 'reports a missing connection forwarding agent',
+    name: 'reports a missing nftables agent',
     objects: HEALTHY,
-    fields: withSpeakerFinding('forwardingAgentMissing', 'no answer'),
-    expected: [['forwardingAgentMissing', 'Node n1', /^no answer$/]],
+    fields: withSpeakerFinding('nftablesAgentMissing', 'no answer'),
+    expected: [['nftablesAgentMissing', 'Node n1', /^no answer$/]],
   },
   {
     name: "drops an injected shell command from a compromised speaker's finding",

@@ -29,7 +29,7 @@ export const SPEAKER_FINDING_SEVERITIES = {
   proxyArp: 'warning',
   forwardingDisabled: 'warning',
   forwardingResetRisk: 'warning',
-  forwardingAgentMissing: 'warning',
+  nftablesAgentMissing: 'warning',
 } as const satisfies Record<string, Finding['severity']>
 
 export type SpeakerFindingCode = keyof typeof SPEAKER_FINDING_SEVERITIES

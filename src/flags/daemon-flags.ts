@@ -196,12 +196,12 @@ export const SPEAKER_FLAGS = {
     env: 'METALLB_DATA_PATH_PROBES',
   }),
   'connection-mode': defineEnumFlag({
-    help: 'mode of the connection forwarding agent: off, reject (reject packets for ports without a Service) or forward (also forward established connections)',
+    help: 'mode of the nftables agent: off, reject (reject packets for ports without a Service) or forward (also forward established connections)',
     defaultValue: 'off',
     choices: ['off', 'reject', 'forward'],
   }),
-  'forwarding-agent-socket': defineStringFlag({
-    help: 'path of the Unix socket of the connection forwarding agent',
+  'nftables-agent-socket': defineStringFlag({
+    help: 'path of the Unix socket of the nftables agent',
     defaultValue: '/run/metallb-connections/socket',
   }),
   host: defineStringFlag({

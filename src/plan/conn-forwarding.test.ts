@@ -128,12 +128,12 @@ const CASES: readonly Readonly<{ name: string; spec: ForwardingCase; expected: r
     expected: [3, 3, 3],
   },
   {
-    name: 'uses a node without the forwarding agent as the last hop',
+    name: 'uses a node without the nftables agent as the last hop',
     spec: { self: 0, owners: [1], withoutRules: [1] },
     expected: [2, 2, 1],
   },
   {
-    name: 'uses a node without the forwarding agent as the first hop if there is no other',
+    name: 'uses a node without the nftables agent as the first hop if there is no other',
     spec: { self: 0, nodes: 2, withoutRules: [1] },
     expected: [1, 1, 1],
   },
@@ -144,7 +144,7 @@ const CASES: readonly Readonly<{ name: string; spec: ForwardingCase; expected: r
   },
   { name: 'forwards in a cycle among four BGP nodes', spec: { self: 3, nodes: 4, routed: true }, expected: [0, 0, 0] },
   {
-    name: 'ends the BGP cycle at a node without the forwarding agent',
+    name: 'ends the BGP cycle at a node without the nftables agent',
     spec: { self: 3, nodes: 4, routed: true, withoutRules: [0] },
     expected: [1, 1, 0],
   },

@@ -76,7 +76,7 @@ export type SpeakerEnvironment = Readonly<{
   loadLastGoodConfig?: () => Promise<string | null>
   /** Returns whether the speaker DaemonSet was deleted, so that no replacement speaker will start on this node. */
   isDaemonSetDeleted?: () => Promise<boolean>
-  /** Returns whether no later Pod on this node will run the connection forwarding agent. */
+  /** Returns whether no later Pod on this node will run the nftables agent. */
   isLastForwardingPod?: () => Promise<boolean>
   acceptedOpenWithoutCapabilities?: BgpSessionReconcilerOptions['acceptedOpenWithoutCapabilities']
   /**

@@ -260,7 +260,7 @@ async function createComponents(
     isMember: (mac) => membership?.speakerList.hasMac(mac) ?? false,
   })
   responder.onConflict((conflict) => conflicts.recordConflict(conflict))
-  const { 'connection-mode': mode, 'forwarding-agent-socket': socketPath } = flags
+  const { 'connection-mode': mode, 'nftables-agent-socket': socketPath } = flags
   const forwarding =
     mode === 'off'
       ? null

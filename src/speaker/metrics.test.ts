@@ -187,11 +187,11 @@ test('the connection forwarding metrics export the forwarded connections, packet
   })
   assert.deepEqual((await metrics.render()).match(/^metallb_forward.*/gm)?.toSorted(), [
     'metallb_forwarded_connections_total 12',
-    'metallb_forwarding_agent_up 1',
+    'metallb_nftables_agent_up 1',
     'metallb_forwarding_packets_total{result="blocked"} 1',
     'metallb_forwarding_packets_total{result="limited"} 5',
     'metallb_forwarding_packets_total{result="passed"} 90',
   ])
   error = 'it does not answer'
-  assert.match(await metrics.render(), /^metallb_forwarding_agent_up 0$/m)
+  assert.match(await metrics.render(), /^metallb_nftables_agent_up 0$/m)
 })

@@ -94,14 +94,10 @@ export function registerDataPathMetrics(metrics: MetricRegistry, getReport: () =
     })
 }
 
-/** Registers the metrics of the connection forwarding agent and the counters of its rules on this node. */
+/** Registers the metrics of the nftables agent and the counters of its rules on this node. */
 export function registerForwardingMetrics(metrics: MetricRegistry, { read }: Pick<ConnectionForwarding, 'read'>): void {
   metrics
-    .gauge(
-      'metallb_forwarding_agent_up',
-      'Whether the connection forwarding agent maintains the rules on this node.',
-      [],
-    )
+    .gauge('metallb_nftables_agent_up', 'Whether the nftables agent maintains the rules on this node.', [])
     .setCollector(() => [[{}, Number(read().agentError === null)]])
   metrics
     .counter(

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Measures the CPU cost of one EndpointSlice change with connection forwarding, from the watch event to the kernel, in
- * the speaker and the forwarding agent.
+ * the speaker and the nftables agent.
  */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { ForwardingAgentClient } from '../../src/conn-forwarding/agent-client.ts'
 import { systemClock } from '../../src/lib/clock.ts'
+import { NftablesAgentClient } from '../../src/nftables-agent/agent-client.ts'
 import {
   buildLocalService,
   createForwardingFixture,
@@ -28,7 +28,7 @@ export async function bench(): Promise<Measurement[]> {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-connections-'))
   const socketPath = join(directory, 'socket')
   const agent = spawn('unshare', ['--net', AGENT_PATH, `--socket=${socketPath}`], { stdio: 'ignore' })
-  const rules = new ForwardingAgentClient({ socketPath, clock: systemClock, onChange: () => {} })
+  const rules = new NftablesAgentClient({ socketPath, clock: systemClock, onChange: () => {} })
   const { objects, speaker } = createForwardingFixture(NODES, rules)
   try {
     for (let number = 0; number < SERVICES; number++)
@@ -37,7 +37,7 @@ export async function bench(): Promise<Measurement[]> {
     const before = readTotalCpuMs(agent.pid)
     for (let number = 0; number < CHANGES; number++) {
       if (rules.state.code !== 'writing')
-        throw new Error(`the forwarding agent is not writing rules: ${JSON.stringify(rules.state)}`)
+        throw new Error(`the nftables agent is not writing rules: ${JSON.stringify(rules.state)}`)
       objects.apply(buildLocalService(number, selectPodNodes(number + 1))[1])
       await nextTurn()
       await speaker.waitUntilIdle()

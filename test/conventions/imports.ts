@@ -7,7 +7,7 @@ export type Import = Readonly<{ specifier: string; typeOnly: boolean }>
 
 const BASE = ['lib', 'net']
 const POLICY = ['diagnostics', 'plan', 'ipam', 'fleet', 'model']
-const PROTOCOLS = ['l2', 'bgp', 'bfd', 'gossip', 'health', 'conn-forwarding']
+const PROTOCOLS = ['l2', 'bgp', 'bfd', 'gossip', 'health', 'nftables-agent']
 const IO_LAYERS = [...PROTOCOLS, 'kube', 'manifests', 'os']
 const LIBRARIES = [...POLICY, ...IO_LAYERS, ...BASE]
 /** Code that components share. Each directory may import those that follow it in this list. */

@@ -154,7 +154,7 @@ test('the CLI and the native addon of the arm64 image run under QEMU', () => {
   assert.equal(node('--eval', load, join(root, 'usr/lib/metallb/metallb.node')), 'arm64 function\n')
 })
 
-test('the connection forwarding agent of the arm64 image runs under QEMU', () => {
+test('the nftables agent of the arm64 image runs under QEMU', () => {
   const root = unpack(listPlatformImages(IMAGES[2] ?? '')[1] ?? assert.fail())
   assert.match(run('qemu-aarch64', '-L', root, join(root, 'connections'), '--help'), /^Usage: connections /)
 })

@@ -23,7 +23,7 @@ const CASES: readonly Readonly<{ name: string; trial: ForwardingSimulationOption
     minFoundRatio: 0.999,
   },
   {
-    name: 'Layer 2, Cluster, 30 nodes, 3 of them without the forwarding agent',
+    name: 'Layer 2, Cluster, 30 nodes, 3 of them without the nftables agent',
     trial: { ...LAYER2, policy: 'Cluster', nodesWithoutAgent: 3 },
     minFoundRatio: 0.999,
   },

@@ -23,10 +23,10 @@ import { createSpeakerCheck } from './speaker-reports.ts'
 /** Time that an administrator or a script gets between `kubectl uncordon` and `kubectl metallb undrain`. */
 const UNDRAIN_GRACE_MS = 20_000
 
-const FORWARDING_AGENT_CHECK = createSpeakerCheck({
+const NFTABLES_AGENT_CHECK = createSpeakerCheck({
   group: 'nodes',
-  subject: 'Connection forwarding agents',
-  codes: ['forwardingAgentMissing'],
+  subject: 'nftables agents',
+  codes: ['nftablesAgentMissing'],
   explainUnused: explainForwardingUnused,
 })
 
@@ -66,7 +66,7 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
     codes: ['forwardingDisabled', 'forwardingResetRisk'],
     explainUnused: explainForwardingUnused,
   }),
-  { ...FORWARDING_AGENT_CHECK, inputs: ['Node'], run: checkForwardingAgents },
+  { ...NFTABLES_AGENT_CHECK, inputs: ['Node'], run: checkNftablesAgents },
 ]
 
 function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
@@ -124,8 +124,8 @@ function explainForwardingUnused({ overview, states }: ClusterSnapshot): string 
   return states && !overview.connectionForwarding ? 'no running speaker has connection forwarding on' : null
 }
 
-function checkForwardingAgents(snapshot: ClusterSnapshot): CheckOutcome {
-  const outcome = FORWARDING_AGENT_CHECK.run(snapshot)
+function checkNftablesAgents(snapshot: ClusterSnapshot): CheckOutcome {
+  const outcome = NFTABLES_AGENT_CHECK.run(snapshot)
   const { nodes, connectionForwarding } = snapshot.overview
   const isRollingOut = nodes.some(({ maintenance }) => maintenance === 'restarting')
   // A Pod that cannot start stops the rolling update, which leaves the other speakers without the agent.

@@ -73,7 +73,7 @@ export function listSkippedProbes(snapshot: ClusterSnapshot): readonly string[] 
 const ROLLOUT_CODES: ReadonlySet<string> = new Set<SpeakerFindingCode>(['forwardingDisabled', 'forwardingResetRisk'])
 /** The findings that a node can have while its own speaker restarts, or while it is drained for work on it. */
 const MAINTENANCE_CODES: ReadonlySet<string> = new Set<SpeakerFindingCode>([
-  'forwardingAgentMissing',
+  'nftablesAgentMissing',
   'hostPortInUse',
   'noCarrier',
 ])
@@ -103,7 +103,7 @@ function readFindings(state: unknown, codes: readonly SpeakerFindingCode[], node
       concerns,
       ...finding,
       ...(isExpected && { severity: 'note' }),
-      ...(code === 'forwardingAgentMissing' && { causedBy: [{ code: 'containerFailing', objects: concerns }] }),
+      ...(code === 'nftablesAgentMissing' && { causedBy: [{ code: 'containerFailing', objects: concerns }] }),
     }
   })
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SOURCE_PREFIX_LENGTH_STEP_BITS } from '../../conn-forwarding/agent-protocol.ts'
 import { ADDRESS_BITS } from '../../net/ip.ts'
 import { convertCidrToRange, formatCidr, isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
+import { SOURCE_PREFIX_LENGTH_STEP_BITS } from '../../nftables-agent/agent-protocol.ts'
 import {
   listAllowedIngressLinks,
   listAllowedSourceRanges,

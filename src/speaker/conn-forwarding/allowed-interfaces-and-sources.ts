@@ -6,13 +6,14 @@
  * which the packet arrived, the next node filters it as this node would have. A copy that crosses into another network
  * bypasses those filters, so it is made only after a strict reverse-path check.
  */
+
+import { ADDRESS_BITS, type IpFamily } from '../../net/ip.ts'
+import { type Cidr, formatCidr, parseCidr } from '../../net/prefix.ts'
 import {
   type ForwardingInterface,
   isNftSafeInterfaceName,
   SOURCE_PREFIX_LENGTH_STEP_BITS,
-} from '../../conn-forwarding/agent-protocol.ts'
-import { ADDRESS_BITS, type IpFamily } from '../../net/ip.ts'
-import { type Cidr, formatCidr, parseCidr } from '../../net/prefix.ts'
+} from '../../nftables-agent/agent-protocol.ts'
 
 /**
  * Maximum number of source range entries in the connection forwarding rules for one Service address. Each range needs
@@ -103,7 +104,7 @@ export function explainDisallowedIngressLinks(
 export type AllowedSourceRanges = Readonly<{ ranges: readonly Cidr[] | undefined; isTruncated: boolean }>
 
 /**
- * Converts spec.loadBalancerSourceRanges to the prefixes of one IP family that the forwarding agent accepts, for a
+ * Converts spec.loadBalancerSourceRanges to the prefixes of one IP family that the nftables agent accepts, for a
  * Service with `portCount` forwarded ports. The result never allows more than `sourceRanges` does: malformed ranges and
  * ranges over the limit are omitted.
  */

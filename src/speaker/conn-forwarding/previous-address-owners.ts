@@ -4,8 +4,9 @@
  * to another Service. The address is unassigned during such a move, so its history and forwarding rules are retained
  * for a while after its release.
  */
-import type { ForwardingAgentClient } from '../../conn-forwarding/agent-client.ts'
+
 import type { Clock, Timer } from '../../lib/clock.ts'
+import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
 import type { ForwardingStateBetweenPlans } from '../../plan/conn-forwarding.ts'
 
 /**
@@ -17,7 +18,7 @@ const NO_HISTORY: ForwardingStateBetweenPlans = { owners: [] }
 
 /** Tracks the previous owner nodes of each load balancer address, for connection forwarding. */
 export class PreviousAddressOwnerTracker {
-  readonly #rules: Pick<ForwardingAgentClient, 'set' | 'retain'>
+  readonly #rules: Pick<NftablesAgentClient, 'set' | 'retain'>
   readonly #clock: Clock
   /** The load balancer addresses currently assigned to each Service, by Service key. */
   readonly #services = new Map<string, readonly string[]>()
@@ -29,7 +30,7 @@ export class PreviousAddressOwnerTracker {
   readonly #timers = new Set<Timer>()
   #releases = 0
 
-  constructor(rules: Pick<ForwardingAgentClient, 'set' | 'retain'>, clock: Clock) {
+  constructor(rules: Pick<NftablesAgentClient, 'set' | 'retain'>, clock: Clock) {
     this.#rules = rules
     this.#clock = clock
   }

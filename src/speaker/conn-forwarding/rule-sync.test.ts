@@ -13,15 +13,15 @@ import {
   UPLINK,
 } from '../../../test/framework/builders/speaker/connection-forwarding-fixture.ts'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { ServiceForwardingRules } from '../../conn-forwarding/agent-protocol.ts'
 import { asRecord } from '../../lib/unstructured.ts'
 import { trimServiceForSpeaker } from '../../model/service.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import { formatCidr } from '../../net/prefix.ts'
+import type { ServiceForwardingRules } from '../../nftables-agent/agent-protocol.ts'
 
 /**
- * Starts a speaker in a cluster of three nodes with one Service, whose Pods run on the nodes `pods`. The forwarding
+ * Starts a speaker in a cluster of three nodes with one Service, whose Pods run on the nodes `pods`. The nftables
  * agent has not yet confirmed the rules.
  */
 async function beginSpeakerStart(t: TestContext, pods: readonly number[]) {
@@ -58,7 +58,7 @@ test('a starting speaker announces only after its connection forwarding rules ar
   assert.equal(isAnnouncing(), true)
 })
 
-test('a starting speaker announces after 2 s if the connection forwarding agent does not respond', async (t) => {
+test('a starting speaker announces after 2 s if the nftables agent does not respond', async (t) => {
   const { started, clock, isAnnouncing } = await beginSpeakerStart(t, [1])
   await clock.advance(2000)
   await started

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Translates the speaker's announcement plans into rules for the forwarding agent (the `connections` container): the
+ * Translates the speaker's announcement plans into rules for the nftables agent (the `connections` container): the
  * nodes to which packets of unknown connections are forwarded, and the addresses whose packets are rejected.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { ForwardingAgentClient } from '../../conn-forwarding/agent-client.ts'
-import type { ForwardingEntry, ServiceForwardingRules } from '../../conn-forwarding/agent-protocol.ts'
 import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import { type SpeakerCachedService, selectConnectionForwardingPorts } from '../../model/service.ts'
 import { formatIp, type IpFamily, parseIp } from '../../net/ip.ts'
 import { type Link, type LinkMonitor, listAttachedNetworks } from '../../net/links.ts'
+import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
+import type { ForwardingEntry, ServiceForwardingRules } from '../../nftables-agent/agent-protocol.ts'
 import {
   type AddressForwardingTargets,
   type ConnectionResetRisk,
@@ -47,7 +47,7 @@ export type ForwardingRuleSyncOptions = Readonly<{
    * written.
    */
   isForwardingEnabled: boolean
-  rules: Pick<ForwardingAgentClient, 'set' | 'retain' | 'start' | 'waitUntilWritten'>
+  rules: Pick<NftablesAgentClient, 'set' | 'retain' | 'start' | 'waitUntilWritten'>
   links: Pick<LinkMonitor, 'list' | 'onChange'>
   excludeInterfaces: readonly InterfaceNamePattern[]
   kernel: ForwardingTopologyTrackerOptions['kernel']
@@ -72,7 +72,7 @@ const FIRST_RULES_TIMEOUT_MS = 2000
 const NO_RULES: ServiceForwardingRules = { forwards: [], rejects: [] }
 const NO_SEGMENT = new OnLinkNodeSet([], () => false)
 
-/** Keeps the forwarding agent's connection forwarding and reject rules in sync with the speaker's plans. */
+/** Keeps the nftables agent's connection forwarding and reject rules in sync with the speaker's plans. */
 export class ForwardingRuleSync {
   readonly topology: ForwardingTopologyTracker
   /**
@@ -217,7 +217,7 @@ export class ForwardingRuleSync {
   }
 
   /**
-   * Starts writing connection forwarding rules to the node's forwarding agent. Must be called after the announcements
+   * Starts writing connection forwarding rules to the node's nftables agent. Must be called after the announcements
    * of all Services are planned.
    */
   onAllPlanned(cluster: ClusterState): void {

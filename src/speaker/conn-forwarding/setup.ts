@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sets up connection forwarding: connects the rule sync to the forwarding agent (the `connections` container), the
+ * Sets up connection forwarding: connects the rule sync to the nftables agent (the `connections` container), the
  * memberlist and the speaker's shutdown.
  */
-import { ForwardingAgentClient } from '../../conn-forwarding/agent-client.ts'
+
 import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import { awaitWithTimeout, systemClock as clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Node } from '../../model/node.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { LinkMonitor } from '../../net/links.ts'
+import { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
 import { createLinuxSocketFactory } from '../../os/memberlist-sockets.ts'
 import { hasStrictRpFilter, readDefaultRouteInterface } from '../../os/procfs.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
@@ -32,7 +33,7 @@ export type ConnectionForwardingOptions = Readonly<{
   membership: MembershipComponents | null
   /**
    * Resolves to true if no later speaker Pod on this node will have the container that forwards connections (the
-   * forwarding agent). Undefined if that cannot be determined.
+   * nftables agent). Undefined if that cannot be determined.
    */
   isLastAgent: (() => Promise<boolean>) | undefined
   log: Log
@@ -43,7 +44,7 @@ export type ConnectionForwarding = Readonly<{
   read(): ForwardingStatus
   /**
    * Counts the open connections that entered the cluster at this node. Resolves to null if the node does not forward
-   * connections or its forwarding agent does not respond.
+   * connections or its nftables agent does not respond.
    */
   countOpenConnections(): Promise<number | null>
   /**
@@ -56,7 +57,7 @@ export type ConnectionForwarding = Readonly<{
 /** Timeout for removing the forwarding rules at shutdown. */
 const REMOVE_TIMEOUT_MS = 1000
 /**
- * Timeout for counting a node's open connections, which makes the connection forwarding agent read the whole conntrack
+ * Timeout for counting a node's open connections, which makes the nftables agent read the whole conntrack
  * table.
  */
 const COUNT_TIMEOUT_MS = 10_000
@@ -64,7 +65,7 @@ const COUNT_TIMEOUT_MS = 10_000
 const REFRESH_INTERVAL_MS = 10_000
 
 /**
- * Creates and starts connection forwarding for the speaker. Does not throw if the forwarding agent is missing: the
+ * Creates and starts connection forwarding for the speaker. Does not throw if the nftables agent is missing: the
  * speaker continues without it and retries.
  */
 export function createConnectionForwarding(options: ConnectionForwardingOptions): ConnectionForwarding {
@@ -77,13 +78,13 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
     const { local } = ruleSync.topology
     membership?.speakerList.updateMetadata({ forwardsConnections: isForwarding(), ...(local && { forwarding: local }) })
   }
-  const rules: ForwardingAgentClient = new ForwardingAgentClient({
+  const rules: NftablesAgentClient = new NftablesAgentClient({
     socketPath,
     clock,
     onChange({ code }) {
       // The rules stay in the kernel after the agent exits.
       if (code === 'writing' || code === 'failing') hasRules = code === 'writing'
-      if (code === 'writing') log.info('the forwarding agent (container "connections") has written its rules')
+      if (code === 'writing') log.info('the nftables agent (container "connections") has written its rules')
       // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
       else if (code !== 'starting') log[ruleSync.isReady ? 'warn' : 'info'](getAgentError() ?? '')
       publishMetadata()
@@ -142,9 +143,7 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
       ruleSync.close()
       if (isRemovingRules) await awaitWithTimeout(clock, REMOVE_TIMEOUT_MS, rules.remove())
       if (isRemovingRules)
-        log.info(
-          'removed the forwarding rules, because no later speaker Pod on this node will have the forwarding agent',
-        )
+        log.info('removed the forwarding rules, because no later speaker Pod on this node will have the nftables agent')
       rules.close()
     },
   }
@@ -156,7 +155,7 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
  */
 function refreshPeriodically(
   ruleSync: ForwardingRuleSync,
-  { log, rules, onRefresh }: Readonly<{ log: Log; rules: ForwardingAgentClient; onRefresh(): void }>,
+  { log, rules, onRefresh }: Readonly<{ log: Log; rules: NftablesAgentClient; onRefresh(): void }>,
 ): Timer {
   let logged: string | null = null
   const refresh = () => {

@@ -38,7 +38,7 @@ const CASES: readonly Readonly<{
     name: 'reports an agent that stays unavailable',
     before: { agentError: 'absent' },
     after: { agentError: 'absent' },
-    expected: /^forwardingAgentMissing absent$/,
+    expected: /^nftablesAgentMissing absent$/,
   },
   {
     name: 'reports a firewall that drops forwarded packets',

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Computes the connection forwarding status that the speaker reports in its ConfigurationState. */
 
-import type { ForwardingCounters } from '../../conn-forwarding/agent-protocol.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
+import type { ForwardingCounters } from '../../nftables-agent/agent-protocol.ts'
 import { type ConnectionResetRisk, MAX_NODES_PER_FORWARDED_PACKET } from '../../plan/conn-forwarding.ts'
 
 /** A snapshot of the connection forwarding state on this node. */
@@ -17,7 +17,7 @@ export type ForwardingStatus = Readonly<{
   limitation: string | null
   /** A Service for which forwarding can reset a connection whose conntrack entry was lost. */
   resetRisk?: Readonly<{ service: string; cause: ConnectionResetRisk }> | null
-  /** The error that prevents the forwarding agent from writing rules, or null. */
+  /** The error that prevents the nftables agent from writing rules, or null. */
   agentError: string | null
   counters: ForwardingCounters
 }>
@@ -34,14 +34,14 @@ const RESET_CAUSES: Readonly<Record<ConnectionResetRisk, string>> = {
 }
 
 /**
- * Returns the problems with connection forwarding that two consecutive snapshots of its state show. A forwarding agent
+ * Returns the problems with connection forwarding that two consecutive snapshots of its state show. An nftables agent
  * that merely restarts between the snapshots is not reported.
  */
 export function listForwardingFindings(before: ForwardingStatus, now: ForwardingStatus): readonly Finding[] {
   const { isForwardingEnabled, disabledReason, limitation, agentError, counters } = now
   if (disabledReason !== null)
     return [createFinding('forwardingDisabled', `connection forwarding is disabled: ${disabledReason}`)]
-  if (agentError !== null && before.agentError !== null) return [createFinding('forwardingAgentMissing', agentError)]
+  if (agentError !== null && before.agentError !== null) return [createFinding('nftablesAgentMissing', agentError)]
   if (!isForwardingEnabled) return []
   const blocked =
     'forwarded packets cannot leave this node; configure its firewall to accept `ct state untracked` in OUTPUT'

@@ -10,11 +10,11 @@ const RENDER_FORWARDING_SPEAKER =
   'helm template metallb deploy/helm/metallb -n metallb-system -f deploy/manifests/values.yaml ' +
   '--set speaker.connectionMode=forward --show-only templates/speaker.yaml'
 const LIST_SPEAKERS = `${KUBECTL_METALLB_SYSTEM} get pods -l component=speaker -o wide`
-/** Matches the line of a speaker Pod whose forwarding agent does not run, and captures its node. */
+/** Matches the line of a speaker Pod whose nftables agent does not run, and captures its node. */
 const INCOMPLETE_POD = / [01]\/2 .*? (node-\d) /
 
 export const MISSING_IMAGE_ROUND: ScenarioRound = {
-  name: 'a missing image of the forwarding agent',
+  name: 'a missing image of the nftables agent',
   scenarios: [
     {
       name: 'status names the container whose image is missing while the speaker beside it runs',

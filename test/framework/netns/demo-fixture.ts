@@ -36,7 +36,7 @@ export type DemoFixture = Readonly<{
   speakers: LoggedProcess[]
   /** The routers, which are not started yet. */
   uplinks: readonly UplinkRouter[]
-  /** Whether each node runs the connection forwarding agent and its speaker has connection forwarding enabled. */
+  /** Whether each node runs the nftables agent and its speaker has connection forwarding enabled. */
   hasConnectionForwarding: boolean
 }>
 
@@ -77,7 +77,7 @@ export async function buildDemoFixture(
   const uplinks = await createDemoUplinks(others.slice(NODES.length), nodes, routers)
   const neighbors = new NeighborMonitor(client)
   const controller = new LoggedProcess({ name: 'controller', command: buildControllerCommand(manifests) }, directory)
-  if (hasConnectionForwarding) for (const host of nodes) startForwardingAgent(host, directory)
+  if (hasConnectionForwarding) for (const host of nodes) startNftablesAgent(host, directory)
   const speakers = nodes.map((host) => startSpeaker(host, { directory, manifests, hasConnectionForwarding }))
   const backends = nodes.map(
     (host) => new LoggedProcess({ name: `pods-${host.name}`, host, command: buildPodsCommand(pods, host) }, directory),
@@ -133,14 +133,14 @@ function startSpeaker(
   }: Pick<DemoFixture, 'directory' | 'manifests' | 'hasConnectionForwarding'>,
 ): LoggedProcess {
   const forwardingFlags = hasConnectionForwarding
-    ? ['--connection-mode=forward', `--forwarding-agent-socket=${getAgentSocketPath(host, directory)}`]
+    ? ['--connection-mode=forward', `--nftables-agent-socket=${getAgentSocketPath(host, directory)}`]
     : []
   const command = [...buildSpeakerCommand(manifests, host), ...forwardingFlags]
   return new LoggedProcess({ name: `speaker-${host.name}`, host, command }, directory)
 }
 
-/** Starts the connection forwarding agent on a node, with CAP_NET_ADMIN as its only capability. */
-function startForwardingAgent(host: NetnsHost, directory: string): LoggedProcess {
+/** Starts the nftables agent on a node, with CAP_NET_ADMIN as its only capability. */
+function startNftablesAgent(host: NetnsHost, directory: string): LoggedProcess {
   const capabilities = ['setpriv', '--bounding-set', '-all,+net_admin', '--inh-caps', '-all,+net_admin']
   const command = [
     ...capabilities,

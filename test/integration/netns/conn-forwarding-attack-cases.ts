@@ -7,8 +7,8 @@
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'
 import { after, test } from 'node:test'
-import type { ForwardingEntry, ForwardingInterface } from '../../../src/conn-forwarding/agent-protocol.ts'
 import { parseCidr } from '../../../src/net/prefix.ts'
+import type { ForwardingEntry, ForwardingInterface } from '../../../src/nftables-agent/agent-protocol.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import {
   AGENT_BINARY,
@@ -191,7 +191,7 @@ async function listElements(): Promise<string[]> {
   return sets.toSorted()
 }
 
-test('the connection forwarding agent restores flushed nftables sets and maps and removes foreign elements', async () => {
+test('the nftables agent restores flushed nftables sets and maps and removes foreign elements', async () => {
   const links: ForwardingInterface[] = [UPLINK, { name: 'a', role: 'transit' }, { name: 'b', role: 'asymmetric' }]
   await updateSecondAgent((entry) => ({ ...restrictPort80(entry), links }))
   const before = await listElements()

@@ -96,7 +96,7 @@ test("the BGP guide's rule stops the routing loop for unused ports, whereas a bl
   await run(['ip', '-n', 'node-1', 'route', 'delete', 'blackhole', '192.0.2.0/24'])
 })
 
-test('connections opened before the forwarding agent started survive when their address moves to each node, and are counted once', async () => {
+test('connections opened before the nftables agent started survive when their address moves to each node, and are counted once', async () => {
   const sockets = await openConnectionsViaNode(1, 10)
   await Promise.all(agents.map((agent) => agent.restart()))
   await first.sendList() // This agent goes first, because the first rules make the kernel load its modules.
@@ -217,7 +217,7 @@ test('a connection is counted as forwarded only once its packets are delivered t
   destroySockets(sockets)
 })
 
-test('the forwarding agent counts the open connections that entered at its node, even after a move', async () => {
+test('the nftables agent counts the open connections that entered at its node, even after a move', async () => {
   await run(['ip', '-all', 'netns', 'exec', 'conntrack', '--flush'])
   const sockets = await openConnectionsViaNode(1, 3)
   await routeServicesToNode(2)
@@ -282,7 +282,7 @@ test('the connection forwarding reject rule prevents a routing loop for unused p
   await first.sendList()
 })
 
-test('the connection forwarding rules outlive the forwarding agent and are restored after `nft flush ruleset`', async () => {
+test('the connection forwarding rules outlive the nftables agent and are restored after `nft flush ruleset`', async () => {
   const sockets = await openConnectionsViaNode(1, 5)
   await routeServicesToNode(2)
   await second.stop()
@@ -301,7 +301,7 @@ test('`nft` can reload its listing of the forwarding rules, so a saved ruleset s
   await applyNftScript('pod-2', await listNftObjects('node-2', 'table', 'ip6', 'metallb'))
 })
 
-test("after SIGTERM, the connection forwarding agent still removes its rules at the speaker's request", async () => {
+test("after SIGTERM, the nftables agent still removes its rules at the speaker's request", async () => {
   assert.deepEqual(await second.listTableFamilies(), ['ip', 'ip6'])
   second.process.signal('SIGTERM')
   await second.rules.remove()

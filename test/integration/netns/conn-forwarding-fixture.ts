@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sandbox fixture that runs the connection forwarding agent on real links. This process acts as the client and sends
+ * Sandbox fixture that runs the nftables agent on real links. This process acts as the client and sends
  * the agents their forwarding lists.
  *
  *   client ── router ══ switch ══ node-1 … node-4, each with an echo Pod
@@ -12,10 +12,10 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { ForwardingAgentClient } from '../../../src/conn-forwarding/agent-client.ts'
-import type { ForwardingCounters, ServiceForwardingRules } from '../../../src/conn-forwarding/agent-protocol.ts'
 import { awaitWithTimeout, systemClock } from '../../../src/lib/clock.ts'
 import { type Ip, parseIp } from '../../../src/net/ip.ts'
+import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
+import type { ForwardingCounters, ServiceForwardingRules } from '../../../src/nftables-agent/agent-protocol.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { buildNativeTestTool } from '../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
@@ -69,13 +69,13 @@ export function buildForwardingList(node: number): ServiceForwardingRules {
   return { forwards: finds, rejects: SERVICE_IPS.map(mustParseIp) }
 }
 
-/** One node's forwarding agent process, together with the client that its speaker would use. */
-export class ForwardingAgentFixture {
+/** One node's nftables agent process, together with the client that its speaker would use. */
+export class NftablesAgentFixture {
   readonly host: string
   readonly socketPath: string
   readonly #list: ServiceForwardingRules
   #process: LoggedProcess | undefined
-  #rules: ForwardingAgentClient | undefined
+  #rules: NftablesAgentClient | undefined
 
   constructor(node: number) {
     this.host = `node-${node}`
@@ -88,7 +88,7 @@ export class ForwardingAgentFixture {
     return this.#process ?? assert.fail('the agent was not started')
   }
 
-  get rules(): ForwardingAgentClient {
+  get rules(): NftablesAgentClient {
     return this.#rules ?? assert.fail('no speaker is connected')
   }
 
@@ -109,7 +109,7 @@ export class ForwardingAgentFixture {
   /** Connects as a new speaker, sends the forwarding list and waits for the acknowledgement. */
   async sendList(list = this.#list): Promise<void> {
     this.#rules?.close()
-    this.#rules = new ForwardingAgentClient({ socketPath: this.socketPath, clock: systemClock, onChange: () => {} })
+    this.#rules = new NftablesAgentClient({ socketPath: this.socketPath, clock: systemClock, onChange: () => {} })
     this.#rules.set('default/echo', list)
     this.#rules.start()
     await this.waitForCommit()
@@ -156,7 +156,7 @@ const UPLINKS: Readonly<Record<string, string>> = {
  */
 export async function buildForwardingNetwork(
   uplinks: readonly string[] = ['cable'],
-): Promise<[ForwardingAgentFixture, ForwardingAgentFixture, ForwardingAgentFixture, ForwardingAgentFixture]> {
+): Promise<[NftablesAgentFixture, NftablesAgentFixture, NftablesAgentFixture, NftablesAgentFixture]> {
   await initSandbox()
   const hosts = ['router', ...NODES.flatMap((node) => [`node-${node}`, `pod-${node}`])]
   const settings = ['ipv6/conf/all/forwarding=1', 'ipv6/conf/default/accept_dad=0', 'ipv4/ip_forward=1']
@@ -182,10 +182,10 @@ export async function buildForwardingNetwork(
   ])
   await Promise.all(NODES.map((node) => buildNode(node, pickUplink(node))))
   return [
-    new ForwardingAgentFixture(1),
-    new ForwardingAgentFixture(2),
-    new ForwardingAgentFixture(3),
-    new ForwardingAgentFixture(4),
+    new NftablesAgentFixture(1),
+    new NftablesAgentFixture(2),
+    new NftablesAgentFixture(3),
+    new NftablesAgentFixture(4),
   ]
 }
 

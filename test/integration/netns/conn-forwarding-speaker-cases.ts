@@ -130,7 +130,7 @@ await Promise.all(
       `10.9.0.${node}`,
       '--connection-mode',
       'forward',
-      '--forwarding-agent-socket',
+      '--nftables-agent-socket',
       agent.socketPath,
       '--data-path-probes=false', // The cases count the packets and connections of their own clients.
     ]

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests the connection forwarding agent under AddressSanitizer, with firewalls, floods and malformed input.
+ * Tests the nftables agent under AddressSanitizer, with firewalls, floods and malformed input.
  * conn-forwarding.long.test.ts runs this file.
  */
 import assert from 'node:assert/strict'
@@ -10,12 +10,12 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { formatIp } from '../../../src/net/ip.ts'
 import {
   encodeAgentCommand,
   encodeForwardingEntryRecord,
   type ServiceForwardingRules,
-} from '../../../src/conn-forwarding/agent-protocol.ts'
-import { formatIp } from '../../../src/net/ip.ts'
+} from '../../../src/nftables-agent/agent-protocol.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { CNI_RULE_BUILDERS, EMPTY_IPTABLES_RULES } from './cni-iptables-rules.ts'
@@ -41,7 +41,7 @@ import {
 } from './conn-forwarding-fixture.ts'
 
 const SANITIZED_AGENT = join(getSandboxDirectory() ?? '', 'connections')
-const SOURCES = globSync(join(import.meta.dirname, '../../../src/conn-forwarding/native/*.c'))
+const SOURCES = globSync(join(import.meta.dirname, '../../../src/nftables-agent/native/*.c'))
 const [agents] = await Promise.all([
   buildForwardingNetwork(),
   run([
@@ -108,7 +108,7 @@ test('connection forwarding works with nf_conntrack_tcp_loose=0', async () => {
   await runOnAllNodes(['sysctl', '-w', 'net.netfilter.nf_conntrack_tcp_loose=1'])
 })
 
-test('the forwarding agent counts open connections in a conntrack dump that spans many netlink messages', async () => {
+test('the nftables agent counts open connections in a conntrack dump that spans many netlink messages', async () => {
   await run(buildNetnsCommand('node-1', 'conntrack', '--flush'))
   const sockets = await openConnectionsViaNode(1, 100)
   assert.equal(await first.rules.countOpenConnections(), 400)
@@ -156,7 +156,7 @@ for (const { name, sources, share } of [
   })
 }
 
-test('killing and restarting the forwarding agents under traffic breaks no connection', async () => {
+test('killing and restarting the nftables agents under traffic breaks no connection', async () => {
   const sockets = await openConnectionsViaNode(1, 5)
   await routeServicesToNode(2)
   const abort = new AbortController()
@@ -266,7 +266,7 @@ test('the kernel has the connection forwarding entries of 2,000 Services after r
   }
 })
 
-test('the connection forwarding agent writes only the changed entries to the kernel when its list changes', async () => {
+test('the nftables agent writes only the changed entries to the kernel when its list changes', async () => {
   const untouched = listExpectedElements([buildForwardingList(1), buildRoundList(0, 2)]).filter(
     (element) => element !== 'services 192.0.2.80 81',
   )
@@ -287,7 +287,7 @@ test('the connection forwarding agent writes only the changed entries to the ker
   )
 })
 
-test('the connection forwarding agent ignores text input, a list of changes without a preceding full list, and a truncated list', async () => {
+test('the nftables agent ignores text input, a list of changes without a preceding full list, and a truncated list', async () => {
   first.rules.close()
   const before = await listKernelElements()
   const put = encodeForwardingEntryRecord({ ip: mustParseIp('192.0.2.9'), port: 80, targets: [] })
@@ -306,14 +306,14 @@ test('the connection forwarding agent ignores text input, a list of changes with
   assert.equal(first.process.log.match(/malformed record/g)?.length, 2)
 })
 
-test('without NET_ADMIN, the connection forwarding agent keeps running and the speaker reports the missing capability', async () => {
+test('without NET_ADMIN, the nftables agent keeps running and the speaker reports the missing capability', async () => {
   await first.restart([AGENT_BINARY], '-all')
   await first.sendList()
   assert.match(JSON.stringify(first.rules.state), /"failing".*EPERM.*the capability NET_ADMIN/)
   await first.process.waitForLog('failed to write the nftables rules', TIMEOUT_MS)
 })
 
-test('the connection forwarding agent names an invalid flag and exits without sanitizer findings', async () => {
+test('the nftables agent names an invalid flag and exits without sanitizer findings', async () => {
   await assert.rejects(
     run([SANITIZED_AGENT, '--packets-per-second=-5']),
     /--packets-per-second=-5: unknown flag or value out of range/,

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
 
-test('the connection forwarding agent copes with firewalls, floods and malformed input', async () => {
+test('the nftables agent copes with firewalls, floods and malformed input', async () => {
   await runScriptInSandbox([join(import.meta.dirname, 'conn-forwarding-stress-cases.ts')])
 })
 

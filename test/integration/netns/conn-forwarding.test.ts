@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
 
-test('the connection forwarding agent keeps TCP connections alive when an address moves', async () => {
+test('the nftables agent keeps TCP connections alive when an address moves', async () => {
   await runScriptInSandbox([join(import.meta.dirname, 'conn-forwarding-cases.ts')])
 })

@@ -15,8 +15,8 @@ import {
   applyNftScript,
   buildForwardingNetwork,
   buildNetnsCommand,
-  type ForwardingAgentFixture,
   listNftObjects,
+  type NftablesAgentFixture,
   NODES,
   SERVICE_IPS,
   stopForwardingFixture,
@@ -42,7 +42,7 @@ export const SECOND_NIC_ADDRESS = findAddress('10.0.1.', 'node-1')
 const [BGP_ADDRESS] = SERVICE_IPS
 export const SERVICE_ADDRESSES = [...L2_ADDRESSES, BGP_ADDRESS]
 
-let agents: readonly ForwardingAgentFixture[] = []
+let agents: readonly NftablesAgentFixture[] = []
 const processes = new Map<string, LoggedProcess>()
 
 function startProcess(name: string, command: readonly string[]): LoggedProcess {
@@ -145,7 +145,7 @@ export async function restartSpeaker(node: number): Promise<void> {
     `--run-dir=${join(DIRECTORY, `run-${node}`)}`,
     `--ml-bindaddr=10.0.0.${node}`,
     '--connection-mode=forward',
-    `--forwarding-agent-socket=${agents[node - 1]?.socketPath}`,
+    `--nftables-agent-socket=${agents[node - 1]?.socketPath}`,
     '--data-path-probes=false', // The cases measure only the traffic of their own clients.
   ]
   const command = buildNetnsCommand(

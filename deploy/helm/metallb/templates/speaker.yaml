@@ -143,7 +143,7 @@ spec:
             - {name: run, mountPath: /run/metallb}
         {{- if $connections }}
             - {name: connections, mountPath: /run/metallb-connections, readOnly: true}
-        # The forwarding agent writes nftables rules on behalf of the speaker, which has no NET_ADMIN capability.
+        # The nftables agent writes nftables rules on behalf of the speaker, which has no NET_ADMIN capability.
         - name: connections
           image: {{ include "metallb.image" (list $ "connections") }}
           imagePullPolicy: {{ $.Values.connections.image.pullPolicy | default $.Values.image.pullPolicy }}

@@ -19,7 +19,7 @@ import {
 } from './cluster-state-fixture.ts'
 
 /**
- * Parameters of a connection forwarding simulation. `nodesWithoutAgent` nodes do not run the forwarding agent. `routed`
+ * Parameters of a connection forwarding simulation. `nodesWithoutAgent` nodes do not run the nftables agent. `routed`
  * selects BGP, with a router that hashes flows as Linux does (RFC 2992).
  */
 export type ForwardingSimulationOptions = Readonly<{

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * The connection forwarding agent, `connections`. It receives the desired entries from the speaker on a Unix socket and
+ * The nftables agent, `connections`. It receives the desired entries from the speaker on a Unix socket and
  * reconciles the nftables rules with them.
  */
 #define _GNU_SOURCE

@@ -15,7 +15,7 @@ import {
 
 /**
  * Maximum number of connection forwarding entries per namespace, over both IP families and including retained copies.
- * Two namespaces at this limit still fit within the forwarding agent's limit for one family.
+ * Two namespaces at this limit still fit within the nftables agent's limit for one family.
  */
 export const MAX_ENTRIES_PER_NAMESPACE = 60_000
 
@@ -125,7 +125,7 @@ export class ForwardingEntryTable {
   }
 
   /**
-   * Returns a `put` record for each connection forwarding entry, which together form the full list for the forwarding
+   * Returns a `put` record for each connection forwarding entry, which together form the full list for the nftables
    * agent.
    */
   all(): Buffer[] {

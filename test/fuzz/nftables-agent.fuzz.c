@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * libFuzzer target for src/conn-forwarding/native. It parses the input as records from a compromised speaker, and as
+ * libFuzzer target for src/nftables-agent/native. It parses the input as records from a compromised speaker, and as
  * netlink attributes.
  */
 #include <assert.h>
 #include <string.h>
 
-#include "../../src/conn-forwarding/native/conntrack.h"
-#include "../../src/conn-forwarding/native/list.h"
-#include "../../src/conn-forwarding/native/nftables.h"
+#include "../../src/nftables-agent/native/conntrack.h"
+#include "../../src/nftables-agent/native/list.h"
+#include "../../src/nftables-agent/native/nftables.h"
 
 /* Marks all entries as written, as table.c does after a commit, and checks their invariants. */
 static void mark_written(struct list *list, size_t address_bytes) {

@@ -6,42 +6,42 @@ import {
   AGENT_STATUS_REPORT_BYTES,
   decodeAgentReport,
   encodeAgentCommand,
-  type ForwardingAgentReport,
   type ForwardingCounters,
   MAX_FORWARDING_ENTRIES,
+  type NftablesAgentReport,
   type ServiceForwardingRules,
 } from './agent-protocol.ts'
 import { ForwardingEntryTable, MAX_ENTRIES_PER_NAMESPACE } from './entry-table.ts'
 
 /**
- * Path of the Unix socket on which the connection forwarding agent listens, unless --socket overrides it. The Helm
+ * Path of the Unix socket on which the nftables agent listens, unless --socket overrides it. The Helm
  * chart mounts this directory in both containers.
  */
-export const FORWARDING_AGENT_SOCKET_PATH = '/run/metallb-connections/socket'
+export const NFTABLES_AGENT_SOCKET_PATH = '/run/metallb-connections/socket'
 const RETRY_MS = 200
 /**
  * If the pending changes outnumber the connection forwarding entries by more than this, the speaker sends the
- * forwarding agent the full list instead of the changes.
+ * nftables agent the full list instead of the changes.
  */
 const MAX_EXCESS_CHANGES = 1000
 
 /**
- * State of the connection forwarding agent, as seen by the speaker.
+ * State of the nftables agent, as seen by the speaker.
  *
  * - `starting`: the agent has not yet written a list received on this connection.
  * - `writing`: the kernel accepted the last list.
  * - `absent`: the agent is unreachable. The rules that it wrote remain in place.
  * - `failing`: the kernel rejects the rules. The agent retries every second.
  */
-export type ForwardingAgentState = Readonly<
+export type NftablesAgentState = Readonly<
   { code: 'starting' | 'writing' } | { code: 'absent' | 'failing'; reason: string }
 >
 
-export type ForwardingAgentClientOptions = Readonly<{
+export type NftablesAgentClientOptions = Readonly<{
   socketPath: string
   clock: Clock
-  /** Called when the state of the forwarding agent changes. */
-  onChange(state: ForwardingAgentState): void
+  /** Called when the state of the nftables agent changes. */
+  onChange(state: NftablesAgentState): void
 }>
 
 const REMEDIATIONS: Readonly<Record<string, string>> = {
@@ -53,47 +53,47 @@ const REMEDIATIONS: Readonly<Record<string, string>> = {
 }
 
 /**
- * The speaker's client for the connection forwarding agent, which writes the nftables rules. It sends changes once per
+ * The speaker's client for the nftables agent, which writes the nftables rules. It sends changes once per
  * event-loop iteration, reconnects automatically, and resends the full list after reconnecting. Agent failures are
  * reported through `state` and never thrown.
  */
-export class ForwardingAgentClient {
-  state: ForwardingAgentState = { code: 'starting' }
+export class NftablesAgentClient {
+  state: NftablesAgentState = { code: 'starting' }
   /**
-   * The packet and connection counters that the connection forwarding agent last reported. They are at most one second
+   * The packet and connection counters that the nftables agent last reported. They are at most one second
    * old while the agent is responsive.
    */
   counters: ForwardingCounters = { found: 0, passed: 0, limited: 0, blocked: 0 }
-  readonly #options: ForwardingAgentClientOptions
+  readonly #options: NftablesAgentClientOptions
   readonly #entries = new ForwardingEntryTable()
   #socket: Socket | undefined
   #timer: Timer | undefined
   #phase: 'collecting' | 'running' | 'removing' | 'closed' = 'collecting'
-  /** What remains to be sent to the connection forwarding agent. */
+  /** What remains to be sent to the nftables agent. */
   #pending: 'nothing' | 'changes' | 'everything' = 'everything'
   /**
-   * Number of `commit` and `remove` commands sent to the connection forwarding agent since connecting to it, and number
+   * Number of `commit` and `remove` commands sent to the nftables agent since connecting to it, and number
    * of those that it has applied.
    */
   #sent = 0
   #done = 0
   /**
-   * Whether the connection forwarding agent dropped entries because its table was full. It does not record which ones.
+   * Whether the nftables agent dropped entries because its table was full. It does not record which ones.
    */
   #isFull = false
   /**
-   * Callers that wait until the connection forwarding agent has applied a given number of commits (`#done`). The value
+   * Callers that wait until the nftables agent has applied a given number of commits (`#done`). The value
    * 0 stands for the next commit.
    */
   #waiting: { done: number; resolve: () => void }[] = []
   /**
-   * The pending request to the connection forwarding agent to count open connections, and the number of such requests
+   * The pending request to the nftables agent to count open connections, and the number of such requests
    * that it has completed since the speaker connected.
    */
   #count: PromiseWithResolvers<number | null> | null = null
   #countsDone = 0
 
-  constructor(options: ForwardingAgentClientOptions) {
+  constructor(options: NftablesAgentClientOptions) {
     this.#options = options
     this.#connect()
   }
@@ -142,7 +142,7 @@ export class ForwardingAgentClient {
   }
 
   /**
-   * Starts sending entries to the connection forwarding agent. Call it once the entries of all Services have been set.
+   * Starts sending entries to the nftables agent. Call it once the entries of all Services have been set.
    * Until then, the kernel keeps the rules of the previous speaker process.
    */
   start(): void {
@@ -152,7 +152,7 @@ export class ForwardingAgentClient {
   }
 
   /**
-   * Resolves when the connection forwarding agent has acknowledged all entries set so far, or after `close`. Callers
+   * Resolves when the nftables agent has acknowledged all entries set so far, or after `close`. Callers
    * must apply their own timeout.
    */
   waitUntilWritten(): Promise<void> {
@@ -162,7 +162,7 @@ export class ForwardingAgentClient {
   }
 
   /**
-   * Makes the connection forwarding agent delete its nftables tables, even before `start` was called, and stops all
+   * Makes the nftables agent delete its nftables tables, even before `start` was called, and stops all
    * further writes. Resolves when the agent has acknowledged the removal, or after `close`.
    */
   remove(): Promise<void> {
@@ -174,7 +174,7 @@ export class ForwardingAgentClient {
   }
 
   /**
-   * Closes the socket to the connection forwarding agent and leaves its rules in the kernel. An agent that has already
+   * Closes the socket to the nftables agent and leaves its rules in the kernel. An agent that has already
    * been asked to terminate exits now.
    */
   close(): void {
@@ -220,13 +220,13 @@ export class ForwardingAgentClient {
       this.#timer = clock.after(RETRY_MS, () => this.#connect())
       this.#setState({
         code: 'absent',
-        reason: `the forwarding agent (container "connections") is unreachable at ${socketPath} (${reason})`,
+        reason: `the nftables agent (container "connections") is unreachable at ${socketPath} (${reason})`,
       })
     })
   }
 
   /**
-   * Sends the pending rule changes to the connection forwarding agent, with at most one commit in flight. While the
+   * Sends the pending rule changes to the nftables agent, with at most one commit in flight. While the
    * agent is stalled, newer changes replace older ones, so memory use stays bounded.
    */
   #send(): void {
@@ -249,7 +249,7 @@ export class ForwardingAgentClient {
     this.#count = null
   }
 
-  #onReport({ errno, done, counters, countsDone, openConnections }: ForwardingAgentReport): void {
+  #onReport({ errno, done, counters, countsDone, openConnections }: NftablesAgentReport): void {
     if (countsDone !== this.#countsDone) this.#resolveCount(countsDone, openConnections)
     this.counters = counters
     this.#done = done
@@ -262,7 +262,7 @@ export class ForwardingAgentClient {
     this.#send()
   }
 
-  #setState(state: ForwardingAgentState): void {
+  #setState(state: NftablesAgentState): void {
     if (this.#phase === 'closed' || JSON.stringify(state) === JSON.stringify(this.state)) return
     this.state = state
     this.#options.onChange(state)
@@ -272,5 +272,5 @@ export class ForwardingAgentClient {
 function formatWriteError(errno: number): string {
   const name = getSystemErrorName(-errno)
   const remediation = REMEDIATIONS[name] ?? 'read the log of the container "connections"'
-  return `the forwarding agent (container "connections") cannot write its rules (${name}): ${remediation}`
+  return `the nftables agent (container "connections") cannot write its rules (${name}): ${remediation}`
 }

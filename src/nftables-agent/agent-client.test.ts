@@ -10,7 +10,7 @@ import { createServer, type Socket } from 'node:net'
 import { constants } from 'node:os'
 import { type TestContext, test } from 'node:test'
 import { systemClock as clock } from '../lib/clock.ts'
-import { ForwardingAgentClient } from './agent-client.ts'
+import { NftablesAgentClient } from './agent-client.ts'
 import {
   AGENT_RECORD_BYTES,
   AGENT_STATUS_REPORT_BYTES,
@@ -27,7 +27,7 @@ const buildPortList = (port: number): ServiceForwardingRules => ({
 async function createConnectedClient(t: TestContext) {
   const socketPath = `\0metallb-${randomUUID()}`
   const server = createServer().listen(socketPath)
-  const rules = new ForwardingAgentClient({ socketPath, clock, onChange: () => {} })
+  const rules = new NftablesAgentClient({ socketPath, clock, onChange: () => {} })
   const socket = await new Promise<Socket>((resolve) => server.once('connection', resolve))
   t.after(() => {
     rules.close()
@@ -57,7 +57,7 @@ async function createConnectedClient(t: TestContext) {
   return { rules, readCommit, sendReport }
 }
 
-test('the speaker resends all entries after the connection forwarding agent dropped some with E2BIG, then sends only changes again', async (t) => {
+test('the speaker resends all entries after the nftables agent dropped some with E2BIG, then sends only changes again', async (t) => {
   const { rules, readCommit, sendReport } = await createConnectedClient(t)
   rules.set('b', buildPortList(2))
   sendReport(1, constants.errno.E2BIG)
@@ -67,7 +67,7 @@ test('the speaker resends all entries after the connection forwarding agent drop
   assert.deepEqual(await readCommit(), [-2, 3])
 })
 
-test("the client of the connection forwarding agent does not accumulate a Service's removed ports while the agent is stalled", async (t) => {
+test("the client of the nftables agent does not accumulate a Service's removed ports while the agent is stalled", async (t) => {
   const { rules, readCommit, sendReport } = await createConnectedClient(t)
   for (let port = 2; port <= 3000; port++) rules.set('a', buildPortList(port))
   sendReport(1)

@@ -150,7 +150,7 @@ test('encoding a connection forwarding entry throws a RangeError for a target in
   )
 })
 
-test("the decoder of the connection forwarding agent's reports parses the documented layout and rejects short reports and other versions", () => {
+test("the decoder of the nftables agent's reports parses the documented layout and rejects short reports and other versions", () => {
   const bytes = Buffer.from(
     `0300000200000003${['4', '5', '6', '7', '800000009'].map((n) => n.padStart(16, '0')).join('')}`,
     'hex',

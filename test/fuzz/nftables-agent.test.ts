@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Fuzzes the input parsers of the connection forwarding agent with libFuzzer and AddressSanitizer. */
+/** Fuzzes the input parsers of the nftables agent with libFuzzer and AddressSanitizer. */
 import {
   encodeAgentCommand,
   encodeAllowedInterfaceRecord,
@@ -7,7 +7,7 @@ import {
   encodeDeleteEntryRecord,
   encodeForwardingEntryRecord,
   encodeIcmpForwardingRecord,
-} from '../../src/conn-forwarding/agent-protocol.ts'
+} from '../../src/nftables-agent/agent-protocol.ts'
 import { defineParserFuzzTests } from './libfuzzer-harness.ts'
 
 const encodePutRecord = (family: 'ipv4' | 'ipv6', port: number) =>
@@ -17,7 +17,7 @@ const buildSeed = (...records: readonly Buffer[]) =>
 const COMMIT = encodeAgentCommand('commit')
 
 defineParserFuzzTests(
-  'conn-forwarding',
+  'nftables-agent',
   [
     [
       'an entry that is added and deleted',
@@ -52,7 +52,7 @@ defineParserFuzzTests(
   {
     sources: [
       '-DMAX_ENTRIES=3',
-      ...['conntrack', 'list', 'nftables'].map((name) => `src/conn-forwarding/native/${name}.c`),
+      ...['conntrack', 'list', 'nftables'].map((name) => `src/nftables-agent/native/${name}.c`),
     ],
     maxBytes: 1024,
     seconds: 5,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Wire format between the speaker and the connection forwarding agent on their Unix stream socket. native/list.h
+ * Wire format between the speaker and the nftables agent on their Unix stream socket. native/list.h
  * implements the agent's side. Numbers are big-endian. The only text field is an interface name, which is used as a set
  * key, so the speaker cannot make the agent write arbitrary rules.
  *
@@ -46,7 +46,7 @@ import type { Cidr } from '../net/prefix.ts'
  */
 export const MAX_FORWARDING_HOPS = 4
 /**
- * Maximum number of entries per IP family that the forwarding agent accepts. It drops further entries and reports E2BIG
+ * Maximum number of entries per IP family that the nftables agent accepts. It drops further entries and reports E2BIG
  * until it receives a `whole` record.
  */
 export const MAX_FORWARDING_ENTRIES = 131_072
@@ -134,32 +134,32 @@ export type ForwardingCounters = Readonly<{
   blocked: number
 }>
 
-export type ForwardingAgentReport = Readonly<{
+export type NftablesAgentReport = Readonly<{
   /**
-   * The errno(3) value with which the connection forwarding agent failed to write its rules to the kernel, or 0 on
+   * The errno(3) value with which the nftables agent failed to write its rules to the kernel, or 0 on
    * success.
    */
   errno: number
   /**
-   * Number of `commit` and `remove` commands that the connection forwarding agent has applied since the speaker
+   * Number of `commit` and `remove` commands that the nftables agent has applied since the speaker
    * connected to its socket.
    */
   done: number
   counters: ForwardingCounters
   /**
-   * Number of requests to count open connections that the connection forwarding agent has completed since the speaker
+   * Number of requests to count open connections that the nftables agent has completed since the speaker
    * connected to its socket.
    */
   countsDone: number
   /**
-   * Number of open connections that the connection forwarding agent found for the last `count` request; null if the
+   * Number of open connections that the nftables agent found for the last `count` request; null if the
    * conntrack table could not be read.
    */
   openConnections: number | null
 }>
 
 /**
- * Encodes a command for the connection forwarding agent, such as `commit`. Unlike other records, a command carries no
+ * Encodes a command for the nftables agent, such as `commit`. Unlike other records, a command carries no
  * forwarding entry.
  */
 export function encodeAgentCommand(kind: 'whole' | 'commit' | 'remove' | 'count'): Buffer {
@@ -197,7 +197,7 @@ export function encodeIcmpForwardingRecord(ip: Ip, targets: readonly Ip[]): Buff
 }
 
 /**
- * Returns whether the forwarding agent accepts an interface name. `nft` must be able to print the name between quotes
+ * Returns whether the nftables agent accepts an interface name. `nft` must be able to print the name between quotes
  * and load it again.
  */
 export function isNftSafeInterfaceName(name: string): boolean {
@@ -205,7 +205,7 @@ export function isNftSafeInterfaceName(name: string): boolean {
 }
 
 /**
- * Encodes the `put` record that lets the connection forwarding agent forward packets for `ip` that arrive on an
+ * Encodes the `put` record that lets the nftables agent forward packets for `ip` that arrive on an
  * interface. The interface name must pass `isNftSafeInterfaceName`.
  */
 export function encodeAllowedInterfaceRecord(ip: Ip, { name, role }: ForwardingInterface): Buffer {
@@ -216,7 +216,7 @@ export function encodeAllowedInterfaceRecord(ip: Ip, { name, role }: ForwardingI
 }
 
 /**
- * Encodes the `put` record that lets the connection forwarding agent forward packets for `ip` and `port` from one
+ * Encodes the `put` record that lets the nftables agent forward packets for `ip` and `port` from one
  * source range of the same IP family.
  */
 export function encodeAllowedSourceRangeRecord(ip: Ip, port: number, { family, first, prefixBits }: Cidr): Buffer {
@@ -278,10 +278,10 @@ export function getEntryKey(put: Buffer): string {
 }
 
 /**
- * Decodes a status report of the forwarding agent. Returns undefined if the input is too short or has another protocol
+ * Decodes a status report of the nftables agent. Returns undefined if the input is too short or has another protocol
  * version.
  */
-export function decodeAgentReport(bytes: Buffer): ForwardingAgentReport | undefined {
+export function decodeAgentReport(bytes: Buffer): NftablesAgentReport | undefined {
   if (bytes.length < AGENT_STATUS_REPORT_BYTES || bytes[0] !== VERSION) return undefined
   const count = (offset: number) => Number(bytes.readBigUInt64BE(offset))
   return {
