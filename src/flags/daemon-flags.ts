@@ -195,8 +195,16 @@ export const SPEAKER_FLAGS = {
     defaultValue: true,
     env: 'METALLB_DATA_PATH_PROBES',
   }),
+  'reject-unused-ports': defineBooleanFlag({
+    help: 'reject packets for ports of an announced address that no Service has; needs the nftables agent',
+    defaultValue: false,
+  }),
+  'connection-forwarding': defineBooleanFlag({
+    help: 'keep TCP connections open when their address moves to another node; needs the nftables agent',
+    defaultValue: false,
+  }),
   'connection-mode': defineEnumFlag({
-    help: 'mode of the nftables agent: off, reject (reject packets for ports without a Service) or forward (also forward established connections)',
+    help: 'shorthand: reject sets --reject-unused-ports, and forward also sets --connection-forwarding',
     defaultValue: 'off',
     choices: ['off', 'reject', 'forward'],
   }),

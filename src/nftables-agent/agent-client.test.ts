@@ -27,7 +27,7 @@ const buildPortList = (port: number): ServiceForwardingRules => ({
 async function createConnectedClient(t: TestContext) {
   const socketPath = `\0metallb-${randomUUID()}`
   const server = createServer().listen(socketPath)
-  const rules = new NftablesAgentClient({ socketPath, clock, onChange: () => {} })
+  const rules = new NftablesAgentClient({ socketPath, tables: ['forwarding'], clock, onChange: () => {} })
   const socket = await new Promise<Socket>((resolve) => server.once('connection', resolve))
   t.after(() => {
     rules.close()
@@ -50,7 +50,7 @@ async function createConnectedClient(t: TestContext) {
     })
   }
   const sendReport = (done: number, errno = 0) =>
-    socket.write(Buffer.concat([Buffer.of(3, 0, 0, errno, 0, 0, 0, done)], AGENT_STATUS_REPORT_BYTES))
+    socket.write(Buffer.concat([Buffer.of(4, 0, 0, 0, 0, 0, 0, done)], AGENT_STATUS_REPORT_BYTES).fill(errno, 49, 50))
   rules.set('a', buildPortList(1))
   rules.start()
   assert.deepEqual(await readCommit(), ['whole', 1])

@@ -1,17 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 import { connect, type Socket } from 'node:net'
+import { constants } from 'node:os'
 import { getSystemErrorName } from 'node:util'
 import type { Clock, Timer } from '../lib/clock.ts'
 import {
   AGENT_STATUS_REPORT_BYTES,
+  AGENT_TABLES,
+  type AgentTable,
   decodeAgentReport,
   encodeAgentCommand,
+  encodeTableEntryRecord,
+  encodeWholeRecord,
   type ForwardingCounters,
   MAX_FORWARDING_ENTRIES,
   type NftablesAgentReport,
   type ServiceForwardingRules,
+  type TableEntry,
 } from './agent-protocol.ts'
-import { ForwardingEntryTable, MAX_ENTRIES_PER_NAMESPACE } from './entry-table.ts'
+import { EntryTable, MAX_ENTRIES_PER_NAMESPACE } from './entry-table.ts'
 
 /**
  * Path of the Unix socket on which the nftables agent listens, unless --socket overrides it. The Helm
@@ -31,16 +37,19 @@ const MAX_EXCESS_CHANGES = 1000
  * - `starting`: the agent has not yet written a list received on this connection.
  * - `writing`: the kernel accepted the last list.
  * - `absent`: the agent is unreachable. The rules that it wrote remain in place.
- * - `failing`: the kernel rejects the rules. The agent retries every second.
+ * - `failing`: the kernel rejects the rules of a table. The agent retries every second.
  */
 export type NftablesAgentState = Readonly<
-  { code: 'starting' | 'writing' } | { code: 'absent' | 'failing'; reason: string }
+  | { code: 'starting' | 'writing' }
+  | { code: 'absent' | 'failing'; reason: string; failedTables?: readonly AgentTable[] }
 >
 
 export type NftablesAgentClientOptions = Readonly<{
   socketPath: string
+  /** The tables of the enabled features. The agent deletes all others. */
+  tables: readonly AgentTable[]
   clock: Clock
-  /** Called when the state of the nftables agent changes. */
+  /** Called when the state of the nftables agent or of one of its tables changes. */
   onChange(state: NftablesAgentState): void
 }>
 
@@ -65,7 +74,9 @@ export class NftablesAgentClient {
    */
   counters: ForwardingCounters = { found: 0, passed: 0, limited: 0, blocked: 0 }
   readonly #options: NftablesAgentClientOptions
-  readonly #entries = new ForwardingEntryTable()
+  readonly #entries = new Map<AgentTable, EntryTable>()
+  /** The errno of the last write of each of `AGENT_TABLES`. */
+  #errnos: readonly number[] = []
   #socket: Socket | undefined
   #timer: Timer | undefined
   #phase: 'collecting' | 'running' | 'removing' | 'closed' = 'collecting'
@@ -77,10 +88,6 @@ export class NftablesAgentClient {
    */
   #sent = 0
   #done = 0
-  /**
-   * Whether the nftables agent dropped entries because its table was full. It does not record which ones.
-   */
-  #isFull = false
   /**
    * Callers that wait until the nftables agent has applied a given number of commits (`#done`). The value
    * 0 stands for the next commit.
@@ -95,6 +102,7 @@ export class NftablesAgentClient {
 
   constructor(options: NftablesAgentClientOptions) {
     this.#options = options
+    for (const table of options.tables) this.#entries.set(table, new EntryTable())
     this.#connect()
   }
 
@@ -103,7 +111,7 @@ export class NftablesAgentClient {
    * namespace exceeds its quota of forwarding entries. Returns null if there is none.
    */
   get limitation(): string | null {
-    const [service] = this.#entries.overQuota
+    const [service] = this.listOverQuota('forwarding')
     if (service === undefined) return null
     return `the connections of ${service} are not forwarded, because its namespace needs more than ${MAX_ENTRIES_PER_NAMESPACE} entries for ports and addresses; delete Services that have many ports, and then change this one`
   }
@@ -113,13 +121,31 @@ export class NftablesAgentClient {
    * of the number of Services.
    */
   set(service: string, list: ServiceForwardingRules): void {
-    if (!this.#entries.set(service, list)) return
-    if (this.#pending === 'nothing') {
-      this.#pending = 'changes'
-      setImmediate(() => this.#send())
-    }
-    if (this.#entries.changed > this.#entries.size + MAX_EXCESS_CHANGES) this.#pending = 'everything'
-    if (this.#pending === 'everything') this.#entries.drainChanges()
+    const entries = this.#getEntries('forwarding')
+    if (entries.set(service, list)) this.#scheduleSend(entries)
+  }
+
+  /**
+   * Replaces the entries that `owner` has in an enabled table other than `forwarding`. The owner is the key of a
+   * Service, or a name without a slash for entries that belong to none. If its namespace would exceed its quota, the
+   * owner gets no entries and is listed by `listOverQuota`. Of several entries with one key, the last one set wins.
+   */
+  setEntries(table: AgentTable, owner: string, list: readonly TableEntry[]): void {
+    const entries = this.#getEntries(table)
+    const puts = list.map((entry) => encodeTableEntryRecord(table, entry))
+    if (entries.setRecords(owner, puts, () => [])) this.#scheduleSend(entries)
+  }
+
+  /** Returns the Services whose entries were left out of a table, because their namespace has too many. */
+  listOverQuota(table: AgentTable): ReadonlySet<string> {
+    return this.#getEntries(table).overQuota
+  }
+
+  /** Returns the state of the agent as far as it concerns one table. Failures of other tables are ignored. */
+  getTableState(table: AgentTable): NftablesAgentState {
+    if (this.state.code !== 'failing') return this.state
+    const errno = this.#errnos[AGENT_TABLES.indexOf(table)]
+    return errno ? { code: 'failing', reason: formatWriteError(table, errno) } : { code: 'writing' }
   }
 
   /**
@@ -127,7 +153,7 @@ export class NftablesAgentClient {
    * until `set` is called for that name with empty lists.
    */
   retain(service: string, copy: string): void {
-    this.#entries.retain(service, copy)
+    this.#getEntries('forwarding').retain(service, copy)
   }
 
   /**
@@ -184,6 +210,28 @@ export class NftablesAgentClient {
     for (const { resolve } of this.#waiting.splice(0)) resolve()
   }
 
+  #getEntries(table: AgentTable): EntryTable {
+    const entries = this.#entries.get(table)
+    if (!entries) throw new RangeError(`the table ${table} of the nftables agent is not enabled`)
+    return entries
+  }
+
+  #scheduleSend(entries: EntryTable): void {
+    if (this.#pending === 'nothing') {
+      this.#pending = 'changes'
+      setImmediate(() => this.#send())
+    }
+    if (entries.changed > entries.size + MAX_EXCESS_CHANGES) this.#pending = 'everything'
+    if (this.#pending === 'everything') entries.drainChanges()
+  }
+
+  /** Returns whether the agent has dropped entries that would fit now. It does not record which ones. */
+  #canRestoreDroppedEntries(): boolean {
+    return this.#entries.entries().some(([table, { size }]) => {
+      return this.#errnos[AGENT_TABLES.indexOf(table)] === constants.errno.E2BIG && size <= MAX_FORWARDING_ENTRIES
+    })
+  }
+
   #connect(): void {
     const { socketPath, clock } = this.#options
     const socket = connect(socketPath, () => {
@@ -232,9 +280,13 @@ export class NftablesAgentClient {
   #send(): void {
     if (this.#phase === 'collecting' || this.#phase === 'closed' || this.#pending === 'nothing') return
     if (!this.#socket || this.#done < this.#sent) return
-    if (this.#isFull && this.#entries.size <= MAX_FORWARDING_ENTRIES) this.#pending = 'everything'
-    const changes = this.#entries.drainChanges()
-    const list = this.#pending === 'everything' ? [encodeAgentCommand('whole'), ...this.#entries.all()] : changes
+    if (this.#canRestoreDroppedEntries()) this.#pending = 'everything'
+    const tables = [...this.#entries.values()]
+    const changes = tables.flatMap((entries) => entries.drainChanges())
+    const list =
+      this.#pending === 'everything'
+        ? [encodeWholeRecord(this.#options.tables), ...tables.flatMap((entries) => entries.all())]
+        : changes
     const records =
       this.#phase === 'removing' ? [encodeAgentCommand('remove')] : [...list, encodeAgentCommand('commit')]
     this.#socket.write(Buffer.concat(records))
@@ -249,12 +301,17 @@ export class NftablesAgentClient {
     this.#count = null
   }
 
-  #onReport({ errno, done, counters, countsDone, openConnections }: NftablesAgentReport): void {
+  #onReport({ errnos, done, counters, countsDone, openConnections }: NftablesAgentReport): void {
     if (countsDone !== this.#countsDone) this.#resolveCount(countsDone, openConnections)
     this.counters = counters
     this.#done = done
-    this.#isFull = errno !== 0 && getSystemErrorName(-errno) === 'E2BIG'
-    if (errno !== 0) this.#setState({ code: 'failing', reason: formatWriteError(errno) })
+    this.#errnos = errnos
+    const reasons = AGENT_TABLES.flatMap((table, index) =>
+      errnos[index] ? formatWriteError(table, errnos[index]) : [],
+    )
+    // The state is compared by value, so it lists each failing table.
+    const failedTables = AGENT_TABLES.filter((_, index) => errnos[index])
+    if (reasons[0] !== undefined) this.#setState({ code: 'failing', reason: reasons[0], failedTables })
     else if (done > 0) this.#setState({ code: 'writing' })
     const waiting = Object.groupBy(this.#waiting, (waiter) => (waiter.done > 0 && waiter.done <= done ? 'over' : 'on'))
     this.#waiting = waiting.on ?? []
@@ -269,8 +326,8 @@ export class NftablesAgentClient {
   }
 }
 
-function formatWriteError(errno: number): string {
+function formatWriteError(table: AgentTable, errno: number): string {
   const name = getSystemErrorName(-errno)
   const remediation = REMEDIATIONS[name] ?? 'read the log of the container "connections"'
-  return `the nftables agent (container "connections") cannot write its rules (${name}): ${remediation}`
+  return `the nftables agent (container "connections") cannot write its ${table} rules (${name}): ${remediation}`
 }

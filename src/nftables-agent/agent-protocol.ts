@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Wire format between the speaker and the nftables agent on their Unix stream socket. native/list.h
+ * Wire format between the speaker and the nftables agent on their Unix stream socket. native/records.h
  * implements the agent's side. Numbers are big-endian. The only text field is an interface name, which is used as a set
  * key, so the speaker cannot make the agent write arbitrary rules.
  *
@@ -11,7 +11,10 @@
  *    | kind | family | port | address | hop[0] | hop[1] | hop[2] | hop[3] |
  *    +------+--------+------+---------+--------+--------+--------+--------+
  *
- *    family: 4 or 6, plus the type of the entry:
+ *    kind: the low four bits are one of the commands below. The high four bits of `put` and `delete` are the index of
+ *    the table in `AGENT_TABLES`.
+ *
+ *    family: 4 or 6, plus the type of the entry. The forwarding table has these types; see `TableEntry` for the others.
  *
  *      0x00  a port, with packets from any source; 0x08: only from its source ranges
  *      0x10  an ingress interface of the address; 0x20 transit, 0x30 asymmetric (see `ForwardingInterface`).
@@ -19,21 +22,23 @@
  *      0x40  a source range of a port. hop[0] holds its first address, and byte 36 its prefix length.
  *      0x80  the targets for the ICMP errors of the address. The port is 0.
  *
- *    1 whole   clears all entries; the first record of each connection, unless that is `remove`
+ *    1 whole   clears all entries; the first record of each connection, unless that is `remove`. Byte 1 has
+ *              one bit for each enabled table. The next commit deletes the other tables.
  *    2 put     adds or replaces the entry of an address and port; port 0 is the reject rule and has no hops
  *    3 delete  deletes that entry
  *    4 commit  writes the changes to the kernel; no packet sees a partially written entry
  *    5 remove  clears all entries and deletes the tables
  *    6 count   counts the open connections to the listed addresses and ports in the conntrack table
  *
- * The agent sends a report of 48 bytes after each `commit`, `remove` and `count`, and within a second of any other
+ * The agent sends a report of 64 bytes after each `commit`, `remove` and `count`, and within a second of any other
  * change.
  *
- *    0         1   2       4      8       16       24        32        40       44     48
- *    +---------+---+-------+------+-------+--------+---------+---------+--------+------+
- *    | version | 0 | errno | done | found | passed | limited | blocked | counts | open |
- *    +---------+---+-------+------+-------+--------+---------+---------+--------+------+
+ *    0         1   4      8       16       24        32        40       44     48       64
+ *    +---------+---+------+-------+--------+---------+---------+--------+------+--------+
+ *    | version | 0 | done | found | passed | limited | blocked | counts | open | errors |
+ *    +---------+---+------+-------+--------+---------+---------+--------+------+--------+
  *
+ *    errors: 2 bytes for each table, with the errno of its last write.
  *    done: `commit` and `remove` records applied so far. counts: `count` records completed so far.
  *    open: the result of the last `count`; all bits are set if it failed.
  */
@@ -46,26 +51,54 @@ import type { Cidr } from '../net/prefix.ts'
  */
 export const MAX_FORWARDING_HOPS = 4
 /**
- * Maximum number of entries per IP family that the nftables agent accepts. It drops further entries and reports E2BIG
+ * Maximum number of entries per table and IP family that the nftables agent accepts. It drops further entries and reports E2BIG
  * until it receives a `whole` record.
  */
 export const MAX_FORWARDING_ENTRIES = 131_072
 export const AGENT_RECORD_BYTES = 84
-export const AGENT_STATUS_REPORT_BYTES = 48
+export const AGENT_STATUS_REPORT_BYTES = 64
 /**
  * For connection forwarding, the prefix length of a source range must be a multiple of this, because each length costs
  * the kernel an nftables set and a rule.
  */
 export const SOURCE_PREFIX_LENGTH_STEP_BITS = 4
-const VERSION = 3
+const VERSION = 4
+const TABLE_SHIFT = 4
+const KIND_MASK = 0x0f
 const FAMILY_MASK = 0x07
 const RESTRICTED_FLAG = 0x08
 const TYPE_MASK = 0xf0
 const TYPES = { port: 0x00, ingress: 0x10, transit: 0x20, asymmetric: 0x30, source: 0x40, icmp: 0x80 } as const
 const MATCH_OFFSET = 20
 const PREFIX_BITS_OFFSET = 36
+const VALUES_OFFSET = 52
+const ERRORS_OFFSET = 48
 const UNKNOWN_COUNT = 0xffff_ffff
 const KINDS = { whole: 1, put: 2, delete: 3, commit: 4, remove: 5, count: 6 } as const
+
+/**
+ * The nftables tables of the agent, in the order of `enum table_id` in native/records.h. Each is written independently
+ * of the others. `forwarding` also holds the rule that rejects packets for unused ports.
+ */
+export const AGENT_TABLES = ['forwarding'] as const
+export type AgentTable = (typeof AGENT_TABLES)[number]
+
+/**
+ * An entry of any table except `forwarding`. The table's module defines the types and what their fields mean. All fields
+ * except `values` form the key.
+ */
+export type TableEntry = Readonly<{
+  /** From 0 to 15. */
+  type: number
+  ip: Ip
+  port?: number
+  /** Up to 16 bytes, stored in hop[0]. */
+  match?: Uint8Array
+  /** Stored in byte 36. */
+  prefixBits?: number
+  /** Up to two values of up to 16 bytes, stored in hop[2] and hop[3]. */
+  values?: readonly Uint8Array[]
+}>
 
 /**
  * An interface on which packets for an address are accepted for connection forwarding.
@@ -135,11 +168,8 @@ export type ForwardingCounters = Readonly<{
 }>
 
 export type NftablesAgentReport = Readonly<{
-  /**
-   * The errno(3) value with which the nftables agent failed to write its rules to the kernel, or 0 on
-   * success.
-   */
-  errno: number
+  /** For each of `AGENT_TABLES`, the errno(3) value with which the agent failed to write it, or 0 on success. */
+  errnos: readonly number[]
   /**
    * Number of `commit` and `remove` commands that the nftables agent has applied since the speaker
    * connected to its socket.
@@ -162,10 +192,35 @@ export type NftablesAgentReport = Readonly<{
  * Encodes a command for the nftables agent, such as `commit`. Unlike other records, a command carries no
  * forwarding entry.
  */
-export function encodeAgentCommand(kind: 'whole' | 'commit' | 'remove' | 'count'): Buffer {
+export function encodeAgentCommand(kind: 'commit' | 'remove' | 'count'): Buffer {
   const record = Buffer.alloc(AGENT_RECORD_BYTES)
   record[0] = KINDS[kind]
   return record
+}
+
+/** Encodes the `whole` record, which starts a full list of the entries of `tables` and disables all other tables. */
+export function encodeWholeRecord(tables: readonly AgentTable[]): Buffer {
+  const mask = tables.reduce((bits, table) => bits | (1 << AGENT_TABLES.indexOf(table)), 0)
+  return Buffer.concat([Buffer.of(KINDS.whole, mask)], AGENT_RECORD_BYTES)
+}
+
+/** Encodes the `put` record of an entry. The agent disconnects if the entry is not valid for the table. */
+export function encodeTableEntryRecord(table: AgentTable, entry: TableEntry): Buffer {
+  const { type, ip, port = 0, match = [], prefixBits = 0, values = [] } = entry
+  const record = Buffer.alloc(AGENT_RECORD_BYTES)
+  record[0] = (AGENT_TABLES.indexOf(table) << TABLE_SHIFT) | KINDS.put
+  record[1] = (type << 4) | (ip.family === 'ipv4' ? 4 : 6)
+  record.writeUInt16BE(port, 2)
+  record.set(encodeIpToBytes(ip), 4)
+  record.set(match, MATCH_OFFSET)
+  record[PREFIX_BITS_OFFSET] = prefixBits
+  for (const [index, value] of values.entries()) record.set(value, VALUES_OFFSET + 16 * index)
+  return record
+}
+
+/** Returns the type of a record for the forwarding table, or null for another table. */
+function readForwardingType(put: Buffer): number | null {
+  return put.readUInt8(0) >> TABLE_SHIFT === 0 ? put.readUInt8(1) & TYPE_MASK : null
 }
 
 /**
@@ -228,7 +283,7 @@ export function encodeAllowedSourceRangeRecord(ip: Ip, port: number, { family, f
 
 /** Returns whether the key of a connection forwarding `put` record includes an interface or a source range. */
 function hasMatch(put: Buffer): boolean {
-  const type = put.readUInt8(1) & TYPE_MASK
+  const type = readForwardingType(put)
   return type !== TYPES.port && type !== TYPES.icmp
 }
 
@@ -237,7 +292,7 @@ function hasMatch(put: Buffer): boolean {
  * Service.
  */
 export function isRejectRuleRecord(put: Buffer): boolean {
-  return (put.readUInt8(1) & TYPE_MASK) === TYPES.port && put.readUInt16BE(2) === 0
+  return readForwardingType(put) === TYPES.port && put.readUInt16BE(2) === 0
 }
 
 /**
@@ -245,7 +300,7 @@ export function isRejectRuleRecord(put: Buffer): boolean {
  * check.
  */
 export function isLooseReversePathRecord(put: Buffer): boolean {
-  const type = put.readUInt8(1) & TYPE_MASK
+  const type = readForwardingType(put)
   return type === TYPES.transit || type === TYPES.asymmetric
 }
 
@@ -262,8 +317,8 @@ export function getIcmpForwardingEntryKey(put: Buffer): string {
 /** Encodes the `delete` record that removes the connection forwarding entry set by a `put` record. */
 export function encodeDeleteEntryRecord(put: Buffer): Buffer {
   return Buffer.from(put)
-    .fill(KINDS.delete, 0, 1)
-    .fill(0, hasMatch(put) ? AGENT_RECORD_BYTES : MATCH_OFFSET)
+    .fill((put.readUInt8(0) & ~KIND_MASK) | KINDS.delete, 0, 1)
+    .fill(0, hasMatch(put) ? VALUES_OFFSET : MATCH_OFFSET)
 }
 
 /**
@@ -285,7 +340,7 @@ export function decodeAgentReport(bytes: Buffer): NftablesAgentReport | undefine
   if (bytes.length < AGENT_STATUS_REPORT_BYTES || bytes[0] !== VERSION) return undefined
   const count = (offset: number) => Number(bytes.readBigUInt64BE(offset))
   return {
-    errno: bytes.readUInt16BE(2),
+    errnos: AGENT_TABLES.map((_, index) => bytes.readUInt16BE(ERRORS_OFFSET + 2 * index)),
     done: bytes.readUInt32BE(4),
     counters: { found: count(8), passed: count(16), limited: count(24), blocked: count(32) },
     countsDone: bytes.readUInt32BE(40),

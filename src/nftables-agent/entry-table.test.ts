@@ -5,6 +5,7 @@ import * as fc from 'fast-check'
 import { type Ip, parseIp } from '../net/ip.ts'
 import { type Cidr, parseCidr } from '../net/prefix.ts'
 import {
+  AGENT_TABLES,
   decodeAgentReport,
   encodeAllowedInterfaceRecord,
   encodeForwardingEntryRecord,
@@ -12,7 +13,7 @@ import {
   getEntryKey,
   type ServiceForwardingRules,
 } from './agent-protocol.ts'
-import { ForwardingEntryTable } from './entry-table.ts'
+import { EntryTable } from './entry-table.ts'
 
 const ip = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 const ADDRESS = ip('192.0.2.1')
@@ -87,7 +88,7 @@ const CASES: Readonly<{ name: string; before: Step[]; step: Step; changes: strin
 ]
 for (const { name, before, step, changes, allEntries } of CASES) {
   test(`the table of connection forwarding entries ${name}`, () => {
-    const entries = new ForwardingEntryTable()
+    const entries = new EntryTable()
     for (const earlier of before) entries.set(...earlier)
     entries.drainChanges()
     entries.set(...step)
@@ -96,7 +97,7 @@ for (const { name, before, step, changes, allEntries } of CASES) {
 }
 
 test('the connection forwarding table adds one entry for the ICMP errors of an address, regardless of its number of ports', () => {
-  const entries = new ForwardingEntryTable()
+  const entries = new EntryTable()
   entries.set('a', {
     forwards: [80, 443].map((port) => ({ ip: ADDRESS, port, targets: [ip('10.0.0.2')] })),
     rejects: [ADDRESS],
@@ -107,7 +108,7 @@ test('the connection forwarding table adds one entry for the ICMP errors of an a
 })
 
 test('retained connection forwarding entries omit the reject rule, and the entries of any current Service take precedence over them', () => {
-  const entries = new ForwardingEntryTable()
+  const entries = new EntryTable()
   entries.set('old', { ...forwardTo(1), rejects: [ADDRESS] })
   entries.retain('old', 'copy')
   entries.set('old', NONE)
@@ -120,7 +121,7 @@ test('retained connection forwarding entries omit the reject rule, and the entri
 })
 
 test("the connection forwarding table replaces a port's entry when it gets source ranges, and deletes each range and interface by key", () => {
-  const entries = new ForwardingEntryTable()
+  const entries = new EntryTable()
   const [entry = assert.fail()] = forwardTo(1).forwards
   const set = (name: string, sourceRanges?: readonly Cidr[]) => {
     entries.set('a', { forwards: [{ ...entry, links: [{ name, role: 'ingress' }], sourceRanges }], rejects: [] })
@@ -152,13 +153,19 @@ test('encoding a connection forwarding entry throws a RangeError for a target in
 
 test("the decoder of the nftables agent's reports parses the documented layout and rejects short reports and other versions", () => {
   const bytes = Buffer.from(
-    `0300000200000003${['4', '5', '6', '7', '800000009'].map((n) => n.padStart(16, '0')).join('')}`,
+    `0400000000000003${['4', '5', '6', '7', '800000009', '2000000000000', '0'].map((n) => n.padStart(16, '0')).join('')}`,
     'hex',
   )
   const counters = { found: 4, passed: 5, limited: 6, blocked: 7 }
-  assert.deepEqual(decodeAgentReport(bytes), { errno: 2, done: 3, counters, countsDone: 8, openConnections: 9 })
+  assert.deepEqual(decodeAgentReport(bytes), {
+    errnos: AGENT_TABLES.map((table) => (table === 'forwarding' ? 2 : 0)),
+    done: 3,
+    counters,
+    countsDone: 8,
+    openConnections: 9,
+  })
   assert.equal(decodeAgentReport(bytes.fill(0xff, 44))?.openConnections, null)
-  assert.equal(decodeAgentReport(bytes.subarray(0, 47)), undefined)
+  assert.equal(decodeAgentReport(bytes.subarray(0, 63)), undefined)
   assert.equal(decodeAgentReport(bytes.fill(1, 0, 1)), undefined)
 })
 
@@ -168,7 +175,7 @@ const buildHostRules = (host: number): ServiceForwardingRules => {
 }
 
 test('the connection forwarding table keeps only the reject rules of a namespace that is at its quota, without affecting others', () => {
-  const entries = new ForwardingEntryTable(10)
+  const entries = new EntryTable(10)
   for (const host of [1, 2, 3]) entries.set(`tenant/s${host}`, buildHostRules(host))
   entries.set('bank/db', buildHostRules(9))
   assert.deepEqual([entries.size, [...entries.overQuota]], [4 + 4 + 1 + 4, ['tenant/s3']])
@@ -200,7 +207,7 @@ for (const role of ['asymmetric', 'transit'] as const) {
       isRetained: fc.boolean(),
     })
     const property = fc.property(fc.array(step), (steps) => {
-      const [entries, lists] = [new ForwardingEntryTable(), new Map<string, ServiceForwardingRules>()]
+      const [entries, lists] = [new EntryTable(), new Map<string, ServiceForwardingRules>()]
       let isWritten = false
       for (const { service, list, isRetained } of steps) {
         const copy = `${service} copy`

@@ -20,11 +20,11 @@ import {
 export const MAX_ENTRIES_PER_NAMESPACE = 60_000
 
 /**
- * Holds the encoded connection forwarding entries of all Services and tracks their changes. Several Services may
+ * Holds the encoded entries of all Services for one table of the nftables agent, and tracks their changes. Several Services may
  * reference one entry, because they share an address or the address is moving between them. The entry remains until the
  * last of them releases it.
  */
-export class ForwardingEntryTable {
+export class EntryTable {
   /**
    * The encoded connection forwarding records of each Service. They are stored as latin1 strings, which need less
    * memory than Buffers.
@@ -76,14 +76,23 @@ export class ForwardingEntryTable {
    * entry per address.
    */
   set(service: string, list: ServiceForwardingRules): boolean {
+    const encodeRejects = () => encodeList({ ...list, forwards: [] })
+    return this.setRecords(service, encodeList(list), list.forwards.length > 0 ? encodeRejects : null)
+  }
+
+  /**
+   * Replaces the `put` records of a Service and returns whether they changed. If the namespace would exceed its quota,
+   * the result of `getFallback` is stored instead. With null, the quota does not apply.
+   */
+  setRecords(service: string, puts: readonly Buffer[], getFallback: (() => readonly Buffer[]) | null): boolean {
     const namespace = getTenantOfKey(service)
     const before = this.#lists.get(service) ?? []
-    let records = encodeList(list)
+    let records = puts.map((put) => put.toString('latin1'))
     const growth = records.length - before.length
     this.overQuota.delete(service)
-    if (list.forwards.length > 0 && growth > 0 && !this.#quota.allows(namespace, growth)) {
+    if (getFallback && growth > 0 && !this.#quota.allows(namespace, growth)) {
       this.overQuota.add(service)
-      records = encodeList({ ...list, forwards: [] })
+      records = getFallback().map((put) => put.toString('latin1'))
     }
     this.#quota.charge(namespace, records.length - before.length)
     if (before.length === records.length && before.every((record, index) => record === records[index])) return false
@@ -172,7 +181,7 @@ export class ForwardingEntryTable {
   }
 }
 
-function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly string[] {
+function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly Buffer[] {
   const puts = [...forwards, ...rejects.map((ip) => ({ ip, port: 0, targets: [] }))].map(encodeForwardingEntryRecord)
   // All ports of an address have the same targets, so any port can supply the targets for its ICMP errors.
   const byAddress = new Map(forwards.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
@@ -186,5 +195,5 @@ function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly str
   for (const { ip, port, sourceRanges = [] } of forwards) {
     puts.push(...sourceRanges.map((range) => encodeAllowedSourceRangeRecord(ip, port, range)))
   }
-  return puts.map((put) => put.toString('latin1'))
+  return puts
 }

@@ -40,9 +40,10 @@ import { CheckpointHealth } from './checkpoint/checkpoint-health.ts'
 import { CheckpointingObjectSource } from './checkpoint/checkpointing-object-source.ts'
 import { DrainConnectionCounter } from './conn-forwarding/drain-connection-counter.ts'
 import type { ConnectionForwarding } from './conn-forwarding/setup.ts'
-import { reportForwardingStatus } from './conn-forwarding/status.ts'
 import { createFreeAddressScanner } from './l2-probe/free-address-scan-setup.ts'
 import { type SpeakerDiscovery, type SpeakerDiscoveryOptions, SpeakerPodDiscovery } from './membership/discovery.ts'
+import { getEnabledNftablesFeatures } from './nftables/enabled-features.ts'
+import { reportNftablesStatus } from './nftables/status.ts'
 import { collectNodeFindings } from './node-checks/collect-findings.ts'
 import { checkGossipPort } from './node-checks/gossip-port-check.ts'
 import { NodeCheckRunner } from './node-checks/runner.ts'
@@ -77,7 +78,7 @@ export type SpeakerEnvironment = Readonly<{
   /** Returns whether the speaker DaemonSet was deleted, so that no replacement speaker will start on this node. */
   isDaemonSetDeleted?: () => Promise<boolean>
   /** Returns whether no later Pod on this node will run the nftables agent. */
-  isLastForwardingPod?: () => Promise<boolean>
+  isLastAgent?: () => Promise<boolean>
   acceptedOpenWithoutCapabilities?: BgpSessionReconcilerOptions['acceptedOpenWithoutCapabilities']
   /**
    * Creates the reporter that writes the speaker's status objects and Events to the API server. Start it once the
@@ -117,7 +118,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
     ...daemon,
     health,
     onFresh,
-    keepsPorts: flags['connection-mode'] === 'forward',
+    keepsPorts: getEnabledNftablesFeatures(flags).connectionForwarding,
   })
   const stopping = new AbortController()
   const { signal } = stopping
@@ -131,13 +132,13 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
     (ownerLookup ??= fetchOwnPodOwnerReference({ ...kubeOptions, podName, search: podQuery }, signal))
 
   const createReporter = (components: SpeakerComponents): Startable => {
-    const { speaker, forwarding } = components
-    let forwardingTimer: Timer | null = null
+    const { speaker, nftables } = components
+    let nftablesTimer: Timer | null = null
     const reporter = createStatusReporter(components, { ...kubeOptions, kube, flags })
     health.onFindings((findings) => reporter.setFindings(findings, 'checkpoint'))
     const check = startNodeCheck(components, reporter, daemon)
     const freeAddressScan = createFreeAddressScanner(components, (networkInfo) => reporter.setNetworkInfo(networkInfo))
-    const drainCounter = forwarding && createDrainCounter(speaker, forwarding, reporter)
+    const drainCounter = nftables?.forwarding && createDrainCounter(speaker, nftables.forwarding, reporter)
     // This cannot wait for `start`, which is not called until the informers have synced.
     const hooks = {
       report: createAccessReporter(reporter, getOwner, { ...kubeOptions, node, podName }),
@@ -154,9 +155,9 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
       podName = owner?.name ?? podName
       if (signal.aborted) return
       freeAddressScan.start()
-      forwardingTimer =
-        forwarding &&
-        reportForwardingStatus(clock, forwarding.read, (found, forwardedConnections) =>
+      nftablesTimer =
+        nftables &&
+        reportNftablesStatus(clock, nftables.read, (found, forwardedConnections) =>
           reporter.setFindings(found, 'connections', { forwardedConnections }),
         )
       await reporter.start(owner)
@@ -164,7 +165,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
     const stop = async () => {
       stopping.abort()
       check.close()
-      forwardingTimer?.cancel()
+      nftablesTimer?.cancel()
       drainCounter?.close()
       freeAddressScan.close()
       await reporter.stop()
@@ -184,7 +185,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
       ),
     loadLastGoodConfig: () => loadLastGoodConfig(kubeOptions),
     isDaemonSetDeleted: () => isDaemonSetDeleted({ ...kubeOptions, podName }),
-    isLastForwardingPod: () => willReplacementPodLackContainer('connections', { ...kubeOptions, podName }),
+    isLastAgent: () => willReplacementPodLackContainer('connections', { ...kubeOptions, podName }),
     acceptedOpenWithoutCapabilities: (peer) => hasAcceptedOpenWithoutCapabilities(peer, kubeOptions),
     createReporter,
   }

@@ -25,8 +25,6 @@ import { createAnnouncePermitClient } from './announce-permit-client.ts'
 import { registerPeerMetrics } from './bgp/metrics.ts'
 import { areAllBgpSessionsDown } from './bgp/readiness.ts'
 import { getBgpFlags, startBgpSessions } from './bgp/setup.ts'
-import { createForwardingHooks } from './conn-forwarding/forwarding-hooks.ts'
-import { createConnectionForwarding } from './conn-forwarding/setup.ts'
 import { createDataPathProber } from './data-path-probe/setup.ts'
 import type { SpeakerEnvironment } from './kube-setup.ts'
 import { probeAddressOnDemand } from './l2-probe/on-demand-probe.ts'
@@ -43,11 +41,12 @@ import { buildMembersResponse } from './membership/members-response.ts'
 import { createSpeakerMembership, getProcessPauseThresholdMs } from './membership/setup.ts'
 import {
   registerDataPathMetrics,
-  registerForwardingMetrics,
   registerL2ProbeMetrics,
   registerMemberlistMetrics,
   registerSpeakerMetrics,
 } from './metrics.ts'
+import { getEnabledNftablesFeatures } from './nftables/enabled-features.ts'
+import { createNftablesComponents } from './nftables/setup.ts'
 import { Speaker } from './reconciler.ts'
 import type { SpeakerComponents } from './reported-component-types.ts'
 import { DataPathReporter } from './status/data-path-reporter.ts'
@@ -107,7 +106,7 @@ function registerObservability(
   if (membership) registerMemberlistMetrics(metrics, view.node, membership.speakerList)
   registerL2ProbeMetrics(metrics, components.l2Prober)
   registerDataPathMetrics(metrics, () => components.dataPathReporter.report)
-  if (components.forwarding) registerForwardingMetrics(metrics, components.forwarding)
+  components.nftables?.registerMetrics(metrics)
   registerK8sClientMetrics(metrics, view)
   registerPeerMetrics(metrics, peers)
   const endpoints = createSpeakerEndpoints({
@@ -154,7 +153,7 @@ function createTcpProbeSources(
  * while the start is still waiting for the API server.
  */
 function createAnnouncer(
-  { speaker, l2Prober, dataPathProber, dataPathReporter, forwarding }: SpeakerComponents,
+  { speaker, l2Prober, dataPathProber, dataPathReporter, nftables }: SpeakerComponents,
   reporter: Startable | undefined,
   { log, readiness }: DaemonContext,
 ): Startable {
@@ -177,7 +176,7 @@ function createAnnouncer(
     dataPathProber.stop()
     dataPathReporter.close()
     await reporter?.stop() // Stop reporting first, or every restart would emit Events.
-    await (forwarding ? forwarding.stop(() => speaker.stop()) : speaker.stop())
+    await (nftables ? nftables.stop(() => speaker.stop()) : speaker.stop())
   }
   return { start, stop }
 }
@@ -211,7 +210,7 @@ async function createComponents(
     discover,
     loadLastGoodConfig,
     isDaemonSetDeleted,
-    isLastForwardingPod,
+    isLastAgent,
     acceptedOpenWithoutCapabilities,
     excludeInterfaces,
     config,
@@ -260,11 +259,13 @@ async function createComponents(
     isMember: (mac) => membership?.speakerList.hasMac(mac) ?? false,
   })
   responder.onConflict((conflict) => conflicts.recordConflict(conflict))
-  const { 'connection-mode': mode, 'nftables-agent-socket': socketPath } = flags
-  const forwarding =
-    mode === 'off'
-      ? null
-      : createConnectionForwarding({ ...common, mode, socketPath, membership, isLastAgent: isLastForwardingPod })
+  const nftables = createNftablesComponents({
+    ...common,
+    enabled: getEnabledNftablesFeatures(flags),
+    socketPath: flags['nftables-agent-socket'],
+    membership,
+    isLastAgent,
+  })
   const speaker = new Speaker({
     source,
     responder,
@@ -273,7 +274,7 @@ async function createComponents(
     membership,
     bgpAnnouncer,
     conflicts,
-    ...(forwarding && createForwardingHooks(forwarding.ruleSync)),
+    ...nftables?.hooks,
     permits: createAnnouncePermitClient({
       namespace,
       trustsAnnotations: environment.api === null,
@@ -310,7 +311,7 @@ async function createComponents(
     membership,
     bgpAnnouncer,
     conflicts,
-    forwarding,
+    nftables,
     macResolver,
     l2Prober,
     dataPathProber,

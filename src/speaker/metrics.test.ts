@@ -13,6 +13,7 @@ import {
   registerForwardingMetrics,
   registerL2ProbeMetrics,
   registerMemberlistMetrics,
+  registerNftablesAgentMetrics,
   registerSpeakerMetrics,
 } from './metrics.ts'
 import type { SpeakerStateView } from './read-only-state-view.ts'
@@ -185,12 +186,13 @@ test('the connection forwarding metrics export the forwarded connections, packet
   registerForwardingMetrics(metrics, {
     read: () => ({ isForwardingEnabled: true, disabledReason: null, limitation: null, agentError: error, counters }),
   })
-  assert.deepEqual((await metrics.render()).match(/^metallb_forward.*/gm)?.toSorted(), [
+  registerNftablesAgentMetrics(metrics, () => error)
+  assert.deepEqual((await metrics.render()).match(/^metallb_(forward|nftables).*/gm)?.toSorted(), [
     'metallb_forwarded_connections_total 12',
-    'metallb_nftables_agent_up 1',
     'metallb_forwarding_packets_total{result="blocked"} 1',
     'metallb_forwarding_packets_total{result="limited"} 5',
     'metallb_forwarding_packets_total{result="passed"} 90',
+    'metallb_nftables_agent_up 1',
   ])
   error = 'it does not answer'
   assert.match(await metrics.render(), /^metallb_nftables_agent_up 0$/m)

@@ -5,7 +5,7 @@ import { type DataPathReport, isDataPathFailure } from '../diagnostics/data-path
 import type { MetricRegistry } from '../lib/metric-registry.ts'
 import type { MetricSample } from '../lib/metric-types.ts'
 import { ANNOUNCE_PROTOCOLS } from './announce-decision-log.ts'
-import type { ConnectionForwarding } from './conn-forwarding/setup.ts'
+import type { ForwardingStatus } from './conn-forwarding/status.ts'
 import type { L2Prober } from './l2-probe/prober.ts'
 import { isLiveMember } from './membership/join-loop.ts'
 import type { SpeakerList } from './membership/speaker-list.ts'
@@ -95,10 +95,10 @@ export function registerDataPathMetrics(metrics: MetricRegistry, getReport: () =
 }
 
 /** Registers the metrics of the nftables agent and the counters of its rules on this node. */
-export function registerForwardingMetrics(metrics: MetricRegistry, { read }: Pick<ConnectionForwarding, 'read'>): void {
-  metrics
-    .gauge('metallb_nftables_agent_up', 'Whether the nftables agent maintains the rules on this node.', [])
-    .setCollector(() => [[{}, Number(read().agentError === null)]])
+export function registerForwardingMetrics(
+  metrics: MetricRegistry,
+  { read }: Readonly<{ read(): ForwardingStatus }>,
+): void {
   metrics
     .counter(
       'metallb_forwarded_connections_total',
@@ -111,6 +111,13 @@ export function registerForwardingMetrics(metrics: MetricRegistry, { read }: Pic
     .setCollector(() =>
       (['passed', 'limited', 'blocked'] as const).map((result) => [{ result }, read().counters[result]]),
     )
+}
+
+/** Registers `metallb_nftables_agent_up`. `getError` returns why the agent cannot write its rules, or null. */
+export function registerNftablesAgentMetrics(metrics: MetricRegistry, getError: () => string | null): void {
+  metrics
+    .gauge('metallb_nftables_agent_up', 'Whether the nftables agent maintains the rules on this node.', [])
+    .setCollector(() => [[{}, Number(getError() === null)]])
 }
 
 function* listAnnouncedSamples({

@@ -5,12 +5,12 @@ import type { InterfaceNamePattern } from '../l2/interface-filter.ts'
 import type { L2Responder } from '../l2/responder.ts'
 import type { LinkMonitor } from '../net/links.ts'
 import type { BgpSessionReconciler } from './bgp/session-reconciler.ts'
-import type { ConnectionForwarding } from './conn-forwarding/setup.ts'
 import type { DataPathProber } from './data-path-probe/prober.ts'
 import type { L2Prober } from './l2-probe/prober.ts'
 import type { ProbeReplySenderIdentifier } from './l2-probe/reply-sender-identifier.ts'
 import type { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
 import type { MembershipComponents } from './membership/setup.ts'
+import type { NftablesComponents } from './nftables/setup.ts'
 import type { Speaker } from './reconciler.ts'
 import type { DataPathReporter } from './status/data-path-reporter.ts'
 
@@ -23,11 +23,8 @@ export type SpeakerComponents = Readonly<{
   membership: MembershipComponents | null
   bgpAnnouncer: BgpSessionReconciler
   conflicts: AddressConflictReporter
-  /**
-   * The speaker's component that forwards established connections to other nodes, or null if connection forwarding is
-   * disabled.
-   */
-  forwarding: ConnectionForwarding | null
+  /** The features that write nftables rules, or null if none is enabled. */
+  nftables: NftablesComponents | null
   /** Resolves which hosts on the local links reply to ARP/NDP for an address. */
   macResolver: ProbeReplySenderIdentifier
   l2Prober: L2Prober

@@ -28,7 +28,7 @@ export async function bench(): Promise<Measurement[]> {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-connections-'))
   const socketPath = join(directory, 'socket')
   const agent = spawn('unshare', ['--net', AGENT_PATH, `--socket=${socketPath}`], { stdio: 'ignore' })
-  const rules = new NftablesAgentClient({ socketPath, clock: systemClock, onChange: () => {} })
+  const rules = new NftablesAgentClient({ socketPath, tables: ['forwarding'], clock: systemClock, onChange: () => {} })
   const { objects, speaker } = createForwardingFixture(NODES, rules)
   try {
     for (let number = 0; number < SERVICES; number++)

@@ -7,11 +7,30 @@
 #include <string.h>
 
 #include "../../src/nftables-agent/native/conntrack.h"
-#include "../../src/nftables-agent/native/list.h"
 #include "../../src/nftables-agent/native/nftables.h"
+#include "../../src/nftables-agent/native/records.h"
+
+static void check_forwarding_entry(const struct list_entry *entry, size_t address_bytes) {
+  const struct key *key = &entry->key;
+  bool has_port = !is_zero(key->port, 2), is_service = key->type == ENTRY_PORT && has_port;
+  assert(key->type <= ENTRY_SOURCE || key->type == ENTRY_ICMP);
+  assert(key->type == ENTRY_PORT || has_port == (key->type == ENTRY_SOURCE));
+  assert(!entry->desired.in_extra_set[EXTRA_ANY_SOURCE] || (is_service && entry->desired.listed));
+  assert((key->prefix_bits > 0) == (key->type == ENTRY_SOURCE));
+  assert(key->prefix_bits % PREFIX_STEP_BITS == 0 && key->prefix_bits <= 8 * address_bytes);
+  if (key->type == ENTRY_SOURCE) assert(is_zero(key->match + address_bytes, 16 - address_bytes));
+  if (is_interface_type(key->type)) assert(key->match[15] == 0 && !strpbrk((const char *)key->match, "\"\\*\n "));
+  if (!entry->desired.listed || (!is_service && key->type != ENTRY_ICMP))
+    assert(is_zero((const uint8_t *)entry->desired.targets, sizeof entry->desired.targets));
+}
+
+/* The invariants that the entries of each table must satisfy. */
+static void (*const CHECKS[TABLE_IDS])(const struct list_entry *entry, size_t address_bytes) = {
+    [TABLE_FORWARDING] = check_forwarding_entry,
+};
 
 /* Marks all entries as written, as table.c does after a commit, and checks their invariants. */
-static void mark_written(struct list *list, size_t address_bytes) {
+static void mark_written(int table, struct list *list, size_t address_bytes) {
   assert(list->count <= MAX_ENTRIES);
   list_reset_written(list);
   size_t listed = 0;
@@ -20,17 +39,7 @@ static void mark_written(struct list *list, size_t address_bytes) {
     listed += entry->desired.listed;
     assert(!is_zero(entry->key.address, address_bytes));
     assert(is_zero(entry->key.address + address_bytes, 16 - address_bytes));
-    const struct key *key = &entry->key;
-    bool has_port = !is_zero(key->port, 2), is_service = key->type == ENTRY_PORT && has_port;
-    assert(key->type <= ENTRY_SOURCE || key->type == ENTRY_ICMP);
-    assert(key->type == ENTRY_PORT || has_port == (key->type == ENTRY_SOURCE));
-    assert(!entry->desired.any_source || (is_service && entry->desired.listed));
-    assert((key->prefix_bits > 0) == (key->type == ENTRY_SOURCE));
-    assert(key->prefix_bits % PREFIX_STEP_BITS == 0 && key->prefix_bits <= 8 * address_bytes);
-    if (key->type == ENTRY_SOURCE) assert(is_zero(key->match + address_bytes, 16 - address_bytes));
-    if (is_interface_type(key->type)) assert(key->match[15] == 0 && !strpbrk((const char *)key->match, "\"\\*\n "));
-    if (!entry->desired.listed || (!is_service && key->type != ENTRY_ICMP))
-      assert(is_zero((const uint8_t *)entry->desired.targets, sizeof entry->desired.targets));
+    CHECKS[table](entry, address_bytes);
   }
   assert(list->count == listed);
 }
@@ -39,11 +48,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
   struct lists lists = {0};
   for (size_t at = 0; at + RECORD_BYTES <= length; at += RECORD_BYTES) {
     if (lists_read(&lists, bytes + at) != COMMAND_COMMIT) continue;
-    mark_written(&lists.of[IPV4], 4);
-    mark_written(&lists.of[IPV6], 16);
+    for (int table = 0; table < TABLE_IDS; table++) {
+      mark_written(table, &lists.of[table][IPV4], 4);
+      mark_written(table, &lists.of[table][IPV6], 16);
+    }
   }
-  for (int family = 0; family < FAMILIES; family++) conntrack_is_open((struct span){bytes, length}, &lists.of[family]);
-  for (int family = 0; family < FAMILIES; family++) list_clear(&lists.of[family]);
+  for (int family = 0; family < FAMILIES; family++) {
+    conntrack_is_open((struct span){bytes, length}, &lists.of[TABLE_FORWARDING][family]);
+    for (int table = 0; table < TABLE_IDS; table++) list_clear(&lists.of[table][family]);
+  }
 
   struct span value = nft_find(nft_find((struct span){bytes, length}, 1), 1);
   assert(value.length == 0 || (value.bytes > bytes && value.bytes + value.length <= bytes + length));

@@ -7,13 +7,14 @@ import {
   encodeDeleteEntryRecord,
   encodeForwardingEntryRecord,
   encodeIcmpForwardingRecord,
+  encodeWholeRecord,
 } from '../../src/nftables-agent/agent-protocol.ts'
 import { defineParserFuzzTests } from './libfuzzer-harness.ts'
 
 const encodePutRecord = (family: 'ipv4' | 'ipv6', port: number) =>
   encodeForwardingEntryRecord({ ip: { family, bits: 80n }, port, targets: port === 0 ? [] : [{ family, bits: 2n }] })
 const buildSeed = (...records: readonly Buffer[]) =>
-  Buffer.concat([encodeAgentCommand('whole'), ...records]).toString('hex')
+  Buffer.concat([encodeWholeRecord(['forwarding']), ...records]).toString('hex')
 const COMMIT = encodeAgentCommand('commit')
 
 defineParserFuzzTests(
@@ -52,7 +53,7 @@ defineParserFuzzTests(
   {
     sources: [
       '-DMAX_ENTRIES=3',
-      ...['conntrack', 'list', 'nftables'].map((name) => `src/nftables-agent/native/${name}.c`),
+      ...['conntrack', 'list', 'nftables', 'records'].map((name) => `src/nftables-agent/native/${name}.c`),
     ],
     maxBytes: 1024,
     seconds: 5,

@@ -16,6 +16,19 @@ static void end(void) {
   nft_close();
 }
 
+void add_chain(const char *name) {
+  nft_message(NFT_MSG_NEWCHAIN);
+  nft_name(NFTA_CHAIN_NAME, name);
+}
+
+void add_hook(const char *name, const char *type, uint32_t hook, int32_t priority) {
+  add_chain(name);
+  nft_name(NFTA_CHAIN_TYPE, type);
+  nft_nest(NFTA_CHAIN_HOOK);
+  nft_u32(NFTA_HOOK_HOOKNUM, hook);
+  nft_u32(NFTA_HOOK_PRIORITY, (uint32_t)priority);
+}
+
 void begin_rule(const char *chain) {
   nft_message(NFT_MSG_NEWRULE);
   nft_name(NFTA_RULE_CHAIN, chain);

@@ -13,6 +13,10 @@ struct field {
   uint32_t header, offset, length;
 };
 
+/* Add a regular chain, or a base chain of the type "filter", "nat" or "route" on a hook (NF_INET_*), unless it exists. */
+void add_chain(const char *name);
+void add_hook(const char *name, const char *type, uint32_t hook, int32_t priority);
+
 void begin_rule(const char *chain);
 
 /* Loads the concatenation of `fields`, each padded to 4 bytes like the keys of sets. */

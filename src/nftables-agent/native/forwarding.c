@@ -12,14 +12,17 @@
  * connection. A mismatched packet has TTL 6 only inside a node, so a packet that arrives with 6 is always a returned
  * one.
  */
-#include "rules.h"
+#define _GNU_SOURCE
+#include "forwarding.h"
 
+#include <endian.h>
 #include <linux/in.h>
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
+#include <string.h>
 
+#include "forwarding-sets.h"
 #include "matches.h"
-#include "sets.h"
 
 #define FIRST_TTL 10
 #define RETURN_HOP (MAX_HOPS - 1)
@@ -38,28 +41,9 @@ enum {
   UNTRACKED = NF_CT_STATE_UNTRACKED_BIT,
 };
 
-const struct family FAMILY[FAMILIES] = {
-    [IPV4] = {NFPROTO_IPV4, {NETWORK, 12, 4}, {NETWORK, 16, 4}, {NETWORK, 8, 1}, 10, TYPE_IPV4, 4, 3,
-              IPPROTO_ICMP, {3, 11, 12}, {TRANSPORT, 8 + 9, 1}}, /* RFC 792 */
-    [IPV6] = {NFPROTO_IPV6, {NETWORK, 8, 16}, {NETWORK, 24, 16}, {NETWORK, 7, 1}, 0, TYPE_IPV6, 8, 4,
-              IPPROTO_ICMPV6, {1, 2, 3, 4}, {TRANSPORT, 8 + 6, 1}}, /* RFC 4443 §3 */
-};
 const char *const COUNTER[COUNTERS] = {"found", "passed", "limited", "blocked"};
 
 static const struct field ICMP_TYPE = {TRANSPORT, 0, 1}, IPV4_FRAGMENT = {NETWORK, 6, 2};
-
-static void add_chain(const char *name) {
-  nft_message(NFT_MSG_NEWCHAIN);
-  nft_name(NFTA_CHAIN_NAME, name);
-}
-
-static void add_hook(const char *name, uint32_t hook, int32_t priority) {
-  add_chain(name);
-  nft_name(NFTA_CHAIN_TYPE, "filter");
-  nft_nest(NFTA_CHAIN_HOOK);
-  nft_u32(NFTA_HOOK_HOOKNUM, hook);
-  nft_u32(NFTA_HOOK_PRIORITY, (uint32_t)priority);
-}
 
 /* Classifies incoming packets. Those of established connections are accepted by the first rule. */
 static void classify_packets(const struct family *family) {
@@ -211,7 +195,7 @@ static void limit_search(const struct family *family, const struct settings *set
  * small as the original ones, down to 8 bytes. IPv6 fragments have at least 1,280 bytes, so the byte limit suffices.
  */
 static void limit_fragments(const struct family *family, const struct settings *settings) {
-  add_hook("before_defrag", NF_INET_PRE_ROUTING, -410);
+  add_hook("before_defrag", "filter", NF_INET_PRE_ROUTING, -410);
   begin_rule("before_defrag");
   load_fields(&IPV4_FRAGMENT, 1);
   if_bits(NFT_CMP_NEQ, (uint8_t[]){0x3f, 0xff}, 2); /* More Fragments flag and offset (RFC 791) */
@@ -363,22 +347,19 @@ static void reject_unmatched(const struct family *family) {
   reject(NFT_REJECT_ICMP_UNREACH, family->port_unreachable);
 }
 
-void rules_write(const struct family *family, const struct settings *settings) {
-  nft_message(NFT_MSG_NEWTABLE);
-  nft_u32(NFTA_TABLE_FLAGS, 0); /* reactivates a dormant table */
-  nft_message(NFT_MSG_DELRULE);
-  add_sets(family);
+static void write_rules(const struct family *family, const struct settings *settings) {
+  add_forwarding_sets(family);
   for (int counter = 0; counter < COUNTERS; counter++) {
     nft_message(NFT_MSG_NEWOBJ);
     nft_name(NFTA_OBJ_NAME, COUNTER[counter]);
     nft_u32(NFTA_OBJ_TYPE, NFT_OBJECT_COUNTER);
     nft_nest(NFTA_OBJ_DATA);
   }
-  add_hook("prerouting", NF_INET_PRE_ROUTING, -140); /* after conntrack (-200), before kube-proxy (-100) */
-  add_hook("forward", NF_INET_FORWARD, 10);          /* after firewalls (0), which may prefer to drop silently */
-  add_hook("output", NF_INET_LOCAL_OUT, 400);        /* also after firewalls */
-  add_hook("input", NF_INET_LOCAL_IN, 90);           /* after firewalls, before source NAT (100) */
-  add_hook("postrouting", NF_INET_POST_ROUTING, 90);
+  add_hook("prerouting", "filter", NF_INET_PRE_ROUTING, -140); /* after conntrack (-200), before kube-proxy (-100) */
+  add_hook("forward", "filter", NF_INET_FORWARD, 10);          /* after firewalls (0), which may prefer to drop silently */
+  add_hook("output", "filter", NF_INET_LOCAL_OUT, 400);        /* also after firewalls */
+  add_hook("input", "filter", NF_INET_LOCAL_IN, 90);           /* after firewalls, before source NAT (100) */
+  add_hook("postrouting", "filter", NF_INET_POST_ROUTING, 90);
   static const char *const chains[] = {"known",  "unknown",   "check_source", "check_link",
                                        "search", "unclaimed", "copied", "no_service"};
   for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
@@ -391,4 +372,23 @@ void rules_write(const struct family *family, const struct settings *settings) {
   limit_search(family, settings);
   forward_packets(family, settings->loose);
   reject_unmatched(family);
+}
+
+const struct ruleset FORWARDING_RULESET = {"metallb", write_rules, list_forwarding_sets};
+
+static void add_counter(struct span attributes, void *context) {
+  uint64_t *sums = context, packets;
+  struct span name = nft_find(attributes, NFTA_OBJ_NAME);
+  struct span value = nft_find(nft_find(attributes, NFTA_OBJ_DATA), NFTA_COUNTER_PACKETS);
+  if (value.length != sizeof packets) return;
+  memcpy(&packets, value.bytes, sizeof packets);
+  for (int counter = 0; counter < COUNTERS; counter++)
+    if (name.length == strlen(COUNTER[counter]) + 1 && memcmp(name.bytes, COUNTER[counter], name.length) == 0)
+      sums[counter] += be64toh(packets);
+}
+
+void forwarding_read_counters(const struct table *table, uint64_t sums[COUNTERS]) {
+  table_begin_query(table);
+  nft_message(NFT_MSG_GETOBJ);
+  nft_request(add_counter, sums);
 }

@@ -21,16 +21,19 @@
 #include <unistd.h>
 
 #include "conntrack.h"
-#include "table.h"
+#include "forwarding.h"
+#include "records.h"
 
 #define CHECK_MS 1000
 /* The delay between two comparisons of all set elements, as a multiple of the CPU time that the last one took. */
 #define COMPARISON_DELAY_FACTOR 50
+/* The number of error codes in a report, which leaves room for further tables. */
+#define REPORTED_TABLES 8
 #define UNKNOWN_COUNT UINT32_MAX
 
 static const char USAGE[] =
     "Usage: connections [FLAG...]\n"
-    "Writes the nftables rules for connection forwarding on behalf of the speaker. Requires NET_ADMIN.\n\n"
+    "Writes the nftables rules on behalf of the speaker. Requires NET_ADMIN.\n\n"
     "  --socket=PATH           where the speaker connects (default: /run/metallb-connections/socket)\n"
     "  --packets-per-second=N  how many packets this node passes on, from 100 to 10000000 (default: 100000);\n"
     "                          it also passes on at most 1500 times as many bytes\n"
@@ -39,26 +42,28 @@ static const char USAGE[] =
 
 /* Status report to the speaker. ../agent-protocol.ts documents the format. */
 struct report {
-  uint8_t version, unused;
-  uint16_t error;
+  uint8_t version, unused[3];
   uint32_t done;
   uint64_t counters[COUNTERS];
   uint32_t counts_done, open_connections;
+  uint16_t errors[REPORTED_TABLES];
 };
-_Static_assert(sizeof(struct report) == 48, "a report has no padding");
+_Static_assert(sizeof(struct report) == 64, "a report has no padding");
 
 static struct settings settings = {.packets_per_second = 100000, .lifetime_s = 3600};
 static struct lists lists;
-static struct table tables[FAMILIES] = {
-    {.family = &FAMILY[IPV4], .list = &lists.of[IPV4], .settings = &settings},
-    {.family = &FAMILY[IPV6], .list = &lists.of[IPV6], .settings = &settings},
+static const struct ruleset *const RULESETS[TABLE_IDS] = {
+    [TABLE_FORWARDING] = &FORWARDING_RULESET,
 };
+static struct table tables[TABLE_IDS][FAMILIES];
+/* Whether a disabled table may still be in the kernel, because an earlier speaker had its feature enabled. */
+static bool needs_removal[TABLE_IDS];
 /*
  * True if the last record was `commit`. Otherwise the list is partial or missing and must not be written to the kernel.
  */
 static bool complete;
 static int64_t confirmed_ms;
-static int last_error;
+static int last_errors[TABLE_IDS];
 
 static struct speaker {
   int socket;
@@ -69,14 +74,17 @@ static struct speaker {
 } speaker = {.socket = -1};
 
 /* Logs one JSON line in the speaker's format. All text is constant, so nothing needs escaping. */
-static void log_line(const char *level, const char *message, int error) {
+static void log_table(const char *level, const char *message, const struct ruleset *ruleset, int error) {
   char time_text[32];
   strftime(time_text, sizeof time_text, "%FT%TZ", gmtime(&(time_t){time(NULL)}));
   printf("{\"ts\":\"%s\",\"level\":\"%s\",\"msg\":\"%s\"", time_text, level, message);
+  if (ruleset) printf(",\"table\":\"%s\"", ruleset->table_name);
   if (error) printf(",\"error\":\"%s\"", strerror(error));
   puts("}");
   fflush(stdout);
 }
+
+static void log_line(const char *level, const char *message, int error) { log_table(level, message, NULL, error); }
 
 static int64_t now_ms(void) {
   struct timespec now;
@@ -84,25 +92,57 @@ static int64_t now_ms(void) {
   return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-static void record_result(int error) {
-  if (error == E2BIG && last_error != error) log_line("error", "too many forwarding entries; some were dropped", 0);
-  else if (error && last_error != error)
-    log_line("error", "failed to write the nftables rules; NET_ADMIN and Linux 5.10 or newer with nftables are required", error);
-  else if (!error && last_error) log_line("info", "writing the nftables rules succeeded again", 0);
-  last_error = error;
+static void init_tables(void) {
+  for (int id = 0; id < TABLE_IDS; id++)
+    for (int family = 0; family < FAMILIES; family++)
+      tables[id][family] = (struct table){
+          .ruleset = RULESETS[id], .family = &FAMILY[family], .list = &lists.of[id][family], .settings = &settings};
 }
 
+static void record_result(int id, int error) {
+  const char *failed = "failed to write the nftables rules; NET_ADMIN and Linux 5.10 or newer with nftables are required";
+  if (error == last_errors[id]) return;
+  if (error == E2BIG) log_table("error", "too many entries; some were dropped", RULESETS[id], 0);
+  else if (error) log_table("error", failed, RULESETS[id], error);
+  else log_table("info", "writing the nftables rules succeeded again", RULESETS[id], 0);
+  last_errors[id] = error;
+}
+
+/* Deletes the tables of one feature, and returns whether that succeeded. */
+static bool remove_feature(int id) {
+  int first = table_remove(&tables[id][IPV4]), second = table_remove(&tables[id][IPV6]);
+  record_result(id, first ? first : second);
+  return !last_errors[id];
+}
+
+/* Writes each feature in its own transactions, so that one which the kernel rejects does not affect the others. */
 static void write_tables(void) {
   int64_t now = now_ms();
   if (speaker.socket >= 0 && speaker.done > 0) confirmed_ms = now;
-  int first = table_write(&tables[IPV4], now, confirmed_ms), second = table_write(&tables[IPV6], now, confirmed_ms);
-  record_result(first ? first : second);
+  for (int id = 0; id < TABLE_IDS; id++) {
+    if (is_table_enabled(&lists, id)) {
+      int first = table_write(&tables[id][IPV4], now, confirmed_ms);
+      int second = table_write(&tables[id][IPV6], now, confirmed_ms);
+      record_result(id, first ? first : second);
+    } else if (needs_removal[id]) {
+      needs_removal[id] = !remove_feature(id);
+    }
+  }
 }
 
-static void remove_tables(void) {
-  int first = table_remove(&tables[IPV4]), second = table_remove(&tables[IPV6]);
-  record_result(first ? first : second);
-  if (!last_error) log_line("info", "removed the nftables rules", 0);
+/* Notes the tables that a `whole` record has disabled. Their entries are gone, so the next commit deletes them. */
+static void schedule_removals(void) {
+  for (int id = 0; id < TABLE_IDS; id++) {
+    needs_removal[id] = !is_table_enabled(&lists, id);
+    if (needs_removal[id]) tables[id][IPV4].in_sync = tables[id][IPV6].in_sync = false;
+  }
+}
+
+static bool remove_tables(void) {
+  bool succeeded = true;
+  for (int id = 0; id < TABLE_IDS; id++) succeeded &= remove_feature(id);
+  if (succeeded) log_line("info", "removed the nftables rules", 0);
+  return succeeded;
 }
 
 /* Reads nf_conntrack_tcp_loose. The file is missing until the conntrack module is loaded; its default is loose. */
@@ -110,7 +150,7 @@ static void read_tcp_loose(void) {
   FILE *file = fopen("/proc/sys/net/netfilter/nf_conntrack_tcp_loose", "re");
   bool loose = !file || fgetc(file) != '0';
   if (file) fclose(file);
-  if (loose != settings.loose) tables[IPV4].in_sync = tables[IPV6].in_sync = false;
+  if (loose != settings.loose) tables[TABLE_FORWARDING][IPV4].in_sync = tables[TABLE_FORWARDING][IPV6].in_sync = false;
   settings.loose = loose;
 }
 
@@ -126,10 +166,12 @@ static void disconnect_speaker(void) {
  */
 static void send_report(void) {
   if (speaker.socket < 0) return;
-  struct report now = {.version = 3, .error = htobe16((uint16_t)last_error), .done = htobe32(speaker.done)};
+  struct report now = {.version = 4, .done = htobe32(speaker.done)};
   now.counts_done = htobe32(speaker.counts_done);
   now.open_connections = htobe32(speaker.open_connections);
-  for (int family = 0; family < FAMILIES; family++) table_count(&tables[family], now.counters);
+  for (int id = 0; id < TABLE_IDS; id++) now.errors[id] = htobe16((uint16_t)last_errors[id]);
+  for (int family = 0; family < FAMILIES; family++)
+    forwarding_read_counters(&tables[TABLE_FORWARDING][family], now.counters);
   for (int counter = 0; counter < COUNTERS; counter++) now.counters[counter] = htobe64(now.counters[counter]);
   if (memcmp(&now, &speaker.last_report, sizeof now) == 0) return;
   speaker.last_report = now;
@@ -147,18 +189,20 @@ static void compare_elements(void) {
   int64_t start_ms = now_ms(), start_cpu = clock();
   if (start_ms < next_ms || nft_count_foreign_commits(&commits) != 0 || commits == compared_commits) return;
   compared_commits = commits;
-  for (int family = 0; family < FAMILIES; family++)
-    if (table_elements_were_changed(&tables[family], start_ms))
-      log_line("warn", "another program changed the elements of our sets; writing them again", 0);
+  for (int id = 0; id < TABLE_IDS; id++)
+    for (int family = 0; family < FAMILIES; family++)
+      if (table_elements_were_changed(&tables[id][family], start_ms))
+        log_table("warn", "another program changed the elements of our sets; writing them again", RULESETS[id], 0);
   next_ms = start_ms + COMPARISON_DELAY_FACTOR * (clock() - start_cpu) * 1000 / CLOCKS_PER_SEC;
 }
 
 static void reconcile(void) {
   read_tcp_loose();
   if (complete) {
-    for (int family = 0; family < FAMILIES; family++)
-      if (table_was_changed(&tables[family]))
-        log_line("warn", "another program changed the rules; writing them again", 0);
+    for (int id = 0; id < TABLE_IDS; id++)
+      for (int family = 0; family < FAMILIES; family++)
+        if (table_was_changed(&tables[id][family]))
+          log_table("warn", "another program changed the rules; writing them again", RULESETS[id], 0);
     compare_elements();
     write_tables();
   }
@@ -170,7 +214,7 @@ static void count_open_connections(void) {
   uint32_t count = 0;
   int error = complete ? 0 : EAGAIN;
   for (int family = 0; family < FAMILIES && !error; family++)
-    error = conntrack_count_open(FAMILY[family].number, &lists.of[family], &count);
+    error = conntrack_count_open(FAMILY[family].number, &lists.of[TABLE_FORWARDING][family], &count);
   speaker.open_connections = error ? UNKNOWN_COUNT : count;
   speaker.counts_done++;
 }
@@ -194,7 +238,8 @@ static void read_records(void) {
     wants_count |= command == COMMAND_COUNT;
     if (command == COMMAND_COUNT) continue;
     complete = command == COMMAND_COMMIT;
-    speaker.done += command != COMMAND_NONE;
+    speaker.done += command == COMMAND_COMMIT || command == COMMAND_REMOVE;
+    if (command == COMMAND_WHOLE) schedule_removals();
     if (command == COMMAND_COMMIT) write_tables();
     if (command == COMMAND_REMOVE) remove_tables();
   }
@@ -282,10 +327,8 @@ int main(int count, char **arguments) {
       return 2;
     }
   }
-  if (removing) {
-    remove_tables();
-    return last_error != 0;
-  }
+  init_tables();
+  if (removing) return !remove_tables();
 
   sigset_t stopping;
   sigemptyset(&stopping);

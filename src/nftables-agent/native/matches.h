@@ -3,7 +3,7 @@
 #ifndef METALLB_MATCHES_H
 #define METALLB_MATCHES_H
 
-#include "rules.h"
+#include "family.h"
 
 extern const struct field SOURCE_PORT, PORT;
 

@@ -22,6 +22,7 @@ static struct {
   size_t nests[8]; /* offsets of the open nested attributes */
   size_t depth;
   uint8_t family;
+  const char *table;
 } out;
 
 /* The kernel's datagrams have at most 32 KiB. */
@@ -51,18 +52,19 @@ static void begin_message(uint16_t type, uint16_t flags) {
   append(&general, sizeof general);
 }
 
-void nft_begin_query(uint8_t family) {
+void nft_begin_query(uint8_t family, const char *table) {
   out.length = out.message = out.depth = 0;
   out.family = family;
+  out.table = table;
 }
 
-void nft_begin_transaction(uint8_t family) {
-  nft_begin_query(family);
+void nft_begin_transaction(uint8_t family, const char *table) {
+  nft_begin_query(family, table);
   begin_message(NFNL_MSG_BATCH_BEGIN, 0);
 }
 
 void nft_begin_conntrack_dump(uint8_t family) {
-  nft_begin_query(family);
+  nft_begin_query(family, NULL);
   begin_message(NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET, NLM_F_DUMP);
 }
 
@@ -82,7 +84,7 @@ static uint16_t get_message_flags(int type) {
 
 void nft_message(int type) {
   begin_message((uint16_t)(NFNL_SUBSYS_NFTABLES << 8 | type), get_message_flags(type));
-  nft_name(NFTA_TABLE_NAME, TABLE); /* attribute 1 is the table in every message type */
+  nft_name(NFTA_TABLE_NAME, out.table); /* attribute 1 is the table in every message type */
 }
 
 void nft_bytes(int type, const void *bytes, size_t length) {
@@ -187,7 +189,7 @@ static void read_generation(struct span attributes, void *generation) {
 /* Every transaction that changes something increments the generation of the ruleset. */
 int nft_count_foreign_commits(uint32_t *count) {
   uint32_t generation = 0;
-  nft_begin_query(NFPROTO_UNSPEC);
+  nft_begin_query(NFPROTO_UNSPEC, NULL);
   begin_message(NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETGEN, NLM_F_ACK);
   int error = nft_request(read_generation, &generation);
   *count = be32toh(generation) - own_commits;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
  * Builds nf_tables netlink messages and parses the replies, as defined in <linux/netfilter/nf_tables.h>. All messages
- * refer to our one table. Functions that return int return 0 or a positive errno.
+ * of a request refer to one table. Functions that return int return 0 or a positive errno.
  *
  *   message    nlmsghdr | nfgenmsg (family) | attribute ...
  *   attribute  length (2) | type (2) | bytes or further attributes | padding to 4 bytes
@@ -15,11 +15,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define TABLE "metallb"
-
-/* Start a transaction or a query for the table of a family (NFPROTO_*). Only one can be built at a time. */
-void nft_begin_transaction(uint8_t family);
-void nft_begin_query(uint8_t family);
+/* Start a transaction or a query for a table of a family (NFPROTO_*). Only one can be built at a time. */
+void nft_begin_transaction(uint8_t family, const char *table);
+void nft_begin_query(uint8_t family, const char *table);
 
 /* Starts a dump request for the conntrack entries of a family, on the same socket. Send it with `nft_request`. */
 void nft_begin_conntrack_dump(uint8_t family);

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/* Names and keys of the sets and maps in our table. */
+/* Builders for sets and maps. */
 #ifndef METALLB_SETS_H
 #define METALLB_SETS_H
 
-#include "rules.h"
+#include "ruleset.h"
 
 #define INTERFACE_NAME_BYTES 16
 
@@ -11,33 +11,17 @@
 enum { TYPE_IPV4 = 7, TYPE_IPV6 = 8, TYPE_PROTOCOL = 12, TYPE_PORT = 13, TYPE_MARK = 19, TYPE_PACKET = 31 };
 enum { TYPE_INTERFACE_NAME = 41 };
 
-/*
- * SERVICES holds the address and port of each entry. HOP_TARGETS maps them to the next node, with one map per hop.
- * REJECTED holds the addresses of the reject rule.
- */
-#define SERVICES "services"
-extern const char *const HOP_TARGETS[MAX_HOPS];
-#define REJECTED "rejected"
-/*
- * The set and maps for ICMP errors are keyed by address only, because `nft` cannot load a saved rule that looks up the
- * quoted port.
- */
-#define ICMP_ADDRESSES "icmp_addresses"
-extern const char *const ICMP_TARGETS[MAX_HOPS];
-/* Address and interface name, indexed by ENTRY_INGRESS, ENTRY_TRANSIT and ENTRY_ASYMMETRIC. */
-extern const char *const INTERFACES[ENTRY_ASYMMETRIC + 1];
-/* Address and port of the Services without source ranges. A missing element fails closed: less is forwarded. */
-#define ANY_SOURCE "any_source"
 /* Holds the packet type `host` with a timeout. Once it has expired, the rules match no packets. */
 #define ALIVE "alive"
 
-/*
- * Returns the name of the set of (address, port, source range) for one prefix length, in a static buffer. Hash sets
- * keep the cost of a change constant, whereas the kernel would copy an interval set in every transaction.
- */
-const char *format_source_set(uint32_t prefix_bits);
+/* Adds a set to the transaction unless it exists. `flags` are NFT_SET_*. Further attributes may follow. */
+void add_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t flags);
+/* Adds a set that the packet path fills. Its elements expire and its size is bounded. */
+void add_dynamic_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t size, uint32_t timeout_s);
+/* Adds a map whose values are addresses of the family. */
+void add_address_map(const struct family *family, const char *name, uint32_t key_type, uint32_t key_length);
 
-/* Adds the missing sets to the transaction. */
-void add_sets(const struct family *family);
+/* Returns a copy of `shape` with a name and a field, for the `list_sets` function of a ruleset. */
+struct entry_set name_entry_set(struct entry_set shape, const char *name, int field);
 
 #endif

@@ -1,20 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * Reconciles the nftables table of one IP family with a list. Functions that return int return 0 or a positive errno.
+ * Reconciles the nftables table of one feature and IP family with a list. Functions that return int return 0 or a
+ * positive errno.
  */
 #ifndef METALLB_TABLE_H
 #define METALLB_TABLE_H
 
-#include "rules.h"
+#include "ruleset.h"
 
 struct table {
+  const struct ruleset *ruleset;
   const struct family *family;
   struct list *list;
   const struct settings *settings;
   bool in_sync;         /* the kernel has our rules and the `written` state; if false, the next write resyncs */
   uint64_t fingerprint; /* hash of the table and its rules as last written */
   int64_t expires_at_ms;
+  struct entry_set sets[MAX_ENTRY_SETS]; /* valid while `in_sync` */
+  size_t set_count;
 };
+
+/* Starts a query (see nftables.h) for this table. */
+void table_begin_query(const struct table *table);
+
+/* Calls `on_reply` with each netlink message that lists elements of a set. */
+int table_dump_set(const struct table *table, const char *set, void (*on_reply)(struct span, void *), void *context);
 
 /*
  * Writes the pending changes. A family's table is created with its first entry. `now_ms` is monotonic. `confirmed_ms`
@@ -30,9 +40,6 @@ bool table_was_changed(struct table *table);
  * called when the list has no pending changes.
  */
 bool table_elements_were_changed(struct table *table, int64_t now_ms);
-
-/* Adds the table's counters to `sums`. */
-void table_count(const struct table *table, uint64_t sums[COUNTERS]);
 
 int table_remove(struct table *table);
 

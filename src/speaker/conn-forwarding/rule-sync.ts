@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
-import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
+import { type Clock } from '../../lib/clock.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import { type SpeakerCachedService, selectConnectionForwardingPorts } from '../../model/service.ts'
 import { formatIp, type IpFamily, parseIp } from '../../net/ip.ts'
@@ -42,12 +42,11 @@ import { ForwardingTopologyTracker, type ForwardingTopologyTrackerOptions } from
 
 export type ForwardingRuleSyncOptions = Readonly<{
   node: string
-  /**
-   * Whether this node forwards established connections to other nodes. If false, only the rule that rejects packets is
-   * written.
-   */
+  /** Whether this node forwards established connections to other nodes. */
   isForwardingEnabled: boolean
-  rules: Pick<NftablesAgentClient, 'set' | 'retain' | 'start' | 'waitUntilWritten'>
+  /** Whether this node rejects packets for ports that no Service has. */
+  rejectsUnusedPorts: boolean
+  rules: Pick<NftablesAgentClient, 'set' | 'retain'>
   links: Pick<LinkMonitor, 'list' | 'onChange'>
   excludeInterfaces: readonly InterfaceNamePattern[]
   kernel: ForwardingTopologyTrackerOptions['kernel']
@@ -64,22 +63,12 @@ export type ForwardingRuleSyncOptions = Readonly<{
 /** The interfaces on which the packets of an address arrive and through which they are forwarded. */
 type PacketPath = Pick<ForwardingTargets, 'ingress' | 'egress'> & Readonly<{ hasTransitSenders: boolean }>
 
-/**
- * Maximum time that the speaker delays announcing until the first forwarding rules are written. A node without rules
- * would reset the connections of an address that it takes over.
- */
-const FIRST_RULES_TIMEOUT_MS = 2000
 const NO_RULES: ServiceForwardingRules = { forwards: [], rejects: [] }
 const NO_SEGMENT = new OnLinkNodeSet([], () => false)
 
 /** Keeps the nftables agent's connection forwarding and reject rules in sync with the speaker's plans. */
 export class ForwardingRuleSync {
   readonly topology: ForwardingTopologyTracker
-  /**
-   * Resolves when the first connection forwarding rules are written or that write times out. Valid after the first call
-   * to `onAllPlanned`.
-   */
-  written: Promise<void> = Promise.resolve()
   readonly #options: ForwardingRuleSyncOptions
   readonly #replanListeners: (() => void)[] = []
   readonly #topologyListeners: (() => void)[] = []
@@ -100,7 +89,6 @@ export class ForwardingRuleSync {
    */
   readonly #targets = new Map<string, ForwardingTargets>()
   #forwardingLinks: readonly Link[] = []
-  #phase: 'planning' | 'writing' | 'ready' = 'planning'
   #linkCheck: Readonly<{ nodes: ConfigModel['nodes']; links: readonly Link[]; result: ForwardingLinkCheck }> | null =
     null
   #segments: Readonly<{ cluster: ClusterState; result: Map<ForwardingTargets, OnLinkNodeSet> }> | null = null
@@ -117,7 +105,7 @@ export class ForwardingRuleSync {
   }
 
   /** Registers a listener that is called when all Services must be replanned. */
-  onChange(listener: () => void): void {
+  onReplanNeeded(listener: () => void): void {
     this.#replanListeners.push(listener)
   }
 
@@ -138,14 +126,6 @@ export class ForwardingRuleSync {
   requestReplan(): void {
     this.#segments = null
     for (const listener of this.#replanListeners) listener()
-  }
-
-  /**
-   * Whether the first connection forwarding rules have been written, or the wait for them has timed out. The speaker
-   * announces nothing until then.
-   */
-  get isReady(): boolean {
-    return this.#phase === 'ready'
   }
 
   /** The reason why connection forwarding is disabled on this node; null if it is enabled or not yet checked. */
@@ -183,8 +163,8 @@ export class ForwardingRuleSync {
     { l2, bgp }: ServicePlans,
     { clusterState: cluster, dependsOn }: Omit<PlanContext, 'node'>,
   ): void {
-    const { node, isForwardingEnabled, rules } = this.#options
-    const rejects = bgp?.announce ? service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []) : []
+    const { node, isForwardingEnabled, rejectsUnusedPorts, rules } = this.#options
+    const rejects = rejectsUnusedPorts && bgp?.announce ? service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []) : []
     const ports = isForwardingEnabled ? selectConnectionForwardingPorts(service.ports) : []
     this.#history.assign(service.key, ports.length === 0 ? [] : service.ingress.map(({ ip }) => ip))
     this.#limitations.delete(service.key)
@@ -216,16 +196,9 @@ export class ForwardingRuleSync {
     this.#options.rules.set(key, NO_RULES)
   }
 
-  /**
-   * Starts writing connection forwarding rules to the node's nftables agent. Must be called after the announcements
-   * of all Services are planned.
-   */
+  /** Checks the node's links, so that `disabledReason` is set even if there is no Service. */
   onAllPlanned(cluster: ClusterState): void {
-    // Sets `disabledReason` even if there is no Service.
     if (this.#options.isForwardingEnabled) this.#checkLinks(cluster.model.nodes)
-    if (this.#phase !== 'planning') return
-    this.#phase = 'writing'
-    this.written = this.#begin()
   }
 
   /**
@@ -248,14 +221,6 @@ export class ForwardingRuleSync {
     const rejection = explainDisallowedIngressLinks(formatIp(ip), admission, routing)
     if (rejection !== null && !this.#limitations.has(key)) this.#limitations.set(key, rejection)
     return { ip, targets: targets.map(({ address }) => address), links: listAllowedIngressLinks(admission) }
-  }
-
-  async #begin(): Promise<void> {
-    const { rules, clock } = this.#options
-    rules.start()
-    await awaitWithTimeout(clock, FIRST_RULES_TIMEOUT_MS, rules.waitUntilWritten())
-    this.#phase = 'ready'
-    this.requestReplan()
   }
 
   /**

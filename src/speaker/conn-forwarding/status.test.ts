@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { countForwardedConnections, type ForwardingStatus, listForwardingFindings } from './status.ts'
+import { listNftablesFindings } from '../nftables/status.ts'
+import { countForwardedConnections, type ForwardingStatus } from './status.ts'
 
 const counters = { found: 12, passed: 90, limited: 0, blocked: 0 }
 const HEALTHY: ForwardingStatus = {
@@ -13,6 +14,11 @@ const HEALTHY: ForwardingStatus = {
 }
 const RISK = { resetRisk: { service: 'shop/web', cause: 'tooManyNodes' } } as const
 const withBlocked = (count: number) => ({ counters: { ...counters, blocked: count } })
+const buildSnapshot = (changes: Partial<ForwardingStatus>) => ({
+  agentError: changes.agentError ?? null,
+  findings: [],
+  forwarding: { ...HEALTHY, ...changes },
+})
 
 const CASES: readonly Readonly<{
   name: string
@@ -74,7 +80,7 @@ const CASES: readonly Readonly<{
 ]
 for (const { name, before, after, expected } of CASES) {
   test(`the status that a speaker reports for connection forwarding ${name}`, () => {
-    const findings = listForwardingFindings({ ...HEALTHY, ...before }, { ...HEALTHY, ...after })
+    const findings = listNftablesFindings(buildSnapshot(before), buildSnapshot(after))
     const count = countForwardedConnections({ ...HEALTHY, ...before }, { ...HEALTHY, ...after })
     const parts = findings.map(({ code, message }) => `${code} ${message}`)
     assert.match([...(count === null ? [] : [`${count} forwarded`]), ...parts].join(), expected)

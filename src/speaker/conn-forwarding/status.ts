@@ -2,10 +2,9 @@
 /** Computes the connection forwarding status that the speaker reports in its ConfigurationState. */
 
 import type { Finding } from '../../diagnostics/finding.ts'
-import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
-import type { Clock, Timer } from '../../lib/clock.ts'
 import type { ForwardingCounters } from '../../nftables-agent/agent-protocol.ts'
 import { type ConnectionResetRisk, MAX_NODES_PER_FORWARDED_PACKET } from '../../plan/conn-forwarding.ts'
+import { createFinding } from '../nftables/feature.ts'
 
 /** A snapshot of the connection forwarding state on this node. */
 export type ForwardingStatus = Readonly<{
@@ -22,27 +21,17 @@ export type ForwardingStatus = Readonly<{
   counters: ForwardingCounters
 }>
 
-/**
- * Interval for polling the status of connection forwarding, which limits how often a changed count is written to the
- * API server.
- */
-const POLL_INTERVAL_MS = 10_000
-
 const RESET_CAUSES: Readonly<Record<ConnectionResetRisk, string>> = {
   targetWithoutRules: 'a forwarding target lacks the rules; turn on connection forwarding on all nodes',
   tooManyNodes: `one of its nodes is drained, has only terminating Pods or announces it on Layer 2 as well; let at most ${MAX_NODES_PER_FORWARDED_PACKET} nodes announce it by BGP`,
 }
 
-/**
- * Returns the problems with connection forwarding that two consecutive snapshots of its state show. An nftables agent
- * that merely restarts between the snapshots is not reported.
- */
+/** Returns the problems with connection forwarding that two consecutive snapshots of its state show. */
 export function listForwardingFindings(before: ForwardingStatus, now: ForwardingStatus): readonly Finding[] {
   const { isForwardingEnabled, disabledReason, limitation, agentError, counters } = now
   if (disabledReason !== null)
     return [createFinding('forwardingDisabled', `connection forwarding is disabled: ${disabledReason}`)]
-  if (agentError !== null && before.agentError !== null) return [createFinding('nftablesAgentMissing', agentError)]
-  if (!isForwardingEnabled) return []
+  if (!isForwardingEnabled || (agentError !== null && before.agentError !== null)) return []
   const blocked =
     'forwarded packets cannot leave this node; configure its firewall to accept `ct state untracked` in OUTPUT'
   const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
@@ -65,26 +54,4 @@ export function countForwardedConnections(
   return isForwardingEnabled && disabledReason === null && (agentError === null || before.agentError === null)
     ? counters.found
     : null
-}
-
-function createFinding(code: SpeakerFindingCode, message: string): Finding {
-  return { code, severity: SPEAKER_FINDING_SEVERITIES[code], message, fix: '' }
-}
-
-/**
- * Reports the connection forwarding findings immediately and after each poll, until the returned timer is cancelled.
- */
-export function reportForwardingStatus(
-  clock: Clock,
-  read: () => ForwardingStatus,
-  report: (findings: readonly Finding[], forwardedConnections: number | null) => void,
-): Timer {
-  let timer: Timer
-  const poll = (before: ForwardingStatus) => {
-    const now = read()
-    report(listForwardingFindings(before, now), countForwardedConnections(before, now))
-    timer = clock.after(POLL_INTERVAL_MS, () => poll(now))
-  }
-  poll(read())
-  return { cancel: () => timer.cancel() }
 }

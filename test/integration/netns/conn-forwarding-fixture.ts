@@ -109,7 +109,12 @@ export class NftablesAgentFixture {
   /** Connects as a new speaker, sends the forwarding list and waits for the acknowledgement. */
   async sendList(list = this.#list): Promise<void> {
     this.#rules?.close()
-    this.#rules = new NftablesAgentClient({ socketPath: this.socketPath, clock: systemClock, onChange: () => {} })
+    this.#rules = new NftablesAgentClient({
+      socketPath: this.socketPath,
+      tables: ['forwarding'],
+      clock: systemClock,
+      onChange: () => {},
+    })
     this.#rules.set('default/echo', list)
     this.#rules.start()
     await this.waitForCommit()

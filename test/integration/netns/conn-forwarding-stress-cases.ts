@@ -14,6 +14,7 @@ import { formatIp } from '../../../src/net/ip.ts'
 import {
   encodeAgentCommand,
   encodeForwardingEntryRecord,
+  encodeWholeRecord,
   type ServiceForwardingRules,
 } from '../../../src/nftables-agent/agent-protocol.ts'
 import { run } from '../../framework/netns/run-command.ts'
@@ -295,7 +296,7 @@ test('the nftables agent ignores text input, a list of changes without a precedi
   for (const records of [
     [text],
     [put, encodeAgentCommand('commit')],
-    [encodeAgentCommand('whole'), put, put.subarray(0, 9)],
+    [encodeWholeRecord(['forwarding']), put, put.subarray(0, 9)],
   ]) {
     const socket = connect(first.socketPath).on('error', () => {})
     socket.end(Buffer.concat(records)).resume()

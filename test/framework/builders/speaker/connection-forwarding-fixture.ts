@@ -4,11 +4,12 @@ import { L2Responder } from '../../../../src/l2/responder.ts'
 import { type Clock, systemClock } from '../../../../src/lib/clock.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
 import { createLog } from '../../../../src/lib/log.ts'
-import { createForwardingHooks } from '../../../../src/speaker/conn-forwarding/forwarding-hooks.ts'
+import type { NftablesAgentClient } from '../../../../src/nftables-agent/agent-client.ts'
 import {
   ForwardingRuleSync,
   type ForwardingRuleSyncOptions,
 } from '../../../../src/speaker/conn-forwarding/rule-sync.ts'
+import { createFeatureHooks } from '../../../../src/speaker/nftables/feature-hooks.ts'
 import { Speaker } from '../../../../src/speaker/reconciler.ts'
 import { buildLink } from '../../fake/link-builder.ts'
 import { MemoryApiServer } from '../../fake/memory-api-server.ts'
@@ -38,7 +39,7 @@ export function buildLocalService(number: number, nodes: readonly number[]): rea
 /** Creates the speaker of node-1 with connection forwarding enabled, without starting it. */
 export function createForwardingFixture(
   nodes: number,
-  rules: ForwardingRuleSyncOptions['rules'],
+  rules: ForwardingRuleSyncOptions['rules'] & Pick<NftablesAgentClient, 'start' | 'waitUntilWritten'>,
   clock: Clock = systemClock,
 ) {
   const objects = new MemoryApiServer()
@@ -55,6 +56,7 @@ export function createForwardingFixture(
   const finder = new ForwardingRuleSync({
     node: 'node-1',
     isForwardingEnabled: true,
+    rejectsUnusedPorts: true,
     rules,
     links,
     excludeInterfaces: [],
@@ -74,7 +76,7 @@ export function createForwardingFixture(
     source: objects.createClient(),
     responder,
     log,
-    ...createForwardingHooks(finder),
+    ...createFeatureHooks([finder], rules, clock),
   })
   return { objects, links, strictLinks, finder, speaker }
 }

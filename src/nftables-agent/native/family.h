@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+/* The differences between IPv4 and IPv6 that the rules depend on. */
+#ifndef METALLB_FAMILY_H
+#define METALLB_FAMILY_H
+
+#include "expressions.h"
+#include "list.h"
+
+struct family {
+  uint8_t number; /* NFPROTO_* */
+  struct field source, destination, time_to_live;
+  uint32_t checksum_offset;
+  uint32_t address_type; /* nft data type, which `nft list` uses to print keys */
+  uint32_t client_bytes; /* length of the source prefix that identifies one client */
+  uint8_t port_unreachable;
+  uint8_t icmp_protocol;
+  uint8_t icmp_errors[4];       /* ICMP error types that affect TCP, terminated by 0 */
+  struct field quoted_protocol; /* protocol field of the IP header quoted in an ICMP error */
+};
+
+extern const struct family FAMILY[FAMILIES];
+
+#endif

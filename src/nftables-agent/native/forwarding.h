@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+/* The table for connection forwarding and for rejecting packets to unused ports. */
+#ifndef METALLB_FORWARDING_H
+#define METALLB_FORWARDING_H
+
+#include "table.h"
+
+/* Counters, in the order of the status report. */
+enum { FOUND, PASSED, LIMITED, BLOCKED, COUNTERS };
+extern const char *const COUNTER[COUNTERS];
+
+extern const struct ruleset FORWARDING_RULESET;
+
+/* Adds the counters of a forwarding table to `sums`. */
+void forwarding_read_counters(const struct table *table, uint64_t sums[COUNTERS]);
+
+#endif

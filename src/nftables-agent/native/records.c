@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "records.h"
+
+#include <string.h>
+
+enum { WHOLE = 1, PUT, DELETE, COMMIT, REMOVE, COUNT };
+enum { KIND_MASK = 0x0f, TABLE_SHIFT = 4 };
+enum { FAMILY_MASK = 0x07, RESTRICTED_FLAG = 0x08, TYPE_SHIFT = 4 };
+enum { AT_TABLES = 1, AT_FAMILY = 1, AT_PORT = 2, AT_ADDRESS = 4, AT_TARGETS = 20, AT_MATCH = 20, AT_PREFIX_BITS = 36 };
+
+bool is_interface_type(int type) { return type >= ENTRY_INGRESS && type <= ENTRY_ASYMMETRIC; }
+
+static int read_kind(const uint8_t *record) { return record[0] & KIND_MASK; }
+static int read_family(const uint8_t *record) { return record[AT_FAMILY] & FAMILY_MASK; }
+static int read_type(const uint8_t *record) { return record[AT_FAMILY] >> TYPE_SHIFT; }
+static bool is_zero_from(const uint8_t *record, size_t at) { return is_zero(record + at, RECORD_BYTES - at); }
+
+/*
+ * Validates an interface name. `nft list` prints it in quotes and a saved ruleset may be loaded again, so it must not
+ * contain nft syntax.
+ */
+static bool has_interface_name(const uint8_t *record) {
+  const uint8_t *name = record + AT_MATCH;
+  size_t length = 0;
+  while (length < 15 && name[length] > ' ' && name[length] <= '~' && !strchr("\"\\*", name[length])) length++;
+  return length > 0 && is_zero_from(record, AT_MATCH + length);
+}
+
+static bool has_source_range(const uint8_t *record) {
+  int bits = record[AT_PREFIX_BITS];
+  if (bits == 0 || bits % PREFIX_STEP_BITS || bits > (read_family(record) == 4 ? 32 : 128)) return false;
+  for (int bit = bits; bit < 128; bit++)
+    if (record[AT_MATCH + bit / 8] & 0x80 >> bit % 8) return false;
+  return is_zero_from(record, AT_PREFIX_BITS + 1);
+}
+
+/* Returns whether a record for the forwarding table has a known type, and zeros in all unused bytes. */
+static bool is_forwarding_entry(const uint8_t *record) {
+  int family = read_family(record), type = read_type(record);
+  bool has_port = !is_zero(record + AT_PORT, 2);
+  if (record[AT_FAMILY] & RESTRICTED_FLAG && !(type == ENTRY_PORT && has_port)) return false;
+  if (is_interface_type(type)) return !has_port && has_interface_name(record);
+  if (type == ENTRY_SOURCE) return has_port && has_source_range(record);
+  if (type != ENTRY_PORT && (type != ENTRY_ICMP || has_port)) return false;
+  for (int at = AT_TARGETS; family == 4 && at < RECORD_BYTES; at += 16)
+    if (!is_zero(record + at + 4, 12)) return false;
+  bool may_have_targets = read_kind(record) == PUT && (type == ENTRY_ICMP || has_port);
+  return may_have_targets || is_zero_from(record, AT_TARGETS);
+}
+
+static bool parse_forwarding_entry(const uint8_t *record, struct key *key, struct value *value) {
+  if (!is_forwarding_entry(record)) return false;
+  if (key->type == ENTRY_PORT || key->type == ENTRY_ICMP) {
+    size_t hops = key->type == ENTRY_ICMP ? MAX_HOPS - 1 : MAX_HOPS; /* ICMP errors have no return hop */
+    memcpy(value->targets, record + AT_TARGETS, hops * sizeof *value->targets);
+  } else {
+    memcpy(key->match, record + AT_MATCH, sizeof key->match);
+    key->prefix_bits = record[AT_PREFIX_BITS];
+  }
+  bool is_service = key->type == ENTRY_PORT && !is_zero(key->port, sizeof key->port);
+  value->in_extra_set[EXTRA_ANY_SOURCE] = is_service && !(record[AT_FAMILY] & RESTRICTED_FLAG);
+  return true;
+}
+
+/*
+ * The parser of each table's `put` and `delete` records. It receives a key with the type, address and port, completes
+ * the key and the value, and returns false if the record is malformed.
+ */
+static bool (*const PARSERS[TABLE_IDS])(const uint8_t *record, struct key *key, struct value *value) = {
+    [TABLE_FORWARDING] = parse_forwarding_entry,
+};
+
+/* Returns whether the 16 bytes at `address` hold an address of the record's family, other than the unspecified one. */
+static bool is_address(const uint8_t *record, const uint8_t *address) {
+  return !is_zero(address, 16) && (read_family(record) == 6 || (read_family(record) == 4 && is_zero(address + 4, 12)));
+}
+
+static bool read_entry(struct lists *lists, const uint8_t *record) {
+  int table = record[0] >> TABLE_SHIFT;
+  if (!lists->begun || !is_table_enabled(lists, table) || !is_address(record, record + AT_ADDRESS)) return false;
+  struct key key = {.type = (uint8_t)read_type(record)};
+  struct value value = {.listed = true};
+  memcpy(key.address, record + AT_ADDRESS, sizeof key.address);
+  memcpy(key.port, record + AT_PORT, sizeof key.port);
+  if (!PARSERS[table](record, &key, &value)) return false;
+  struct list *list = &lists->of[table][read_family(record) == 4 ? IPV4 : IPV6];
+  struct list_entry *entry = list_mark_dirty(list, &key);
+  bool put = read_kind(record) == PUT;
+  list->used |= put;
+  list->overflowed |= put && !entry;
+  if (entry) entry->desired = put ? value : (struct value){0};
+  return true;
+}
+
+bool is_table_enabled(const struct lists *lists, int table) { return lists->enabled_tables >> table & 1; }
+
+/* Starts a full list for the tables in the bit mask `enabled_tables`, and frees the entries of all other tables. */
+static void reset_lists(struct lists *lists, uint8_t enabled_tables) {
+  lists->enabled_tables = enabled_tables;
+  for (int table = 0; table < TABLE_IDS; table++) {
+    for (struct list *list = lists->of[table]; list < lists->of[table] + FAMILIES; list++) {
+      if (is_table_enabled(lists, table)) list_reset_desired(list);
+      else list_clear(list);
+      list->overflowed = false;
+    }
+  }
+}
+
+enum command lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES]) {
+  if (read_kind(record) == PUT || read_kind(record) == DELETE)
+    return read_entry(lists, record) ? COMMAND_NONE : COMMAND_MALFORMED;
+  if (!is_zero_from(record, record[0] == WHOLE ? AT_TABLES + 1 : 1)) return COMMAND_MALFORMED;
+  if (record[0] == COMMIT) return lists->begun ? COMMAND_COMMIT : COMMAND_MALFORMED;
+  if (record[0] == COUNT) return COMMAND_COUNT;
+  if ((record[0] != WHOLE && record[0] != REMOVE) || record[AT_TABLES] >> TABLE_IDS) return COMMAND_MALFORMED;
+  lists->begun = record[0] == WHOLE;
+  reset_lists(lists, record[AT_TABLES]);
+  return record[0] == WHOLE ? COMMAND_WHOLE : COMMAND_REMOVE;
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+/*
+ * Parses the speaker's records into lists. This is the only code that reads input from the speaker, and it performs no
+ * I/O. ../agent-protocol.ts documents the format.
+ */
+#ifndef METALLB_RECORDS_H
+#define METALLB_RECORDS_H
+
+#include "list.h"
+
+#define RECORD_BYTES 84
+
+/* The high four bits of the first byte of a `put` or `delete` record. Each feature has its own nftables table. */
+enum table_id { TABLE_FORWARDING, TABLE_IDS };
+
+/* The types of the forwarding table's entries. An ENTRY_PORT with port 0 is the reject rule. */
+enum entry_type { ENTRY_PORT, ENTRY_INGRESS, ENTRY_TRANSIT, ENTRY_ASYMMETRIC, ENTRY_SOURCE, ENTRY_ICMP = 8 };
+/* The index in `in_extra_set` of a forwarded port whose Service has no source ranges. */
+#define EXTRA_ANY_SOURCE 0
+/* The prefix length of a source range is a multiple of this, because each length costs a set and a rule. */
+#define PREFIX_STEP_BITS 4
+
+struct lists {
+  struct list of[TABLE_IDS][FAMILIES];
+  uint8_t enabled_tables; /* one bit for each enum table_id */
+  bool begun;             /* this connection has sent `whole`, so incremental updates are valid */
+};
+
+enum command { COMMAND_MALFORMED, COMMAND_NONE, COMMAND_WHOLE, COMMAND_COMMIT, COMMAND_REMOVE, COMMAND_COUNT };
+
+/* Applies one record and returns the command that the caller must execute. A malformed record changes nothing. */
+enum command lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES]);
+
+bool is_table_enabled(const struct lists *lists, int table);
+
+/* Returns whether forwarding entries of this type name an interface. */
+bool is_interface_type(int type);
+
+#endif

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+/*
+ * Describes the nftables table of one feature. Its chains and rules are static, and the speaker's entries only fill its
+ * sets. table.c reconciles any table from such a description.
+ */
+#ifndef METALLB_RULESET_H
+#define METALLB_RULESET_H
+
+#include "family.h"
+
+#define MAX_ENTRY_SETS 64
+
+struct settings {
+  uint32_t packets_per_second; /* forwarding rate limit of this node */
+  uint32_t lifetime_s;         /* how long the rules stay active without a speaker */
+  uint32_t seed;               /* hash seed, so that an attacker cannot target another client's bucket */
+  bool loose;                  /* nf_conntrack_tcp_loose: conntrack picks up mid-stream connections as NEW */
+};
+
+/* The field of `struct value` that a set represents. Values from 0 upwards make it a map to `targets[field]`. */
+enum { FIELD_LISTED = -1, FIELD_FIRST_EXTRA_SET = -2 };
+#define FIELD_EXTRA_SET(index) (FIELD_FIRST_EXTRA_SET - (index))
+
+/*
+ * Binds a set or map to the entries that have this type and prefix length, and that have a port or have none. The key
+ * in the kernel is the address, then the port padded to 4 bytes if there is one, then `match_bytes` of `match`.
+ */
+struct entry_set {
+  char name[24];
+  uint8_t type, prefix_bits;
+  bool has_port;
+  uint8_t match_bytes; /* a multiple of 4 */
+  int field;
+};
+
+struct ruleset {
+  const char *table_name;
+  /* Adds the sets, chains and rules to the transaction. The table exists, has no rules, and has the set ALIVE. */
+  void (*write_rules)(const struct family *family, const struct settings *settings);
+  /* Fills `sets` with the sets and maps that hold the speaker's entries, and returns their number. */
+  size_t (*list_sets)(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]);
+};
+
+#endif

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines what a feature that writes nftables rules receives from the speaker, and what it provides. */
+import type { Finding } from '../../diagnostics/finding.ts'
+import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
+import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
+import type { Clock } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import type { MetricRegistry } from '../../lib/metric-registry.ts'
+import type { LinkMonitor } from '../../net/links.ts'
+import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
+import type { PlanObserver } from '../plan-hooks.ts'
+
+export type NftablesFeatureContext = Readonly<{
+  node: string
+  agent: NftablesAgentClient
+  links: LinkMonitor
+  excludeInterfaces: readonly InterfaceNamePattern[]
+  clock: Clock
+  log: Log
+}>
+
+/** One feature of the nftables agent. It turns the speaker's plans into entries, and depends on no other feature. */
+export interface NftablesFeature extends PlanObserver {
+  /** Called when the state of the agent or of one of its tables has changed. */
+  onAgentChange?(): void
+  /** Returns the feature's current problems. The speaker polls them for its ConfigurationState. */
+  listFindings?(): readonly Finding[]
+  registerMetrics?(metrics: MetricRegistry): void
+  /** Called before the speaker withdraws its announcements, if the rules are removed afterwards. */
+  prepareRemoval?(): void
+  /** Stops updating the entries. The rules stay in the kernel. */
+  close(): void
+}
+
+/** Creates a finding of a feature. The message must say what to do, because a condition has no field for a fix. */
+export function createFinding(code: SpeakerFindingCode, message: string): Finding {
+  return { code, severity: SPEAKER_FINDING_SEVERITIES[code], message, fix: '' }
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Connects the enabled features to the nftables agent (the `connections` container) and to the speaker's shutdown. */
+import { awaitWithTimeout, systemClock as clock } from '../../lib/clock.ts'
+import type { MetricRegistry } from '../../lib/metric-registry.ts'
+import { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
+import { AGENT_TABLES, type AgentTable } from '../../nftables-agent/agent-protocol.ts'
+import { type ConnectionForwarding, createConnectionForwarding } from '../conn-forwarding/setup.ts'
+import type { MembershipComponents } from '../membership/setup.ts'
+import { registerNftablesAgentMetrics } from '../metrics.ts'
+import type { PlanHooks } from '../plan-hooks.ts'
+import type { EnabledNftablesFeatures } from './enabled-features.ts'
+import type { NftablesFeature, NftablesFeatureContext } from './feature.ts'
+import { createFeatureHooks } from './feature-hooks.ts'
+import type { NftablesStatus } from './status.ts'
+
+export type NftablesOptions = Omit<NftablesFeatureContext, 'agent' | 'clock'> &
+  Readonly<{
+    enabled: EnabledNftablesFeatures
+    socketPath: string
+    membership: MembershipComponents | null
+    /**
+     * Resolves to true if no later speaker Pod on this node will have the nftables agent. Undefined if that cannot be
+     * determined.
+     */
+    isLastAgent: (() => Promise<boolean>) | undefined
+  }>
+
+export type NftablesComponents = Readonly<{
+  hooks: PlanHooks
+  /** Null if neither connection forwarding nor the rejection of unused ports is enabled. */
+  forwarding: ConnectionForwarding | null
+  read(): NftablesStatus
+  registerMetrics(metrics: MetricRegistry): void
+  /**
+   * Runs `withdraw` and stops updating the rules. They stay installed for the next speaker on this node, or are removed
+   * if there will be none.
+   */
+  stop(withdraw: () => Promise<void>): Promise<void>
+}>
+
+/** Timeout for removing the rules at shutdown. */
+const REMOVE_TIMEOUT_MS = 1000
+
+/**
+ * Creates and starts the enabled features of the nftables agent. Returns null if there are none. Does not throw if the
+ * agent is missing: the speaker continues without it and retries.
+ */
+export function createNftablesComponents(options: NftablesOptions): NftablesComponents | null {
+  const { enabled, socketPath, log } = options
+  const isEnabled: Readonly<Record<AgentTable, boolean>> = {
+    forwarding: enabled.connectionForwarding || enabled.rejectUnusedPorts,
+  }
+  const tables = AGENT_TABLES.filter((table) => isEnabled[table])
+  if (tables.length === 0) return null
+  const getAgentError = () => ('reason' in agent.state ? agent.state.reason : null)
+  const agent: NftablesAgentClient = new NftablesAgentClient({
+    socketPath,
+    tables,
+    clock,
+    onChange({ code }) {
+      if (code === 'writing') log.info('the nftables agent (container "connections") has written its rules')
+      // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
+      else if (code !== 'starting') log[hooks.readinessGate.isOpen() ? 'warn' : 'info'](getAgentError() ?? '')
+      for (const feature of features) feature.onAgentChange?.()
+    },
+  })
+  const context = { ...options, agent, clock }
+  const forwarding = isEnabled.forwarding ? createConnectionForwarding(context) : null
+  const features: readonly NftablesFeature[] = [forwarding].filter((feature) => feature !== null)
+  const hooks = createFeatureHooks(features, agent, clock)
+  return {
+    hooks,
+    forwarding,
+    read: () => ({
+      agentError: getAgentError(),
+      findings: features.flatMap((feature) => feature.listFindings?.() ?? []),
+      forwarding: forwarding?.read() ?? null,
+    }),
+    registerMetrics(metrics) {
+      registerNftablesAgentMetrics(metrics, getAgentError)
+      for (const feature of features) feature.registerMetrics?.(metrics)
+    },
+    stop: (withdraw) => stopFeatures(features, withdraw, context),
+  }
+}
+
+async function stopFeatures(
+  features: readonly NftablesFeature[],
+  withdraw: () => Promise<void>,
+  { agent, isLastAgent, log }: NftablesOptions & NftablesFeatureContext,
+): Promise<void> {
+  const isRemovingRules = (await isLastAgent?.()) ?? false
+  if (isRemovingRules) for (const feature of features) feature.prepareRemoval?.()
+  await withdraw()
+  for (const feature of features) feature.close()
+  if (isRemovingRules) {
+    await awaitWithTimeout(clock, REMOVE_TIMEOUT_MS, agent.remove())
+    log.info('removed the nftables rules, because no later speaker Pod on this node will have the nftables agent')
+  }
+  agent.close()
+}
