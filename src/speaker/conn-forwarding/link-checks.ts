@@ -8,13 +8,7 @@ import type { Node } from '../../model/node.ts'
 import type { Ip, IpFamily } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
-
-/** Interfaces that indicate a data plane in which conntrack does not track Service connections. */
-const UNSUPPORTED_DATA_PLANES: ReadonlyMap<string, string> = new Map([
-  ['kube-ipvs0', 'kube-proxy is in IPVS mode'],
-  ['cilium_host', 'Cilium forwards with eBPF'],
-  ['bpfin.cali', 'Calico forwards with eBPF'],
-])
+import { findUnsupportedDataPlane } from '../nftables/data-plane.ts'
 
 /** A Node and its address on a network that is directly attached to this node. */
 export type OnLinkNode = Readonly<{ name: string; address: Ip }>
@@ -44,10 +38,8 @@ export function checkForwardingLinks(
   nodes: ReadonlyMap<string, Node>,
   links: readonly Link[],
 ): ForwardingLinkCheck {
-  for (const { name } of links) {
-    const plane = UNSUPPORTED_DATA_PLANES.get(name)
-    if (plane) return disable(`${plane} (there is an interface ${name})`)
-  }
+  const dataPlane = findUnsupportedDataPlane(links)
+  if (dataPlane !== null) return disable(dataPlane)
   const forwardingLinks = listForwardingLinks(links)
   const listLinkedNodes = (family: IpFamily) => {
     const found = [...nodes.values()].flatMap(({ name, addresses }) => {
