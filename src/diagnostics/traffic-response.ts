@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The traffic counters of one node, as its speaker reports them. docs/metrics.md defines what is counted. */
+
+/** The totals of one Service on one node. `in` is from clients to the Service. Bytes include the IP header. */
+export type ServiceTraffic = Readonly<{
+  /** The namespace and name, separated by a slash. */
+  service: string
+  packetsIn: number
+  packetsOut: number
+  bytesIn: number
+  bytesOut: number
+  /** New connections. For UDP, these are new conntrack entries. */
+  connections: number
+}>
+
+/** The totals of the Services that have had traffic on this node, or the reason why they cannot be read. */
+export type TrafficSnapshot = Readonly<
+  | {
+      ok: true
+      /** Unix time at which the totals started from zero. Snapshots with different values must not be subtracted. */
+      startedAtMs: number
+      /** When the counters were read, on the monotonic clock of this node. */
+      readAtMs: number
+      services: readonly ServiceTraffic[]
+    }
+  | { ok: false; reason: string }
+>
