@@ -46,6 +46,18 @@ spec:
   announceClasses:
     - gateway.nginx.org/nginx-gateway-controller
 ---
+apiVersion: metallb.io/v1beta1
+kind: IPAddressPool
+metadata:
+  name: dmz
+  namespace: metallb-system
+spec:
+  addresses:
+    - 192.168.4.16/28
+  autoAssign: false
+  gateways:
+    - 192.168.4.1
+---
 apiVersion: ipam.metallb.io/v1alpha1
 kind: AddressReservation
 metadata:

@@ -291,6 +291,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
     'spec.announceClasses: []string',
     'spec.autoAssign: boolean = true',
     'spec.avoidBuggyIPs: boolean = false',
+    'spec.gateways: []string',
     'spec.retainFor: string',
     'spec.serviceAllocation: object',
     'spec.serviceAllocation.namespaceSelectors: []selector',

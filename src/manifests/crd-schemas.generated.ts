@@ -1089,6 +1089,36 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             "Invalid",
             "Unknown"
            ]
+          },
+          "returnPath": {
+           "type": "object",
+           "properties": {
+            "gateways": {
+             "type": "array",
+             "maxItems": 32,
+             "items": {
+              "type": "object",
+              "properties": {
+               "address": {
+                "type": "string",
+                "maxLength": 45
+               },
+               "interface": {
+                "type": "string",
+                "maxLength": 15
+               },
+               "method": {
+                "type": "string",
+                "maxLength": 64
+               },
+               "state": {
+                "type": "string",
+                "maxLength": 64
+               }
+              }
+             }
+            }
+           }
           }
          }
         }
@@ -1133,6 +1163,12 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
           "avoidBuggyIPs": {
            "type": "boolean",
            "default": false
+          },
+          "gateways": {
+           "type": "array",
+           "items": {
+            "type": "string"
+           }
           },
           "retainFor": {
            "type": "string"

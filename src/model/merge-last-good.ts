@@ -127,5 +127,5 @@ export function mergeWithLastGoodConfig(
 /** Returns a pool without addresses that stands in for an IPAddressPool that cannot be parsed. */
 function buildPlaceholderPool(name: string): Pool {
   const off = { autoAssign: false, avoidBuggyIps: false, allowExternalIps: false }
-  return { name, labels: {}, blocks: [], ...off, announceClasses: [], allocation: null }
+  return { name, labels: {}, blocks: [], ...off, announceClasses: [], gateways: {}, allocation: null }
 }

@@ -59,10 +59,15 @@ export function parsePool(
     avoidBuggyIps: spec.avoidBuggyIPs ?? false,
     allowExternalIps: spec.allowExternalIPs ?? false,
     announceClasses: spec.announceClasses ?? [],
+    gateways: parseGateways(spec.gateways ?? []),
     ...parseRetainFor(spec.retainFor ?? '0', reporter),
     allocation: spec.serviceAllocation ? parseServiceAllocation(spec.serviceAllocation, namespaces, reporter) : null,
   }
   return { pool, positions }
+}
+
+function parseGateways(entries: readonly string[]): Pool['gateways'] {
+  return Object.fromEntries(entries.flatMap((text) => parseIp(text) ?? []).map((ip) => [ip.family, ip]))
 }
 
 function parseRetainFor(text: string, reporter: ProblemReporter): Pick<Pool, 'retainMs'> {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import type { Ip, IpFamily } from '../net/ip.ts'
 import { type Cidr, convertCidrToRange, doRangesOverlap, type IpRange } from '../net/prefix.ts'
 import type { Labels, Selector } from './label-selector.ts'
 
@@ -42,6 +43,8 @@ export type Pool = Readonly<{
   allowExternalIps: boolean
   /** Foreign loadBalancerClass values whose Services are announced if they have an address of this pool. */
   announceClasses: readonly string[]
+  /** The routers through which replies from the pool's addresses are sent (spec.gateways). Invalid entries are omitted. */
+  gateways: Readonly<Partial<Record<IpFamily, Ip>>>
   /**
    * How long the addresses of a deleted Service are retained for it, in milliseconds. Absent if they are not retained.
    */

@@ -433,6 +433,20 @@ export type ConfigurationStateStatus = Readonly<{
   probedPools?: readonly string[]
   /** Valid, Invalid, or Unknown until the configuration has been loaded. */
   result?: 'Valid' | 'Invalid' | 'Unknown'
+  /** How this node sends replies through the gateways of the pools. Absent unless the speaker runs with --return-path. */
+  returnPath?: Readonly<{
+    /** The addresses in spec.gateways of the IPAddressPools. */
+    gateways?: readonly Readonly<{
+      /** The IP address. */
+      address?: string
+      /** The interface through which the node reaches the gateway, if there is one. */
+      interface?: string
+      /** Duplicate (nftables rules only) or PolicyRouting (a packet mark and an ip rule). */
+      method?: string
+      /** Reachable, Unreachable, NotOnLink or Unknown. Replies are redirected only while it is Reachable. */
+      state?: string
+    }>[]
+  }>
 }>
 
 /** Which clusters serve, and in which order. */
@@ -559,6 +573,8 @@ export type IPAddressPoolSpec = Readonly<{
   autoAssign?: boolean
   /** Do not use IPv4 addresses that end in .0 or .255, because some old devices cannot reach them. Default: false. */
   avoidBuggyIPs?: boolean
+  /** Routers through which the nodes send replies from addresses of this pool, at most one IPv4 and one IPv6 address. For a pool on another interface than the default route. Needs the Helm value speaker.returnPath. Not in MetalLB. Default: none. */
+  gateways?: readonly string[]
   /** How long the address of a deleted Service is retained for the same namespace and name, such as 24h. Not in MetalLB. Default: 0. */
   retainFor?: string
   /** Reserves the pool for certain Services, which use it before pools without this section. A Service must match both its namespace and its labels, as far as conditions for them are set. Default: the pool is for all Services. */

@@ -53,7 +53,10 @@ export const METADATA_FIELDS = [
  */
 export const ALLOWED_FIELDS: Readonly<Record<string, readonly string[]>> = {
   IPAddressPool: [
-    ...below('spec', 'addresses allowExternalIPs announceClasses autoAssign avoidBuggyIPs retainFor serviceAllocation'),
+    ...below(
+      'spec',
+      'addresses allowExternalIPs announceClasses autoAssign avoidBuggyIPs gateways retainFor serviceAllocation',
+    ),
     'status',
   ],
   L2Advertisement: below('spec', `${POOL_AND_NODE_SELECTION} interfaces preferredNodeSelectors`),

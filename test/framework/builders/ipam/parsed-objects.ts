@@ -13,7 +13,13 @@ import { convertCidrToRange, type IpRange, parseCidr } from '../../../../src/net
 /** Builds a parsed pool from space-separated entries such as `192.0.2.0/28` or `192.0.2.1-192.0.2.9`. */
 export function buildPool(name: string, addresses: string, fields: Partial<Pool> = {}): Pool {
   const blocks = addresses === '' ? [] : addresses.split(' ').map(parseBlock)
-  const defaults = { autoAssign: true, avoidBuggyIps: false, allowExternalIps: false, announceClasses: [] }
+  const defaults = {
+    autoAssign: true,
+    avoidBuggyIps: false,
+    allowExternalIps: false,
+    announceClasses: [],
+    gateways: {},
+  }
   return { name, labels: {}, blocks, ...defaults, allocation: null, ...fields }
 }
 

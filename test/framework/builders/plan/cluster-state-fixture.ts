@@ -84,6 +84,7 @@ export function buildPool(name: string, ...prefixes: string[]): Pool {
     autoAssign: true,
     avoidBuggyIps: false,
     allowExternalIps: false,
+    gateways: {},
     announceClasses: [],
     allocation: null,
   }

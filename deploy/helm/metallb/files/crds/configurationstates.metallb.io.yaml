@@ -454,6 +454,34 @@ spec:
                     - Valid
                     - Invalid
                     - Unknown
+                returnPath:
+                  description: How this node sends replies through the gateways of the pools. Absent unless the speaker runs with --return-path.
+                  type: object
+                  properties:
+                    gateways:
+                      description: The addresses in spec.gateways of the IPAddressPools.
+                      type: array
+                      maxItems: 32
+                      items:
+                        description: One gateway.
+                        type: object
+                        properties:
+                          address:
+                            description: The IP address.
+                            type: string
+                            maxLength: 45
+                          interface:
+                            description: The interface through which the node reaches the gateway, if there is one.
+                            type: string
+                            maxLength: 15
+                          method:
+                            description: Duplicate (nftables rules only) or PolicyRouting (a packet mark and an ip rule).
+                            type: string
+                            maxLength: 64
+                          state:
+                            description: Reachable, Unreachable, NotOnLink or Unknown. Replies are redirected only while it is Reachable.
+                            type: string
+                            maxLength: 64
       served: true
       storage: true
       subresources:

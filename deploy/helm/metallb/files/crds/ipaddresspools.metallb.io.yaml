@@ -75,6 +75,13 @@ spec:
                     false.'
                   type: boolean
                   default: false
+                gateways:
+                  description: 'Routers through which the nodes send replies from addresses of this pool, at most one IPv4 and one IPv6
+                    address. For a pool on another interface than the default route. Needs the Helm value speaker.returnPath. Not in
+                    MetalLB. Default: none.'
+                  type: array
+                  items:
+                    type: string
                 retainFor:
                   description: 'How long the address of a deleted Service is retained for the same namespace and name, such as 24h. Not in
                     MetalLB. Default: 0.'
