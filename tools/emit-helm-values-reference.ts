@@ -95,7 +95,7 @@ export function emitHelmValuesReference(valuesYaml: string, schema: ValuesSchema
 const SECTION_TITLES: Readonly<Record<string, string>> = {
   controller: 'Controller',
   speaker: 'Speaker',
-  connections: 'Connection forwarding',
+  connections: 'The nftables agent',
   prometheus: 'Monitoring',
   fleet: 'Multiple clusters',
 }

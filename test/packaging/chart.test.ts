@@ -256,6 +256,7 @@ const REJECTED: Readonly<{ name: string; values: string; error: RegExp }>[] = [
     values: 'speaker: {connectionMode: on}',
     error: /speaker.*connectionMode.*reject.*forward/s,
   },
+  { name: 'a mark mask without a bit', values: 'connections: {markMask: "0x0"}', error: /connections.*markMask/s },
   {
     name: 'an image digest without its algorithm',
     values: 'speaker: {image: {digest: abc}}',
@@ -292,23 +293,74 @@ test("the chart prints a notice for each value that MetalLB ignores, except Helm
   assert.ok(text.replaceAll(notice, '') === renderChart(''))
 })
 
-test('speaker.connectionMode adds a NET_ADMIN container while the speaker keeps NET_RAW, and `off` adds nothing', () => {
-  assert.ok(renderChart('speaker: {connectionMode: off}') === renderChart(''))
-  assert.doesNotMatch(renderChart(''), /NET_ADMIN/)
-  for (const mode of ['reject', 'forward']) {
-    const daemonSet = parseAllDocuments(renderChart(`speaker: {connectionMode: ${mode}}`)).find(
-      (item) => item.get('kind') === 'DaemonSet',
-    )
-    const containers = getNestedList(daemonSet?.toJS(), 'spec', 'template', 'spec', 'containers')
+/** Renders the chart with its SecurityContextConstraints, and returns what determines the privileges of a speaker Pod. */
+function renderSpeakerPod(values: string) {
+  const text = renderChart(values, '--set', 'securityContextConstraints.enabled=true')
+  const documents = parseAllDocuments(text)
+  const findObject = (kind: string): unknown => documents.find((item) => item.get('kind') === kind)?.toJS()
+  const containers = getNestedList(findObject('DaemonSet'), 'spec', 'template', 'spec', 'containers')
+  return { text, containers, constraints: findObject('SecurityContextConstraints') }
+}
+
+const AGENT_FEATURE_CASES = [
+  { values: 'speaker: {ping: true}', flags: ['--ping'], agentFlags: ['--pings-per-second=1000'] },
+  { values: 'speaker: {returnPath: true}', flags: ['--return-path'] },
+  { values: 'speaker: {trafficMetrics: true}', flags: ['--traffic-metrics'] },
+  { values: 'speaker: {rejectUnusedPorts: true}', flags: ['--reject-unused-ports'] },
+  { values: 'speaker: {connectionForwarding: true}', flags: ['--connection-forwarding'] },
+  { values: 'speaker: {connectionMode: reject}', flags: ['--connection-mode=reject'] },
+  { values: 'speaker: {connectionMode: forward}', flags: ['--connection-mode=forward'] },
+  {
+    values: '{speaker: {returnPath: true}, connections: {markMask: "0x00400000"}}',
+    flags: ['--return-path'],
+    agentFlags: ['--mark-mask=0x00400000'],
+  },
+  {
+    values: '{speaker: {ping: true, returnPath: true}, connections: {pingsPerSecond: 2000000, markMask: 0x80000000}}',
+    flags: ['--ping', '--return-path'],
+    agentFlags: ['--pings-per-second=2000000', '--mark-mask=0x80000000'],
+  },
+]
+for (const { values, flags, agentFlags = [] } of AGENT_FEATURE_CASES) {
+  test(`the chart adds only ${flags.join(' ')} and an unprivileged nftables agent with NET_ADMIN for ${values}`, () => {
+    const { containers, constraints } = renderSpeakerPod(values)
     assert.deepEqual(
-      containers.map((container) => getNestedField(container, 'securityContext', 'capabilities')),
-      ['NET_RAW', 'NET_ADMIN'].map((capability) => ({ drop: ['ALL'], add: [capability] })),
+      containers.map((container) => getNestedField(container, 'args')),
+      [
+        ['--port=9120', '--secure-port=7472', '--log-level=info', ...flags],
+        ['--packets-per-second=100000', ...agentFlags],
+      ],
     )
-    assert.partialDeepStrictEqual(containers, [
-      { args: [`--connection-mode=${mode}`] },
-      { image: 'localhost/metallb-ts/connections:v0.1.0', args: ['--packets-per-second=100000'] },
-    ])
-  }
+    assert.deepEqual(
+      containers.map((container) => getNestedField(container, 'securityContext')),
+      ['NET_RAW', 'NET_ADMIN'].map((capability) => ({
+        runAsUser: 0,
+        runAsNonRoot: false,
+        allowPrivilegeEscalation: false,
+        readOnlyRootFilesystem: true,
+        capabilities: { drop: ['ALL'], add: [capability] },
+      })),
+    )
+    assert.equal(getNestedField(containers[1], 'image'), 'localhost/metallb-ts/connections:v0.1.0')
+    assert.deepEqual(getNestedField(constraints, 'allowedCapabilities'), ['NET_RAW', 'NET_ADMIN'])
+    assert.equal(getNestedField(constraints, 'allowPrivilegedContainer'), false)
+  })
+}
+
+test('the chart adds neither the nftables agent nor NET_ADMIN while all features of the agent are off', () => {
+  const { text, containers } = renderSpeakerPod(`
+    speaker: {ping: false, returnPath: null, trafficMetrics: false, rejectUnusedPorts: false, connectionMode: off}
+    connections: {pingsPerSecond: 50, markMask: "0x100"}`)
+  assert.equal(containers.length, 1)
+  assert.doesNotMatch(text, /NET_ADMIN/)
+  assert.ok(text === renderSpeakerPod('').text)
+})
+
+test('the chart says which values speaker.connectionMode overrides', () => {
+  assert.match(
+    renderChart('speaker: {connectionMode: forward, connectionForwarding: false}'),
+    /^# speaker.connectionMode works; it turns on speaker.rejectUnusedPorts and speaker.connectionForwarding\./m,
+  )
 })
 
 test('the chart escapes line breaks in a key that it prints in a notice comment', () => {

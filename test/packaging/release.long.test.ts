@@ -199,6 +199,6 @@ test('the chart package, the repository index and the OCI artifact have the same
     readManifest('chart', artefact).layers?.map((layer) => layer.digest),
     [`sha256:${digest}`],
   )
-  const rendered = runHelm(['template', 'metallb', join(RELEASE, file), '--set', 'speaker.connectionMode=forward'])
+  const rendered = runHelm(['template', 'metallb', join(RELEASE, file), '--set', 'speaker.connectionForwarding=true'])
   for (const image of IMAGES) assert.ok(rendered.includes(`image: ${image}\n`), image)
 })

@@ -306,15 +306,33 @@ speaker:
     # Send ARP and NDP probes to check which hosts reply for pool addresses (docs/packets.md).
     # Unlike failback, this value takes effect on each speaker as soon as that speaker has it.
     probes: true
-  # `reject`: nodes reject packets for ports that no Service has. `forward`: they also keep TCP connections open when an
-  # address moves (docs/guides/connections.md). Both are alpha, and add a container with NET_ADMIN.
+  # Answer ICMP and ICMPv6 echo requests for an announced address while a Service on it has a ready endpoint.
+  # Alpha. Adds the nftables agent, a container with NET_ADMIN (docs/concepts/nftables-agent.md).
+  ping: false
+  # Send replies for the addresses of an IPAddressPool back through the routers in its `spec.gateways`.
+  # Alpha. Adds the nftables agent.
+  returnPath: false
+  # Count packets, bytes and new connections for each Service. Alpha. Adds the nftables agent.
+  trafficMetrics: false
+  # Reject packets for ports of an announced address that no Service has. Alpha. Adds the nftables agent.
+  rejectUnusedPorts: false
+  # Keep TCP connections open when their address moves to another node (docs/guides/connections.md).
+  # Alpha. Adds the nftables agent.
+  connectionForwarding: false
+  # A shorthand: `reject` turns on `speaker.rejectUnusedPorts`, and `forward` also turns on `speaker.connectionForwarding`,
+  # even if these values are false.
   connectionMode: "off"
   extraContainers: []
 
 connections:
-  # Rate limit of the container that `speaker.connectionMode` adds: packets of unknown connections that a node forwards
-  # per second. The byte limit is 1,500 times this. One client gets at most a quarter.
+  # Rate limit of `speaker.connectionForwarding`: packets of unknown connections that a node forwards per second. The byte
+  # limit is 1,500 times this. One client gets at most a quarter.
   packetsPerSecond: 100000
+  # Rate limit of `speaker.ping`: echo requests that a node answers per second.
+  pingsPerSecond: 1000
+  # The bit of the conntrack mark and the packet mark that `speaker.returnPath` uses, in hexadecimal. Set it only if your
+  # network plugin uses the default bit.
+  markMask: ""
   image:
     repository: metallb-ts/connections
     tag: ""

@@ -246,9 +246,16 @@ speaker.preferReadyEndpoints: true
 speaker.dataPathProbes: true
 speaker.layer2.failback: immediate
 speaker.layer2.probes: true
+speaker.ping: false
+speaker.returnPath: false
+speaker.trafficMetrics: false
+speaker.rejectUnusedPorts: false
+speaker.connectionForwarding: false
 speaker.connectionMode: off
 speaker.extraContainers: []
 connections.packetsPerSecond: 100000
+connections.pingsPerSecond: 1000
+connections.markMask: ""
 connections.image.repository: metallb-ts/connections
 connections.image.tag: ""
 connections.image.digest: ""

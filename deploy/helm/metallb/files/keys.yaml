@@ -265,6 +265,8 @@ fleet:
   replicas:
 connections:
   packetsPerSecond:
+  pingsPerSecond:
+  markMask:
   image:
     repository:
     tag:
@@ -273,6 +275,11 @@ connections:
   resources:
 speaker:
   enabled:
+  ping:
+  returnPath:
+  trafficMetrics:
+  rejectUnusedPorts:
+  connectionForwarding:
   connectionMode:
   logLevel:
   command:

@@ -144,9 +144,16 @@ have any name. So a repository is ours only if it has metallb-ts in its name, or
 {{- with $image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
-{{/* `reject` or `forward`; empty for `off`, which YAML reads as false unless it has quotes. */}}
-{{- define "metallb.connectionMode" -}}
-{{- if has .Values.speaker.connectionMode (list "reject" "forward") }}{{ .Values.speaker.connectionMode }}{{ end }}
+{{/* The speaker's flags for the enabled features of the nftables agent, as a list in YAML. The agent runs unless it is empty. */}}
+{{- define "metallb.nftablesFeatureFlags" -}}
+{{- $flags := list }}
+{{- range $value := list "ping" "returnPath" "trafficMetrics" "rejectUnusedPorts" "connectionForwarding" }}
+{{- if get $.Values.speaker $value }}{{ $flags = append $flags (print "--" (kebabcase $value)) }}{{ end }}
+{{- end }}
+{{- if has .Values.speaker.connectionMode (list "reject" "forward") }}{{/* YAML reads `off` without quotes as false. */}}
+{{- $flags = append $flags (print "--connection-mode=" .Values.speaker.connectionMode) }}
+{{- end }}
+{{- with $flags }}{{ toYaml . }}{{ end }}
 {{- end }}
 
 {{/* The name of the Secret with the memberlist encryption key. */}}

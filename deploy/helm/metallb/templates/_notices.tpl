@@ -93,6 +93,9 @@ image.tag has no effect: it names a version of MetalLB.
 {{- if and (compact .Values.addresses) (not (include "metallb.addresses" .)) }}
 addresses has no effect: no controller allocates addresses with these values.
 {{- end }}
+{{- if has .Values.speaker.connectionMode (list "reject" "forward") }}
+speaker.connectionMode works; it turns on speaker.rejectUnusedPorts{{ if eq .Values.speaker.connectionMode "forward" }} and speaker.connectionForwarding{{ end }}. To switch each feature by its own value, set speaker.connectionMode=off.
+{{- end }}
 {{- include "metallb.portNotices" . }}
 {{- include "metallb.cpuLimitNotice" . }}
 {{- include "metallb.unknownKeys" (list .Values.AsMap (.Files.Get "files/keys.yaml" | fromYaml) "") }}

@@ -352,7 +352,7 @@ allowHostPID: false
 allowHostDirVolumePlugin: false
 allowPrivilegedContainer: false
 allowPrivilegeEscalation: false
-allowedCapabilities: [NET_RAW{{ if include "metallb.connectionMode" . }}, NET_ADMIN{{ end }}]
+allowedCapabilities: [NET_RAW{{ if include "metallb.nftablesFeatureFlags" . }}, NET_ADMIN{{ end }}]
 requiredDropCapabilities: []
 readOnlyRootFilesystem: true
 runAsUser: {type: RunAsAny}

@@ -3,7 +3,7 @@
 {{- if .Values.speaker.enabled }}
 {{- include "metallb.requirePodSecurityLevel" . }}
 {{- $speaker := list . "speaker" }}
-{{- $connections := include "metallb.connectionMode" . }}
+{{- $nftablesFeatureFlags := include "metallb.nftablesFeatureFlags" . }}
 {{- with .Values.speaker }}
 {{- if and .nodeSelector (not .memberlist.enabled) }}
 {{- fail "speaker.nodeSelector needs speaker.memberlist.enabled: without it, every node counts as having a speaker" }}
@@ -80,8 +80,8 @@ spec:
             {{- if eq (toString .dataPathProbes) "false" }}
             - --data-path-probes=false
             {{- end }}
-            {{- if $connections }}
-            - --connection-mode={{ $connections }}
+            {{- with $nftablesFeatureFlags }}
+            {{- . | nindent 12 }}
             {{- end }}
           env:
             - name: METALLB_NODE_NAME
@@ -141,7 +141,7 @@ spec:
             - {name: metrics-certificate, mountPath: /etc/metrics, readOnly: true}
             {{- end }}
             - {name: run, mountPath: /run/metallb}
-        {{- if $connections }}
+        {{- if $nftablesFeatureFlags }}
             - {name: connections, mountPath: /run/metallb-connections, readOnly: true}
         # The nftables agent writes nftables rules on behalf of the speaker, which has no NET_ADMIN capability.
         - name: connections
@@ -149,6 +149,12 @@ spec:
           imagePullPolicy: {{ $.Values.connections.image.pullPolicy | default $.Values.image.pullPolicy }}
           args:
             - --packets-per-second={{ int $.Values.connections.packetsPerSecond }}
+            {{- if .ping }}
+            - --pings-per-second={{ int $.Values.connections.pingsPerSecond }}
+            {{- end }}
+            {{- with $.Values.connections.markMask }}
+            - --mark-mask={{ kindIs "string" . | ternary . (int64 . | printf "0x%x") }}
+            {{- end }}
           resources:
             {{- $.Values.connections.resources | default (dict "requests" (dict "cpu" "5m" "memory" "8Mi")) | toYaml | nindent 12 }}
           securityContext:
@@ -184,7 +190,7 @@ spec:
         # because it contains passwords, and belongs to the Pod, because it would be outdated for a later Pod.
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 32Mi}
-        {{- if $connections }}
+        {{- if $nftablesFeatureFlags }}
         - name: connections # holds only the socket between the two containers
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
         {{- end }}
