@@ -78,7 +78,7 @@ export type SpeakerEnvironment = Readonly<{
   /** Returns whether the speaker DaemonSet was deleted, so that no replacement speaker will start on this node. */
   isDaemonSetDeleted?: () => Promise<boolean>
   /** Returns whether no later Pod on this node will run the nftables agent. */
-  isLastAgent?: () => Promise<boolean>
+  isLastAgent?: (timeoutMs?: number) => Promise<boolean | null>
   acceptedOpenWithoutCapabilities?: BgpSessionReconcilerOptions['acceptedOpenWithoutCapabilities']
   /**
    * Creates the reporter that writes the speaker's status objects and Events to the API server. Start it once the
@@ -185,7 +185,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
       ),
     loadLastGoodConfig: () => loadLastGoodConfig(kubeOptions),
     isDaemonSetDeleted: () => isDaemonSetDeleted({ ...kubeOptions, podName }),
-    isLastAgent: () => willReplacementPodLackContainer('connections', { ...kubeOptions, podName }),
+    isLastAgent: (timeoutMs) => willReplacementPodLackContainer('connections', { ...kubeOptions, podName, timeoutMs }),
     acceptedOpenWithoutCapabilities: (peer) => hasAcceptedOpenWithoutCapabilities(peer, kubeOptions),
     createReporter,
   }

@@ -99,27 +99,30 @@ const withContainers = (...names: readonly string[]) => ({
   ...makeDaemonSet(),
   spec: { template: { spec: { containers: names.map((name) => ({ name })) } } },
 })
-const SUCCESSORS: readonly Readonly<{ name: string; responses: readonly (KubeError | object)[]; expected: boolean }>[] =
-  [
-    {
-      name: 'is false if the Pod template still has the container',
-      responses: [SPEAKER_POD, withContainers('speaker', 'connections')],
-      expected: false,
-    },
-    {
-      name: 'is true if the container was removed from the Pod template',
-      responses: [SPEAKER_POD, withContainers('speaker')],
-      expected: true,
-    },
-    {
-      name: 'is true if the DaemonSet is not found',
-      responses: [SPEAKER_POD, createApiError('notFound')],
-      expected: true,
-    },
-    { name: 'is true if the request is forbidden', responses: [createApiError('forbidden')], expected: true },
-    { name: 'is true if the request is unauthorized', responses: [createApiError('unauthorized')], expected: true },
-    { name: 'is false if the API server is unavailable', responses: [createApiError('unavailable')], expected: false },
-  ]
+const SUCCESSORS: readonly Readonly<{
+  name: string
+  responses: readonly (KubeError | object)[]
+  expected: boolean | null
+}>[] = [
+  {
+    name: 'is false if the Pod template still has the container',
+    responses: [SPEAKER_POD, withContainers('speaker', 'connections')],
+    expected: false,
+  },
+  {
+    name: 'is true if the container was removed from the Pod template',
+    responses: [SPEAKER_POD, withContainers('speaker')],
+    expected: true,
+  },
+  {
+    name: 'is true if the DaemonSet is not found',
+    responses: [SPEAKER_POD, createApiError('notFound')],
+    expected: true,
+  },
+  { name: 'is true if the request is forbidden', responses: [createApiError('forbidden')], expected: true },
+  { name: 'is true if the request is unauthorized', responses: [createApiError('unauthorized')], expected: true },
+  { name: 'is null if the API server is unavailable', responses: [createApiError('unavailable')], expected: null },
+]
 for (const { name, responses, expected } of SUCCESSORS) {
   test(`the check whether this is the DaemonSet's last Pod with a given container (willReplacementPodLackContainer) ${name}`, async () => {
     const api = new ScriptedKubeApi()

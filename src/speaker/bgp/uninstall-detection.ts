@@ -12,6 +12,8 @@ export type DaemonSetLookupOptions = Readonly<{
   podName: string
   clock: Clock
   log: Log
+  /** Combined timeout of the requests. Defaults to `LOOKUP_TIMEOUT_MS`. */
+  timeoutMs?: number | undefined
 }>
 
 /**
@@ -30,30 +32,31 @@ export async function isDaemonSetDeleted(options: DaemonSetLookupOptions): Promi
 
 /**
  * Returns whether no replacement Pod will have a container of this name. An uninstall often removes the speaker's RBAC
- * permissions before its Pod is stopped, so a 401 or 403 response yields true. Any other failure yields false. Never
+ * permissions before its Pod is stopped, so a 401 or 403 response yields true. Any other failure yields null. Never
  * throws.
  */
 export async function willReplacementPodLackContainer(
   container: string,
   options: DaemonSetLookupOptions,
-): Promise<boolean> {
+): Promise<boolean | null> {
   const next = await findSuccessor(options)
-  return typeof next === 'string' ? next !== 'unknown' : !next.includes(container)
+  if (next === 'unknown') return null
+  return typeof next === 'string' || !next.includes(container)
 }
 
 /** The container names of the Pod that will replace the speaker's, or the reason why they are not available. */
 type Successor = readonly string[] | 'none' | 'refused' | 'unknown'
 
 async function findSuccessor(options: DaemonSetLookupOptions): Promise<Successor> {
-  const { clock, log, podName } = options
+  const { clock, log, podName, timeoutMs = LOOKUP_TIMEOUT_MS } = options
   if (podName === '') return 'unknown'
   const timeout = new AbortController()
-  const timer = clock.after(LOOKUP_TIMEOUT_MS, () => timeout.abort())
+  const timer = clock.after(timeoutMs, () => timeout.abort())
   try {
     return await fetchSuccessor(options, timeout.signal)
   } catch (thrown) {
     if (!(thrown instanceof KubeError)) throw thrown
-    const error = timeout.signal.aborted ? `no answer within ${LOOKUP_TIMEOUT_MS} ms` : thrown.message
+    const error = timeout.signal.aborted ? `no answer within ${timeoutMs} ms` : thrown.message
     log.info('cannot determine whether the DaemonSet is being deleted; assuming a restart', { error })
     return thrown.kind.code === 'unauthorized' || thrown.kind.code === 'forbidden' ? 'refused' : 'unknown'
   } finally {

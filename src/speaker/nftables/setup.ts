@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Connects the enabled features to the nftables agent (the `connections` container) and to the speaker's shutdown. */
-import { awaitWithTimeout, systemClock as clock } from '../../lib/clock.ts'
+import { systemClock as clock } from '../../lib/clock.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
 import { AGENT_TABLES, type AgentTable } from '../../nftables-agent/agent-protocol.ts'
@@ -11,6 +11,7 @@ import type { PlanHooks } from '../plan-hooks.ts'
 import type { EnabledNftablesFeatures } from './enabled-features.ts'
 import type { NftablesFeature, NftablesFeatureContext } from './feature.ts'
 import { createFeatureHooks } from './feature-hooks.ts'
+import { type ShutdownContext, stopFeatures } from './shutdown.ts'
 import type { NftablesStatus } from './status.ts'
 
 export type NftablesOptions = Omit<NftablesFeatureContext, 'agent' | 'clock'> &
@@ -18,11 +19,7 @@ export type NftablesOptions = Omit<NftablesFeatureContext, 'agent' | 'clock'> &
     enabled: EnabledNftablesFeatures
     socketPath: string
     membership: MembershipComponents | null
-    /**
-     * Resolves to true if no later speaker Pod on this node will have the nftables agent. Undefined if that cannot be
-     * determined.
-     */
-    isLastAgent: (() => Promise<boolean>) | undefined
+    isLastAgent: ShutdownContext['isLastAgent']
   }>
 
 export type NftablesComponents = Readonly<{
@@ -37,9 +34,6 @@ export type NftablesComponents = Readonly<{
    */
   stop(withdraw: () => Promise<void>): Promise<void>
 }>
-
-/** Timeout for removing the rules at shutdown. */
-const REMOVE_TIMEOUT_MS = 1000
 
 /**
  * Creates and starts the enabled features of the nftables agent. Returns null if there are none. Does not throw if the
@@ -82,20 +76,4 @@ export function createNftablesComponents(options: NftablesOptions): NftablesComp
     },
     stop: (withdraw) => stopFeatures(features, withdraw, context),
   }
-}
-
-async function stopFeatures(
-  features: readonly NftablesFeature[],
-  withdraw: () => Promise<void>,
-  { agent, isLastAgent, log }: NftablesOptions & NftablesFeatureContext,
-): Promise<void> {
-  const isRemovingRules = (await isLastAgent?.()) ?? false
-  if (isRemovingRules) for (const feature of features) feature.prepareRemoval?.()
-  await withdraw()
-  for (const feature of features) feature.close()
-  if (isRemovingRules) {
-    await awaitWithTimeout(clock, REMOVE_TIMEOUT_MS, agent.remove())
-    log.info('removed the nftables rules, because no later speaker Pod on this node will have the nftables agent')
-  }
-  agent.close()
 }
