@@ -67,7 +67,7 @@ const CASES: readonly Readonly<{
   summary: ConnectionForwardingSummary | undefined
   expected: RegExp
 }>[] = [
-  { protocol: 'l2', fields: {}, summary: undefined, expected: /^they break .* speaker\.connectionMode=forward/ },
+  { protocol: 'l2', fields: {}, summary: undefined, expected: /^they break .* speaker\.connectionForwarding=true/ },
   {
     protocol: 'l2',
     fields: {},

@@ -58,13 +58,13 @@ export function summarizeConnectionForwarding(
 
 /**
  * Returns a finding for each speaker that is not configured to forward established connections between nodes while
- * other speakers are. Such a speaker cannot itself report that its nftables agent is missing.
+ * other speakers are. Such a speaker cannot itself report that forwarding is disabled.
  */
 export function findSpeakersWithoutForwarding(summary: ConnectionForwardingSummary | undefined): readonly Finding[] {
   const message =
-    'the speaker runs without the nftables agent, which other speakers have; finish the rollout of the speakers'
+    'the speaker runs without connection forwarding, which other speakers have; finish the rollout of the speakers'
   return (summary?.unconfiguredNodes ?? []).map((node) => {
-    return { code: AGENT_MISSING_CODE, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] }
+    return { code: DISABLED_CODE, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] }
   })
 }
 
@@ -88,7 +88,9 @@ export function explainConnectionForwarding(
   if (l2.length + bgp.length === 0) return []
   if (!summary)
     return [
-      buildInfoFact('they break when they reach another node; speaker.connectionMode=forward in the chart keeps them'),
+      buildInfoFact(
+        'they break when they reach another node; speaker.connectionForwarding=true in the chart keeps them',
+      ),
     ]
   const hasPods = (node: string) =>
     service.externalTrafficPolicy === 'Cluster' || endpoints.some(({ nodeName }) => nodeName === node)

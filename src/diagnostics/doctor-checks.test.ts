@@ -16,6 +16,7 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import { loadConfig } from '../model/load-config.ts'
 import type { ClusterSnapshot } from './checks/check.ts'
 import { DOCTOR_CHECKS } from './doctor-checks.ts'
+import { parseComponentPod } from './rollout.ts'
 import { listUnknownReasons, runDoctorChecks } from './run-doctor-checks.ts'
 import type { ClusterOverview, ServiceStatusRow } from './status-response.ts'
 
@@ -391,5 +392,20 @@ for (const { probed, expected } of [
     const backends = new Map([[WEB.service, { selector: {}, pods: [], isComplete: true, ports }]])
     const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { backends }))
     assert.equal(checks.find(({ subject }) => subject === 'Target ports')?.result, expected)
+  })
+}
+
+for (const { containers, expected } of [
+  { containers: ['speaker'], expected: 'notApplicable' },
+  { containers: ['speaker', 'connections'], expected: 'passed' },
+]) {
+  test(`the check of the nftables agents is ${expected} without forwarding, for Pods with ${containers.join(' and ')}`, () => {
+    const pod = parseComponentPod({
+      metadata: { name: 'speaker-x', labels: { component: 'speaker' } },
+      status: { containerStatuses: containers.map((name) => ({ name })) },
+    })
+    const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { rollout: { pods: [pod ?? assert.fail()] } }))
+    const getResult = (name: string) => checks.find(({ subject }) => subject === name)?.result
+    assert.deepEqual([getResult('nftables agents'), getResult('Connection forwarding')], [expected, 'notApplicable'])
   })
 }

@@ -28,6 +28,8 @@ export type ComponentPod = Readonly<{
   failures: readonly ContainerFailure[]
   /** The scheduler's message if the Pod is unschedulable, and '' otherwise. */
   schedulingError: string
+  /** Present if the kubelet reports the container of the nftables agent. */
+  hasNftablesAgent?: true
 }>
 
 /** A Deployment or DaemonSet. `creationError` says why Kubernetes cannot create its Pods, or is ''. */
@@ -91,6 +93,7 @@ export function parseComponentPod(pod: unknown): ComponentPod | null {
     changedMs: isTerminating ? Math.max(deletedMs, startedMs) : startedMs,
     failures: isTerminating ? [] : containers.flatMap((container) => parseFailure(container, pod) ?? []),
     schedulingError: isUnschedulable ? readText(scheduled, 'message') || 'no node fits' : '',
+    ...(containers.some((one) => getNestedString(one, 'name') === 'connections') && { hasNftablesAgent: true }),
   }
 }
 

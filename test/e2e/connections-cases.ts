@@ -136,7 +136,7 @@ test('no connection breaks when an upgrade replaces all speakers', async (t) => 
 test('disabling connection forwarding breaks no BGP connection and removes the nftables rules', async (t) => {
   await waitForNftTable(METALLB_TABLE, { isPresent: true })
   assertNoneBroken(
-    await collectBrokenConnections(t, () => rollOutHelmValue(fixture, 'speaker.connectionMode=off'), {
+    await collectBrokenConnections(t, () => rollOutHelmValue(fixture, 'speaker.connectionForwarding=false'), {
       ips: fixture.ips.routed,
     }),
   )
@@ -161,7 +161,7 @@ test('without connection forwarding, a rolling update refuses no connection', as
 
 test('enabling connection forwarding breaks no BGP connection', async (t) => {
   assertNoneBroken(
-    await collectBrokenConnections(t, () => rollOutHelmValue(fixture, 'speaker.connectionMode=forward'), {
+    await collectBrokenConnections(t, () => rollOutHelmValue(fixture, 'speaker.connectionForwarding=true'), {
       ips: fixture.ips.routed,
     }),
   )

@@ -121,7 +121,7 @@ export async function createConnectionForwardingFixture(): Promise<ConnectionFor
     '--create-namespace',
     '--wait',
     '--set',
-    'speaker.connectionMode=forward',
+    'speaker.connectionForwarding=true',
   )
   await retryUntilAccepted(() => applyYaml(fixture, CONFIGURATION))
   const getPoolIps = (pool: string) =>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs many rolling updates on an e2e cluster, in each connection mode. The argument is the number of updates. Each
- * test builds on the state that the previous one left.
+ * Runs many rolling updates on an e2e cluster, with and without connection forwarding. The argument is the number of
+ * updates. Each test builds on the state that the previous one left.
  */
 import assert from 'node:assert/strict'
 import { before, test } from 'node:test'
@@ -24,7 +24,7 @@ test('with connection forwarding, rolling updates refuse and break no connection
 })
 
 test('without connection forwarding, rolling updates refuse no connection', async (t) => {
-  await rollOutHelmValue(fixture, 'speaker.connectionMode=off')
+  await rollOutHelmValue(fixture, 'speaker.connectionForwarding=false')
   await assertRollingUpdates(t, fixture, { updates: UPDATES, keepsConnections: false })
 })
 

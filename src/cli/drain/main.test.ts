@@ -172,7 +172,7 @@ const CONNECTION_CASES = [
     options: WAIT,
     status: 2,
     output: '',
-    stderr: /needs speaker.connectionMode=forward/,
+    stderr: /needs speaker.connectionForwarding=true/,
   },
 ]
 for (const { name, statuses, options, status, output, stderr = /^$/ } of CONNECTION_CASES) {

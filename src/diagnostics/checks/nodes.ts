@@ -23,10 +23,10 @@ import { createSpeakerCheck } from './speaker-reports.ts'
 /** Time that an administrator or a script gets between `kubectl uncordon` and `kubectl metallb undrain`. */
 const UNDRAIN_GRACE_MS = 20_000
 
-const NFTABLES_AGENT_CHECK = createSpeakerCheck({
+const FORWARDING_CHECK = createSpeakerCheck({
   group: 'nodes',
-  subject: 'nftables agents',
-  codes: ['nftablesAgentMissing'],
+  subject: 'Connection forwarding',
+  codes: ['forwardingDisabled', 'forwardingResetRisk'],
   explainUnused: explainForwardingUnused,
 })
 
@@ -60,13 +60,13 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
     codes: ['failbackPending'],
     explainUnused: explainLayer2Unused,
   }),
+  { ...FORWARDING_CHECK, inputs: ['Node'], run: checkConnectionForwarding },
   createSpeakerCheck({
     group: 'nodes',
-    subject: 'Connection forwarding',
-    codes: ['forwardingDisabled', 'forwardingResetRisk'],
-    explainUnused: explainForwardingUnused,
+    subject: 'nftables agents',
+    codes: ['nftablesAgentMissing'],
+    explainUnused: explainAgentUnused,
   }),
-  { ...NFTABLES_AGENT_CHECK, inputs: ['Node'], run: checkNftablesAgents },
 ]
 
 function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
@@ -124,11 +124,16 @@ function explainForwardingUnused({ overview, states }: ClusterSnapshot): string 
   return states && !overview.connectionForwarding ? 'no running speaker has connection forwarding on' : null
 }
 
-function checkNftablesAgents(snapshot: ClusterSnapshot): CheckOutcome {
-  const outcome = NFTABLES_AGENT_CHECK.run(snapshot)
+function explainAgentUnused({ overview, states, rollout }: ClusterSnapshot): string | null {
+  if (!states || !rollout || overview.connectionForwarding) return null
+  return rollout.pods.some(({ hasNftablesAgent }) => hasNftablesAgent) ? null : 'no speaker Pod has the nftables agent'
+}
+
+function checkConnectionForwarding(snapshot: ClusterSnapshot): CheckOutcome {
+  const outcome = FORWARDING_CHECK.run(snapshot)
   const { nodes, connectionForwarding } = snapshot.overview
   const isRollingOut = nodes.some(({ maintenance }) => maintenance === 'restarting')
-  // A Pod that cannot start stops the rolling update, which leaves the other speakers without the agent.
+  // A Pod that cannot start stops the rolling update, which leaves the other speakers without forwarding.
   const causedBy = ['containerFailing', 'speakerNotReady', 'speakerMissing'].map((code) => ({ code }))
   const unconfigured = findSpeakersWithoutForwarding(connectionForwarding).map((finding) =>
     isRollingOut
@@ -137,5 +142,5 @@ function checkNftablesAgents(snapshot: ClusterSnapshot): CheckOutcome {
   )
   if (unconfigured.length === 0) return outcome
   const findings = [...('findings' in outcome ? outcome.findings : []), ...unconfigured]
-  return { findings, summary: `missing on ${formatPluralizedCount(findings.length, 'node')}` }
+  return { findings, summary: `not configured on ${formatPluralizedCount(unconfigured.length, 'node')}` }
 }

@@ -8,7 +8,7 @@ import type { ScenarioRound } from './scenario.ts'
 
 const RENDER_FORWARDING_SPEAKER =
   'helm template metallb deploy/helm/metallb -n metallb-system -f deploy/manifests/values.yaml ' +
-  '--set speaker.connectionMode=forward --show-only templates/speaker.yaml'
+  '--set speaker.connectionForwarding=true --show-only templates/speaker.yaml'
 const LIST_SPEAKERS = `${KUBECTL_METALLB_SYSTEM} get pods -l component=speaker -o wide`
 /** Matches the line of a speaker Pod whose nftables agent does not run, and captures its node. */
 const INCOMPLETE_POD = / [01]\/2 .*? (node-\d) /

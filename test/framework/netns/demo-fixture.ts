@@ -133,7 +133,7 @@ function startSpeaker(
   }: Pick<DemoFixture, 'directory' | 'manifests' | 'hasConnectionForwarding'>,
 ): LoggedProcess {
   const forwardingFlags = hasConnectionForwarding
-    ? ['--connection-mode=forward', `--nftables-agent-socket=${getAgentSocketPath(host, directory)}`]
+    ? ['--connection-forwarding', `--nftables-agent-socket=${getAgentSocketPath(host, directory)}`]
     : []
   const command = [...buildSpeakerCommand(manifests, host), ...forwardingFlags]
   return new LoggedProcess({ name: `speaker-${host.name}`, host, command }, directory)

@@ -128,8 +128,7 @@ await Promise.all(
     const flags = [
       '--ml-bindaddr',
       `10.9.0.${node}`,
-      '--connection-mode',
-      'forward',
+      '--connection-forwarding',
       '--nftables-agent-socket',
       agent.socketPath,
       '--data-path-probes=false', // The cases count the packets and connections of their own clients.

@@ -144,7 +144,7 @@ export async function restartSpeaker(node: number): Promise<void> {
     `--node-name=node-${node}`,
     `--run-dir=${join(DIRECTORY, `run-${node}`)}`,
     `--ml-bindaddr=10.0.0.${node}`,
-    '--connection-mode=forward',
+    '--connection-forwarding',
     `--nftables-agent-socket=${agents[node - 1]?.socketPath}`,
     '--data-path-probes=false', // The cases measure only the traffic of their own clients.
   ]
