@@ -10,6 +10,7 @@ import {
 import {
   buildLocalService,
   createForwardingFixture,
+  type ForwardingFixtureOptions,
   UPLINK,
 } from '../../../test/framework/builders/speaker/connection-forwarding-fixture.ts'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
@@ -24,7 +25,7 @@ import type { ServiceForwardingRules } from '../../nftables-agent/agent-protocol
  * Starts a speaker in a cluster of three nodes with one Service, whose Pods run on the nodes `pods`. The nftables
  * agent has not yet confirmed the rules.
  */
-async function beginSpeakerStart(t: TestContext, pods: readonly number[]) {
+async function beginSpeakerStart(t: TestContext, pods: readonly number[], options: ForwardingFixtureOptions = {}) {
   const lists = new Map<string, ServiceForwardingRules>()
   const [begun, written] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const clock = new SimClock()
@@ -34,7 +35,7 @@ async function beginSpeakerStart(t: TestContext, pods: readonly number[]) {
     start: begun.resolve,
     waitUntilWritten: () => written.promise,
   }
-  const fixture = createForwardingFixture(3, rules, clock)
+  const fixture = createForwardingFixture(3, rules, { ...options, clock })
   t.after(() => fixture.speaker.stop())
   fixture.objects.apply(...buildLocalService(1, pods))
   const started = fixture.speaker.start()
@@ -131,6 +132,30 @@ for (const protocol of ['Layer 2', 'BGP']) {
     await clock.advance(60_000)
     running.finder.requestReplan()
     assert.deepEqual([(await listTargets('default/web-2'))?.[0], countEntries()], ['192.168.1.2', 1])
+  })
+}
+
+const INDEPENDENT_FEATURE_CASES = [
+  { name: 'forwarding alone', options: { rejectsUnusedPorts: false }, link: 'cni0', forwards: 1, rejects: [] },
+  { name: 'reject alone', options: { isForwardingEnabled: false }, link: 'cni0', forwards: 0, rejects: ['10.0.0.1'] },
+  {
+    name: 'reject alone beside an eBPF data plane',
+    options: { isForwardingEnabled: false },
+    link: 'cilium_host',
+    forwards: 0,
+    rejects: ['10.0.0.1'],
+  },
+]
+for (const { name, options, link, forwards, rejects } of INDEPENDENT_FEATURE_CASES) {
+  test(`ForwardingRuleSync writes only the entries of the enabled feature, and reports no problem, for ${name}`, async (t) => {
+    const running = await beginSpeakerStart(t, [1, 2], options)
+    const listTargets = await finishStart(running)
+    running.links.replace([UPLINK, { ...UPLINK, index: 3, name: link, addresses: [] }])
+    running.objects.apply(buildBgpAdvertisement('a'), buildPeerObject('router', { peerAddress: '192.168.1.254' }))
+    await listTargets()
+    const list = running.lists.get('default/web-1')
+    assert.deepEqual([list?.forwards.length, list?.rejects.map(formatIp)], [forwards, rejects])
+    assert.equal(running.finder.disabledReason, null)
   })
 }
 

@@ -24,6 +24,7 @@ import {
   openConnectionsViaNode,
   PEER_TOOL,
   routeServicesToNode,
+  runIpBatch,
   SERVICE_IPS,
   stopForwardingFixture,
   TIMEOUT_MS,
@@ -279,6 +280,34 @@ test('the connection forwarding reject rule prevents a routing loop for unused p
     assert.equal(await countLoopedPackets(address), 20)
     assert.deepEqual([await canConnect('node-1', address), await canConnect('pod-1', address)], [true, true])
   }
+  await first.sendList()
+})
+
+test('the reject rule works where Service addresses are translated without conntrack, as eBPF data planes do', async () => {
+  await routeServicesToNode(1)
+  await first.sendList({ forwards: [], rejects: SERVICE_IPS.map(mustParseIp) })
+  const [address] = SERVICE_IPS
+  await applyNftScript(
+    'node-1',
+    `table ip stateless {
+      chain in { type filter hook prerouting priority -300; ip daddr ${address} tcp dport 80 ip daddr set 10.244.1.2 notrack; }
+      chain back { type filter hook prerouting priority -300; ip saddr 10.244.1.2 tcp sport 80 notrack; }
+      chain out { type filter hook postrouting priority 300; ip saddr 10.244.1.2 tcp sport 80 ip saddr set ${address}; }
+    }`,
+  )
+  await run(['nc', '-z', '-w', '30', address, '80'])
+  assert.equal(await countLoopedPackets(address), 20)
+  await applyNftScript('node-1', 'delete table ip stateless')
+  await first.sendList()
+})
+
+test('with the reject rule, a node that has the address on kube-ipvs0 still serves it, and unused ports cause no loop', async () => {
+  const [address] = SERVICE_IPS
+  await runIpBatch('node-1', ['link add kube-ipvs0 type bridge', `address add ${address}/32 dev kube-ipvs0`])
+  await first.sendList({ forwards: [], rejects: SERVICE_IPS.map(mustParseIp) })
+  destroySockets(await openConnectionsViaNode(1, 1, [address]))
+  assert.equal(await countLoopedPackets(address), 20)
+  await runIpBatch('node-1', ['link delete kube-ipvs0'])
   await first.sendList()
 })
 

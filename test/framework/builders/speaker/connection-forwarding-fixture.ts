@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fixture for a speaker with connection forwarding on in-memory objects. Node `node-N` has the address 192.168.1.N. */
 import { L2Responder } from '../../../../src/l2/responder.ts'
-import { type Clock, systemClock } from '../../../../src/lib/clock.ts'
+import { systemClock } from '../../../../src/lib/clock.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
 import { createLog } from '../../../../src/lib/log.ts'
 import type { NftablesAgentClient } from '../../../../src/nftables-agent/agent-client.ts'
+import type { BgpAnnouncer } from '../../../../src/speaker/bgp/bgp-announcer.ts'
 import {
   ForwardingRuleSync,
   type ForwardingRuleSyncOptions,
@@ -36,11 +37,28 @@ export function buildLocalService(number: number, nodes: readonly number[]): rea
   ]
 }
 
+/** Makes the speaker plan BGP routes, and sends them nowhere. */
+const IDLE_BGP_ANNOUNCER: BgpAnnouncer = {
+  isDraining: false,
+  listens: false,
+  unusablePeers: new Map(),
+  onChange() {},
+  applyConfig() {},
+  set() {},
+  onInitialPlanComplete() {},
+  onPlansApplied() {},
+  stop: () => Promise.resolve(),
+}
+
+export type ForwardingFixtureOptions = Partial<
+  Pick<ForwardingRuleSyncOptions, 'clock' | 'isForwardingEnabled' | 'rejectsUnusedPorts'>
+>
+
 /** Creates the speaker of node-1 with connection forwarding enabled, without starting it. */
 export function createForwardingFixture(
   nodes: number,
   rules: ForwardingRuleSyncOptions['rules'] & Pick<NftablesAgentClient, 'start' | 'waitUntilWritten'>,
-  clock: Clock = systemClock,
+  { clock = systemClock, ...features }: ForwardingFixtureOptions = {},
 ) {
   const objects = new MemoryApiServer()
   objects.apply(buildPoolObject('a', ['10.0.0.0/16']), buildL2Advertisement('a'))
@@ -57,6 +75,7 @@ export function createForwardingFixture(
     node: 'node-1',
     isForwardingEnabled: true,
     rejectsUnusedPorts: true,
+    ...features,
     rules,
     links,
     excludeInterfaces: [],
@@ -75,6 +94,7 @@ export function createForwardingFixture(
     ...settings,
     source: objects.createClient(),
     responder,
+    bgpAnnouncer: IDLE_BGP_ANNOUNCER,
     log,
     ...createFeatureHooks([finder], rules, clock),
   })
