@@ -27,6 +27,7 @@ export const SPEAKER_FINDING_SEVERITIES = {
   addressUnresponsive: 'error',
   addressConflict: 'error',
   proxyArp: 'warning',
+  pingDisabled: 'warning',
   forwardingDisabled: 'warning',
   forwardingResetRisk: 'warning',
   nftablesAgentMissing: 'warning',

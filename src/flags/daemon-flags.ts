@@ -195,6 +195,10 @@ export const SPEAKER_FLAGS = {
     defaultValue: true,
     env: 'METALLB_DATA_PATH_PROBES',
   }),
+  ping: defineBooleanFlag({
+    help: 'answer ping for announced addresses that have a ready endpoint; needs the nftables agent',
+    defaultValue: false,
+  }),
   'reject-unused-ports': defineBooleanFlag({
     help: 'reject packets for ports of an announced address that no Service has; needs the nftables agent',
     defaultValue: false,

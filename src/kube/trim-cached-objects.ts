@@ -14,6 +14,7 @@ import {
   type KubeObject,
   type ObjectMeta,
   REPLACED_OBJECTS_ANNOTATION,
+  SOURCE_RANGES_ANNOTATION,
 } from '../lib/kube-object.ts'
 import { asRecord, getNestedList, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 import type { ApiResource } from './api-resources.ts'
@@ -150,6 +151,9 @@ export class ObjectTrimmer {
     })
     if (chosen !== relevant && chosen.filter(isMetallbAnnotation).length < relevant.filter(isMetallbAnnotation).length)
       limiter.markTruncated('metadata.annotations')
+    // A Service whose source ranges were dropped must not look as if it had none.
+    if (chosen !== relevant && relevant.some(isSourceRangesAnnotation) && !chosen.some(isSourceRangesAnnotation))
+      limiter.markTruncated('spec.loadBalancerSourceRanges')
     return this.#internEntries(chosen)
   }
 
@@ -177,6 +181,10 @@ function listStringEntries(map: unknown): readonly StringEntry[] {
 
 function isMetallbAnnotation([key]: StringEntry): boolean {
   return METALLB_ANNOTATION_PATTERN.test(key)
+}
+
+function isSourceRangesAnnotation([key]: StringEntry): boolean {
+  return key === SOURCE_RANGES_ANNOTATION
 }
 
 /**

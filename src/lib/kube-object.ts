@@ -185,3 +185,6 @@ export function isAddressRetentionRecord({ kind, name }: Pick<ObjectRef, 'kind' 
  * most 16.
  */
 export const MAX_EXTERNAL_IPS = 16
+
+/** The predecessor of a Service's spec.loadBalancerSourceRanges, with CIDRs separated by commas. kube-proxy ignores it. */
+export const SOURCE_RANGES_ANNOTATION = 'service.beta.kubernetes.io/load-balancer-source-ranges'

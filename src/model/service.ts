@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { Problem } from '../lib/config-problem.ts'
-import { type KubeObject, MAX_EXTERNAL_IPS, toObjectRef } from '../lib/kube-object.ts'
+import { type KubeObject, MAX_EXTERNAL_IPS, SOURCE_RANGES_ANNOTATION, toObjectRef } from '../lib/kube-object.ts'
 import { asRecord, getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { formatIp, getOtherFamily, type IpFamily, parseIp } from '../net/ip.ts'
 import { FieldErrorCollector, FieldReader } from './field-reader.ts'
@@ -80,13 +80,14 @@ const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
 
 /**
  * Returns the part of a Service that a speaker caches, both in memory and for a restart without the API server. Every
- * node caches every Service, so this removes the fields that only the controller reads and all third-party annotations.
+ * node caches every Service, so this removes the fields that only the controller reads and the annotations of other programs.
  */
 export function trimServiceForSpeaker(object: KubeObject, { keepsPorts = false } = {}): KubeObject {
   const { metadata, spec, status } = object
   const speakerAnnotations = Object.entries(metadata.annotations).filter(
     ([key]) =>
       FLEET_ANNOTATIONS.includes(key) ||
+      key === SOURCE_RANGES_ANNOTATION ||
       !CONTROLLER_ANNOTATIONS.has(stripAnnotationPrefix(key) ?? ALLOCATED_FROM_POOL_ANNOTATION_NAME),
   )
   const annotations = speakerAnnotations.length === 0 ? NO_ANNOTATIONS : Object.fromEntries(speakerAnnotations)

@@ -89,3 +89,14 @@ export function findWidestPrefixLength({ family, first, last }: IpRange): number
   const start = ((first + size - 1n) / size) * size
   return ADDRESS_BITS[family] - (start + size - 1n <= last ? hostBits : hostBits - 1)
 }
+
+/** Splits a prefix into the prefixes whose length is the next multiple of `stepBits`. An aligned prefix is kept. */
+export function splitToAlignedPrefixes({ family, first, prefixBits: originalBits }: Cidr, stepBits: number): Cidr[] {
+  const prefixBits = Math.ceil(originalBits / stepBits) * stepBits
+  const size = 1n << BigInt(ADDRESS_BITS[family] - prefixBits)
+  return Array.from({ length: 2 ** (prefixBits - originalBits) }, (_, at) => ({
+    family,
+    first: first + BigInt(at) * size,
+    prefixBits,
+  }))
+}

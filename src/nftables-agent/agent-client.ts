@@ -14,6 +14,7 @@ import {
   type ForwardingCounters,
   MAX_FORWARDING_ENTRIES,
   type NftablesAgentReport,
+  type PingCounters,
   type ServiceForwardingRules,
   type TableEntry,
 } from './agent-protocol.ts'
@@ -55,7 +56,7 @@ export type NftablesAgentClientOptions = Readonly<{
 
 const REMEDIATIONS: Readonly<Record<string, string>> = {
   EPERM: 'give the container "connections" the capability NET_ADMIN, outside of a user namespace',
-  ENOENT: 'load the kernel modules of nftables for ct, dup, fib, hash, limit and reject',
+  ENOENT: 'load the kernel modules of nftables for ct, dup, fib, hash, limit, nat and reject',
   ENOTSUP: 'use Linux 5.10 or newer, with nftables',
   EPROTONOSUPPORT: 'load the kernel module nf_tables',
   E2BIG: `the limit is ${MAX_FORWARDING_ENTRIES} ports, addresses and source ranges of Services in each IP family; delete Services that have many of them`,
@@ -73,6 +74,7 @@ export class NftablesAgentClient {
    * old while the agent is responsive.
    */
   counters: ForwardingCounters = { found: 0, passed: 0, limited: 0, blocked: 0 }
+  pingCounters: PingCounters = { accepted: 0, denied: 0, limited: 0 }
   readonly #options: NftablesAgentClientOptions
   readonly #entries = new Map<AgentTable, EntryTable>()
   /** The errno of the last write of each of `AGENT_TABLES`. */
@@ -301,9 +303,10 @@ export class NftablesAgentClient {
     this.#count = null
   }
 
-  #onReport({ errnos, done, counters, countsDone, openConnections }: NftablesAgentReport): void {
+  #onReport({ errnos, done, counters, pingCounters, countsDone, openConnections }: NftablesAgentReport): void {
     if (countsDone !== this.#countsDone) this.#resolveCount(countsDone, openConnections)
     this.counters = counters
+    this.pingCounters = pingCounters
     this.#done = done
     this.#errnos = errnos
     const reasons = AGENT_TABLES.flatMap((table, index) =>

@@ -30,15 +30,16 @@
  *    5 remove  clears all entries and deletes the tables
  *    6 count   counts the open connections to the listed addresses and ports in the conntrack table
  *
- * The agent sends a report of 64 bytes after each `commit`, `remove` and `count`, and within a second of any other
+ * The agent sends a report of 88 bytes after each `commit`, `remove` and `count`, and within a second of any other
  * change.
  *
- *    0         1   4      8       16       24        32        40       44     48       64
- *    +---------+---+------+-------+--------+---------+---------+--------+------+--------+
- *    | version | 0 | done | found | passed | limited | blocked | counts | open | errors |
- *    +---------+---+------+-------+--------+---------+---------+--------+------+--------+
+ *    0         1   4      8       16       24        32        40       44     48       64      88
+ *    +---------+---+------+-------+--------+---------+---------+--------+------+--------+-------+
+ *    | version | 0 | done | found | passed | limited | blocked | counts | open | errors | pings |
+ *    +---------+---+------+-------+--------+---------+---------+--------+------+--------+-------+
  *
  *    errors: 2 bytes for each table, with the errno of its last write.
+ *    pings: the three `PingCounters`, with 8 bytes each.
  *    done: `commit` and `remove` records applied so far. counts: `count` records completed so far.
  *    open: the result of the last `count`; all bits are set if it failed.
  */
@@ -56,9 +57,9 @@ export const MAX_FORWARDING_HOPS = 4
  */
 export const MAX_FORWARDING_ENTRIES = 131_072
 export const AGENT_RECORD_BYTES = 84
-export const AGENT_STATUS_REPORT_BYTES = 64
+export const AGENT_STATUS_REPORT_BYTES = 88
 /**
- * For connection forwarding, the prefix length of a source range must be a multiple of this, because each length costs
+ * The prefix length of a source range must be a multiple of this, because each length costs
  * the kernel an nftables set and a rule.
  */
 export const SOURCE_PREFIX_LENGTH_STEP_BITS = 4
@@ -73,6 +74,7 @@ const MATCH_OFFSET = 20
 const PREFIX_BITS_OFFSET = 36
 const VALUES_OFFSET = 52
 const ERRORS_OFFSET = 48
+const PINGS_OFFSET = 64
 const UNKNOWN_COUNT = 0xffff_ffff
 const KINDS = { whole: 1, put: 2, delete: 3, commit: 4, remove: 5, count: 6 } as const
 
@@ -80,7 +82,7 @@ const KINDS = { whole: 1, put: 2, delete: 3, commit: 4, remove: 5, count: 6 } as
  * The nftables tables of the agent, in the order of `enum table_id` in native/records.h. Each is written independently
  * of the others. `forwarding` also holds the rule that rejects packets for unused ports.
  */
-export const AGENT_TABLES = ['forwarding'] as const
+export const AGENT_TABLES = ['forwarding', 'ping'] as const
 export type AgentTable = (typeof AGENT_TABLES)[number]
 
 /**
@@ -167,6 +169,12 @@ export type ForwardingCounters = Readonly<{
   blocked: number
 }>
 
+/**
+ * Numbers of echo requests that the ping table has passed to the node, dropped because of loadBalancerSourceRanges, and
+ * dropped because of the rate limit.
+ */
+export type PingCounters = Readonly<{ accepted: number; denied: number; limited: number }>
+
 export type NftablesAgentReport = Readonly<{
   /** For each of `AGENT_TABLES`, the errno(3) value with which the agent failed to write it, or 0 on success. */
   errnos: readonly number[]
@@ -176,6 +184,7 @@ export type NftablesAgentReport = Readonly<{
    */
   done: number
   counters: ForwardingCounters
+  pingCounters: PingCounters
   /**
    * Number of requests to count open connections that the nftables agent has completed since the speaker
    * connected to its socket.
@@ -343,6 +352,7 @@ export function decodeAgentReport(bytes: Buffer): NftablesAgentReport | undefine
     errnos: AGENT_TABLES.map((_, index) => bytes.readUInt16BE(ERRORS_OFFSET + 2 * index)),
     done: bytes.readUInt32BE(4),
     counters: { found: count(8), passed: count(16), limited: count(24), blocked: count(32) },
+    pingCounters: { accepted: count(PINGS_OFFSET), denied: count(PINGS_OFFSET + 8), limited: count(PINGS_OFFSET + 16) },
     countsDone: bytes.readUInt32BE(40),
     openConnections: bytes.readUInt32BE(44) === UNKNOWN_COUNT ? null : bytes.readUInt32BE(44),
   }

@@ -24,9 +24,21 @@ static void check_forwarding_entry(const struct list_entry *entry, size_t addres
     assert(is_zero((const uint8_t *)entry->desired.targets, sizeof entry->desired.targets));
 }
 
+static void check_ping_entry(const struct list_entry *entry, size_t address_bytes) {
+  const struct key *key = &entry->key;
+  const uint8_t *targets = (const uint8_t *)entry->desired.targets;
+  assert(key->type <= PING_SOURCE && is_zero(key->port, 2));
+  assert((key->prefix_bits > 0) == (key->type == PING_SOURCE));
+  assert(key->prefix_bits % PREFIX_STEP_BITS == 0 && key->prefix_bits <= 8 * address_bytes);
+  for (int bit = key->prefix_bits; bit < 128; bit++) assert(!(key->match[bit / 8] & 0x80 >> bit % 8));
+  assert(is_zero(targets, address_bytes) != (key->type == PING_ADDRESS && entry->desired.listed));
+  assert(is_zero(targets + address_bytes, sizeof entry->desired.targets - address_bytes));
+}
+
 /* The invariants that the entries of each table must satisfy. */
 static void (*const CHECKS[TABLE_IDS])(const struct list_entry *entry, size_t address_bytes) = {
     [TABLE_FORWARDING] = check_forwarding_entry,
+    [TABLE_PING] = check_ping_entry,
 };
 
 /* Marks all entries as written, as table.c does after a commit, and checks their invariants. */

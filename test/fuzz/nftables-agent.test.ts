@@ -7,8 +7,10 @@ import {
   encodeDeleteEntryRecord,
   encodeForwardingEntryRecord,
   encodeIcmpForwardingRecord,
+  encodeTableEntryRecord,
   encodeWholeRecord,
 } from '../../src/nftables-agent/agent-protocol.ts'
+import { listPingEntries } from '../../src/nftables-agent/ping-entries.ts'
 import { defineParserFuzzTests } from './libfuzzer-harness.ts'
 
 const encodePutRecord = (family: 'ipv4' | 'ipv6', port: number) =>
@@ -16,6 +18,11 @@ const encodePutRecord = (family: 'ipv4' | 'ipv6', port: number) =>
 const buildSeed = (...records: readonly Buffer[]) =>
   Buffer.concat([encodeWholeRecord(['forwarding']), ...records]).toString('hex')
 const COMMIT = encodeAgentCommand('commit')
+const PING_RECORDS = [0, 28]
+  .flatMap((prefixBits) =>
+    listPingEntries({ family: 'ipv4', bits: 80n }, { family: 'ipv4', bits: 2n }, [{ family: 'ipv4', first: 0n, prefixBits }]),
+  )
+  .map((entry) => encodeTableEntryRecord('ping', entry))
 
 defineParserFuzzTests(
   'nftables-agent',
@@ -46,6 +53,10 @@ defineParserFuzzTests(
         }),
         COMMIT,
       ),
+    ],
+    [
+      'ping entries that are added and deleted',
+      Buffer.concat([encodeWholeRecord(['ping']), ...PING_RECORDS, COMMIT, ...PING_RECORDS.map(encodeDeleteEntryRecord), COMMIT]).toString('hex'),
     ],
     ['a conntrack entry', '08000300 00000022 10000480 0c000180 05000100 03000000 10000180 0c000180 08000200 c0000201'],
     ['nested attributes', '0c000180 08000100 c0000201'],

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "expressions.h"
 
+#include <linux/netfilter/nf_conntrack_tuple_common.h>
+
 #define FIRST NFT_REG32_00
 /* The minimum burst of a byte limit. A token bucket that is smaller than a packet would never let that packet pass. */
 #define MAX_PACKET_BYTES 65536
@@ -189,6 +191,35 @@ void store_byte(struct field field, uint8_t value, uint32_t checksum_offset) {
   nft_u32(NFTA_PAYLOAD_SREG, FIRST);
   nft_u32(NFTA_PAYLOAD_CSUM_TYPE, checksum_offset ? NFT_PAYLOAD_CSUM_INET : NFT_PAYLOAD_CSUM_NONE);
   nft_u32(NFTA_PAYLOAD_CSUM_OFFSET, checksum_offset);
+  end();
+}
+
+static void access_original_zone(int register_attribute) {
+  begin("ct");
+  nft_u32(NFTA_CT_KEY, NFT_CT_ZONE);
+  nft_bytes(NFTA_CT_DIRECTION, &(uint8_t){IP_CT_DIR_ORIGINAL}, 1);
+  nft_u32(register_attribute, FIRST);
+  end();
+}
+
+void set_original_zone(uint16_t zone) {
+  begin("immediate");
+  nft_u32(NFTA_IMMEDIATE_DREG, FIRST);
+  nft_data(NFTA_IMMEDIATE_DATA, &zone, sizeof zone);
+  end();
+  access_original_zone(NFTA_CT_SREG);
+}
+
+void if_original_zone(uint16_t zone) {
+  access_original_zone(NFTA_CT_DREG);
+  compare(NFT_CMP_EQ, &zone, sizeof zone);
+}
+
+void translate_destination(uint8_t family) {
+  begin("nat");
+  nft_u32(NFTA_NAT_TYPE, NFT_NAT_DNAT);
+  nft_u32(NFTA_NAT_FAMILY, family);
+  nft_u32(NFTA_NAT_REG_ADDR_MIN, FIRST);
   end();
 }
 

@@ -57,6 +57,11 @@ void update_set(const char *set);
 void increment_counter(const char *counter);
 /* Overwrites one header byte. `checksum_offset` is 0 if the header has no checksum. */
 void store_byte(struct field field, uint8_t value, uint32_t checksum_offset);
+/* Assigns a packet that conntrack has not seen yet to a zone, in the original direction only. */
+void set_original_zone(uint16_t zone);
+void if_original_zone(uint16_t zone);
+/* Translates the destination of a new connection to the loaded address. `family` is NFPROTO_*. */
+void translate_destination(uint8_t family);
 /* Sends a copy of the packet with the loaded address as its next hop. */
 void send_copy(void);
 /* Drops the packet and sends an error (NFT_REJECT_*). `icmp_code` is ignored for a TCP reset. */

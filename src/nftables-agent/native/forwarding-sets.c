@@ -1,18 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "forwarding-sets.h"
 
-#include <stdio.h>
+#include "admission.h"
 
 const char *const HOP_TARGETS[MAX_HOPS] = {"hop0", "hop1", "hop2", "hop3"};
 const char *const ICMP_TARGETS[MAX_HOPS] = {"icmp0", "icmp1", "icmp2", NULL}; /* ICMP errors have no return hop */
 const char *const INTERFACES[ENTRY_ASYMMETRIC + 1] = {
     [ENTRY_INGRESS] = "ingress_links", [ENTRY_TRANSIT] = "transit_links", [ENTRY_ASYMMETRIC] = "asymmetric_links"};
-
-const char *format_source_set(uint32_t prefix_bits) {
-  static char name[sizeof "sources4294967295"];
-  snprintf(name, sizeof name, "sources%u", prefix_bits);
-  return name;
-}
 
 void add_forwarding_sets(const struct family *family) {
   uint32_t length = family->destination.length;
@@ -27,8 +21,7 @@ void add_forwarding_sets(const struct family *family) {
   add_set(ANY_SOURCE, with_port, length + 4, 0);
   for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS)
     add_set(format_source_set(bits), with_port << 6 | family->address_type, 2 * length + 4, 0);
-  add_dynamic_set("clients", TYPE_MARK, 4, 4096, 60);
-  add_dynamic_set("client_bytes", TYPE_MARK, 4, 4096, 60);
+  add_rate_limit_sets();
   add_dynamic_set("leaving", TYPE_PROTOCOL, 1, 1024, 1);
   add_dynamic_set("connections", with_port << 12 | with_port, 2 * (length + 4), 65535, 900);
 }

@@ -24,12 +24,6 @@ extern const char *const INTERFACES[ENTRY_ASYMMETRIC + 1];
 /* Address and port of the Services without source ranges. A missing element fails closed: less is forwarded. */
 #define ANY_SOURCE "any_source"
 
-/*
- * Returns the name of the set of (address, port, source range) for one prefix length, in a static buffer. Hash sets
- * keep the cost of a change constant, whereas the kernel would copy an interval set in every transaction.
- */
-const char *format_source_set(uint32_t prefix_bits);
-
 /* Adds the missing sets to the transaction. */
 void add_forwarding_sets(const struct family *family);
 

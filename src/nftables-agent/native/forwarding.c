@@ -15,12 +15,12 @@
 #define _GNU_SOURCE
 #include "forwarding.h"
 
-#include <endian.h>
 #include <linux/in.h>
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
-#include <string.h>
 
+#include "admission.h"
+#include "counters.h"
 #include "forwarding-sets.h"
 #include "matches.h"
 
@@ -28,8 +28,6 @@
 #define RETURN_HOP (MAX_HOPS - 1)
 #define RETURNED_TTL (FIRST_TTL - MAX_HOPS)
 #define MISMATCHED_TTL RETURNED_TTL
-/* The byte limit is the packet limit times the Ethernet MTU. */
-#define BYTES_PER_PACKET 1500
 #define NETWORK NFT_PAYLOAD_NETWORK_HEADER
 #define TRANSPORT NFT_PAYLOAD_TRANSPORT_HEADER
 
@@ -163,31 +161,13 @@ static void count_found(const struct family *family) {
   increment_counter(COUNTER[FOUND]);
 }
 
-static void drop_as_limited(void) {
-  increment_counter(COUNTER[LIMITED]);
-  set_verdict(NF_DROP, NULL);
-}
-
 /*
  * Rate-limits forwarding. Excess packets are dropped and TCP retransmits them; if kube-proxy received them, a Pod would
  * reset the connection.
  */
 static void limit_search(const struct family *family, const struct settings *settings) {
-  uint64_t packets = settings->packets_per_second;
-  const struct rate rates[] = {{NFT_LIMIT_PKTS, packets}, {NFT_LIMIT_PKT_BYTES, packets * BYTES_PER_PACKET}};
-  /* One client gets a quarter of the limit, so it cannot starve the others. Hash buckets bound the size of the sets. */
-  for (int i = 0; i < 2; i++) {
-    begin_rule("search");
-    load_fields(&(struct field){NETWORK, family->source.offset, family->client_bytes}, 1);
-    load_hash(family->client_bytes, 1024, settings->seed);
-    if_over_rate_per_key(i ? "client_bytes" : "clients", (struct rate){rates[i].unit, rates[i].per_second / 4});
-    drop_as_limited();
-  }
-  for (int i = 0; i < 2; i++) {
-    begin_rule("search");
-    if_over_rate(rates[i]);
-    drop_as_limited();
-  }
+  add_rate_limit_rules(family,
+                       (struct rate_limit){"search", COUNTER[LIMITED], settings->packets_per_second, settings->seed});
 }
 
 /*
@@ -205,7 +185,8 @@ static void limit_fragments(const struct family *family, const struct settings *
   if_in(ICMP_ADDRESSES);
   if_alive();
   if_over_rate((struct rate){NFT_LIMIT_PKTS, settings->packets_per_second});
-  drop_as_limited();
+  increment_counter(COUNTER[LIMITED]);
+  set_verdict(NF_DROP, NULL);
 }
 
 static void send_by_ttl(const struct family *family, int ttl, const char *map) {
@@ -349,12 +330,7 @@ static void reject_unmatched(const struct family *family) {
 
 static void write_rules(const struct family *family, const struct settings *settings) {
   add_forwarding_sets(family);
-  for (int counter = 0; counter < COUNTERS; counter++) {
-    nft_message(NFT_MSG_NEWOBJ);
-    nft_name(NFTA_OBJ_NAME, COUNTER[counter]);
-    nft_u32(NFTA_OBJ_TYPE, NFT_OBJECT_COUNTER);
-    nft_nest(NFTA_OBJ_DATA);
-  }
+  add_counters(COUNTER, COUNTERS);
   add_hook("prerouting", "filter", NF_INET_PRE_ROUTING, -140); /* after conntrack (-200), before kube-proxy (-100) */
   add_hook("forward", "filter", NF_INET_FORWARD, 10);          /* after firewalls (0), which may prefer to drop silently */
   add_hook("output", "filter", NF_INET_LOCAL_OUT, 400);        /* also after firewalls */
@@ -375,20 +351,3 @@ static void write_rules(const struct family *family, const struct settings *sett
 }
 
 const struct ruleset FORWARDING_RULESET = {"metallb", write_rules, list_forwarding_sets};
-
-static void add_counter(struct span attributes, void *context) {
-  uint64_t *sums = context, packets;
-  struct span name = nft_find(attributes, NFTA_OBJ_NAME);
-  struct span value = nft_find(nft_find(attributes, NFTA_OBJ_DATA), NFTA_COUNTER_PACKETS);
-  if (value.length != sizeof packets) return;
-  memcpy(&packets, value.bytes, sizeof packets);
-  for (int counter = 0; counter < COUNTERS; counter++)
-    if (name.length == strlen(COUNTER[counter]) + 1 && memcmp(name.bytes, COUNTER[counter], name.length) == 0)
-      sums[counter] += be64toh(packets);
-}
-
-void forwarding_read_counters(const struct table *table, uint64_t sums[COUNTERS]) {
-  table_begin_query(table);
-  nft_message(NFT_MSG_GETOBJ);
-  nft_request(add_counter, sums);
-}

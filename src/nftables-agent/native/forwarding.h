@@ -11,7 +11,4 @@ extern const char *const COUNTER[COUNTERS];
 
 extern const struct ruleset FORWARDING_RULESET;
 
-/* Adds the counters of a forwarding table to `sums`. */
-void forwarding_read_counters(const struct table *table, uint64_t sums[COUNTERS]);
-
 #endif

@@ -21,7 +21,9 @@
 #include <unistd.h>
 
 #include "conntrack.h"
+#include "counters.h"
 #include "forwarding.h"
+#include "ping.h"
 #include "records.h"
 
 #define CHECK_MS 1000
@@ -37,6 +39,8 @@ static const char USAGE[] =
     "  --socket=PATH           where the speaker connects (default: /run/metallb-connections/socket)\n"
     "  --packets-per-second=N  how many packets this node passes on, from 100 to 10000000 (default: 100000);\n"
     "                          it also passes on at most 1500 times as many bytes\n"
+    "  --pings-per-second=N    how many echo requests this node answers in each IP family, from 1 to 10000000\n"
+    "                          (default: 1000); one client gets a quarter of them\n"
     "  --lifetime=SECONDS      how long the rules work without a speaker, from 2 to 10000000 (default: 3600)\n"
     "  --remove                delete the rules, and end\n";
 
@@ -47,13 +51,15 @@ struct report {
   uint64_t counters[COUNTERS];
   uint32_t counts_done, open_connections;
   uint16_t errors[REPORTED_TABLES];
+  uint64_t ping_counters[PING_COUNTERS];
 };
-_Static_assert(sizeof(struct report) == 64, "a report has no padding");
+_Static_assert(sizeof(struct report) == 88, "a report has no padding");
 
-static struct settings settings = {.packets_per_second = 100000, .lifetime_s = 3600};
+static struct settings settings = {.packets_per_second = 100000, .pings_per_second = 1000, .lifetime_s = 3600};
 static struct lists lists;
 static const struct ruleset *const RULESETS[TABLE_IDS] = {
     [TABLE_FORWARDING] = &FORWARDING_RULESET,
+    [TABLE_PING] = &PING_RULESET,
 };
 static struct table tables[TABLE_IDS][FAMILIES];
 /* Whether a disabled table may still be in the kernel, because an earlier speaker had its feature enabled. */
@@ -160,6 +166,12 @@ static void disconnect_speaker(void) {
   lists.begun = false;
 }
 
+/* Fills `sums` with the counters of a feature, summed over both IP families and in network byte order. */
+static void report_counters(int id, const char *const *names, size_t count, uint64_t *sums) {
+  for (int family = 0; family < FAMILIES; family++) read_counters(&tables[id][family], names, count, sums);
+  for (size_t i = 0; i < count; i++) sums[i] = htobe64(sums[i]);
+}
+
 /*
  * Sends the report if it has changed. A speaker that leaves hundreds of reports unread is disconnected, and reconnects
  * when it resumes.
@@ -170,9 +182,8 @@ static void send_report(void) {
   now.counts_done = htobe32(speaker.counts_done);
   now.open_connections = htobe32(speaker.open_connections);
   for (int id = 0; id < TABLE_IDS; id++) now.errors[id] = htobe16((uint16_t)last_errors[id]);
-  for (int family = 0; family < FAMILIES; family++)
-    forwarding_read_counters(&tables[TABLE_FORWARDING][family], now.counters);
-  for (int counter = 0; counter < COUNTERS; counter++) now.counters[counter] = htobe64(now.counters[counter]);
+  report_counters(TABLE_FORWARDING, COUNTER, COUNTERS, now.counters);
+  report_counters(TABLE_PING, PING_COUNTER, PING_COUNTERS, now.ping_counters);
   if (memcmp(&now, &speaker.last_report, sizeof now) == 0) return;
   speaker.last_report = now;
   if (send(speaker.socket, &now, sizeof now, MSG_DONTWAIT | MSG_NOSIGNAL) != sizeof now) disconnect_speaker();
@@ -322,6 +333,7 @@ int main(int count, char **arguments) {
     if (strcmp(argument, "--remove") == 0) removing = true;
     else if (socket_path && *socket_path) path = socket_path;
     else if (!read_number(get_flag_value(argument, "--packets-per-second="), 100, &settings.packets_per_second) &&
+             !read_number(get_flag_value(argument, "--pings-per-second="), 1, &settings.pings_per_second) &&
              !read_number(get_flag_value(argument, "--lifetime="), 2, &settings.lifetime_s)) {
       fprintf(stderr, "connections: %s: unknown flag or value out of range\n\n%s", argument, USAGE);
       return 2;

@@ -7,6 +7,7 @@ enum { WHOLE = 1, PUT, DELETE, COMMIT, REMOVE, COUNT };
 enum { KIND_MASK = 0x0f, TABLE_SHIFT = 4 };
 enum { FAMILY_MASK = 0x07, RESTRICTED_FLAG = 0x08, TYPE_SHIFT = 4 };
 enum { AT_TABLES = 1, AT_FAMILY = 1, AT_PORT = 2, AT_ADDRESS = 4, AT_TARGETS = 20, AT_MATCH = 20, AT_PREFIX_BITS = 36 };
+enum { AT_VALUES = 52 };
 
 bool is_interface_type(int type) { return type >= ENTRY_INGRESS && type <= ENTRY_ASYMMETRIC; }
 
@@ -14,6 +15,11 @@ static int read_kind(const uint8_t *record) { return record[0] & KIND_MASK; }
 static int read_family(const uint8_t *record) { return record[AT_FAMILY] & FAMILY_MASK; }
 static int read_type(const uint8_t *record) { return record[AT_FAMILY] >> TYPE_SHIFT; }
 static bool is_zero_from(const uint8_t *record, size_t at) { return is_zero(record + at, RECORD_BYTES - at); }
+
+/* Returns whether the 16 bytes at `address` hold an address of the record's family, other than the unspecified one. */
+static bool is_address(const uint8_t *record, const uint8_t *address) {
+  return !is_zero(address, 16) && (read_family(record) == 6 || (read_family(record) == 4 && is_zero(address + 4, 12)));
+}
 
 /*
  * Validates an interface name. `nft list` prints it in quotes and a saved ruleset may be loaded again, so it must not
@@ -62,18 +68,28 @@ static bool parse_forwarding_entry(const uint8_t *record, struct key *key, struc
   return true;
 }
 
+static bool parse_ping_entry(const uint8_t *record, struct key *key, struct value *value) {
+  if (record[AT_FAMILY] & RESTRICTED_FLAG || !is_zero(key->port, sizeof key->port)) return false;
+  if (key->type == PING_SOURCE) {
+    memcpy(key->match, record + AT_MATCH, sizeof key->match);
+    key->prefix_bits = record[AT_PREFIX_BITS];
+    return has_source_range(record);
+  }
+  if (key->type != PING_ADDRESS || read_kind(record) == DELETE)
+    return key->type <= PING_ANY_SOURCE && is_zero_from(record, AT_MATCH);
+  memcpy(value->targets[0], record + AT_VALUES, sizeof *value->targets);
+  return is_zero(record + AT_MATCH, AT_VALUES - AT_MATCH) && is_address(record, record + AT_VALUES) &&
+         is_zero_from(record, AT_VALUES + sizeof *value->targets);
+}
+
 /*
  * The parser of each table's `put` and `delete` records. It receives a key with the type, address and port, completes
  * the key and the value, and returns false if the record is malformed.
  */
 static bool (*const PARSERS[TABLE_IDS])(const uint8_t *record, struct key *key, struct value *value) = {
     [TABLE_FORWARDING] = parse_forwarding_entry,
+    [TABLE_PING] = parse_ping_entry,
 };
-
-/* Returns whether the 16 bytes at `address` hold an address of the record's family, other than the unspecified one. */
-static bool is_address(const uint8_t *record, const uint8_t *address) {
-  return !is_zero(address, 16) && (read_family(record) == 6 || (read_family(record) == 4 && is_zero(address + 4, 12)));
-}
 
 static bool read_entry(struct lists *lists, const uint8_t *record) {
   int table = record[0] >> TABLE_SHIFT;

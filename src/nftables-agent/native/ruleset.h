@@ -12,6 +12,7 @@
 
 struct settings {
   uint32_t packets_per_second; /* forwarding rate limit of this node */
+  uint32_t pings_per_second;   /* rate limit of this node for echo requests, in each IP family */
   uint32_t lifetime_s;         /* how long the rules stay active without a speaker */
   uint32_t seed;               /* hash seed, so that an attacker cannot target another client's bucket */
   bool loose;                  /* nf_conntrack_tcp_loose: conntrack picks up mid-stream connections as NEW */

@@ -7,8 +7,8 @@
  * bypasses those filters, so it is made only after a strict reverse-path check.
  */
 
-import { ADDRESS_BITS, type IpFamily } from '../../net/ip.ts'
-import { type Cidr, formatCidr, parseCidr } from '../../net/prefix.ts'
+import { type IpFamily } from '../../net/ip.ts'
+import { type Cidr, formatCidr, parseCidr, splitToAlignedPrefixes } from '../../net/prefix.ts'
 import {
   type ForwardingInterface,
   isNftSafeInterfaceName,
@@ -117,25 +117,10 @@ export function listAllowedSourceRanges(
   const parsed = sourceRanges.flatMap((text) => parseCidr(text.trim()) ?? []).filter((range) => range.family === family)
   if (sourceRanges.length === 0 || parsed.some(({ prefixBits }) => prefixBits === 0))
     return { ranges: undefined, isTruncated: false }
-  const ranges = [
-    ...new Map(parsed.flatMap(splitToAlignedPrefixes).map((range) => [formatCidr(range), range])).values(),
-  ]
+  const aligned = parsed.flatMap((range) => splitToAlignedPrefixes(range, SOURCE_PREFIX_LENGTH_STEP_BITS))
+  const ranges = [...new Map(aligned.map((range) => [formatCidr(range), range])).values()]
   const limit = Math.floor(MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS / portCount)
   return { ranges: ranges.slice(0, limit), isTruncated: ranges.length > limit }
-}
-
-/**
- * Splits an IP prefix into up to eight longer prefixes, whose length is the next multiple of SOURCE_PREFIX_LENGTH_STEP_BITS.
- * Connection forwarding uses them for source ranges.
- */
-function splitToAlignedPrefixes({ family, first, prefixBits: originalBits }: Cidr): readonly Cidr[] {
-  const prefixBits = Math.ceil(originalBits / SOURCE_PREFIX_LENGTH_STEP_BITS) * SOURCE_PREFIX_LENGTH_STEP_BITS
-  const size = 1n << BigInt(ADDRESS_BITS[family] - prefixBits)
-  return Array.from({ length: 2 ** (prefixBits - originalBits) }, (_, at) => ({
-    family,
-    first: first + BigInt(at) * size,
-    prefixBits,
-  }))
 }
 
 /**

@@ -3,6 +3,7 @@ import type { SpeakerFlags } from '../../flags/daemon-flags.ts'
 
 /** Which features of the nftables agent the speaker's flags enable. None requires another. */
 export type EnabledNftablesFeatures = Readonly<{
+  ping: boolean
   rejectUnusedPorts: boolean
   connectionForwarding: boolean
 }>
@@ -11,6 +12,7 @@ export type EnabledNftablesFeatures = Readonly<{
 export function getEnabledNftablesFeatures(flags: SpeakerFlags): EnabledNftablesFeatures {
   const mode = flags['connection-mode']
   return {
+    ping: flags.ping,
     rejectUnusedPorts: flags['reject-unused-ports'] || mode !== 'off',
     connectionForwarding: flags['connection-forwarding'] || mode === 'forward',
   }

@@ -7,6 +7,7 @@ import { AGENT_TABLES, type AgentTable } from '../../nftables-agent/agent-protoc
 import { type ConnectionForwarding, createConnectionForwarding } from '../conn-forwarding/setup.ts'
 import type { MembershipComponents } from '../membership/setup.ts'
 import { registerNftablesAgentMetrics } from '../metrics.ts'
+import { PingFeature } from '../ping/ping-feature.ts'
 import type { PlanHooks } from '../plan-hooks.ts'
 import type { EnabledNftablesFeatures } from './enabled-features.ts'
 import type { NftablesFeature, NftablesFeatureContext } from './feature.ts'
@@ -43,6 +44,7 @@ export function createNftablesComponents(options: NftablesOptions): NftablesComp
   const { enabled, socketPath, log } = options
   const isEnabled: Readonly<Record<AgentTable, boolean>> = {
     forwarding: enabled.connectionForwarding || enabled.rejectUnusedPorts,
+    ping: enabled.ping,
   }
   const tables = AGENT_TABLES.filter((table) => isEnabled[table])
   if (tables.length === 0) return null
@@ -60,7 +62,8 @@ export function createNftablesComponents(options: NftablesOptions): NftablesComp
   })
   const context = { ...options, agent, clock }
   const forwarding = isEnabled.forwarding ? createConnectionForwarding(context) : null
-  const features: readonly NftablesFeature[] = [forwarding].filter((feature) => feature !== null)
+  const ping = isEnabled.ping ? new PingFeature(context) : null
+  const features: readonly NftablesFeature[] = [ping, forwarding].filter((feature) => feature !== null)
   const hooks = createFeatureHooks(features, agent, clock)
   return {
     hooks,

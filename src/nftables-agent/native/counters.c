@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+#define _GNU_SOURCE
+#include "counters.h"
+
+#include <endian.h>
+#include <string.h>
+
+void add_counters(const char *const *names, size_t count) {
+  for (size_t i = 0; i < count; i++) {
+    nft_message(NFT_MSG_NEWOBJ);
+    nft_name(NFTA_OBJ_NAME, names[i]);
+    nft_u32(NFTA_OBJ_TYPE, NFT_OBJECT_COUNTER);
+    nft_nest(NFTA_OBJ_DATA);
+  }
+}
+
+struct query {
+  const char *const *names;
+  size_t count;
+  uint64_t *sums;
+};
+
+static void add_to_sum(struct span attributes, void *context) {
+  const struct query *query = context;
+  uint64_t packets;
+  struct span name = nft_find(attributes, NFTA_OBJ_NAME);
+  struct span value = nft_find(nft_find(attributes, NFTA_OBJ_DATA), NFTA_COUNTER_PACKETS);
+  if (value.length != sizeof packets) return;
+  memcpy(&packets, value.bytes, sizeof packets);
+  for (size_t i = 0; i < query->count; i++)
+    if (name.length == strlen(query->names[i]) + 1 && memcmp(name.bytes, query->names[i], name.length) == 0)
+      query->sums[i] += be64toh(packets);
+}
+
+void read_counters(const struct table *table, const char *const *names, size_t count, uint64_t *sums) {
+  table_begin_query(table);
+  nft_message(NFT_MSG_GETOBJ);
+  nft_request(add_to_sum, &(struct query){names, count, sums});
+}
