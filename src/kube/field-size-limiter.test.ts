@@ -5,6 +5,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import * as fc from 'fast-check'
 import { CACHED_FIELD_SIZE_LIMITS } from '../lib/cached-field-size-limits.ts'
+import { SOURCE_RANGES_ANNOTATION } from '../lib/kube-object.ts'
 import { getNestedField, getNestedList, isRecord } from '../lib/unstructured.ts'
 import { type ApiResource, ENDPOINT_SLICES, GLOBAL_SERVICES, NAMESPACES, SERVICES } from './api-resources.ts'
 import { ObjectTrimmer } from './trim-cached-objects.ts'
@@ -189,4 +190,11 @@ test('a trimmed Kubernetes object contains no substring that keeps the original 
   })
   const grownBytes = measureHeap() - before
   assert.ok(grownBytes < 5_000_000, `${kept.length} Services hold ${grownBytes} bytes`)
+})
+
+test('ObjectTrimmer marks the source ranges as truncated if it drops the annotation that holds them', () => {
+  const trimWith = (count: number) =>
+    trim(SERVICES, { metadata: { annotations: { [SOURCE_RANGES_ANNOTATION]: '10.0.0.0/8,'.repeat(count) } } }).metadata
+  assert.equal(trimWith(10).truncated, undefined)
+  assert.deepEqual(trimWith(1000).truncated, ['spec.loadBalancerSourceRanges'])
 })

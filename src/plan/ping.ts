@@ -10,7 +10,7 @@ import { listSourceRanges } from '../model/source-ranges.ts'
 import { type Ip, type IpFamily, parseIp } from '../net/ip.ts'
 import { type Cidr, parseCidr } from '../net/prefix.ts'
 import type { BgpPlan } from './bgp.ts'
-import { doesAdvertisementTargetPeer } from './bgp-routes.ts'
+import { buildPeerRoutes } from './bgp-routes.ts'
 import { findServiceAdvertisements } from './conn-forwarding.ts'
 import { resolveAssignedAddresses } from './eligibility.ts'
 import { resolveFleetRoute } from './fleet-routes.ts'
@@ -66,8 +66,9 @@ function isAnnouncedByAnyNode(
   if (l2.reason === 'noMatchingAdvertisement' && ads.l2.some(({ nodes }) => selectsNode(nodes, () => true))) return true
   if (!bgp || bgp.reason === 'conflictingAdvertisements') return false
   if (!resolveFleetRoute(service, assigned, clusterState).announces) return false
+  const ips = [...assigned.ips.values()]
   return ads.bgp.some((ad) => {
-    const peers = clusterState.model.peers.filter((peer) => doesAdvertisementTargetPeer(ad, peer))
+    const peers = clusterState.model.peers.filter((peer) => buildPeerRoutes(peer, { ads: [ad], ips }).length > 0)
     return peers.length > 0 && selectsNode(ad.nodes, (node) => peers.some(({ nodes }) => nodes.has(node)))
   })
 }

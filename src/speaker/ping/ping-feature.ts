@@ -22,7 +22,7 @@ export type PingFeatureOptions = Readonly<{
   node: string
   agent: Pick<NftablesAgentClient, 'setEntries' | 'listOverQuota' | 'pingCounters'>
   links: Pick<LinkMonitor, 'list' | 'onChange'>
-  log: Log
+  log: Pick<Log, 'warn'>
 }>
 
 /** The properties of this node on which all entries depend. A family without a target does not answer. */

@@ -10,6 +10,7 @@
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { globSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { awaitWithTimeout, systemClock } from '../../../src/lib/clock.ts'
@@ -41,6 +42,14 @@ export const buildNetnsCommand = (host: string, ...command: readonly string[]) =
 export const applyNftScript = (host: string, script: string) => run(buildNetnsCommand(host, 'nft', '-f', '-'), script)
 export const listNftObjects = (host: string, ...args: readonly string[]) =>
   run(buildNetnsCommand(host, 'nft', 'list', ...args))
+
+/** Compiles the agent with AddressSanitizer and UndefinedBehaviorSanitizer, and returns the path of the binary. */
+export async function buildSanitizedAgent(): Promise<string> {
+  const sources = globSync(join(import.meta.dirname, '../../../src/nftables-agent/native/*.c'))
+  const binary = join(DIRECTORY, 'connections')
+  await run(['clang', '-g', '-std=c11', '-fsanitize=address,undefined', '-fno-sanitize-recover=all', ...sources, '-o', binary])
+  return binary
+}
 
 const cleanups: (() => void)[] = []
 

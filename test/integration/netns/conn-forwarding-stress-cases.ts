@@ -5,9 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { globSync } from 'node:fs'
 import { connect } from 'node:net'
-import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatIp } from '../../../src/net/ip.ts'
@@ -18,7 +16,6 @@ import {
   type ServiceForwardingRules,
 } from '../../../src/nftables-agent/agent-protocol.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { CNI_RULE_BUILDERS, EMPTY_IPTABLES_RULES } from './cni-iptables-rules.ts'
 import {
   AGENT_BINARY,
@@ -27,6 +24,7 @@ import {
   buildForwardingNetwork,
   buildKubeProxyRules,
   buildNetnsCommand,
+  buildSanitizedAgent,
   countBrokenConnections,
   destroySockets,
   listNftObjects,
@@ -41,21 +39,7 @@ import {
   waitForCondition,
 } from './conn-forwarding-fixture.ts'
 
-const SANITIZED_AGENT = join(getSandboxDirectory() ?? '', 'connections')
-const SOURCES = globSync(join(import.meta.dirname, '../../../src/nftables-agent/native/*.c'))
-const [agents] = await Promise.all([
-  buildForwardingNetwork(),
-  run([
-    'clang',
-    '-g',
-    '-std=c11',
-    '-fsanitize=address,undefined',
-    '-fno-sanitize-recover=all',
-    ...SOURCES,
-    '-o',
-    SANITIZED_AGENT,
-  ]),
-])
+const [agents, SANITIZED_AGENT] = await Promise.all([buildForwardingNetwork(), buildSanitizedAgent()])
 const [first, second] = agents
 await Promise.all(agents.map((agent) => agent.restart([SANITIZED_AGENT]).then(() => agent.sendList())))
 after(stopForwardingFixture)
