@@ -204,7 +204,12 @@ test('trimServiceForSpeaker keeps announcement fields, unknown fields and unknow
     new: 1,
   }
   const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } }
-  const annotations = { 'metallb.io/allow-shared-ip': 'k', 'fleet.metallb.io/rank': '1', 'metallb.io/new': 'x', 'service.beta.kubernetes.io/load-balancer-source-ranges': '10.0.0.0/8' }
+  const annotations = {
+    'metallb.io/allow-shared-ip': 'k',
+    'fleet.metallb.io/rank': '1',
+    'metallb.io/new': 'x',
+    'service.beta.kubernetes.io/load-balancer-source-ranges': '10.0.0.0/8',
+  }
   const dropped = { 'metallb.io/address-pool': 'a', 'example.com/long': 'x' }
   const full = buildService(
     { ...spec, ports: [{ port: 80 }], selector: { app: 'web' }, clusterIPs: ['10.0.0.7'] },

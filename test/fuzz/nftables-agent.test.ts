@@ -20,7 +20,9 @@ const buildSeed = (...records: readonly Buffer[]) =>
 const COMMIT = encodeAgentCommand('commit')
 const PING_RECORDS = [0, 28]
   .flatMap((prefixBits) =>
-    listPingEntries({ family: 'ipv4', bits: 80n }, { family: 'ipv4', bits: 2n }, [{ family: 'ipv4', first: 0n, prefixBits }]),
+    listPingEntries({ family: 'ipv4', bits: 80n }, { family: 'ipv4', bits: 2n }, [
+      { family: 'ipv4', first: 0n, prefixBits },
+    ]),
   )
   .map((entry) => encodeTableEntryRecord('ping', entry))
 
@@ -56,7 +58,13 @@ defineParserFuzzTests(
     ],
     [
       'ping entries that are added and deleted',
-      Buffer.concat([encodeWholeRecord(['ping']), ...PING_RECORDS, COMMIT, ...PING_RECORDS.map(encodeDeleteEntryRecord), COMMIT]).toString('hex'),
+      Buffer.concat([
+        encodeWholeRecord(['ping']),
+        ...PING_RECORDS,
+        COMMIT,
+        ...PING_RECORDS.map(encodeDeleteEntryRecord),
+        COMMIT,
+      ]).toString('hex'),
     ],
     ['a conntrack entry', '08000300 00000022 10000480 0c000180 05000100 03000000 10000180 0c000180 08000200 c0000201'],
     ['nested attributes', '0c000180 08000100 c0000201'],

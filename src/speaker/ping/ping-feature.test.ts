@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildClusterState, buildNode, buildReadyEndpoint, buildService } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
+import {
+  buildClusterState,
+  buildNode,
+  buildReadyEndpoint,
+  buildService,
+} from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import { decodeIpFromBytes } from '../../net/ip-bytes.ts'
 import type { Link } from '../../net/links.ts'
@@ -30,40 +35,61 @@ function createFixture(initialLinks: readonly Link[]) {
     links: { list: () => links, onChange: (listener) => listeners.push(listener) },
     log: { warn: () => {} },
   })
-  const clusterState = buildClusterState({ nodes: [buildNode('a', { addresses: [parseIp('192.168.1.2') ?? assert.fail()] })] })
+  const clusterState = buildClusterState({
+    nodes: [buildNode('a', { addresses: [parseIp('192.168.1.2') ?? assert.fail()] })],
+  })
   const listEntries = () => [...entries.values()].flat()
   return {
     feature,
     overQuota,
-    announce(fields: Parameters<typeof buildService>[0] = {}) {
+    announce: (fields: Parameters<typeof buildService>[0] = {}) => {
       const cached = { service: buildService(fields), uid: '', endpoints: [buildReadyEndpoint('a')] }
       feature.onServicePlanned(cached, { l2: { announce: true, claims: [] }, bgp: null }, { clusterState })
     },
-    setLinks(next: readonly Link[]) {
+    setLinks: (next: readonly Link[]) => {
       links = next
       for (const listener of listeners) listener()
     },
-    listTargets: () => listEntries().flatMap(({ ip, values = [] }) => values.map((bytes) => formatIp(decodeIpFromBytes(bytes, ip.family)))),
+    listTargets: () =>
+      listEntries().flatMap(({ ip, values = [] }) =>
+        values.map((bytes) => formatIp(decodeIpFromBytes(bytes, ip.family))),
+      ),
     /** Returns the admitted sources of all Services, where `any` stands for all clients. */
-    listSources() {
+    listSources: () => {
       const sources = listEntries().flatMap(({ ip, values, match, prefixBits }) => {
         if (values) return []
         return match ? `${formatIp(decodeIpFromBytes(match, ip.family))}/${prefixBits}` : 'any'
       })
       return [...new Set(sources)].toSorted()
     },
-    formatFindings: () => feature.listFindings().map(({ code, message }) => `${code}: ${message}`).join('\n'),
+    formatFindings: () =>
+      feature
+        .listFindings()
+        .map(({ code, message }) => `${code}: ${message}`)
+        .join('\n'),
   }
 }
 
 const ETH0 = buildLink('eth0', ['192.168.1.2'])
 const TARGET_CASES = [
   { name: 'the InternalIP', links: [buildLink('cni0', ['10.244.0.1']), ETH0], expected: ['192.168.1.2'] },
-  { name: 'another address if the InternalIP is not local', links: [buildLink('lo', ['127.0.0.1', '172.16.0.1'])], expected: ['172.16.0.1'] },
+  {
+    name: 'another address if the InternalIP is not local',
+    links: [buildLink('lo', ['127.0.0.1', '172.16.0.1'])],
+    expected: ['172.16.0.1'],
+  },
   { name: 'no address of kube-ipvs0', links: [buildLink('kube-ipvs0', ['10.96.0.1'])], expected: [] },
   { name: 'no address of a link that is down', links: [{ ...ETH0, up: false }], expected: [] },
-  { name: 'no address in a VRF', links: [{ ...ETH0, master: 9 }, buildLink('red', ['172.16.0.1'], { index: 9, isVrf: true })], expected: [] },
-  { name: 'no address that may float', links: [{ ...ETH0, addresses: [{ address: '192.168.1.9', prefixBits: 32, mayFloat: true }] }], expected: [] },
+  {
+    name: 'no address in a VRF',
+    links: [{ ...ETH0, master: 9 }, buildLink('red', ['172.16.0.1'], { index: 9, isVrf: true })],
+    expected: [],
+  },
+  {
+    name: 'no address that may float',
+    links: [{ ...ETH0, addresses: [{ address: '192.168.1.9', prefixBits: 32, mayFloat: true }] }],
+    expected: [],
+  },
   { name: 'no address beside an eBPF data plane', links: [ETH0, buildLink('bpfin.cali', [])], expected: [] },
 ]
 
@@ -90,14 +116,29 @@ test('PingFeature reports a family without a local address until the node gets o
 test('PingFeature reports a Service whose namespace has too many entries', () => {
   const { overQuota, formatFindings } = createFixture([ETH0])
   overQuota.add('tenant/web')
-  assert.match(formatFindings(), /^pingDisabled: tenant\/web answers no ping, because its namespace needs more than 60000/)
+  assert.match(
+    formatFindings(),
+    /^pingDisabled: tenant\/web answers no ping, because its namespace needs more than 60000/,
+  )
 })
 
 const SHARING_CASES: readonly Readonly<{ name: string; ranges: Record<string, string[]>; expected: string[] }>[] = [
-  { name: 'splits a range into aligned prefixes', ranges: { 'a/1': ['10.0.0.0/15'] }, expected: ['10.0.0.0/16', '10.1.0.0/16'] },
-  { name: 'adds up the ranges of one namespace', ranges: { 'a/1': ['10.0.0.0/8'], 'a/2': [] }, expected: ['10.0.0.0/8', 'any'] },
+  {
+    name: 'splits a range into aligned prefixes',
+    ranges: { 'a/1': ['10.0.0.0/15'] },
+    expected: ['10.0.0.0/16', '10.1.0.0/16'],
+  },
+  {
+    name: 'adds up the ranges of one namespace',
+    ranges: { 'a/1': ['10.0.0.0/8'], 'a/2': [] },
+    expected: ['10.0.0.0/8', 'any'],
+  },
   { name: 'admits all clients if no namespace has ranges', ranges: { 'a/1': [], 'b/1': [] }, expected: ['any'] },
-  { name: 'lets no other namespace lift the ranges', ranges: { 'a/1': ['10.0.0.0/8'], 'b/1': [] }, expected: ['10.0.0.0/8'] },
+  {
+    name: 'lets no other namespace lift the ranges',
+    ranges: { 'a/1': ['10.0.0.0/8'], 'b/1': [] },
+    expected: ['10.0.0.0/8'],
+  },
   {
     name: 'intersects the ranges of several namespaces',
     ranges: {

@@ -81,7 +81,9 @@ export class PingFeature implements NftablesFeature {
   registerMetrics(metrics: MetricRegistry): void {
     metrics
       .counter('metallb_ping_requests_total', 'Echo requests for Service addresses, by result.', ['result'])
-      .setCollector(() => Object.entries(this.#options.agent.pingCounters).map(([result, count]) => [{ result }, count]))
+      .setCollector(() =>
+        Object.entries(this.#options.agent.pingCounters).map(([result, count]) => [{ result }, count]),
+      )
   }
 
   close(): void {
@@ -125,7 +127,9 @@ export class PingFeature implements NftablesFeature {
   #listProblems(): readonly string[] {
     const { unsupportedDataPlane } = this.#state
     if (unsupportedDataPlane !== null)
-      return [`this node answers no ping for Service addresses, because ${unsupportedDataPlane}; set speaker.ping=false`]
+      return [
+        `this node answers no ping for Service addresses, because ${unsupportedDataPlane}; set speaker.ping=false`,
+      ]
     const problems: string[] = []
     const [ip] = this.#withoutTarget.values()
     if (ip) {

@@ -47,7 +47,16 @@ export const listNftObjects = (host: string, ...args: readonly string[]) =>
 export async function buildSanitizedAgent(): Promise<string> {
   const sources = globSync(join(import.meta.dirname, '../../../src/nftables-agent/native/*.c'))
   const binary = join(DIRECTORY, 'connections')
-  await run(['clang', '-g', '-std=c11', '-fsanitize=address,undefined', '-fno-sanitize-recover=all', ...sources, '-o', binary])
+  await run([
+    'clang',
+    '-g',
+    '-std=c11',
+    '-fsanitize=address,undefined',
+    '-fno-sanitize-recover=all',
+    ...sources,
+    '-o',
+    binary,
+  ])
   return binary
 }
 
