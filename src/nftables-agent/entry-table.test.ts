@@ -153,7 +153,7 @@ test('encoding a connection forwarding entry throws a RangeError for a target in
 
 test("the decoder of the nftables agent's reports parses the documented layout and rejects short reports and other versions", () => {
   const bytes = Buffer.from(
-    `0400000000000003${['4', '5', '6', '7', '800000009', '2000000000000', '0'].map((n) => n.padStart(16, '0')).join('')}`,
+    `0400000000000003${['4', '5', '6', '7', '800000009', '2000000000000', '0', 'a', 'b', 'c'].map((n) => n.padStart(16, '0')).join('')}`,
     'hex',
   )
   const counters = { found: 4, passed: 5, limited: 6, blocked: 7 }
@@ -161,11 +161,12 @@ test("the decoder of the nftables agent's reports parses the documented layout a
     errnos: AGENT_TABLES.map((table) => (table === 'forwarding' ? 2 : 0)),
     done: 3,
     counters,
+    pingCounters: { accepted: 10, denied: 11, limited: 12 },
     countsDone: 8,
     openConnections: 9,
   })
   assert.equal(decodeAgentReport(bytes.fill(0xff, 44))?.openConnections, null)
-  assert.equal(decodeAgentReport(bytes.subarray(0, 63)), undefined)
+  assert.equal(decodeAgentReport(bytes.subarray(0, -1)), undefined)
   assert.equal(decodeAgentReport(bytes.fill(1, 0, 1)), undefined)
 })
 
