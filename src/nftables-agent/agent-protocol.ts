@@ -82,7 +82,7 @@ const KINDS = { whole: 1, put: 2, delete: 3, commit: 4, remove: 5, count: 6 } as
  * The nftables tables of the agent, in the order of `enum table_id` in native/records.h. Each is written independently
  * of the others. `forwarding` also holds the rule that rejects packets for unused ports.
  */
-export const AGENT_TABLES = ['forwarding', 'ping'] as const
+export const AGENT_TABLES = ['forwarding', 'ping', 'returnPath'] as const
 export type AgentTable = (typeof AGENT_TABLES)[number]
 
 /**

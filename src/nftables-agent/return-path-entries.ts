@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The entries of the nftables agent's return path table. native/return-path-records.c parses them.
+ * The entries of the nftables agent's return path table. native/records.c parses them.
  *
  * | type        | ip      | match          | values                  | effect                                            |
  * |-------------|---------|----------------|-------------------------|---------------------------------------------------|

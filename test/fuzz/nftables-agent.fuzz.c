@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "../../src/nftables-agent/native/conntrack.h"
+#include "../../src/nftables-agent/native/marks.h"
 #include "../../src/nftables-agent/native/nftables.h"
 #include "../../src/nftables-agent/native/records.h"
 
@@ -35,10 +36,30 @@ static void check_ping_entry(const struct list_entry *entry, size_t address_byte
   assert(is_zero(targets + address_bytes, sizeof entry->desired.targets - address_bytes));
 }
 
+static void check_return_path_entry(const struct list_entry *entry, size_t address_bytes) {
+  const struct key *key = &entry->key;
+  const struct value *value = &entry->desired;
+  assert(key->type <= RETURN_NEIGHBOR && is_zero(key->port, 2) && key->prefix_bits == 0);
+  assert(is_zero(key->match, 16) == (key->type > RETURN_NEXT_HOP));
+  if (key->type == RETURN_NEXT_HOP) assert(is_zero(key->match + address_bytes, 16 - address_bytes));
+  if (key->type >= RETURN_ROUTE)
+    assert(is_zero(key->address, address_bytes - 1) && key->address[address_bytes - 1] <= MAX_GATEWAYS);
+  if (!value->listed) return;
+  bool has_gateway = key->type == RETURN_DUPLICATE || key->type == RETURN_ROUTE;
+  size_t value_bytes = has_gateway ? address_bytes : key->type == RETURN_NEIGHBOR ? 6 : 0;
+  assert(is_zero(value->targets[0], value_bytes) == (value_bytes == 0));
+  assert(is_zero(value->targets[0] + value_bytes, 16 - value_bytes));
+  assert(is_zero(value->targets[1], 16) == (key->type != RETURN_ROUTE));
+  assert(is_zero((const uint8_t *)value->in_extra_set, SLOT_BITS) == (key->type != RETURN_POLICY));
+  const uint8_t *name = key->type == RETURN_INTERFACE ? key->match : value->targets[1];
+  assert(name[15] == 0 && !strpbrk((const char *)name, "\"\\*\n "));
+}
+
 /* The invariants that the entries of each table must satisfy. */
 static void (*const CHECKS[TABLE_IDS])(const struct list_entry *entry, size_t address_bytes) = {
     [TABLE_FORWARDING] = check_forwarding_entry,
     [TABLE_PING] = check_ping_entry,
+    [TABLE_RETURN_PATH] = check_return_path_entry,
 };
 
 /* Marks all entries as written, as table.c does after a commit, and checks their invariants. */

@@ -11,6 +11,7 @@ import {
   encodeWholeRecord,
 } from '../../src/nftables-agent/agent-protocol.ts'
 import { listPingEntries } from '../../src/nftables-agent/ping-entries.ts'
+import { listAddressEntries, listGatewayEntries } from '../../src/nftables-agent/return-path-entries.ts'
 import { defineParserFuzzTests } from './libfuzzer-harness.ts'
 
 const encodePutRecord = (family: 'ipv4' | 'ipv6', port: number) =>
@@ -25,6 +26,17 @@ const PING_RECORDS = [0, 28]
     ]),
   )
   .map((entry) => encodeTableEntryRecord('ping', entry))
+
+function buildReturnPathSeed(family: 'ipv4' | 'ipv6', mac: string | null): string {
+  const gateway = { family, bits: 2n }
+  const route = { slot: 3, gateway, interfaceName: 'eth1', method: 'policyRouting', isReachable: true, mac } as const
+  const entries = [...listGatewayEntries(route), ...listAddressEntries({ family, bits: 80n }, route)]
+  const records = entries.flatMap((entry) => {
+    const put = encodeTableEntryRecord('returnPath', entry)
+    return [put, COMMIT, encodeDeleteEntryRecord(put)]
+  })
+  return Buffer.concat([encodeWholeRecord(['returnPath']), ...records]).toString('hex')
+}
 
 defineParserFuzzTests(
   'nftables-agent',
@@ -66,6 +78,8 @@ defineParserFuzzTests(
         COMMIT,
       ]).toString('hex'),
     ],
+    ['a gateway', buildReturnPathSeed('ipv6', null)],
+    ['a gateway with a MAC address', buildReturnPathSeed('ipv4', '02:00:00:00:00:01')],
     ['a conntrack entry', '08000300 00000022 10000480 0c000180 05000100 03000000 10000180 0c000180 08000200 c0000201'],
     ['nested attributes', '0c000180 08000100 c0000201'],
   ],

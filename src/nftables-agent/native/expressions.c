@@ -54,7 +54,7 @@ void load_fields(const struct field *fields, size_t count) {
   }
 }
 
-static void load_meta_at(uint32_t key, uint32_t offset) {
+void load_meta_at(uint32_t key, uint32_t offset) {
   begin("meta");
   nft_u32(NFTA_META_KEY, key);
   nft_u32(NFTA_META_DREG, FIRST + offset / 4);
@@ -68,6 +68,14 @@ void load_conntrack(uint32_t key) {
   begin("ct");
   nft_u32(NFTA_CT_KEY, key);
   nft_u32(NFTA_CT_DREG, FIRST);
+  end();
+}
+
+void load_original_tuple_at(uint32_t key, uint32_t offset) {
+  begin("ct");
+  nft_u32(NFTA_CT_KEY, key);
+  nft_bytes(NFTA_CT_DIRECTION, &(uint8_t){IP_CT_DIR_ORIGINAL}, 1);
+  nft_u32(NFTA_CT_DREG, FIRST + offset / 4);
   end();
 }
 
@@ -98,6 +106,12 @@ void if_in(const char *set) {
   end();
 }
 
+void if_not_in(const char *set) {
+  begin_lookup(set);
+  nft_u32(NFTA_LOOKUP_FLAGS, NFT_LOOKUP_F_INV);
+  end();
+}
+
 static void compare(uint32_t comparison, const void *value, uint32_t length) {
   begin("cmp");
   nft_u32(NFTA_CMP_SREG, FIRST);
@@ -110,14 +124,18 @@ void if_byte(uint32_t comparison, uint8_t value) { compare(comparison, &value, 1
 
 static const uint8_t zeros[16];
 
-static void apply_mask(uint32_t offset, const void *mask, uint32_t length) {
+static void apply_mask_and_xor(uint32_t offset, const void *mask, const void *xor, uint32_t length) {
   begin("bitwise");
   nft_u32(NFTA_BITWISE_SREG, FIRST + offset / 4);
   nft_u32(NFTA_BITWISE_DREG, FIRST + offset / 4);
   nft_u32(NFTA_BITWISE_LEN, length);
   nft_data(NFTA_BITWISE_MASK, mask, length);
-  nft_data(NFTA_BITWISE_XOR, zeros, length);
+  nft_data(NFTA_BITWISE_XOR, xor, length);
   end();
+}
+
+static void apply_mask(uint32_t offset, const void *mask, uint32_t length) {
+  apply_mask_and_xor(offset, mask, zeros, length);
 }
 
 void if_bits(uint32_t comparison, const void *mask, uint32_t length) {
@@ -131,13 +149,29 @@ void keep_prefix(uint32_t offset, uint32_t length, uint32_t prefix_bits) {
   if (prefix_bits < 8 * length) apply_mask(offset, mask, length);
 }
 
-void if_reverse_path(bool is_strict) {
+static void load_route_interface(uint32_t flags) {
   begin("fib");
   nft_u32(NFTA_FIB_DREG, FIRST);
   nft_u32(NFTA_FIB_RESULT, NFT_FIB_RESULT_OIF);
-  nft_u32(NFTA_FIB_FLAGS, NFTA_FIB_F_SADDR | (is_strict ? NFTA_FIB_F_IIF : 0));
+  nft_u32(NFTA_FIB_FLAGS, flags);
   end();
+}
+
+void if_reverse_path(bool is_strict) {
+  load_route_interface(NFTA_FIB_F_SADDR | (is_strict ? NFTA_FIB_F_IIF : 0));
   compare(NFT_CMP_NEQ, zeros, 4);
+}
+
+void if_not_routed_back(void) {
+  load_route_interface(NFTA_FIB_F_DADDR | NFTA_FIB_F_IIF);
+  compare(NFT_CMP_EQ, zeros, 4);
+}
+
+void load_next_hop_at(uint32_t key, uint32_t offset) {
+  begin("rt");
+  nft_u32(NFTA_RT_KEY, key);
+  nft_u32(NFTA_RT_DREG, FIRST + offset / 4);
+  end();
 }
 
 /* Adds a limit expression. `type` is the enclosing attribute, which places it in a rule or in the elements of a set. */
@@ -182,10 +216,36 @@ void increment_counter(const char *counter) {
   end();
 }
 
+static void change_loaded_bits(uint32_t clear, uint32_t set) {
+  apply_mask_and_xor(0, &(uint32_t){~(clear | set)}, &set, sizeof set);
+}
+
+void change_packet_mark(uint32_t clear, uint32_t set) {
+  load_meta(NFT_META_MARK);
+  change_loaded_bits(clear, set);
+  begin("meta");
+  nft_u32(NFTA_META_KEY, NFT_META_MARK);
+  nft_u32(NFTA_META_SREG, FIRST);
+  end();
+}
+
+void change_conntrack_mark(uint32_t clear, uint32_t set) {
+  load_conntrack(NFT_CT_MARK);
+  change_loaded_bits(clear, set);
+  begin("ct");
+  nft_u32(NFTA_CT_KEY, NFT_CT_MARK);
+  nft_u32(NFTA_CT_SREG, FIRST);
+  end();
+}
+
 void store_byte(struct field field, uint8_t value, uint32_t checksum_offset) {
+  store_bytes(field, &value, checksum_offset);
+}
+
+void store_bytes(struct field field, const uint8_t *value, uint32_t checksum_offset) {
   begin("immediate");
   nft_u32(NFTA_IMMEDIATE_DREG, FIRST);
-  nft_data(NFTA_IMMEDIATE_DATA, &value, 1);
+  nft_data(NFTA_IMMEDIATE_DATA, value, field.length);
   end();
   begin_payload(field);
   nft_u32(NFTA_PAYLOAD_SREG, FIRST);

@@ -23,8 +23,13 @@ void begin_rule(const char *chain);
 void load_fields(const struct field *fields, size_t count);
 void load_meta(uint32_t key);
 void load_conntrack(uint32_t key);
+/* Load a meta key, or a field (NFT_CT_*) of the connection's original tuple, at a byte offset in the register. */
+void load_meta_at(uint32_t key, uint32_t offset);
+void load_original_tuple_at(uint32_t key, uint32_t offset);
 /* Appends the name of the input interface after the first `loaded_bytes` bytes of the register. */
 void append_interface_name(uint32_t loaded_bytes);
+/* Loads the next hop of a routed packet (NFT_RT_NEXTHOP*) at a byte offset in the register. */
+void load_next_hop_at(uint32_t key, uint32_t offset);
 /* Masks the address of `length` bytes that was loaded at `offset` to its first `prefix_bits` bits. */
 void keep_prefix(uint32_t offset, uint32_t length, uint32_t prefix_bits);
 /* Replaces the first `length` loaded bytes with their hash, from 0 to buckets - 1. */
@@ -37,11 +42,14 @@ void if_byte(uint32_t comparison, uint8_t value);
 /* Masks the loaded bytes and compares the result with 0. */
 void if_bits(uint32_t comparison, const void *mask, uint32_t length);
 void if_in(const char *set);
+void if_not_in(const char *set);
 /*
  * Matches if a route to the source exists (reverse-path check, RFC 3704). If `is_strict`, the route must use the input
  * interface.
  */
 void if_reverse_path(bool is_strict);
+/* Matches unless the route to the destination uses the input interface. */
+void if_not_routed_back(void);
 
 struct rate {
   uint32_t unit; /* NFT_LIMIT_PKTS or NFT_LIMIT_PKT_BYTES */
@@ -55,7 +63,11 @@ void if_over_rate_per_key(const char *set, struct rate rate);
 /* Adds the loaded key to a set or refreshes its timeout. The rule does not match if the set is full. */
 void update_set(const char *set);
 void increment_counter(const char *counter);
-/* Overwrites one header byte. `checksum_offset` is 0 if the header has no checksum. */
+/* Clear and then set bits of a mark. All other bits keep their values. */
+void change_packet_mark(uint32_t clear, uint32_t set);
+void change_conntrack_mark(uint32_t clear, uint32_t set);
+/* Overwrite a header field, or one of a single byte. `checksum_offset` is 0 if the header has no checksum. */
+void store_bytes(struct field field, const uint8_t *value, uint32_t checksum_offset);
 void store_byte(struct field field, uint8_t value, uint32_t checksum_offset);
 /* Assigns a packet that conntrack has not seen yet to a zone, in the original direction only. */
 void set_original_zone(uint16_t zone);

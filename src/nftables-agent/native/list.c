@@ -21,9 +21,13 @@ static void mark_dirty(struct list *list, struct list_entry *entry) {
   list->dirty = entry;
 }
 
-struct list_entry *list_mark_dirty(struct list *list, const struct key *key) {
+struct list_entry *list_find(const struct list *list, const struct key *key) {
   struct list_entry **found = tfind(key, &list->tree, compare);
-  struct list_entry *entry = found ? *found : NULL;
+  return found ? *found : NULL;
+}
+
+struct list_entry *list_mark_dirty(struct list *list, const struct key *key) {
+  struct list_entry *entry = list_find(list, key);
   if (!entry) {
     if (list->count == MAX_ENTRIES || !(entry = calloc(1, sizeof *entry))) return NULL;
     entry->key = *key;
@@ -38,8 +42,8 @@ struct list_entry *list_mark_dirty(struct list *list, const struct key *key) {
 }
 
 bool list_has(const struct list *list, const struct key *key) {
-  struct list_entry **found = tfind(key, &list->tree, compare);
-  return found && (*found)->desired.listed;
+  const struct list_entry *entry = list_find(list, key);
+  return entry && entry->desired.listed;
 }
 
 void list_mark_first_written(struct list *list) {

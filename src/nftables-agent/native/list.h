@@ -9,7 +9,7 @@
 
 /* Three hops search for the connection, and the fourth returns the packet to the node at which it arrived. */
 #define MAX_HOPS 4
-#define MAX_EXTRA_SETS 2
+#define MAX_EXTRA_SETS 4
 /* Limit per table and IP family. During a full resync, both the old and the new entries count towards it. */
 #ifndef MAX_ENTRIES
 #define MAX_ENTRIES 131072
@@ -46,6 +46,9 @@ struct list {
   bool used;       /* the speaker has added at least one entry */
   bool overflowed; /* an entry was dropped since the last `whole` record */
 };
+
+/* Returns the entry, or NULL. */
+struct list_entry *list_find(const struct list *list, const struct key *key);
 
 /* Finds or adds an entry and marks it dirty. Returns NULL if the list is full. */
 struct list_entry *list_mark_dirty(struct list *list, const struct key *key);

@@ -23,8 +23,11 @@
 #include "conntrack.h"
 #include "counters.h"
 #include "forwarding.h"
+#include "marks.h"
 #include "ping.h"
+#include "policy-routing.h"
 #include "records.h"
+#include "return-path.h"
 
 #define CHECK_MS 1000
 /* The delay between two comparisons of all set elements, as a multiple of the CPU time that the last one took. */
@@ -42,6 +45,8 @@ static const char USAGE[] =
     "  --pings-per-second=N    how many echo requests this node answers in each IP family, from 1 to 10000000\n"
     "                          (default: 1000); one client gets a quarter of them\n"
     "  --lifetime=SECONDS      how long the rules work without a speaker, from 2 to 10000000 (default: 3600)\n"
+    "  --mark-mask=0xBITS      the six bits of the packet mark that the return path may use, none of them in 0xc000;\n"
+    "                          the highest two are also used in the conntrack mark (default: 0x101f)\n"
     "  --remove                delete the rules, and end\n";
 
 /* Status report to the speaker. ../agent-protocol.ts documents the format. */
@@ -55,11 +60,13 @@ struct report {
 };
 _Static_assert(sizeof(struct report) == 88, "a report has no padding");
 
-static struct settings settings = {.packets_per_second = 100000, .pings_per_second = 1000, .lifetime_s = 3600};
+static struct settings settings = {
+    .packets_per_second = 100000, .pings_per_second = 1000, .lifetime_s = 3600, .mark_mask = DEFAULT_MARK_MASK};
 static struct lists lists;
 static const struct ruleset *const RULESETS[TABLE_IDS] = {
     [TABLE_FORWARDING] = &FORWARDING_RULESET,
     [TABLE_PING] = &PING_RULESET,
+    [TABLE_RETURN_PATH] = &RETURN_PATH_RULESET,
 };
 static struct table tables[TABLE_IDS][FAMILIES];
 /* Whether a disabled table may still be in the kernel, because an earlier speaker had its feature enabled. */
@@ -109,16 +116,32 @@ static void record_result(int id, int error) {
   const char *failed = "failed to write the nftables rules; NET_ADMIN and Linux 5.10 or newer with nftables are required";
   if (error == last_errors[id]) return;
   if (error == E2BIG) log_table("error", "too many entries; some were dropped", RULESETS[id], 0);
+  else if (error == ECOMM) log_table("error", "a firewall drops redirected replies in OUTPUT", RULESETS[id], 0);
   else if (error) log_table("error", failed, RULESETS[id], error);
   else log_table("info", "writing the nftables rules succeeded again", RULESETS[id], 0);
   last_errors[id] = error;
 }
 
+static int remove_table(int id, int family) {
+  int error = table_remove(&tables[id][family]);
+  int routing_error = id == TABLE_RETURN_PATH ? policy_routing_remove(&FAMILY[family]) : 0;
+  return error ? error : routing_error;
+}
+
 /* Deletes the tables of one feature, and returns whether that succeeded. */
 static bool remove_feature(int id) {
-  int first = table_remove(&tables[id][IPV4]), second = table_remove(&tables[id][IPV6]);
+  int first = remove_table(id, IPV4), second = remove_table(id, IPV6);
   record_result(id, first ? first : second);
   return !last_errors[id];
+}
+
+static int write_table(int id, int family, int64_t now) {
+  struct table *table = &tables[id][family];
+  if (id != TABLE_RETURN_PATH) return table_write(table, now, confirmed_ms);
+  /* A route must exist before packets get its mark. */
+  int routing_error = policy_routing_write(table, now), error = table_write(table, now, confirmed_ms);
+  if (error || routing_error) return error ? error : routing_error;
+  return return_path_is_blocked(table) ? ECOMM : 0;
 }
 
 /* Writes each feature in its own transactions, so that one which the kernel rejects does not affect the others. */
@@ -127,8 +150,7 @@ static void write_tables(void) {
   if (speaker.socket >= 0 && speaker.done > 0) confirmed_ms = now;
   for (int id = 0; id < TABLE_IDS; id++) {
     if (is_table_enabled(&lists, id)) {
-      int first = table_write(&tables[id][IPV4], now, confirmed_ms);
-      int second = table_write(&tables[id][IPV6], now, confirmed_ms);
+      int first = write_table(id, IPV4, now), second = write_table(id, IPV6, now);
       record_result(id, first ? first : second);
     } else if (needs_removal[id]) {
       needs_removal[id] = !remove_feature(id);
@@ -334,6 +356,7 @@ int main(int count, char **arguments) {
     else if (socket_path && *socket_path) path = socket_path;
     else if (!read_number(get_flag_value(argument, "--packets-per-second="), 100, &settings.packets_per_second) &&
              !read_number(get_flag_value(argument, "--pings-per-second="), 1, &settings.pings_per_second) &&
+             !parse_mark_mask(get_flag_value(argument, "--mark-mask="), &settings.mark_mask) &&
              !read_number(get_flag_value(argument, "--lifetime="), 2, &settings.lifetime_s)) {
       fprintf(stderr, "connections: %s: unknown flag or value out of range\n\n%s", argument, USAGE);
       return 2;

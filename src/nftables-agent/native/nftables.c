@@ -23,11 +23,12 @@ static struct {
   size_t depth;
   uint8_t family;
   const char *table;
+  bool is_rtnetlink;
 } out;
 
 /* The kernel's datagrams have at most 32 KiB. */
 static uint8_t in[32 * 1024];
-static int netlink = -1;
+static int netfilter_socket = -1, route_socket = -1;
 static uint32_t own_commits;
 
 static void append(const void *bytes, size_t length) {
@@ -56,6 +57,7 @@ void nft_begin_query(uint8_t family, const char *table) {
   out.length = out.message = out.depth = 0;
   out.family = family;
   out.table = table;
+  out.is_rtnetlink = false;
 }
 
 void nft_begin_transaction(uint8_t family, const char *table) {
@@ -66,6 +68,14 @@ void nft_begin_transaction(uint8_t family, const char *table) {
 void nft_begin_conntrack_dump(uint8_t family) {
   nft_begin_query(family, NULL);
   begin_message(NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET, NLM_F_DUMP);
+}
+
+void nft_begin_route_request(int type, int flags, const void *header, size_t header_length) {
+  nft_begin_query(NFPROTO_UNSPEC, NULL);
+  out.is_rtnetlink = true;
+  struct nlmsghdr head = {.nlmsg_type = (uint16_t)type, .nlmsg_flags = (uint16_t)(NLM_F_REQUEST | flags)};
+  append(&head, sizeof head);
+  append(header, header_length);
 }
 
 static uint16_t get_message_flags(int type) {
@@ -140,7 +150,8 @@ struct span nft_find(struct span attributes, int type) {
  * Reads replies until NLMSG_ERROR or NLMSG_DONE. The kernel replies synchronously within our system calls, so this
  * never needs to block.
  */
-static int receive(void (*on_reply)(struct span, void *), void *context) {
+static int receive(int netlink, void (*on_reply)(struct span, void *), void *context) {
+  size_t skipped = out.is_rtnetlink ? sizeof(struct nlmsghdr) : HEAD_BYTES;
   for (;;) {
     struct sockaddr_nl from = {0};
     socklen_t from_length = sizeof from;
@@ -158,16 +169,26 @@ static int receive(void (*on_reply)(struct span, void *), void *context) {
         memcpy(&error, in + at + sizeof head, sizeof error);
         return error < 0 ? -error : 0;
       }
-      if (on_reply) on_reply((struct span){in + at + HEAD_BYTES, head.nlmsg_len - HEAD_BYTES}, context);
+      if (on_reply) on_reply((struct span){in + at + skipped, head.nlmsg_len - skipped}, context);
     }
   }
 }
 
+/* Returns the socket for the pending request, or -1 with errno set. */
+static int get_socket(void) {
+  int *netlink = out.is_rtnetlink ? &route_socket : &netfilter_socket;
+  if (*netlink >= 0) return *netlink;
+  *netlink = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, out.is_rtnetlink ? NETLINK_ROUTE : NETLINK_NETFILTER);
+  /* Without strict checking, the kernel ignores the filters of a dump request. */
+  if (*netlink >= 0 && out.is_rtnetlink) setsockopt(*netlink, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &(int){1}, sizeof(int));
+  return *netlink;
+}
+
 int nft_request(void (*on_reply)(struct span, void *), void *context) {
   end_message();
-  if (netlink < 0) netlink = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
+  int netlink = get_socket();
   if (netlink < 0) return errno;
-  int error = send(netlink, out.bytes, out.length, 0) < 0 ? errno : receive(on_reply, context);
+  int error = send(netlink, out.bytes, out.length, 0) < 0 ? errno : receive(netlink, on_reply, context);
   /* Drain the remaining replies, so that they are not attributed to the next request. */
   while (error && (recv(netlink, in, sizeof in, MSG_DONTWAIT) > 0 || errno == ENOBUFS)) errno = 0;
   return error;

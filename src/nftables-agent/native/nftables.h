@@ -22,6 +22,12 @@ void nft_begin_query(uint8_t family, const char *table);
 /* Starts a dump request for the conntrack entries of a family, on the same socket. Send it with `nft_request`. */
 void nft_begin_conntrack_dump(uint8_t family);
 
+/*
+ * Starts an rtnetlink request (RTM_*), whose message begins with `header` instead of an nfgenmsg. Send it with
+ * `nft_request`, which passes each reply including its header. `flags` must contain NLM_F_ACK or NLM_F_DUMP.
+ */
+void nft_begin_route_request(int type, int flags, const void *header, size_t header_length);
+
 /* Starts a message (NFT_MSG_*), after closing the previous one and its nested attributes. */
 void nft_message(int type);
 void nft_bytes(int type, const void *bytes, size_t length);

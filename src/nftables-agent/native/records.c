@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "marks.h"
+
 enum { WHOLE = 1, PUT, DELETE, COMMIT, REMOVE, COUNT };
 enum { KIND_MASK = 0x0f, TABLE_SHIFT = 4 };
 enum { FAMILY_MASK = 0x07, RESTRICTED_FLAG = 0x08, TYPE_SHIFT = 4 };
@@ -25,11 +27,11 @@ static bool is_address(const uint8_t *record, const uint8_t *address) {
  * Validates an interface name. `nft list` prints it in quotes and a saved ruleset may be loaded again, so it must not
  * contain nft syntax.
  */
-static bool has_interface_name(const uint8_t *record) {
-  const uint8_t *name = record + AT_MATCH;
+static bool has_interface_name(const uint8_t *record, size_t at) {
+  const uint8_t *name = record + at;
   size_t length = 0;
   while (length < 15 && name[length] > ' ' && name[length] <= '~' && !strchr("\"\\*", name[length])) length++;
-  return length > 0 && is_zero_from(record, AT_MATCH + length);
+  return length > 0 && is_zero_from(record, at + length);
 }
 
 static bool has_source_range(const uint8_t *record) {
@@ -45,7 +47,7 @@ static bool is_forwarding_entry(const uint8_t *record) {
   int family = read_family(record), type = read_type(record);
   bool has_port = !is_zero(record + AT_PORT, 2);
   if (record[AT_FAMILY] & RESTRICTED_FLAG && !(type == ENTRY_PORT && has_port)) return false;
-  if (is_interface_type(type)) return !has_port && has_interface_name(record);
+  if (is_interface_type(type)) return !has_port && has_interface_name(record, AT_MATCH);
   if (type == ENTRY_SOURCE) return has_port && has_source_range(record);
   if (type != ENTRY_PORT && (type != ENTRY_ICMP || has_port)) return false;
   for (int at = AT_TARGETS; family == 4 && at < RECORD_BYTES; at += 16)
@@ -82,6 +84,38 @@ static bool parse_ping_entry(const uint8_t *record, struct key *key, struct valu
          is_zero_from(record, AT_VALUES + sizeof *value->targets);
 }
 
+static bool is_slot(int number) { return number >= 1 && number <= MAX_GATEWAYS; }
+
+static bool has_slot_as_address(const uint8_t *record) {
+  size_t last = read_family(record) == 4 ? 3 : 15;
+  return is_zero(record + AT_ADDRESS, last) && is_slot(record[AT_ADDRESS + last]);
+}
+
+/* Returns whether a `put` record for the return path table has the values of its type, and zeros after them. */
+static bool has_return_path_values(const uint8_t *record) {
+  const uint8_t *values = record + AT_VALUES;
+  switch (read_type(record)) {
+    case RETURN_DUPLICATE: return is_address(record, values) && is_zero_from(record, AT_VALUES + 16);
+    case RETURN_POLICY: return is_slot(values[0]) && is_zero_from(record, AT_VALUES + 1);
+    case RETURN_ROUTE: return is_address(record, values) && has_interface_name(record, AT_VALUES + 16);
+    default: return !is_zero(values, 6) && is_zero_from(record, AT_VALUES + 6);
+  }
+}
+
+static bool parse_return_path_entry(const uint8_t *record, struct key *key, struct value *value) {
+  if (record[AT_FAMILY] & RESTRICTED_FLAG || !is_zero(key->port, sizeof key->port)) return false;
+  memcpy(key->match, record + AT_MATCH, sizeof key->match);
+  if (key->type == RETURN_INTERFACE) return has_interface_name(record, AT_MATCH);
+  if (key->type == RETURN_NEXT_HOP) return is_address(record, key->match) && is_zero_from(record, AT_PREFIX_BITS);
+  if (key->type > RETURN_NEIGHBOR || !is_zero(record + AT_MATCH, AT_VALUES - AT_MATCH)) return false;
+  if (key->type >= RETURN_ROUTE && !has_slot_as_address(record)) return false;
+  if (read_kind(record) == DELETE) return is_zero_from(record, AT_VALUES);
+  if (key->type != RETURN_POLICY) memcpy(value->targets, record + AT_VALUES, RECORD_BYTES - AT_VALUES);
+  for (int bit = 0; key->type == RETURN_POLICY && bit < SLOT_BITS; bit++)
+    value->in_extra_set[bit] = record[AT_VALUES] >> bit & 1;
+  return has_return_path_values(record);
+}
+
 /*
  * The parser of each table's `put` and `delete` records. It receives a key with the type, address and port, completes
  * the key and the value, and returns false if the record is malformed.
@@ -89,6 +123,7 @@ static bool parse_ping_entry(const uint8_t *record, struct key *key, struct valu
 static bool (*const PARSERS[TABLE_IDS])(const uint8_t *record, struct key *key, struct value *value) = {
     [TABLE_FORWARDING] = parse_forwarding_entry,
     [TABLE_PING] = parse_ping_entry,
+    [TABLE_RETURN_PATH] = parse_return_path_entry,
 };
 
 static bool read_entry(struct lists *lists, const uint8_t *record) {

@@ -11,7 +11,7 @@
 #define RECORD_BYTES 84
 
 /* The high four bits of the first byte of a `put` or `delete` record. Each feature has its own nftables table. */
-enum table_id { TABLE_FORWARDING, TABLE_PING, TABLE_IDS };
+enum table_id { TABLE_FORWARDING, TABLE_PING, TABLE_RETURN_PATH, TABLE_IDS };
 
 /* The types of the forwarding table's entries. An ENTRY_PORT with port 0 is the reject rule. */
 enum entry_type { ENTRY_PORT, ENTRY_INGRESS, ENTRY_TRANSIT, ENTRY_ASYMMETRIC, ENTRY_SOURCE, ENTRY_ICMP = 8 };
@@ -22,6 +22,9 @@ enum entry_type { ENTRY_PORT, ENTRY_INGRESS, ENTRY_TRANSIT, ENTRY_ASYMMETRIC, EN
 
 /* The types of the ping table's entries. ../ping-entries.ts describes them. */
 enum ping_entry_type { PING_ADDRESS, PING_ANY_SOURCE, PING_SOURCE };
+
+/* The types of the return path table's entries. ../return-path-entries.ts describes them. */
+enum return_path_type { RETURN_INTERFACE, RETURN_NEXT_HOP, RETURN_DUPLICATE, RETURN_POLICY, RETURN_ROUTE, RETURN_NEIGHBOR };
 
 struct lists {
   struct list of[TABLE_IDS][FAMILIES];

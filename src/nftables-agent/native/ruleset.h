@@ -15,6 +15,7 @@ struct settings {
   uint32_t pings_per_second;   /* rate limit of this node for echo requests, in each IP family */
   uint32_t lifetime_s;         /* how long the rules stay active without a speaker */
   uint32_t seed;               /* hash seed, so that an attacker cannot target another client's bucket */
+  uint32_t mark_mask;          /* the bits of the packet and conntrack marks that we may use; see marks.h */
   bool loose;                  /* nf_conntrack_tcp_loose: conntrack picks up mid-stream connections as NEW */
 };
 

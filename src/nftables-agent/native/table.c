@@ -208,13 +208,25 @@ static void detect_any_element(struct span attributes, void *found) {
   *(bool *)found |= nft_find(attributes, NFTA_SET_ELEM_LIST_ELEMENTS).length > 0;
 }
 
+int table_has_elements(const struct table *table, const char *set, bool *has_elements) {
+  *has_elements = false;
+  return table_dump_set(table, set, detect_any_element, has_elements);
+}
+
+/* Returns whether the kernel stores entries of this type in a set. Others describe state outside of nftables. */
+static bool has_set(const struct table *table, uint8_t type) {
+  for (size_t i = 0; i < table->set_count; i++)
+    if (table->sets[i].type == type) return true;
+  return false;
+}
+
 bool table_elements_were_changed(struct table *table, int64_t now_ms) {
   if (!table->in_sync) return false;
   bool is_alive = false;
-  bool differs = read_all_elements(table) || table_dump_set(table, ALIVE, detect_any_element, &is_alive);
+  bool differs = read_all_elements(table) || table_has_elements(table, ALIVE, &is_alive);
   differs |= !is_alive && now_ms < table->expires_at_ms;
   for (const struct list_entry *entry = table->list->dirty; entry; entry = entry->next_dirty)
-    differs |= memcmp(&entry->desired, &entry->written, sizeof entry->desired) != 0;
+    differs |= memcmp(&entry->desired, &entry->written, sizeof entry->desired) != 0 && has_set(table, entry->key.type);
   table->in_sync = !differs;
   return differs;
 }

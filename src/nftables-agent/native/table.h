@@ -26,6 +26,8 @@ void table_begin_query(const struct table *table);
 /* Calls `on_reply` with each netlink message that lists elements of a set. */
 int table_dump_set(const struct table *table, const char *set, void (*on_reply)(struct span, void *), void *context);
 
+int table_has_elements(const struct table *table, const char *set, bool *has_elements);
+
 /*
  * Writes the pending changes. A family's table is created with its first entry. `now_ms` is monotonic. `confirmed_ms`
  * is when a speaker last confirmed the list; the lifetime of the rules starts then.

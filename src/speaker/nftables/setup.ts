@@ -45,6 +45,7 @@ export function createNftablesComponents(options: NftablesOptions): NftablesComp
   const isEnabled: Readonly<Record<AgentTable, boolean>> = {
     forwarding: enabled.connectionForwarding || enabled.rejectUnusedPorts,
     ping: enabled.ping,
+    returnPath: false,
   }
   const tables = AGENT_TABLES.filter((table) => isEnabled[table])
   if (tables.length === 0) return null

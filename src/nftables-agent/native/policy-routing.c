@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+/*
+ * With the default mark mask, the gateway in slot 1 on eth1 has these rules, and a default route in table 747201:
+ *
+ *   105: fwmark 0x1011/0x101f iif eth1 goto 108
+ *   106: fwmark 0x1001/0x101f iif eth1 lookup main suppress_prefixlength 0
+ *   107: fwmark 0x1001/0x100f lookup 747201
+ *   108: nop
+ *   109: iif eth1 nop
+ *
+ * Rule 107 routes the replies. With `src_valid_mark`, it also answers the reverse-path check of a request, for which the
+ * kernel uses the request's output interface as `iif`. Rule 105 leaves the request itself to the node's other rules. If
+ * its endpoint is behind eth1 too, both lookups have the same `iif`, and rule 106 tells them apart: the endpoint has a
+ * specific route and the client has none.
+ *
+ * Rule 109 has no effect. It records that `src_valid_mark` was 0, so that a later agent can restore that value.
+ */
+#include "policy-routing.h"
+
+#include <errno.h>
+#include <linux/fib_rules.h>
+#include <linux/rtnetlink.h>
+#include <string.h>
+
+#include "marks.h"
+#include "records.h"
+#include "rtnetlink.h"
+
+/* The rules follow Cilium's rule for the local table (100), and precede the source routing of network plugins. */
+enum { PRIORITY_REQUEST = 105, PRIORITY_SAME_INTERFACE, PRIORITY_GATEWAY, PRIORITY_END, PRIORITY_CHANGED_SYSCTL };
+#define TABLE_OF_SLOT_0 747200
+#define MIN_CHECK_INTERVAL_MS 500
+
+/* A slot is unused if its interface name is empty. */
+struct gateway {
+  uint8_t address[16], mac[MAC_BYTES];
+  char interface[NAME_BYTES];
+};
+
+struct desired {
+  struct gateway gateways[MAX_GATEWAYS + 1]; /* by slot */
+};
+
+/* What one reconciliation of an IP family has found and decided. */
+struct pass {
+  const struct family *family;
+  struct routing_rules found_rules, rules;
+  struct neighbors found_neighbors, neighbors;
+  struct next_hop routes[MAX_GATEWAYS + 1]; /* by slot; all zeros for none */
+  int error;
+};
+
+static struct state {
+  struct desired desired;
+  int64_t next_check_ms;
+  bool is_clean; /* nothing is desired, and the kernel has nothing of ours */
+  int error;
+  /* The rules with PRIORITY_CHANGED_SYSCTL, which are remembered because other programs delete foreign rules. */
+  struct routing_rules changed_sysctls;
+} states[FAMILIES];
+
+static bool check(struct pass *pass, int error) {
+  if (!pass->error) pass->error = error;
+  return !error;
+}
+
+static bool has_rule(const struct routing_rules *rules, const struct routing_rule *rule) {
+  for (size_t i = 0; i < rules->count; i++)
+    if (memcmp(&rules->items[i], rule, sizeof *rule) == 0) return true;
+  return false;
+}
+
+static void include_rule(struct routing_rules *rules, struct routing_rule rule) {
+  if (rules->count < MAX_LISTED && !has_rule(rules, &rule)) rules->items[rules->count++] = rule;
+}
+
+static struct routing_rule limit_to_interface(struct routing_rule rule, const char interface[NAME_BYTES]) {
+  memcpy(rule.interface, interface, NAME_BYTES);
+  return rule;
+}
+
+/* Adds a rule to the kernel unless it is there, and keeps it from being deleted at the end of the pass. */
+static bool ensure_rule(struct pass *pass, struct routing_rule rule) {
+  if (!has_rule(&pass->found_rules, &rule) && !has_rule(&pass->rules, &rule) &&
+      !check(pass, write_routing_rule(RTM_NEWRULE, pass->family, &rule)))
+    return false;
+  include_rule(&pass->rules, rule);
+  return true;
+}
+
+/* Rule 107 is added last, because without the others it would send requests back to the gateway. */
+static bool ensure_gateway_rules(struct pass *pass, const struct marks *marks, int slot, const char *interface) {
+  uint32_t mark = get_gateway_mark(marks, slot), table = TABLE_OF_SLOT_0 + (uint32_t)slot;
+  struct routing_rule request = {PRIORITY_REQUEST, FR_ACT_GOTO, mark | marks->option, marks->mask, PRIORITY_END, 0, ""};
+  struct routing_rule same_interface = {PRIORITY_SAME_INTERFACE, FR_ACT_TO_TBL, mark, marks->mask, RT_TABLE_MAIN, 1, ""};
+  struct routing_rule gateway = {PRIORITY_GATEWAY, FR_ACT_TO_TBL, mark, marks->mask & ~marks->option, table, 0, ""};
+  return ensure_rule(pass, (struct routing_rule){.priority = PRIORITY_END, .action = FR_ACT_NOP}) &&
+         ensure_rule(pass, limit_to_interface(request, interface)) &&
+         ensure_rule(pass, limit_to_interface(same_interface, interface)) && ensure_rule(pass, gateway);
+}
+
+static bool ensure_neighbor(struct pass *pass, struct next_hop key, const uint8_t mac[MAC_BYTES]) {
+  struct neighbor neighbor = {.key = key, .state = NUD_PERMANENT};
+  memcpy(neighbor.mac, mac, MAC_BYTES);
+  pass->neighbors.items[pass->neighbors.count++] = neighbor;
+  for (size_t i = 0; i < pass->found_neighbors.count; i++)
+    if (memcmp(&pass->found_neighbors.items[i], &neighbor, sizeof neighbor) == 0) return true;
+  return check(pass, write_neighbor(RTM_NEWNEIGH, pass->family, &neighbor));
+}
+
+/* The change is recorded before it is made, so that a crash in between loses nothing. */
+static void ensure_src_valid_mark(struct pass *pass, struct state *state, const char *interface, const struct link *link) {
+  struct routing_rule record = {.priority = PRIORITY_CHANGED_SYSCTL, .action = FR_ACT_NOP};
+  record = limit_to_interface(record, interface);
+  if (link->has_src_valid_mark && !has_rule(&state->changed_sysctls, &record)) return;
+  if (!ensure_rule(pass, record)) return;
+  include_rule(&state->changed_sysctls, record);
+  if (!link->has_src_valid_mark) check(pass, write_src_valid_mark(link, true));
+}
+
+static void restore_src_valid_marks(struct pass *pass, struct state *state) {
+  struct routing_rules *records = &state->changed_sysctls;
+  size_t kept = 0;
+  for (size_t i = 0; i < records->count; i++) {
+    struct routing_rule record = records->items[i];
+    if (!has_rule(&pass->rules, &record)) {
+      struct link link;
+      int error = read_link(record.interface, &link);
+      if (error == ENODEV || check(pass, error ? error : write_src_valid_mark(&link, false))) continue;
+      include_rule(&pass->rules, record);
+    }
+    records->items[kept++] = record;
+  }
+  records->count = kept;
+}
+
+/* Prepares everything that the route of a gateway needs. Without its neighbor entry, the kernel would send ARP itself. */
+static void prepare_gateway(struct pass *pass, struct state *state, const struct marks *marks, int slot) {
+  const struct gateway *gateway = &state->desired.gateways[slot];
+  struct link link;
+  int error = read_link(gateway->interface, &link);
+  if (error == ENODEV || !check(pass, error) || !link.is_up) return;
+  struct next_hop route = {.interface_index = link.index};
+  memcpy(route.address, gateway->address, sizeof route.address);
+  if (!is_zero(gateway->mac, MAC_BYTES) && !ensure_neighbor(pass, route, gateway->mac)) return;
+  if (!ensure_gateway_rules(pass, marks, slot, gateway->interface)) return;
+  if (pass->family->number == NFPROTO_IPV4) ensure_src_valid_mark(pass, state, gateway->interface, &link);
+  pass->routes[slot] = route;
+}
+
+static void write_routes(struct pass *pass) {
+  for (uint32_t slot = 1; slot <= MAX_GATEWAYS; slot++) {
+    struct next_hop found, *route = &pass->routes[slot];
+    if (!check(pass, read_default_route(pass->family, TABLE_OF_SLOT_0 + slot, &found))) continue;
+    if (memcmp(&found, route, sizeof found) == 0) continue;
+    int type = route->interface_index ? RTM_NEWROUTE : RTM_DELROUTE;
+    check(pass, write_default_route(type, pass->family, TABLE_OF_SLOT_0 + slot, route));
+  }
+}
+
+static void delete_unused_rules(struct pass *pass) {
+  for (size_t i = pass->found_rules.count; i-- > 0;) {
+    const struct routing_rule *rule = &pass->found_rules.items[i];
+    bool is_ours = rule->priority >= PRIORITY_REQUEST && rule->priority <= PRIORITY_CHANGED_SYSCTL;
+    if (is_ours && !has_rule(&pass->rules, rule)) check(pass, write_routing_rule(RTM_DELRULE, pass->family, rule));
+  }
+}
+
+static void delete_unused_neighbors(struct pass *pass) {
+  for (size_t i = 0; i < pass->found_neighbors.count; i++) {
+    const struct neighbor *found = &pass->found_neighbors.items[i];
+    bool is_used = false;
+    for (size_t j = 0; j < pass->neighbors.count; j++)
+      is_used |= memcmp(&pass->neighbors.items[j].key, &found->key, sizeof found->key) == 0;
+    if (!is_used && found->state == NUD_PERMANENT) check(pass, write_neighbor(RTM_DELNEIGH, pass->family, found));
+  }
+}
+
+static int reconcile(const struct family *family, struct state *state, uint32_t mark_mask) {
+  static struct pass pass;
+  pass = (struct pass){.family = family};
+  state->is_clean = false;
+  if (!check(&pass, list_routing_rules(family, &pass.found_rules))) return pass.error;
+  if (!check(&pass, list_neighbors(family, &pass.found_neighbors))) return pass.error;
+  for (size_t i = 0; i < pass.found_rules.count; i++)
+    if (pass.found_rules.items[i].priority == PRIORITY_CHANGED_SYSCTL)
+      include_rule(&state->changed_sysctls, pass.found_rules.items[i]);
+  const struct marks marks = split_mark_mask(mark_mask);
+  for (int slot = 1; slot <= MAX_GATEWAYS; slot++)
+    if (state->desired.gateways[slot].interface[0]) prepare_gateway(&pass, state, &marks, slot);
+  write_routes(&pass);
+  restore_src_valid_marks(&pass, state);
+  delete_unused_rules(&pass);
+  delete_unused_neighbors(&pass);
+  state->is_clean = !pass.error && is_zero((const uint8_t *)&state->desired, sizeof state->desired);
+  return pass.error;
+}
+
+static struct desired read_desired(const struct table *table) {
+  struct desired desired = {0};
+  for (int slot = 1; slot <= MAX_GATEWAYS; slot++) {
+    struct gateway *gateway = &desired.gateways[slot];
+    struct key key = {.type = RETURN_ROUTE};
+    key.address[table->family->destination.length - 1] = (uint8_t)slot;
+    const struct list_entry *route = list_find(table->list, &key);
+    if (!route) continue;
+    memcpy(gateway->address, route->desired.targets[0], sizeof gateway->address);
+    memcpy(gateway->interface, route->desired.targets[1], sizeof gateway->interface);
+    key.type = RETURN_NEIGHBOR;
+    const struct list_entry *neighbor = list_find(table->list, &key);
+    if (neighbor) memcpy(gateway->mac, neighbor->desired.targets[0], sizeof gateway->mac);
+  }
+  return desired;
+}
+
+int policy_routing_write(const struct table *table, int64_t now_ms) {
+  struct state *state = &states[table->family - FAMILY];
+  struct desired desired = read_desired(table);
+  bool has_changed = memcmp(&desired, &state->desired, sizeof desired) != 0;
+  if (!has_changed && (state->is_clean || now_ms < state->next_check_ms)) return state->error;
+  state->desired = desired;
+  state->next_check_ms = now_ms + MIN_CHECK_INTERVAL_MS;
+  return state->error = reconcile(table->family, state, table->settings->mark_mask);
+}
+
+int policy_routing_remove(const struct family *family) {
+  struct state *state = &states[family - FAMILY];
+  state->desired = (struct desired){0};
+  return state->error = reconcile(family, state, DEFAULT_MARK_MASK);
+}

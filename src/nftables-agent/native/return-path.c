@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: Apache-2.0
+/*
+ * The return path rules. `nft list table ip metallb_return_path` on a node shows them in nft syntax.
+ *
+ * A connection that arrives on the interface of its address's gateway gets one bit in its conntrack mark. All other
+ * packets leave each base chain after a test of that bit. The replies of a marked connection are redirected in one of
+ * two ways: a packet mark selects a route of policy-routing.c, or `dup` sends a copy to the gateway. Packet marks are
+ * set just before the routing decision and cleared in postrouting, so a tunnel never inherits them.
+ */
+#include "return-path.h"
+
+#include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter/nf_conntrack_tuple_common.h>
+
+#include "marks.h"
+#include "matches.h"
+#include "records.h"
+#include "sets.h"
+
+/* The sets that hold the speaker's entries. ../return-path-entries.ts describes them. */
+#define INTERFACES "interfaces"
+#define NEXT_HOPS "next_hops"
+#define DUPLICATED "duplicated"
+#define GATEWAYS "gateways"
+#define POLICY_ROUTED "policy_routed"
+/*
+ * The addresses whose slot has each bit. Linux 5.10 cannot combine a mark from a map with the other bits of the packet
+ * mark, and the kernel would validate every element of a verdict map in each transaction.
+ */
+static const char *const SLOT_BIT_SETS[SLOT_BITS] = {"slot_bit0", "slot_bit1", "slot_bit2", "slot_bit3"};
+
+/* The sets that the packet path fills. */
+#define NEIGHBORS "neighbors"
+#define LEAVING "leaving"
+#define BLOCKED "blocked"
+
+/* The flags and the fragment offset of an IPv4 header (RFC 791). */
+static const struct field IPV4_FRAGMENT = {NFT_PAYLOAD_NETWORK_HEADER, 6, 2};
+static const uint8_t DONT_FRAGMENT[2] = {0x40, 0};
+
+static void if_reply(bool is_reply) {
+  load_conntrack(NFT_CT_DIRECTION);
+  if_byte(NFT_CMP_EQ, is_reply ? IP_CT_DIR_REPLY : IP_CT_DIR_ORIGINAL);
+}
+
+static void if_packet_mark(uint32_t bit) {
+  load_meta(NFT_META_MARK);
+  if_bits(NFT_CMP_NEQ, &bit, sizeof bit);
+}
+
+/* Loads the load balancer address of the packet's connection, which NAT may have removed from the packet itself. */
+static void load_address(const struct family *family) {
+  load_original_tuple_at(family->number == NFPROTO_IPV4 ? NFT_CT_DST_IP : NFT_CT_DST_IP6, 0);
+}
+
+static void if_source_in(const struct family *family, const char *set) {
+  load_fields(&family->source, 1);
+  if_in(set);
+}
+
+/* Once a connection is assured, a forged packet on the gateway's interface can no longer divert its replies. */
+static void mark_connections(const struct family *family, const struct marks *marks) {
+  begin_rule("prerouting");
+  load_conntrack(NFT_CT_STATUS);
+  if_bits(NFT_CMP_EQ, &(uint32_t){IPS_ASSURED}, sizeof(uint32_t));
+  if_reply(false);
+  load_address(family);
+  append_interface_name(family->destination.length);
+  if_in(INTERFACES);
+  if_alive();
+  change_conntrack_mark(0, marks->flag);
+}
+
+static void begin_policy_routed_rule(const struct family *family, const char *chain, const struct marks *marks) {
+  begin_rule(chain);
+  if_conntrack(NFT_CT_MARK, marks->flag);
+  load_address(family);
+  if_in(POLICY_ROUTED);
+  if_alive();
+}
+
+/*
+ * A request needs the packet mark only to pass the reverse-path filter. If the node's own route to the client uses the
+ * gateway's interface, the client may be on that link, and neither direction gets a packet mark. The conntrack mark
+ * records that for the replies. The source of an ICMP error is a router, and says nothing about the client.
+ */
+static void mark_requests(const struct marks *marks) {
+  const uint32_t from_client = NF_CT_STATE_BIT(IP_CT_NEW) | NF_CT_STATE_BIT(IP_CT_ESTABLISHED);
+  begin_rule("request");
+  if_conntrack(NFT_CT_STATE, from_client);
+  if_reverse_path(true);
+  change_conntrack_mark(0, marks->option);
+  set_verdict(NF_ACCEPT, NULL);
+
+  begin_rule("request");
+  if_conntrack(NFT_CT_STATE, from_client);
+  change_conntrack_mark(marks->option, 0);
+
+  begin_rule("request");
+  change_packet_mark(marks->mask, marks->flag);
+  if_not_routed_back();
+  change_packet_mark(0, marks->option);
+
+  begin_rule("request");
+  set_verdict(NFT_GOTO, "add_slot");
+}
+
+static void mark_incoming_packets(const struct family *family, const struct marks *marks) {
+  begin_policy_routed_rule(family, "prerouting", marks);
+  set_verdict(NFT_GOTO, "incoming");
+
+  begin_rule("incoming");
+  if_reply(true);
+  load_conntrack(NFT_CT_MARK);
+  if_bits(NFT_CMP_EQ, &marks->option, sizeof marks->option);
+  change_packet_mark(marks->mask, marks->flag);
+  set_verdict(NFT_GOTO, "add_slot");
+
+  begin_rule("incoming");
+  if_reply(false);
+  load_address(family);
+  append_interface_name(family->destination.length);
+  if_in(INTERFACES);
+  set_verdict(NFT_GOTO, "request");
+  mark_requests(marks);
+
+  for (int bit = 0; bit < SLOT_BITS; bit++) {
+    begin_rule("add_slot");
+    load_address(family);
+    if_in(SLOT_BIT_SETS[bit]);
+    change_packet_mark(0, marks->slot[bit]);
+  }
+}
+
+/*
+ * Marks the replies of the node itself, if they will leave with the load balancer address as their source. An ICMP error
+ * for a packet without NAT has an address of the node instead, which the gateway would drop as forged.
+ */
+static void mark_local_replies(const struct family *family, const struct marks *marks) {
+  begin_policy_routed_rule(family, "output", marks);
+  if_reply(true);
+  load_address(family);
+  load_meta_at(NFT_META_OIFNAME, family->destination.length);
+  if_not_in(INTERFACES);
+  set_verdict(NFT_GOTO, "local_reply");
+
+  for (int has_nat = 1; has_nat >= 0; has_nat--) {
+    begin_rule("local_reply");
+    if (has_nat) if_conntrack(NFT_CT_STATUS, IPS_DST_NAT);
+    else if_source_in(family, POLICY_ROUTED);
+    change_packet_mark(marks->mask, marks->flag);
+    set_verdict(NFT_GOTO, "add_slot");
+  }
+}
+
+/* Selects the replies that are not yet on their way to the gateway or to a client on its link. */
+static void select_misrouted_replies(const struct family *family, const struct marks *marks) {
+  uint32_t length = family->source.length, next_hop = length == 4 ? NFT_RT_NEXTHOP4 : NFT_RT_NEXTHOP6;
+  begin_rule("postrouting");
+  if_conntrack(NFT_CT_MARK, marks->flag);
+  set_verdict(NFT_GOTO, "outgoing");
+
+  begin_rule("outgoing");
+  if_packet_mark(marks->flag);
+  change_packet_mark(marks->mask, 0);
+
+  begin_rule("outgoing");
+  if_reply(true);
+  if_source_in(family, DUPLICATED);
+  load_fields(&family->source, 1);
+  load_next_hop_at(next_hop, length);
+  if_not_in(NEXT_HOPS);
+  if_alive();
+  set_verdict(NFT_GOTO, "duplicate");
+
+  /*
+   * A client is on the link if it is its own next hop. nftables cannot compare two fields, so the next hop is added to a
+   * set in which the destination is then looked up.
+   */
+  begin_rule("duplicate");
+  load_fields(&family->source, 1);
+  load_meta_at(NFT_META_OIFNAME, length);
+  if_in(INTERFACES);
+  load_next_hop_at(next_hop, 0);
+  update_set(NEIGHBORS);
+  load_fields(&family->destination, 1);
+  if_in(NEIGHBORS);
+  set_verdict(NF_ACCEPT, NULL);
+}
+
+/*
+ * Replaces a reply with a copy whose next hop is the gateway. The copy has passed the output and postrouting hooks when
+ * `send_copy` returns. If none has left for a second, a firewall is dropping them, and the reply continues on its route.
+ */
+static void duplicate_replies(const struct family *family, const struct marks *marks) {
+  bool is_ipv4 = family->number == NFPROTO_IPV4;
+  begin_rule("duplicate");
+  change_packet_mark(marks->mask, marks->flag);
+
+  /* `dup` sets Don't Fragment, so a large datagram whose sender relies on fragmentation would be lost. */
+  if (is_ipv4) {
+    begin_rule("duplicate");
+    load_fields(&IPV4_FRAGMENT, 1);
+    if_bits(NFT_CMP_EQ, DONT_FRAGMENT, sizeof DONT_FRAGMENT);
+    change_packet_mark(0, marks->option);
+  }
+
+  begin_rule("duplicate");
+  load_fields(&family->source, 1);
+  load_from_map(GATEWAYS);
+  send_copy();
+
+  begin_rule("duplicate");
+  if_source_in(family, LEAVING);
+  set_verdict(NF_DROP, NULL);
+
+  begin_rule("duplicate");
+  change_packet_mark(marks->mask, 0);
+  load_fields(&family->source, 1);
+  update_set(BLOCKED);
+
+  begin_rule("postrouting");
+  if_packet_mark(marks->flag);
+  if_conntrack(NFT_CT_STATE, NF_CT_STATE_UNTRACKED_BIT);
+  if_source_in(family, DUPLICATED);
+  set_verdict(NFT_GOTO, "copy");
+
+  /* Conntrack has reassembled the packet, so the field contains nothing but the flag. */
+  if (is_ipv4) {
+    begin_rule("copy");
+    if_packet_mark(marks->option);
+    store_bytes(IPV4_FRAGMENT, (uint8_t[2]){0}, family->checksum_offset);
+  }
+
+  begin_rule("copy");
+  change_packet_mark(marks->mask, 0);
+  load_fields(&family->source, 1);
+  update_set(LEAVING);
+}
+
+static void add_sets(const struct family *family) {
+  uint32_t type = family->address_type, length = family->destination.length;
+  add_set(INTERFACES, type << 6 | TYPE_INTERFACE_NAME, length + INTERFACE_NAME_BYTES, 0);
+  add_set(NEXT_HOPS, type << 6 | type, 2 * length, 0);
+  add_set(DUPLICATED, type, length, 0);
+  add_address_map(family, GATEWAYS, type, length);
+  add_set(POLICY_ROUTED, type, length, 0);
+  for (int bit = 0; bit < SLOT_BITS; bit++) add_set(SLOT_BIT_SETS[bit], type, length, 0);
+  add_dynamic_set(NEIGHBORS, type, length, 16384, 60);
+  add_dynamic_set(LEAVING, type, length, 65535, 1);
+  add_dynamic_set(BLOCKED, type, length, 16, 10);
+}
+
+static void write_rules(const struct family *family, const struct settings *settings) {
+  const struct marks marks = split_mark_mask(settings->mark_mask);
+  add_sets(family);
+  /* Each chain follows the NAT of its hook (-100 or 100), so that a reply has the client's address as its destination. */
+  add_hook("prerouting", "filter", NF_INET_PRE_ROUTING, -90);
+  add_hook("output", "route", NF_INET_LOCAL_OUT, -90);
+  add_hook("postrouting", "filter", NF_INET_POST_ROUTING, 110);
+  static const char *const chains[] = {"incoming", "request", "local_reply", "add_slot", "outgoing", "duplicate", "copy"};
+  for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
+
+  mark_connections(family, &marks);
+  mark_incoming_packets(family, &marks);
+  mark_local_replies(family, &marks);
+  select_misrouted_replies(family, &marks);
+  duplicate_replies(family, &marks);
+}
+
+static size_t list_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
+  const struct entry_set interface = {.type = RETURN_INTERFACE, .match_bytes = INTERFACE_NAME_BYTES};
+  const struct entry_set next_hop = {.type = RETURN_NEXT_HOP, .match_bytes = (uint8_t)family->destination.length};
+  const struct entry_set duplicate = {.type = RETURN_DUPLICATE}, policy = {.type = RETURN_POLICY};
+  size_t count = 0;
+  sets[count++] = name_entry_set(interface, INTERFACES, FIELD_LISTED);
+  sets[count++] = name_entry_set(next_hop, NEXT_HOPS, FIELD_LISTED);
+  sets[count++] = name_entry_set(duplicate, DUPLICATED, FIELD_LISTED);
+  sets[count++] = name_entry_set(duplicate, GATEWAYS, 0);
+  sets[count++] = name_entry_set(policy, POLICY_ROUTED, FIELD_LISTED);
+  for (int bit = 0; bit < SLOT_BITS; bit++) sets[count++] = name_entry_set(policy, SLOT_BIT_SETS[bit], FIELD_EXTRA_SET(bit));
+  return count;
+}
+
+const struct ruleset RETURN_PATH_RULESET = {"metallb_return_path", write_rules, list_sets};
+
+bool return_path_is_blocked(const struct table *table) {
+  bool is_blocked = false;
+  return table->in_sync && table_has_elements(table, BLOCKED, &is_blocked) == 0 && is_blocked;
+}

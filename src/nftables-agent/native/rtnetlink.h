@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+/*
+ * Reads and changes routing rules, routes, neighbor entries and `src_valid_mark` through rtnetlink. Everything that it
+ * adds has the protocol ROUTING_PROTOCOL, and it lists and deletes nothing else. Functions that return int return 0 or a
+ * positive errno. The structs have no padding, so `memcmp` compares them.
+ */
+#ifndef METALLB_RTNETLINK_H
+#define METALLB_RTNETLINK_H
+
+#include "family.h"
+
+/* Neither <linux/rtnetlink.h> nor iproute2 assigns this number. `ip rule` prints it as `proto 109`. */
+#define ROUTING_PROTOCOL 109
+#define NAME_BYTES 16
+#define MAC_BYTES 6
+#define MAX_LISTED 128
+
+struct routing_rule {
+  uint32_t priority, action; /* FR_ACT_* */
+  uint32_t mark, mask;
+  uint32_t target;            /* the table, or the priority for FR_ACT_GOTO */
+  uint32_t skips_default;     /* 1 for `suppress_prefixlength 0` */
+  char interface[NAME_BYTES]; /* the input interface; empty for any */
+};
+
+struct routing_rules {
+  struct routing_rule items[MAX_LISTED];
+  size_t count;
+};
+
+/* The gateway of a default route, or the key of a neighbor entry. */
+struct next_hop {
+  uint8_t address[16];
+  uint32_t interface_index;
+};
+
+struct neighbor {
+  struct next_hop key;
+  uint8_t mac[MAC_BYTES];
+  uint16_t state; /* NUD_* */
+};
+
+struct neighbors {
+  struct neighbor items[MAX_LISTED];
+  size_t count;
+};
+
+struct link {
+  uint32_t index;
+  bool is_up, has_src_valid_mark;
+};
+
+/* Returns ENODEV if the interface does not exist. */
+int read_link(const char *name, struct link *link);
+int write_src_valid_mark(const struct link *link, bool value);
+
+/* `type` is RTM_NEW* or RTM_DEL* in the `write_*` functions. */
+int list_routing_rules(const struct family *family, struct routing_rules *rules);
+int write_routing_rule(int type, const struct family *family, const struct routing_rule *rule);
+
+/* Reads our default route in a table. The result is all zeros if there is none. */
+int read_default_route(const struct family *family, uint32_t table, struct next_hop *gateway);
+int write_default_route(int type, const struct family *family, uint32_t table, const struct next_hop *gateway);
+
+int list_neighbors(const struct family *family, struct neighbors *neighbors);
+/* Adding replaces a dynamic entry, but leaves a static entry of the administrator as it is. */
+int write_neighbor(int type, const struct family *family, const struct neighbor *neighbor);
+
+#endif
