@@ -30,6 +30,8 @@ export const SPEAKER_FINDING_SEVERITIES = {
   pingDisabled: 'warning',
   forwardingDisabled: 'warning',
   forwardingResetRisk: 'warning',
+  trafficMetricsDisabled: 'warning',
+  trafficMetricsIncomplete: 'note',
   nftablesAgentMissing: 'warning',
 } as const satisfies Record<string, Finding['severity']>
 

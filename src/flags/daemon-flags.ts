@@ -207,6 +207,10 @@ export const SPEAKER_FLAGS = {
     help: 'keep TCP connections open when their address moves to another node; needs the nftables agent',
     defaultValue: false,
   }),
+  'traffic-metrics': defineBooleanFlag({
+    help: 'count the packets, bytes and connections of each Service; needs the nftables agent',
+    defaultValue: false,
+  }),
   'connection-mode': defineEnumFlag({
     help: 'shorthand: reject sets --reject-unused-ports, and forward also sets --connection-forwarding',
     defaultValue: 'off',

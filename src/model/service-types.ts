@@ -23,8 +23,8 @@ export type SpeakerCachedService = Readonly<{
   externalTrafficPolicy: 'Cluster' | 'Local'
   healthCheckNodePort: number | null
   /**
-   * The Service's spec.ports. In a cluster, a speaker caches only the TCP ports that it needs for data path probes
-   * and for connection forwarding.
+   * The Service's spec.ports. In a cluster, a speaker caches only the ports that it needs for data path probes,
+   * connection forwarding and traffic metrics.
    */
   ports: readonly ServicePort[]
   /** spec.loadBalancerSourceRanges, not validated; absent if empty. */

@@ -78,11 +78,19 @@ const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
   ).split(' '),
 )
 
+/** Which ports of a Service a speaker caches in addition to those of its data path probes. */
+export type ServiceTrimOptions = Readonly<{
+  /** Keeps the TCP ports for connection forwarding. */
+  keepsPorts?: boolean
+  /** Keeps the ports of all protocols for traffic metrics. */
+  keepsAllProtocols?: boolean
+}>
+
 /**
  * Returns the part of a Service that a speaker caches, both in memory and for a restart without the API server. Every
  * node caches every Service, so this removes the fields that only the controller reads and the annotations of other programs.
  */
-export function trimServiceForSpeaker(object: KubeObject, { keepsPorts = false } = {}): KubeObject {
+export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOptions = {}): KubeObject {
   const { metadata, spec, status } = object
   const speakerAnnotations = Object.entries(metadata.annotations).filter(
     ([key]) =>
@@ -94,21 +102,26 @@ export function trimServiceForSpeaker(object: KubeObject, { keepsPorts = false }
   return {
     ...object,
     metadata: { ...metadata, annotations },
-    spec: { ...omitControllerFields(spec), ...selectPortFields(spec, keepsPorts) },
+    spec: { ...omitControllerFields(spec), ...selectPortFields(spec, options) },
     status: omitControllerFields(status),
   }
 }
 
-/**
- * Returns the fields of a Service spec that a speaker needs for data path probes. With `keepsPorts`, it includes the
- * further ports whose established connections are forwarded to another node.
- */
-function selectPortFields(spec: unknown, keepsPorts: boolean): object {
+/** Returns the ports and source ranges of a Service spec that a speaker needs. */
+function selectPortFields(spec: unknown, { keepsPorts, keepsAllProtocols }: ServiceTrimOptions): object {
   const ranges = getNestedList(spec, 'loadBalancerSourceRanges')
-  const selectPorts = keepsPorts ? selectConnectionForwardingPorts : selectDataPathProbePorts
-  const ports = selectPorts(getNestedList(spec, 'ports')).map((port) => ({ port: asRecord(port)['port'] }))
+  const all = getNestedList(spec, 'ports')
+  const tcpPorts = new Set((keepsPorts ? selectConnectionForwardingPorts : selectDataPathProbePorts)(all))
+  // One port beyond the limit is kept, so that the speaker can report that some are not counted.
+  const ports = all
+    .filter((port, index) => tcpPorts.has(port) || (keepsAllProtocols && index <= MAX_TRAFFIC_METRICS_PORTS))
+    .map(asRecord)
+    .map(({ port, protocol }) => (protocol && protocol !== 'TCP' ? { port, protocol } : { port }))
   return { ...(ports.length > 0 && { ports }), ...(ranges.length > 0 && { loadBalancerSourceRanges: ranges }) }
 }
+
+/** Maximum number of ports per Service whose traffic is counted. Each costs three kernel counters on every node. */
+export const MAX_TRAFFIC_METRICS_PORTS = 100
 
 /** Maximum number of ports per Service whose data path is probed. Every node caches them. */
 const MAX_DATA_PATH_PROBE_PORTS = 4

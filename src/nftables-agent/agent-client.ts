@@ -19,6 +19,7 @@ import {
   type TableEntry,
 } from './agent-protocol.ts'
 import { EntryTable, MAX_ENTRIES_PER_NAMESPACE } from './entry-table.ts'
+import { TRAFFIC_MESSAGE_BYTES, type TrafficReading, TrafficReadingDecoder } from './traffic-protocol.ts'
 
 /**
  * Path of the Unix socket on which the nftables agent listens, unless --socket overrides it. The Helm
@@ -103,6 +104,8 @@ export class NftablesAgentClient {
    */
   #count: PromiseWithResolvers<number | null> | null = null
   #countsDone = 0
+  /** The pending request for the traffic counters. */
+  #trafficRead: (PromiseWithResolvers<TrafficReading> & { decoder: TrafficReadingDecoder }) | null = null
 
   constructor(options: NftablesAgentClientOptions) {
     this.#options = options
@@ -169,6 +172,21 @@ export class NftablesAgentClient {
     if (!this.#count) this.#socket.write(encodeAgentCommand('count'))
     this.#count ??= Promise.withResolvers()
     return this.#count.promise
+  }
+
+  /**
+   * Reads the counters of the traffic table. Only one read may be pending, and its result must not be discarded, because
+   * it reports new counters only once. It stays pending while the agent is stalled.
+   */
+  readTraffic(): Promise<TrafficReading> {
+    if (!this.#socket || this.#phase !== 'running' || this.#sent === 0) {
+      const reason = 'reason' in this.state ? this.state.reason : 'the speaker has not written its nftables rules yet'
+      return Promise.resolve({ ok: false, reason })
+    }
+    if (this.#trafficRead) throw new RangeError('the traffic counters are already being read')
+    this.#socket.write(encodeAgentCommand('readTraffic'))
+    this.#trafficRead = { ...Promise.withResolvers(), decoder: new TrafficReadingDecoder() }
+    return this.#trafficRead.promise
   }
 
   /**
@@ -248,21 +266,24 @@ export class NftablesAgentClient {
     let unread: Buffer = Buffer.alloc(0)
     socket.on('data', (bytes: Buffer) => {
       unread = Buffer.concat([unread, bytes])
-      for (
-        ;
-        unread.length >= AGENT_STATUS_REPORT_BYTES && !socket.destroyed;
-        unread = unread.subarray(AGENT_STATUS_REPORT_BYTES)
-      ) {
+      while (!socket.destroyed) {
+        const isTraffic = TrafficReadingDecoder.accepts(unread)
+        const length = isTraffic ? TRAFFIC_MESSAGE_BYTES : AGENT_STATUS_REPORT_BYTES
+        if (unread.length < length) return
         const report = decodeAgentReport(unread)
         if (report) this.#onReport(report)
+        else if (isTraffic) this.#finishTrafficRead(this.#trafficRead?.decoder.push(unread))
         else socket.destroy(new Error("its protocol version differs from the speaker's"))
+        unread = unread.subarray(length)
       }
     })
     socket.on('error', (error: NodeJS.ErrnoException) => {
       reason = error.code ?? error.message
     })
     socket.on('close', () => {
+      const absence = `the nftables agent (container "connections") is unreachable at ${socketPath} (${reason})`
       this.#resolveCount(0, null)
+      this.#finishTrafficRead({ ok: false, reason: absence })
       if (this.#phase === 'closed') return
       this.#socket = undefined
       this.#pending = 'everything'
@@ -270,10 +291,7 @@ export class NftablesAgentClient {
       this.#done = 0
       for (const waiter of this.#waiting) waiter.done = 0
       this.#timer = clock.after(RETRY_MS, () => this.#connect())
-      this.#setState({
-        code: 'absent',
-        reason: `the nftables agent (container "connections") is unreachable at ${socketPath} (${reason})`,
-      })
+      this.#setState({ code: 'absent', reason: absence })
     })
   }
 
@@ -303,6 +321,12 @@ export class NftablesAgentClient {
     this.#countsDone = countsDone
     this.#count?.resolve(openConnections)
     this.#count = null
+  }
+
+  #finishTrafficRead(reading: TrafficReading | undefined): void {
+    if (!reading) return
+    this.#trafficRead?.resolve(reading)
+    this.#trafficRead = null
   }
 
   #onReport({ errnos, done, counters, pingCounters, countsDone, openConnections }: NftablesAgentReport): void {

@@ -29,6 +29,7 @@
  *    4 commit  writes the changes to the kernel; no packet sees a partially written entry
  *    5 remove  clears all entries and deletes the tables
  *    6 count   counts the open connections to the listed addresses and ports in the conntrack table
+ *    7 readTraffic  requests the traffic counters; traffic-protocol.ts has the reply
  *
  * The agent sends a report of 88 bytes after each `commit`, `remove` and `count`, and within a second of any other
  * change.
@@ -76,13 +77,13 @@ const VALUES_OFFSET = 52
 const ERRORS_OFFSET = 48
 const PINGS_OFFSET = 64
 const UNKNOWN_COUNT = 0xffff_ffff
-const KINDS = { whole: 1, put: 2, delete: 3, commit: 4, remove: 5, count: 6 } as const
+const KINDS = { whole: 1, put: 2, delete: 3, commit: 4, remove: 5, count: 6, readTraffic: 7 } as const
 
 /**
  * The nftables tables of the agent, in the order of `enum table_id` in native/records.h. Each is written independently
  * of the others. `forwarding` also holds the rule that rejects packets for unused ports.
  */
-export const AGENT_TABLES = ['forwarding', 'ping', 'returnPath'] as const
+export const AGENT_TABLES = ['forwarding', 'ping', 'returnPath', 'traffic'] as const
 export type AgentTable = (typeof AGENT_TABLES)[number]
 
 /**
@@ -201,7 +202,7 @@ export type NftablesAgentReport = Readonly<{
  * Encodes a command for the nftables agent, such as `commit`. Unlike other records, a command carries no
  * forwarding entry.
  */
-export function encodeAgentCommand(kind: 'commit' | 'remove' | 'count'): Buffer {
+export function encodeAgentCommand(kind: 'commit' | 'remove' | 'count' | 'readTraffic'): Buffer {
   const record = Buffer.alloc(AGENT_RECORD_BYTES)
   record[0] = KINDS[kind]
   return record

@@ -31,6 +31,7 @@ import { OperationalError } from '../lib/errors.ts'
 import type { ObjectSource } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import { BGP_PASSWORDS_SECRET_NAME } from '../model/bgp-passwords-secret.ts'
+import type { ServiceTrimOptions } from '../model/service.ts'
 import { canBatchEndpointSliceEvent, canBatchServiceEvent } from './batchable-watch-events.ts'
 import { BgpPasswordSource } from './bgp/password-source.ts'
 import type { BgpSessionReconcilerOptions } from './bgp/session-reconciler-options.ts'
@@ -42,7 +43,7 @@ import { DrainConnectionCounter } from './conn-forwarding/drain-connection-count
 import type { ConnectionForwarding } from './conn-forwarding/setup.ts'
 import { createFreeAddressScanner } from './l2-probe/free-address-scan-setup.ts'
 import { type SpeakerDiscovery, type SpeakerDiscoveryOptions, SpeakerPodDiscovery } from './membership/discovery.ts'
-import { getEnabledNftablesFeatures } from './nftables/enabled-features.ts'
+import { getServiceTrimOptions } from './nftables/enabled-features.ts'
 import { reportNftablesStatus } from './nftables/status.ts'
 import { collectNodeFindings } from './node-checks/collect-findings.ts'
 import { checkGossipPort } from './node-checks/gossip-port-check.ts'
@@ -118,7 +119,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
     ...daemon,
     health,
     onFresh,
-    keepsPorts: getEnabledNftablesFeatures(flags).connectionForwarding,
+    serviceTrimOptions: getServiceTrimOptions(flags),
   })
   const stopping = new AbortController()
   const { signal } = stopping
@@ -290,14 +291,14 @@ function startNodeCheck(
 }
 
 type CheckpointOptions = Pick<DaemonContext, 'directory' | 'log'> &
-  Readonly<{ health: CheckpointHealth; onFresh(): void; keepsPorts: boolean }>
+  Readonly<{ health: CheckpointHealth; onFresh(): void; serviceTrimOptions: ServiceTrimOptions }>
 
 /**
  * Wraps the informers in a source that checkpoints objects to the run directory, if there is one, so that the speaker
  * can restart without an API server.
  */
 async function createCheckpointSource(kube: KubeInformerSet, options: CheckpointOptions): Promise<ObjectSource> {
-  const { directory, log, health, onFresh, keepsPorts } = options
+  const { directory, log, health, onFresh, serviceTrimOptions } = options
   const runDirectory = directory.usable ? directory.path : null
   if (!directory.usable) {
     log.warn('cannot write a checkpoint to disk; a restart will require the API server', { error: directory.reason })
@@ -311,7 +312,7 @@ async function createCheckpointSource(kube: KubeInformerSet, options: Checkpoint
     isApiUnavailable: () => !kube.connection.up,
     onSynced: onFresh,
     onWrite: (error, omitted) => health.record(error, omitted),
-    keepsPorts,
+    serviceTrimOptions,
   })
 }
 

@@ -24,6 +24,7 @@ import {
   registerMemberlistMetrics,
   registerSpeakerMetrics,
 } from '../../src/speaker/metrics.ts'
+import { registerTrafficMetrics } from '../../src/speaker/traffic/metrics.ts'
 import { listRepoFiles, readRepoFile } from './repo-files.ts'
 
 type MetricRow = Readonly<{ name: string; type: string; labels: string; component: string }>
@@ -80,6 +81,7 @@ function listRegisteredMetrics(daemon: DaemonName): string[] {
     const conflicts = { active: failIfCalled, counts: failIfCalled }
     registerSpeakerMetrics(metrics, { node: '', configuration, conflicts, ...stats })
     registerForwardingMetrics(metrics, { read: failIfCalled })
+    registerTrafficMetrics(metrics, failIfCalled)
     new CheckpointHealth().registerMetrics(metrics)
     registerL2ProbeMetrics(metrics, { report: failIfCalled })
     registerDataPathMetrics(metrics, failIfCalled)

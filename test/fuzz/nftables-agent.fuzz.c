@@ -10,6 +10,7 @@
 #include "../../src/nftables-agent/native/marks.h"
 #include "../../src/nftables-agent/native/nftables.h"
 #include "../../src/nftables-agent/native/records.h"
+#include "../../src/nftables-agent/native/traffic-report.h"
 
 static void check_forwarding_entry(const struct list_entry *entry, size_t address_bytes) {
   const struct key *key = &entry->key;
@@ -55,11 +56,32 @@ static void check_return_path_entry(const struct list_entry *entry, size_t addre
   assert(name[15] == 0 && !strpbrk((const char *)name, "\"\\*\n "));
 }
 
+static void check_traffic_entry(const struct list_entry *entry, size_t address_bytes) {
+  (void)address_bytes;
+  const struct key *key = &entry->key;
+  assert(key->type == 0 && key->prefix_bits == 0 && !is_zero(key->port, 2));
+  assert((key->match[0] == 6 || key->match[0] == 17 || key->match[0] == 132) && is_zero(key->match + 1, 15));
+  assert(list_get_memberships(&entry->desired) == (entry->desired.listed ? (1 << TRAFFIC_SETS) - 1 : 0));
+  assert(is_zero((const uint8_t *)entry->desired.targets, sizeof entry->desired.targets));
+}
+
+/* Parses the input after the last whole record as a dump of each set. No entry may get more than one message. */
+static void check_traffic_report(struct list *list, size_t address_bytes, struct span input) {
+  size_t skipped = input.length - input.length % RECORD_BYTES;
+  struct traffic_report report = {0};
+  for (struct traffic_dump dump = {&report, list, address_bytes, 0}; dump.set < TRAFFIC_SETS; dump.set++)
+    traffic_parse_elements((struct span){input.bytes + skipped, input.length - skipped}, &dump);
+  traffic_finish_dump(list);
+  assert(report.count <= list->count);
+  traffic_free_report(&report);
+}
+
 /* The invariants that the entries of each table must satisfy. */
 static void (*const CHECKS[TABLE_IDS])(const struct list_entry *entry, size_t address_bytes) = {
     [TABLE_FORWARDING] = check_forwarding_entry,
     [TABLE_PING] = check_ping_entry,
     [TABLE_RETURN_PATH] = check_return_path_entry,
+    [TABLE_TRAFFIC] = check_traffic_entry,
 };
 
 /* Marks all entries as written, as table.c does after a commit, and checks their invariants. */
@@ -87,6 +109,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
     }
   }
   for (int family = 0; family < FAMILIES; family++) {
+    check_traffic_report(&lists.of[TABLE_TRAFFIC][family], family == IPV4 ? 4 : 16, (struct span){bytes, length});
     conntrack_is_open((struct span){bytes, length}, &lists.of[TABLE_FORWARDING][family]);
     for (int table = 0; table < TABLE_IDS; table++) list_clear(&lists.of[table][family]);
   }

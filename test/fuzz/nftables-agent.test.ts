@@ -12,6 +12,7 @@ import {
 } from '../../src/nftables-agent/agent-protocol.ts'
 import { listPingEntries } from '../../src/nftables-agent/ping-entries.ts'
 import { listAddressEntries, listGatewayEntries } from '../../src/nftables-agent/return-path-entries.ts'
+import { encodeTrafficKey, toTrafficEntry } from '../../src/nftables-agent/traffic-protocol.ts'
 import { defineParserFuzzTests } from './libfuzzer-harness.ts'
 
 const encodePutRecord = (family: 'ipv4' | 'ipv6', port: number) =>
@@ -80,13 +81,25 @@ defineParserFuzzTests(
     ],
     ['a gateway', buildReturnPathSeed('ipv6', null)],
     ['a gateway with a MAC address', buildReturnPathSeed('ipv4', '02:00:00:00:00:01')],
+    [
+      'a traffic entry and the counter of its element',
+      Buffer.concat([
+        encodeWholeRecord(['traffic']),
+        encodeTableEntryRecord('traffic', toTrafficEntry(encodeTrafficKey({ family: 'ipv4', bits: 80n }, 'UDP', 53))),
+        COMMIT,
+        encodeAgentCommand('readTraffic'),
+      ]).toString('hex') +
+        '30000380 2c000180 14000180 10000100 00000050 00350000 11000000 14000780 10000280 0c000200 00000000 00000001',
+    ],
     ['a conntrack entry', '08000300 00000022 10000480 0c000180 05000100 03000000 10000180 0c000180 08000200 c0000201'],
     ['nested attributes', '0c000180 08000100 c0000201'],
   ],
   {
     sources: [
       '-DMAX_ENTRIES=3',
-      ...['conntrack', 'list', 'nftables', 'records'].map((name) => `src/nftables-agent/native/${name}.c`),
+      ...['conntrack', 'list', 'nftables', 'records', 'traffic-report'].map(
+        (name) => `src/nftables-agent/native/${name}.c`,
+      ),
     ],
     maxBytes: 1024,
     seconds: 5,

@@ -2,7 +2,6 @@
 #define _GNU_SOURCE
 #include "counters.h"
 
-#include <endian.h>
 #include <string.h>
 
 void add_counters(const char *const *names, size_t count) {
@@ -22,14 +21,11 @@ struct query {
 
 static void add_to_sum(struct span attributes, void *context) {
   const struct query *query = context;
-  uint64_t packets;
   struct span name = nft_find(attributes, NFTA_OBJ_NAME);
   struct span value = nft_find(nft_find(attributes, NFTA_OBJ_DATA), NFTA_COUNTER_PACKETS);
-  if (value.length != sizeof packets) return;
-  memcpy(&packets, value.bytes, sizeof packets);
   for (size_t i = 0; i < query->count; i++)
     if (name.length == strlen(query->names[i]) + 1 && memcmp(name.bytes, query->names[i], name.length) == 0)
-      query->sums[i] += be64toh(packets);
+      query->sums[i] += nft_read_u64(value);
 }
 
 void read_counters(const struct table *table, const char *const *names, size_t count, uint64_t *sums) {

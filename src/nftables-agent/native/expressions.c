@@ -121,6 +121,7 @@ static void compare(uint32_t comparison, const void *value, uint32_t length) {
 }
 
 void if_byte(uint32_t comparison, uint8_t value) { compare(comparison, &value, 1); }
+void if_u32(uint32_t comparison, uint32_t value) { compare(comparison, &value, sizeof value); }
 
 static const uint8_t zeros[16];
 

@@ -39,6 +39,8 @@ void load_from_map(const char *map);
 
 /* Compares the first loaded byte with `value`. `comparison` is one of NFT_CMP_*. */
 void if_byte(uint32_t comparison, uint8_t value);
+/* Compares a loaded number in host byte order with `value`. */
+void if_u32(uint32_t comparison, uint32_t value);
 /* Masks the loaded bytes and compares the result with 0. */
 void if_bits(uint32_t comparison, const void *mask, uint32_t length);
 void if_in(const char *set);

@@ -26,6 +26,12 @@ struct list_entry *list_find(const struct list *list, const struct key *key) {
   return found ? *found : NULL;
 }
 
+uint8_t list_get_memberships(const struct value *value) {
+  uint8_t mask = value->listed;
+  for (int set = 0; set < MAX_EXTRA_SETS; set++) mask |= value->in_extra_set[set] << (set + 1);
+  return mask;
+}
+
 struct list_entry *list_mark_dirty(struct list *list, const struct key *key) {
   struct list_entry *entry = list_find(list, key);
   if (!entry) {
@@ -50,6 +56,7 @@ void list_mark_first_written(struct list *list) {
   struct list_entry *entry = list->dirty;
   list->dirty = entry->next_dirty;
   entry->dirty = false;
+  entry->created_sets |= list_get_memberships(&entry->desired) & ~list_get_memberships(&entry->written);
   entry->written = entry->desired;
   if (entry->desired.listed) return;
   tdelete(entry, &list->tree, compare);
@@ -57,23 +64,33 @@ void list_mark_first_written(struct list *list) {
   free(entry);
 }
 
-static void reset_desired(const void *node, VISIT visit, void *list) {
-  if (visit != postorder && visit != leaf) return;
-  struct list_entry *entry = *(struct list_entry *const *)node;
+struct visitor {
+  void (*visit)(struct list_entry *entry, void *context);
+  void *context;
+};
+
+static void visit_node(const void *node, VISIT order, void *closure) {
+  const struct visitor *visitor = closure;
+  if (order == postorder || order == leaf) visitor->visit(*(struct list_entry *const *)node, visitor->context);
+}
+
+void list_for_each(struct list *list, void (*visit)(struct list_entry *, void *), void *context) {
+  twalk_r(list->tree, visit_node, &(struct visitor){visit, context});
+}
+
+static void reset_desired(struct list_entry *entry, void *list) {
   entry->desired = (struct value){0};
   mark_dirty(list, entry);
 }
 
-static void reset_written(const void *node, VISIT visit, void *list) {
-  if (visit != postorder && visit != leaf) return;
-  struct list_entry *entry = *(struct list_entry *const *)node;
+static void reset_written(struct list_entry *entry, void *list) {
   entry->written = (struct value){0};
   mark_dirty(list, entry);
 }
 
-void list_reset_desired(struct list *list) { twalk_r(list->tree, reset_desired, list); }
+void list_reset_desired(struct list *list) { list_for_each(list, reset_desired, list); }
 
-void list_reset_written(struct list *list) { twalk_r(list->tree, reset_written, list); }
+void list_reset_written(struct list *list) { list_for_each(list, reset_written, list); }
 
 void list_clear(struct list *list) {
   tdestroy(list->tree, free);

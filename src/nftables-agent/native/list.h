@@ -35,6 +35,10 @@ struct list_entry {
   struct key key; /* must be first, so that an entry pointer is also a key pointer */
   struct value desired, written;
   bool dirty;
+  /* Only traffic counters use these three. The masks have the bits of `list_get_memberships`. */
+  uint8_t created_sets;    /* the sets to which we have added the element since its counters were last read */
+  uint8_t dumped_sets;     /* the sets in which the current read has found it */
+  uint32_t message_number; /* its position in the current report, from 1; 0 if it has none */
   struct list_entry *next_dirty;
 };
 
@@ -47,11 +51,17 @@ struct list {
   bool overflowed; /* an entry was dropped since the last `whole` record */
 };
 
+/* Finds or adds an entry and marks it dirty. Returns NULL if the list is full. */
+struct list_entry *list_mark_dirty(struct list *list, const struct key *key);
+
 /* Returns the entry, or NULL. */
 struct list_entry *list_find(const struct list *list, const struct key *key);
 
-/* Finds or adds an entry and marks it dirty. Returns NULL if the list is full. */
-struct list_entry *list_mark_dirty(struct list *list, const struct key *key);
+/* Calls `visit` with each entry. It must not add or remove entries. */
+void list_for_each(struct list *list, void (*visit)(struct list_entry *entry, void *context), void *context);
+
+/* Returns a mask with bit 0 for `listed`, and the following bits for `in_extra_set`. */
+uint8_t list_get_memberships(const struct value *value);
 
 /* Returns whether the entry is in the desired state. */
 bool list_has(const struct list *list, const struct key *key);

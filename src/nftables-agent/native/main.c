@@ -28,12 +28,14 @@
 #include "policy-routing.h"
 #include "records.h"
 #include "return-path.h"
+#include "traffic.h"
 
 #define CHECK_MS 1000
 /* The delay between two comparisons of all set elements, as a multiple of the CPU time that the last one took. */
 #define COMPARISON_DELAY_FACTOR 50
 /* The number of error codes in a report, which leaves room for further tables. */
 #define REPORTED_TABLES 8
+#define MAX_SEND_BYTES (32 * 1024)
 #define UNKNOWN_COUNT UINT32_MAX
 
 static const char USAGE[] =
@@ -67,6 +69,7 @@ static const struct ruleset *const RULESETS[TABLE_IDS] = {
     [TABLE_FORWARDING] = &FORWARDING_RULESET,
     [TABLE_PING] = &PING_RULESET,
     [TABLE_RETURN_PATH] = &RETURN_PATH_RULESET,
+    [TABLE_TRAFFIC] = &TRAFFIC_RULESET,
 };
 static struct table tables[TABLE_IDS][FAMILIES];
 /* Whether a disabled table may still be in the kernel, because an earlier speaker had its feature enabled. */
@@ -84,6 +87,9 @@ static struct speaker {
   size_t length;
   uint32_t done, counts_done, open_connections;
   struct report last_report;
+  bool wants_traffic;
+  struct traffic_report traffic; /* not empty while it is being sent */
+  size_t sent_traffic_bytes;
 } speaker = {.socket = -1};
 
 /* Logs one JSON line in the speaker's format. All text is constant, so nothing needs escaping. */
@@ -184,6 +190,7 @@ static void read_tcp_loose(void) {
 
 static void disconnect_speaker(void) {
   if (speaker.socket >= 0) close(speaker.socket);
+  traffic_free_report(&speaker.traffic);
   speaker = (struct speaker){.socket = -1};
   lists.begun = false;
 }
@@ -199,7 +206,7 @@ static void report_counters(int id, const char *const *names, size_t count, uint
  * when it resumes.
  */
 static void send_report(void) {
-  if (speaker.socket < 0) return;
+  if (speaker.socket < 0 || speaker.traffic.count > 0) return; /* `send_traffic` calls this again when it is done */
   struct report now = {.version = 4, .done = htobe32(speaker.done)};
   now.counts_done = htobe32(speaker.counts_done);
   now.open_connections = htobe32(speaker.open_connections);
@@ -209,6 +216,30 @@ static void send_report(void) {
   if (memcmp(&now, &speaker.last_report, sizeof now) == 0) return;
   speaker.last_report = now;
   if (send(speaker.socket, &now, sizeof now, MSG_DONTWAIT | MSG_NOSIGNAL) != sizeof now) disconnect_speaker();
+}
+
+/*
+ * Sends as much of the traffic counters as the socket takes. Call it only if the socket is writable: Linux reports that
+ * when three quarters of its buffer are free, so the status report that follows the last, small part always fits.
+ */
+static void send_traffic(void) {
+  size_t left = speaker.traffic.count * sizeof *speaker.traffic.messages - speaker.sent_traffic_bytes;
+  const uint8_t *bytes = (const uint8_t *)speaker.traffic.messages + speaker.sent_traffic_bytes;
+  ssize_t sent = send(speaker.socket, bytes, left < MAX_SEND_BYTES ? left : MAX_SEND_BYTES, MSG_DONTWAIT | MSG_NOSIGNAL);
+  if (sent < 0 && errno != EAGAIN) disconnect_speaker();
+  if (sent < 0) return;
+  speaker.sent_traffic_bytes += (size_t)sent;
+  if ((size_t)sent < left) return;
+  traffic_free_report(&speaker.traffic);
+  speaker.sent_traffic_bytes = 0;
+  send_report();
+}
+
+/* Reads the traffic counters if they are requested. At most one report is buffered, however slowly the speaker reads. */
+static void read_traffic(void) {
+  if (!speaker.wants_traffic || !complete || speaker.traffic.count > 0) return;
+  speaker.wants_traffic = false;
+  if (!traffic_read_counters(tables[TABLE_TRAFFIC], &speaker.traffic)) disconnect_speaker();
 }
 
 /*
@@ -269,7 +300,8 @@ static void read_records(void) {
       return;
     }
     wants_count |= command == COMMAND_COUNT;
-    if (command == COMMAND_COUNT) continue;
+    speaker.wants_traffic |= command == COMMAND_READ_TRAFFIC;
+    if (command == COMMAND_COUNT || command == COMMAND_READ_TRAFFIC) continue;
     complete = command == COMMAND_COMMIT;
     speaker.done += command == COMMAND_COMMIT || command == COMMAND_REMOVE;
     if (command == COMMAND_WHOLE) schedule_removals();
@@ -294,10 +326,13 @@ static void serve(int listener, int signals) {
       check_ms = now_ms() + CHECK_MS;
       continue;
     }
+    read_traffic();
+    short events = speaker.traffic.count > 0 ? POLLIN | POLLOUT : POLLIN;
     int64_t wait_ms = check_ms - now_ms();
-    struct pollfd polled[] = {{speaker.socket, POLLIN, 0}, {listener, POLLIN, 0}, {signals, POLLIN, 0}};
+    struct pollfd polled[] = {{speaker.socket, events, 0}, {listener, POLLIN, 0}, {signals, POLLIN, 0}};
     if (poll(polled, 3, wait_ms > 0 ? (int)wait_ms : 0) <= 0) continue;
-    if (polled[0].revents) read_records();
+    if (polled[0].revents & POLLOUT) send_traffic();
+    if (polled[0].revents & ~POLLOUT && speaker.socket >= 0) read_records();
     int accepted = polled[1].revents ? accept4(listener, NULL, NULL, SOCK_CLOEXEC) : -1;
     if (accepted >= 0) { /* a node has only one speaker, so the newest connection wins */
       disconnect_speaker();

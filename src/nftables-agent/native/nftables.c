@@ -146,6 +146,12 @@ struct span nft_find(struct span attributes, int type) {
   return (struct span){0};
 }
 
+uint64_t nft_read_u64(struct span value) {
+  uint64_t number = 0;
+  if (value.length == sizeof number) memcpy(&number, value.bytes, sizeof number);
+  return be64toh(number);
+}
+
 /*
  * Reads replies until NLMSG_ERROR or NLMSG_DONE. The kernel replies synchronously within our system calls, so this
  * never needs to block.

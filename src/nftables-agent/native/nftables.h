@@ -58,5 +58,7 @@ int nft_request(void (*on_reply)(struct span attributes, void *context), void *c
 int nft_next(struct span *attributes, struct span *value);
 /* Returns the value of an attribute, or an empty span if it is missing. */
 struct span nft_find(struct span attributes, int type);
+/* Returns the big-endian number in the value of an attribute, or 0 if the value does not have 8 bytes. */
+uint64_t nft_read_u64(struct span value);
 
 #endif

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "records.h"
 
+#include <linux/in.h>
 #include <string.h>
 
 #include "marks.h"
 
-enum { WHOLE = 1, PUT, DELETE, COMMIT, REMOVE, COUNT };
+enum { WHOLE = 1, PUT, DELETE, COMMIT, REMOVE, COUNT, READ_TRAFFIC };
 enum { KIND_MASK = 0x0f, TABLE_SHIFT = 4 };
 enum { FAMILY_MASK = 0x07, RESTRICTED_FLAG = 0x08, TYPE_SHIFT = 4 };
 enum { AT_TABLES = 1, AT_FAMILY = 1, AT_PORT = 2, AT_ADDRESS = 4, AT_TARGETS = 20, AT_MATCH = 20, AT_PREFIX_BITS = 36 };
@@ -116,6 +117,14 @@ static bool parse_return_path_entry(const uint8_t *record, struct key *key, stru
   return has_return_path_values(record);
 }
 
+/* A traffic entry is a port with its protocol. It is in three sets, which count requests, replies and connections. */
+static bool parse_traffic_entry(const uint8_t *record, struct key *key, struct value *value) {
+  uint8_t protocol = key->match[0] = record[AT_MATCH];
+  value->in_extra_set[0] = value->in_extra_set[1] = true;
+  if (protocol != IPPROTO_TCP && protocol != IPPROTO_UDP && protocol != IPPROTO_SCTP) return false;
+  return record[AT_FAMILY] == read_family(record) && !is_zero(key->port, 2) && is_zero_from(record, AT_MATCH + 1);
+}
+
 /*
  * The parser of each table's `put` and `delete` records. It receives a key with the type, address and port, completes
  * the key and the value, and returns false if the record is malformed.
@@ -124,6 +133,7 @@ static bool (*const PARSERS[TABLE_IDS])(const uint8_t *record, struct key *key, 
     [TABLE_FORWARDING] = parse_forwarding_entry,
     [TABLE_PING] = parse_ping_entry,
     [TABLE_RETURN_PATH] = parse_return_path_entry,
+    [TABLE_TRAFFIC] = parse_traffic_entry,
 };
 
 static bool read_entry(struct lists *lists, const uint8_t *record) {
@@ -163,6 +173,7 @@ enum command lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES])
   if (!is_zero_from(record, record[0] == WHOLE ? AT_TABLES + 1 : 1)) return COMMAND_MALFORMED;
   if (record[0] == COMMIT) return lists->begun ? COMMAND_COMMIT : COMMAND_MALFORMED;
   if (record[0] == COUNT) return COMMAND_COUNT;
+  if (record[0] == READ_TRAFFIC) return lists->begun ? COMMAND_READ_TRAFFIC : COMMAND_MALFORMED;
   if ((record[0] != WHOLE && record[0] != REMOVE) || record[AT_TABLES] >> TABLE_IDS) return COMMAND_MALFORMED;
   lists->begun = record[0] == WHOLE;
   reset_lists(lists, record[AT_TABLES]);

@@ -11,7 +11,7 @@
 #define RECORD_BYTES 84
 
 /* The high four bits of the first byte of a `put` or `delete` record. Each feature has its own nftables table. */
-enum table_id { TABLE_FORWARDING, TABLE_PING, TABLE_RETURN_PATH, TABLE_IDS };
+enum table_id { TABLE_FORWARDING, TABLE_PING, TABLE_RETURN_PATH, TABLE_TRAFFIC, TABLE_IDS };
 
 /* The types of the forwarding table's entries. An ENTRY_PORT with port 0 is the reject rule. */
 enum entry_type { ENTRY_PORT, ENTRY_INGRESS, ENTRY_TRANSIT, ENTRY_ASYMMETRIC, ENTRY_SOURCE, ENTRY_ICMP = 8 };
@@ -32,7 +32,15 @@ struct lists {
   bool begun;             /* this connection has sent `whole`, so incremental updates are valid */
 };
 
-enum command { COMMAND_MALFORMED, COMMAND_NONE, COMMAND_WHOLE, COMMAND_COMMIT, COMMAND_REMOVE, COMMAND_COUNT };
+enum command {
+  COMMAND_MALFORMED,
+  COMMAND_NONE,
+  COMMAND_WHOLE,
+  COMMAND_COMMIT,
+  COMMAND_REMOVE,
+  COMMAND_COUNT,
+  COMMAND_READ_TRAFFIC,
+};
 
 /* Applies one record and returns the command that the caller must execute. A malformed record changes nothing. */
 enum command lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES]);

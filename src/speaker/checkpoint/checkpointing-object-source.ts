@@ -18,7 +18,7 @@ import {
 } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { asRecord } from '../../lib/unstructured.ts'
-import { trimServiceForSpeaker } from '../../model/service.ts'
+import { type ServiceTrimOptions, trimServiceForSpeaker } from '../../model/service.ts'
 import type { CheckpointFile } from './checkpoint-file.ts'
 import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
 
@@ -55,8 +55,8 @@ export type CheckpointingObjectSourceOptions = Readonly<{
    * system.
    */
   storesSecrets: boolean
-  /** Whether cached Services keep their ports, which only connection forwarding needs. */
-  keepsPorts?: boolean
+  /** Which further ports cached Services keep. */
+  serviceTrimOptions?: ServiceTrimOptions
   clock: Clock
   log: Log
   /** Returns whether the API server is known to be unavailable. */
@@ -276,9 +276,9 @@ function isServiceDeletion({ type, object }: ObjectWatchEvent): boolean {
  */
 function trimEvent(
   { type, object }: ObjectWatchEvent,
-  { keepsPorts }: CheckpointingObjectSourceOptions,
+  { serviceTrimOptions }: CheckpointingObjectSourceOptions,
 ): ObjectWatchEvent {
-  return { type, object: object.kind === 'Service' ? trimServiceForSpeaker(object, { keepsPorts }) : object }
+  return { type, object: object.kind === 'Service' ? trimServiceForSpeaker(object, serviceTrimOptions) : object }
 }
 
 /** Returns a copy of a Kubernetes object with only the fields needed for a deletion watch event. */

@@ -9,6 +9,7 @@ import type { MembershipComponents } from '../membership/setup.ts'
 import { registerNftablesAgentMetrics } from '../metrics.ts'
 import { PingFeature } from '../ping/ping-feature.ts'
 import type { PlanHooks } from '../plan-hooks.ts'
+import { createTrafficMetrics, type TrafficMetrics } from '../traffic/setup.ts'
 import type { EnabledNftablesFeatures } from './enabled-features.ts'
 import type { NftablesFeature, NftablesFeatureContext } from './feature.ts'
 import { createFeatureHooks } from './feature-hooks.ts'
@@ -27,6 +28,8 @@ export type NftablesComponents = Readonly<{
   hooks: PlanHooks
   /** Null if neither connection forwarding nor the rejection of unused ports is enabled. */
   forwarding: ConnectionForwarding | null
+  /** Null if traffic metrics are disabled. */
+  traffic: Pick<TrafficMetrics, 'read'> | null
   read(): NftablesStatus
   registerMetrics(metrics: MetricRegistry): void
   /**
@@ -46,6 +49,7 @@ export function createNftablesComponents(options: NftablesOptions): NftablesComp
     forwarding: enabled.connectionForwarding || enabled.rejectUnusedPorts,
     ping: enabled.ping,
     returnPath: false,
+    traffic: enabled.trafficMetrics,
   }
   const tables = AGENT_TABLES.filter((table) => isEnabled[table])
   if (tables.length === 0) return null
@@ -63,12 +67,14 @@ export function createNftablesComponents(options: NftablesOptions): NftablesComp
   })
   const context = { ...options, agent, clock }
   const forwarding = isEnabled.forwarding ? createConnectionForwarding(context) : null
+  const traffic = isEnabled.traffic ? createTrafficMetrics(context) : null
   const ping = isEnabled.ping ? new PingFeature(context) : null
-  const features: readonly NftablesFeature[] = [ping, forwarding].filter((feature) => feature !== null)
+  const features: readonly NftablesFeature[] = [ping, forwarding, traffic].filter((feature) => feature !== null)
   const hooks = createFeatureHooks(features, agent, clock)
   return {
     hooks,
     forwarding,
+    traffic,
     read: () => ({
       agentError: getAgentError(),
       findings: features.flatMap((feature) => feature.listFindings?.() ?? []),

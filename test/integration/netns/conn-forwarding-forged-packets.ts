@@ -78,6 +78,18 @@ export function buildIcmpError({ source, ttl = 64 }: ForgedTcpSegment): Buffer {
   return addIpHeader(addresses, icmp, { protocol: isIpv6(source) ? 58 : 1, ttl })
 }
 
+/** Returns an IP packet with an SCTP INIT chunk (RFC 9260 §3.3.2) and its CRC32c, which conntrack verifies. */
+export function buildSctpInit(source: string, port: number): Buffer {
+  const sctp = encodeWords(999, port, 0, 0, 0, 0, 0x0100, 20, 0, 1, 0, 1500, 1, 1, 0, 1)
+  let crc = ~0
+  for (const byte of sctp) {
+    crc ^= byte
+    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0)
+  }
+  sctp.writeInt32LE(~crc, 8)
+  return addIpHeader(encodeAddresses(source, findServiceAddress(source)), sctp, { protocol: 132 })
+}
+
 /** Splits a packet from `buildSegment` into fragments of `size` bytes, a multiple of 8. `id` must not be 0. */
 export function splitIntoFragments(packet: Buffer, size: number, id: number): Buffer[] {
   const isIpv4 = packet[0] === 0x45

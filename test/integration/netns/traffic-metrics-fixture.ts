@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Generates traffic in the network of conn-forwarding-fixture.ts, and measures it with tcpdump. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import type { ServiceTraffic } from '../../../src/diagnostics/traffic-response.ts'
+import { TRAFFIC_COUNTERS } from '../../../src/nftables-agent/traffic-protocol.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import { buildNetnsCommand, startOnHost, TIMEOUT_MS } from './conn-forwarding-fixture.ts'
+
+export type Traffic = Omit<ServiceTraffic, 'service'>
+
+export const NO_TRAFFIC: Traffic = { packetsIn: 0, packetsOut: 0, bytesIn: 0, bytesOut: 0, connections: 0 }
+const PEER = [process.execPath, join(import.meta.dirname, 'traffic-metrics-peer.ts')]
+const ETHERNET_HEADER_BYTES = 14
+const CAPTURED_PACKET = /length (\d+): \S+ > \S+\.(\d+): /g
+
+/** Returns the sum of two amounts of traffic, or with a factor of -1 their difference. */
+export function addTraffic(first: Traffic, second: Traffic, factor = 1): Traffic {
+  const sum = { ...NO_TRAFFIC }
+  for (const name of TRAFFIC_COUNTERS) sum[name] = first[name] + factor * second[name]
+  return sum
+}
+
+export async function startEchoServer(host: string, port: number): Promise<void> {
+  await startOnHost(host, [...PEER, 'serve', String(port)], `${host}-${port}`).waitForLog('ready', TIMEOUT_MS)
+}
+
+/** Opens one connection from the host to each address, and resolves when its data has been echoed. */
+export async function exchangeData(host: string, protocol: string, port: number, addresses: readonly string[]) {
+  await run(buildNetnsCommand(host, ...PEER, protocol, String(port), ...addresses))
+}
+
+/**
+ * Starts tcpdump. The returned function adds up the IP packets seen so far. Those whose destination is one of `ports`
+ * count as incoming.
+ */
+export async function startCapture(host: string, link: string, ports: readonly number[]): Promise<() => Traffic> {
+  const filter = ports.map((port) => `port ${port}`).join(' or ')
+  const flags = ['-nnqel', '--immediate-mode', '--snapshot-length=128', '--buffer-size=8192', '-Z', 'root']
+  const capture = startOnHost(host, ['tcpdump', ...flags, '-i', link, filter], `${host}-${link}`)
+  await capture.waitForLog('listening on', TIMEOUT_MS)
+  return () =>
+    capture.log.matchAll(CAPTURED_PACKET).reduce((sum, [, length, port]) => {
+      const bytes = Number(length) - ETHERNET_HEADER_BYTES
+      const packet = ports.includes(Number(port))
+        ? { packetsIn: 1, bytesIn: bytes }
+        : { packetsOut: 1, bytesOut: bytes }
+      return addTraffic(sum, { ...NO_TRAFFIC, ...packet })
+    }, NO_TRAFFIC)
+}
+
+/**
+ * Runs `send`, and waits until the counters have increased by exactly the captured packets and bytes, and by
+ * `connections`. Both may lag behind the packets.
+ */
+export async function assertCountersMatchCapture(
+  sources: Readonly<{ readCounters(): Promise<Traffic>; readCapture(): Traffic; connections: number }>,
+  send: () => Promise<unknown>,
+): Promise<void> {
+  const before = { counted: await sources.readCounters(), captured: sources.readCapture() }
+  await send()
+  let [counted, captured] = [NO_TRAFFIC, NO_TRAFFIC]
+  await pollUntil(
+    async () => {
+      counted = addTraffic(await sources.readCounters(), before.counted, -1)
+      captured = { ...addTraffic(sources.readCapture(), before.captured, -1), connections: sources.connections }
+      return (captured.packetsIn > 0 && isDeepStrictEqual(counted, captured)) || undefined
+    },
+    () => `counted ${JSON.stringify(counted)}, but captured ${JSON.stringify(captured)}`,
+    TIMEOUT_MS,
+  )
+  assert.ok(counted.bytesIn > 0)
+}
