@@ -230,6 +230,12 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
     'status.probedNetworks: []string',
     'status.probedPools: []string',
     'status.result: string Valid|Invalid|Unknown',
+    'status.returnPath: object',
+    'status.returnPath.gateways: []object',
+    'status.returnPath.gateways[].address: string',
+    'status.returnPath.gateways[].interface: string',
+    'status.returnPath.gateways[].method: string',
+    'status.returnPath.gateways[].state: string',
   ],
   'GlobalService v1alpha1': [
     'spec!: object',

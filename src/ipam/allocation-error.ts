@@ -8,7 +8,7 @@
 import type { Diagnostic } from '../lib/diagnostic.ts'
 import { formatDidYouMeanHint, formatList, joinClauses, quoteUserString } from '../model/message-format.ts'
 import { describeServiceForTenant, describeServicesForTenant, isInSameNamespace } from '../model/tenant-redaction.ts'
-import { formatIp, type Ip, type IpFamily } from '../net/ip.ts'
+import { formatIp, IP_FAMILY_NAMES, type Ip, type IpFamily } from '../net/ip.ts'
 import { describeExcludedAddress, type ExcludedAddress } from './infrastructure-addresses.ts'
 import type { FamilySet } from './ip-family.ts'
 import type { SharingConflict, SharingParams } from './ip-sharing.ts'
@@ -56,7 +56,6 @@ export type AllocationErrorCode = (typeof ALLOCATION_ERROR_CODES)[number]
  */
 export type AllocationError = Diagnostic<AllocationErrorCode> & Readonly<{ withheldAddresses?: readonly string[] }>
 
-export const IP_FAMILY_NAMES: Readonly<Record<IpFamily, string>> = { ipv4: 'IPv4', ipv6: 'IPv6' }
 const POOL_ANNOTATION = 'annotation metallb.io/address-pool'
 const SHARING_ANNOTATION = 'annotation metallb.io/allow-shared-ip'
 

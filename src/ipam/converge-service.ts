@@ -32,9 +32,9 @@ import {
   findUnknownAnnotations,
   isDeprecatedAnnotation,
 } from '../model/service-annotations.ts'
-import { formatIp, getOtherFamily, type Ip } from '../net/ip.ts'
+import { formatIp, getOtherFamily, IP_FAMILY_NAMES, type Ip } from '../net/ip.ts'
 import { findAllocation } from './allocate.ts'
-import { type AllocationError, createNotConfiguredError, formatIpList, IP_FAMILY_NAMES } from './allocation-error.ts'
+import { type AllocationError, createNotConfiguredError, formatIpList } from './allocation-error.ts'
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { Allocation, AllocationTable, CandidateAllocation } from './allocation-table.ts'

@@ -55,7 +55,7 @@ export type NodesAndBgpPeers = Readonly<{
   nodes: ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
   peers: readonly Pick<Peer, 'name' | 'address' | 'port'>[]
 }> &
-  Partial<Pick<ConfigModel, 'poolIndex' | 'l2ByPool' | 'bgpByPool'>>
+  Partial<Pick<ConfigModel, 'poolIndex' | 'pendingPools' | 'l2ByPool' | 'bgpByPool'>>
 
 /**
  * Unauthenticated observations of speakers: replies to their ARP/NDP probes, and the interface addresses of each node
@@ -103,6 +103,10 @@ export function buildExcludedAddresses(
   const [onlyNode = ''] = configured?.nodes.size === 1 ? configured.nodes.keys() : []
   for (const { name, address, port } of configured?.peers ?? [])
     add(address, { kind: 'bgpPeer', description: `the address of BGPPeer ${name}`, port })
+  // A valid gateway is in no pool. But the last known good pools may contain the gateway of a pool that is not in effect.
+  for (const { name, gateways } of configured?.pendingPools ?? [])
+    for (const ip of Object.values(gateways))
+      add(ip, { kind: 'gateway', description: `the gateway of IPAddressPool ${name}` })
   const report: typeof add = (ip, user) => add(ip, { ...user, isReported: true })
   for (const { prefix, nodeAddresses = [], gateways = [], nameServers = [], isSubnet } of networks) {
     for (const ip of nodeAddresses.flatMap((text) => parseIp(text) ?? []))

@@ -35,6 +35,7 @@ import { parseL2Advertisement } from './parse-l2-advertisement.ts'
 import { parseBgpPeer } from './parse-peer.ts'
 import { type ParsedPool, parsePool } from './parse-pool.ts'
 import { reportBfdConflicts, reportPeerConflicts } from './peer-conflicts.ts'
+import { reportGatewayConflicts } from './pool-gateways.ts'
 import { PoolIndex } from './pool-index.ts'
 import { ProblemCollector, type ProblemReporter } from './problem-collector.ts'
 import { type AdmissionContext, ReplacementGraph } from './replaces-annotation.ts'
@@ -103,7 +104,9 @@ export function loadConfig(
     return { ...parsed, advertisement: widen(parsed.advertisement) }
   })
 
+  const poolIndex = new PoolIndex(inUse)
   reportOverlaps(parsedPools, poolReplacements, report)
+  reportGatewayConflicts(parsedPools, poolIndex, report)
   reportPeerConflicts(parsedPeers, { nodes, replacements: peerReplacements, report })
   reportBfdConflicts(peers, nodes, report)
   reportOversizedAggregates(bgp, report)
@@ -111,7 +114,6 @@ export function loadConfig(
   reportAdvertisementPeerConflicts(bgp, { peers, nodes, report })
 
   const [l2ByPool, bgpByPool] = [groupL2AdvertisementsByPool(l2), groupBgpAdvertisementsByPool(bgp)]
-  const poolIndex = new PoolIndex(inUse)
   const model = { pools: inUse, poolIndex, pendingPools: [], l2ByPool, bgpByPool, peers, nodes }
   return { model, l2, bgp, problems: report.list() }
 }

@@ -125,8 +125,13 @@ export function parseInterfaceAddresses(status: unknown): readonly InterfaceAddr
     .slice(0, MAX_REPORTED_INTERFACE_ADDRESSES)
     .flatMap((entry) => {
       const [ip, name] = [parseIp(getNestedString(entry, 'address')), getNestedString(entry, 'interface')]
-      return ip ? { address: formatIp(ip), interface: INTERFACE_NAME.test(name) ? name : '(unknown)' } : []
+      return ip ? { address: formatIp(ip), interface: sanitizeInterfaceName(name) } : []
     })
+}
+
+/** Returns an interface name that a speaker has reported, or `(unknown)` if it has unusual characters. */
+export function sanitizeInterfaceName(name: string): string {
+  return INTERFACE_NAME.test(name) ? name : '(unknown)'
 }
 
 /** Parses `status.probedNetworks` and `status.probedPools` of a ConfigurationState. Malformed entries are skipped. */

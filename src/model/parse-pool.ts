@@ -10,6 +10,7 @@ import { type Labels, MATCH_ALL_SELECTOR, matchesAnySelector } from './label-sel
 import { quoteUserString } from './message-format.ts'
 import { parseLabelSelectors } from './parse-selector.ts'
 import type { AddressBlock, Pool, ServiceAllocation } from './pool.ts'
+import { type GatewayEntry, parseGateways } from './pool-gateways.ts'
 import type { ConfigProblemCode } from './problem-codes.ts'
 import type { ProblemReporter } from './problem-collector.ts'
 import type { IPAddressPoolSpec } from './resources.generated.ts'
@@ -18,7 +19,7 @@ import type { IPAddressPoolSpec } from './resources.generated.ts'
  * A parsed IPAddressPool. `positions[i]` is the index of `blocks[i]` in spec.addresses; the indexes can differ because
  * `blocks` omits invalid entries.
  */
-export type ParsedPool = Readonly<{ pool: Pool; positions: readonly number[] }>
+export type ParsedPool = Readonly<{ pool: Pool; positions: readonly number[]; gateways: readonly GatewayEntry[] }>
 
 type ParseError = Diagnostic<ConfigProblemCode>
 
@@ -51,6 +52,9 @@ export function parsePool(
       if (hint !== null) reporter.warning('hostBits', `spec.addresses[${index}]`, hint)
     }
   }
+  const areAddressesValid = blocks.length > 0 && blocks.length === addresses.length
+  const families = areAddressesValid ? new Set(blocks.map(({ range }) => range.family)) : null
+  const gateways = parseGateways(spec.gateways ?? [], families, reporter)
   const pool = {
     name: object.metadata.name,
     labels: object.metadata.labels,
@@ -59,15 +63,11 @@ export function parsePool(
     avoidBuggyIps: spec.avoidBuggyIPs ?? false,
     allowExternalIps: spec.allowExternalIPs ?? false,
     announceClasses: spec.announceClasses ?? [],
-    gateways: parseGateways(spec.gateways ?? []),
+    gateways: Object.fromEntries(gateways.map(({ ip }) => [ip.family, ip])),
     ...parseRetainFor(spec.retainFor ?? '0', reporter),
     allocation: spec.serviceAllocation ? parseServiceAllocation(spec.serviceAllocation, namespaces, reporter) : null,
   }
-  return { pool, positions }
-}
-
-function parseGateways(entries: readonly string[]): Pool['gateways'] {
-  return Object.fromEntries(entries.flatMap((text) => parseIp(text) ?? []).map((ip) => [ip.family, ip]))
+  return { pool, positions, gateways }
 }
 
 function parseRetainFor(text: string, reporter: ProblemReporter): Pick<Pool, 'retainMs'> {

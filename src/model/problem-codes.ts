@@ -13,6 +13,11 @@ export const CONFIG_PROBLEM_CODES = [
   'reversedRange',
   'mixedRange',
   'poolOverlap',
+  'invalidGateway',
+  'duplicateGateway',
+  'gatewayFamilyMismatch',
+  'gatewayInPool',
+  'tooManyGateways',
   // BGPPeer
   'missingMyAsn',
   'missingPeerAsn',

@@ -9,6 +9,9 @@ export type Ip = Readonly<{ family: IpFamily; bits: bigint }>
 
 export const ADDRESS_BITS: Readonly<Record<IpFamily, number>> = { ipv4: 32, ipv6: 128 }
 
+/** The names of the families in messages. */
+export const IP_FAMILY_NAMES: Readonly<Record<IpFamily, string>> = { ipv4: 'IPv4', ipv6: 'IPv6' }
+
 const IPV4_MAPPED_FIRST = 0xffff_0000_0000n
 const IPV4_MAPPED_LAST = 0xffff_ffff_ffffn
 

@@ -163,7 +163,7 @@ function runCheckCommand(
   return spawnSync(join(ROOT, 'bin/metallb'), ['check', ...args], { cwd: ROOT, encoding: 'utf8', input })
 }
 
-for (const name of ['basics', 'basics-bgp', 'basics-health', 'basics-ingress', 'basics-interface']) {
+for (const name of ['basics', 'basics-bgp', 'basics-gateway', 'basics-health', 'basics-ingress', 'basics-interface']) {
   test(`check --strict finds no problems in examples/${name}`, () => {
     const { status, stdout } = runCheckCommand(['--strict', `examples/${name}`])
     assert.match(stdout, /^no problems in \d+ objects?\n$/)
@@ -185,6 +185,22 @@ const COMMANDS: readonly Readonly<{
     input: '- metallb.io: [',
     status: 1,
     expectedOutput: /^-:1:16: error: .*\[notYaml\]\n {2}1 \| - metallb.io: \[\n/,
+  },
+  {
+    name: 'points at the gateway that is inside its pool',
+    args: ['-'],
+    input: `apiVersion: metallb.io/v1beta1
+kind: IPAddressPool
+metadata: {name: dmz, namespace: metallb-system}
+spec:
+  addresses: [192.0.2.0/24, "2001:db8::100/120"]
+  gateways:
+    - 2001:db8::1
+    - 192.0.2.1
+`,
+    status: 1,
+    expectedOutput:
+      /^-:8:7: error: .*spec\.gateways\[1\]: gateway 192\.0\.2\.1 is an address of pool dmz.*\[gatewayInPool\]/m,
   },
   {
     name: 'exits with 0 on a warning',

@@ -12,6 +12,8 @@ export type AdmissionStep = Readonly<{
 }>
 
 const POOL_A_RANGE = '10.1.0.0/24'
+const buildDmzPool = (...gateways: readonly string[]) =>
+  buildMetallbObject('IPAddressPool', 'dmz', { addresses: ['10.4.0.16/28'], gateways })
 const buildPeer = (name: string, fields: object = {}) =>
   buildMetallbObject('BGPPeer', name, { myASN: 64500, peerASN: 64501, peerAddress: '10.9.0.1', ...fields }, 'v1beta2')
 const buildV1beta1Peer = (name: string, fields: object = {}) =>
@@ -59,6 +61,18 @@ export const ADMISSION_STEPS: readonly AdmissionStep[] = [
     'spec.addresses[0]: "somewhere" is neither',
   ),
   create('is denied for a range that mixes IP families', buildPool('c', '10.3.0.1-fd00::1'), '(mixedRange)'),
+  create('is denied for a gateway with a prefix length', buildDmzPool('10.4.0.1/24'), '(invalidGateway)'),
+  create('is denied for a gateway of the other family', buildDmzPool('fd00::1'), '(gatewayFamilyMismatch)'),
+  create('is denied for two IPv4 gateways', buildDmzPool('10.4.0.1', '10.4.0.2'), 'spec.gateways[1]: 10.4.0.2 is a'),
+  create('is denied for a gateway inside the pool', buildDmzPool('10.4.0.17'), 'is an address of pool dmz'),
+  create('is denied for a gateway inside another pool', buildDmzPool('10.1.0.1'), 'is an address of pool a'),
+  create('is admitted with a gateway', buildDmzPool('10.4.0.1')),
+  create(
+    'is denied for a range that contains the gateway of an earlier pool',
+    buildPool('c', '10.4.0.0/29'),
+    'IPAddressPool dmz spec.gateways[0]: gateway 10.4.0.1 is an address of pool c',
+  ),
+  remove('is admitted for a pool with a gateway', buildDmzPool()),
   create(
     'is denied in another namespace',
     inWrongNamespace(buildPool('c', '10.3.0.0/24')),

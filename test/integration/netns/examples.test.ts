@@ -82,6 +82,11 @@ const CASES: Readonly<{ name: string; files: string[]; expected: Expected }>[] =
     },
   },
   {
+    name: 'example basics-gateway adds a pool that leaves the Service of basics unchanged',
+    files: [...readExample('basics'), ...readExample('basics-gateway')],
+    expected: NGINX_AT_240,
+  },
+  {
     name: 'example basics-health keeps the address and owner of basics',
     files: [...BASICS_WITHOUT_SERVICE, ...readExample('basics-health')],
     expected: NGINX_AT_240,
