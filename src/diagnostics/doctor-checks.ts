@@ -9,6 +9,7 @@ import { DATA_PATH_CHECKS } from './checks/data-path.ts'
 import { INSTALLATION_CHECKS } from './checks/installation.ts'
 import { NODE_CHECKS } from './checks/nodes.ts'
 import { POD_CHECKS } from './checks/pods.ts'
+import { RETURN_PATH_CHECKS } from './checks/return-path.ts'
 import { SERVICE_CHECKS } from './checks/services.ts'
 import { SPEAKER_CHECKS } from './checks/speakers.ts'
 
@@ -20,6 +21,7 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   ...POD_CHECKS,
   ...SPEAKER_CHECKS,
   ...NODE_CHECKS,
+  ...RETURN_PATH_CHECKS,
   ...BGP_CHECKS,
   ...CONFIGURATION_CHECKS,
   ...SERVICE_CHECKS,

@@ -26,6 +26,8 @@ export const DOCTOR_FINDING_CODES = [
   'transitionInProgress',
   'nodeDrained',
   'undrainForgotten',
+  'returnPathOff',
+  'gatewayNotOnLink',
   'bfdDown',
   'targetPortClosed',
   'dataPathFailed',

@@ -20,6 +20,8 @@ const PER_SPEAKER_CODES: ReadonlySet<string> = new Set([
   'gossipPortBlocked',
   'speakerIndirectOnly',
   'mtuMismatch',
+  'asymmetricReturnPath',
+  'poolOnSecondaryInterface',
   'poolOutsideNetworks',
   'poolInsideNetwork',
 ])

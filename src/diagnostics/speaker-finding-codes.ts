@@ -11,6 +11,8 @@ export const SPEAKER_FINDING_SEVERITIES = {
   speakerIndirectOnly: 'warning',
   speakerBfdDown: 'warning',
   reversePathFilter: 'warning',
+  asymmetricReturnPath: 'warning',
+  poolOnSecondaryInterface: 'note',
   mtuMismatch: 'warning',
   bgpSessionConflict: 'warning',
   bgpSessionsNotChecked: 'warning',
@@ -44,6 +46,12 @@ export type SpeakerFindingCode = keyof typeof SPEAKER_FINDING_SEVERITIES
 export const GOSSIP_BLOCKED_CODES = [
   'gossipPortBlocked',
   'speakerIndirectOnly',
+] as const satisfies readonly SpeakerFindingCode[]
+
+/** The codes of the findings about a pool whose replies leave by another interface than its requests arrive on. */
+export const ASYMMETRY_CODES = [
+  'asymmetricReturnPath',
+  'poolOnSecondaryInterface',
 ] as const satisfies readonly SpeakerFindingCode[]
 
 /** Prefix of the condition type `metallb.io/<code>`. */

@@ -35,3 +35,18 @@ test("the details of a speaker's diagnostic finding stay within the size limits 
     { code: huge.code, message: 'x'.repeat(1000), pools: pools.slice(0, MAX_OBJECT_NAMES_PER_FINDING) },
   ])
 })
+
+const PATCH = `kubectl -n metallb-system patch ipaddresspool dmz --type merge -p '{"spec":{"gateways":["192.0.2.1"]}}'`
+const PATCH_CASES = [
+  { name: 'two patches of gateways', fix: `${PATCH} && ${PATCH}`, isKept: true },
+  { name: 'a further command', fix: `${PATCH} && rm -rf /`, isKept: false },
+  { name: 'a patch of another field', fix: PATCH.replace(']}}', '],"addresses":[]}}'), isKept: false },
+  { name: 'a flag as the name of the pool', fix: PATCH.replace('dmz', '--all'), isKept: false },
+  { name: 'a quote in the address', fix: PATCH.replace('192.0.2.1', "'$(id)'"), isKept: false },
+]
+for (const { name, fix, isKept } of PATCH_CASES) {
+  test(`parseSpeakerFinding ${isKept ? 'keeps' : 'drops'} the command of asymmetricReturnPath with ${name}`, () => {
+    const status = buildStatus({ ...WARNING, code: 'asymmetricReturnPath', fix })
+    assert.equal(parseSpeakerFinding({ status }, 'asymmetricReturnPath')?.fix, isKept ? fix : '')
+  })
+}

@@ -7,6 +7,7 @@ import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-b
 import { CRD_OUTDATED_CONDITION, findCondition } from '../lib/kube-object.ts'
 import { getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
 import { type Finding, getAffectedObjectNames, SPEAKER_UNREACHABLE_CAUSES } from './finding.ts'
+import { GATEWAY_PATCH_PATTERN } from './gateway-patch.ts'
 import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from './speaker-finding-codes.ts'
 
 /** Size limits of `status.findings` in the ConfigurationState CRD. */
@@ -20,6 +21,8 @@ const MAX_AFFECTED_SERVICES = 3
  * be compromised and administrators run these commands. The patterns keep names from being parsed as flags.
  */
 const ALLOWED_COMMANDS: Readonly<Partial<Record<SpeakerFindingCode, RegExp>>> = {
+  asymmetricReturnPath: GATEWAY_PATCH_PATTERN,
+  poolOnSecondaryInterface: GATEWAY_PATCH_PATTERN,
   mtuMismatch: /^ip link set dev [\w.@-]+ mtu \d+$/,
   failbackPending: /^kubectl metallb failback \w[\w.-]*$/,
   reversePathFilter: /^sysctl -w( net\.ipv4\.conf\.[\w/@-]+\.rp_filter=2)+$/,

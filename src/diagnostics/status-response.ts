@@ -71,6 +71,8 @@ export type ClusterOverview = Readonly<{
   dataPath?: DataPathSummary
   /** Status of the feature that forwards established connections between nodes. Absent if the feature is disabled. */
   connectionForwarding?: ConnectionForwardingSummary
+  /** What the speakers report about the gateways of the pools. Absent if there is no gateway or no report. */
+  gateways?: readonly GatewayStatusRow[]
   /** Services that span several clusters; empty if no Service in this cluster does. */
   globalServices: readonly GlobalServiceStatusRow[] | null
   /** The inputs that the CLI could not read. Lists that depend on them are incomplete. Absent if there are none. */
@@ -274,6 +276,8 @@ export type PoolStatusRow = Readonly<{
   autoAssign: boolean
   /** Whether the pool never assigns IPv4 addresses that end with .0 or .255. */
   avoidBuggyIps: boolean
+  /** The addresses in spec.gateways. Absent if there are none. */
+  gateways?: readonly string[]
   /** Utilization of the pool's IPv4 addresses, or null if it has none. */
   ipv4: PoolUtilization | null
   ipv6: PoolUtilization | null
@@ -281,6 +285,16 @@ export type PoolStatusRow = Readonly<{
    * The next addresses that the pool will allocate, up to three per IP family. Only the leading controller knows them.
    */
   next?: readonly string[]
+}>
+
+/** The state of one gateway on some nodes, from `status.returnPath` of their speakers' ConfigurationStates. */
+export type GatewayStatusRow = Readonly<{
+  address: string
+  /** `Off` means that the speaker runs without --return-path. */
+  state: 'Reachable' | 'Unreachable' | 'NotOnLink' | 'Unknown' | 'Off'
+  interface?: string
+  method?: 'Duplicate' | 'PolicyRouting'
+  nodes: readonly string[]
 }>
 
 /** Status row for an AddressReservation, or for the addresses retained for a deleted Service. */

@@ -3,7 +3,7 @@
  * Types for the kernel's network interfaces (links) and routes. There is a Linux implementation and an in-memory one
  * for the simulator; the same contract tests cover both.
  */
-import { ADDRESS_BITS, type Ip } from './ip.ts'
+import { ADDRESS_BITS, type Ip, type IpFamily } from './ip.ts'
 import { type Cidr, formatCidr, parseCidr } from './prefix.ts'
 
 /** A network interface with its flags and addresses, as shown by `ip address`. */
@@ -77,6 +77,21 @@ export type KernelRoute = Readonly<{
    * destination.
    */
   source: string | null
+}>
+
+/** One next hop of a default route, in any routing table. */
+export type DefaultNextHop = Readonly<{
+  family: IpFamily
+  /** The name of the outgoing network interface. */
+  link: string
+  /** Null if the route has no gateway of its own family. */
+  gateway: Ip | null
+  metric: number
+  /**
+   * Null for the main table. For another table, the source prefix (`from`) of each `ip rule` that selects it, with null
+   * for a rule that does not require one.
+   */
+  ruleSources: readonly (Cidr | null)[] | null
 }>
 
 /**

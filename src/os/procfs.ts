@@ -2,7 +2,7 @@
 /** Reads the routes, neighbours and sysctls of this network namespace from procfs (proc_net(5), ip-sysctl). */
 import { readFileSync } from 'node:fs'
 import { endianness } from 'node:os'
-import { formatIp } from '../net/ip.ts'
+import { formatIp, type IpFamily } from '../net/ip.ts'
 import { decodeIpFromBytes } from '../net/ip-bytes.ts'
 
 const IPV4_CONF_DIR = '/proc/sys/net/ipv4/conf'
@@ -44,6 +44,19 @@ export function isArpAnsweredForOtherLinks(link: string): boolean {
 /** Returns the interface of the IPv4 default route, or null if there is none. */
 export function readDefaultRouteInterface(): string | null {
   return parseDefaultRouteInterface(readOrEmpty(ROUTES_PATH))
+}
+
+/** Returns whether a route other than a default route leads through a gateway on this link. */
+export function hasSpecificGatewayRoute(link: string, family: IpFamily): boolean {
+  const routes =
+    family === 'ipv4'
+      ? parseRows(readOrEmpty(ROUTES_PATH)).map(([name, , gateway, , , , , mask]) => ({ name, gateway, mask }))
+      : parseRows(`no heading\n${readOrEmpty(IPV6_ROUTES_PATH)}`).map(([, mask, , , gateway, , , , , name]) => ({
+          name,
+          gateway,
+          mask,
+        }))
+  return routes.some(({ name, gateway = '', mask = '' }) => name === link && /[^0]/.test(gateway) && /[^0]/.test(mask))
 }
 
 /** Returns the addresses of this node's default gateways and name servers. */

@@ -4,10 +4,12 @@
  *
  *   rtmsg  u8 family · u8 destination length · u8 source length · u8 TOS · u8 table · u8 protocol · u8 scope ·
  *          u8 type · u32 flags
+ *   rtnexthop  u16 length · u8 flags · u8 weight · u32 interface index · attributes
  */
+import { constants } from 'node:os'
 import { ADDRESS_BITS, formatIp, type IpFamily, parseIp } from '../net/ip.ts'
 import { encodeIpToBytes } from '../net/ip-bytes.ts'
-import type { KernelRoute, Link, RouteQuery } from '../net/links.ts'
+import type { DefaultNextHop, KernelRoute, Link, RouteQuery } from '../net/links.ts'
 import { type Cidr, formatCidr, isLinkLocal } from '../net/prefix.ts'
 import { loadNativeAddon } from './native-addon.ts'
 import {
@@ -21,17 +23,31 @@ import {
   splitNetlinkMessages,
 } from './netlink.ts'
 
+const { errno } = constants
 const NETLINK_ROUTE = 0
 const RTM_GETROUTE = 26
+const RTM_GETRULE = 34
 const RTMSG_BYTES = 12
+const RTNEXTHOP_BYTES = 8
+const DESTINATION_BITS_OFFSET = 1
+const SOURCE_BITS_OFFSET = 2
 const TYPE_OFFSET = 7
+const FLAGS_OFFSET = 8
+const RT_TABLE_DEFAULT = 253
+const RT_TABLE_MAIN = 254
+const FIB_RULE_INVERT = 2
+const FRA_SRC = 2
+const FRA_TABLE = 15
 const RTN_UNICAST = 1
 const RTN_LOCAL = 2
 const RTA_DST = 1
 const RTA_SRC = 2
 const RTA_OIF = 4
 const RTA_GATEWAY = 5
+const RTA_PRIORITY = 6
 const RTA_PREFSRC = 7
+const RTA_MULTIPATH = 9
+const RTA_TABLE = 15
 /** The netlink route attribute for a gateway whose IP family differs from that of the route (RFC 8950). */
 const RTA_VIA = 18
 
@@ -82,25 +98,80 @@ export function lookUpRoute({ to, from, device }: RouteQuery, links: readonly Li
  * than 20,000 routes.
  */
 export function dumpDirectRoutes(): readonly DirectRoute[] | null {
-  const routes: DirectRoute[] = []
+  return dumpMessages(RTM_GETROUTE)?.flatMap(decodeDirectRoute) ?? null
+}
+
+/** The body of a message about a route (rtmsg) or a rule (fib_rule_hdr). Both headers have the same layout. */
+type RoutingMessage = Readonly<{ family: IpFamily; body: Uint8Array }>
+
+/** Dumps the rules, or the default routes and those without a gateway. Returns null if the dump fails. */
+function dumpMessages(type: typeof RTM_GETROUTE | typeof RTM_GETRULE): readonly RoutingMessage[] | null {
+  const messages: RoutingMessage[] = []
   for (const family of ['ipv4', 'ipv6'] as const) {
     const header = new Uint8Array(RTMSG_BYTES)
     header[0] = ADDRESS_FAMILY_NUMBERS[family]
-    header[TYPE_OFFSET] = RTN_UNICAST
-    const request = encodeNetlinkRequest({ type: RTM_GETROUTE, isDump: true }, header)
-    const reply = loadNativeAddon().netlinkRequest(NETLINK_ROUTE, request)
+    if (type === RTM_GETROUTE) header[TYPE_OFFSET] = RTN_UNICAST
+    const reply = loadNativeAddon().netlinkRequest(NETLINK_ROUTE, encodeNetlinkRequest({ type, isDump: true }, header))
+    // A kernel without policy routing for a family has no rules.
+    if (type === RTM_GETRULE && (reply === -errno.EAFNOSUPPORT || reply === -errno.EOPNOTSUPP)) continue
     if (typeof reply === 'number') return null
-    for (const { body } of splitNetlinkMessages(reply)) routes.push(...decodeDirectRoute(body, family))
+    // A kernel without IPv6 responds to a request for that family with the routes of all families.
+    for (const { body } of splitNetlinkMessages(reply))
+      if (IP_FAMILIES_BY_AF_NUMBER.get(body[0]) === family) messages.push({ family, body })
   }
-  return routes
+  return messages
 }
 
-function decodeDirectRoute(body: Uint8Array, family: IpFamily): readonly DirectRoute[] {
-  // A kernel without IPv6 responds to a request for that family with the routes of all families.
-  if (IP_FAMILIES_BY_AF_NUMBER.get(body[0]) !== family) return []
+/**
+ * Returns the next hops of the default routes in all routing tables. Returns null if the routes or the rules cannot be
+ * read, or if there are more than 20,000 of either.
+ */
+export function dumpDefaultRoutes(links: readonly Link[]): readonly DefaultNextHop[] | null {
+  const [routes, rules] = [dumpMessages(RTM_GETROUTE), dumpMessages(RTM_GETRULE)]
+  if (!routes || !rules) return null
+  const rulesByTable = Map.groupBy(rules.map(decodeRule), ({ family, table }) => `${family} ${table}`)
+  return routes.flatMap(({ family, body }) => {
+    if (body[DESTINATION_BITS_OFFSET] !== 0) return []
+    const attributes = decodeNetlinkAttributes(body.subarray(RTMSG_BYTES))
+    const [table, metric] = [readUint32(attributes.get(RTA_TABLE)), readUint32(attributes.get(RTA_PRIORITY)) ?? 0]
+    // The rule for the table "default" comes after that for the main table, so it implements no policy.
+    const selecting = table === RT_TABLE_DEFAULT ? [] : (rulesByTable.get(`${family} ${table}`) ?? [])
+    const ruleSources = table === RT_TABLE_MAIN ? null : selecting.map(({ source }) => source)
+    return decodeNextHops(attributes).flatMap(({ index, gateway }) => {
+      const link = links.find((one) => one.index === index)?.name
+      return link ? { family, link, gateway: readIpAttribute(gateway, family), metric, ruleSources } : []
+    })
+  })
+}
+
+function decodeRule({ family, body }: RoutingMessage) {
+  const attributes = decodeNetlinkAttributes(body.subarray(RTMSG_BYTES))
+  const isInverted = ((readUint32(body.subarray(FLAGS_OFFSET, RTMSG_BYTES)) ?? 0) & FIB_RULE_INVERT) !== 0
+  const first = isInverted ? null : readIpAttribute(attributes.get(FRA_SRC), family)
+  const source = first && { family, first: first.bits, prefixBits: body[SOURCE_BITS_OFFSET] ?? 0 }
+  return { family, table: readUint32(attributes.get(FRA_TABLE)), source }
+}
+
+type NextHop = Readonly<{ index: number | null; gateway: Uint8Array | undefined }>
+
+function decodeNextHops(attributes: ReadonlyMap<number, Uint8Array>): readonly NextHop[] {
+  const multipath = attributes.get(RTA_MULTIPATH)
+  if (!multipath) return [{ index: readUint32(attributes.get(RTA_OIF)), gateway: attributes.get(RTA_GATEWAY) }]
+  const hops: NextHop[] = []
+  for (let rest = multipath; rest.length >= RTNEXTHOP_BYTES; ) {
+    const length = Math.max(RTNEXTHOP_BYTES, (readUint32(rest.subarray(0, 4)) ?? 0) & 0xffff)
+    const gateway = decodeNetlinkAttributes(rest.subarray(RTNEXTHOP_BYTES, length)).get(RTA_GATEWAY)
+    hops.push({ index: readUint32(rest.subarray(4, RTNEXTHOP_BYTES)), gateway })
+    rest = rest.subarray(length)
+  }
+  return hops
+}
+
+function decodeDirectRoute({ family, body }: RoutingMessage): readonly DirectRoute[] {
   const attributes = decodeNetlinkAttributes(body.subarray(RTMSG_BYTES))
   const [first, index] = [readIpAttribute(attributes.get(RTA_DST), family), readUint32(attributes.get(RTA_OIF))]
-  return first && index !== null ? [{ prefix: { family, first: first.bits, prefixBits: body[1] ?? 0 }, index }] : []
+  const prefixBits = body[DESTINATION_BITS_OFFSET] ?? 0
+  return first && index !== null && prefixBits > 0 ? [{ prefix: { family, first: first.bits, prefixBits }, index }] : []
 }
 
 /**

@@ -42,7 +42,7 @@ export function doesAdvertisementTargetPeer({ peers }: BgpAdvertisement, { name 
  * Reports whether a BGP session carries an address family: the family of the peer's address, or both for
  * dualStackAddressFamily and unnumbered peers.
  */
-function supportsFamily({ address, dualStackAddressFamily }: Peer, family: IpFamily): boolean {
+export function supportsFamily({ address, dualStackAddressFamily }: Peer, family: IpFamily): boolean {
   return address === null || dualStackAddressFamily || address.family === family
 }
 

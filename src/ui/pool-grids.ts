@@ -64,6 +64,7 @@ function renderPoolGrid(pool: PoolStatusRow, used: AddressesInUse): DomChild {
     ...(formatNextFreeAddresses(pool) === ''
       ? []
       : [createMutedParagraph(`${formatNextFreeAddresses(pool).replace('t', 'T')}.`)]),
+    ...(pool.gateways ? [createMutedParagraph(`Gateways for replies: ${pool.gateways.join(', ')}.`)] : []),
     ...blocks,
   )
 }

@@ -59,6 +59,9 @@ export function renderPoolTable(rows: readonly PoolStatusRow[], { isWide }: Tabl
     'IPV4-USED': ({ ipv4 }) => formatUsage(ipv4),
     'IPV6-USED': ({ ipv6 }) => formatUsage(ipv6),
     'AUTO-ASSIGN': ({ autoAssign }) => String(autoAssign),
+    ...(rows.some(({ gateways }) => gateways) && {
+      GATEWAYS: ({ gateways = [] }: PoolStatusRow) => formatCell(gateways),
+    }),
     ...(isWide && { 'NEXT-FREE': ({ next = [] }: PoolStatusRow) => formatCell(next) }),
   })
 }

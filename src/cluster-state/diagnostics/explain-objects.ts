@@ -5,6 +5,7 @@ import { ROUTER_POLICY_NOT_CHECKED } from '../../diagnostics/data-path-messages.
 import { isDataPathFailure } from '../../diagnostics/data-path-report.ts'
 import { type ExplainFact, type ExplainStep, NOT_CHECKED_STEP_TITLE } from '../../diagnostics/explain-response.ts'
 import { explainOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
+import { explainPoolReturnPath } from '../../diagnostics/return-path-status.ts'
 import {
   canNodeAnnounce,
   listBgpOnlyNodes,
@@ -133,6 +134,7 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
     network: { pool: pool.name },
     steps: [
       { title: 'Announced', facts: announced.length === 0 ? [noAdvertisement] : announced },
+      ...explainPoolReturnPath(pool, status, new Set(ads.flatMap(({ nodes }) => [...nodes]))),
       { title: 'Services', facts: buildServiceFacts([...waiting, ...assigned], foreign) },
       ...(inUse.length === 0 ? [] : [{ title: 'Used by others', facts: describeInUse(inUse) }]),
     ],

@@ -10,6 +10,7 @@ import { explainDataPath } from '../../diagnostics/data-path-summary.ts'
 import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
+import { explainServiceReturnPath } from '../../diagnostics/return-path-status.ts'
 import { stripFixCommand } from '../../diagnostics/status-findings.ts'
 import {
   type BgpSessionStatusRow,
@@ -125,6 +126,7 @@ export async function explainService(
             unreadable: view.unreadable ?? {},
           })
         : []),
+      ...explainServiceReturnPath(row, status),
       ...explainDataPath(row, status, service.ports),
       ...(hasOtherEndpoints || !backends
         ? []

@@ -16,6 +16,7 @@ import {
   summarizeL2Probes,
 } from '../../diagnostics/l2-probe-summary.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
+import { listGatewayAddresses, summarizeGateways } from '../../diagnostics/return-path-status.ts'
 import {
   type DoctorCheckResult,
   type DoctorResponse,
@@ -211,6 +212,7 @@ async function buildOverview(
   const reservationRows = buildReservationRows(view.reservationStore)
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
   const connectionForwarding = hasReports && states && summarizeConnectionForwarding(states, nodes)
+  const gateways = hasReports && states ? summarizeGateways(configuration.model?.pools ?? [], states, nodes) : []
   return {
     at: new Date(nowMs).toISOString(),
     version: VERSION,
@@ -232,6 +234,7 @@ async function buildOverview(
     ...(l2Probe && { l2Probe }),
     ...(reservationRows.length > 0 && { reservations: reservationRows }),
     ...(connectionForwarding && { connectionForwarding }),
+    ...(gateways.length > 0 && { gateways }),
     globalServices: globalServices?.toSorted((a, b) => compareStrings(a.service, b.service)) ?? null,
     ...(view.unreadable && { unreadable: view.unreadable }),
   }
@@ -310,6 +313,7 @@ function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
   const { name, blocks, autoAssign, avoidBuggyIps } = pool
   const counted = view.getPoolCounters().find((counters) => counters.name === name)
   const stored = asRecord(view.statuses.get('IPAddressPool', name))
+  const gateways = listGatewayAddresses(pool)
   const isCounted = counted !== undefined || stored['assignedIPv4'] !== undefined
   const getCount = (field: keyof Omit<PoolCounters, 'name'>): number => Number(counted?.[field] ?? stored[field] ?? 0)
   return {
@@ -317,6 +321,7 @@ function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
     addresses: blocks.map(({ text }) => text),
     autoAssign,
     avoidBuggyIps,
+    ...(gateways.length > 0 && { gateways }),
     ipv4: isCounted
       ? toPoolUsage(getCount('assignedIPv4'), getCount('availableIPv4'), getPoolCapacity(pool, 'ipv4'))
       : null,

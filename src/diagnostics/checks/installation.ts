@@ -82,6 +82,6 @@ function checkCrdVersion(snapshot: ClusterSnapshot): CheckOutcome {
   if (states.length === 0) return reportNoSpeakerStates(snapshot)
   if (!states.some(hasOutdatedCrd)) return { findings: [], summary: 'no speaker reports missing status fields' }
   const message =
-    'the ConfigurationState CRD lacks status fields, so probe results, reasons for unannounced Services and drain results are missing; update the CRDs, then restart the speakers'
+    'the ConfigurationState CRD lacks status fields, so probe results, reasons for unannounced Services and drain results are missing, and the other CRDs may drop newer fields such as spec.gateways; update the CRDs, then restart the speakers'
   return { findings: [{ code: 'crdOutdated', severity: 'warning', message, fix: '' }], summary: 'outdated' }
 }

@@ -51,7 +51,7 @@ static int request_addresses(int fd) {
   return send(fd, &request, sizeof request, 0) == (ssize_t)sizeof request ? 0 : -errno;
 }
 
-/* Counts consecutive addresses of the same link and family, and all routes of a dump. */
+/* Counts consecutive addresses of the same link and family, and all routes or rules of a dump. */
 struct run {
   int protocol;
   int routes;
@@ -73,6 +73,12 @@ static int is_direct_route(const struct nlmsghdr *message) {
   return 1;
 }
 
+static int is_default_route(const struct nlmsghdr *message) {
+  if (message->nlmsg_len < NLMSG_SPACE(sizeof(struct rtmsg))) return 0;
+  const struct rtmsg *route = NLMSG_DATA(message);
+  return route->rtm_type == RTN_UNICAST && route->rtm_dst_len == 0;
+}
+
 /*
  * Selects the messages to return. Only the first ADDRESS_LIMIT host addresses (/32, /128) of each link and family are
  * kept, except on lo or with link scope.
@@ -80,7 +86,9 @@ static int is_direct_route(const struct nlmsghdr *message) {
 static int is_wanted(const struct nlmsghdr *message, struct run *run) {
   if (message->nlmsg_type == RTM_NEWLINK) return 1;
   if (run->protocol == NETLINK_SOCK_DIAG) return 1;
-  if (message->nlmsg_type == RTM_NEWROUTE) return !(message->nlmsg_flags & NLM_F_MULTI) || is_direct_route(message);
+  if (message->nlmsg_type == RTM_NEWRULE) return 1;
+  if (message->nlmsg_type == RTM_NEWROUTE)
+    return !(message->nlmsg_flags & NLM_F_MULTI) || is_direct_route(message) || is_default_route(message);
   if (message->nlmsg_type != RTM_NEWADDR || message->nlmsg_len < NLMSG_LENGTH(sizeof(struct ifaddrmsg))) return 0;
   const struct ifaddrmsg *address = NLMSG_DATA(message);
   if (address->ifa_family != AF_INET && address->ifa_family != AF_INET6) return 0;
@@ -106,7 +114,7 @@ static int copy_messages(const uint8_t *datagram, int left, struct run *run, uin
   for (const struct nlmsghdr *at = (const void *)datagram; NLMSG_OK(at, left); at = NLMSG_NEXT(at, left)) {
     if (at->nlmsg_type == NLMSG_DONE) return dump_result(at);
     if (at->nlmsg_type == NLMSG_ERROR) return ((const struct nlmsgerr *)NLMSG_DATA(at))->error;
-    if (at->nlmsg_type == RTM_NEWROUTE && ++run->routes > MAX_ROUTES) return -E2BIG;
+    if ((at->nlmsg_type == RTM_NEWROUTE || at->nlmsg_type == RTM_NEWRULE) && ++run->routes > MAX_ROUTES) return -E2BIG;
     if (!is_wanted(at, run)) continue;
     memcpy(*out + *out_len, at, at->nlmsg_len);
     *out_len += NLMSG_ALIGN(at->nlmsg_len);

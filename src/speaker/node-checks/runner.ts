@@ -11,14 +11,18 @@ const DEBOUNCE_MS = 2500
  * contact while they start or stop.
  */
 const MIN_FINDING_AGE_MS = 7500
+/** Polling interval for the findings that a working cluster may have permanently, and that read the routing tables. */
+const SLOW_POLL_INTERVAL_MS = 30_000
 /**
- * Codes of the node problems whose resolution triggers no event, so that the node checks are polled while one of them
- * is present.
+ * Codes of the node problems whose resolution triggers no event, with the interval at which the node checks are polled
+ * while one of them is present.
  */
-const POLLED_CODES: ReadonlySet<string> = new Set<SpeakerFindingCode>([
-  'reversePathFilter',
-  'hostPortInUse',
-  'speakerBfdDown',
+const POLL_INTERVALS_MS: ReadonlyMap<string, number> = new Map<SpeakerFindingCode, number>([
+  ['reversePathFilter', MIN_FINDING_AGE_MS],
+  ['hostPortInUse', MIN_FINDING_AGE_MS],
+  ['speakerBfdDown', MIN_FINDING_AGE_MS],
+  ['asymmetricReturnPath', SLOW_POLL_INTERVAL_MS],
+  ['poolOnSecondaryInterface', SLOW_POLL_INTERVAL_MS],
 ])
 
 export type NodeCheckRunnerOptions = Readonly<{
@@ -81,7 +85,8 @@ export class NodeCheckRunner {
       return this.#reported.filter(({ code }) => code === finding.code)
     })
     report(this.#reported)
-    if (findings.some(({ code }) => POLLED_CODES.has(code))) this.#scheduleRun(nowMs + MIN_FINDING_AGE_MS)
+    for (const { code } of findings)
+      this.#scheduleRun(nowMs + (POLL_INTERVALS_MS.get(code) ?? Number.POSITIVE_INFINITY))
   }
 }
 

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import {
+  buildCoreObject,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+  NAMESPACE,
+} from '../../../test/framework/builders/model/kube-objects.ts'
+import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { Controller } from '../../controller/controller.ts'
+import { systemClock } from '../../lib/clock.ts'
+import { CRD_OUTDATED_CONDITION } from '../../lib/kube-object.ts'
+import { createLog } from '../../lib/log.ts'
+import { NOOP_CLUSTER_READER } from './cluster-reader.ts'
+import { explain } from './explain.ts'
+import { buildDoctorResponse } from './status-and-doctor-responses.ts'
+
+const GATEWAY = '192.0.2.1'
+const OFF = {}
+const report = (state: string, fields: object = {}) => ({
+  returnPath: { gateways: [{ address: GATEWAY, state, ...fields }] },
+})
+const withNetwork = (prefix: string) => ({ networks: [{ prefix }] })
+
+type Setup = Readonly<{
+  /** The status of the speakers on n1 and n2. */
+  statuses: readonly object[]
+  advertisement?: object
+  isAnnounced?: boolean
+}>
+
+async function buildSources(context: TestContext, { statuses, advertisement = {}, isAnnounced = true }: Setup) {
+  const api = new MemoryApiServer()
+  api.apply(
+    buildPoolObject('dmz', ['192.0.2.16/28'], { gateways: [GATEWAY] }),
+    buildL2Advertisement('dmz', advertisement),
+    buildNodeObject('n1', { dmz: 'yes' }),
+    buildNodeObject('n2'),
+    buildCoreObject('Service', 'web', { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }, { namespace: 'shop' }),
+  )
+  const client = api.createClient()
+  const common = { namespace: NAMESPACE, classes: [], fillDefaults: true, clock: systemClock }
+  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
+  await controller.start()
+  context.after(() => controller.stop())
+  const states = statuses.map((status, index) => ({ metadata: { name: `speaker-n${index + 1}` }, status }))
+  const announcers = new Map([['shop/web', isAnnounced ? [{ node: 'n1', protocol: 'layer2' as const, via: [] }] : []]])
+  const installation = {
+    speakerCreationError: () => null,
+    kubeProxy: () => '',
+    obsoleteKinds: () => [],
+    webhookError: () => null,
+  }
+  return {
+    view: { ...controller.view, listAnnouncers: () => announcers },
+    cluster: { ...NOOP_CLUSTER_READER, states: async () => states, installation: async () => installation },
+  }
+}
+
+const DOCTOR_CASES: readonly (Setup & Readonly<{ name: string; expected: string; message?: RegExp }>)[] = [
+  { name: 'the gateway answers', statuses: [report('Reachable'), report('Unknown')], expected: 'passed' },
+  {
+    name: 'no speaker has the return path on',
+    statuses: [withNetwork('192.0.2.0/24'), OFF],
+    expected: 'failed returnPathOff',
+    message: /pool dmz has no effect, .*; set the Helm value speaker\.returnPath=true$/,
+  },
+  {
+    name: 'one speaker has the return path off',
+    statuses: [report('Reachable'), OFF],
+    expected: 'failed returnPathOff',
+    message: /finish the rollout/,
+  },
+  {
+    name: 'only a speaker that does not announce the pool has the return path off',
+    statuses: [report('Reachable'), OFF],
+    advertisement: { nodeSelectors: [{ matchLabels: { dmz: 'yes' } }] },
+    expected: 'passed',
+  },
+  {
+    name: 'all speakers report that the gateway is on no link',
+    statuses: [report('NotOnLink'), report('NotOnLink')],
+    expected: 'failed gatewayNotOnLink',
+    message: /^gateway 192\.0\.2\.1 of pool dmz is on no link of the nodes/,
+  },
+  {
+    name: "the gateway is outside the pool's reported network",
+    statuses: [withNetwork('192.0.2.16/28'), OFF],
+    advertisement: { interfaces: ['eth1'] },
+    expected: 'failed returnPathOff gatewayNotOnLink',
+    message: /in none of the networks that the speakers report \(192\.0\.2\.16\/28\)/,
+  },
+  {
+    name: 'the gateway may be on an interface without an address',
+    statuses: [withNetwork('10.0.0.0/24'), OFF],
+    advertisement: { interfaces: ['eth1'] },
+    expected: 'failed returnPathOff',
+  },
+  { name: 'no speaker knows the state', statuses: [report('Unknown'), report('NotOnLink')], expected: 'unknown' },
+  { name: 'a speaker reports a malformed state', statuses: [report('\u001b[2J')], expected: 'unknown' },
+  {
+    name: 'no announced Service needs the gateway',
+    statuses: [report('Unknown')],
+    isAnnounced: false,
+    expected: 'notApplicable',
+  },
+  {
+    name: 'an outdated CRD prunes the status',
+    statuses: [{ conditions: [{ type: CRD_OUTDATED_CONDITION, status: 'True' }] }],
+    expected: 'unknown',
+  },
+]
+for (const { name, expected, message, ...setup } of DOCTOR_CASES) {
+  test(`doctor's check of the gateways is "${expected}" if ${name}`, async (context) => {
+    const sources = await buildSources(context, setup)
+    const { checks, findings } = await buildDoctorResponse({ ...sources, leader: () => null, nowMs: 0 })
+    const check = checks.find(({ subject }) => subject === 'Gateways of pools') ?? assert.fail('the check is missing')
+    const found = check.findings.flatMap((index) => findings[index] ?? [])
+    assert.equal([check.result, ...found.map(({ code }) => code)].join(' '), expected)
+    if (message) assert.match(found.at(-1)?.message ?? '', message)
+  })
+}
+
+const STATUSES = [report('Reachable', { interface: 'eth1', method: 'PolicyRouting' }), report('NotOnLink')]
+const ON_N1 = 'n1: replies go through gateway 192.0.2.1 on eth1, by policy routing'
+const EXPLAIN_CASES = [
+  { kind: 'service', name: 'shop/web', expected: [ON_N1] },
+  {
+    kind: 'pool',
+    name: 'dmz',
+    expected: [ON_N1, 'n2: gateway 192.0.2.1 is on no link of the node, so replies follow the routing table'],
+  },
+]
+for (const { kind, name, expected } of EXPLAIN_CASES) {
+  test(`explain shows the return path of a ${kind} on the nodes that announce it`, async (context) => {
+    const sources = await buildSources(context, { statuses: STATUSES })
+    const { steps } = await explain({ ...sources, history: { findEntries: () => [] } }, { kind, name, nowMs: 0 })
+    const facts = steps.find(({ title }) => title === 'Return path')?.facts ?? []
+    assert.deepEqual(
+      facts.map(({ subject, text }) => `${subject}: ${text}`),
+      expected,
+    )
+  })
+}

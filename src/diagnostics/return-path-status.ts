@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Summarizes `status.returnPath` of the speakers' ConfigurationStates, and explains the return path of a Service. */
+import { getNestedField, getNestedList, getNestedString, isRecord } from '../lib/unstructured.ts'
+import { formatList } from '../model/message-format.ts'
+import { sanitizeInterfaceName } from '../model/node-network.ts'
+import type { Pool } from '../model/pool.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+import type { ExplainFact, ExplainStep } from './explain-response.ts'
+import { ASYMMETRY_CODES } from './speaker-finding-codes.ts'
+import { hasOutdatedCrd } from './speaker-findings.ts'
+import { findNodesWithDeadSpeaker, getSpeakerNodeName } from './speaker-liveness.ts'
+import type { GatewayStatusRow, NodeStatusRow, ServiceStatusRow, StatusResponse } from './status-response.ts'
+
+/** The limit of `status.returnPath.gateways` in the ConfigurationState CRD. */
+const MAX_REPORTED_GATEWAYS = 32
+const REPORTED_STATES = ['Reachable', 'Unreachable', 'NotOnLink'] as const
+const METHODS = ['Duplicate', 'PolicyRouting'] as const
+
+type GatewayReport = Omit<GatewayStatusRow, 'nodes'>
+
+/** Returns what the live speakers report about each gateway of the pools. Nodes with equal reports share a row. */
+export function summarizeGateways(
+  pools: readonly Pool[],
+  states: readonly unknown[],
+  nodes: readonly NodeStatusRow[],
+): readonly GatewayStatusRow[] {
+  const addresses = new Set(pools.flatMap(listGatewayAddresses))
+  const live = new Set(nodes.flatMap(({ name, speaker }) => (speaker === false ? [] : name))).difference(
+    findNodesWithDeadSpeaker(nodes),
+  )
+  const speakers = states.filter(
+    (state) => getNestedString(state, 'metadata', 'name').startsWith('speaker-') && live.has(getSpeakerNodeName(state)),
+  )
+  return [...addresses].flatMap((address) => {
+    const reports = speakers.map((state) => ({ node: getSpeakerNodeName(state), report: parseReport(state, address) }))
+    return [...Map.groupBy(reports, ({ report }) => JSON.stringify(report)).values()].flatMap((alike) =>
+      alike[0] ? { ...alike[0].report, nodes: alike.map(({ node }) => node).toSorted() } : [],
+    )
+  })
+}
+
+/** Returns spec.gateways of a pool in canonical text form. */
+export function listGatewayAddresses({ gateways }: Pool): readonly string[] {
+  return Object.values(gateways).map(formatIp)
+}
+
+/** Parses what an untrusted ConfigurationState says about one gateway. */
+function parseReport(state: unknown, address: string): GatewayReport {
+  const status = getNestedField(state, 'status', 'returnPath')
+  // An outdated CRD prunes the field, so its absence proves nothing.
+  if (!isRecord(status)) return { address, state: hasOutdatedCrd(state) ? 'Unknown' : 'Off' }
+  const entry = getNestedList(status, 'gateways')
+    .slice(0, MAX_REPORTED_GATEWAYS)
+    .find((item) => getNestedString(item, 'address') === address)
+  const [name, method] = [getNestedString(entry, 'interface'), getNestedString(entry, 'method')]
+  const knownMethod = METHODS.find((one) => one === method)
+  return {
+    address,
+    state: REPORTED_STATES.find((one) => one === getNestedString(entry, 'state')) ?? 'Unknown',
+    ...(name !== '' && { interface: sanitizeInterfaceName(name) }),
+    ...(knownMethod && { method: knownMethod }),
+  }
+}
+
+/**
+ * Returns the step of `metallb explain` that says how the announcing nodes send a Service's replies. There is none if
+ * its pool has no gateway and no speaker reports an asymmetric path.
+ */
+export function explainServiceReturnPath(row: ServiceStatusRow, status: StatusResponse): readonly ExplainStep[] {
+  const gateways = status.pools.find(({ name }) => name === row.pool)?.gateways ?? []
+  const isAsymmetric = status.findings.some(
+    ({ code, pools }) => ASYMMETRY_CODES.some((one) => one === code) && pools?.includes(row.pool ?? ''),
+  )
+  if (gateways.length === 0 && !isAsymmetric) return []
+  const announcers = new Set(row.announcers?.map(({ node }) => node))
+  const facts = row.addresses.flatMap((address): readonly ExplainFact[] => {
+    const gateway = gateways.find((one) => parseIp(one)?.family === parseIp(address)?.family)
+    if (gateway) return describeGateway(gateway, status, (node) => announcers.size === 0 || announcers.has(node))
+    const text = `replies from ${address} follow the node's routing table, because pool ${row.pool} has no gateway for it`
+    return [{ ok: null, subject: '', text }]
+  })
+  return facts.length === 0 ? [] : [{ title: RETURN_PATH_STEP_TITLE, facts }]
+}
+
+const RETURN_PATH_STEP_TITLE = 'Return path'
+
+/** Returns the step of `metallb explain` about the gateways of a pool, if it has any. `nodes` may announce the pool. */
+export function explainPoolReturnPath(
+  pool: Pool,
+  status: StatusResponse,
+  nodes: ReadonlySet<string>,
+): readonly ExplainStep[] {
+  const facts = listGatewayAddresses(pool).flatMap((one) => describeGateway(one, status, (node) => nodes.has(node)))
+  return facts.length === 0 ? [] : [{ title: RETURN_PATH_STEP_TITLE, facts }]
+}
+
+function describeGateway(
+  address: string,
+  { gateways = [] }: StatusResponse,
+  isRelevant: (node: string) => boolean,
+): readonly ExplainFact[] {
+  const facts = gateways.flatMap((row) => {
+    const nodes = row.address === address ? row.nodes.filter(isRelevant) : []
+    const ok = row.state === 'Unknown' ? null : row.state === 'Reachable'
+    return nodes.length === 0 ? [] : { ok, subject: formatList(nodes), text: describeReport(row) }
+  })
+  return facts.length > 0 ? facts : [{ ok: null, subject: '', text: `no speaker has reported on gateway ${address}` }]
+}
+
+function describeReport({ address, state, interface: name, method }: GatewayReport): string {
+  const gateway = `gateway ${address}${name === undefined ? '' : ` on ${name}`}`
+  const unused = 'so replies follow the routing table'
+  switch (state) {
+    case 'Reachable':
+      return `replies go through ${gateway}${method === 'PolicyRouting' ? ', by policy routing' : ''}`
+    case 'Unreachable':
+      return `${gateway} does not answer, ${unused}`
+    case 'NotOnLink':
+      return `${gateway} is on no link of the node, ${unused}`
+    case 'Off':
+      return `${gateway} is not used without the Helm value speaker.returnPath, ${unused}`
+    case 'Unknown':
+      return `it is not known whether ${gateway} answers`
+  }
+}
