@@ -7,4 +7,7 @@ test('doctor detects cluster problems and prints commands that fix them', () => 
 test('speakers detect node problems and report commands that fix them', () =>
   runTestsWithHosts('doctor-nodes-cases.ts'))
 
+test('doctor recognizes an asymmetric return path and checks the gateways of pools', () =>
+  runTestsWithHosts('doctor-return-path-cases.ts'))
+
 test("the results of the speakers' ARP/NDP probes are reported to users", () => runTestsWithHosts('l2-probe-cases.ts'))
