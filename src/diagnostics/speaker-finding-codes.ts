@@ -34,6 +34,10 @@ export const SPEAKER_FINDING_SEVERITIES = {
   forwardingResetRisk: 'warning',
   trafficMetricsDisabled: 'warning',
   trafficMetricsIncomplete: 'note',
+  returnPathDisabled: 'warning',
+  gatewayUnreachable: 'warning',
+  gatewayAmbiguous: 'warning',
+  gatewayNotChecked: 'note',
   nftablesAgentMissing: 'warning',
 } as const satisfies Record<string, Finding['severity']>
 

@@ -199,6 +199,10 @@ export const SPEAKER_FLAGS = {
     help: 'answer ping for announced addresses that have a ready endpoint; needs the nftables agent',
     defaultValue: false,
   }),
+  'return-path': defineBooleanFlag({
+    help: 'send replies through the spec.gateways of their IPAddressPool; needs the nftables agent',
+    defaultValue: false,
+  }),
   'reject-unused-ports': defineBooleanFlag({
     help: 'reject packets for ports of an announced address that no Service has; needs the nftables agent',
     defaultValue: false,

@@ -63,7 +63,6 @@ export class AddressProbe {
    */
   sendProbe(probe: AddressProbeRequest): boolean {
     const protocol = getNeighborProtocol(probe.ip)
-    const encode = protocol === 'arp' ? encodeArpProbe : encodeNdpProbe
     let isSent = false
     for (const link of this.#links) {
       const source = NEIGHBOR_PROTOCOL_OPS[protocol].supportsLink(link)
@@ -71,7 +70,7 @@ export class AddressProbe {
         : null
       const socket = source === null ? null : this.#openOnce(protocol, link)
       if (source === null || !socket) continue
-      socket.send(encode(link, source, probe))
+      socket.send(encodeProbe(link, source, probe))
       isSent = true
     }
     return isSent
@@ -80,12 +79,11 @@ export class AddressProbe {
   /** Yields the replies to ARP and NDP probes that were received since the last call. */
   *readReplies(): Generator<ProbeReply> {
     for (const protocol of ['arp', 'ndp'] as const) {
-      const parseReply = protocol === 'arp' ? parseArpReply : parseNdpReply
       for (const socket of this.#sockets[protocol].values()) {
         for (let remaining = MAX_REPLIES_PER_READ; remaining > 0; remaining--) {
           const frame = socket?.receive()
           if (!frame) break
-          const reply = parseReply(frame)
+          const reply = parseProbeReply(protocol, frame)
           if (reply) yield reply
         }
       }
@@ -117,6 +115,16 @@ export class AddressProbe {
       return null
     }
   }
+}
+
+/** Encodes the ARP request or neighbour solicitation that probes for an address, with `source` as the sender. */
+export function encodeProbe(link: Link, source: string, probe: AddressProbeRequest): Uint8Array {
+  return (getNeighborProtocol(probe.ip) === 'arp' ? encodeArpProbe : encodeNdpProbe)(link, source, probe)
+}
+
+/** Parses an ARP reply or a neighbour advertisement. Returns null for any other frame, including a malformed one. */
+export function parseProbeReply(protocol: NeighborProtocol, frame: Uint8Array): ProbeReply | null {
+  return protocol === 'arp' ? parseArpReply(frame) : parseNdpReply(frame)
 }
 
 /**

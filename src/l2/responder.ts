@@ -70,7 +70,9 @@ export class L2Responder {
   readonly #sinceMs = new Map<string, number>()
   readonly #announcer: GratuitousAnnouncer
   readonly #retryListeners: (() => void)[] = []
+  readonly #claimListeners: ((change: AddressClaimChange) => void)[] = []
   #hasClaimed = false
+  #isLeaving = false
   #isSuspended = false
   #retryTimer: Timer | undefined
   #repeatTimer: Timer | undefined
@@ -167,6 +169,28 @@ export class L2Responder {
     return this.#claims.get(ip) !== null
   }
 
+  /** Returns the layer 2 addresses that this node announces. */
+  listClaims(): Iterable<AddressClaim> {
+    return this.#claims
+  }
+
+  /** Adds a listener that is called after this node has started or stopped announcing an address, or moved it. */
+  onClaimChange(listener: (change: AddressClaimChange) => void): void {
+    this.#claimListeners.push(listener)
+  }
+
+  /**
+   * Sends an ARP or NDP frame whose sender address is `ip`. Receivers take such a frame as an announcement, so it is sent
+   * only if the address could be announced on that interface now. Returns false otherwise.
+   */
+  sendAs(ip: string, linkName: string, frame: Uint8Array): boolean {
+    const claim = this.#isLeaving ? null : this.#claims.get(ip)
+    const iface = claim && this.#listInterfaces(claim).find(({ link }) => link.name === linkName)
+    if (!iface) return false
+    const attachment = { protocol: getNeighborProtocol(ip), index: iface.link.index }
+    return this.#options.fastPath.send(attachment, frame) !== 'suspended'
+  }
+
   /**
    * Resumes replying to ARP and NDP requests after a process pause, and re-announces the addresses that this node still
    * owns.
@@ -218,6 +242,7 @@ export class L2Responder {
    * other nodes. An announcement would draw the traffic back.
    */
   stopAnnouncing(): void {
+    this.#isLeaving = true
     this.#announcer.stop()
     this.#repeatTimer?.cancel()
   }
@@ -274,6 +299,7 @@ export class L2Responder {
       else if (current.length === 0) this.#warnUnreachable(after)
     }
     this.#announcer.run()
+    for (const listener of this.#claimListeners) for (const change of changes) listener(change)
   }
 
   #listInterfaces(claim: AddressClaim) {

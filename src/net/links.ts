@@ -94,6 +94,9 @@ export type DefaultNextHop = Readonly<{
   ruleSources: readonly (Cidr | null)[] | null
 }>
 
+/** The outgoing interface of a route, and its gateway unless it has none of the same IP family. */
+export type RouteEgress = Readonly<{ link: string; gateway: Ip | null }>
+
 /**
  * An address of a network interface in canonical text form, with its prefix length. A /32 or /128 implies no attached
  * network.

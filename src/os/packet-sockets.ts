@@ -4,7 +4,7 @@
  * rules.
  */
 import { close, readSync, writeSync } from 'node:fs'
-import type { IpFamily } from '../net/ip.ts'
+import type { Ip, IpFamily } from '../net/ip.ts'
 import type { Link } from '../net/links.ts'
 import type { ArpNdpProbeSocket, NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import {
@@ -50,6 +50,26 @@ const MAX_FRAME_BYTES = 1514
  */
 export function openArpNdpProbeSocket(protocol: NeighborProtocol, link: Link): ArpNdpProbeSocket {
   return openPacketSocket(link, ETHER_TYPES[protocol], REPLY_FILTERS[protocol])
+}
+
+/** Byte offset of the last 32 bits of the address for which an ARP reply or a neighbour advertisement is sent. */
+const REPLY_ADDRESS_OFFSETS = { arp: 28, ndp: 74 } as const
+/** The offset at which a BPF program reads the index of the receiving interface (SKF_AD_OFF + SKF_AD_IFINDEX). */
+const INTERFACE_INDEX_OFFSET = 0xffff_f008
+
+/**
+ * Like `openArpNdpProbeSocket`, but receives only replies for one address, so that a burst of gratuitous announcements
+ * cannot displace them. It also ignores the link's VLAN interfaces, whose frames the kernel passes to both.
+ */
+export function openNeighborReplySocket(ip: Ip, link: Link): ArpNdpProbeSocket {
+  const protocol = ip.family === 'ipv4' ? 'arp' : 'ndp'
+  return openPacketSocket(link, ETHER_TYPES[protocol], [
+    ...REPLY_FILTERS[protocol],
+    buildBpfStatement(BPF_LOAD_WORD, REPLY_ADDRESS_OFFSETS[protocol]),
+    ...buildBpfValueInListCheck(Number(ip.bits & 0xffff_ffffn)),
+    buildBpfStatement(BPF_LOAD_WORD, INTERFACE_INDEX_OFFSET),
+    ...buildBpfValueInListCheck(link.index),
+  ])
 }
 
 /**

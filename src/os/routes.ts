@@ -7,9 +7,9 @@
  *   rtnexthop  u16 length · u8 flags · u8 weight · u32 interface index · attributes
  */
 import { constants } from 'node:os'
-import { ADDRESS_BITS, formatIp, type IpFamily, parseIp } from '../net/ip.ts'
+import { ADDRESS_BITS, formatIp, type Ip, type IpFamily, parseIp } from '../net/ip.ts'
 import { encodeIpToBytes } from '../net/ip-bytes.ts'
-import type { DefaultNextHop, KernelRoute, Link, RouteQuery } from '../net/links.ts'
+import type { DefaultNextHop, KernelRoute, Link, RouteEgress, RouteQuery } from '../net/links.ts'
 import { type Cidr, formatCidr, isLinkLocal } from '../net/prefix.ts'
 import { loadNativeAddon } from './native-addon.ts'
 import {
@@ -59,6 +59,12 @@ const MAX_PREFIXES_PER_LINK = 64
  */
 const MIN_PREFIX_BITS = 8
 
+/** 192.88.99.1 (RFC 7526) and 3ffe::1 (RFC 3701) are no longer in use, so only a default route leads to them. */
+const UNUSED_ADDRESSES: Readonly<Record<IpFamily, Ip>> = {
+  ipv4: { family: 'ipv4', bits: 0xc058_6301n },
+  ipv6: { family: 'ipv6', bits: (0x3ffen << 112n) | 1n },
+}
+
 /** A route without a gateway, with the index of its interface. */
 export type DirectRoute = Readonly<{ prefix: Cidr; index: number }>
 
@@ -66,7 +72,26 @@ export type DirectRoute = Readonly<{ prefix: Cidr; index: number }>
  * Queries the kernel for the route that a packet would take, like `ip route get`. Returns null if there is no route or
  * the query fails.
  */
-export function lookUpRoute({ to, from, device }: RouteQuery, links: readonly Link[]): KernelRoute | null {
+export function lookUpRoute(query: RouteQuery, links: readonly Link[]): KernelRoute | null {
+  const { to, from } = query
+  const route = requestRoute(query, links)
+  if (!route) return null
+  const nextHop = readIpAttribute(route.attributes.get(RTA_GATEWAY), to.family) ?? to
+  const source = from ?? readIpAttribute(route.attributes.get(RTA_PREFSRC), to.family)
+  return {
+    link: route.link,
+    isOnLink: nextHop.bits === to.bits && !route.attributes.has(RTA_VIA),
+    source: source && formatIp(source),
+  }
+}
+
+/** Returns the route that the kernel takes to a host on the internet, or null if there is none. Sends no packet. */
+export function lookUpDefaultRoute(family: IpFamily, links: readonly Link[]): RouteEgress | null {
+  const route = requestRoute({ to: UNUSED_ADDRESSES[family], from: null, device: null }, links)
+  return route && { link: route.link, gateway: readIpAttribute(route.attributes.get(RTA_GATEWAY), family) ?? null }
+}
+
+function requestRoute({ to, from, device }: RouteQuery, links: readonly Link[]) {
   const header = new Uint8Array(RTMSG_BYTES)
   header.set([ADDRESS_FAMILY_NUMBERS[to.family], ADDRESS_BITS[to.family], from ? ADDRESS_BITS[from.family] : 0])
   const attributes = new Map([[RTA_DST, encodeIpToBytes(to)]])
@@ -83,14 +108,7 @@ export function lookUpRoute({ to, from, device }: RouteQuery, links: readonly Li
   if (!message || (type !== RTN_UNICAST && type !== RTN_LOCAL)) return null
   const routeAttributes = decodeNetlinkAttributes(message.body.subarray(RTMSG_BYTES))
   const link = links.find(({ index }) => index === readUint32(routeAttributes.get(RTA_OIF)))
-  if (!link) return null
-  const nextHop = readIpAttribute(routeAttributes.get(RTA_GATEWAY), to.family) ?? to
-  const source = from ?? readIpAttribute(routeAttributes.get(RTA_PREFSRC), to.family)
-  return {
-    link: link.name,
-    isOnLink: nextHop.bits === to.bits && !routeAttributes.has(RTA_VIA),
-    source: source && formatIp(source),
-  }
+  return link ? { link: link.name, attributes: routeAttributes } : null
 }
 
 /**

@@ -159,7 +159,10 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
       nftablesTimer =
         nftables &&
         reportNftablesStatus(clock, nftables.read, (found, forwardedConnections) =>
-          reporter.setFindings(found, 'connections', { forwardedConnections }),
+          reporter.setFindings(found, 'connections', {
+            forwardedConnections,
+            returnPath: nftables.returnPath && { gateways: nftables.returnPath.listGateways() },
+          }),
         )
       await reporter.start(owner)
     }

@@ -261,6 +261,7 @@ async function createComponents(
   responder.onConflict((conflict) => conflicts.recordConflict(conflict))
   const nftables = createNftablesComponents({
     ...common,
+    responder,
     enabled: getEnabledNftablesFeatures(flags),
     socketPath: flags['nftables-agent-socket'],
     membership,

@@ -110,7 +110,7 @@ const ALERTS: Readonly<{ values: string; missing: readonly string[] }>[] = [
   },
   {
     values: '{prometheus: {prometheusRule: {enabled: true}}, speaker: {enabled: false}}',
-    missing: ['DataPathFailed', 'ServiceNotAnnounced', 'SpeakerDown', 'SpeakerNotInMemberlist'],
+    missing: ['DataPathFailed', 'GatewayUnreachable', 'ServiceNotAnnounced', 'SpeakerDown', 'SpeakerNotInMemberlist'],
   },
 ]
 for (const { values, missing } of ALERTS) {

@@ -121,6 +121,7 @@ prometheus:
     serviceNotAnnounced: {enabled: true, labels: {severity: critical}}
     addressConflict: {enabled: true, labels: {severity: critical}}
     dataPathFailed: {enabled: true, labels: {severity: critical}}
+    gatewayUnreachable: {enabled: true, labels: {severity: critical}}
     bgpSessionDown: {enabled: true, labels: {severity: critical}}
     bgpSessionFlapping: {enabled: true, labels: {severity: warning}}
     bfdSessionDown: {enabled: true, labels: {severity: warning}}

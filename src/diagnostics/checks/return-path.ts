@@ -20,6 +20,12 @@ export const RETURN_PATH_CHECKS: readonly DoctorCheck[] = [
   { group: 'nodes', subject: 'Gateways of pools', inputs: ['Node', 'ConfigurationState'], run: checkGateways },
 ]
 
+const GATEWAY_REPORTS = createSpeakerCheck({
+  group: 'nodes',
+  subject: 'Gateways of pools',
+  codes: ['returnPathDisabled', 'gatewayUnreachable', 'gatewayAmbiguous', 'gatewayNotChecked'],
+})
+
 /** One gateway of one pool. `nodes` are the nodes that may announce the pool and have a live speaker, by their report. */
 type PoolGateway = Readonly<{ pool: Pool; ip: Ip; nodes: Readonly<Record<GatewayStatusRow['state'], string[]>> }>
 
@@ -28,7 +34,9 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
   if (gateways.length === 0) return { notApplicable: 'no advertised pool has spec.gateways' }
   const states = listLiveSpeakerStates(snapshot)
   if (states.length === 0) return reportNoSpeakerStates(snapshot)
+  const reported = GATEWAY_REPORTS.run(snapshot)
   const findings = [
+    ...('findings' in reported ? reported.findings : []),
     ...findSpeakersWithoutReturnPath(gateways, snapshot),
     ...gateways.flatMap((gateway) => checkOnLink(gateway, snapshot) ?? []),
   ]

@@ -37,6 +37,11 @@ export type AllowedIngressLinksInput = Readonly<{
   egress: readonly (string | undefined)[]
   /** Whether the host accepts packets on the interface although its replies leave by another one. */
   isAsymmetric(link: string): boolean
+  /**
+   * The interface through which the return path sends the replies of the address. It is the reverse path to every
+   * client, whatever the main routing table says.
+   */
+  gatewayLink?: string | null
 }>
 
 /**
@@ -48,12 +53,13 @@ export function listAllowedIngressLinks({
   internalIpLink,
   egress,
   isAsymmetric,
+  gatewayLink,
 }: AllowedIngressLinksInput): readonly ForwardingInterface[] {
   const isOnlyEgress = (link: string) => egress.every((name) => name === link)
   const links = ingress.map(
     (name): ForwardingInterface => ({
       name,
-      role: isOnlyEgress(name) && isAsymmetric(name) ? 'asymmetric' : 'ingress',
+      role: name === gatewayLink || (isOnlyEgress(name) && isAsymmetric(name)) ? 'asymmetric' : 'ingress',
     }),
   )
   // If `internalIpLink` is the only ingress interface, a copy passes the same check as the original, so a low TTL
@@ -71,13 +77,15 @@ export function listAllowedIngressLinks({
  */
 export function explainDisallowedIngressLinks(
   address: string,
-  { ingress, internalIpLink, egress, isAsymmetric }: AllowedIngressLinksInput,
+  { ingress, internalIpLink, egress, isAsymmetric, gatewayLink }: AllowedIngressLinksInput,
   { defaultLink, hasTransitSenders }: Readonly<{ defaultLink: string | null; hasTransitSenders: boolean }>,
 ): string | null {
   const leavesNetwork = (link: string) => egress.some((name) => name !== link)
   const remediation = 'announce the address on one interface, on which all nodes have addresses in one network'
   const isRoutedBack = defaultLink === null || ingress.includes(defaultLink)
-  const strict = isRoutedBack ? undefined : ingress.find((name) => leavesNetwork(name) && isAsymmetric(name))
+  const strict = isRoutedBack
+    ? undefined
+    : ingress.find((name) => name !== gatewayLink && leavesNetwork(name) && isAsymmetric(name))
   if (strict !== undefined) {
     return (
       `connections to ${address} that arrive on ${strict} are not forwarded if the route to their client uses ${defaultLink}; ` +

@@ -31,6 +31,8 @@ export type ForwardingTopology = Readonly<{
   published: ReadonlyMap<string, ForwardingMetadata>
   /** The interface of the IPv4 default route; null if there is none. */
   defaultLink: string | null
+  /** Whether replies use a pool's gateway, so that the main routing table leads to the clients by `defaultLink`. */
+  hasReturnPath?: boolean
 }>
 
 /** The nodes to which connections for an address can be forwarded, with the interfaces involved. */
@@ -104,7 +106,9 @@ export function chooseForwardingTargets(
     // Fall back to the local setting, because the nodes of a cluster are usually configured alike. Linux has no
     // rp_filter for IPv6.
     const isStrict = (published.get(name) ?? published.get(node))?.isStrict === true && internalIp.family === 'ipv4'
-    if (name === node || !isStrict) return { name, address: internalIp }
+    const isRouteToClients =
+      topology.hasReturnPath && findOnLinkInterface(internalIp, links)?.link.name === topology.defaultLink
+    if (name === node || !isStrict || isRouteToClients) return { name, address: internalIp }
     filtered.push(name)
     return []
   })

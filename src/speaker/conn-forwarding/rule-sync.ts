@@ -8,7 +8,7 @@ import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import { type Clock } from '../../lib/clock.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import { type SpeakerCachedService, selectConnectionForwardingPorts } from '../../model/service.ts'
-import { formatIp, type IpFamily, parseIp } from '../../net/ip.ts'
+import { formatIp, type Ip, type IpFamily, parseIp } from '../../net/ip.ts'
 import { type Link, type LinkMonitor, listAttachedNetworks } from '../../net/links.ts'
 import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
 import type { ForwardingEntry, ServiceForwardingRules } from '../../nftables-agent/agent-protocol.ts'
@@ -34,7 +34,7 @@ import {
   explainTargetsBlockedByRpFilter,
   type ForwardingTargets,
 } from './forwarding-targets.ts'
-import { findIngressLinks } from './ingress-links.ts'
+import { findIngressLinks, type IngressLinkLookupInput } from './ingress-links.ts'
 import { checkForwardingLinks, type ForwardingLinkCheck, listForwardingLinks } from './link-checks.ts'
 import type { NodeReachability } from './node-reachability.ts'
 import { PreviousAddressOwnerTracker } from './previous-address-owners.ts'
@@ -57,6 +57,8 @@ export type ForwardingRuleSyncOptions = Readonly<{
   reachability: Pick<NodeReachability, 'canForward'> | null
   /** Returns whether the memberlist's link is down or has just come back up. Defaults to false. */
   isLinkDown?: () => boolean
+  /** Returns the interface through which the return path sends the replies of an address, or null if it does not. */
+  findGatewayLink?: ((ip: Ip) => string | null) | undefined
   clock: Clock
 }>
 
@@ -216,6 +218,7 @@ export class ForwardingRuleSync {
       internalIpLink: path?.egress.get(this.#options.node),
       egress: targets.map(({ name }) => path?.egress.get(name)),
       isAsymmetric: (link: string) => this.topology.isAsymmetric(link),
+      gatewayLink: this.#options.findGatewayLink?.(ip) ?? null,
     }
     const routing = { defaultLink: this.topology.defaultLink, hasTransitSenders: path?.hasTransitSenders === true }
     const rejection = explainDisallowedIngressLinks(formatIp(ip), admission, routing)
@@ -265,14 +268,9 @@ export class ForwardingRuleSync {
     if (!assigned.ok) return { segments, paths }
     const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, cluster)
     const links = this.#forwardingLinks
-    const { published, defaultLink } = this.topology
+    const { published } = this.topology
     for (const [text, ip] of assigned.ips) {
-      const ingress = findIngressLinks(ip, { node, l2, bgp, peers: cluster.model.peers, links })
-      const key = `${ip.family} ${ingress?.join(' ') ?? ''}`
-      const targets =
-        this.#targets.get(key) ??
-        chooseForwardingTargets(linkCheck[ip.family], ingress, { node, links, published, defaultLink })
-      this.#targets.set(key, targets)
+      const targets = this.#chooseTargets(ip, linkCheck, { node, l2, bgp, peers: cluster.model.peers, links })
       segments[ip.family] = this.#getSegment(targets, cluster)
       // Layer 2 announces nothing on an excluded interface.
       const isAnnounced = (link: string) => bgp.length > 0 || excludeInterfaces.every((one) => link.search(one) < 0)
@@ -293,6 +291,20 @@ export class ForwardingRuleSync {
         this.#limitations.set(service.key, explainTargetsBlockedByRpFilter(text, missed, targets.ingress))
     }
     return { segments, paths }
+  }
+
+  #chooseTargets(ip: Ip, linkCheck: ForwardingLinkCheck, input: IngressLinkLookupInput): ForwardingTargets {
+    const { node, links, bgp } = input
+    const { published, defaultLink } = this.topology
+    const gatewayLink = this.#options.findGatewayLink?.(ip) ?? null
+    const hasReturnPath = gatewayLink !== null
+    const ingress = findIngressLinks(ip, input) ?? (hasReturnPath && bgp.length === 0 ? [gatewayLink] : null)
+    const key = `${ip.family} ${hasReturnPath} ${ingress?.join(' ') ?? ''}`
+    const targets =
+      this.#targets.get(key) ??
+      chooseForwardingTargets(linkCheck[ip.family], ingress, { node, links, published, defaultLink, hasReturnPath })
+    this.#targets.set(key, targets)
+    return targets
   }
 
   #canForward(name: string, { model }: ClusterState): boolean | undefined {

@@ -15,10 +15,11 @@ import { registerForwardingMetrics } from '../metrics.ts'
 import type { EnabledNftablesFeatures } from '../nftables/enabled-features.ts'
 import type { NftablesFeature, NftablesFeatureContext } from '../nftables/feature.ts'
 import { NodeReachability } from './node-reachability.ts'
-import { ForwardingRuleSync } from './rule-sync.ts'
+import { ForwardingRuleSync, type ForwardingRuleSyncOptions } from './rule-sync.ts'
 import type { ForwardingStatus } from './status.ts'
 
 export type ConnectionForwardingOptions = NftablesFeatureContext &
+  Pick<ForwardingRuleSyncOptions, 'findGatewayLink'> &
   Readonly<{
     enabled: Pick<EnabledNftablesFeatures, 'connectionForwarding' | 'rejectUnusedPorts'>
     /** The speaker's memberlist. If null, every Node is assumed to forward established connections. */
@@ -72,6 +73,7 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
     excludeInterfaces,
     kernel: { isStrict: hasStrictRpFilter, defaultLink: readDefaultRouteInterface },
     reachability: membership && reachability,
+    findGatewayLink: options.findGatewayLink,
     isLinkDown: isDetectionSuspended,
     clock,
   })

@@ -8,6 +8,7 @@ export type EnabledNftablesFeatures = Readonly<{
   rejectUnusedPorts: boolean
   connectionForwarding: boolean
   trafficMetrics: boolean
+  returnPath: boolean
 }>
 
 /** Returns the enabled features of the nftables agent. `--connection-mode` is a shorthand for two of the other flags. */
@@ -18,6 +19,7 @@ export function getEnabledNftablesFeatures(flags: SpeakerFlags): EnabledNftables
     rejectUnusedPorts: flags['reject-unused-ports'] || mode !== 'off',
     connectionForwarding: flags['connection-forwarding'] || mode === 'forward',
     trafficMetrics: flags['traffic-metrics'],
+    returnPath: flags['return-path'],
   }
 }
 

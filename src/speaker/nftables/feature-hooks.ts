@@ -2,6 +2,7 @@
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
 import type { PlanHooks, PlanObserver } from '../plan-hooks.ts'
+import type { NftablesFeature } from './feature.ts'
 
 /**
  * Maximum time that the speaker delays announcing until the first rules are written. A node without rules would reset
@@ -14,14 +15,21 @@ const FIRST_RULES_TIMEOUT_MS = 2000
  * Services are planned. The speaker may start announcing when they are written or that write times out.
  */
 export function createFeatureHooks(
-  features: readonly PlanObserver[],
+  features: readonly (PlanObserver & Pick<NftablesFeature, 'waitUntilReady'>)[],
   agent: Pick<NftablesAgentClient, 'start' | 'waitUntilWritten'>,
   clock: Clock,
 ): PlanHooks {
   const replanListeners: (() => void)[] = []
   let written: Promise<void> | undefined
   let isOpen = false
+  let onPlanned = () => {}
+  let isReplanPending = false
+  for (const feature of features) feature.onReplanNeeded(() => (isReplanPending = true))
+  const areReady = Promise.all(features.flatMap((feature) => feature.waitUntilReady?.() ?? []))
   const writeFirstRules = async () => {
+    await areReady
+    // A feature that has just become ready may have requested a replan, without which its entries are incomplete.
+    if (isReplanPending) await new Promise<void>((resolve) => (onPlanned = resolve))
     agent.start()
     await awaitWithTimeout(clock, FIRST_RULES_TIMEOUT_MS, agent.waitUntilWritten())
     isOpen = true
@@ -36,6 +44,8 @@ export function createFeatureHooks(
         for (const feature of features) feature.onServiceDeleted(key)
       },
       onAllPlanned(cluster) {
+        isReplanPending = false
+        onPlanned()
         for (const feature of features) feature.onAllPlanned(cluster)
         written ??= writeFirstRules()
       },

@@ -21,6 +21,8 @@ export type NftablesFeatureContext = Readonly<{
 
 /** One feature of the nftables agent. It turns the speaker's plans into entries, and depends on no other feature. */
 export interface NftablesFeature extends PlanObserver {
+  /** Resolves when the feature knows its first entries. Until then, the previous speaker's rules stay in effect. */
+  waitUntilReady?(): Promise<void>
   /** Called when the state of the agent or of one of its tables has changed. */
   onAgentChange?(): void
   /** Returns the feature's current problems. The speaker polls them for its ConfigurationState. */

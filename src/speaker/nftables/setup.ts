@@ -2,6 +2,7 @@
 /** Connects the enabled features to the nftables agent (the `connections` container) and to the speaker's shutdown. */
 import { systemClock as clock } from '../../lib/clock.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
+import type { Ip } from '../../net/ip.ts'
 import { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
 import { AGENT_TABLES, type AgentTable } from '../../nftables-agent/agent-protocol.ts'
 import { type ConnectionForwarding, createConnectionForwarding } from '../conn-forwarding/setup.ts'
@@ -9,6 +10,8 @@ import type { MembershipComponents } from '../membership/setup.ts'
 import { registerNftablesAgentMetrics } from '../metrics.ts'
 import { PingFeature } from '../ping/ping-feature.ts'
 import type { PlanHooks } from '../plan-hooks.ts'
+import type { ReturnPath, ReturnPathOptions } from '../return-path/feature.ts'
+import { createReturnPath } from '../return-path/setup.ts'
 import { createTrafficMetrics, type TrafficMetrics } from '../traffic/setup.ts'
 import type { EnabledNftablesFeatures } from './enabled-features.ts'
 import type { NftablesFeature, NftablesFeatureContext } from './feature.ts'
@@ -17,6 +20,7 @@ import { type ShutdownContext, stopFeatures } from './shutdown.ts'
 import type { NftablesStatus } from './status.ts'
 
 export type NftablesOptions = Omit<NftablesFeatureContext, 'agent' | 'clock'> &
+  Pick<ReturnPathOptions, 'responder' | 'probeSources'> &
   Readonly<{
     enabled: EnabledNftablesFeatures
     socketPath: string
@@ -30,6 +34,8 @@ export type NftablesComponents = Readonly<{
   forwarding: ConnectionForwarding | null
   /** Null if traffic metrics are disabled. */
   traffic: Pick<TrafficMetrics, 'read'> | null
+  /** Null without --return-path. */
+  returnPath: Pick<ReturnPath, 'listGateways'> | null
   read(): NftablesStatus
   registerMetrics(metrics: MetricRegistry): void
   /**
@@ -48,8 +54,8 @@ export function createNftablesComponents(options: NftablesOptions): NftablesComp
   const isEnabled: Readonly<Record<AgentTable, boolean>> = {
     forwarding: enabled.connectionForwarding || enabled.rejectUnusedPorts,
     ping: enabled.ping,
-    returnPath: false,
     traffic: enabled.trafficMetrics,
+    returnPath: enabled.returnPath,
   }
   const tables = AGENT_TABLES.filter((table) => isEnabled[table])
   if (tables.length === 0) return null
@@ -66,15 +72,21 @@ export function createNftablesComponents(options: NftablesOptions): NftablesComp
     },
   })
   const context = { ...options, agent, clock }
-  const forwarding = isEnabled.forwarding ? createConnectionForwarding(context) : null
   const traffic = isEnabled.traffic ? createTrafficMetrics(context) : null
   const ping = isEnabled.ping ? new PingFeature(context) : null
-  const features: readonly NftablesFeature[] = [ping, forwarding, traffic].filter((feature) => feature !== null)
+  const returnPath = isEnabled.returnPath ? createReturnPath(context) : null
+  const findGatewayLink = (ip: Ip) => returnPath?.findRoute(ip)?.interfaceName ?? null
+  const forwarding = isEnabled.forwarding ? createConnectionForwarding({ ...context, findGatewayLink }) : null
+  // The return path is planned before connection forwarding, which uses its interfaces.
+  const features: readonly NftablesFeature[] = [ping, returnPath, forwarding, traffic].filter(
+    (feature) => feature !== null,
+  )
   const hooks = createFeatureHooks(features, agent, clock)
   return {
     hooks,
     forwarding,
     traffic,
+    returnPath,
     read: () => ({
       agentError: getAgentError(),
       findings: features.flatMap((feature) => feature.listFindings?.() ?? []),

@@ -51,6 +51,8 @@ const HEALTHY: Omit<NodeCheckInput, 'model'> = {
   bgpConflictCheckFailure: null,
 }
 const LAN = buildPoolObject('lan', ['192.168.1.100-192.168.1.110'])
+const DMZ = buildPoolObject('dmz', ['10.0.5.64/28'], { gateways: ['10.0.5.1'] })
+const GATEWAY = { address: '10.0.5.1', interface: 'eth1', method: 'PolicyRouting', state: 'Reachable' } as const
 const FAR = buildPoolObject('far', ['203.0.113.0/28'])
 
 /**
@@ -151,6 +153,30 @@ const CASES: readonly Case[] = [
       reversePathFilter:
         /filter of eth1 is strict.* reached by eth0: run sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/,
     },
+  },
+  {
+    name: 'nothing for a strict rp_filter on the interface of a gateway',
+    fields: { links: [ETH0, ETH1], ...withStrictFilter('eth1'), gateways: [GATEWAY] },
+    objects: [DMZ],
+    expected: {},
+  },
+  {
+    name: 'a strict rp_filter on the interface of a gateway that has a pool without one',
+    fields: { links: [ETH0, ETH1], ...withStrictFilter('eth1'), gateways: [GATEWAY] },
+    objects: [DMZ, buildPoolObject('other', ['10.0.5.128/28'])],
+    expected: { reversePathFilter: /eth1/ },
+  },
+  {
+    name: 'nothing for a pool whose gateway is on an interface without an address',
+    fields: { gateways: [{ ...GATEWAY, state: 'Unknown' }] },
+    objects: [DMZ, buildL2Advertisement('all')],
+    expected: {},
+  },
+  {
+    name: 'a pool outside the networks whose gateway is on no link',
+    fields: { gateways: [{ address: GATEWAY.address, state: 'NotOnLink' }] },
+    objects: [DMZ, buildL2Advertisement('all')],
+    expected: { poolOutsideNetworks: /^pool dmz / },
   },
   {
     name: 'nothing for a strict rp_filter on the only interface',

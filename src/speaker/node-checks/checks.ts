@@ -10,11 +10,12 @@ import type { L2Advertisement } from '../../model/advertisement.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import { formatList } from '../../model/message-format.ts'
 import { doesPoolOverlapNetwork, type Pool } from '../../model/pool.ts'
-import { formatIp, parseIp } from '../../net/ip.ts'
+import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { filterUnusableInterfaces, listPoolNeighborProtocols } from '../../plan/l2-usable-interfaces.ts'
+import type { GatewayStatus } from '../return-path/status.ts'
 import { type AsymmetricPool, describeAsymmetricPools } from './asymmetric-pools.ts'
 
 /** The state of another speaker in the memberlist, as input for the node checks. */
@@ -63,6 +64,8 @@ export type NodeCheckInput = Readonly<{
   bgpConflictCheckFailure: string | null
   /** One message for each of the speaker's ports that another process uses. */
   portConflicts?: readonly string[]
+  /** The state of the pools' gateways; absent without --return-path. */
+  gateways?: readonly GatewayStatus[] | undefined
 }>
 
 /** The reverse-path filter settings and default route of the speaker's network namespace. */
@@ -162,20 +165,31 @@ function checkReturnPath({ asymmetry }: NodeCheckInput, affectsAll: boolean): No
 /**
  * Checks for a strict rp_filter. It matters only on multi-homed nodes, for links other than that of the default route.
  */
-function checkReversePathFilter({
-  links,
-  kernel: { strictLinks, defaultLink },
-}: NodeCheckInput): NodeCheckFailure | null {
+function checkReversePathFilter(input: NodeCheckInput): NodeCheckFailure | null {
+  const { links, kernel } = input
+  const { strictLinks, defaultLink } = kernel
   const ipv4Links = links.filter(
     (link) => supportsArp(link) && listAttachedNetworks([link]).some(({ family }) => family === 'ipv4'),
   )
-  const strict = ipv4Links.filter(({ name }) => strictLinks.has(name) && name !== defaultLink).map(({ name }) => name)
+  const strict = ipv4Links
+    .filter((link) => strictLinks.has(link.name) && link.name !== defaultLink && !hasReturnPath(link, input))
+    .map(({ name }) => name)
   if (ipv4Links.length < 2 || defaultLink === null || strict.length === 0) return null
   const message = `the reverse-path filter of ${formatList(strict)} is strict, and drops requests of clients that are reached by ${defaultLink}`
   return {
     message,
     fix: `sysctl -w ${strict.map((name) => `net.ipv4.conf.${escapeSysctlName(name)}.rp_filter=2`).join(' ')}`,
   }
+}
+
+/** Returns whether policy routing takes the IPv4 pools of a link through its reverse-path filter. */
+function hasReturnPath(link: Link, { model, gateways = [] }: NodeCheckInput): boolean {
+  const networks = listAttachedNetworks([link]).filter(({ family }) => family === 'ipv4')
+  const isRouted = ({ gateways: { ipv4 } }: Pool) =>
+    gateways.some((one) => ipv4 && one.address === formatIp(ipv4) && one.interface === link.name)
+  const isInside = (pool: Pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network))
+  const pools = model?.pools ?? []
+  return pools.some(isRouted) && pools.filter(isInside).every(isRouted)
 }
 
 /** Escapes an interface name for sysctl(8), where a dot separates components and a slash stands for a literal dot. */
@@ -281,10 +295,16 @@ function checkCarrier({ node, model, links }: NodeCheckInput): NodeCheckFailure 
  * Checks for Layer 2 pools outside the node's networks. Hosts send ARP requests only for addresses in their own
  * network.
  */
-function checkL2PoolsOnLink({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
+function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInput): NodeCheckFailure | null {
   const networks = listAttachedNetworks(links)
   const l2Pools = (model?.pools ?? []).filter(({ name }) => model?.l2ByPool.get(name)?.some((ad) => ad.nodes.has(node)))
-  const outside = l2Pools.filter((pool) => !networks.some((network) => doesPoolOverlapNetwork(pool, network)))
+  // The gateway of such a pool is the router that asks for its addresses, and its own probes report a failure.
+  const isOnLink = (ip: Ip) => gateways.some(({ address, state }) => address === formatIp(ip) && state !== 'NotOnLink')
+  const outside = l2Pools.filter(
+    (pool) =>
+      !Object.values(pool.gateways).some(isOnLink) &&
+      !networks.some((network) => doesPoolOverlapNetwork(pool, network)),
+  )
   if (networks.length === 0 || outside.length === 0) return null
   const available = formatList(networks.map(formatCidr))
   const message = `pool ${formatPoolNames(outside)} is announced on Layer 2, and no network of this node contains it (${available}), so hosts send no ARP/NDP requests for its addresses; use addresses from that network, or announce the pool by BGP. If your router has a route for the pool on this link, which no node can see, nothing needs to change`

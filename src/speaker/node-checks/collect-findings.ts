@@ -43,6 +43,7 @@ export function collectNodeFindings(
     asymmetry: { namespace, pools: asymmetric },
     bgpConflicts: bgpAnnouncer.stats.conflicts?.() ?? new Map(),
     bgpConflictCheckFailure: bgpAnnouncer.stats.conflictCheckFailure?.() ?? null,
+    gateways: parts.nftables?.returnPath?.listGateways(),
     portConflicts: [...listenerConflicts, ...(membership?.portConflicts ?? [])],
   })
 }

@@ -173,6 +173,16 @@
     The node announces their addresses, but a TCP probe from another node fails, and so probably do clients.
     Run: kubectl metallb doctor --metallb-namespace $NAMESPACE
 
+- alert: MetalLBGatewayUnreachable
+  value: gatewayUnreachable
+  of: speaker
+  expr: metallb_gateway_up == 0
+  for: 1m
+  summary: "Gateway {{ $labels.gateway }} does not answer {{ or $labels.pod $labels.instance }}"
+  description: >-
+    The node sends the replies of the gateway's pools by its routing table, and a stateful firewall may drop them.
+    Run: kubectl metallb doctor --metallb-namespace $NAMESPACE
+
 - alert: MetalLBBGPSessionDown
   value: bgpSessionDown
   expr: metallb_bgp_session_up == 0

@@ -479,7 +479,7 @@ spec:
                             type: string
                             maxLength: 64
                           state:
-                            description: Reachable, Unreachable, NotOnLink or Unknown. Replies are redirected only while it is Reachable.
+                            description: Reachable, Unreachable, NotOnLink or Unknown. Unknown means that this node does not probe the gateway now. It then keeps its last result.
                             type: string
                             maxLength: 64
       served: true
