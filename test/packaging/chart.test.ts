@@ -256,7 +256,16 @@ const REJECTED: Readonly<{ name: string; values: string; error: RegExp }>[] = [
     values: 'speaker: {connectionMode: on}',
     error: /speaker.*connectionMode.*reject.*forward/s,
   },
-  { name: 'a mark mask without a bit', values: 'connections: {markMask: "0x0"}', error: /connections.*markMask/s },
+  {
+    name: 'a mark mask with too few bits',
+    values: '{speaker: {returnPath: true}, connections: {markMask: "0x100"}}',
+    error: /connections.markMask is 0x100; expected exactly six bits/,
+  },
+  {
+    name: "a mark mask with kube-proxy's masquerade bit",
+    values: '{speaker: {returnPath: true}, connections: {markMask: 0x401f}}',
+    error: /connections.markMask is 0x401f; .*kube-proxy/,
+  },
   {
     name: 'an image digest without its algorithm',
     values: 'speaker: {image: {digest: abc}}',
@@ -311,14 +320,14 @@ const AGENT_FEATURE_CASES = [
   { values: 'speaker: {connectionMode: reject}', flags: ['--connection-mode=reject'] },
   { values: 'speaker: {connectionMode: forward}', flags: ['--connection-mode=forward'] },
   {
-    values: '{speaker: {returnPath: true}, connections: {markMask: "0x00400000"}}',
+    values: '{speaker: {returnPath: true}, connections: {markMask: "0x03F00000"}}',
     flags: ['--return-path'],
-    agentFlags: ['--mark-mask=0x00400000'],
+    agentFlags: ['--mark-mask=0x3f00000'],
   },
   {
-    values: '{speaker: {ping: true, returnPath: true}, connections: {pingsPerSecond: 2000000, markMask: 0x80000000}}',
+    values: '{speaker: {ping: true, returnPath: true}, connections: {pingsPerSecond: 2000000, markMask: 0xfc000000}}',
     flags: ['--ping', '--return-path'],
-    agentFlags: ['--pings-per-second=2000000', '--mark-mask=0x80000000'],
+    agentFlags: ['--pings-per-second=2000000', '--mark-mask=0xfc000000'],
   },
 ]
 for (const { values, flags, agentFlags = [] } of AGENT_FEATURE_CASES) {
@@ -350,7 +359,7 @@ for (const { values, flags, agentFlags = [] } of AGENT_FEATURE_CASES) {
 test('the chart adds neither the nftables agent nor NET_ADMIN while all features of the agent are off', () => {
   const { text, containers } = renderSpeakerPod(`
     speaker: {ping: false, returnPath: null, trafficMetrics: false, rejectUnusedPorts: false, connectionMode: off}
-    connections: {pingsPerSecond: 50, markMask: "0x100"}`)
+    connections: {pingsPerSecond: 50, markMask: "0x3f00"}`)
   assert.equal(containers.length, 1)
   assert.doesNotMatch(text, /NET_ADMIN/)
   assert.ok(text === renderSpeakerPod('').text)

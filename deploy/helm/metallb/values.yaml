@@ -331,8 +331,8 @@ connections:
   packetsPerSecond: 100000
   # Rate limit of `speaker.ping`: echo requests that a node answers per second.
   pingsPerSecond: 1000
-  # The bit of the conntrack mark and the packet mark that `speaker.returnPath` uses, in hexadecimal. Set it only if your
-  # network plugin uses the default bit.
+  # The six bits of the packet mark and the conntrack mark that `speaker.returnPath` may use, in hexadecimal. Default: 0x101f.
+  # Set it only if another program on the nodes uses one of these bits.
   markMask: ""
   image:
     repository: metallb-ts/connections

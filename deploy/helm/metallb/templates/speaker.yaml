@@ -153,7 +153,7 @@ spec:
             - --pings-per-second={{ int $.Values.connections.pingsPerSecond }}
             {{- end }}
             {{- with $.Values.connections.markMask }}
-            - --mark-mask={{ kindIs "string" . | ternary . (int64 . | printf "0x%x") }}
+            - --mark-mask={{ include "metallb.markMask" . }}
             {{- end }}
           resources:
             {{- $.Values.connections.resources | default (dict "requests" (dict "cpu" "5m" "memory" "8Mi")) | toYaml | nindent 12 }}
