@@ -443,7 +443,7 @@ export type ConfigurationStateStatus = Readonly<{
       interface?: string
       /** Duplicate (nftables rules only) or PolicyRouting (a packet mark and an ip rule). */
       method?: string
-      /** Reachable, Unreachable, NotOnLink or Unknown. Replies are redirected only while it is Reachable. */
+      /** Reachable, Unreachable, NotOnLink or Unknown. Unknown means that this node does not probe the gateway now. It then keeps its last result. */
       state?: string
     }>[]
   }>
