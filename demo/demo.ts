@@ -43,11 +43,11 @@ async function runNetnsDemo(directory: string, { keep, broken, routers }: Option
   log('creating a switch, three nodes, three routers and a client in separate network namespaces')
   log('kube-proxy is emulated on each node by nftables rules generated from the EndpointSlices')
   const hasConnectionForwarding = isRealRoot()
-  const fixture = await buildDemoFixture(directory, { broken, routers, hasConnectionForwarding })
+  const fixture = await buildDemoFixture(directory, { broken, routers, hasConnectionForwarding, hasPing: true })
   log('the controller and three speakers are ready, each in a separate process; speakers have only CAP_NET_RAW')
+  log('each node also runs the nftables agent, with CAP_NET_ADMIN')
   if (!hasConnectionForwarding)
     log('skipping two connection forwarding steps: their nftables rules require root (sudo make demo)')
-  else log('each node also runs the nftables agent, with CAP_NET_ADMIN')
   if (broken) log(`disabled: ${broken}`)
   const rows = await runSteps(hasConnectionForwarding ? DEMO_STEPS : ROOTLESS_DEMO_STEPS, fixture, log)
   const ok = rows.every(({ outcome }) => outcome === 'ok')
@@ -72,6 +72,7 @@ async function keepRunning({ directory, manifests, uplinks }: DemoFixture, ok: b
   process.stdout.write(`\nThe demo keeps running until Ctrl-C. Edit the manifests in ${manifests}; changes are applied automatically.
 The logs are in the parent directory. To run a command on a host (client, node-1 to -3, router-1 to -3), use another terminal:
   ${enter} client curl -s http://198.51.100.240/
+  ${enter} client ping 198.51.100.240
   ${enter} router-1 ip route
   ${enter} router-1 ${uplinks[0]?.showRoutesCommand}
   ${enter} node-2 ${METALLB_BINARY} peers --run-dir ${getRunDirectory(manifests, 'node-2')}

@@ -9,7 +9,7 @@ import {
   SHARED_IP_MANIFESTS_DIR,
 } from '../test/framework/netns/demo-fixture.ts'
 import { applyManifestFile, deleteManifestFile } from '../test/framework/netns/manifest-directory.ts'
-import { createExpectationError } from '../test/framework/netns/poll.ts'
+import { createExpectationError, pollUntil } from '../test/framework/netns/poll.ts'
 import {
   waitForAllocationFailure,
   waitForArpReply,
@@ -30,6 +30,7 @@ export const LAYER2_DEMO_STEPS: readonly DemoStep<DemoFixture>[] = [
   { name: 'a Service gets an address', run: applyBasics },
   { name: 'exactly one node replies to ARP', run: checkSingleResponder },
   { name: 'a request reaches the Pods', run: sendRequests },
+  { name: 'the address answers ping', run: sendPing },
   { name: 'the address fails over', run: killOwner },
   { name: 'a download survives a crash', run: checkDownloadContinues },
   { name: 'a download survives a drain', run: (fixture, log) => drainDuringDownload(fixture, ADDRESS, log) },
@@ -84,6 +85,20 @@ async function sendRequests(fixture: DemoFixture, log: DemoLogger): Promise<stri
     pods.add(pod)
   }
   return `3 requests, served by ${pods.size} Pods`
+}
+
+async function sendPing({ client }: DemoFixture, log: DemoLogger): Promise<string> {
+  let failure = ''
+  const output = await pollUntil(
+    () =>
+      client.run(['ping', '-n', '-c', '1', '-W', '1', ADDRESS]).catch((error: unknown) => {
+        failure = String(error)
+        return undefined
+      }),
+    () => `${ADDRESS} does not answer ping. See the logs connections-node-*.log. ${failure}`,
+  )
+  log(`client: ping ${ADDRESS}: ${output.split('\n')[1]}`)
+  return `echo reply from ${ADDRESS}`
 }
 
 async function killOwner(fixture: DemoFixture, log: DemoLogger): Promise<string> {

@@ -7,5 +7,5 @@ import { BGP_DEMO_STEPS } from './scenario-bgp.ts'
 import { LAYER2_DEMO_STEPS } from './scenario-layer2.ts'
 
 export const DEMO_STEPS: readonly DemoStep<DemoFixture>[] = [...LAYER2_DEMO_STEPS, ...BGP_DEMO_STEPS]
-/** Demo steps without those that need the nftables agent, which requires root. */
+/** Demo steps without those that need connection forwarding, which requires root. */
 export const ROOTLESS_DEMO_STEPS = DEMO_STEPS.filter(({ name }) => !name.startsWith('a download survives'))

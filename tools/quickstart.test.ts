@@ -21,7 +21,7 @@ const SYSTEM_TOOLS = ['awk', 'cat', 'cut', 'dirname', 'grep', 'head', 'mktemp', 
 const TAG = 'quickstart-20260101000000'
 const RANGE = '192.168.1.240-192.168.1.250'
 const REGISTRY_ARGS = ['--registry', 'registry.example.org/team', '--addresses', RANGE]
-const OWN_VALUES = `{"addresses":["${RANGE}"],"image":{"registry":"registry.example.org/team","tag":"quickstart-1"}}`
+const OWN_VALUES = `{"addresses":["${RANGE}"],"image":{"registry":"registry.example.org/team","tag":"quickstart-1"},"speaker":{"ping":true}}`
 /** Matches the calls that change the cluster or the registry. */
 const CHANGE = /^(?:container-build|kind create|kubectl .* (?:create|label|apply) |helm .* upgrade (?!.*--dry-run))/m
 
@@ -36,6 +36,7 @@ const HEALTHY: StandIns = {
   curl: `*) printf 'Hello from metallb-ts ${TAG}\\n\\n192.168.1.100';;`,
   helm: '',
   kind: '',
+  ping: '',
   kubectl: `*current-context) echo lab;;
     *'config view'*) echo https://lab.example.org;;
     *'get nodes'*) printf 'a amd64 True 192.168.1.11 a\\nb arm64 True 192.168.1.12 b\\n';;
@@ -137,6 +138,19 @@ const OUTCOMES: readonly (Case & { status: number })[] = [
     status: 0,
     output: /This machine is a node/,
   },
+  { name: 'shows that the address answers ping', status: 0, output: /192\.168\.1\.240 also answers ping/ },
+  {
+    name: 'succeeds if only the ping gets no reply',
+    overrides: { ping: '*) exit 1;;' },
+    status: 0,
+    output: /did not answer ping.*docs\/guides\/ping\.md/,
+  },
+  {
+    name: 'does not mention ping on a machine without it',
+    missing: 'ping',
+    status: 0,
+    output: /100\)\.\n\nNext steps/,
+  },
   {
     name: 'does not accept the reply of another server',
     overrides: { curl: `*) printf 'a printer\\n192.168.1.100';;` },
@@ -227,6 +241,7 @@ test('tools/quickstart creates a kind cluster, takes the pool from its network, 
   assert.match(output, /is untested[^]*failed over from worker to worker2[^]*kind delete cluster/)
   assert.match(calls, /addresses=\{172.18.255.240-172.18.255.250\}/)
   assert.match(calls, /^kind create[^]*--load$[^]*^kind load[^]*^docker run .*--network kind[^]*^docker kill worker$/m)
+  assert.match(calls, /^kind load .*connections\.tar[^]*--set speaker\.ping=true$/m)
   assert.match(calls, /^docker kill worker\ndocker stop[^]*^docker start worker$/m)
 })
 

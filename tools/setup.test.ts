@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 
 const SETUP = join(import.meta.dirname, 'setup')
-const NEEDED = ['npm', 'gcc', 'ip', 'nft', 'mount', 'unshare', 'bird']
+const NEEDED = ['npm', 'gcc', 'ip', 'nft', 'mount', 'unshare', 'bird', 'ping']
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-setup-'))
 after(() => rmSync(scratch, { recursive: true }))
 
@@ -99,7 +99,7 @@ test('tools/setup requires test-only packages only for the test target', () => {
   const { stderr } = runSetup({ has: NEEDED, uid: 1000, aptGet: '' }, 'test')
   // Some packages are optional in the pattern, because their files may already exist on this machine.
   const cluster = 'util-linux openssl buildah mmdebstrap containerd runc conntrack( containernetworking-plugins)?'
-  const images = 'iputils-ping netcat-openbsd tcpdump'
+  const images = 'netcat-openbsd tcpdump'
   const release = 'git qemu-user'
   const routers =
     'frr gobgpd exabgp openbgpd arping keepalived dhcpcd-base( systemd)? nginx( libnginx-mod-stream)? faketime'

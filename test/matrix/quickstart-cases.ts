@@ -62,6 +62,7 @@ test('tools/quickstart builds, pushes and installs, and its Service answers a cl
   assert.equal(status, 0)
   assert.ok(output.includes(`(${cluster.server.url})`), 'it shows which cluster it changes')
   assert.match(output, /answers at http:\/\/192\.168\.1\.240\/\. Observed from this machine \(192\.168\.1\.100\)/)
+  assert.match(output, /192\.168\.1\.240 also answers ping/)
   assert.equal(await readPodSecurityLevel(), 'privileged')
   const requests = readFileSync(registry.server.logFile, 'utf8')
   for (const { host } of cluster.nodes)

@@ -38,12 +38,15 @@ export type DemoFixture = Readonly<{
   uplinks: readonly UplinkRouter[]
   /** Whether each node runs the nftables agent and its speaker has connection forwarding enabled. */
   hasConnectionForwarding: boolean
+  /** Whether each node runs the nftables agent and answers ping for the announced addresses. */
+  hasPing: boolean
 }>
 
 export type DemoFixtureOptions = Readonly<{
   broken?: BreakableComponent | undefined
   routers?: UplinkRouterKind | undefined
   hasConnectionForwarding?: boolean
+  hasPing?: boolean
 }>
 
 const ROOT = join(import.meta.dirname, '../../..')
@@ -60,7 +63,7 @@ const READY_TIMEOUT_MS = 20_000
 /** Builds the demo network and starts its components, optionally disabling one. Resolves once they are ready. */
 export async function buildDemoFixture(
   directory: string,
-  { broken, routers, hasConnectionForwarding = false }: DemoFixtureOptions = {},
+  { broken, routers, hasConnectionForwarding = false, hasPing = false }: DemoFixtureOptions = {},
 ): Promise<DemoFixture> {
   const manifests = join(directory, 'manifests')
   mkdirSync(manifests)
@@ -77,8 +80,9 @@ export async function buildDemoFixture(
   const uplinks = await createDemoUplinks(others.slice(NODES.length), nodes, routers)
   const neighbors = new NeighborMonitor(client)
   const controller = new LoggedProcess({ name: 'controller', command: buildControllerCommand(manifests) }, directory)
-  if (hasConnectionForwarding) for (const host of nodes) startNftablesAgent(host, directory)
-  const speakers = nodes.map((host) => startSpeaker(host, { directory, manifests, hasConnectionForwarding }))
+  const features = { hasConnectionForwarding, hasPing }
+  if (hasConnectionForwarding || hasPing) for (const host of nodes) startNftablesAgent(host, directory)
+  const speakers = nodes.map((host) => startSpeaker(host, { directory, manifests, ...features }))
   const backends = nodes.map(
     (host) => new LoggedProcess({ name: `pods-${host.name}`, host, command: buildPodsCommand(pods, host) }, directory),
   )
@@ -93,7 +97,7 @@ export async function buildDemoFixture(
   if (broken === 'responder') for (const speaker of speakers) speaker.signal('SIGSTOP')
   if (broken === 'sessions') await Promise.all(nodes.map((node) => node.run(['nft', '-f', '-'], DROP_BGP_RULES)))
   if (broken !== 'forwarding') startFakeKubeProxy(nodes, manifests)
-  return { directory, manifests, client, nodes, neighbors, controller, speakers, uplinks, hasConnectionForwarding }
+  return { directory, manifests, client, nodes, neighbors, controller, speakers, uplinks, ...features }
 }
 
 /**
@@ -126,16 +130,15 @@ export async function restartExitedSpeakers({ nodes, speakers, ...options }: Dem
 
 function startSpeaker(
   host: NetnsHost,
-  {
-    directory,
-    manifests,
-    hasConnectionForwarding,
-  }: Pick<DemoFixture, 'directory' | 'manifests' | 'hasConnectionForwarding'>,
+  options: Pick<DemoFixture, 'directory' | 'manifests' | 'hasConnectionForwarding' | 'hasPing'>,
 ): LoggedProcess {
-  const forwardingFlags = hasConnectionForwarding
-    ? ['--connection-forwarding', `--nftables-agent-socket=${getAgentSocketPath(host, directory)}`]
-    : []
-  const command = [...buildSpeakerCommand(manifests, host), ...forwardingFlags]
+  const { directory, manifests } = options
+  const command = [
+    ...buildSpeakerCommand(manifests, host),
+    `--ping=${options.hasPing}`,
+    `--connection-forwarding=${options.hasConnectionForwarding}`,
+    `--nftables-agent-socket=${getAgentSocketPath(host, directory)}`,
+  ]
   return new LoggedProcess({ name: `speaker-${host.name}`, host, command }, directory)
 }
 
