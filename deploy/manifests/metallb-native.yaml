@@ -1667,6 +1667,9 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              pingEnabled:
+                description: True if the speaker runs with --ping, and otherwise absent.
+                type: boolean
               probedNetworks:
                 description: Networks in which this speaker probes the first free
                   addresses of each new Layer 2 pool. The controller waits for the
@@ -1688,6 +1691,38 @@ spec:
                 - Invalid
                 - Unknown
                 type: string
+              returnPath:
+                description: How this node sends replies through the gateways of the
+                  pools. Absent unless the speaker runs with --return-path.
+                properties:
+                  gateways:
+                    description: The addresses in spec.gateways of the IPAddressPools.
+                    items:
+                      description: One gateway.
+                      properties:
+                        address:
+                          description: The IP address.
+                          maxLength: 45
+                          type: string
+                        interface:
+                          description: The interface through which the node reaches
+                            the gateway, if there is one.
+                          maxLength: 15
+                          type: string
+                        method:
+                          description: Duplicate (nftables rules only) or PolicyRouting
+                            (a packet mark and an ip rule).
+                          maxLength: 64
+                          type: string
+                        state:
+                          description: Reachable, Unreachable, NotOnLink or Unknown.
+                            Replies are redirected only while it is Reachable.
+                          maxLength: 64
+                          type: string
+                      type: object
+                    maxItems: 32
+                    type: array
+                type: object
             type: object
         type: object
     served: true
@@ -2139,6 +2174,14 @@ spec:
                 description: 'Do not use IPv4 addresses that end in .0 or .255, because
                   some old devices cannot reach them. Default: false.'
                 type: boolean
+              gateways:
+                description: 'Routers through which the nodes send replies from addresses
+                  of this pool, at most one IPv4 and one IPv6 address. For a pool
+                  on another interface than the default route. Needs the Helm value
+                  speaker.returnPath. Not in MetalLB. Default: none.'
+                items:
+                  type: string
+                type: array
               retainFor:
                 description: 'How long the address of a deleted Service is retained
                   for the same namespace and name, such as 24h. Not in MetalLB. Default:

@@ -159,6 +159,12 @@ const CASES: readonly Case[] = [
     expected: [['forwardingDisabled', 'Node n1', /^IPVS$/]],
   },
   {
+    name: 'reports that a node cannot answer ping',
+    objects: HEALTHY,
+    fields: withSpeakerFinding('pingDisabled', 'eBPF'),
+    expected: [['pingDisabled', 'Node n1', /^eBPF$/]],
+  },
+  {
     name: 'reports a missing nftables agent',
     objects: HEALTHY,
     fields: withSpeakerFinding('nftablesAgentMissing', 'no answer'),

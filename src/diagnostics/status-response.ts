@@ -73,6 +73,8 @@ export type ClusterOverview = Readonly<{
   connectionForwarding?: ConnectionForwardingSummary
   /** What the speakers report about the gateways of the pools. Absent if there is no gateway or no report. */
   gateways?: readonly GatewayStatusRow[]
+  /** Absent unless a running speaker reports that it has ping enabled. */
+  ping?: PingSummary
   /** Services that span several clusters; empty if no Service in this cluster does. */
   globalServices: readonly GlobalServiceStatusRow[] | null
   /** The inputs that the CLI could not read. Lists that depend on them are incomplete. Absent if there are none. */
@@ -190,6 +192,11 @@ export function formatDataPathSummary({ ok, failed, pending, skipped }: DataPath
   ]
   return parts.filter(Boolean).join(', ') || 'nothing is probed'
 }
+
+export type PingSummary = Readonly<{
+  /** Nodes whose speaker runs without --ping, or reports a problem that may keep it from answering. */
+  impairedNodes: readonly string[]
+}>
 
 export type ConnectionForwardingSummary = Readonly<{
   /**

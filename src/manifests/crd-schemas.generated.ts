@@ -913,6 +913,9 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             }
            }
           },
+          "pingEnabled": {
+           "type": "boolean"
+          },
           "forwardedConnections": {
            "type": "integer",
            "format": "int64",

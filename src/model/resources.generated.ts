@@ -365,6 +365,8 @@ export type ConfigurationStateStatus = Readonly<{
     /** The Services that the finding is about, as namespace/name. */
     services?: readonly string[]
   }>[]
+  /** True if the speaker runs with --ping, and otherwise absent. */
+  pingEnabled?: boolean
   /** The number of connections that this node has forwarded to another node. Absent unless it forwards connections. */
   forwardedConnections?: number
   /** Addresses on the interfaces of the node that its Node does not list, such as a virtual IP of the API server. A Service gets one only if no other address of its pool is free. */

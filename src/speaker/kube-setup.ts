@@ -161,6 +161,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
         reportNftablesStatus(clock, nftables.read, (found, forwardedConnections) =>
           reporter.setFindings(found, 'connections', {
             forwardedConnections,
+            pingEnabled: flags.ping || null,
             returnPath: nftables.returnPath && { gateways: nftables.returnPath.listGateways() },
           }),
         )

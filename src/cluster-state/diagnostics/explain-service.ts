@@ -11,6 +11,7 @@ import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-respons
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
 import { explainServiceReturnPath } from '../../diagnostics/return-path-status.ts'
+import { explainPing } from '../../diagnostics/ping-status.ts'
 import { stripFixCommand } from '../../diagnostics/status-findings.ts'
 import {
   type BgpSessionStatusRow,
@@ -134,6 +135,7 @@ export async function explainService(
       ...(row.state === 'Announced' && forwardingFacts.length > 0
         ? [{ title: 'Open connections', facts: forwardingFacts }]
         : []),
+      ...(row.state === 'Announced' ? explainPing(service, fetchedEndpoints, status) : []),
       ...(row.announcers?.some(({ protocol }) => protocol === 'bgp') ? [IMPORT_POLICY_STEP] : []),
     ],
     history: listRecentDecisions(service.key, history).filter(

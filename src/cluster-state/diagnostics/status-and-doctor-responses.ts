@@ -17,6 +17,7 @@ import {
 } from '../../diagnostics/l2-probe-summary.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
 import { listGatewayAddresses, summarizeGateways } from '../../diagnostics/return-path-status.ts'
+import { summarizePing } from '../../diagnostics/ping-status.ts'
 import {
   type DoctorCheckResult,
   type DoctorResponse,
@@ -213,6 +214,7 @@ async function buildOverview(
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
   const connectionForwarding = hasReports && states && summarizeConnectionForwarding(states, nodes)
   const gateways = hasReports && states ? summarizeGateways(configuration.model?.pools ?? [], states, nodes) : []
+  const ping = hasReports && states && summarizePing(states, nodes)
   return {
     at: new Date(nowMs).toISOString(),
     version: VERSION,
@@ -235,6 +237,7 @@ async function buildOverview(
     ...(reservationRows.length > 0 && { reservations: reservationRows }),
     ...(connectionForwarding && { connectionForwarding }),
     ...(gateways.length > 0 && { gateways }),
+    ...(ping && { ping }),
     globalServices: globalServices?.toSorted((a, b) => compareStrings(a.service, b.service)) ?? null,
     ...(view.unreadable && { unreadable: view.unreadable }),
   }

@@ -64,7 +64,7 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
   createSpeakerCheck({
     group: 'nodes',
     subject: 'nftables agents',
-    codes: ['nftablesAgentMissing', 'trafficMetricsDisabled', 'trafficMetricsIncomplete'],
+    codes: ['nftablesAgentMissing', 'pingDisabled', 'trafficMetricsDisabled', 'trafficMetricsIncomplete'],
     explainUnused: explainAgentUnused,
   }),
 ]

@@ -288,6 +288,9 @@ spec:
                         items:
                           type: string
                           maxLength: 253
+                pingEnabled:
+                  description: True if the speaker runs with --ping, and otherwise absent.
+                  type: boolean
                 forwardedConnections:
                   description: The number of connections that this node has forwarded to another node. Absent unless it forwards connections.
                   type: integer
