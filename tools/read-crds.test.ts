@@ -199,6 +199,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
     'status.findings[].peerNodes: []string',
     'status.findings[].pools: []string',
     'status.findings[].services: []string',
+    'status.pingEnabled: boolean',
     'status.forwardedConnections: int64 0..',
     'status.interfaceAddresses: []object',
     'status.interfaceAddresses[].address: string',

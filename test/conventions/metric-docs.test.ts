@@ -22,8 +22,10 @@ import {
   registerForwardingMetrics,
   registerL2ProbeMetrics,
   registerMemberlistMetrics,
+  registerNftablesAgentMetrics,
   registerSpeakerMetrics,
 } from '../../src/speaker/metrics.ts'
+import { registerPingMetrics } from '../../src/speaker/ping/ping-feature.ts'
 import { registerTrafficMetrics } from '../../src/speaker/traffic/metrics.ts'
 import { listRepoFiles, readRepoFile } from './repo-files.ts'
 
@@ -81,6 +83,8 @@ function listRegisteredMetrics(daemon: DaemonName): string[] {
     const conflicts = { active: failIfCalled, counts: failIfCalled }
     registerSpeakerMetrics(metrics, { node: '', configuration, conflicts, ...stats })
     registerForwardingMetrics(metrics, { read: failIfCalled })
+    registerPingMetrics(metrics, failIfCalled)
+    registerNftablesAgentMetrics(metrics, failIfCalled)
     registerTrafficMetrics(metrics, failIfCalled)
     new CheckpointHealth().registerMetrics(metrics)
     registerL2ProbeMetrics(metrics, { report: failIfCalled })

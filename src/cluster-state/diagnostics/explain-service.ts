@@ -10,8 +10,8 @@ import { explainDataPath } from '../../diagnostics/data-path-summary.ts'
 import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
-import { explainServiceReturnPath } from '../../diagnostics/return-path-status.ts'
 import { explainPing } from '../../diagnostics/ping-status.ts'
+import { explainServiceReturnPath } from '../../diagnostics/return-path-status.ts'
 import { stripFixCommand } from '../../diagnostics/status-findings.ts'
 import {
   type BgpSessionStatusRow,

@@ -16,8 +16,8 @@ import {
   summarizeL2Probes,
 } from '../../diagnostics/l2-probe-summary.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
-import { listGatewayAddresses, summarizeGateways } from '../../diagnostics/return-path-status.ts'
 import { summarizePing } from '../../diagnostics/ping-status.ts'
+import { listGatewayAddresses, summarizeGateways } from '../../diagnostics/return-path-status.ts'
 import {
   type DoctorCheckResult,
   type DoctorResponse,

@@ -7,6 +7,7 @@ import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import { formatIp, type Ip, type IpFamily } from '../../net/ip.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
+import type { PingCounters } from '../../nftables-agent/agent-protocol.ts'
 import { MAX_ENTRIES_PER_NAMESPACE } from '../../nftables-agent/entry-table.ts'
 import { listPingEntries } from '../../nftables-agent/ping-entries.ts'
 import { planPing } from '../../plan/ping.ts'
@@ -34,6 +35,7 @@ type NodeState = Readonly<{ unsupportedDataPlane: string | null; targets: Readon
  */
 const IPVS_INTERFACE = 'kube-ipvs0'
 
+/** Makes this node answer ping for announced addresses, and reports where it cannot. */
 export class PingFeature implements NftablesFeature {
   readonly #options: PingFeatureOptions
   readonly #index = new PingSourceIndex()
@@ -79,11 +81,7 @@ export class PingFeature implements NftablesFeature {
   }
 
   registerMetrics(metrics: MetricRegistry): void {
-    metrics
-      .counter('metallb_ping_requests_total', 'Echo requests for Service addresses, by result.', ['result'])
-      .setCollector(() =>
-        Object.entries(this.#options.agent.pingCounters).map(([result, count]) => [{ result }, count]),
-      )
+    registerPingMetrics(metrics, () => this.#options.agent.pingCounters)
   }
 
   close(): void {
@@ -152,4 +150,11 @@ export class PingFeature implements NftablesFeature {
     for (const problem of problems) if (!this.#logged.includes(problem)) this.#options.log.warn(problem)
     this.#logged = problems
   }
+}
+
+/** Registers `metallb_ping_requests_total`. `read` returns the counters that the nftables agent has last reported. */
+export function registerPingMetrics(metrics: MetricRegistry, read: () => PingCounters): void {
+  metrics
+    .counter('metallb_ping_requests_total', 'Echo requests for Service addresses, by result.', ['result'])
+    .setCollector(() => Object.entries(read()).map(([result, count]) => [{ result }, count]))
 }
