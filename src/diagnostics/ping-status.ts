@@ -16,6 +16,10 @@ import { findUnreadableReason, type NodeStatusRow, type PingSummary, type Status
 
 const PROBLEM_CODES: readonly SpeakerFindingCode[] = ['pingDisabled', 'nftablesAgentMissing']
 
+const isEnabled = (state: unknown) => getNestedField(state, 'status', 'pingEnabled') === true
+const hasProblem = (state: unknown) =>
+  PROBLEM_CODES.some((code) => findCondition(state, CONDITION_TYPE_PREFIX + code)['status'] === 'True')
+
 /** Reads `status.pingEnabled` from the ConfigurationStates of the running speakers. Returns null if none has it. */
 export function summarizePing(
   states: readonly unknown[],
@@ -23,9 +27,6 @@ export function summarizePing(
 ): PingSummary | null {
   const running = new Set(nodes.flatMap(({ name, ready, speaker }) => (ready && speaker !== false ? name : [])))
   const reports = states.filter((state) => running.has(getSpeakerNodeName(state)))
-  const isEnabled = (state: unknown) => getNestedField(state, 'status', 'pingEnabled') === true
-  const hasProblem = (state: unknown) =>
-    PROBLEM_CODES.some((code) => findCondition(state, CONDITION_TYPE_PREFIX + code)['status'] === 'True')
   if (!reports.some(isEnabled)) return null
   return { impairedNodes: reports.filter((state) => !isEnabled(state) || hasProblem(state)).map(getSpeakerNodeName) }
 }
