@@ -127,14 +127,9 @@ await runIpBatch(
 mkdirSync(MANIFESTS)
 writeManifests('l2', [{}])
 await agent.restart([binary, `--pings-per-second=${PINGS_PER_SECOND}`])
-const speaker = startOnHost(
-  NODE,
-  [
-    ...[LAUNCHER, 'speaker', '--manifests', MANIFESTS, '--node-name', NODE, '--run-dir', join(DIRECTORY, 'run')],
-    ...['--ping', '--reject-unused-ports', '--nftables-agent-socket', agent.socketPath, '--port=7472'],
-  ],
-  'speaker',
-)
+const nodeFlags = ['--manifests', MANIFESTS, '--node-name', NODE, '--run-dir', join(DIRECTORY, 'run'), '--port=7472']
+const agentFlags = ['--ping', '--reject-unused-ports', '--nftables-agent-socket', agent.socketPath]
+const speaker = startOnHost(NODE, [LAUNCHER, 'speaker', ...nodeFlags, ...agentFlags], 'speaker')
 await speaker.waitForLog('"msg":"ready"', 2 * TIMEOUT_MS)
 
 for (const { name, host } of [
