@@ -231,6 +231,13 @@ test('trimServiceForSpeaker keeps the source ranges and the numbers of the first
   })
 })
 
+test('trimServiceForSpeaker keeps 101 ports with their protocols for traffic metrics, and the probed TCP ports', () => {
+  const ports = Array.from({ length: 1000 }, (_, at) => ({ port: at + 1, ...(at < 200 && { protocol: 'UDP' }) }))
+  assert.deepEqual(trimServiceForSpeaker(buildService({ ports }), { keepsAllProtocols: true }).spec, {
+    ports: [...ports.slice(0, 101), ...ports.slice(200, 204)],
+  })
+})
+
 test('trimServiceForSpeaker keeps the first 100 TCP ports for connection forwarding', () => {
   const ports = Array.from({ length: 1000 }, (_, at) => ({ port: at + 1, ...(at < 5 && { protocol: 'UDP' }) }))
   assert.deepEqual(trimServiceForSpeaker(buildService({ ports }), { keepsPorts: true }).spec, {

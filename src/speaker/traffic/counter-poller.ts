@@ -61,7 +61,8 @@ export class CounterPoller {
   }
 
   #schedulePoll(): void {
-    // Polls are aligned with the clock, because a drift would distort one rate whenever they cross a scrape.
+    // Polls are aligned with the clock, because a drift would distort one rate whenever they cross a scrape. The margin
+    // keeps a timer that fires slightly early from polling twice.
     const delayMs = POLL_INTERVAL_MS - ((this.#clock.monotonicMs() + MIN_PAUSE_MS) % POLL_INTERVAL_MS) + MIN_PAUSE_MS
     this.#pollTimer = this.#clock.after(delayMs, () => {
       this.#schedulePoll()

@@ -48,7 +48,7 @@ export function createTrafficMetrics({ agent, links, clock, log }: TrafficMetric
   const poller = new CounterPoller(clock, async () => {
     const finishRead = totals.beginRead()
     const reading = await agent.readTraffic()
-    if (reading.ok) finishRead(reading)
+    if (reading.ok) await finishRead(reading)
     const state = agent.getTableState('traffic')
     return disabledReason ?? (reading.ok ? null : state.code === 'failing' ? state.reason : reading.reason)
   })

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds up the kernel's counters of each port to totals per Service that never decrease. */
 import type { ServiceTraffic } from '../../diagnostics/traffic-response.ts'
+import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { IpFamily } from '../../net/ip.ts'
 import { TRAFFIC_COUNTERS, type TrafficKey, type TrafficReading } from '../../nftables-agent/traffic-protocol.ts'
 
@@ -31,6 +32,7 @@ export class TrafficTotals {
   readonly #formerServices = new Map<TrafficKey, string>()
   readonly #releases = new Set<Release>()
   #releaseCount = 0
+  readonly #slicer = new TimeSlicer()
   readonly #totals = new Map<string, MutableTraffic>()
   /** The nonzero counters of the last read. */
   #lastValues = new Map<TrafficKey, readonly number[]>()
@@ -66,9 +68,9 @@ export class TrafficTotals {
   }
 
   /** Call this when a read is requested. Returns the function that must receive its result, if it succeeds. */
-  beginRead(): (reading: Extract<TrafficReading, { ok: true }>) => void {
+  beginRead(): (reading: Extract<TrafficReading, { ok: true }>) => Promise<void> {
     const releases = [...this.#releases]
-    return ({ ports, tableHandles }) => {
+    return async ({ ports, tableHandles }) => {
       const lastValues = new Map<TrafficKey, readonly number[]>()
       for (const { key, family, values, isNew } of ports) {
         // A table of an earlier speaker, or one restored from a saved ruleset, holds traffic that was already reported.
@@ -78,10 +80,14 @@ export class TrafficTotals {
         const increases = values.map((value, index) => Math.max(0, value - (isNew[index] ? 0 : (start?.[index] ?? 0))))
         this.#credit(key, increases)
         lastValues.set(key, values)
+        if (this.#slicer.isExhausted) await this.#slicer.waitForNextSlice()
       }
       this.#lastValues = lastValues
       this.#lastTableHandles = tableHandles
-      for (const release of releases) this.#finishRelease(release)
+      for (const release of releases) {
+        this.#finishRelease(release)
+        if (this.#slicer.isExhausted) await this.#slicer.waitForNextSlice()
+      }
     }
   }
 

@@ -29,6 +29,13 @@ import {
   TIMEOUT_MS,
   waitForCondition,
 } from './conn-forwarding-fixture.ts'
+import {
+  addTraffic,
+  assertCountersMatchCapture,
+  NO_TRAFFIC,
+  scrapeTraffic,
+  startCapture,
+} from './traffic-metrics-fixture.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const DIRECTORY = getSandboxDirectory() ?? ''
@@ -131,6 +138,7 @@ await Promise.all(
       '--connection-forwarding',
       '--nftables-agent-socket',
       agent.socketPath,
+      '--traffic-metrics',
       '--data-path-probes=false', // The cases count the packets and connections of their own clients.
     ]
     await startOnHost(host, [LAUNCHER, 'speaker', ...nodeFlags, ...flags], `speaker-${node}`).waitForLog(
@@ -139,6 +147,28 @@ await Promise.all(
     )
   }),
 )
+
+/** Returns the sum of the traffic metrics of both speakers. */
+async function readCounters() {
+  const totals = await Promise.all(NODES.map((node) => scrapeTraffic(join(DIRECTORY, `run-${node}`, 'speaker.sock'))))
+  return totals.reduce((sum, traffic) => addTraffic(sum, traffic), NO_TRAFFIC)
+}
+
+if (!IS_TRANSIT && !IS_ASYMMETRIC) {
+  test('the traffic metrics of both speakers add up to a capture, although connections are forwarded', async () => {
+    const readCapture = await startCapture('router', 'outside', [80])
+    await assertCountersMatchCapture({ readCounters, readCapture, connections: 40 }, async () => {
+      const early = await openConnections()
+      writeManifests({ service: 'old', pods: [1, 2], drained: 1 })
+      await waitForOwner(2)
+      const sockets = [...early, ...(await openConnections())]
+      assert.equal(await countBrokenConnections(sockets), 0)
+      destroySockets(sockets)
+    })
+    writeManifests({ service: 'old', pods: [1] })
+    await waitForOwner(1)
+  })
+}
 
 test('connections survive when their address moves to a Service with policy Local on another node', async () => {
   await waitForCondition('node-2 forwards to the addresses of node-1', async () => {

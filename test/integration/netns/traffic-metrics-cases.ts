@@ -15,6 +15,7 @@ import {
   encodeTableEntryRecord,
   encodeWholeRecord,
 } from '../../../src/nftables-agent/agent-protocol.ts'
+import { listAddressEntries, listGatewayEntries } from '../../../src/nftables-agent/return-path-entries.ts'
 import {
   encodeTrafficKey,
   TRAFFIC_MESSAGE_BYTES,
@@ -29,6 +30,7 @@ import {
   applyNftScript,
   buildAddressCommands,
   buildForwardingNetwork,
+  buildKubeProxyRules,
   buildNetnsCommand,
   listNftObjects,
   mustParseIp,
@@ -90,7 +92,12 @@ const clock: Clock = {
 
 /** Starts the traffic metrics of a new speaker, with one Service for each protocol on the same addresses. */
 async function startSpeaker() {
-  const client = new NftablesAgentClient({ socketPath: agent.socketPath, tables: ['traffic'], clock, onChange() {} })
+  const client = new NftablesAgentClient({
+    socketPath: agent.socketPath,
+    tables: ['traffic', 'returnPath'],
+    clock,
+    onChange() {},
+  })
   const { feature, plan } = buildTrafficMetrics({ agent: client, clock })
   const setPorts = (name: string, protocol: string, ports: readonly number[]) =>
     plan({ key: `default/${name}`, ips: SERVICE_IPS, ports: ports.map((port) => ({ protocol, port })) })
@@ -130,6 +137,25 @@ for (const { client, endpoint, protocol, readCapture } of PATHS) {
     await assertCountersMatchCapture(sources, () => exchangeData(client, protocol, PORTS[endpoint], SERVICE_IPS))
   })
 }
+
+test('replies that the return path redirects to a gateway are counted once', async () => {
+  await runIpBatch('router', [
+    'link add dmz type veth peer name dmz netns node-1',
+    ...buildAddressCommands('dmz', '10.2.0.254/24', 'fd04::254'),
+    `route replace ${SERVICE_IPS[0]} via 10.2.0.1 src 198.51.100.1`,
+  ])
+  await runIpBatch('node-1', buildAddressCommands('dmz', '10.2.0.1/24', 'fd04::1'))
+  const gateway = mustParseIp('10.2.0.254')
+  const route = { slot: 1, gateway, interfaceName: 'dmz', method: 'duplicate', isReachable: true, mac: null } as const
+  const entries = [...listGatewayEntries(route), ...listAddressEntries(mustParseIp(SERVICE_IPS[0]), route)]
+  speaker.client.setEntries('returnPath', 'gateway', entries)
+  await speaker.client.waitUntilWritten()
+  const readCapture = await startCapture('router', 'dmz', [PORTS.pod])
+  const sources = { readCounters: () => readService('udp'), readCapture, connections: 1 }
+  await assertCountersMatchCapture(sources, () => exchangeData('router', 'udp', PORTS.pod, [SERVICE_IPS[0]]))
+  speaker.client.setEntries('returnPath', 'gateway', [])
+  await routeServicesToNode(1)
+})
 
 /** The router drops replies to this source. */
 const SOURCE = '198.18.0.1'
@@ -217,11 +243,11 @@ test('a saved ruleset loads again, and the counters that it restores are not add
   await assertSynsAdded('moved', 1, () => sendSyns(1))
 })
 
-test('the totals continue after the tables were deleted', async () => {
+test('the totals continue after nft flush ruleset', async () => {
   await assertSynsAdded('moved', 30, async () => {
-    await applyNftScript('node-1', 'delete table ip metallb_traffic; delete table ip6 metallb_traffic')
+    await applyNftScript('node-1', `flush ruleset\n${buildKubeProxyRules(1)}`)
     await waitForCondition('the agent has written the table again', async () => {
-      return /set alive {[^}]*elements/.test(await listNftObjects('node-1', 'ruleset', 'ip'))
+      return /metallb_traffic {\s+set alive {[^}]*elements/.test(await listNftObjects('node-1', 'ruleset', 'ip'))
     })
     await sendSyns(30)
   })

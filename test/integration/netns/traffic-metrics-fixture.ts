@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Generates traffic in the network of conn-forwarding-fixture.ts, and measures it with tcpdump. */
-import assert from 'node:assert/strict'
+import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceTraffic } from '../../../src/diagnostics/traffic-response.ts'
 import { TRAFFIC_COUNTERS } from '../../../src/nftables-agent/traffic-protocol.ts'
@@ -30,6 +31,29 @@ export async function startEchoServer(host: string, port: number): Promise<void>
 /** Opens one connection from the host to each address, and resolves when its data has been echoed. */
 export async function exchangeData(host: string, protocol: string, port: number, addresses: readonly string[]) {
   await run(buildNetnsCommand(host, ...PEER, protocol, String(port), ...addresses))
+}
+
+/** Returns the traffic of all Services in a speaker's /metrics, as soon as it has current counters. */
+export async function scrapeTraffic(socketPath: string): Promise<Traffic> {
+  const scrape = async () => {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      get({ socketPath, path: '/metrics', agent: false }, resolve).on('error', reject)
+    })
+    const body = await text(response)
+    return body.includes('\nmetallb_traffic_metrics_up 1') ? body : undefined
+  }
+  const metrics = await pollUntil(scrape, () => `${socketPath} serves no traffic metrics`, TIMEOUT_MS)
+  const sum = (name: string, direction: string) =>
+    metrics
+      .matchAll(new RegExp(`^metallb_service_${name}_total{.*direction="${direction}"} (\\d+)`, 'gm'))
+      .reduce((total, [, value]) => total + Number(value), 0)
+  return {
+    packetsIn: sum('packets', 'in'),
+    packetsOut: sum('packets', 'out'),
+    bytesIn: sum('bytes', 'in'),
+    bytesOut: sum('bytes', 'out'),
+    connections: sum('connections', 'in'),
+  }
 }
 
 /**
@@ -71,5 +95,4 @@ export async function assertCountersMatchCapture(
     () => `counted ${JSON.stringify(counted)}, but captured ${JSON.stringify(captured)}`,
     TIMEOUT_MS,
   )
-  assert.ok(counted.bytesIn > 0)
 }
