@@ -65,14 +65,19 @@ static void check_traffic_entry(const struct list_entry *entry, size_t address_b
   assert(is_zero((const uint8_t *)entry->desired.targets, sizeof entry->desired.targets));
 }
 
-/* Parses the input after the last whole record as a dump of each set. No entry may get more than one message. */
-static void check_traffic_report(struct list *list, size_t address_bytes, struct span input) {
+/* Parses the input after the last whole record as the kernel's reply about each element. */
+static void check_traffic_report(struct list lists[FAMILIES], struct span input) {
   size_t skipped = input.length - input.length % RECORD_BYTES;
-  struct traffic_report report = {0};
-  for (struct traffic_dump dump = {&report, list, address_bytes, 0}; dump.set < TRAFFIC_SETS; dump.set++)
-    traffic_parse_elements((struct span){input.bytes + skipped, input.length - skipped}, &dump);
-  traffic_finish_dump(list);
-  assert(report.count <= list->count);
+  struct traffic_report report;
+  assert(traffic_begin_report(&report, lists));
+  for (struct traffic_message *message = report.messages; message < report.messages + report.count; message++) {
+    struct key key = traffic_get_key(message);
+    assert(list_find(&lists[message->family == 4 ? IPV4 : IPV6], &key));
+    for (int set = 0; set < TRAFFIC_SETS; set++)
+      traffic_parse_element((struct span){input.bytes + skipped, input.length - skipped}, set, message);
+  }
+  traffic_finish_report(&report, 0);
+  assert(report.count >= 1 && report.count <= lists[IPV4].count + lists[IPV6].count + 1);
   traffic_free_report(&report);
 }
 
@@ -108,8 +113,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
       mark_written(table, &lists.of[table][IPV6], 16);
     }
   }
+  check_traffic_report(lists.of[TABLE_TRAFFIC], (struct span){bytes, length});
   for (int family = 0; family < FAMILIES; family++) {
-    check_traffic_report(&lists.of[TABLE_TRAFFIC][family], family == IPV4 ? 4 : 16, (struct span){bytes, length});
     conntrack_is_open((struct span){bytes, length}, &lists.of[TABLE_FORWARDING][family]);
     for (int table = 0; table < TABLE_IDS; table++) list_clear(&lists.of[table][family]);
   }

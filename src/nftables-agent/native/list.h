@@ -35,10 +35,7 @@ struct list_entry {
   struct key key; /* must be first, so that an entry pointer is also a key pointer */
   struct value desired, written;
   bool dirty;
-  /* Only traffic counters use these three. The masks have the bits of `list_get_memberships`. */
-  uint8_t created_sets;    /* the sets to which we have added the element since its counters were last read */
-  uint8_t dumped_sets;     /* the sets in which the current read has found it */
-  uint32_t message_number; /* its position in the current report, from 1; 0 if it has none */
+  uint8_t created_sets; /* the sets (`list_get_memberships`) that we added it to since its counters were last read */
   struct list_entry *next_dirty;
 };
 

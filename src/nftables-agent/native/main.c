@@ -88,7 +88,7 @@ static struct speaker {
   uint32_t done, counts_done, open_connections;
   struct report last_report;
   bool wants_traffic;
-  struct traffic_report traffic; /* not empty while it is being sent */
+  struct traffic_report traffic; /* exists while it is being read or sent */
   size_t sent_traffic_bytes;
 } speaker = {.socket = -1};
 
@@ -206,7 +206,7 @@ static void report_counters(int id, const char *const *names, size_t count, uint
  * when it resumes.
  */
 static void send_report(void) {
-  if (speaker.socket < 0 || speaker.traffic.count > 0) return; /* `send_traffic` calls this again when it is done */
+  if (speaker.socket < 0 || speaker.traffic.is_finished) return; /* `send_traffic` calls this again when it is done */
   struct report now = {.version = 4, .done = htobe32(speaker.done)};
   now.counts_done = htobe32(speaker.counts_done);
   now.open_connections = htobe32(speaker.open_connections);
@@ -235,11 +235,18 @@ static void send_traffic(void) {
   send_report();
 }
 
-/* Reads the traffic counters if they are requested. At most one report is buffered, however slowly the speaker reads. */
-static void read_traffic(void) {
-  if (!speaker.wants_traffic || !complete || speaker.traffic.count > 0) return;
-  speaker.wants_traffic = false;
-  if (!traffic_read_counters(tables[TABLE_TRAFFIC], &speaker.traffic)) disconnect_speaker();
+/*
+ * Continues to read the requested traffic counters, in short steps so that no change of the rules has to wait. Returns
+ * whether more remain. At most one report is buffered, however slowly the speaker reads.
+ */
+static bool read_traffic(void) {
+  if (speaker.wants_traffic && complete && !speaker.traffic.messages) {
+    speaker.wants_traffic = false;
+    if (!traffic_begin_report(&speaker.traffic, lists.of[TABLE_TRAFFIC])) disconnect_speaker();
+  }
+  if (!speaker.traffic.messages || speaker.traffic.is_finished) return false;
+  traffic_read_counters(tables[TABLE_TRAFFIC], &speaker.traffic);
+  return !speaker.traffic.is_finished;
 }
 
 /*
@@ -326,9 +333,9 @@ static void serve(int listener, int signals) {
       check_ms = now_ms() + CHECK_MS;
       continue;
     }
-    read_traffic();
-    short events = speaker.traffic.count > 0 ? POLLIN | POLLOUT : POLLIN;
-    int64_t wait_ms = check_ms - now_ms();
+    bool is_busy = read_traffic();
+    short events = speaker.traffic.is_finished ? POLLIN | POLLOUT : POLLIN;
+    int64_t wait_ms = is_busy ? 0 : check_ms - now_ms();
     struct pollfd polled[] = {{speaker.socket, events, 0}, {listener, POLLIN, 0}, {signals, POLLIN, 0}};
     if (poll(polled, 3, wait_ms > 0 ? (int)wait_ms : 0) <= 0) continue;
     if (polled[0].revents & POLLOUT) send_traffic();

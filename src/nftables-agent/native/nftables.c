@@ -97,6 +97,13 @@ void nft_message(int type) {
   nft_name(NFTA_TABLE_NAME, out.table); /* attribute 1 is the table in every message type */
 }
 
+void nft_begin_element_lookup(const char *set) {
+  begin_message(NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETSETELEM, NLM_F_ACK);
+  nft_name(NFTA_SET_ELEM_LIST_TABLE, out.table);
+  nft_name(NFTA_SET_ELEM_LIST_SET, set);
+  nft_nest(NFTA_SET_ELEM_LIST_ELEMENTS);
+}
+
 void nft_bytes(int type, const void *bytes, size_t length) {
   append(&(struct nlattr){.nla_len = (uint16_t)(NLA_HDRLEN + length), .nla_type = (uint16_t)type}, NLA_HDRLEN);
   append(bytes, length);

@@ -30,6 +30,8 @@ void nft_begin_route_request(int type, int flags, const void *header, size_t hea
 
 /* Starts a message (NFT_MSG_*), after closing the previous one and its nested attributes. */
 void nft_message(int type);
+/* Starts a message that gets the elements of a set whose keys follow, each in an NFTA_LIST_ELEM. */
+void nft_begin_element_lookup(const char *set);
 void nft_bytes(int type, const void *bytes, size_t length);
 void nft_name(int type, const char *name);
 void nft_u32(int type, uint32_t value);

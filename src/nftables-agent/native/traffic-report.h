@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * Turns the kernel's list of set elements into the counter messages for the speaker. It performs no I/O.
+ * Builds the counter messages for the speaker from the kernel's set elements. It performs no I/O.
  * ../traffic-protocol.ts documents the format.
  */
 #ifndef METALLB_TRAFFIC_REPORT_H
@@ -10,7 +10,6 @@
 #include "nftables.h"
 
 enum { TRAFFIC_IN, TRAFFIC_OUT, TRAFFIC_CONNECTIONS, TRAFFIC_SETS };
-enum { MESSAGE_COUNTERS = 0x81, MESSAGE_COUNTERS_END };
 
 /* Numbers are big-endian. */
 struct traffic_message {
@@ -22,28 +21,26 @@ struct traffic_message {
 };
 _Static_assert(sizeof(struct traffic_message) == 64, "a message has no padding");
 
-/* At most one message per entry, and the end message. A zeroed struct is an empty report. */
+/* One message for each entry, and room for the end message. A zeroed struct is no report. */
 struct traffic_report {
   struct traffic_message *messages;
-  size_t count, capacity;
+  size_t count;
+  size_t read_count; /* the messages whose counters have been read */
+  uint64_t table_handles[FAMILIES];
+  bool is_finished;
 };
 
-/* The context of `traffic_parse_elements`: the set (TRAFFIC_*) that is being read, and the list of its family. */
-struct traffic_dump {
-  struct traffic_report *report;
-  struct list *list;
-  size_t address_bytes;
-  int set;
-};
+/* Starts a report with a message for each entry, IPv4 first. Returns false if there is no memory. */
+bool traffic_begin_report(struct traffic_report *report, struct list lists[FAMILIES]);
 
-/* Adds the nonzero counters in one netlink message to the report. Elements that are not in the list are ignored. */
-void traffic_parse_elements(struct span attributes, void *dump);
+/* Returns the key of the entry that a message describes. */
+struct key traffic_get_key(const struct traffic_message *message);
 
-/* Returns whether the dumps since the last call contained every element that was written. Prepares the next dump. */
-bool traffic_finish_dump(struct list *list);
+/* Copies the counter from the kernel's reply about one element of a set (TRAFFIC_*) into the message. */
+void traffic_parse_element(struct span attributes, int set, struct traffic_message *message);
 
-/* Appends the end message. Returns false if there is no memory. */
-bool traffic_end_report(struct traffic_report *report, int error, const uint64_t table_handles[FAMILIES]);
+/* Removes the messages without traffic, or all if there is an error, and appends the end message. */
+void traffic_finish_report(struct traffic_report *report, int error);
 
 void traffic_free_report(struct traffic_report *report);
 

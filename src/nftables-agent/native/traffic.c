@@ -9,7 +9,6 @@
 #define _GNU_SOURCE
 #include "traffic.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <linux/in.h>
 #include <linux/netfilter/nf_conntrack_common.h>
@@ -24,8 +23,9 @@
 #define LOOPBACK_INDEX 1
 /* After firewalls (0), so that dropped packets are not counted, and before the return path copies replies (110). */
 #define PRIORITY 95
-/* A dump skips elements if the kernel resizes the hash table meanwhile, which it does soon after many changes. */
-#define MAX_READ_ATTEMPTS 3
+/* The kernel queues a datagram of up to 8 KiB for each element, and all must fit into the socket's receive buffer. */
+#define ELEMENTS_PER_REQUEST 16
+#define REQUESTS_PER_CALL 8
 
 static const char *const SETS[TRAFFIC_SETS] = {
     [TRAFFIC_IN] = "traffic_in", [TRAFFIC_OUT] = "traffic_out", [TRAFFIC_CONNECTIONS] = "new_connections"};
@@ -107,34 +107,82 @@ static void read_handle(struct span attributes, void *handle) {
   *(uint64_t *)handle = nft_read_u64(nft_find(attributes, NFTA_TABLE_HANDLE));
 }
 
-static int read_table(const struct table *table, struct traffic_report *report, uint64_t *handle) {
-  if (table->list->count == 0) return 0;
-  if (!table->in_sync) return EAGAIN;
-  struct traffic_dump dump = {report, table->list, table->family->destination.length, 0};
-  int error = 0;
-  for (; dump.set < TRAFFIC_SETS && !error; dump.set++)
-    error = table_dump_set(table, SETS[dump.set], traffic_parse_elements, &dump);
-  bool is_complete = traffic_finish_dump(table->list);
-  if (error || !is_complete) return error ? error : EAGAIN;
-  table_begin_query(table);
-  nft_message(NFT_MSG_GETTABLE);
-  return nft_request(read_handle, handle);
-}
-
-static void clear_created_sets(struct list_entry *entry, void *context) {
-  (void)context;
-  entry->created_sets = 0;
-}
-
-bool traffic_read_counters(const struct table tables[FAMILIES], struct traffic_report *report) {
-  uint64_t handles[FAMILIES] = {0};
-  int error = EAGAIN;
-  for (int attempt = 0; attempt < MAX_READ_ATTEMPTS && error == EAGAIN; attempt++) {
-    report->count = 0;
-    error = read_table(&tables[IPV4], report, &handles[IPV4]);
-    if (!error) error = read_table(&tables[IPV6], report, &handles[IPV6]);
+/* Reads the handles of the tables, and fails if one differs from the handle that the report already has. */
+static int check_handles(const struct table tables[FAMILIES], struct traffic_report *report) {
+  for (int family = 0; family < FAMILIES; family++) {
+    if (tables[family].list->count == 0) continue;
+    uint64_t handle = 0;
+    table_begin_query(&tables[family]);
+    nft_message(NFT_MSG_GETTABLE);
+    int error = nft_request(read_handle, &handle);
+    if (error) return error;
+    if (report->table_handles[family] && report->table_handles[family] != handle) return EAGAIN;
+    report->table_handles[family] = handle;
   }
-  if (error) report->count = 0;
-  for (int family = 0; family < FAMILIES && !error; family++) list_for_each(tables[family].list, clear_created_sets, NULL);
-  return traffic_end_report(report, error, handles);
+  return 0;
+}
+
+/* A request for some elements of one set. The kernel replies in the same order. */
+struct lookup {
+  int set;
+  struct traffic_message *messages[ELEMENTS_PER_REQUEST];
+  size_t count, replies;
+};
+
+static void parse_reply(struct span attributes, void *context) {
+  struct lookup *lookup = context;
+  if (lookup->replies < lookup->count) traffic_parse_element(attributes, lookup->set, lookup->messages[lookup->replies++]);
+}
+
+/*
+ * Looks the elements up by key. A dump would take time that is quadratic in the size of the set, could not be
+ * interrupted, and would skip elements while the kernel resizes its hash table.
+ */
+static int look_up_elements(const struct table *table, struct lookup lookup, int set) {
+  if (lookup.count == 0) return 0;
+  size_t length = table->family->destination.length;
+  table_begin_query(table);
+  nft_begin_element_lookup(SETS[set]);
+  for (size_t i = 0; i < lookup.count; i++) {
+    uint8_t key[16 + 8] = {0};
+    memcpy(key, lookup.messages[i]->address, length);
+    memcpy(key + length, lookup.messages[i]->port, 2);
+    key[length + 4] = lookup.messages[i]->protocol;
+    nft_nest(NFTA_LIST_ELEM);
+    nft_data(NFTA_SET_ELEM_KEY, key, length + 8);
+    nft_close();
+  }
+  lookup.set = set;
+  return nft_request(parse_reply, &lookup);
+}
+
+/* Reads the counters of the next messages that have the same family. Entries that are not in the kernel are skipped. */
+static int read_next_messages(const struct table tables[FAMILIES], struct traffic_report *report) {
+  uint8_t family = report->messages[report->read_count].family;
+  const struct table *table = &tables[family == 4 ? IPV4 : IPV6];
+  if (!table->in_sync) return EAGAIN;
+  struct lookup all = {0}, with_requests = {0};
+  for (size_t i = 0; i < ELEMENTS_PER_REQUEST && report->read_count < report->count; i++) {
+    if (report->messages[report->read_count].family != family) break;
+    struct traffic_message *message = &report->messages[report->read_count++];
+    struct key key = traffic_get_key(message);
+    struct list_entry *entry = list_find(table->list, &key);
+    if (!entry || !entry->written.listed) continue;
+    message->created_sets = entry->created_sets;
+    entry->created_sets = 0;
+    all.messages[all.count++] = message;
+  }
+  int error = look_up_elements(table, all, TRAFFIC_IN);
+  if (!error) error = look_up_elements(table, all, TRAFFIC_OUT);
+  for (size_t i = 0; i < all.count; i++) /* most ports are idle, and have no connection without a packet */
+    if (all.messages[i]->values[0]) with_requests.messages[with_requests.count++] = all.messages[i];
+  return error ? error : look_up_elements(table, with_requests, TRAFFIC_CONNECTIONS);
+}
+
+void traffic_read_counters(const struct table tables[FAMILIES], struct traffic_report *report) {
+  int error = check_handles(tables, report);
+  bool is_complete = report->read_count == report->count; /* only now, after the handles have been checked again */
+  for (int i = 0; i < REQUESTS_PER_CALL && !error && report->read_count < report->count; i++)
+    error = read_next_messages(tables, report);
+  if (error || is_complete) traffic_finish_report(report, error);
 }

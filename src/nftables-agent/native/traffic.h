@@ -9,9 +9,9 @@
 extern const struct ruleset TRAFFIC_RULESET;
 
 /*
- * Fills the empty `report` with the nonzero counters of the tables of both families, and then the end message, which
- * has the errno if reading failed. Returns false if there is no memory even for that.
+ * Reads the counters of the next entries of a report that has begun, which takes about a millisecond. The lists may
+ * change between calls. Finishes the report after the last entry, or with the errno if reading fails.
  */
-bool traffic_read_counters(const struct table tables[FAMILIES], struct traffic_report *report);
+void traffic_read_counters(const struct table tables[FAMILIES], struct traffic_report *report);
 
 #endif

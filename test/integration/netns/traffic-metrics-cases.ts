@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests the speaker's traffic metrics with the real nftables agent on node-1, and compares them with tcpdump. Each test
- * continues from the state that the previous one left.
+ * continues from the state that the previous one left. With the argument `sanitized`, the agent runs under
+ * AddressSanitizer.
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -27,11 +28,13 @@ import { MIN_PAUSE_MS } from '../../../src/speaker/traffic/counter-poller.ts'
 import { buildTrafficMetrics } from '../../framework/builders/speaker/traffic-metrics-fixture.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import {
+  AGENT_BINARY,
   applyNftScript,
   buildAddressCommands,
   buildForwardingNetwork,
   buildKubeProxyRules,
   buildNetnsCommand,
+  buildSanitizedAgent,
   listNftObjects,
   mustParseIp,
   routeServicesToNode,
@@ -58,6 +61,7 @@ const EXTRA_PROXY_RULES = `table inet proxy { chain services {
   ip6 daddr ${SERVICE_IPS[1]} meta l4proto { tcp, udp } dnat ip6 to th dport map { 90: fd02:1::2, 91: fd00::1, 92: fd03::2 }
 }; }`
 
+const binary = process.argv.includes('sanitized') ? await buildSanitizedAgent() : AGENT_BINARY
 const [agent] = await buildForwardingNetwork()
 after(stopForwardingFixture)
 await run(['ip', '-batch', '-'], 'netns add bridged-2\nnetns add bridged-3')
@@ -81,7 +85,7 @@ const [routerCapture, loopbackCapture, podCapture, bridgedCapture] = await Promi
   startEchoServer('bridged-2', PORTS.bridgedPod),
   applyNftScript('node-1', EXTRA_PROXY_RULES),
   routeServicesToNode(1),
-  agent.restart(),
+  agent.restart([binary]),
 ])
 
 /** Skips the pause between reads, which would only slow down the tests. */
@@ -232,7 +236,7 @@ test('traffic is not lost while the agent is down, and reads fail meanwhile', as
     await agent.process.waitForExit()
     assert.match(JSON.stringify(await speaker.feature.read()), /"ok":false.*is unreachable/)
     await sendSyns(3)
-    await agent.restart()
+    await agent.restart([binary])
   })
 })
 
@@ -269,7 +273,7 @@ test('the agent keeps writing rules while a speaker does not read a large report
   agent.process.signal('SIGKILL') // It would delete the elements, which the next agent adopts.
   const elements = ports.map((port) => `${SERVICE_IPS[0]} . ${port} . udp counter packets 1 bytes 100`)
   await applyNftScript('node-1', `add element ip metallb_traffic traffic_in { ${elements.join(', ')} }`)
-  await agent.restart()
+  await agent.restart([binary])
   const [commit, read] = [encodeAgentCommand('commit'), encodeAgentCommand('readTraffic')]
   const socket = connect(agent.socketPath).pause()
   socket.write(Buffer.concat([encodeWholeRecord(['traffic']), ...ports.map(encodePut), commit, read]))
