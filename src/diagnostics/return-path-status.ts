@@ -7,7 +7,7 @@ import type { Pool } from '../model/pool.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { ExplainFact, ExplainStep } from './explain-response.ts'
 import { ASYMMETRY_CODES } from './speaker-finding-codes.ts'
-import { hasOutdatedCrd } from './speaker-findings.ts'
+import { hasOutdatedCrd, parseSpeakerFinding } from './speaker-findings.ts'
 import { findNodesWithDeadSpeaker, getSpeakerNodeName } from './speaker-liveness.ts'
 import type { GatewayStatusRow, NodeStatusRow, ServiceStatusRow, StatusResponse } from './status-response.ts'
 
@@ -15,6 +15,7 @@ import type { GatewayStatusRow, NodeStatusRow, ServiceStatusRow, StatusResponse 
 const MAX_REPORTED_GATEWAYS = 32
 const REPORTED_STATES = ['Reachable', 'Unreachable', 'NotOnLink'] as const
 const METHODS = ['Duplicate', 'PolicyRouting'] as const
+const MISSING_RULES_CODES = ['nftablesAgentMissing', 'returnPathDisabled'] as const
 
 type GatewayReport = Omit<GatewayStatusRow, 'nodes'>
 
@@ -59,6 +60,7 @@ function parseReport(state: unknown, address: string): GatewayReport {
     state: REPORTED_STATES.find((one) => one === getNestedString(entry, 'state')) ?? 'Unknown',
     ...(name !== '' && { interface: sanitizeInterfaceName(name) }),
     ...(knownMethod && { method: knownMethod }),
+    ...(MISSING_RULES_CODES.some((code) => parseSpeakerFinding(state, code)) && { mayLackRules: true }),
   }
 }
 
@@ -101,17 +103,18 @@ function describeGateway(
 ): readonly ExplainFact[] {
   const facts = gateways.flatMap((row) => {
     const nodes = row.address === address ? row.nodes.filter(isRelevant) : []
-    const ok = row.state === 'Unknown' ? null : row.state === 'Reachable'
+    const ok = row.state === 'Unknown' ? null : row.state === 'Reachable' && !row.mayLackRules
     return nodes.length === 0 ? [] : { ok, subject: formatList(nodes), text: describeReport(row) }
   })
   return facts.length > 0 ? facts : [{ ok: null, subject: '', text: `no speaker has reported on gateway ${address}` }]
 }
 
-function describeReport({ address, state, interface: name, method }: GatewayReport): string {
+function describeReport({ address, state, interface: name, method, mayLackRules }: GatewayReport): string {
   const gateway = `gateway ${address}${name === undefined ? '' : ` on ${name}`}`
   const unused = 'so replies follow the routing table'
   switch (state) {
     case 'Reachable':
+      if (mayLackRules) return `${gateway} answers, but the node may lack the rules that send replies there; run doctor`
       return `replies go through ${gateway}${method === 'PolicyRouting' ? ', by policy routing' : ''}`
     case 'Unreachable':
       return `${gateway} does not answer, ${unused}`

@@ -301,6 +301,8 @@ export type GatewayStatusRow = Readonly<{
   state: 'Reachable' | 'Unreachable' | 'NotOnLink' | 'Unknown' | 'Off'
   interface?: string
   method?: 'Duplicate' | 'PolicyRouting'
+  /** Set if the speaker reports that its nftables agent is missing or that the return path is disabled. */
+  mayLackRules?: true
   nodes: readonly string[]
 }>
 

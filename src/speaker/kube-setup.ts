@@ -137,7 +137,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
     let nftablesTimer: Timer | null = null
     const reporter = createStatusReporter(components, { ...kubeOptions, kube, flags })
     health.onFindings((findings) => reporter.setFindings(findings, 'checkpoint'))
-    const check = startNodeCheck(components, reporter, daemon)
+    const check = startNodeCheck(components, reporter, { ...daemon, namespace })
     const freeAddressScan = createFreeAddressScanner(components, (networkInfo) => reporter.setNetworkInfo(networkInfo))
     const drainCounter = nftables?.forwarding && createDrainCounter(speaker, nftables.forwarding, reporter)
     // This cannot wait for `start`, which is not called until the informers have synced.
@@ -275,12 +275,12 @@ function createDrainCounter(
 function startNodeCheck(
   components: SpeakerComponents,
   reporter: SpeakerStatusReporter,
-  { portConflicts }: DaemonContext,
+  { portConflicts, namespace }: DaemonContext & Readonly<{ namespace: string }>,
 ): NodeCheckRunner {
   const { speaker, membership, bgpAnnouncer, links } = components
   const check = new NodeCheckRunner({
     clock,
-    runChecks: () => collectNodeFindings(components, portConflicts()),
+    runChecks: () => collectNodeFindings(components, portConflicts(), namespace),
     report: (findings) => reporter.setFindings(findings),
   })
   speaker.observe(reporter.observer)

@@ -22,6 +22,7 @@ const OFF = {}
 const report = (state: string, fields: object = {}) => ({
   returnPath: { gateways: [{ address: GATEWAY, state, ...fields }] },
 })
+const withCondition = (code: string) => ({ conditions: [{ type: `metallb.io/${code}`, status: 'True' }] })
 const withNetwork = (prefix: string) => ({ networks: [{ prefix }] })
 
 type Setup = Readonly<{
@@ -81,7 +82,7 @@ const DOCTOR_CASES: readonly (Setup & Readonly<{ name: string; expected: string;
   },
   {
     name: 'all speakers report that the gateway is on no link',
-    statuses: [report('NotOnLink'), report('NotOnLink')],
+    statuses: [{ ...report('NotOnLink'), ...withCondition('returnPathDisabled') }, report('NotOnLink')],
     expected: 'failed gatewayNotOnLink',
     message: /^gateway 192\.0\.2\.1 of pool dmz is on no link of the nodes/,
   },
@@ -144,3 +145,10 @@ for (const { kind, name, expected } of EXPLAIN_CASES) {
     )
   })
 }
+
+test('explain does not claim that replies use the gateway of a node whose nftables agent is missing', async (context) => {
+  const statuses = [{ ...report('Reachable'), ...withCondition('nftablesAgentMissing') }]
+  const sources = { ...(await buildSources(context, { statuses })), history: { findEntries: () => [] } }
+  const { steps } = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
+  assert.match(steps.find(({ title }) => title === 'Return path')?.facts[0]?.text ?? '', /may lack the rules/)
+})

@@ -7,7 +7,7 @@ import { parseReportedNetworks } from '../../model/node-network.ts'
 import { doesPoolOverlapNetwork, type Pool } from '../../model/pool.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import { formatCidr, isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
-import type { Finding } from '../finding.ts'
+import { type Finding, getAffectedObjectNames } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { ASYMMETRY_CODES } from '../speaker-finding-codes.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
@@ -36,7 +36,7 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
   if (states.length === 0) return reportNoSpeakerStates(snapshot)
   const reported = GATEWAY_REPORTS.run(snapshot)
   const findings = [
-    ...('findings' in reported ? reported.findings : []),
+    ...('findings' in reported ? reported.findings : []).map((finding) => addNotOnLinkCause(finding, gateways)),
     ...findSpeakersWithoutReturnPath(gateways, snapshot),
     ...gateways.flatMap((gateway) => checkOnLink(gateway, snapshot) ?? []),
   ]
@@ -58,6 +58,15 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
   return unconfirmed.length === gateways.length
     ? { notApplicable: 'no announced Service uses a gateway', notChecked }
     : { findings, summary, notChecked }
+}
+
+/** A speaker that announces a pool reports its missing gateway too, which is the same problem if no node has it. */
+function addNotOnLinkCause(finding: Finding, gateways: readonly PoolGateway[]): Finding {
+  const [node = ''] = finding.code === 'returnPathDisabled' ? getAffectedObjectNames(finding, 'Node') : []
+  const causedBy = gateways
+    .filter(({ nodes }) => nodes.NotOnLink.includes(node))
+    .map(({ pool }) => ({ code: 'gatewayNotOnLink', objects: [`IPAddressPool ${pool.name}`] }))
+  return causedBy.length === 0 ? finding : { ...finding, causedBy }
 }
 
 function formatAddresses(gateways: readonly PoolGateway[]): string {

@@ -14,18 +14,19 @@ import { type NodeCheckInput, type OtherSpeakerConnectivity, runNodeChecks } fro
 
 /**
  * Runs the node checks on the current state of this node and returns their findings. `listenerConflicts` has a message
- * for each TCP port that is already in use.
+ * for each TCP port that is already in use, and `namespace` is that of the configuration.
  */
 export function collectNodeFindings(
   parts: SpeakerComponents,
   listenerConflicts: readonly string[],
+  namespace: string,
 ): readonly Finding[] {
   const { speaker, responder, membership, bgpAnnouncer, links, excludeInterfaces } = parts
   const { node, configuration } = speaker.view
   const local = [...filterExcludedLinks(links.list(), excludeInterfaces).values()]
   const addressedLinks = local.filter(({ addresses }) => addresses.length > 0)
   const strictLinks = new Set(addressedLinks.map(({ name }) => name).filter(hasStrictRpFilter))
-  const { model, namespace } = configuration
+  const { model } = configuration
   const asymmetric =
     model && local.length > 1 ? findAsymmetricPools({ node, model, links: local, routing: readRouting(links) }) : []
   return runNodeChecks({

@@ -68,24 +68,14 @@ after(async () => {
 test("doctor prints a patch with the observed router, and then asks for the speaker's return path", async () => {
   const finding = await waitForFinding('poolOnSecondaryInterface')
   assert.equal(getNestedString(finding, 'severity'), 'note')
-  if (process.env['SHOW'])
-    console.log(
-      await runAsAdmin('for c in doctor status "explain service/web"; do kubectl metallb $c; echo rc $?; done'),
-    )
   assert.match(
     await runAsAdmin('kubectl metallb explain service/web'),
-    /Return path\s.*follow\s+the\s+node's\s+routing/s,
+    /RETURN PATH\s.*follow\s+the\s+node's\s+routing/s,
   )
   assert.match(await runAsAdmin(getNestedString(finding, 'fix')), /^ipaddresspool\.metallb\.io\/lan patched\n$/)
   const next = await waitForFinding('returnPathOff', 'poolOnSecondaryInterface')
   assert.match(getNestedString(next, 'message'), /speaker\.returnPath=true/)
   assert.match(await runAsAdmin('kubectl metallb get pools'), /GATEWAYS\nlan .* 10\.0\.5\.1\n/)
-  if (process.env['SHOW'])
-    console.log(
-      await runAsAdmin(
-        'for c in status "explain service/web" "explain pool lan"; do kubectl metallb $c; echo rc $?; done',
-      ),
-    )
 })
 
 test('a gateway inside the pool that bypasses the webhook is not allocated, and no Service loses its address', async () => {
@@ -97,10 +87,27 @@ test('a gateway inside the pool that bypasses the webhook is not allocated, and 
   assert.equal(await waitForAddress(fixture.server, 'next'), '10.0.5.18')
   assert.equal(await waitForAddress(fixture.server, 'web'), '10.0.5.16')
   await fixture.waitForL2Status('web', 'node-1')
-  if (process.env['SHOW']) console.log(await runAsAdmin('for c in status; do kubectl metallb $c; echo rc $?; done'))
 })
 
 test('doctor reports a gateway outside the networks of the nodes', async () => {
   await fixture.server.client.apply(buildDmz({ gateways: ['10.0.6.1'] }))
   assert.match(getNestedString(await waitForFinding('gatewayNotOnLink'), 'message'), /10\.0\.6\.1 .*10\.0\.5\.0\/24/)
+})
+
+test('explain shows the gateway that a speaker with --return-path has probed, and doctor reports an outdated CRD', async () => {
+  await fixture.getSpeaker('node-1').kill()
+  await fixture.startSpeaker('node-1', ['--return-path'])
+  assert.match(getNestedString(await waitForFinding('gatewayNotOnLink', 'returnPathOff'), 'message'), /is on no link/)
+  await fixture.server.client.apply(buildDmz({ gateways: ['10.0.5.1'] }))
+  const isExplained = async () =>
+    /node-1: gateway 10\.0\.5\.1 on eth1 answers/.test(await runAsAdmin('kubectl metallb explain service/web')) ||
+    undefined
+  await pollUntil(isExplained, () => 'explain should show the gateway', TIMEOUT_MS)
+
+  const path = '/spec/versions/0/schema/openAPIV3Schema/properties/status/properties/returnPath'
+  await runAsAdmin(
+    `kubectl patch crd configurationstates.metallb.io --type json -p '[{"op":"remove","path":"${path}"}]'`,
+  )
+  await fixture.server.client.apply(buildDmz({ gateways: ['10.0.6.1'] }))
+  assert.match(getNestedString(await waitForFinding('crdOutdated', 'returnPathOff'), 'message'), /spec\.gateways/)
 })
