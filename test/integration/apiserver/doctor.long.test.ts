@@ -11,3 +11,5 @@ test('doctor recognizes an asymmetric return path and checks the gateways of poo
   runTestsWithHosts('doctor-return-path-cases.ts'))
 
 test("the results of the speakers' ARP/NDP probes are reported to users", () => runTestsWithHosts('l2-probe-cases.ts'))
+
+test('explain and doctor show whether the speakers answer ping', () => runTestsWithHosts('ping-status-cases.ts'))
