@@ -60,7 +60,7 @@ const REMEDIATIONS: Readonly<Record<string, string>> = {
   ENOENT: 'load the kernel modules of nftables for ct, dup, fib, hash, limit, nat and reject',
   ENOTSUP: 'use Linux 5.10 or newer, with nftables',
   EPROTONOSUPPORT: 'load the kernel module nf_tables',
-  ECOMM:
+  ECANCELED:
     'a firewall on the node drops the redirected replies; accept packets in the state UNTRACKED in its OUTPUT chain',
   E2BIG: `the limit is ${MAX_FORWARDING_ENTRIES} ports, addresses and source ranges of Services in each IP family; delete Services that have many of them`,
 }

@@ -243,15 +243,29 @@ void store_byte(struct field field, uint8_t value, uint32_t checksum_offset) {
   store_bytes(field, &value, checksum_offset);
 }
 
-void store_bytes(struct field field, const uint8_t *value, uint32_t checksum_offset) {
+void load_bytes(const uint8_t *value, uint32_t length) {
   begin("immediate");
   nft_u32(NFTA_IMMEDIATE_DREG, FIRST);
-  nft_data(NFTA_IMMEDIATE_DATA, value, field.length);
+  nft_data(NFTA_IMMEDIATE_DATA, value, length);
   end();
+}
+
+static void begin_store(struct field field, uint32_t checksum_offset) {
   begin_payload(field);
   nft_u32(NFTA_PAYLOAD_SREG, FIRST);
   nft_u32(NFTA_PAYLOAD_CSUM_TYPE, checksum_offset ? NFT_PAYLOAD_CSUM_INET : NFT_PAYLOAD_CSUM_NONE);
   nft_u32(NFTA_PAYLOAD_CSUM_OFFSET, checksum_offset);
+}
+
+void store_bytes(struct field field, const uint8_t *value, uint32_t checksum_offset) {
+  load_bytes(value, field.length);
+  begin_store(field, checksum_offset);
+  end();
+}
+
+void store_address(struct field field, uint32_t checksum_offset) {
+  begin_store(field, checksum_offset);
+  nft_u32(NFTA_PAYLOAD_CSUM_FLAGS, NFT_PAYLOAD_L4CSUM_PSEUDOHDR);
   end();
 }
 
@@ -264,10 +278,7 @@ static void access_original_zone(int register_attribute) {
 }
 
 void set_original_zone(uint16_t zone) {
-  begin("immediate");
-  nft_u32(NFTA_IMMEDIATE_DREG, FIRST);
-  nft_data(NFTA_IMMEDIATE_DATA, &zone, sizeof zone);
-  end();
+  load_bytes((const uint8_t *)&zone, sizeof zone);
   access_original_zone(NFTA_CT_SREG);
 }
 

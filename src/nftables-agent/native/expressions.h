@@ -21,6 +21,7 @@ void begin_rule(const char *chain);
 
 /* Loads the concatenation of `fields`, each padded to 4 bytes like the keys of sets. */
 void load_fields(const struct field *fields, size_t count);
+void load_bytes(const uint8_t *value, uint32_t length);
 void load_meta(uint32_t key);
 void load_conntrack(uint32_t key);
 /* Load a meta key, or a field (NFT_CT_*) of the connection's original tuple, at a byte offset in the register. */
@@ -76,6 +77,8 @@ void set_original_zone(uint16_t zone);
 void if_original_zone(uint16_t zone);
 /* Translates the destination of a new connection to the loaded address. `family` is NFPROTO_*. */
 void translate_destination(uint8_t family);
+/* Overwrites an address field with the loaded address, and updates the TCP or UDP checksum too. */
+void store_address(struct field field, uint32_t checksum_offset);
 /* Sends a copy of the packet with the loaded address as its next hop. */
 void send_copy(void);
 /* Drops the packet and sends an error (NFT_REJECT_*). `icmp_code` is ignored for a TCP reset. */

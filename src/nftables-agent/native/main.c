@@ -122,7 +122,7 @@ static void record_result(int id, int error) {
   const char *failed = "failed to write the nftables rules; NET_ADMIN and Linux 5.10 or newer with nftables are required";
   if (error == last_errors[id]) return;
   if (error == E2BIG) log_table("error", "too many entries; some were dropped", RULESETS[id], 0);
-  else if (error == ECOMM) log_table("error", "a firewall drops redirected replies in OUTPUT", RULESETS[id], 0);
+  else if (error == ECANCELED) log_table("error", "a firewall drops redirected replies in OUTPUT", RULESETS[id], 0);
   else if (error) log_table("error", failed, RULESETS[id], error);
   else log_table("info", "writing the nftables rules succeeded again", RULESETS[id], 0);
   last_errors[id] = error;
@@ -147,7 +147,7 @@ static int write_table(int id, int family, int64_t now) {
   /* A route must exist before packets get its mark. */
   int routing_error = policy_routing_write(table, now), error = table_write(table, now, confirmed_ms);
   if (error || routing_error) return error ? error : routing_error;
-  return return_path_is_blocked(table) ? ECOMM : 0;
+  return return_path_is_blocked(table) ? ECANCELED : 0;
 }
 
 /* Writes each feature in its own transactions, so that one which the kernel rejects does not affect the others. */

@@ -2,13 +2,14 @@
 /*
  * The return path rules. `nft list table ip metallb_return_path` on a node shows them in nft syntax.
  *
- * A connection that arrives on the interface of its address's gateway gets one bit in its conntrack mark. All other
- * packets leave each base chain after a test of that bit. The replies of a marked connection are redirected in one of
+ * A connection that arrives on the interface of its address's gateway gets a bit in its conntrack mark. All other
+ * packets leave each base chain after two tests. The replies of a marked connection are redirected in one of
  * two ways: a packet mark selects a route of policy-routing.c, or `dup` sends a copy to the gateway. Packet marks are
  * set just before the routing decision and cleared in postrouting, so a tunnel never inherits them.
  */
 #include "return-path.h"
 
+#include <linux/in.h>
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
 
@@ -37,6 +38,8 @@ static const char *const SLOT_BIT_SETS[SLOT_BITS] = {"slot_bit0", "slot_bit1", "
 /* The flags and the fragment offset of an IPv4 header (RFC 791). */
 static const struct field IPV4_FRAGMENT = {NFT_PAYLOAD_NETWORK_HEADER, 6, 2};
 static const uint8_t DONT_FRAGMENT[2] = {0x40, 0};
+static const uint8_t LOOPBACK_ADDRESS[FAMILIES][16] = {[IPV4] = {127, 0, 0, 1}, [IPV6] = {[15] = 1}};
+#define LOOPBACK_INDEX 1
 
 static void if_reply(bool is_reply) {
   load_conntrack(NFT_CT_DIRECTION);
@@ -58,6 +61,12 @@ static void if_source_in(const struct family *family, const char *set) {
   if_in(set);
 }
 
+/* `key` is NFT_META_IIF or NFT_META_OIF. */
+static void if_loopback(uint32_t key) {
+  load_meta(key);
+  if_u32(NFT_CMP_EQ, LOOPBACK_INDEX);
+}
+
 /* Once a connection is assured, a forged packet on the gateway's interface can no longer divert its replies. */
 static void mark_connections(const struct family *family, const struct marks *marks) {
   begin_rule("prerouting");
@@ -71,14 +80,6 @@ static void mark_connections(const struct family *family, const struct marks *ma
   change_conntrack_mark(0, marks->flag);
 }
 
-static void begin_policy_routed_rule(const struct family *family, const char *chain, const struct marks *marks) {
-  begin_rule(chain);
-  if_conntrack(NFT_CT_MARK, marks->flag);
-  load_address(family);
-  if_in(POLICY_ROUTED);
-  if_alive();
-}
-
 /*
  * A request needs the packet mark only to pass the reverse-path filter. If the node's own route to the client uses the
  * gateway's interface, the client may be on that link, and neither direction gets a packet mark. The conntrack mark
@@ -86,42 +87,54 @@ static void begin_policy_routed_rule(const struct family *family, const char *ch
  */
 static void mark_requests(const struct marks *marks) {
   const uint32_t from_client = NF_CT_STATE_BIT(IP_CT_NEW) | NF_CT_STATE_BIT(IP_CT_ESTABLISHED);
-  begin_rule("request");
+  begin_rule("mark_request");
   if_conntrack(NFT_CT_STATE, from_client);
   if_reverse_path(true);
   change_conntrack_mark(0, marks->option);
   set_verdict(NF_ACCEPT, NULL);
 
-  begin_rule("request");
+  begin_rule("mark_request");
   if_conntrack(NFT_CT_STATE, from_client);
   change_conntrack_mark(marks->option, 0);
 
-  begin_rule("request");
+  begin_rule("mark_request");
   change_packet_mark(marks->mask, marks->flag);
   if_not_routed_back();
   change_packet_mark(0, marks->option);
 
-  begin_rule("request");
+  begin_rule("mark_request");
   set_verdict(NFT_GOTO, "add_slot");
 }
 
 static void mark_incoming_packets(const struct family *family, const struct marks *marks) {
-  begin_policy_routed_rule(family, "prerouting", marks);
+  begin_rule("prerouting");
+  if_conntrack(NFT_CT_MARK, marks->flag);
   set_verdict(NFT_GOTO, "incoming");
 
+  begin_rule("incoming"); /* `loop_back_local_replies` explains this rule. */
+  if_loopback(NFT_META_IIF);
+  if_reply(true);
+  set_verdict(NF_DROP, NULL);
+
   begin_rule("incoming");
+  load_address(family);
+  if_in(POLICY_ROUTED);
+  if_alive();
+  set_verdict(NFT_GOTO, "policy_routing");
+
+  begin_rule("policy_routing");
   if_reply(true);
   load_conntrack(NFT_CT_MARK);
   if_bits(NFT_CMP_EQ, &marks->option, sizeof marks->option);
   change_packet_mark(marks->mask, marks->flag);
   set_verdict(NFT_GOTO, "add_slot");
 
-  begin_rule("incoming");
+  begin_rule("policy_routing");
   if_reply(false);
   load_address(family);
   append_interface_name(family->destination.length);
   if_in(INTERFACES);
-  set_verdict(NFT_GOTO, "request");
+  set_verdict(NFT_GOTO, "mark_request");
   mark_requests(marks);
 
   for (int bit = 0; bit < SLOT_BITS; bit++) {
@@ -137,15 +150,22 @@ static void mark_incoming_packets(const struct family *family, const struct mark
  * for a packet without NAT has an address of the node instead, which the gateway would drop as forged.
  */
 static void mark_local_replies(const struct family *family, const struct marks *marks) {
-  begin_policy_routed_rule(family, "output", marks);
+  begin_rule("output");
+  if_conntrack(NFT_CT_MARK, marks->flag);
   if_reply(true);
+  if_alive();
+  set_verdict(NFT_GOTO, "local");
+
+  begin_rule("local");
+  load_address(family);
+  if_in(POLICY_ROUTED);
   load_address(family);
   load_meta_at(NFT_META_OIFNAME, family->destination.length);
   if_not_in(INTERFACES);
-  set_verdict(NFT_GOTO, "local_reply");
+  set_verdict(NFT_GOTO, "local_policy");
 
   for (int has_nat = 1; has_nat >= 0; has_nat--) {
-    begin_rule("local_reply");
+    begin_rule("local_policy");
     if (has_nat) if_conntrack(NFT_CT_STATUS, IPS_DST_NAT);
     else if_source_in(family, POLICY_ROUTED);
     change_packet_mark(marks->mask, marks->flag);
@@ -153,9 +173,64 @@ static void mark_local_replies(const struct family *family, const struct marks *
   }
 }
 
+static void load_next_hop(const struct family *family, uint32_t offset) {
+  load_next_hop_at(family->number == NFPROTO_IPV4 ? NFT_RT_NEXTHOP4 : NFT_RT_NEXTHOP6, offset);
+}
+
+static void if_next_hop_is_not_gateway(const struct family *family) {
+  load_address(family);
+  load_next_hop(family, family->destination.length);
+  if_not_in(NEXT_HOPS);
+}
+
+/*
+ * Leaves replies to clients on the gateway's link alone. Such a client is its own next hop. nftables cannot compare two
+ * fields, so the next hop is added to a set in which the destination is then looked up.
+ */
+static void accept_on_link_replies(const struct family *family, const char *chain) {
+  begin_rule(chain);
+  load_address(family);
+  load_meta_at(NFT_META_OIFNAME, family->destination.length);
+  if_in(INTERFACES);
+  load_next_hop(family, 0);
+  update_set(NEIGHBORS);
+  load_fields(&family->destination, 1);
+  if_in(NEIGHBORS);
+  set_verdict(NF_ACCEPT, NULL);
+}
+
+/*
+ * Dropping a local packet after its copy would return EPERM to its socket, and TCP would treat the segment as not sent.
+ * The reply of a hostNetwork Pod is therefore routed to the loopback interface by a change of its destination, which
+ * postrouting reverts before the copy is made. It is dropped when it arrives there.
+ */
+static void loop_back_local_replies(const struct family *family) {
+  begin_rule("local");
+  load_address(family);
+  if_in(DUPLICATED);
+  if_next_hop_is_not_gateway(family);
+  load_address(family);
+  if_not_in(BLOCKED);
+  set_verdict(NFT_GOTO, "loop_back");
+
+  accept_on_link_replies(family, "loop_back");
+  for (int is_tcp = 1; is_tcp >= 0; is_tcp--) {
+    begin_rule("loop_back");
+    load_meta(NFT_META_L4PROTO);
+    if_byte(NFT_CMP_EQ, is_tcp ? IPPROTO_TCP : IPPROTO_UDP);
+    load_bytes(LOOPBACK_ADDRESS[family - FAMILY], family->destination.length);
+    store_address(family->destination, family->checksum_offset);
+  }
+
+  begin_rule("outgoing");
+  if_loopback(NFT_META_OIF);
+  if_reply(true);
+  load_original_tuple_at(family->number == NFPROTO_IPV4 ? NFT_CT_SRC_IP : NFT_CT_SRC_IP6, 0);
+  store_address(family->destination, family->checksum_offset);
+}
+
 /* Selects the replies that are not yet on their way to the gateway or to a client on its link. */
 static void select_misrouted_replies(const struct family *family, const struct marks *marks) {
-  uint32_t length = family->source.length, next_hop = length == 4 ? NFT_RT_NEXTHOP4 : NFT_RT_NEXTHOP6;
   begin_rule("postrouting");
   if_conntrack(NFT_CT_MARK, marks->flag);
   set_verdict(NFT_GOTO, "outgoing");
@@ -167,25 +242,10 @@ static void select_misrouted_replies(const struct family *family, const struct m
   begin_rule("outgoing");
   if_reply(true);
   if_source_in(family, DUPLICATED);
-  load_fields(&family->source, 1);
-  load_next_hop_at(next_hop, length);
-  if_not_in(NEXT_HOPS);
+  if_next_hop_is_not_gateway(family);
   if_alive();
   set_verdict(NFT_GOTO, "duplicate");
-
-  /*
-   * A client is on the link if it is its own next hop. nftables cannot compare two fields, so the next hop is added to a
-   * set in which the destination is then looked up.
-   */
-  begin_rule("duplicate");
-  load_fields(&family->source, 1);
-  load_meta_at(NFT_META_OIFNAME, length);
-  if_in(INTERFACES);
-  load_next_hop_at(next_hop, 0);
-  update_set(NEIGHBORS);
-  load_fields(&family->destination, 1);
-  if_in(NEIGHBORS);
-  set_verdict(NF_ACCEPT, NULL);
+  accept_on_link_replies(family, "duplicate");
 }
 
 /*
@@ -212,6 +272,14 @@ static void duplicate_replies(const struct family *family, const struct marks *m
 
   begin_rule("duplicate");
   if_source_in(family, LEAVING);
+  set_verdict(NFT_GOTO, "replaced");
+
+  begin_rule("replaced");
+  if_loopback(NFT_META_OIF);
+  change_packet_mark(marks->mask, 0);
+  set_verdict(NF_ACCEPT, NULL);
+
+  begin_rule("replaced");
   set_verdict(NF_DROP, NULL);
 
   begin_rule("duplicate");
@@ -225,7 +293,7 @@ static void duplicate_replies(const struct family *family, const struct marks *m
   if_source_in(family, DUPLICATED);
   set_verdict(NFT_GOTO, "copy");
 
-  /* Conntrack has reassembled the packet, so the field contains nothing but the flag. */
+  /* The packet is reassembled, so the field has nothing but the flag. Newer kernels refuse to change it. */
   if (is_ipv4) {
     begin_rule("copy");
     if_packet_mark(marks->option);
@@ -256,14 +324,16 @@ static void write_rules(const struct family *family, const struct settings *sett
   add_sets(family);
   /* Each chain follows the NAT of its hook (-100 or 100), so that a reply has the client's address as its destination. */
   add_hook("prerouting", "filter", NF_INET_PRE_ROUTING, -90);
-  add_hook("output", "route", NF_INET_LOCAL_OUT, -90);
+  add_hook("output", "route", NF_INET_LOCAL_OUT, 200); /* also after firewalls, which must see the real destination */
   add_hook("postrouting", "filter", NF_INET_POST_ROUTING, 110);
-  static const char *const chains[] = {"incoming", "request", "local_reply", "add_slot", "outgoing", "duplicate", "copy"};
+  static const char *const chains[] = {"incoming",  "policy_routing", "mark_request", "add_slot", "local", "local_policy",
+                                       "loop_back", "outgoing",       "duplicate",    "replaced", "copy"};
   for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
 
   mark_connections(family, &marks);
   mark_incoming_packets(family, &marks);
   mark_local_replies(family, &marks);
+  loop_back_local_replies(family);
   select_misrouted_replies(family, &marks);
   duplicate_replies(family, &marks);
 }
