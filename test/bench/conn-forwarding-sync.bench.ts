@@ -4,7 +4,7 @@
  * the speaker and the nftables agent.
  */
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -14,6 +14,7 @@ import {
   buildLocalService,
   createForwardingFixture,
 } from '../framework/builders/speaker/connection-forwarding-fixture.ts'
+import { readCombinedCpuMs } from './cpu-time.ts'
 import type { Measurement } from './measurement.ts'
 
 const AGENT_PATH = join(import.meta.dirname, '../../build/native/connections')
@@ -34,7 +35,7 @@ export async function bench(): Promise<Measurement[]> {
     for (let number = 0; number < SERVICES; number++)
       objects.apply(...buildLocalService(number, selectPodNodes(number)))
     await speaker.start()
-    const before = readTotalCpuMs(agent.pid)
+    const before = readCombinedCpuMs(agent.pid)
     for (let number = 0; number < CHANGES; number++) {
       if (rules.state.code !== 'writing')
         throw new Error(`the nftables agent is not writing rules: ${JSON.stringify(rules.state)}`)
@@ -43,7 +44,7 @@ export async function bench(): Promise<Measurement[]> {
       await speaker.waitUntilIdle()
       await rules.waitUntilWritten()
     }
-    const value = (readTotalCpuMs(agent.pid) - before) / CHANGES
+    const value = (readCombinedCpuMs(agent.pid) - before) / CHANGES
     return [
       {
         name: 'connection forwarding: one changed EndpointSlice among 2,000 Services, processor time',
@@ -58,10 +59,4 @@ export async function bench(): Promise<Measurement[]> {
     agent.kill('SIGKILL')
     rmSync(directory, { recursive: true })
   }
-}
-
-/** Returns the combined CPU time of this process and the process `pid`, in milliseconds. */
-function readTotalCpuMs(pid: number | undefined): number {
-  const { user, system } = process.cpuUsage()
-  return (user + system) / 1000 + Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[0]) / 1e6
 }

@@ -3,13 +3,14 @@
 import { L2Responder } from '../../../../src/l2/responder.ts'
 import { systemClock } from '../../../../src/lib/clock.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
-import { createLog } from '../../../../src/lib/log.ts'
+import { createLog, type Log } from '../../../../src/lib/log.ts'
 import type { NftablesAgentClient } from '../../../../src/nftables-agent/agent-client.ts'
 import type { BgpAnnouncer } from '../../../../src/speaker/bgp/bgp-announcer.ts'
 import {
   ForwardingRuleSync,
   type ForwardingRuleSyncOptions,
 } from '../../../../src/speaker/conn-forwarding/rule-sync.ts'
+import type { NftablesFeature } from '../../../../src/speaker/nftables/feature.ts'
 import { createFeatureHooks } from '../../../../src/speaker/nftables/feature-hooks.ts'
 import { Speaker } from '../../../../src/speaker/reconciler.ts'
 import { buildLink } from '../../fake/link-builder.ts'
@@ -51,14 +52,17 @@ const IDLE_BGP_ANNOUNCER: BgpAnnouncer = {
 }
 
 export type ForwardingFixtureOptions = Partial<
-  Pick<ForwardingRuleSyncOptions, 'clock' | 'isForwardingEnabled' | 'rejectsUnusedPorts'>
+  Pick<ForwardingRuleSyncOptions, 'clock' | 'isForwardingEnabled' | 'rejectsUnusedPorts'> & {
+    /** Creates further features of the nftables agent. */
+    createFeatures(node: Readonly<{ links: SimLinks; responder: L2Responder; log: Log }>): readonly NftablesFeature[]
+  }
 >
 
 /** Creates the speaker of node-1 with connection forwarding enabled, without starting it. */
 export function createForwardingFixture(
   nodes: number,
   rules: ForwardingRuleSyncOptions['rules'] & Pick<NftablesAgentClient, 'start' | 'waitUntilWritten'>,
-  { clock = systemClock, ...features }: ForwardingFixtureOptions = {},
+  { clock = systemClock, createFeatures, ...enabled }: ForwardingFixtureOptions = {},
 ) {
   const objects = new MemoryApiServer()
   objects.apply(buildPoolObject('a', ['10.0.0.0/16']), buildL2Advertisement('a'))
@@ -75,7 +79,7 @@ export function createForwardingFixture(
     node: 'node-1',
     isForwardingEnabled: true,
     rejectsUnusedPorts: true,
-    ...features,
+    ...enabled,
     rules,
     links,
     excludeInterfaces: [],
@@ -90,13 +94,14 @@ export function createForwardingFixture(
     ignoreExcludeLabel: false,
     drainOnCordon: false,
   }
+  const otherFeatures = createFeatures?.({ links, responder, log }) ?? []
   const speaker = new Speaker({
     ...settings,
     source: objects.createClient(),
     responder,
     bgpAnnouncer: IDLE_BGP_ANNOUNCER,
     log,
-    ...createFeatureHooks([finder], rules, clock),
+    ...createFeatureHooks([...otherFeatures, finder], rules, clock),
   })
-  return { objects, links, strictLinks, finder, speaker }
+  return { objects, links, strictLinks, finder, otherFeatures, speaker }
 }

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks that the CPU cost of one changed Service, from the watch event to the kernel, does not grow with the number of
+ * Services while all features of the nftables agent are on. The Service gets a new address, which changes every table.
+ */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { systemClock as clock } from '../../src/lib/clock.ts'
+import { NftablesAgentClient } from '../../src/nftables-agent/agent-client.ts'
+import { AGENT_TABLES } from '../../src/nftables-agent/agent-protocol.ts'
+import { PingFeature } from '../../src/speaker/ping/ping-feature.ts'
+import { ReturnPath } from '../../src/speaker/return-path/feature.ts'
+import { createTrafficMetrics } from '../../src/speaker/traffic/setup.ts'
+import { buildPoolObject } from '../framework/builders/model/kube-objects.ts'
+import {
+  buildLocalService,
+  createForwardingFixture,
+} from '../framework/builders/speaker/connection-forwarding-fixture.ts'
+import { buildArpReply, SimArpProbeSocket } from '../framework/fake/arp-probe-socket.ts'
+import { buildLink } from '../framework/fake/link-builder.ts'
+import { run } from '../framework/netns/run-command.ts'
+import { readCombinedCpuMs } from './cpu-time.ts'
+import { type Measurement, median } from './measurement.ts'
+
+const AGENT_PATH = join(import.meta.dirname, '../../build/native/connections')
+const NODES = 30
+const ROUNDS = 15
+const CHANGES_PER_ROUND = 20
+const GATEWAY = '192.168.1.254'
+const GATEWAY_LINK = buildLink({ mac: '02:00:00:00:01:01' })
+
+function createSpeaker(agent: NftablesAgentClient) {
+  return createForwardingFixture(NODES, agent, {
+    createFeatures(node) {
+      const context = { ...node, node: 'node-1', agent, clock, excludeInterfaces: [] }
+      const returnPath = new ReturnPath({
+        ...context,
+        probeSources: { isEnabled: true, select: ({ addresses }) => addresses[0]?.address ?? null },
+        openSocket: () => new SimArpProbeSocket((frame) => [buildArpReply(GATEWAY_LINK, GATEWAY, frame) ?? []].flat()),
+        kernel: { isStrict: () => false, lookUpDefaultRoute: () => null, listPermanentNeighbors: () => new Map() },
+      })
+      return [new PingFeature(context), returnPath, createTrafficMetrics(context)]
+    },
+  })
+}
+
+/** Starts a speaker with `count` Services, and its agent in a network namespace of its own. */
+async function startNode(count: number, cleanups: (() => Promise<void>)[]) {
+  const directory = mkdtempSync(join(tmpdir(), 'metallb-connections-'))
+  const socketPath = join(directory, 'socket')
+  const child = spawn('unshare', ['--net', AGENT_PATH, `--socket=${socketPath}`], { stdio: 'ignore' })
+  const agent = new NftablesAgentClient({ socketPath, tables: AGENT_TABLES, clock, onChange: () => {} })
+  const { objects, speaker, finder, otherFeatures } = createSpeaker(agent)
+  cleanups.push(async () => {
+    await speaker.stop()
+    for (const feature of [finder, ...otherFeatures]) feature.close()
+    agent.close()
+    child.kill('SIGKILL')
+    rmSync(directory, { recursive: true })
+  })
+  objects.apply(buildPoolObject('a', ['10.0.0.0/16'], { gateways: [GATEWAY] }))
+  for (let number = 0; number < count; number++) objects.apply(...buildLocalService(number, [2 + (number % 9)]))
+  await speaker.start()
+  await agent.waitUntilWritten()
+  return {
+    /** Returns the CPU milliseconds per change. */
+    async changeServices(round: number): Promise<number> {
+      const before = readCombinedCpuMs(child.pid)
+      for (let number = 0; number < CHANGES_PER_ROUND; number++) {
+        const status = { loadBalancer: { ingress: [{ ip: `10.0.${200 + round}.${number}` }] } }
+        objects.apply({ ...buildLocalService(number, [])[0], status })
+        await nextTurn()
+        await speaker.waitUntilIdle()
+        await agent.waitUntilWritten()
+      }
+      return (readCombinedCpuMs(child.pid) - before) / CHANGES_PER_ROUND
+    },
+    async assertAllTablesHave(address: string): Promise<void> {
+      assert.deepEqual(agent.state, { code: 'writing' })
+      const tables = (await run(['nsenter', `--net=/proc/${child.pid}/ns/net`, 'nft', 'list', 'ruleset'])).split(
+        /^table /m,
+      )
+      assert.equal(tables.filter((table) => table.includes(address)).length, AGENT_TABLES.length)
+    },
+  }
+}
+
+export async function bench(): Promise<Measurement[]> {
+  const cleanups: (() => Promise<void>)[] = []
+  try {
+    return await compareNodes(await startNode(100, cleanups), await startNode(10_000, cleanups))
+  } finally {
+    for (const cleanup of cleanups) await cleanup()
+  }
+}
+
+type RunningNode = Awaited<ReturnType<typeof startNode>>
+
+async function compareNodes(small: RunningNode, large: RunningNode): Promise<Measurement[]> {
+  const rounds = []
+  for (let round = 0; round < ROUNDS; round++)
+    rounds.push({ smallMs: await small.changeServices(round), largeMs: await large.changeServices(round) })
+  await small.assertAllTablesHave(`10.0.${200 + ROUNDS - 1}.${CHANGES_PER_ROUND - 1}`)
+  await large.assertAllTablesHave(`10.0.${200 + ROUNDS - 1}.${CHANGES_PER_ROUND - 1}`)
+  return [
+    {
+      name: 'nftables agent, all features: processor time of one changed Service, among 10,000 against among 100',
+      value: median(rounds.map(({ smallMs, largeMs }) => largeMs / smallMs)),
+      unit: '',
+      threshold: 1.5,
+      note: `${median(rounds.map(({ largeMs }) => largeMs)).toFixed(2)} ms among 10,000, in the speaker and the agent`,
+    },
+  ]
+}
