@@ -9,7 +9,7 @@
 
 /* Three hops search for the connection, and the fourth returns the packet to the node at which it arrived. */
 #define MAX_HOPS 4
-#define MAX_EXTRA_SETS 4
+#define MAX_EXTRA_SETS 5
 /* Limit per table and IP family. During a full resync, both the old and the new entries count towards it. */
 #ifndef MAX_ENTRIES
 #define MAX_ENTRIES 131072

@@ -114,6 +114,7 @@ static bool parse_return_path_entry(const uint8_t *record, struct key *key, stru
   if (key->type != RETURN_POLICY) memcpy(value->targets, record + AT_VALUES, RECORD_BYTES - AT_VALUES);
   for (int bit = 0; key->type == RETURN_POLICY && bit < SLOT_BITS; bit++)
     value->in_extra_set[bit] = record[AT_VALUES] >> bit & 1;
+  value->in_extra_set[EXTRA_LATER_SLOT] = key->type == RETURN_POLICY && record[AT_VALUES] > 1;
   return has_return_path_values(record);
 }
 

@@ -15,6 +15,8 @@ enum table_id { TABLE_FORWARDING, TABLE_PING, TABLE_RETURN_PATH, TABLE_TRAFFIC, 
 
 /* The types of the forwarding table's entries. An ENTRY_PORT with port 0 is the reject rule. */
 enum entry_type { ENTRY_PORT, ENTRY_INGRESS, ENTRY_TRANSIT, ENTRY_ASYMMETRIC, ENTRY_SOURCE, ENTRY_ICMP = 8 };
+/* The index in `in_extra_set` of a policy-routed address whose slot is not 1. The indexes below it are the slot's bits. */
+#define EXTRA_LATER_SLOT 4
 /* The index in `in_extra_set` of a forwarded port whose Service has no source ranges. */
 #define EXTRA_ANY_SOURCE 0
 /* The prefix length of a source range is a multiple of this, because each length costs a set and a rule. */

@@ -29,6 +29,9 @@
  * mark, and the kernel would validate every element of a verdict map in each transaction.
  */
 static const char *const SLOT_BIT_SETS[SLOT_BITS] = {"slot_bit0", "slot_bit1", "slot_bit2", "slot_bit3"};
+/* Most nodes have one gateway. Their packets need one lookup in this set instead of one for each bit. */
+#define LATER_SLOTS "later_slots"
+_Static_assert(EXTRA_LATER_SLOT == SLOT_BITS, "the set follows those of the bits");
 
 /* The sets that the packet path fills. */
 #define NEIGHBORS "neighbors"
@@ -136,6 +139,12 @@ static void mark_incoming_packets(const struct family *family, const struct mark
   if_in(INTERFACES);
   set_verdict(NFT_GOTO, "mark_request");
   mark_requests(marks);
+
+  begin_rule("add_slot");
+  load_address(family);
+  if_not_in(LATER_SLOTS);
+  change_packet_mark(0, marks->slot[0]);
+  set_verdict(NF_ACCEPT, NULL);
 
   for (int bit = 0; bit < SLOT_BITS; bit++) {
     begin_rule("add_slot");
@@ -314,6 +323,7 @@ static void add_sets(const struct family *family) {
   add_address_map(family, GATEWAYS, type, length);
   add_set(POLICY_ROUTED, type, length, 0);
   for (int bit = 0; bit < SLOT_BITS; bit++) add_set(SLOT_BIT_SETS[bit], type, length, 0);
+  add_set(LATER_SLOTS, type, length, 0);
   add_dynamic_set(NEIGHBORS, type, length, 16384, 60);
   add_dynamic_set(LEAVING, type, length, 65535, 1);
   add_dynamic_set(BLOCKED, type, length, 16, 10);
@@ -349,6 +359,7 @@ static size_t list_sets(const struct family *family, struct entry_set sets[MAX_E
   sets[count++] = name_entry_set(duplicate, GATEWAYS, 0);
   sets[count++] = name_entry_set(policy, POLICY_ROUTED, FIELD_LISTED);
   for (int bit = 0; bit < SLOT_BITS; bit++) sets[count++] = name_entry_set(policy, SLOT_BIT_SETS[bit], FIELD_EXTRA_SET(bit));
+  sets[count++] = name_entry_set(policy, LATER_SLOTS, FIELD_EXTRA_SET(EXTRA_LATER_SLOT));
   return count;
 }
 
