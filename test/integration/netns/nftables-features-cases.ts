@@ -6,6 +6,7 @@ import type { NftablesAgentClient } from '../../../src/nftables-agent/agent-clie
 import { AGENT_TABLES, type AgentTable } from '../../../src/nftables-agent/agent-protocol.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import {
+  applyNftScript,
   buildForwardingNetwork,
   buildNetnsCommand,
   listNftObjects,
@@ -84,6 +85,11 @@ for (const table of AGENT_TABLES) {
     await waitForCondition('the agent has written the table', () => speaker.state.code === 'writing')
   })
 }
+
+test('`nft` can load its listing of all tables again', async () => {
+  await connectSpeaker(AGENT_TABLES)
+  await applyNftScript('pod-2', await listNftObjects(agent.host, 'ruleset'))
+})
 
 test('a stopping agent removes everything at the request of the speaker', async () => {
   const speaker = await connectSpeaker(AGENT_TABLES)
