@@ -1716,7 +1716,8 @@ spec:
                           type: string
                         state:
                           description: Reachable, Unreachable, NotOnLink or Unknown.
-                            Replies are redirected only while it is Reachable.
+                            Unknown means that this node does not probe the gateway
+                            now. It then keeps its last result.
                           maxLength: 64
                           type: string
                       type: object

@@ -307,6 +307,18 @@ spec:
           for: 5m
           labels:
             severity: critical
+        - alert: MetalLBGatewayUnreachable
+          annotations:
+            description: 'The node sends the replies of the gateway''s pools by its routing
+              table, and a stateful firewall may drop them. Run: kubectl metallb doctor --metallb-namespace
+              metallb-system'
+            runbook_url: docs/runbooks/MetalLBGatewayUnreachable.md
+            summary: Gateway {{ $labels.gateway }} does not answer {{ or $labels.pod $labels.instance
+              }}
+          expr: metallb_gateway_up == 0
+          for: 1m
+          labels:
+            severity: critical
         - alert: MetalLBBGPSessionDown
           annotations:
             description: 'This router sends nothing to the node. If it has no session with

@@ -80,6 +80,9 @@ prometheus.prometheusRule.addressConflict.labels:
 prometheus.prometheusRule.dataPathFailed.enabled: true
 prometheus.prometheusRule.dataPathFailed.labels:
   severity: critical
+prometheus.prometheusRule.gatewayUnreachable.enabled: true
+prometheus.prometheusRule.gatewayUnreachable.labels:
+  severity: critical
 prometheus.prometheusRule.bgpSessionDown.enabled: true
 prometheus.prometheusRule.bgpSessionDown.labels:
   severity: critical

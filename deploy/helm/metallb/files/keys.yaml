@@ -105,6 +105,9 @@ prometheus:
     dataPathFailed:
       enabled:
       labels:
+    gatewayUnreachable:
+      enabled:
+      labels:
     bgpSessionFlapping:
       enabled:
       labels:
