@@ -65,6 +65,7 @@ test-kernels: packages-test native ## Test the connection forwarding rules on Li
 	@for suite in bullseye bookworm sid; do \
 	  tools/other-kernel $$suite node test/framework/netns/run-script-in-sandbox.ts test/integration/netns/conn-forwarding-cases.ts vlan bond || exit 1; done
 	@tools/other-kernel bullseye node test/framework/netns/run-script-in-sandbox.ts test/integration/netns/ping-cases.ts
+	@tools/other-kernel bullseye node test/framework/netns/run-script-in-sandbox.ts test/integration/netns/return-path-rules-cases.ts
 
 .PHONY: quickstart-kind test-quickstart test-arm64
 quickstart-kind: ## Create a kind cluster, install, and show a failover; needs only docker or podman, kind, kubectl and Helm (untested)

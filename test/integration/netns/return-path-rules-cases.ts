@@ -69,6 +69,13 @@ const setReversePathFilter = (mode: number) =>
   runShell(NODE, `echo ${mode} | tee /proc/sys/net/ipv4/conf/eth[12]/rp_filter`)
 const changeAddresses = (verb: 'replace' | 'delete') => runIpBatch(NODE, buildAddressChanges(verb, 'eth1', [2, 1]))
 const readSrcValidMark = async () => (await runShell(NODE, 'cat /proc/sys/net/ipv4/conf/eth1/src_valid_mark')).trim()
+const changeMtuLimit = (verb: string, host: string, network: number, link: string) =>
+  runIpBatch(
+    host,
+    FAMILIES.map((family) => `route ${verb} ${formatAddress(family, network, 1)} dev ${link} mtu lock 1300`),
+  )
+const changeDefaultRoutes = (verb: string) =>
+  runShell(NODE, `ip route ${verb} default via 10.0.1.254; ip route ${verb} default via fd00:1::254`)
 
 async function setMtu(mtu: number): Promise<void> {
   await runIpBatch(NODE, [`link set eth1 mtu ${mtu}`])
@@ -199,18 +206,13 @@ for (const { name, gateway, filter, hasAddress } of SETUPS) {
   })
 
   test(`${name}: path MTU discovery works for a smaller MTU behind the gateway, and towards the Pod`, async () => {
-    const limit = (verb: string, host: string, network: number, link: string) =>
-      runIpBatch(
-        host,
-        FAMILIES.map((family) => `route ${verb} ${formatAddress(family, network, 1)} dev ${link} mtu lock 1300`),
-      )
-    await limit('add', 'firewall', 9, 'net9')
-    await limit('add', NODE, 8, 'pod')
+    await changeMtuLimit('add', 'firewall', 9, 'net9')
+    await changeMtuLimit('add', NODE, 8, 'pod')
     await assertFragmentsArrive(gateway, 1450)
     await forgetPathMtus()
     await assertEndpointsWork(20_000)
-    await limit('delete', 'firewall', 9, 'net9')
-    await limit('delete', NODE, 8, 'pod')
+    await changeMtuLimit('delete', 'firewall', 9, 'net9')
+    await changeMtuLimit('delete', NODE, 8, 'pod')
     await forgetPathMtus()
   })
 
@@ -384,11 +386,9 @@ if (isLong) {
   })
 
   test('policy routing works on a node without a default route', async () => {
-    const change = (verb: string) =>
-      runShell(NODE, `ip route ${verb} default via 10.0.1.254; ip route ${verb} default via fd00:1::254`)
-    await change('delete')
+    await changeDefaultRoutes('delete')
     for (const port of [PORTS.localPod, PORTS.masqueraded]) await assertTcpWorks(port)
-    await change('add')
+    await changeDefaultRoutes('add')
   })
 
   test('a new --mark-mask replaces the rules, and src_valid_mark is still restored', async () => {

@@ -146,11 +146,12 @@ export async function announceFromNode(node: number, networks: readonly number[]
   )
 }
 
+const buildSwitchPort = (network: number, node: number) => [
+  `link add port${network}${node} type veth peer name eth${network - 1} netns node-${node}`,
+  `link set port${network}${node} master net${network} up`,
+]
+
 async function connectHosts(): Promise<void> {
-  const port = (network: number, node: number) => [
-    `link add port${network}${node} type veth peer name eth${network - 1} netns node-${node}`,
-    `link set port${network}${node} master net${network} up`,
-  ]
   await run(
     ['ip', '-batch', '-'],
     [
@@ -162,8 +163,8 @@ async function connectHosts(): Promise<void> {
   await runIpBatch('firewall', [
     ...[1, 2, 3].map((network) => `link add net${network} type bridge mcast_snooping 0`),
     ...[1, 2, 3, 9].flatMap((network) => configureLink(`net${network}`, network, ROUTER)),
-    ...[1, 2].flatMap((node) => [...port(1, node), ...port(2, node)]),
-    ...port(3, 1),
+    ...[1, 2].flatMap((node) => [...buildSwitchPort(1, node), ...buildSwitchPort(2, node)]),
+    ...buildSwitchPort(3, 1),
     'address add fe80::254/64 dev net2 nodad',
   ])
   const configureNode = (node: number) => [
