@@ -85,9 +85,12 @@ const buildDefaultRoutes = (network: number) =>
 
 const FIREWALL_RULES = `table inet firewall {
   counter forged {}
+  chain prerouting {
+    type filter hook prerouting priority 0
+    fib daddr type unicast fib saddr . iif oif missing counter name forged drop
+  }
   chain forward {
     type filter hook forward priority 0
-    fib saddr . iif oif missing counter name forged drop
     ct state invalid drop
     iifname net2 oifname net2 drop comment "hosts on one link must reach each other directly"
   }
