@@ -57,8 +57,9 @@ export function listGatewayEntries(route: GatewayRoute): TableEntry[] {
 /** Returns the entries that send the replies of one load balancer address to a gateway of the same IP family. */
 export function listAddressEntries(ip: Ip, route: GatewayRoute): TableEntry[] {
   const entries: TableEntry[] = [{ type: TYPES.interface, ip, match: Buffer.from(route.interfaceName, 'latin1') }]
-  if (!route.isReachable) return entries
+  // The mark has no effect without the gateway's route, so a node that takes addresses over has to add only that route.
   if (usesPolicyRouting(route)) entries.push({ type: TYPES.policy, ip, values: [Uint8Array.of(route.slot)] })
+  if (!route.isReachable) return entries
   // Policy routing skips replies that already leave through the gateway's interface. Where the node's own routes lead
   // to the gateway, `dup` redirects those of them that would go to another router.
   if (!usesPolicyRouting(route) || (route.mac === null && !isLinkLocal(route.gateway))) {

@@ -38,6 +38,8 @@ _Static_assert(EXTRA_LATER_SLOT == SLOT_BITS, "the set follows those of the bits
 #define LEAVING "leaving"
 #define BLOCKED "blocked"
 
+#define NEIGHBOR_ADVERTISEMENT 136 /* RFC 4861 §4.4 */
+
 /* The flags and the fragment offset of an IPv4 header (RFC 791). */
 static const struct field IPV4_FRAGMENT = {NFT_PAYLOAD_NETWORK_HEADER, 6, 2};
 static const uint8_t DONT_FRAGMENT[2] = {0x40, 0};
@@ -81,6 +83,22 @@ static void mark_connections(const struct family *family, const struct marks *ma
   if_in(INTERFACES);
   if_alive();
   change_conntrack_mark(0, marks->flag);
+}
+
+/*
+ * On an interface without an address, the speaker solicits the gateway from a load balancer address, and reads the reply
+ * from a packet socket. The kernel would route that reply back to the gateway, again and again until its hop limit ends.
+ */
+static void drop_neighbor_advertisements(const struct family *family) {
+  begin_rule("prerouting");
+  if_icmp(family);
+  load_fields(&(struct field){NFT_PAYLOAD_TRANSPORT_HEADER, 0, 1}, 1);
+  if_byte(NFT_CMP_EQ, NEIGHBOR_ADVERTISEMENT);
+  load_fields(&family->destination, 1);
+  append_interface_name(family->destination.length);
+  if_in(INTERFACES);
+  if_alive();
+  set_verdict(NF_DROP, NULL);
 }
 
 /*
@@ -340,6 +358,7 @@ static void write_rules(const struct family *family, const struct settings *sett
                                        "loop_back", "outgoing",       "duplicate",    "replaced", "copy"};
   for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
 
+  if (family->number == NFPROTO_IPV6) drop_neighbor_advertisements(family);
   mark_connections(family, &marks);
   mark_incoming_packets(family, &marks);
   mark_local_replies(family, &marks);

@@ -258,3 +258,12 @@ test('ReturnPath reports the gateways beyond its limit', () => {
   assert.match(feature.listFindings()[0]?.message ?? '', /^gateway 192\.0\.2\.115 of pool p15 is not used/)
   assert.equal(feature.listGateways().at(-1)?.state, 'Unknown')
 })
+
+test('ReturnPath replans no Service when it first resolves the gateway on its only interface without an address', async () => {
+  const { clock, feature, announce, describeRoute } = startNode([ETH0, buildNodeLink(1)], { eth1: [ROUTER_MAC] })
+  let replanCount = 0
+  feature.onReplanNeeded(() => replanCount++)
+  await announce()
+  await clock.advance(100)
+  assert.deepEqual([describeRoute(), replanCount], [`eth1 ${ROUTER_MAC}`, 0])
+})

@@ -131,7 +131,7 @@ await applyNftScript(
     chain forward {
       type filter hook forward priority 0
       iifname switch oifname outside drop
-      icmpv6 type nd-neighbor-advert counter
+      ip6 daddr ${SERVICE_IPS[1]} iifname switch icmpv6 type nd-neighbor-advert counter
     }
   }`,
 )
@@ -207,7 +207,7 @@ if (HAS_FAILURES) {
     // The router keeps its addresses, so that it would still answer ARP for them on its other interface.
     await applyNftScript(
       'router',
-      'table bridge mute { chain input { type filter hook input priority 0; ibrname dmz drop; }; }',
+      'table bridge mute { chain input { type filter hook input priority 0; iifname { dmz1, dmz2 } drop; }; }',
     )
     await waitForGateways(2, 'of pool dmz does not answer')
     await waitForCondition('redirection is off', async () => !/192\.0\.2\.1\b/.test(await listRedirection()))
