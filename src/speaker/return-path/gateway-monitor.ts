@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks with ARP or NDP whether one gateway answers, on which interface, and with which MAC address. */
+import { isDeepStrictEqual } from 'node:util'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep, type Timer } from '../../lib/clock.ts'
 import type { Link } from '../../net/links.ts'
@@ -38,7 +39,7 @@ export type GatewayMonitorOptions = Readonly<{
   previous: GatewayLocation | null
   /** Returns the number of speakers, all of which may probe the same gateway. */
   countSpeakers(): number
-  onChange(previous: GatewayObservation): void
+  onChange(): void
   clock: Clock
 }>
 
@@ -74,9 +75,8 @@ export class GatewayMonitor {
    * addresses have changed. It also forgets a location that is no longer among the possible ones, without `onChange`.
    */
   probeSoon(): void {
-    const { listLinks, clock } = this.#options
-    const { location } = this.observation
-    if (location && !listLinks().some(({ name }) => name === location.link)) this.observation = UNKNOWN
+    const { clock } = this.#options
+    this.#forgetImpossibleLocation()
     if (this.observation.state === 'answering' || !this.#timer) return
     this.#schedule(Math.max(0, this.#lastSentMs + MIN_ROUND_GAP_MS - clock.monotonicMs()))
   }
@@ -84,6 +84,11 @@ export class GatewayMonitor {
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
+  }
+
+  #forgetImpossibleLocation(): void {
+    const { location } = this.observation
+    if (location && !this.#options.listLinks().some(({ name }) => name === location.link)) this.observation = UNKNOWN
   }
 
   #schedule(delayMs: number): void {
@@ -103,8 +108,9 @@ export class GatewayMonitor {
     if (this.#isClosed) return
     const previous = this.observation
     this.observation = next
+    this.#forgetImpossibleLocation() // The interfaces may have changed during the round.
     this.#schedule(Math.min(INTERVAL_MS.max, Math.max(INTERVAL_MS.min, INTERVAL_MS.perSpeaker * countSpeakers())))
-    if (JSON.stringify(next) !== JSON.stringify(previous)) onChange(previous)
+    if (!isDeepStrictEqual(this.observation, previous)) onChange()
   }
 
   async #probe(): Promise<GatewayObservation> {

@@ -185,6 +185,13 @@ test('forwarded connections survive a drain, and new ones use the gateway from t
   destroySockets(await openConnections())
 })
 
+test('a packet that no other node claims is answered through the gateway when it returns', async () => {
+  const local = await openConnections()
+  await run(buildNetnsCommand('node-2', 'conntrack', '--flush'))
+  assert.equal(await countBrokenConnections(local), 0)
+  destroySockets(local)
+})
+
 if (HAS_FAILURES) {
   test('the drained node keeps sending replies to the gateway after its speaker restarts', async () => {
     const offset = capture.log.length
