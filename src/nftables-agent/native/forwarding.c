@@ -24,7 +24,6 @@
 #include "forwarding-sets.h"
 #include "matches.h"
 
-#define FIRST_TTL 10
 #define RETURN_HOP (MAX_HOPS - 1)
 #define RETURNED_TTL (FIRST_TTL - MAX_HOPS)
 #define MISMATCHED_TTL RETURNED_TTL

@@ -5,6 +5,9 @@
 
 #include "table.h"
 
+/* The TTL that the first node gives a packet before forwarding it. */
+#define FIRST_TTL 10
+
 /* Counters, in the order of the status report. */
 enum { FOUND, PASSED, LIMITED, BLOCKED, COUNTERS };
 extern const char *const COUNTER[COUNTERS];

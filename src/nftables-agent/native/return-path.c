@@ -13,6 +13,7 @@
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
 
+#include "forwarding.h"
 #include "marks.h"
 #include "matches.h"
 #include "records.h"
@@ -38,6 +39,7 @@ _Static_assert(EXTRA_LATER_SLOT == SLOT_BITS, "the set follows those of the bits
 #define LEAVING "leaving"
 #define BLOCKED "blocked"
 
+#define TCP_SYN 2
 #define NEIGHBOR_ADVERTISEMENT 136 /* RFC 4861 §4.4 */
 
 /* The flags and the fragment offset of an IPv4 header (RFC 791). */
@@ -81,6 +83,21 @@ static void mark_connections(const struct family *family, const struct marks *ma
   load_address(family);
   append_interface_name(family->destination.length);
   if_in(INTERFACES);
+  if_alive();
+  change_conntrack_mark(0, marks->flag);
+}
+
+/*
+ * If the gateway's interface has no address, connection forwarding uses another one. A packet that no node claims reaches a
+ * Pod from there, which resumes or resets the connection. The client hangs unless that reply goes to the gateway too.
+ */
+static void mark_unclaimed_connections(const struct family *family, const struct marks *marks) {
+  begin_rule("prerouting");
+  if_ttl(family, NFT_CMP_LT, FIRST_TTL);
+  if_flags(NFT_CMP_EQ, TCP_SYN);
+  if_conntrack(NFT_CT_STATE, NF_CT_STATE_BIT(IP_CT_NEW));
+  load_address(family);
+  if_in(POLICY_ROUTED);
   if_alive();
   change_conntrack_mark(0, marks->flag);
 }
@@ -360,6 +377,7 @@ static void write_rules(const struct family *family, const struct settings *sett
 
   if (family->number == NFPROTO_IPV6) drop_neighbor_advertisements(family);
   mark_connections(family, &marks);
+  mark_unclaimed_connections(family, &marks);
   mark_incoming_packets(family, &marks);
   mark_local_replies(family, &marks);
   loop_back_local_replies(family);

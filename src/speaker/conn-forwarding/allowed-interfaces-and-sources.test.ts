@@ -138,3 +138,11 @@ test('connection forwarding limits the number of source range entries per Servic
     assert.deepEqual([ranges.length, isTruncated], [Math.floor(MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS / ports), true])
   }
 })
+
+test("listAllowedIngressLinks exempts only the gateway's interface from the strict reverse-path check", () => {
+  const input = { ingress: ['eth1', 'eth2'], internalIpLink: 'eth0', egress: ['eth0'], isAsymmetric: () => false }
+  assert.deepEqual(
+    listAllowedIngressLinks({ ...input, gatewayLink: 'eth1' }).map(({ role, name }) => `${role} ${name}`),
+    ['asymmetric eth1', 'ingress eth2', 'transit eth0'],
+  )
+})

@@ -4,7 +4,8 @@
  *
  * A packet is copied before the host's reverse-path filter and firewall see it. If the copy stays in the network on
  * which the packet arrived, the next node filters it as this node would have. A copy that crosses into another network
- * bypasses those filters, so it is made only after a strict reverse-path check.
+ * bypasses those filters, so it is made only after a strict reverse-path check, or from the interface of the pool's
+ * gateway, which is the reverse path.
  */
 
 import { type IpFamily } from '../../net/ip.ts'

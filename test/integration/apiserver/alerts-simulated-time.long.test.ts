@@ -126,6 +126,14 @@ test('MetalLBAllocationFailure fires when a Service has no address for five minu
   }
 })
 
+test('MetalLBGatewayUnreachable fires when a gateway is silent for a minute', async () => {
+  const controller = new SimulatedController('192.0.2.0/27', 'minute')
+  const last = await controller.advance(10)
+  const values = formatSeriesValues(Array.from({ length: last + 1 }, (_, at) => Number(at < 4 || at > 6)))
+  const moments = [...[4, 7].map((at) => ({ at, alerts: [] })), { at: 5, alerts: ['MetalLBGatewayUnreachable'] }]
+  await controller.assertAlerts('chart', moments, [{ series: 'metallb_gateway_up{gateway="192.0.2.1"}', values }])
+})
+
 test('MetalLBDataPathFailed fires when a probe fails for five minutes, and not for a shorter failure', async () => {
   const controller = new SimulatedController('192.0.2.0/27', 'minute')
   const last = await controller.advance(30)

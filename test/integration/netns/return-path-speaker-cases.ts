@@ -175,17 +175,20 @@ test('a node does not route the neighbour advertisement that is addressed to a S
 })
 
 test('forwarded connections survive a drain, and new ones use the gateway from the other node', async () => {
-  await waitForCondition('node-2 forwards to node-1', async () =>
-    /: (?:fd00::1|2001:db8:80::11)\b/.test(await listNftObjects('node-2', 'table', 'ip6', 'metallb')),
-  )
+  await waitForCondition('node-2 forwards to node-1', async () => {
+    const ruleset = await listNftObjects('node-2', 'ruleset')
+    const targets = IS_ADDRESSED ? ['192.0.2.11', '2001:db8:80::11'] : ['10.0.0.1', 'fd00::1']
+    return targets.every((target) => ruleset.includes(`: ${target} `))
+  })
   writeManifests({ pods: [1, 2], drained: 1 })
+  await getSpeaker(1).waitForLog('is drained', TIMEOUT_MS)
   await waitForOwner(2)
   assert.equal(await countBrokenConnections(sockets), 0)
   await waitForGateways(2, 'answers on dmz')
   destroySockets(await openConnections())
 })
 
-test('a packet that no other node claims is answered through the gateway when it returns', async () => {
+test('the reply to a forwarded packet that no node claims goes through the gateway', async () => {
   const local = await openConnections()
   await run(buildNetnsCommand('node-2', 'conntrack', '--flush'))
   assert.equal(await countBrokenConnections(local), 0)
