@@ -76,12 +76,12 @@ function startNode(
     probes,
     warnings,
     configure,
-    async announce(isAnnouncing = true) {
+    announce: async (isAnnouncing = true) => {
       responder.set('default/web', isAnnouncing ? [{ ip: ADDRESS, interfaces: 'all' }] : [])
       await Promise.resolve()
     },
     /** Returns the interface and the MAC address to which replies go, or `off`. */
-    describeRoute() {
+    describeRoute: () => {
       const route = feature.findRoute(mustParseIp(ADDRESS))
       return route?.isReachable ? `${route.interfaceName} ${route.mac ?? 'by the kernel'}` : 'off'
     },
