@@ -26,6 +26,7 @@ import {
   registerSpeakerMetrics,
 } from '../../src/speaker/metrics.ts'
 import { registerPingMetrics } from '../../src/speaker/ping/ping-feature.ts'
+import { registerReturnPathMetrics } from '../../src/speaker/return-path/feature.ts'
 import { registerTrafficMetrics } from '../../src/speaker/traffic/metrics.ts'
 import { listRepoFiles, readRepoFile } from './repo-files.ts'
 
@@ -85,6 +86,7 @@ function listRegisteredMetrics(daemon: DaemonName): string[] {
     registerForwardingMetrics(metrics, { read: failIfCalled })
     registerPingMetrics(metrics, failIfCalled)
     registerNftablesAgentMetrics(metrics, failIfCalled)
+    registerReturnPathMetrics(metrics, failIfCalled)
     registerTrafficMetrics(metrics, failIfCalled)
     new CheckpointHealth().registerMetrics(metrics)
     registerL2ProbeMetrics(metrics, { report: failIfCalled })

@@ -22,7 +22,7 @@ export function createFeatureHooks(
   const replanListeners: (() => void)[] = []
   let written: Promise<void> | undefined
   let isOpen = false
-  let onPlanned = () => {}
+  let onPlanned: (() => void) | undefined
   let isReplanPending = false
   for (const feature of features) feature.onReplanNeeded(() => (isReplanPending = true))
   const areReady = Promise.all(features.flatMap((feature) => feature.waitUntilReady?.() ?? []))
@@ -45,7 +45,7 @@ export function createFeatureHooks(
       },
       onAllPlanned(cluster) {
         isReplanPending = false
-        onPlanned()
+        onPlanned?.()
         for (const feature of features) feature.onAllPlanned(cluster)
         written ??= writeFirstRules()
       },

@@ -299,10 +299,10 @@ function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInpu
   const networks = listAttachedNetworks(links)
   const l2Pools = (model?.pools ?? []).filter(({ name }) => model?.l2ByPool.get(name)?.some((ad) => ad.nodes.has(node)))
   // The gateway of such a pool is the router that asks for its addresses, and its own probes report a failure.
-  const isOnLink = (ip: Ip) => gateways.some(({ address, state }) => address === formatIp(ip) && state !== 'NotOnLink')
+  const isPlaced = (ip: Ip) => gateways.some(({ address, state }) => address === formatIp(ip) && state !== 'NotOnLink')
   const outside = l2Pools.filter(
     (pool) =>
-      !Object.values(pool.gateways).some(isOnLink) &&
+      !Object.values(pool.gateways).some(isPlaced) &&
       !networks.some((network) => doesPoolOverlapNetwork(pool, network)),
   )
   if (networks.length === 0 || outside.length === 0) return null

@@ -111,13 +111,7 @@ export class ReturnPath implements NftablesFeature {
   }
 
   registerMetrics(metrics: MetricRegistry): void {
-    const help = 'Whether the gateway of a pool answers ARP or NDP. Absent while this node does not probe it.'
-    metrics.gauge('metallb_gateway_up', help, ['gateway']).setCollector(() =>
-      this.#readGateways()
-        .map(buildGatewayStatus)
-        .filter(({ state }) => state === 'Reachable' || state === 'Unreachable')
-        .map(({ address, state }) => [{ gateway: address }, Number(state === 'Reachable')] as const),
-    )
+    registerReturnPathMetrics(metrics, () => this.#readGateways().map(buildGatewayStatus))
   }
 
   close(): void {
@@ -238,6 +232,16 @@ export class ReturnPath implements NftablesFeature {
     }
     this.#logged = messages
   }
+}
+
+/** Registers the metrics of the return path, which read the state of the gateways on each scrape. */
+export function registerReturnPathMetrics(metrics: MetricRegistry, list: () => readonly GatewayStatus[]): void {
+  const help = 'Whether the gateway of a pool answers ARP or NDP. Absent while this node does not probe it.'
+  metrics.gauge('metallb_gateway_up', help, ['gateway']).setCollector(() =>
+    list()
+      .filter(({ state }) => state === 'Reachable' || state === 'Unreachable')
+      .map(({ address, state }) => [{ gateway: address }, Number(state === 'Reachable')] as const),
+  )
 }
 
 function describeWorkingGateway({ address, observation, route }: GatewaySnapshot): string | null {

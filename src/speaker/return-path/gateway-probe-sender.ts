@@ -60,13 +60,14 @@ export class GatewayProbeSender implements GatewayProbeTransport {
 
   readReplies({ index }: Link): readonly string[] {
     const port = this.#ports.get(index)
-    for (let count = 0; port && count < MAX_FRAMES_PER_READ; count++) {
+    if (!port) return []
+    for (let count = 0; count < MAX_FRAMES_PER_READ; count++) {
       const frame = port.socket.receive()
       if (!frame) break
       const reply = port.macs.size < MAX_MACS_PER_PROBE && parseProbeReply(getNeighborProtocol(this.#address), frame)
       if (reply && reply.ip === this.#address && this.#isOtherHost(reply.mac)) port.macs.add(reply.mac)
     }
-    return [...(port?.macs ?? [])]
+    return [...port.macs]
   }
 
   /** Closes the sockets of all interfaces except the given ones. */

@@ -113,6 +113,10 @@ function listProbeSenders(fromOffset = 0): readonly string[] {
   return [arp, ndp].flatMap((pattern) => Array.from(text.matchAll(pattern), ([, mac, ip]) => `${mac} ${ip}`))
 }
 
+const hasRule = async (family: string) => (await run(['ip', '-n', 'node-1', family, 'rule'])).includes('fwmark')
+const listRedirection = async () =>
+  (await listNftObjects('node-2', 'table', 'ip', 'metallb_return_path')) +
+  (await run(['ip', '-n', 'node-2', 'route', 'show', 'table', 'all']))
 const listDistinct = (items: readonly string[]) => [...new Set(items)].toSorted()
 
 const agents = await buildForwardingNetwork()
@@ -155,7 +159,6 @@ after(() => destroySockets(sockets))
 test('clients behind the gateway connect, and the node uses policy routing only where it must', async () => {
   await waitForGateways(1, 'answers on dmz')
   sockets = await openConnections()
-  const hasRule = async (family: string) => (await run(['ip', '-n', 'node-1', family, 'rule'])).includes('fwmark')
   assert.deepEqual([await hasRule('-4'), await hasRule('-6')], [!IS_ADDRESSED || IS_STRICT, !IS_ADDRESSED])
 })
 
@@ -202,27 +205,24 @@ if (HAS_FAILURES) {
     await getSpeaker(1).waitForExit()
     await startSpeaker(1)
     assert.equal(await countBrokenConnections(sockets), 0)
-    const fromService = SERVICE_IPS.map((ip) => `${getMac(1)} ${ip}`)
+    const fromService = new Set(SERVICE_IPS.map((ip) => `${getMac(1)} ${ip}`))
     assert.deepEqual(
-      listProbeSenders(offset).filter((one) => fromService.includes(one)),
+      listProbeSenders(offset).filter((one) => fromService.has(one)),
       [],
     )
   })
 
   test('redirection is off with a warning while the gateway is silent, and resumes with its new MAC address', async () => {
-    const listRedirection = async () =>
-      (await listNftObjects('node-2', 'table', 'ip', 'metallb_return_path')) +
-      (await run(['ip', '-n', 'node-2', 'route', 'show', 'table', 'all']))
     assert.match(await listRedirection(), /192\.0\.2\.1\b/)
     // The router keeps its addresses, so that it would still answer ARP for them on its other interface.
     await applyNftScript(
       'router',
-      'table bridge mute { chain input { type filter hook input priority 0; iifname { dmz1, dmz2 } drop; }; }',
+      'table bridge silence { chain input { type filter hook input priority 0; iifname { dmz1, dmz2 } drop; }; }',
     )
     await waitForGateways(2, 'of pool dmz does not answer')
     await waitForCondition('redirection is off', async () => !/192\.0\.2\.1\b/.test(await listRedirection()))
     await runIpBatch('router', ['link set dmz address 02:00:00:00:80:fd'])
-    await applyNftScript('router', 'delete table bridge mute')
+    await applyNftScript('router', 'delete table bridge silence')
     await waitForGateways(2, 'answers on dmz from 02:00:00:00:80:fd')
     if (IS_ADDRESSED) await runIpBatch('node-2', ['neighbour flush dev dmz']) // The kernel would take half a minute.
     destroySockets(await openConnections())
