@@ -1,30 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Implements the controller's part of the live API. The API server's proxy picks any replica, so a follower relays
- * cluster-wide requests to the leader. Every replica relays requests for a node to its speaker.
+ * cluster-wide requests to the leader. Every replica relays requests for a node to its speaker, and sums the traffic rates
+ * of several speakers.
  */
 import type { IncomingMessage } from 'node:http'
 import { request as sendHttpsRequest } from 'node:https'
 import { getLeaderPodName } from '../daemon/self-pod.ts'
 import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../daemon/speaker-pods.ts'
+import { TrafficRateSum } from '../diagnostics/traffic-rates.ts'
 import { ignoreNotFound, type KubeApi } from '../kube/api.ts'
 import { buildResourcePath, PODS } from '../kube/api-resources.ts'
 import { getErrorMessage } from '../lib/errors.ts'
 import { readStreamText } from '../lib/read-stream.ts'
-import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../lib/unstructured.ts'
 import { parseIp } from '../net/ip.ts'
 import { type AdminApiHandlers, CLUSTER_ADMIN_ENDPOINTS, serveAdminEndpoint } from '../server/admin-endpoints.ts'
-import { buildTextResponse, type HttpResponse } from '../server/http-response.ts'
+import { buildJsonResponse, buildTextResponse, type HttpResponse } from '../server/http-response.ts'
 import { getHeader, type LiveApi } from '../server/live-handler.ts'
 import {
+  buildSpeakerLivePath,
   CONTROLLER_AUDIENCE,
   getSpeakerTimeoutMs,
   LIVE_PATH_PREFIX,
   LIVE_PORT_NAME,
+  MAX_TRAFFIC_NODES,
   parseSpeakerLivePath,
+  parseTrafficIntervalMs,
   RELAY_FAILED_STATUS,
   SPEAKER_TOKEN_HEADER,
   TOKEN_HEADER,
+  TRAFFIC_PATH,
 } from '../server/live-protocol.ts'
 
 export type ControllerLiveApiOptions = Readonly<{
@@ -37,12 +43,13 @@ export type ControllerLiveApiOptions = Readonly<{
 }>
 
 type RelayRequest = Readonly<{
-  /** Names the target in error messages. */
-  target: string
   url: string
   token: string
   timeoutMs: number
 }>
+
+/** `reason` completes a sentence whose subject is the daemon. */
+type RelayResult = Readonly<{ ok: true; body: string } | { ok: false; reason: string }>
 
 /** Marks a relayed request, so that two replicas that each take the other for the leader do not form a loop. */
 const RELAYED_HEADER = 'x-metallb-relayed'
@@ -55,15 +62,15 @@ export function createControllerLiveApi(options: ControllerLiveApiOptions): Live
   const { api, namespace, endpoints } = options
   const handle = async (request: IncomingMessage, path: string): Promise<HttpResponse> => {
     const { url = '' } = request
+    const params = new URLSearchParams(url.slice(path.length))
+    // The controller's own token must not reach a node, from where it could be replayed.
+    const speakerToken = getHeader(request, SPEAKER_TOKEN_HEADER)
+    if (path === TRAFFIC_PATH) return await sumTrafficRates(options, params, speakerToken.split(','))
     const speaker = parseSpeakerLivePath(path)
     if (speaker) {
-      return await relayToPod(await findSpeakerPod(options, speaker.node), {
-        target: `the speaker on node ${speaker.node}`,
-        url,
-        // The controller's own token must not reach a node, from where it could be replayed.
-        token: getHeader(request, SPEAKER_TOKEN_HEADER),
-        timeoutMs: getSpeakerTimeoutMs(speaker.endpoint),
-      })
+      const relayed = { url, token: speakerToken, timeoutMs: getSpeakerTimeoutMs(speaker.endpoint, params) }
+      const result = await relayToPod(await findSpeakerPod(options, speaker.node), relayed)
+      return buildRelayResponse(`the speaker on node ${speaker.node}`, result)
     }
     const endpoint = CLUSTER_ADMIN_ENDPOINTS.find((name) => path === LIVE_PATH_PREFIX + name)
     if (endpoint === undefined) return buildTextResponse(404, 'the controller has no such live API endpoint')
@@ -72,9 +79,43 @@ export function createControllerLiveApi(options: ControllerLiveApiOptions): Live
     if (name === null) return await serveAdminEndpoint(endpoints, endpoint, url)
     const pod = await ignoreNotFound(api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace, name }) }))
     const token = getHeader(request, TOKEN_HEADER)
-    return await relayToPod(pod, { target: `the leading controller ${name}`, url, token, timeoutMs: LEADER_TIMEOUT_MS })
+    const result = await relayToPod(pod, { url, token, timeoutMs: LEADER_TIMEOUT_MS })
+    return buildRelayResponse(`the leading controller ${name}`, result)
   }
   return { namespace, audience: CONTROLLER_AUDIENCE, handle }
+}
+
+/** Has a batch of speakers measure at the same time. Each gets only its own token. Throws KubeError. */
+async function sumTrafficRates(
+  options: ControllerLiveApiOptions,
+  params: URLSearchParams,
+  tokens: readonly string[],
+): Promise<HttpResponse> {
+  const nodes = (params.get('nodes') ?? '').split(',')
+  const areNodesValid = nodes.every((node) => parseSpeakerLivePath(buildSpeakerLivePath(node, 'traffic')) !== null)
+  if (!areNodesValid || nodes.length > MAX_TRAFFIC_NODES || nodes.length !== tokens.length)
+    return buildTextResponse(
+      400,
+      `expected 1 to ${MAX_TRAFFIC_NODES} names in the parameter nodes, and a token for each`,
+    )
+  if (parseTrafficIntervalMs(params) === null)
+    return buildTextResponse(400, 'the parameter intervalMs is missing or out of range')
+  const query = new URLSearchParams([...params].filter(([name]) => name !== 'nodes')).toString()
+  const timeoutMs = getSpeakerTimeoutMs('traffic', params)
+  const sum = new TrafficRateSum()
+  const addNode = async (node: string, index: number): Promise<void> => {
+    const url = `${buildSpeakerLivePath(node, 'traffic')}?${query}`
+    const result = await relayToPod(await findSpeakerPod(options, node), { url, token: tokens[index] ?? '', timeoutMs })
+    if (result.ok) sum.addNode(node, tryParseJson(result.body))
+    else sum.addFailure([node], `the speaker ${result.reason}`)
+  }
+  await Promise.all(nodes.map(addNode))
+  return buildJsonResponse(sum.read())
+}
+
+function buildRelayResponse(target: string, result: RelayResult): HttpResponse {
+  if (result.ok) return { status: 200, type: 'application/json', chunks: [result.body] }
+  return buildTextResponse(RELAY_FAILED_STATUS, `${target} ${result.reason}`)
 }
 
 async function findSpeakerPod({ api, namespace }: ControllerLiveApiOptions, node: string): Promise<unknown> {
@@ -83,9 +124,8 @@ async function findSpeakerPod({ api, namespace }: ControllerLiveApiOptions, node
   return getNestedList(list, 'items').find((pod) => isDaemonSetPod(pod) && isSpeakerContainerRunning(pod)) ?? null
 }
 
-/** Sends a request to the HTTPS port of a Pod. Any failure results in RELAY_FAILED_STATUS. */
-async function relayToPod(pod: unknown, { target, url, token, timeoutMs }: RelayRequest): Promise<HttpResponse> {
-  const fail = (reason: string) => buildTextResponse(RELAY_FAILED_STATUS, `${target} ${reason}`)
+/** Sends a request to the HTTPS port of a Pod. Does not throw. */
+async function relayToPod(pod: unknown, { url, token, timeoutMs }: RelayRequest): Promise<RelayResult> {
   const [host, port] = [getNestedString(pod, 'status', 'podIP'), findHttpsPort(pod)]
   if (!parseIp(host)) return fail('has no running Pod')
   if (port === null) return fail(`has no port ${LIVE_PORT_NAME}: set prometheus.secondaryMetricsPort in the chart`)
@@ -100,12 +140,16 @@ async function relayToPod(pod: unknown, { target, url, token, timeoutMs }: Relay
     })
     const body = await readStreamText(response, MAX_RELAYED_BYTES)
     if (body === null) return fail(`sent more than ${MAX_RELAYED_BYTES / 2 ** 20} MiB`)
-    if (response.statusCode === 200) return { status: 200, type: 'application/json', chunks: [body] }
+    if (response.statusCode === 200) return { ok: true, body }
     return fail(`responded with status ${response.statusCode}: ${body.slice(0, MAX_ERROR_CHARS).trim()}`)
   } catch (error) {
     const reason = signal.aborted ? `no response within ${timeoutMs / 1000} s` : getErrorMessage(error)
     return fail(`is not reachable from the controller at ${host}, TCP port ${port}: ${reason}`)
   }
+}
+
+function fail(reason: string): RelayResult {
+  return { ok: false, reason }
 }
 
 function findHttpsPort(pod: unknown): number | null {

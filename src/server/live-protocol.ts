@@ -5,6 +5,7 @@
  *
  *   /live/v1/ENDPOINT              a cluster-wide admin endpoint, answered by the leading controller
  *   /live/v1/nodes/NODE/ENDPOINT   relayed by a controller to the speaker on that node
+ *   /live/v1/traffic               relayed by a controller to several speakers, whose responses it sums
  */
 
 export const LIVE_PATH_PREFIX = '/live/v1/'
@@ -28,14 +29,32 @@ export function getSpeakerAudience(node: string): string {
 /**
  * The endpoints of a speaker. `who-has` takes the parameter `address`. `tcp-probe` takes `service` (NAMESPACE/NAME),
  * `address`, `port` and `seconds`, and responds when the probe has ended. `data-path-probe` takes an optional `service`.
+ * `traffic` takes `intervalMs` and optionally `namespace` and `name`, and responds after that interval.
  */
-export const SPEAKER_LIVE_ENDPOINTS = ['peers', 'who-has', 'tcp-probe', 'data-path-probe'] as const
+export const SPEAKER_LIVE_ENDPOINTS = ['peers', 'who-has', 'tcp-probe', 'data-path-probe', 'traffic'] as const
 export type SpeakerLiveEndpoint = (typeof SPEAKER_LIVE_ENDPOINTS)[number]
 
 export const MAX_TCP_PROBE_SECONDS = 30
 
+/**
+ * Takes the parameters of a speaker's `traffic`, and `nodes`, a comma-separated list. SPEAKER_TOKEN_HEADER lists the
+ * tokens for these nodes in the same way.
+ */
+export const TRAFFIC_PATH = `${LIVE_PATH_PREFIX}traffic`
+/** A token has almost 1 kB, and proxies in front of an API server commonly limit a header to 8 KiB. */
+export const MAX_TRAFFIC_NODES = 8
+export const MIN_TRAFFIC_INTERVAL_MS = 1000
+export const MAX_TRAFFIC_INTERVAL_MS = 30_000
+
+/** Returns the parameter `intervalMs` of a request for traffic rates, or null if it is missing or out of range. */
+export function parseTrafficIntervalMs(params: URLSearchParams): number | null {
+  const intervalMs = Number(params.get('intervalMs'))
+  return intervalMs >= MIN_TRAFFIC_INTERVAL_MS && intervalMs <= MAX_TRAFFIC_INTERVAL_MS ? intervalMs : null
+}
+
 /** Returns the time in milliseconds for which a controller waits for a speaker's response. */
-export function getSpeakerTimeoutMs(endpoint: SpeakerLiveEndpoint): number {
+export function getSpeakerTimeoutMs(endpoint: SpeakerLiveEndpoint, params = new URLSearchParams()): number {
+  if (endpoint === 'traffic') return (parseTrafficIntervalMs(params) ?? 0) + 7000
   if (endpoint === 'data-path-probe') return 20_000
   return endpoint === 'tcp-probe' ? (MAX_TCP_PROBE_SECONDS + 10) * 1000 : 7000
 }

@@ -44,6 +44,9 @@ function createSender(overrides: Partial<SpeakerLiveApiOptions> = {}, clock = ne
     getIngress: (key) => (key === TARGET.service ? SERVICE.ingress : []),
     probeTcp: () => Promise.resolve(RESULT),
     probeDataPath: () => Promise.resolve({ results: [], omitted: 0 }),
+    traffic: null,
+    clock,
+    stopping: new AbortController().signal,
     ...overrides,
   })
   const handle = createLiveHandler({
@@ -70,6 +73,8 @@ const CASES: Readonly<{ name: string; route?: string; params?: Record<string, st
   { name: 'a probe that is too long', params: { seconds: '31' }, expected: 400 },
   { name: 'a probe without a valid duration', params: { seconds: 'x' }, expected: 400 },
   { name: 'who-has without a valid address', route: 'n1/who-has', params: { address: 'x' }, expected: 400 },
+  { name: 'traffic without an interval', route: 'n1/traffic', expected: 400 },
+  { name: 'traffic for over 30 s', route: 'n1/traffic', params: { intervalMs: '30001' }, expected: 400 },
   { name: 'a request for another node', route: 'n2/peers', expected: 404 },
   { name: 'an admin endpoint that is not part of it', route: 'n1/history', expected: 404 },
 ]

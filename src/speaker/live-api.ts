@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements the speaker's part of the live API: its BGP sessions, and on-demand ARP/NDP and TCP probes. */
+/** Implements the speaker's part of the live API: its BGP sessions and traffic rates, and on-demand ARP/NDP and TCP probes. */
 import {
   type OnDemandDataPathRequest,
   type OnDemandDataPathResult,
   serializeOnDemandDataPathResult,
 } from '../diagnostics/data-path-report.ts'
 import type { TcpProbeResult } from '../diagnostics/tcp-probe-result.ts'
+import { buildUnknownRates, computeNodeRates } from '../diagnostics/traffic-rates.ts'
+import type { TrafficSnapshot } from '../diagnostics/traffic-response.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { buildResourcePath, SERVICES } from '../kube/api-resources.ts'
+import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { getNestedField, getNestedList } from '../lib/unstructured.ts'
 import { type Ip, isSameIp, parseIp } from '../net/ip.ts'
@@ -15,7 +18,12 @@ import { buildWhoHasResponse } from '../server/admin-commands.ts'
 import { type AdminApiHandlers, serveAdminEndpoint } from '../server/admin-endpoints.ts'
 import { buildJsonResponse, buildTextResponse, type HttpResponse } from '../server/http-response.ts'
 import type { LiveApi } from '../server/live-handler.ts'
-import { getSpeakerAudience, MAX_TCP_PROBE_SECONDS, parseSpeakerLivePath } from '../server/live-protocol.ts'
+import {
+  getSpeakerAudience,
+  MAX_TCP_PROBE_SECONDS,
+  parseSpeakerLivePath,
+  parseTrafficIntervalMs,
+} from '../server/live-protocol.ts'
 
 export type SpeakerLiveApiOptions = Readonly<{
   api: KubeApi
@@ -28,6 +36,11 @@ export type SpeakerLiveApiOptions = Readonly<{
   getIngress: (key: string) => readonly Readonly<{ ip: string }>[]
   /** Throws an OperationalError if the probe cannot measure anything. */
   probeTcp(target: Readonly<{ ip: Ip; port: number; durationMs: number }>): Promise<TcpProbeResult>
+  /** Null if traffic metrics are off. */
+  traffic: Readonly<{ read(): Promise<TrafficSnapshot> }> | null
+  clock: Clock
+  /** Aborts when the speaker begins to stop. */
+  stopping: AbortSignal
 }>
 
 export function createSpeakerLiveApi(options: SpeakerLiveApiOptions): LiveApi {
@@ -43,6 +56,7 @@ export function createSpeakerLiveApi(options: SpeakerLiveApiOptions): LiveApi {
       if (route.endpoint === 'peers') return await serveAdminEndpoint(endpoints, 'peers', url)
       const params = new URLSearchParams(url.slice(path.length))
       if (route.endpoint === 'data-path-probe') return await handleDataPathProbe(params.get('service') || null)
+      if (route.endpoint === 'traffic') return await measureTraffic(options, params)
       const ip = parseIp(params.get('address') ?? '')
       if (!ip) return buildTextResponse(400, 'the parameter address must be an IP address')
       return route.endpoint === 'who-has'
@@ -50,6 +64,22 @@ export function createSpeakerLiveApi(options: SpeakerLiveApiOptions): LiveApi {
         : await handleTcpProbe(ip, params)
     },
   }
+}
+
+/** Takes both samples within one request, so that the response omits idle Services and no state outlives it. */
+async function measureTraffic(
+  { traffic, clock, stopping }: SpeakerLiveApiOptions,
+  params: URLSearchParams,
+): Promise<HttpResponse> {
+  const intervalMs = parseTrafficIntervalMs(params)
+  if (intervalMs === null) return buildTextResponse(400, 'the parameter intervalMs is missing or out of range')
+  if (!traffic) return buildJsonResponse(buildUnknownRates('disabled'))
+  const first = await traffic.read()
+  if (!first.ok) return buildJsonResponse(buildUnknownRates('unreadable', first.reason))
+  await sleep(clock, intervalMs, stopping)
+  if (stopping.aborted) return buildJsonResponse(buildUnknownRates('restarted'))
+  const selector = { namespace: params.get('namespace') ?? '', name: params.get('name') ?? '' }
+  return buildJsonResponse(computeNodeRates(first, await traffic.read(), selector))
 }
 
 /** Runs one request at a time. The prober selects the targets, so a client cannot choose an address or a port. */

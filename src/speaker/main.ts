@@ -115,8 +115,8 @@ function registerObservability(
     members: () => buildMembersResponse(view, membership),
     peers,
   })
-  const probes = { whoHas: commands.whoHas, ...createTcpProbeSources(components, stopped) }
-  const liveApi = api && createSpeakerLiveApi({ api, node: view.node, namespace, endpoints, ...probes })
+  const sources = { whoHas: commands.whoHas, ...createLiveApiSources(components, stopped) }
+  const liveApi = api && createSpeakerLiveApi({ api, node: view.node, namespace, endpoints, clock, ...sources })
   Object.assign(exposed, { adminHandlers: endpoints, adminCommands: commands, liveApi, api })
 }
 
@@ -131,14 +131,19 @@ function createDataPathReporter(prober: SpeakerComponents['dataPathProber'], spe
   return reporter
 }
 
-/** Connects the live API to the TCP probes. That of `failover-test` is loaded on first use and ends when the speaker stops. */
-function createTcpProbeSources(
-  { speaker, links, dataPathProber }: SpeakerComponents,
+/**
+ * Connects the live API to the traffic counters and the TCP probes. The probe of `failover-test` is loaded on first use
+ * and ends when the speaker stops.
+ */
+function createLiveApiSources(
+  { speaker, links, dataPathProber, nftables }: SpeakerComponents,
   stopped: Promise<void>,
-): Pick<SpeakerLiveApiOptions, 'getIngress' | 'probeTcp' | 'probeDataPath'> {
+): Pick<SpeakerLiveApiOptions, 'getIngress' | 'probeTcp' | 'probeDataPath' | 'traffic' | 'stopping'> {
   const stopping = new AbortController()
   void stopped.then(() => stopping.abort())
   return {
+    traffic: nftables?.traffic ?? null,
+    stopping: stopping.signal,
     getIngress: (key) => speaker.services.get(key)?.service.ingress ?? [],
     probeDataPath: (request) => dataPathProber.probeOnDemand(request),
     async probeTcp(target) {

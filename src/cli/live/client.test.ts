@@ -44,6 +44,12 @@ test('requestLiveApi reuses its token, and renews it before it expires', async (
   assert.equal(cluster.api.writes.length, 2)
 })
 
+test('concurrent calls of requestLiveApi share one token, because a controller reviews only four at a time', async () => {
+  const { cluster } = createContext(() => ({}))
+  await Promise.all(Array.from({ length: 6 }, () => requestLiveApi(cluster, 'status')))
+  assert.equal(cluster.api.writes.length, 1)
+})
+
 const buildReply = (node: string) => ({ node, link: 'eth0', isOwner: false, nodes: ['n1'], externalHosts: [] })
 const WHO_HAS_CASES: Readonly<{
   name: string

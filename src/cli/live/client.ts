@@ -22,6 +22,7 @@ import {
   SPEAKER_TOKEN_HEADER,
   type SpeakerLiveEndpoint,
   TOKEN_HEADER,
+  TRAFFIC_PATH,
 } from '../../server/live-protocol.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { listObjects } from '../cluster/objects.ts'
@@ -56,7 +57,8 @@ const RELAY_MARGIN_MS = 5000
 const MAX_WHO_HAS_REQUESTS = 3
 
 /** The tokens and the name of the controller's Service. Expiry uses wall time, which advances while a laptop sleeps. */
-const caches = new WeakMap<Cluster, Map<string, Readonly<{ value: string; expiresAtMs: number }>>>()
+const caches = new WeakMap<Cluster, Map<string, CacheEntry>>()
+type CacheEntry = Readonly<{ value: Promise<string>; expiresAtMs: number }>
 
 /**
  * Queries a cluster-wide endpoint of the leading controller and returns its JSON response, unvalidated. If there is no
@@ -79,17 +81,44 @@ export async function requestSpeaker(
     path: buildSpeakerLivePath(node, endpoint),
     query: params,
     headers: { [SPEAKER_TOKEN_HEADER]: await getToken(cluster, getSpeakerAudience(node)) },
-    timeoutMs: getSpeakerTimeoutMs(endpoint) + RELAY_MARGIN_MS,
+    timeoutMs: getSpeakerTimeoutMs(endpoint, new URLSearchParams(params)) + RELAY_MARGIN_MS,
     ...(signal && { signal }),
   })
 }
 
-/** Returns the sorted names of the nodes on which a speaker is running. Throws KubeError. */
-export async function listSpeakerNodes(cluster: Cluster): Promise<readonly string[]> {
+/**
+ * Has up to MAX_TRAFFIC_NODES speakers measure their traffic, and returns the controller's sum, which is untrusted.
+ * Throws like `requestLiveApi`.
+ */
+export async function requestTrafficRates(
+  cluster: Cluster,
+  nodes: readonly string[],
+  params: Params,
+): Promise<unknown> {
+  const tokens: string[] = []
+  for (const node of nodes) tokens.push(await getToken(cluster, getSpeakerAudience(node)))
+  return await requestThroughProxy(cluster, {
+    path: TRAFFIC_PATH,
+    query: { ...params, nodes: nodes.join(',') },
+    headers: { [SPEAKER_TOKEN_HEADER]: tokens.join(',') },
+    timeoutMs: getSpeakerTimeoutMs('traffic', new URLSearchParams(params)) + RELAY_MARGIN_MS,
+  })
+}
+
+/** Throws like `requestLiveApi` unless the user can get a token for the live API. */
+export async function requireLiveApiToken(cluster: Cluster): Promise<void> {
+  await getToken(cluster, CONTROLLER_AUDIENCE)
+}
+
+/** Returns the sorted names of the nodes whose speaker Pod matches, by default because it is running. Throws KubeError. */
+export async function listSpeakerNodes(
+  cluster: Cluster,
+  matches: (pod: unknown) => boolean = isSpeakerContainerRunning,
+): Promise<readonly string[]> {
   const namespace = await cluster.findMetallbNamespace()
   const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: OWN_SPEAKER_LABEL_SELECTOR })
-  const running = pods.filter((pod) => isDaemonSetPod(pod) && isSpeakerContainerRunning(pod))
-  return [...new Set(running.map((pod) => getNestedString(pod, 'spec', 'nodeName')))].toSorted()
+  const selected = pods.filter((pod) => isDaemonSetPod(pod) && matches(pod))
+  return [...new Set(selected.map((pod) => getNestedString(pod, 'spec', 'nodeName')))].toSorted()
 }
 
 /**
@@ -171,15 +200,20 @@ function getToken(cluster: Cluster, audience: string): Promise<string> {
   })
 }
 
+/** Concurrent requests share one load, because a daemon reviews only a few different tokens at a time. */
 async function getCached(cluster: Cluster, key: string, load: () => Promise<string>): Promise<string> {
-  const cache = caches.get(cluster) ?? new Map<string, Readonly<{ value: string; expiresAtMs: number }>>()
+  const cache = caches.get(cluster) ?? new Map<string, CacheEntry>()
   caches.set(cluster, cache)
   const cached = cache.get(key)
-  if (cached && Date.now() < cached.expiresAtMs) return cached.value
-  const expiresAtMs = Date.now() + CACHE_TTL_MS
-  const value = await load()
-  cache.set(key, { value, expiresAtMs })
-  return value
+  if (cached && Date.now() < cached.expiresAtMs) return await cached.value
+  const entry = { expiresAtMs: Date.now() + CACHE_TTL_MS, value: load() }
+  cache.set(key, entry)
+  try {
+    return await entry.value
+  } catch (error) {
+    cache.delete(key)
+    throw error
+  }
 }
 
 function createPermissionError(permission: string, object: string): LiveApiError {
