@@ -4,10 +4,13 @@
 type Target = Readonly<{ refId?: string; expr: string; instant?: boolean }>
 export type GrafanaPanel = Readonly<{
   id?: number
+  type?: string
   title: string
   description?: string
   gridPos?: Readonly<Record<'x' | 'y' | 'w' | 'h', number>>
   targets: readonly Target[]
+  /** The panels of a collapsed row. */
+  panels?: readonly GrafanaPanel[]
 }>
 type Variable = Readonly<{ name: string; type: string; query: string | Readonly<{ query: string }> }>
 export type GrafanaDashboard = Readonly<{
@@ -18,10 +21,17 @@ export type GrafanaDashboard = Readonly<{
   panels: readonly GrafanaPanel[]
 }>
 
-/** Parses dashboard JSON, either in import format or wrapped in a `dashboard` field as Grafana's API expects. */
+/**
+ * Parses dashboard JSON, either in import format or wrapped in a `dashboard` field as Grafana's API expects. A collapsed
+ * row is followed by its panels, as if it were expanded.
+ */
 export function parseDashboard(text: string): GrafanaDashboard {
   const content: GrafanaDashboard | Readonly<{ dashboard: GrafanaDashboard }> = JSON.parse(text)
-  return 'dashboard' in content ? content.dashboard : content
+  const dashboard = 'dashboard' in content ? content.dashboard : content
+  const panels = dashboard.panels.flatMap((panel) =>
+    panel.type === 'row' ? [{ ...panel, targets: [] }, ...(panel.panels ?? [])] : [panel],
+  )
+  return { ...dashboard, panels }
 }
 
 /** Returns the dashboard variables that are defined as `label_values(series, label)`. */

@@ -72,7 +72,7 @@ async function queryTableRows(
 }
 
 for (const dashboard of [OVERVIEW, ROUTERS]) {
-  for (const { title } of dashboard.panels) {
+  for (const { title } of dashboard.panels.filter(({ type }) => type !== 'row')) {
     test(`dashboard ${dashboard.title} has data for the panel ${title}`, async () => {
       await queryPanel(dashboard, title, DEFAULT_VARIABLES)
     })
@@ -124,6 +124,28 @@ test("the dashboard's BGP session table shows the router that is down and the ro
     assert.equal(sessions.get(`${node} 192.168.1.3`), 0)
     assert.equal(sessions.get(`${node} 192.168.1.2`), 1)
   }
+})
+
+test("the dashboard's traffic panels show the Service that has traffic, by direction, and obey the search box", async () => {
+  const queryPeaks = async (title: string, service = 'sho') => {
+    const [series = []] = (await queryPanel(OVERVIEW, title, { ...DEFAULT_VARIABLES, service })).values()
+    const peaks = series.map(({ metric, values }) => {
+      return [Object.values(metric).join(' '), Math.max(...values.map(([, value]) => Number(value)))] as const
+    })
+    return new Map(peaks.toSorted(([a], [b]) => (a < b ? -1 : 1)))
+  }
+  const bytes = await queryPeaks('Bytes by Service')
+  assert.ok((bytes.get('out default/shop') ?? 0) > 5 * (bytes.get('in default/shop') ?? Infinity), [...bytes].join())
+  assert.deepEqual([...(await queryPeaks('Packets by Service')).keys()], ['in default/shop', 'out default/shop'])
+  assert.deepEqual([...(await queryPeaks('New connections by Service')).keys()], ['default/shop'])
+  await assert.rejects(queryPeaks('Bytes by Service', 'no-such-name'), /no data/)
+})
+
+test('each query in the guide to traffic metrics has data', async () => {
+  const guide = readFileSync(join(import.meta.dirname, '../../../docs/guides/traffic-metrics.md'), 'utf8')
+  const queries = [...guide.matchAll(/^```text\n((?:sum|topk|8)[^`]*)```/gm)].map(([, query = '']) => query)
+  assert.equal(queries.length, 4)
+  for (const query of queries) assert.notDeepEqual(await prometheus.query(query, endS), [], query)
 })
 
 test('1.18: every panel of the high-availability dashboard has data', async () => {

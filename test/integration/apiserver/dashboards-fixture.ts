@@ -2,7 +2,7 @@
 /**
  * Provides a cluster with every state that a dashboard should show, scraped by Prometheus every second. It has three
  * nodes and three routers, of which one is down and one was briefly down; a Service without an address; a Service that
- * no node announces; and a node whose speaker has died.
+ * no node announces; a Service with traffic; and a node whose speaker has died.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,6 +19,7 @@ import { pollUntilDefined } from '../interop/bgp-fixture.ts'
 import { CONTROL_PLANE_ADDRESS } from './guide-fixture.ts'
 import { NODE_NAMES, type NodeName, ROUTER_NAMES, RoutersFixture } from './routers-fixture.ts'
 import { buildChartScrapeConfigs, startSpeakerPod } from './routers-speaker-pods.ts'
+import { TrafficMetricsNode } from './traffic-metrics-fixture.ts'
 
 /** Metrics port of the controller and of each speaker. */
 const METRICS_PORT = 7472
@@ -112,8 +113,9 @@ export async function startDashboardFixture(): Promise<DashboardFixture> {
   await fixture.assignAddresses(ADDRESSES)
   await applyManifests(fixture.cluster.client, [PROFILE])
   await applyManifests(fixture.cluster.client, CONFIGURATION)
+  const traffic = new TrafficMetricsNode('node-1')
   await Promise.all([
-    ...NODE_NAMES.map(async (node) => await startSpeakerPod(fixture, node)),
+    ...NODE_NAMES.map((node) => startSpeakerPod(fixture, node, node === 'node-1' ? traffic.speakerFlags : [])),
     ...(['router-1', 'router-2'] as const).map(async (name) => await fixture.startRouter(name, ROUTER_OPTIONS)),
   ])
   const directory = createScratchDirectory('prometheus')
@@ -132,11 +134,15 @@ export async function startDashboardFixture(): Promise<DashboardFixture> {
   await applyManifests(fixture.cluster.client, [...SERVICES, ...endpoints, buildService('quiet')])
   await fixture.cluster.waitForAddress('old') // This Service gets the only address of its pool.
   await applyManifests(fixture.cluster.client, [buildService('late', {}, requestPool('legacy'))])
+  const serviceIp = await fixture.cluster.waitForAddress('shop')
+  await traffic.startTraffic({ nodeIp: fixture.getAddress('node-1'), serviceIp })
   await fixture.stopRouter('router-2')
   await waitForExpr('sum(metallb_bgp_session_up) == 3')
   await fixture.startRouter('router-2', ROUTER_OPTIONS)
   const allAnnouncedExpr = `count(metallb_speaker_announced{protocol="layer2"}) == ${L2_SERVICE_NAMES.length}`
   await waitForExpr(`sum(metallb_bgp_session_up) == 6 and ${allAnnouncedExpr}`)
+  await waitForExpr('rate(metallb_service_connections_total[4s]) > 0')
+  traffic.stop()
   const [owner] = await prometheus.query('metallb_speaker_announced{service="default/web"}')
   const lost = NODE_NAMES.find((node) => node === owner?.metric['node']) ?? 'node-1'
   await fixture.speaker(lost).kill()

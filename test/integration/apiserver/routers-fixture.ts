@@ -42,7 +42,11 @@ export type RouterOptions = Readonly<
   } & Pick<RouterNeighborConfig, 'remoteAs' | 'password' | 'bfd' | 'holdS'>
 >
 
-type SpeakerOptions = Readonly<{ capability?: string; variables?: Readonly<Record<string, string>> }>
+type SpeakerOptions = Readonly<{
+  capability?: string
+  flags?: readonly string[]
+  variables?: Readonly<Record<string, string>>
+}>
 
 /** Directory for the routers' files, in the sandbox's private /run. Some routers write there as their own users. */
 const ROUTER_STATE_DIRECTORY = '/run/routers'
@@ -176,7 +180,10 @@ export class RoutersFixture {
    * `capability` is the only Linux capability that it keeps, as in a Pod that drops all others. `variables` are the
    * environment variables with which it joins a memberlist.
    */
-  async startSpeaker(node: NodeName, { capability, variables }: SpeakerOptions = {}): Promise<MetallbProcess> {
+  async startSpeaker(
+    node: NodeName,
+    { capability, flags = [], variables }: SpeakerOptions = {},
+  ): Promise<MetallbProcess> {
     const commonFlags = [
       '--kubeconfig',
       this.cluster.server.createKubeconfig('speaker'),
@@ -186,7 +193,10 @@ export class RoutersFixture {
     const env = { METALLB_NODE_NAME: node, METALLB_NAMESPACE: 'metallb-system', ...variables }
     const capabilityFlags = ['--bounding-set', `-all,+${capability}`, '--inh-caps', `-all,+${capability}`]
     const within = ['ip', 'netns', 'exec', node, ...(capability === undefined ? [] : ['setpriv', ...capabilityFlags])]
-    const speaker = new MetallbProcess(['speaker', '--log-level=info', ...commonFlags], { env, wrapperCommand: within })
+    const speaker = new MetallbProcess(['speaker', '--log-level=info', ...commonFlags, ...flags], {
+      env,
+      wrapperCommand: within,
+    })
     this.cluster.programs.push(speaker)
     this.#speakers.set(node, speaker)
     await speaker.waitForLog('ready')

@@ -15,9 +15,13 @@ function buildSpeakerPod(fixture: RoutersFixture, node: NodeName): EmulatedPod {
 }
 
 /** Creates the Pod object of a node's speaker and starts the process. */
-export async function startSpeakerPod(fixture: RoutersFixture, node: NodeName): Promise<void> {
+export async function startSpeakerPod(
+  fixture: RoutersFixture,
+  node: NodeName,
+  flags: readonly string[] = [],
+): Promise<void> {
   await createPod(fixture.cluster.server, buildSpeakerPod(fixture, node))
-  await restartSpeakerPod(fixture, node)
+  await restartSpeakerPod(fixture, node, {}, flags)
 }
 
 /** Starts a speaker whose Pod object already exists. */
@@ -25,8 +29,10 @@ export async function restartSpeakerPod(
   fixture: RoutersFixture,
   node: NodeName,
   env: Readonly<Record<string, string>> = {},
+  flags: readonly string[] = [],
 ): Promise<void> {
   await fixture.startSpeaker(node, {
+    flags,
     variables: { ...(await buildPodEnv(fixture.cluster.server, buildSpeakerPod(fixture, node))), ...env },
   })
 }
