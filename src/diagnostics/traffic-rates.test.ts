@@ -36,11 +36,18 @@ for (const { name, second = SECOND, selector = ALL, state = 'measured', rates = 
   })
 }
 
+test('computeNodeRates does not report an uncounted Service as idle, and ignores it in another namespace', () => {
+  const second = { ...SECOND, incomplete: ['a/large'] }
+  const { state, reason } = computeNodeRates(FIRST, second, ALL)
+  assert.deepEqual([state, reason.includes('a/large')], ['partial', true])
+  assert.equal(computeNodeRates(FIRST, second, { namespace: 'ab', name: '' }).state, 'measured')
+})
+
 test('computeNodeRates keeps the busiest Services in a response that a controller relays, and says so', () => {
   const names = Array.from({ length: MAX_SERVICES_PER_NODE + 1 }, (_, at) => `a/${at}`.padEnd(127, 'x'))
   const second = buildSample(3000, Object.fromEntries(names.map((name, at) => [name, 1e8 + at])))
   const result = computeNodeRates(buildSample(0, {}), second, ALL)
-  assert.equal(result.state, 'truncated')
+  assert.equal(result.state, 'partial')
   assert.deepEqual([result.services.length, result.services.at(-1)?.service], [MAX_SERVICES_PER_NODE, names[1]])
   assert.ok(JSON.stringify(result).length < 8 * 2 ** 20)
 })

@@ -5,6 +5,7 @@
  */
 import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { formatList } from '../model/message-format.ts'
 import type { ServiceTraffic, TrafficSnapshot } from './traffic-response.ts'
 
 export const TRAFFIC_FIELDS = ['bytesIn', 'bytesOut', 'packetsIn', 'packetsOut', 'connections'] as const
@@ -26,16 +27,16 @@ export type SummedServiceRates = ServiceRates &
 /**
  * Whether the rates of a node are known. Every state except `measured` means that some or all of them are not.
  *
- * - `truncated`: more than MAX_SERVICES_PER_NODE Services had traffic, and only the busiest are included.
+ * - `partial`: some of the selected Services are not counted on all their ports, or too many had traffic.
  * - `disabled`: the speaker runs without `--traffic-metrics`.
  * - `restarted`: the speaker stopped or its totals started from zero between the samples.
  * - `unreadable`: the speaker cannot read its counters.
  * - `noResponse`: the speaker did not respond, or its response is invalid.
  */
-const NODE_STATES = ['measured', 'truncated', 'disabled', 'restarted', 'unreadable', 'noResponse'] as const
+const NODE_STATES = ['measured', 'partial', 'disabled', 'restarted', 'unreadable', 'noResponse'] as const
 export type NodeTrafficState = (typeof NODE_STATES)[number]
 
-/** `reason` explains the states `unreadable` and `noResponse`, and is otherwise ''. */
+/** `reason` explains the states `partial`, `unreadable` and `noResponse`, and is otherwise ''. */
 type Outcome = Readonly<{ state: NodeTrafficState; reason: string }>
 export type NodeTrafficOutcome = Outcome & Readonly<{ node: string }>
 
@@ -69,7 +70,7 @@ export function computeNodeRates(
   if (first.startedAtMs !== second.startedAtMs) return buildUnknownRates('restarted')
   const seconds = (second.readAtMs - first.readAtMs) / 1000
   if (seconds <= 0) return buildUnknownRates('unreadable', 'the counters were not read again for the second sample')
-  const isSelected = ({ service }: ServiceTraffic) =>
+  const isSelected = ({ service }: Readonly<{ service: string }>) =>
     name === '' ? namespace === '' || service.startsWith(`${namespace}/`) : service === `${namespace}/${name}`
   const earlier = new Map(first.services.filter(isSelected).map((totals) => [totals.service, totals]))
   const services = second.services.filter(isSelected).flatMap((totals) => {
@@ -79,9 +80,15 @@ export function computeNodeRates(
     const rates = buildRates(totals.service, (field) => roundRate((totals[field] - (base?.[field] ?? 0)) / seconds))
     return TRAFFIC_FIELDS.some((field) => rates[field] > 0) ? [rates] : []
   })
-  if (services.length <= MAX_SERVICES_PER_NODE) return { state: 'measured', reason: '', services }
-  const busiest = services.toSorted((a, b) => sumBytes(b) - sumBytes(a)).slice(0, MAX_SERVICES_PER_NODE)
-  return { state: 'truncated', reason: '', services: busiest }
+  if (services.length > MAX_SERVICES_PER_NODE) {
+    const busiest = services.toSorted((a, b) => sumBytes(b) - sumBytes(a)).slice(0, MAX_SERVICES_PER_NODE)
+    const reason = `only the ${MAX_SERVICES_PER_NODE} busiest Services are included; select a namespace with -n`
+    return { state: 'partial', reason, services: busiest }
+  }
+  const incomplete = (second.incomplete ?? []).filter((service) => isSelected({ service })).toSorted()
+  if (incomplete.length === 0) return { state: 'measured', reason: '', services }
+  const reason = `not all ports of ${formatList(incomplete)} are counted (trafficMetricsIncomplete)`
+  return { state: 'partial', reason, services }
 }
 
 /** Sums the rates of nodes. Responses are untrusted, and an invalid one counts as no response. */
@@ -142,7 +149,7 @@ export class TrafficRateSum {
 
 /** Returns whether a node has contributed to the sums. */
 export function hasRates({ state }: Pick<Outcome, 'state'>): boolean {
-  return state === 'measured' || state === 'truncated'
+  return state === 'measured' || state === 'partial'
 }
 
 /** Returns the bytes per second in both directions. */

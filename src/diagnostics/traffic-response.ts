@@ -22,6 +22,8 @@ export type TrafficSnapshot = Readonly<
       /** When the counters were read, on the monotonic clock of this node. */
       readAtMs: number
       services: readonly ServiceTraffic[]
+      /** The Services of which some or all ports are not counted, because they exceed a limit. */
+      incomplete?: readonly string[]
     }
   | { ok: false; reason: string }
 >

@@ -93,7 +93,7 @@ const UNKNOWN_CASES = [
   { name: 'has the feature off', response: buildUnknownRates('disabled'), cause: /speaker\.trafficMetrics=true/ },
   { name: 'has restarted', response: buildUnknownRates('restarted'), cause: /restarted between the two samples/ },
   { name: 'has no agent', response: buildUnknownRates('unreadable', 'no agent'), cause: /counters: no agent/ },
-  { name: 'omits Services', response: buildUnknownRates('truncated'), cause: /20000 busiest Services/ },
+  { name: 'omits Services', response: buildUnknownRates('partial', 'too many'), cause: /too many/ },
   { name: 'sends nonsense', response: 'nonsense', cause: /invalid response/ },
   {
     name: 'forges its reason',

@@ -1,11 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders the table of `top services`, and the warnings about nodes whose traffic is unknown. */
-import {
-  MAX_SERVICES_PER_NODE,
-  type NodeTrafficOutcome,
-  type NodeTrafficState,
-  type TrafficField,
-} from '../../diagnostics/traffic-rates.ts'
+import { type NodeTrafficOutcome, type NodeTrafficState, type TrafficField } from '../../diagnostics/traffic-rates.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { TableOptions } from '../get/tables.ts'
@@ -62,7 +57,7 @@ export function formatRate(rate: number): string {
 }
 
 const CAUSES: Readonly<Record<Exclude<NodeTrafficState, 'measured'>, (reason: string) => string>> = {
-  truncated: () => `only the ${MAX_SERVICES_PER_NODE} busiest Services are included; select a namespace with -n`,
+  partial: (reason) => reason,
   disabled: () =>
     "traffic metrics are off; set the Helm value speaker.trafficMetrics=true (the speaker's flag --traffic-metrics)",
   restarted: () => 'the speaker or its counters restarted between the two samples; run the command again',

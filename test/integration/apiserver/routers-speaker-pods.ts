@@ -21,15 +21,14 @@ export async function startSpeakerPod(
   flags: readonly string[] = [],
 ): Promise<void> {
   await createPod(fixture.cluster.server, buildSpeakerPod(fixture, node))
-  await restartSpeakerPod(fixture, node, {}, flags)
+  await restartSpeakerPod(fixture, node, { flags })
 }
 
 /** Starts a speaker whose Pod object already exists. */
 export async function restartSpeakerPod(
   fixture: RoutersFixture,
   node: NodeName,
-  env: Readonly<Record<string, string>> = {},
-  flags: readonly string[] = [],
+  { env = {}, flags = [] }: Readonly<{ env?: Readonly<Record<string, string>>; flags?: readonly string[] }> = {},
 ): Promise<void> {
   await fixture.startSpeaker(node, {
     flags,

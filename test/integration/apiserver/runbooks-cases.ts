@@ -71,7 +71,7 @@ async function restartController(args: readonly string[] = []): Promise<void> {
 async function restartSpeakers({ sendsProbes }: Readonly<{ sendsProbes: boolean }>): Promise<void> {
   for (const node of NODES) {
     await fixture.speaker(node).stop()
-    await restartSpeakerPod(fixture, node, { METALLB_DATA_PATH_PROBES: String(sendsProbes) })
+    await restartSpeakerPod(fixture, node, { env: { METALLB_DATA_PATH_PROBES: String(sendsProbes) } })
   }
 }
 
