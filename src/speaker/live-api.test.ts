@@ -5,6 +5,7 @@ import { Socket } from 'node:net'
 import { test } from 'node:test'
 import { SimClock } from '../../test/framework/fake/clock.ts'
 import { MemoryKubeApi } from '../../test/framework/fake/memory-kube-api.ts'
+import type { NodeTrafficRates } from '../diagnostics/traffic-rates.ts'
 import { SERVICES } from '../kube/api-resources.ts'
 import { createLog } from '../lib/log.ts'
 import { createLiveHandler } from '../server/live-handler.ts'
@@ -22,7 +23,7 @@ const TARGET = { service: 'default/web', address: '192.0.2.1', port: '80', secon
 const returnEmpty = () => ({})
 
 /** Returns a function that sends a request to a speaker's live API, which accepts the token `valid`. */
-function createSender(overrides: Partial<SpeakerLiveApiOptions> = {}, clock = new SimClock()) {
+function createClient(overrides: Partial<SpeakerLiveApiOptions> = {}, clock = new SimClock()) {
   const api = new MemoryKubeApi()
   api.put(SERVICES, {
     metadata: { namespace: 'default', name: 'ssh' },
@@ -59,8 +60,14 @@ function createSender(overrides: Partial<SpeakerLiveApiOptions> = {}, clock = ne
     const path = `/live/v1/nodes/${route}`
     const url = `${path}?${new URLSearchParams(params).toString()}`
     const request = Object.assign(new IncomingMessage(new Socket()), { url, headers: { 'x-metallb-token': token } })
-    return (await handle(request, path)).status
+    return await handle(request, path)
   }
+}
+
+/** Like `createClient`, but the function returns only the HTTP status. */
+function createSender(...options: Parameters<typeof createClient>) {
+  const send = createClient(...options)
+  return async (...request: Parameters<typeof send>) => (await send(...request)).status
 }
 
 const CASES: Readonly<{ name: string; route?: string; params?: Record<string, string>; expected: number }>[] = [
@@ -127,3 +134,28 @@ test("the speaker's live API runs one on-demand data path probe at a time", asyn
   finished.resolve()
   assert.deepEqual([await first, await send('n1/data-path-probe', {})], [200, 200])
 })
+
+const TRAFFIC_CASES = [
+  { name: 'the rates of the selected namespace', state: 'measured', bytesOut: [1000] },
+  { name: 'that traffic metrics are off', isDisabled: true, state: 'disabled' },
+  { name: 'that it stops between the samples', isStopping: true, state: 'restarted' },
+]
+for (const { name, isDisabled, isStopping, state, bytesOut = [] } of TRAFFIC_CASES) {
+  test(`the speaker's live API reports ${name}`, async () => {
+    const [clock, stopping] = [new SimClock(), new AbortController()]
+    const read = () => {
+      const readAtMs = clock.monotonicMs()
+      const totals = { bytesIn: 0, bytesOut: readAtMs, packetsIn: 0, packetsOut: 0, connections: 0 }
+      const services = ['a/web', 'b/web'].map((service) => ({ service, ...totals }))
+      return Promise.resolve({ ok: true, startedAtMs: 1, readAtMs, services } as const)
+    }
+    const send = createClient({ traffic: isDisabled ? null : { read }, stopping: stopping.signal }, clock)
+    const responding = send('n1/traffic', { intervalMs: '2000', namespace: 'a' })
+    await clock.advance(1000)
+    if (isStopping) stopping.abort()
+    await clock.advance(1000)
+    const [body] = (await responding).chunks
+    const rates: NodeTrafficRates = JSON.parse((await body) ?? '')
+    assert.deepEqual([rates.state, rates.services.map((one) => one.bytesOut)], [state, bytesOut])
+  })
+}

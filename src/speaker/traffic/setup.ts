@@ -89,7 +89,10 @@ export function createTrafficMetrics({ agent, links, clock, log }: TrafficMetric
     registerMetrics: (metrics) => registerTrafficMetrics(metrics, () => (poller.current.ok ? totals.list() : null)),
     async read() {
       const result = await poller.refresh()
-      return result.ok ? { ...result, startedAtMs, services: Array.from(totals.list(), (one) => ({ ...one })) } : result
+      if (!result.ok) return result
+      const services = Array.from(totals.list(), (one) => ({ ...one }))
+      const incomplete = [...withTooManyPorts.union(new Set(listUncountedServices(agent.listOverQuota('traffic'))))]
+      return { ...result, startedAtMs, services, ...(incomplete.length > 0 && { incomplete }) }
     },
     close: () => poller.close(),
   }
@@ -111,9 +114,13 @@ function explainTooManyPorts(service: string): string {
   return `the traffic metrics of ${service} cover only its first ${MAX_TRAFFIC_METRICS_PORTS} ports; move the others to Services that share its address`
 }
 
-function listIncompleteFindings(withTooManyPorts: ReadonlySet<string>, overQuota: ReadonlySet<string>): Finding[] {
+function listUncountedServices(overQuota: ReadonlySet<string>): readonly string[] {
   // The names of released ports contain a space, and are no Services.
-  const uncounted = [...overQuota].filter((owner) => !owner.includes(' '))
+  return [...overQuota].filter((owner) => !owner.includes(' '))
+}
+
+function listIncompleteFindings(withTooManyPorts: ReadonlySet<string>, overQuota: ReadonlySet<string>): Finding[] {
+  const uncounted = listUncountedServices(overQuota)
   const [service] = uncounted.length > 0 ? uncounted : withTooManyPorts
   if (service === undefined) return []
   const message =

@@ -30,6 +30,7 @@ const ADDRESSES = {
   'router-1': '192.168.1.1/24',
   'router-2': '192.168.1.2/24',
   'router-3': '192.168.1.3/24',
+  client: '192.168.1.100/24',
 } as const
 const ROUTER_OPTIONS = { asn: 64_501, remoteAs: 64_500, bfd: { intervalMs: 1000, multiplier: 3 } }
 const L2_SERVICE_NAMES = ['web', 'shop', 'mail', 'dns', 'chat', 'wiki']

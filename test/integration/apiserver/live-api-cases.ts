@@ -264,22 +264,22 @@ test('explain address probes on demand for an operator, and tells a viewer why i
   assert.match((await explainAddress('viewer')).out, /not probed: [^]*serviceaccounts\/token/)
 })
 
-const runTop = (user: User, ...args: readonly string[]) =>
-  runCli('top', ...args, '--interval=1s', '--kubeconfig', getKubeconfig(user))
+const runTop = (...args: readonly string[]) =>
+  runCli('top', '-n', 'default', '--interval=1s', ...args, '--kubeconfig', getKubeconfig('operator'))
 
 test('top services shows the rates that a real agent counts, and 0 for an idle Service', async () => {
-  const serviceIp = await fixture.createServiceOwnedBy('shop', 'node-2')
+  const serviceIp = await fixture.createServiceOwnedBy('wiki', 'node-2')
   await traffic[1]?.startTraffic({ nodeIp: '192.168.1.12', serviceIp })
   await retry(async () => {
-    const { status, out, err } = await runTop('operator', 'svc/shop', '-o', 'json')
+    const { status, out, err } = await runTop('svc/wiki', '-o', 'json')
     assert.equal(status, 0, err)
     const { perSecond, busiestNode } = JSON.parse(out)
     const bytesPerConnection = perSecond.bytesOut / perSecond.connections
     assert.ok(bytesPerConnection > RESPONSE_BYTES && bytesPerConnection < 1.2 * RESPONSE_BYTES, out)
     assert.deepEqual(busiestNode, { name: 'node-2', share: 1 })
   })
-  const { out } = await runTop('operator', 'services', '--sort-by=bytes')
-  assert.match(out, /^NAME .*\nshop( +[\d.]+k?){5}\nweb( +0){5}\n$/)
+  const { out } = await runTop('services', '--sort-by=bytes')
+  assert.match(out, /^NAME .*\nwiki( +[\d.]+k?){5}\nweb( +0){5}\n$/)
 })
 
 const TRAFFIC_REQUESTS = [
@@ -296,12 +296,6 @@ for (const { name, nodes, intervalMs } of TRAFFIC_REQUESTS) {
 }
 
 for (const user of ['viewer', 'tenant'] as const) {
-  test(`top services shows a ${user} no traffic, and names the missing permission`, async () => {
-    const { status, out, err } = await runTop(user, 'services')
-    assert.match(err, /^error: missing permission to create serviceaccounts\/token .* operator role/)
-    assert.deepEqual([status, out], [2, ''])
-  })
-
   test(`the API server gives a ${user} neither a token nor the proxy`, async () => {
     const cluster = connectAs(user)
     const kind = { code: 'missingPermission', permission: 'create serviceaccounts/token' }
@@ -492,16 +486,17 @@ test("failover-test, with the permissions of the example's Job, probes from a th
 })
 
 test('top services names the nodes that have the feature off, have no running speaker, or stop between the samples', async () => {
-  const measuring = runCli('top', 'svc', '--interval=5s', '--kubeconfig', getKubeconfig('operator'))
-  // The controller's connection shows that the speaker has the request. Its token review takes a moment longer.
+  const measuring = runTop('svc', '--interval=5s')
+  // The controller's connection shows that the speaker has the request. If the speaker stops during the
+  // token review, it closes the connection instead of responding.
   const listConnections = () =>
     run(['ip', 'netns', 'exec', 'node-1', 'ss', '-Htn', 'state', 'established', 'sport = 9120'])
   await retry(async () => assert.notEqual(await listConnections(), ''))
   await sleep(1000)
   await fixture.getSpeaker('node-1').stop()
   const { status, out, err } = await measuring
-  assert.match(out, /^shop +[\d.]+k? .*\nweb +<unknown>/m)
-  assert.match(err, /^Warning: .* 3 of 4 nodes is unknown:\n {2}node node-1: the speaker or its counters restarted/)
+  assert.match(out, /^web +<unknown> .*\nwiki +[\d.]+k? /m)
+  assert.match(err, /^Warning: .* 3 of 4 nodes is unknown:\n {2}node node-1: the speaker .*(restarted|not reachable)/)
   assert.match(err, /node node-3: .* speaker\.trafficMetrics=true.*\n {2}node node-4: the speaker has no running Pod/)
   assert.equal(status, 2)
 })

@@ -26,7 +26,7 @@ export class TrafficMetricsNode {
   }
 
   /**
-   * Sends about ten requests a second from this process's network namespace through the node to port 80 of an IPv4
+   * Sends about ten requests a second from the host `client` through the node to port 80 of an IPv4
    * Service address. A DNAT rule stands in for kube-proxy, and a server on the node for a Pod.
    */
   async startTraffic({ nodeIp, serviceIp }: Readonly<{ nodeIp: string; serviceIp: string }>): Promise<void> {
@@ -35,19 +35,17 @@ export class TrafficMetricsNode {
       this.#node,
       `table ip proxy { chain services { type nat hook prerouting priority dstnat; ip daddr ${serviceIp} tcp dport 80 dnat to ${nodeIp}:8080; }; }`,
     )
-    runIp('route', 'replace', `${serviceIp}/32`, 'via', nodeIp)
+    runIp('-n', 'client', 'route', 'replace', `${serviceIp}/32`, 'via', nodeIp)
     const client = `setInterval(() => require('http').get('http://${serviceIp}', { agent: false }, (response) => response.resume()).on('error', () => {}), 100)`
-    this.#processes.push(
-      new LoggedProcess({ name: 'client', command: [process.execPath, '-e', client] }, this.#directory),
-    )
+    this.#start('client', [process.execPath, '-e', client], 'client')
   }
 
   stop(): void {
     for (const child of this.#processes) child.signal('SIGKILL')
   }
 
-  #start(name: string, command: readonly string[]): LoggedProcess {
-    const child = new LoggedProcess({ name, command: buildNetnsCommand(this.#node, ...command) }, this.#directory)
+  #start(name: string, command: readonly string[], host = this.#node): LoggedProcess {
+    const child = new LoggedProcess({ name, command: buildNetnsCommand(host, ...command) }, this.#directory)
     this.#processes.push(child)
     return child
   }
