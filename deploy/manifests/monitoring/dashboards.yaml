@@ -55,7 +55,7 @@ data:
           {
             "name": "service",
             "label": "Find Service",
-            "description": "A part of a Service's name, for the table of addresses.",
+            "description": "A part of a Service's name, for the table of addresses and the traffic panels.",
             "type": "textbox",
             "query": ""
           }
@@ -656,6 +656,108 @@ data:
             "legend": { "displayMode": "list", "placement": "bottom" },
             "tooltip": { "mode": "multi", "sort": "desc" }
           }
+        },
+        {
+          "id": 16,
+          "type": "row",
+          "title": "Traffic (needs speaker.trafficMetrics)",
+          "description": "The busiest Services, summed over all nodes.",
+          "collapsed": true,
+          "gridPos": { "x": 0, "y": 28, "w": 24, "h": 1 },
+          "panels": [
+            {
+              "id": 17,
+              "type": "timeseries",
+              "title": "Bytes by Service",
+              "description": "The ten Services with the most bytes in the time range, including IP headers. `in` is from the clients, and `out` is drawn below the axis.",
+              "gridPos": { "x": 0, "y": 29, "w": 8, "h": 9 },
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "targets": [
+                {
+                  "refId": "A",
+                  "expr": "sum by (service, direction) (rate(metallb_service_bytes_total{cluster=~\"$cluster\",service=~\".*$service.*\"}[$__rate_interval]))\nand on (service) topk(10, sum by (service) (increase(metallb_service_bytes_total{cluster=~\"$cluster\",service=~\".*$service.*\"}[$__range] @ end())))",
+                  "legendFormat": "{{service}} {{direction}}"
+                }
+              ],
+              "fieldConfig": {
+                "defaults": {
+                  "unit": "Bps",
+                  "noValue": "no traffic, or speaker.trafficMetrics is off",
+                  "custom": { "lineWidth": 2, "fillOpacity": 10, "showPoints": "never", "axisLabel": "out (-) / in (+)" }
+                },
+                "overrides": [
+                  {
+                    "matcher": { "id": "byRegexp", "options": "/ out$/" },
+                    "properties": [{ "id": "custom.transform", "value": "negative-Y" }]
+                  }
+                ]
+              },
+              "options": {
+                "legend": { "displayMode": "list", "placement": "bottom" },
+                "tooltip": { "mode": "multi", "sort": "desc" }
+              }
+            },
+            {
+              "id": 18,
+              "type": "timeseries",
+              "title": "Packets by Service",
+              "description": "The ten Services with the most packets in the time range. `in` is from the clients, and `out` is drawn below the axis.",
+              "gridPos": { "x": 8, "y": 29, "w": 8, "h": 9 },
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "targets": [
+                {
+                  "refId": "A",
+                  "expr": "sum by (service, direction) (rate(metallb_service_packets_total{cluster=~\"$cluster\",service=~\".*$service.*\"}[$__rate_interval]))\nand on (service) topk(10, sum by (service) (increase(metallb_service_packets_total{cluster=~\"$cluster\",service=~\".*$service.*\"}[$__range] @ end())))",
+                  "legendFormat": "{{service}} {{direction}}"
+                }
+              ],
+              "fieldConfig": {
+                "defaults": {
+                  "unit": "pps",
+                  "noValue": "no traffic, or speaker.trafficMetrics is off",
+                  "custom": { "lineWidth": 2, "fillOpacity": 10, "showPoints": "never", "axisLabel": "out (-) / in (+)" }
+                },
+                "overrides": [
+                  {
+                    "matcher": { "id": "byRegexp", "options": "/ out$/" },
+                    "properties": [{ "id": "custom.transform", "value": "negative-Y" }]
+                  }
+                ]
+              },
+              "options": {
+                "legend": { "displayMode": "list", "placement": "bottom" },
+                "tooltip": { "mode": "multi", "sort": "desc" }
+              }
+            },
+            {
+              "id": 19,
+              "type": "timeseries",
+              "title": "New connections by Service",
+              "description": "The ten Services with the most new connections in the time range. For UDP, these are new conntrack entries.",
+              "gridPos": { "x": 16, "y": 29, "w": 8, "h": 9 },
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "targets": [
+                {
+                  "refId": "A",
+                  "expr": "sum by (service) (rate(metallb_service_connections_total{cluster=~\"$cluster\",service=~\".*$service.*\"}[$__rate_interval]))\nand on (service) topk(10, sum by (service) (increase(metallb_service_connections_total{cluster=~\"$cluster\",service=~\".*$service.*\"}[$__range] @ end())))",
+                  "legendFormat": "{{service}}"
+                }
+              ],
+              "fieldConfig": {
+                "defaults": {
+                  "unit": "cps",
+                  "min": 0,
+                  "noValue": "no traffic, or speaker.trafficMetrics is off",
+                  "custom": { "lineWidth": 2, "fillOpacity": 10, "showPoints": "never" }
+                },
+                "overrides": []
+              },
+              "options": {
+                "legend": { "displayMode": "list", "placement": "bottom" },
+                "tooltip": { "mode": "multi", "sort": "desc" }
+              }
+            }
+          ]
         }
       ]
     }
