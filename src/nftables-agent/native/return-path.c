@@ -74,17 +74,27 @@ static void if_loopback(uint32_t key) {
   if_u32(NFT_CMP_EQ, LOOPBACK_INDEX);
 }
 
-/* Once a connection is assured, a forged packet on the gateway's interface can no longer divert its replies. */
+/*
+ * Once a TCP connection is assured, a forged packet on the gateway's interface can no longer divert its replies. A UDP
+ * flow becomes assured even if all its replies are lost, and a client with a fixed port keeps it alive by retrying. It
+ * is therefore marked at any time, or a flow that began before its pool had a gateway would never recover.
+ */
 static void mark_connections(const struct family *family, const struct marks *marks) {
-  begin_rule("prerouting");
-  load_conntrack(NFT_CT_STATUS);
-  if_bits(NFT_CMP_EQ, &(uint32_t){IPS_ASSURED}, sizeof(uint32_t));
-  if_reply(false);
-  load_address(family);
-  append_interface_name(family->destination.length);
-  if_in(INTERFACES);
-  if_alive();
-  change_conntrack_mark(0, marks->flag);
+  for (int is_udp = 0; is_udp <= 1; is_udp++) {
+    begin_rule("prerouting");
+    if (is_udp) {
+      load_meta(NFT_META_L4PROTO);
+      if_byte(NFT_CMP_EQ, IPPROTO_UDP);
+    }
+    load_conntrack(NFT_CT_STATUS);
+    if_bits(is_udp ? NFT_CMP_NEQ : NFT_CMP_EQ, &(uint32_t){IPS_ASSURED}, sizeof(uint32_t));
+    if_reply(false);
+    load_address(family);
+    append_interface_name(family->destination.length);
+    if_in(INTERFACES);
+    if_alive();
+    change_conntrack_mark(0, marks->flag);
+  }
 }
 
 /*
