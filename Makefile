@@ -15,7 +15,7 @@ INSTALLED := node_modules/.installed
 .PHONY: help setup demo cluster-demo fleet-demo test test-all test-matrix test-kernels test-demos check bench bench-cluster soak build image image-debug release generate clean packages-demo packages-fleet packages-test packages-cluster packages-image packages-release native
 
 # The tests and the cluster demo build the images with buildah, which needs no container registry (see tools/build-images).
-test test-all test-matrix test-demos cluster-demo: export CONTAINER_ENGINE ?= buildah
+test test-all test-matrix test-demos test-dmz cluster-demo: export CONTAINER_ENGINE ?= buildah
 
 help: ## Show this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1|/p' Makefile | while IFS='|' read -r name text; do printf 'make %-13s %s\n' "$$name" "$$text"; done
@@ -85,6 +85,11 @@ test-matrix: test-doc-pages
 test-doc-pages: native ## Follow the tutorials and the guides to Services, IPv6 and packet captures on a cluster, and compare their output
 	@sh tools/setup test
 	@node --test test/matrix/doc-pages.test.ts
+
+.PHONY: test-dmz
+test-matrix: test-dmz
+test-dmz: packages-test native ## Test the return path, ping and traffic metrics behind a stateful firewall, in all combinations, and follow the DMZ guide (needs root)
+	@METALLB_DMZ=all node --test test/e2e/dmz.long.test.ts
 
 check: native ## Run the quick stages of make test: types, lint, format, generated files, conventions and unit tests
 	@node tools/run-tests.ts quick

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { ensureHelmBinary } from '../../tools/render-chart.ts'
-import { buildE2eCluster } from '../framework/cluster/e2e-cluster.ts'
+import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import { buildFakeNginxImage } from '../framework/cluster/images.ts'
 import { addHosts } from '../framework/netns/bridge-network.ts'
 import { SEARCH_PATH } from '../framework/netns/run-command.ts'
@@ -14,7 +14,7 @@ import { ReaderShell } from './doc-page-runner.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 /** The image that the pages deploy. */
-const NGINX = 'docker.io/library/nginx:1.27'
+export const NGINX = 'docker.io/library/nginx:1.27'
 const ROUTER = {
   name: 'router',
   address: '192.168.1.1',
@@ -41,7 +41,7 @@ export async function createReaderCluster(hasDebugImage: boolean): Promise<Reade
     await buildFakeNginxImage(directory, NGINX),
     ...(hasDebugImage ? [join(ROOT, 'build/image/speaker-debug.tar')] : []),
   ]
-  const { server } = await buildE2eCluster(directory, (line) => process.stdout.write(`${line}\n`), {
+  const cluster = await buildE2eCluster(directory, (line) => process.stdout.write(`${line}\n`), {
     archives,
     isDualStack: true,
   })
@@ -49,23 +49,35 @@ export async function createReaderCluster(hasDebugImage: boolean): Promise<Reade
   assert(host)
   await host.run(['ip', 'address', 'add', '2001:db8:1::1/64', 'dev', 'eth0', 'nodad'])
 
-  const [home, bin, frr] = [join(directory, 'home'), join(directory, 'user-bin'), join(directory, 'frr')]
-  for (const folder of [home, bin, frr]) mkdirSync(folder)
-  for (const name of ['bin', 'deploy']) symlinkSync(join(ROOT, name), join(home, name))
-  symlinkSync(join(ROOT, 'bin/kubectl-metallb'), join(bin, 'kubectl-metallb'))
-  const wrappers = { sudo: '"$@"', vtysh: `/usr/bin/vtysh --config_dir ${frr} --vty_socket ${frr} "$@"` }
-  for (const [name, command] of Object.entries(wrappers))
-    writeFileSync(join(bin, name), `#!/bin/sh\nexec ${command}\n`, { mode: 0o755 })
-  const shell = new ReaderShell(home, {
-    PATH: [bin, dirname(server.kubectl), dirname(ensureHelmBinary()), SEARCH_PATH].join(delimiter),
-    KUBECONFIG: server.kubeconfig,
-    KUBECACHEDIR: join(directory, 'kubectl-cache'),
-  })
+  const frr = join(directory, 'frr')
+  mkdirSync(frr)
+  const shell = createReaderShell(cluster, { vtysh: `/usr/bin/vtysh --config_dir ${frr} --vty_socket ${frr} "$@"` })
   chmodSync(directory, 0o755) // zebra and bfdd run as the user frr.
   const router = new FrrRouter({ host, directory: frr, name: 'router' }, ['zebra', 'bfdd'])
   return {
     shell,
-    startRouter: () => router.startWithConfigText(readFileSync(join(home, 'frr.conf'), 'utf8')),
+    startRouter: () => router.startWithConfigText(readFileSync(join(shell.directory, 'frr.conf'), 'utf8')),
     stopRouter: () => router.stop(),
   }
+}
+
+/**
+ * Creates the shell of a reader who has a clone of the repository, kubectl with the plugin, and Helm. `wrappers` maps
+ * the names of further commands to the shell command that each of them runs.
+ */
+export function createReaderShell(
+  { directory, server }: E2eCluster,
+  wrappers: Readonly<Record<string, string>> = {},
+): ReaderShell {
+  const [home, bin] = [join(directory, 'home'), join(directory, 'user-bin')]
+  for (const folder of [home, bin]) mkdirSync(folder)
+  for (const name of ['bin', 'deploy']) symlinkSync(join(ROOT, name), join(home, name))
+  symlinkSync(join(ROOT, 'bin/kubectl-metallb'), join(bin, 'kubectl-metallb'))
+  for (const [name, command] of Object.entries({ sudo: '"$@"', ...wrappers }))
+    writeFileSync(join(bin, name), `#!/bin/sh\nexec ${command}\n`, { mode: 0o755 })
+  return new ReaderShell(home, {
+    PATH: [bin, dirname(server.kubectl), dirname(ensureHelmBinary()), SEARCH_PATH].join(delimiter),
+    KUBECONFIG: server.kubeconfig,
+    KUBECACHEDIR: join(directory, 'kubectl-cache'),
+  })
 }

@@ -14,6 +14,7 @@ export type ImageNotBuiltError = OperationalError<{ code: 'notBuilt' }>
 
 export const PAUSE_IMAGE = 'localhost/metallb-lab/pause:1'
 export const WEB_IMAGE = 'localhost/metallb-lab/web:1'
+export const DOWNLOAD_IMAGE = 'localhost/metallb-lab/download:1'
 
 const IMAGE_DIRECTORY = join(import.meta.dirname, '../../../build/image')
 
@@ -45,6 +46,11 @@ export async function buildFakeNginxImage(directory: string, tag: string): Promi
 /** Builds the image of the echo server that is used to test long-lived connections. */
 export async function buildEchoImage(directory: string): Promise<string> {
   return await buildImage(directory, 'localhost/metallb-lab/echo:1')
+}
+
+/** Builds the image of the dual-stack TCP and UDP server whose replies have a requested size. */
+export async function buildDownloadImage(directory: string): Promise<string> {
+  return await buildImage(directory, DOWNLOAD_IMAGE)
 }
 
 /** Builds a scratch image from a C program. `source` defaults to the C file named after the image in this directory. */
