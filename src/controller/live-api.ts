@@ -48,7 +48,7 @@ type RelayRequest = Readonly<{
   timeoutMs: number
 }>
 
-/** `reason` completes a sentence whose subject is the daemon. */
+/** `reason` follows the name of the daemon in the message. */
 type RelayResult = Readonly<{ ok: true; body: string } | { ok: false; reason: string }>
 
 /** Marks a relayed request, so that two replicas that each take the other for the leader do not form a loop. */

@@ -192,9 +192,10 @@ test('a trimmed Kubernetes object contains no substring that keeps the original 
   assert.ok(grownBytes < 5_000_000, `${kept.length} Services hold ${grownBytes} bytes`)
 })
 
+const trimWithSourceRanges = (count: number) =>
+  trim(SERVICES, { metadata: { annotations: { [SOURCE_RANGES_ANNOTATION]: '10.0.0.0/8,'.repeat(count) } } }).metadata
+
 test('ObjectTrimmer marks the source ranges as truncated if it drops the annotation that holds them', () => {
-  const trimWith = (count: number) =>
-    trim(SERVICES, { metadata: { annotations: { [SOURCE_RANGES_ANNOTATION]: '10.0.0.0/8,'.repeat(count) } } }).metadata
-  assert.equal(trimWith(10).truncated, undefined)
-  assert.deepEqual(trimWith(1000).truncated, ['spec.loadBalancerSourceRanges'])
+  assert.equal(trimWithSourceRanges(10).truncated, undefined)
+  assert.deepEqual(trimWithSourceRanges(1000).truncated, ['spec.loadBalancerSourceRanges'])
 })

@@ -63,7 +63,7 @@ export function parseGateways(
   return entries
 }
 
-/** Returns the address, or the rest of a sentence that says what is wrong with the text. */
+/** Returns the address, or a message fragment such as "is a prefix" that says what is wrong with the text. */
 function parseGateway(text: string): Ip | string {
   const ip = parseIp(text)
   if (!ip) {

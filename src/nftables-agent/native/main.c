@@ -33,7 +33,7 @@
 #define CHECK_MS 1000
 /* The delay between two comparisons of all set elements, as a multiple of the CPU time that the last one took. */
 #define COMPARISON_DELAY_FACTOR 50
-/* The number of error codes in a report, which leaves room for further tables. */
+/* The number of error codes in a report, which leaves space for further tables. */
 #define REPORTED_TABLES 8
 #define MAX_SEND_BYTES (32 * 1024)
 #define UNKNOWN_COUNT UINT32_MAX

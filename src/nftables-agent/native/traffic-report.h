@@ -21,7 +21,7 @@ struct traffic_message {
 };
 _Static_assert(sizeof(struct traffic_message) == 64, "a message has no padding");
 
-/* One message for each entry, and room for the end message. A zeroed struct is no report. */
+/* One message for each entry, and space for the end message. A zeroed struct is no report. */
 struct traffic_report {
   struct traffic_message *messages;
   size_t count;

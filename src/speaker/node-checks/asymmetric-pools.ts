@@ -81,7 +81,7 @@ function findPath(pool: Pool, range: IpRange, context: Context): AsymmetricPath 
   if (egress[0] === undefined || attached.some(({ name }) => egress.includes(name))) return null
   const ingresses = [...listL2Ingresses(pool, attached, context), ...listBgpIngresses(pool, family, context)]
   const [ingress] = ingresses
-  // Clients can use any of the paths, so one that is symmetric or cannot be judged is enough to report nothing.
+  // Clients can use any of the paths, so one that is symmetric or cannot be checked is enough to report nothing.
   if (!ingress || ingresses.some((one) => !one || egress.includes(one.link.name))) return null
   const own = routes.filter(({ link }) => ingresses.some((one) => one?.link.name === link))
   // The nftables agent adds routes through the gateways of other pools, which do not apply to this one.
@@ -160,7 +160,7 @@ export function describeAsymmetricPools(
   const isCertain = paths.some(({ affectsAllClients }) => affectsAllClients)
   const omitted = found.length - described.length
   const causes = [...described.map(describeIngress), ...(omitted > 0 ? [`likewise for ${omitted} more`] : [])]
-  const sentences = [
+  const parts = [
     `${causes.join('; ')}, but ${isCertain ? 'replies' : 'replies to clients for which the node has no other route'} leave by the default route on ${egress}, where a stateful firewall would drop them`,
     paths.some(({ hasSourceRule }) => hasSourceRule)
       ? 'The ip rule for the source addresses does not help with kube-proxy, because replies are routed before they get the address of the Service'
@@ -172,7 +172,7 @@ export function describeAsymmetricPools(
     const kept = Object.values(pool.gateways).map((ip) => ({ family: ip.family, ip }))
     return formatGatewayPatch(namespace, pool.name, [...kept, ...suggested])
   })
-  const message = sentences.filter((sentence) => sentence !== '').join('. ')
+  const message = parts.filter((part) => part !== '').join('. ')
   return { message, fix: patches.join(' && '), pools: found.map(({ pool }) => pool.name) }
 }
 

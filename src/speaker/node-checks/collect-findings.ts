@@ -49,7 +49,7 @@ export function collectNodeFindings(
   })
 }
 
-/** Reads the routes of this node. Each further question is put to the kernel once, however many pools ask it. */
+/** Reads the routes of this node. Each further lookup is sent to the kernel once, however many pools need it. */
 export function readRouting(links: LinkMonitor): NodeRouting {
   const peerRoutes = new Map<Peer, ReturnType<NodeRouting['lookUpPeer']>>()
   const specificRoutes = new Map<string, boolean>()

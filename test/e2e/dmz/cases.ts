@@ -35,9 +35,11 @@ import {
 import type { DmzLink } from './network.ts'
 
 const IS_MATRIX = process.argv[2] === 'all'
-/** A test that only the full matrix runs. */
-const matrixTest = (name: string, body: (t: TestContext) => Promise<void>) => (IS_MATRIX ? test(name, body) : undefined)
-const selectTest = (isSample: boolean) => (isSample ? test : matrixTest)
+/** Returns a function that defines a test. Unless the test is a sample, only the full matrix runs it. */
+const selectTest = (isSample: boolean) => (name: string, body: (t: TestContext) => Promise<void>) => {
+  if (isSample || IS_MATRIX) test(name, body)
+}
+const matrixTest = selectTest(false)
 
 const MAX_PING_PAUSE_MS = 1000
 const MAX_COUNTER_ERROR = 0.01
@@ -149,13 +151,16 @@ async function assertConnectionsSurviveDrain(t: TestContext): Promise<void> {
 
 const COUNTED_SERVICES = ['dmz-local', 'dmz-cluster'] as const
 
+const scrapeCountedServices = () => Promise.all(COUNTED_SERVICES.map((service) => scrapeTraffic(fixture, service)))
+
 /** Returns the traffic that /metrics has counted for each of COUNTED_SERVICES during `work`. */
 async function countWithMetrics(work: () => Promise<unknown>): Promise<Traffic[]> {
-  const scrape = () => Promise.all(COUNTED_SERVICES.map((service) => scrapeTraffic(fixture, service)))
-  const start = await scrape()
+  const start = await scrapeCountedServices()
   await work()
   await sleep(METRICS_CACHE_MS)
-  return (await scrape()).map((end, index) => buildTraffic((counter) => end[counter] - (start[index]?.[counter] ?? 0)))
+  return (await scrapeCountedServices()).map((end, index) =>
+    buildTraffic((counter) => end[counter] - (start[index]?.[counter] ?? 0)),
+  )
 }
 
 /** Like `countWithMetrics`, but multiplies the rates of a run of `top services` that encloses `work` by its interval. */
@@ -203,7 +208,7 @@ matrixTest('dmz.md shows the commands and the output of a real cluster', async (
 test('without the agent, no client behind the firewall connects, and doctor prints the field to add', async (t) => {
   await fixture.apply({ ...USUAL, features: [], hasGateways: false })
   await assertFirewallDropsReplies(t)
-  await waitForPluginOutput('doctor', /gateways/)
+  await waitForPluginOutput('doctor', /\{"spec":\{"gateways":\[/)
   assert.equal(await countPingReplies('dmz-host', DMZ_IPS[0] ?? ''), 0)
 })
 
@@ -329,36 +334,41 @@ for (const { name, link } of [LINKS[0], LINKS[2]]) {
     const ips = [...SERVICES['dmz-local'].ips, ...SERVICES.lan.ips]
     await waitForPingReplies('outside', ips)
     await waitForNextHop(ips, { isOwner: true })
-    const pausesMs = await measurePingPauses(fixture, ips, () =>
-      fixture.network.setCables(OWNER, 'down').then(() => fixture.owner.powerOff()),
-    ).finally(async () => {
+    let pausesMs: readonly number[]
+    try {
+      pausesMs = await measurePingPauses(fixture, ips, () =>
+        fixture.network.setCables(OWNER, 'down').then(() => fixture.owner.powerOff()),
+      )
+    } finally {
       await fixture.owner.powerOn()
       await fixture.owner.host.run(['sh', '-c', ADD_OWN_TABLE])
       await fixture.network.setCables(OWNER, 'up')
-    })
+    }
     t.diagnostic(`measured: longest pause of pings to ${ips.join(', ')}: ${pausesMs.join(', ')} ms`)
     await waitForNextHop(ips, { isOwner: true })
     if (IS_MATRIX) assert.ok(Math.max(...pausesMs) <= MAX_PING_PAUSE_MS, `pauses of ${pausesMs.join(', ')} ms`)
   })
 }
 
+/** Returns the lines that the state of the nodes has lost (-) and gained (+) since before the installation. */
+async function listChanges(): Promise<string[]> {
+  const state = await readClusterState()
+  const [initial, current] = [new Set(initialState), new Set(state)]
+  return [
+    ...initial
+      .difference(current)
+      .values()
+      .map((line) => `- ${line}`),
+    ...current
+      .difference(initial)
+      .values()
+      .map((line) => `+ ${line}`),
+  ]
+}
+
 test('helm uninstall restores the nftables rules, routing rules, routes, neighbors and sysctls', async () => {
   await fixture.apply({ ...LAST, ...UNADDRESSED })
   await waitUntilReachable('outside', DMZ_IPS)
-  const listChanges = async () => {
-    const state = await readClusterState()
-    const [initial, current] = [new Set(initialState), new Set(state)]
-    return [
-      ...initial
-        .difference(current)
-        .values()
-        .map((line) => `- ${line}`),
-      ...current
-        .difference(initial)
-        .values()
-        .map((line) => `+ ${line}`),
-    ]
-  }
   let changes = await listChanges()
   for (const pattern of [
     /table ip metallb/,

@@ -79,6 +79,9 @@ export async function countPingReplies(namespace: string, ip: string): Promise<n
   return Number(/(\d+) received/.exec(output)?.[1] ?? 0)
 }
 
+const listReplyTimes = ({ log }: LoggedProcess) =>
+  [...log.matchAll(/^\[([\d.]+)\] \d+ bytes from/gm)].map(([, seconds]) => Number(seconds) * 1000)
+
 /**
  * Pings each address from `outside` every 50 ms from before `work` until ten replies have arrived after it. Returns the longest time
  * between two replies for each address, in milliseconds.
@@ -89,8 +92,6 @@ export async function measurePingPauses(
   work: () => Promise<unknown>,
 ): Promise<number[]> {
   const pings = ips.map((ip) => startProcess(fixture, 'outside', ['ping', '-nD', '-i', '0.05', ip]))
-  const listReplyTimes = ({ log }: LoggedProcess) =>
-    [...log.matchAll(/^\[([\d.]+)\] \d+ bytes from/gm)].map(([, seconds]) => Number(seconds) * 1000)
   const waitForReplies = async () => {
     const sinceMs = Date.now()
     for (const ping of pings) {
@@ -119,6 +120,9 @@ export function buildTraffic(getValue: (counter: keyof Traffic) => number): Traf
 
 const ETHERNET_HEADER_BYTES = 14
 
+const sumBytes = (lines: readonly string[]) =>
+  lines.reduce((sum, line) => sum + Number(/length (\d+):/.exec(line)?.[1]) - ETHERNET_HEADER_BYTES, 0)
+
 /** Captures the TCP and UDP packets of `outside` during `work`, and returns a function that sums those of some addresses. */
 export async function captureTraffic(
   fixture: DmzFixture,
@@ -134,8 +138,6 @@ export async function captureTraffic(
       const filter = ips.map((ip) => `${direction} host ${ip}`).join(' or ')
       return (await run(['tcpdump', '-Z', 'root', '-net', '-r', file, filter])).split('\n').filter(Boolean)
     }
-    const sumBytes = (lines: readonly string[]) =>
-      lines.reduce((sum, line) => sum + Number(/length (\d+):/.exec(line)?.[1]) - ETHERNET_HEADER_BYTES, 0)
     const [incoming, outgoing] = [await readPackets('dst'), await readPackets('src')]
     // A retransmitted SYN has the same addresses, ports and sequence number.
     const flows = incoming.flatMap((line) => /\S+ > \S+: (?:Flags \[S\], seq \d+|UDP)/.exec(line) ?? [])
@@ -149,11 +151,12 @@ export async function captureTraffic(
   }
 }
 
+const scrapeNode = async ({ host }: ClusterNode) =>
+  await (await fetch(`http://${host.config.address}:${METRICS_PORT}/metrics`)).text()
+
 /** Returns the traffic metrics of a Service in the default namespace, summed over all nodes. */
 export async function scrapeTraffic({ cluster }: DmzFixture, service: string): Promise<Traffic> {
-  const scrape = async ({ host }: ClusterNode) =>
-    await (await fetch(`http://${host.config.address}:${METRICS_PORT}/metrics`)).text()
-  const lines = (await Promise.all(cluster.nodes.map(scrape))).join('\n').split('\n')
+  const lines = (await Promise.all(cluster.nodes.map(scrapeNode))).join('\n').split('\n')
   const sum = (name: string, direction: string) =>
     lines
       .filter((line) => line.startsWith(`metallb_service_${name}_total{`))

@@ -126,14 +126,16 @@ test("the dashboard's BGP session table shows the router that is down and the ro
   }
 })
 
-test("the dashboard's traffic panels show the Service that has traffic, by direction, and obey the search box", async () => {
-  const queryPeaks = async (title: string, service = 'sho') => {
-    const [series = []] = (await queryPanel(OVERVIEW, title, { ...DEFAULT_VARIABLES, service })).values()
-    const peaks = series.map(({ metric, values }) => {
-      return [Object.values(metric).join(' '), Math.max(...values.map(([, value]) => Number(value)))] as const
-    })
-    return new Map(peaks.toSorted(([a], [b]) => (a < b ? -1 : 1)))
-  }
+/** Returns the maximum of each series of a panel, by its labels. `service` is the text in the search box. */
+async function queryPeaks(title: string, service = 'sho'): Promise<Map<string, number>> {
+  const [series = []] = (await queryPanel(OVERVIEW, title, { ...DEFAULT_VARIABLES, service })).values()
+  const peaks = series.map(({ metric, values }) => {
+    return [Object.values(metric).join(' '), Math.max(...values.map(([, value]) => Number(value)))] as const
+  })
+  return new Map(peaks.toSorted(([a], [b]) => (a < b ? -1 : 1)))
+}
+
+test("the dashboard's traffic panels show the Service that has traffic, by direction, and follow the search box", async () => {
   const bytes = await queryPeaks('Bytes by Service')
   assert.ok((bytes.get('out default/shop') ?? 0) > 5 * (bytes.get('in default/shop') ?? Infinity), [...bytes].join())
   assert.deepEqual([...(await queryPeaks('Packets by Service')).keys()], ['in default/shop', 'out default/shop'])

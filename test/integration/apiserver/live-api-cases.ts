@@ -485,13 +485,14 @@ test("failover-test, with the permissions of the example's Job, probes from a th
   assert.equal(metadata.annotations?.['metallb.io/drain'], undefined)
 })
 
+const listSpeakerConnections = () =>
+  run(['ip', 'netns', 'exec', 'node-1', 'ss', '-Htn', 'state', 'established', 'sport = 9120'])
+
 test('top services names the nodes that have the feature off, have no running speaker, or stop between the samples', async () => {
   const measuring = runTop('svc', '--interval=5s')
   // The controller's connection shows that the speaker has the request. If the speaker stops during the
   // token review, it closes the connection instead of responding.
-  const listConnections = () =>
-    run(['ip', 'netns', 'exec', 'node-1', 'ss', '-Htn', 'state', 'established', 'sport = 9120'])
-  await retry(async () => assert.notEqual(await listConnections(), ''))
+  await retry(async () => assert.notEqual(await listSpeakerConnections(), ''))
   await sleep(1000)
   await fixture.getSpeaker('node-1').stop()
   const { status, out, err } = await measuring

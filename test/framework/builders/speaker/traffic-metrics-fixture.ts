@@ -19,7 +19,7 @@ export function buildTrafficMetrics(options: Pick<TrafficMetricsOptions, 'agent'
     feature,
     warnings,
     plan: (fields: Parameters<typeof buildService>[0]) => feature.setService(buildService(fields), clusterState.model),
-    setLinks(next: readonly Link[]) {
+    setLinks: (next: readonly Link[]) => {
       links = next
       for (const listener of listeners) listener()
     },
