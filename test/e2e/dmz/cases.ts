@@ -177,6 +177,7 @@ async function countWithTop(work: () => Promise<unknown>): Promise<Traffic[]> {
 async function assertCountersMatchCapture(t: TestContext, count: typeof countWithMetrics): Promise<void> {
   await waitUntilReachable('outside', DMZ_IPS)
   await fixture.disableServerGso()
+  await fixture.endHalfOpenConnections()
   // A UDP client that happens to reuse a port of an earlier test would otherwise continue that test's connection.
   for (const { host } of fixture.cluster.nodes) await host.run(['sh', '-c', 'conntrack -D -p udp --dport 80 || true'])
   await sleep(METRICS_CACHE_MS)

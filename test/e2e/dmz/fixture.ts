@@ -234,6 +234,20 @@ export class DmzFixture {
     }
   }
 
+  /**
+   * Ends the servers' half-open connections, whose replies the firewall has dropped in an earlier test. The servers would
+   * otherwise retransmit these SYN-ACKs for a minute, which the nodes count but no client sees.
+   */
+  async endHalfOpenConnections(): Promise<void> {
+    for (const name of await this.listPodNamespaces('download')) {
+      const list = (...flags: string[]) =>
+        run(['ip', 'netns', 'exec', name, 'ss', '-Htn', ...flags, 'state', 'syn-recv'])
+      await list('--kill')
+      const hasNone = async () => (await list()).trim() === '' || undefined
+      await pollUntil(hasNone, () => `the server in ${name} has half-open connections`, E2E_TIMEOUT_MS)
+    }
+  }
+
   /** Runs `work` while the firewall has BGP sessions with the nodes' addresses in the DMZ, and the Service `routed` exists. */
   async runWithBgp(work: () => Promise<void>): Promise<void> {
     const directory = join(this.cluster.directory, 'router')
