@@ -14,6 +14,7 @@ import { NftablesAgentClient } from './agent-client.ts'
 import {
   AGENT_RECORD_BYTES,
   AGENT_STATUS_REPORT_BYTES,
+  AGENT_TABLES,
   encodeAgentCommand,
   type ServiceForwardingRules,
 } from './agent-protocol.ts'
@@ -72,4 +73,23 @@ test("the client of the nftables agent does not accumulate a Service's removed p
   for (let port = 2; port <= 3000; port++) rules.set('a', buildPortList(port))
   sendReport(1)
   assert.deepEqual(await readCommit(), ['whole', 3000])
+})
+
+test('the client of the nftables agent names an enabled table if the removal of the others fails too', async (t) => {
+  const socketPath = `\0metallb-${randomUUID()}`
+  const report = Buffer.concat([Buffer.of(4)], AGENT_STATUS_REPORT_BYTES)
+  for (const index of AGENT_TABLES.keys()) report.writeUInt16BE(constants.errno.EPERM, 48 + 2 * index)
+  const server = createServer((socket) => socket.end(report)).listen(socketPath)
+  const failure = Promise.withResolvers<string>()
+  const client = new NftablesAgentClient({
+    socketPath,
+    tables: ['ping'],
+    clock,
+    onChange: (state) => state.code === 'failing' && failure.resolve(state.reason),
+  })
+  t.after(() => {
+    client.close()
+    server.close()
+  })
+  assert.match(await failure.promise, /cannot write its ping rules \(EPERM\)/)
 })

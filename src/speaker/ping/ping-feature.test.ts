@@ -41,6 +41,7 @@ function createFixture(initialLinks: readonly Link[]) {
   const listEntries = () => [...entries.values()].flat()
   return {
     feature,
+    entries,
     overQuota,
     announce: (fields: Parameters<typeof buildService>[0] = {}) => {
       const cached = { service: buildService(fields), uid: '', endpoints: [buildReadyEndpoint('a')] }
@@ -171,3 +172,14 @@ test('PingFeature lifts the restriction of another namespace when its Service mo
   feature.onServiceDeleted('b/1')
   assert.deepEqual(listSources(), ['any'])
 })
+
+for (const sourceRanges of [undefined, ['10.0.0.0/8']]) {
+  test(`PingFeature rewrites one changed Service of 50 namespaces on an address ${sourceRanges ? 'with' : 'without'} ranges`, () => {
+    const { feature, announce, entries } = createFixture([ETH0])
+    for (let at = 0; at < 50; at++) announce({ key: `tenant-${at}/db`, ...(sourceRanges && { sourceRanges }) })
+    entries.clear()
+    feature.onServiceDeleted('tenant-7/db')
+    announce({ key: 'new/db' })
+    assert.deepEqual([...entries.keys()], ['tenant-7/db', 'new/db'])
+  })
+}

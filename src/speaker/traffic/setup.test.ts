@@ -4,8 +4,10 @@ import { test } from 'node:test'
 import { buildTrafficMetrics } from '../../../test/framework/builders/speaker/traffic-metrics-fixture.ts'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { buildLink } from '../../../test/framework/fake/link-builder.ts'
+import { computeNodeRates } from '../../diagnostics/traffic-rates.ts'
 import { MetricRegistry } from '../../lib/metric-registry.ts'
 import { MAX_TRAFFIC_METRICS_PORTS } from '../../model/service.ts'
+import type { NftablesAgentState } from '../../nftables-agent/agent-client.ts'
 import type { TableEntry } from '../../nftables-agent/agent-protocol.ts'
 import { encodeTrafficKey, type TrafficReading } from '../../nftables-agent/traffic-protocol.ts'
 import { MAX_AGE_MS, MIN_PAUSE_MS, POLL_INTERVAL_MS } from './counter-poller.ts'
@@ -21,7 +23,7 @@ function buildReading(packets: number, { isNew = false, handle = 1 } = {}): Traf
 }
 
 /** Starts the feature with the Service default/web, and an agent that records entries and returns prepared readings. */
-function start() {
+function start(tableState: NftablesAgentState = { code: 'writing' }) {
   const clock = new SimClock()
   const entries = new Map<string, readonly TableEntry[]>()
   const overQuota = new Set<string>()
@@ -31,7 +33,7 @@ function start() {
     agent: {
       setEntries: (_table, owner, list) => void (list.length > 0 ? entries.set(owner, list) : entries.delete(owner)),
       listOverQuota: () => overQuota,
-      getTableState: () => ({ code: 'writing' }),
+      getTableState: () => tableState,
       readTraffic() {
         reads.count++
         return reads.next
@@ -169,6 +171,14 @@ test('traffic metrics report Services whose ports are left out', () => {
   overQuota.clear()
   plan({ ports: ports.slice(1) })
   assert.deepEqual(listFindings(), [])
+})
+
+test('traffic metrics do not report Services as idle while the agent cannot write all their entries', async () => {
+  const { read } = start({ code: 'failing', reason: 'E2BIG' })
+  const first = await (await read(buildReading(0))).snapshot
+  const second = await (await read(buildReading(3))).snapshot
+  const { state, reason, services } = computeNodeRates(first, second, { namespace: '', name: '' })
+  assert.deepEqual([state, reason, services.length], ['partial', 'E2BIG', 1])
 })
 
 test('traffic metrics are off while the node has an IPVS interface', async () => {

@@ -321,6 +321,22 @@ for (const { name, remove, keepsTables } of REMOVALS) {
   })
 }
 
+test('src_valid_mark is restored on an interface that was renamed while no agent ran', async () => {
+  await runIpBatch(NODE, ['link add before up type veth peer name unused'])
+  await agent.setGateways({ ...POLICY, network: 4, interfaceName: 'before' })
+  agent.disconnect()
+  await agent.fixture.stop()
+  await runIpBatch(NODE, ['link set before down', 'link set before name after', 'link set after up'])
+  const read = () => runShell(NODE, 'cat /proc/sys/net/ipv4/conf/after/src_valid_mark')
+  await agent.restart()
+  agent.connect()
+  await agent.setGateways({ ...POLICY, network: 4, interfaceName: 'after' })
+  assert.equal(await read(), '1\n')
+  await agent.setGateways()
+  assert.equal(await read(), '0\n')
+  await runIpBatch(NODE, ['link delete after'])
+})
+
 test("an administrator's own rule and static neighbor entry stay as they are", async () => {
   const own = [
     'neighbor replace 10.0.2.254 lladdr 02:00:00:00:00:99 dev eth1',
