@@ -6,12 +6,12 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { getTenantOfKey } from '../lib/tenant-fair-share.ts'
-import { formatIp, isSameIp } from '../net/ip.ts'
+import { formatIp, type Ip, isSameIp } from '../net/ip.ts'
 import { type Cidr, isIpInCidrPrefix } from '../net/prefix.ts'
 import type { PingAddress } from './ping.ts'
 
 /**
- * Number of a namespace's ranges on one address with which the ranges of other namespaces are compared. It bounds the
+ * Number of a namespace's ranges on one address that are compared with those of other namespaces. It bounds the
  * CPU time that a tenant can cause. Ignoring the further ranges admits fewer clients, never more.
  */
 const MAX_COMPARED_RANGES = 256
@@ -20,6 +20,8 @@ const MAX_COMPARED_RANGES = 256
 export class PingSourceIndex {
   readonly #addresses = new Map<string, readonly PingAddress[]>()
   readonly #servicesByAddress = new Map<string, readonly string[]>()
+  /** The ranges that all namespaces admit, for each address that several namespaces share. */
+  readonly #commonRanges = new Map<string, readonly Cidr[]>()
 
   keys(): Iterable<string> {
     return this.#addresses.keys()
@@ -31,37 +33,58 @@ export class PingSourceIndex {
     if (isDeepStrictEqual(before, addresses)) return []
     if (addresses.length === 0) this.#addresses.delete(service)
     else this.#addresses.set(service, addresses)
-    const current = addresses.map(({ ip }) => formatIp(ip))
+    const current = new Set(addresses.map(({ ip }) => formatIp(ip)))
     const affected = new Set([service])
-    for (const address of new Set([...before.map(({ ip }) => formatIp(ip)), ...current])) {
+    for (const ip of [...before, ...addresses].map((one) => one.ip)) {
+      const address = formatIp(ip)
       const others = (this.#servicesByAddress.get(address) ?? []).filter((other) => other !== service)
-      for (const other of others) if (getTenantOfKey(other) !== getTenantOfKey(service)) affected.add(other)
-      const all = current.includes(address) ? [...others, service] : others
+      const all = current.has(address) ? [...others, service] : others
       if (all.length === 0) this.#servicesByAddress.delete(address)
       else this.#servicesByAddress.set(address, all)
+      const common = this.#findCommonRanges(ip, all)
+      if (isDeepStrictEqual(common, this.#commonRanges.get(address))) continue
+      if (common) this.#commonRanges.set(address, common)
+      else this.#commonRanges.delete(address)
+      for (const other of others) affected.add(other)
     }
     return [...affected]
   }
 
   /**
-   * Returns the addresses of a Service with those of its ranges that every other namespace on the address admits
-   * entirely. Two prefixes are either disjoint or nested, so the results of all Services add up to the intersection.
+   * Returns the addresses of a Service with those of its ranges that every namespace on the address admits entirely.
+   * Two prefixes are either disjoint or nested, so the results of all Services add up to the intersection.
    */
   resolve(service: string): readonly PingAddress[] {
     return (this.#addresses.get(service) ?? []).map(({ ip, sources }) => {
-      const byNamespace = Map.groupBy(this.#servicesByAddress.get(formatIp(ip)) ?? [], getTenantOfKey)
-      byNamespace.delete(getTenantOfKey(service))
-      const restrictions = [...byNamespace.values()].map((services) =>
-        services
-          .values()
-          .flatMap((other) => this.#addresses.get(other)?.find((one) => isSameIp(one.ip, ip))?.sources ?? [])
-          .take(MAX_COMPARED_RANGES)
-          .toArray(),
-      )
-      const isAdmitted = (range: Cidr) => restrictions.every((ranges) => ranges.some((outer) => contains(outer, range)))
-      return { ip, sources: sources.filter(isAdmitted) }
+      const common = this.#commonRanges.get(formatIp(ip))
+      return { ip, sources: sources.filter((range) => !common || common.some((outer) => contains(outer, range))) }
     })
   }
+
+  /** Returns the ranges that all namespaces of these Services admit, or undefined unless there are several namespaces. */
+  #findCommonRanges(ip: Ip, services: readonly string[]): readonly Cidr[] | undefined {
+    const byNamespace = Map.groupBy(services, getTenantOfKey)
+    if (byNamespace.size < 2) return undefined
+    const listRanges = (service: string) =>
+      this.#addresses.get(service)?.find((one) => isSameIp(one.ip, ip))?.sources ?? []
+    // Each union is free of overlaps, so a range that is nested in two of them together is in their intersection.
+    return byNamespace
+      .values()
+      .map((keys) => partitionRanges(keys.values().flatMap(listRanges).take(MAX_COMPARED_RANGES).toArray()).outermost)
+      .reduce((common, union) => partitionRanges([...common, ...union]).nested)
+  }
+}
+
+/** Separates the ranges that lie within another one from the rest. Of equal ranges, all but one count as nested. */
+function partitionRanges(ranges: readonly Cidr[]): Readonly<Record<'outermost' | 'nested', Cidr[]>> {
+  const outermost: Cidr[] = []
+  const nested: Cidr[] = []
+  for (const range of ranges.toSorted((a, b) => Number(a.first - b.first) || a.prefixBits - b.prefixBits)) {
+    const outer = outermost.at(-1)
+    if (outer && contains(outer, range)) nested.push(range)
+    else outermost.push(range)
+  }
+  return { outermost, nested }
 }
 
 function contains(outer: Cidr, { family, first, prefixBits }: Cidr): boolean {
