@@ -6,14 +6,15 @@
  *   106: fwmark 0x1001/0x101f iif eth1 lookup main suppress_prefixlength 0
  *   107: fwmark 0x1001/0x100f lookup 747201
  *   108: nop
- *   109: iif eth1 nop
+ *   109: fwmark 0x3 nop
  *
  * Rule 107 routes the replies. With `src_valid_mark`, it also answers the reverse-path check of a request, for which the
  * kernel uses the request's output interface as `iif`. Rule 105 leaves the request itself to the node's other rules. If
  * its endpoint is behind eth1 too, both lookups have the same `iif`, and rule 106 tells them apart: the endpoint has a
  * specific route and the client has none.
  *
- * Rule 109 has no effect. It records that `src_valid_mark` was 0, so that a later agent can restore that value.
+ * Rule 109 has no effect. It records that `src_valid_mark` was 0, so that a later agent can restore that value. Its
+ * mark is the index of the interface, because the name may change, or pass to another interface.
  */
 #include "policy-routing.h"
 
@@ -109,9 +110,8 @@ static bool ensure_neighbor(struct pass *pass, struct next_hop key, const uint8_
 }
 
 /* The change is recorded before it is made, so that a crash in between loses nothing. */
-static void ensure_src_valid_mark(struct pass *pass, struct state *state, const char *interface, const struct link *link) {
-  struct routing_rule record = {.priority = PRIORITY_CHANGED_SYSCTL, .action = FR_ACT_NOP};
-  record = limit_to_interface(record, interface);
+static void ensure_src_valid_mark(struct pass *pass, struct state *state, const struct link *link) {
+  struct routing_rule record = {PRIORITY_CHANGED_SYSCTL, FR_ACT_NOP, link->index, UINT32_MAX, 0, 0, ""};
   if (link->has_src_valid_mark && !has_rule(&state->changed_sysctls, &record)) return;
   if (!ensure_rule(pass, record)) return;
   include_rule(&state->changed_sysctls, record);
@@ -124,9 +124,9 @@ static void restore_src_valid_marks(struct pass *pass, struct state *state) {
   for (size_t i = 0; i < records->count; i++) {
     struct routing_rule record = records->items[i];
     if (!has_rule(&pass->rules, &record)) {
-      struct link link;
-      int error = read_link(record.interface, &link);
-      if (error == ENODEV || check(pass, error ? error : write_src_valid_mark(&link, false))) continue;
+      /* The kernel answers EINVAL to the index 0, which only a rule that another program has added can have. */
+      int error = record.mark ? write_src_valid_mark(&(struct link){.index = record.mark}, false) : ENODEV;
+      if (error == ENODEV || check(pass, error)) continue;
       include_rule(&pass->rules, record);
     }
     records->items[kept++] = record;
@@ -144,7 +144,7 @@ static void prepare_gateway(struct pass *pass, struct state *state, const struct
   memcpy(route.address, gateway->address, sizeof route.address);
   if (!is_zero(gateway->mac, MAC_BYTES) && !ensure_neighbor(pass, route, gateway->mac)) return;
   if (!ensure_gateway_rules(pass, marks, slot, gateway->interface)) return;
-  if (pass->family->number == NFPROTO_IPV4) ensure_src_valid_mark(pass, state, gateway->interface, &link);
+  if (pass->family->number == NFPROTO_IPV4) ensure_src_valid_mark(pass, state, &link);
   pass->routes[slot] = route;
 }
 

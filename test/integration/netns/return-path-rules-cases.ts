@@ -68,7 +68,8 @@ const WITH_NEIGHBOR: GatewaySpec = { method: 'policyRouting', mac: GATEWAY_MAC }
 const setReversePathFilter = (mode: number) =>
   runShell(NODE, `echo ${mode} | tee /proc/sys/net/ipv4/conf/eth[12]/rp_filter`)
 const changeAddresses = (verb: 'replace' | 'delete') => runIpBatch(NODE, buildAddressChanges(verb, 'eth1', [2, 1]))
-const readSrcValidMark = async () => (await runShell(NODE, 'cat /proc/sys/net/ipv4/conf/eth1/src_valid_mark')).trim()
+const readSrcValidMark = async (link = 'eth1') =>
+  (await runShell(NODE, `cat /proc/sys/net/ipv4/conf/${link}/src_valid_mark`)).trim()
 const changeMtuLimit = (verb: string, host: string, network: number, link: string) =>
   runIpBatch(
     host,
@@ -327,13 +328,12 @@ test('src_valid_mark is restored on an interface that was renamed while no agent
   agent.disconnect()
   await agent.fixture.stop()
   await runIpBatch(NODE, ['link set before down', 'link set before name after', 'link set after up'])
-  const read = () => runShell(NODE, 'cat /proc/sys/net/ipv4/conf/after/src_valid_mark')
   await agent.restart()
   agent.connect()
   await agent.setGateways({ ...POLICY, network: 4, interfaceName: 'after' })
-  assert.equal(await read(), '1\n')
+  assert.equal(await readSrcValidMark('after'), '1')
   await agent.setGateways()
-  assert.equal(await read(), '0\n')
+  assert.equal(await readSrcValidMark('after'), '0')
   await runIpBatch(NODE, ['link delete after'])
 })
 
