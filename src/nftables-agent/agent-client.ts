@@ -335,12 +335,12 @@ export class NftablesAgentClient {
     this.pingCounters = pingCounters
     this.#done = done
     this.#errnos = errnos
-    const reasons = AGENT_TABLES.flatMap((table, index) =>
-      errnos[index] ? formatWriteError(table, errnos[index]) : [],
-    )
     // The state is compared by value, so it lists each failing table.
     const failedTables = AGENT_TABLES.filter((_, index) => errnos[index])
-    if (reasons[0] !== undefined) this.#setState({ code: 'failing', reason: reasons[0], failedTables })
+    // A disabled table fails if it cannot be deleted. Naming it would point to a feature that the user has not turned on.
+    const table = failedTables.find((one) => this.#entries.has(one)) ?? failedTables[0]
+    const reason = table && formatWriteError(table, errnos[AGENT_TABLES.indexOf(table)] ?? 0)
+    if (reason) this.#setState({ code: 'failing', reason, failedTables })
     else if (done > 0) this.#setState({ code: 'writing' })
     const waiting = Object.groupBy(this.#waiting, (waiter) => (waiter.done > 0 && waiter.done <= done ? 'over' : 'on'))
     this.#waiting = waiting.on ?? []
