@@ -27,7 +27,7 @@ export type SummedServiceRates = ServiceRates &
 /**
  * Whether the rates of a node are known. Every state except `measured` means that some or all of them are not.
  *
- * - `partial`: some of the selected Services are not counted on all their ports, or too many had traffic.
+ * - `partial`: some of the selected Services may not be counted on all their ports, or too many had traffic.
  * - `disabled`: the speaker runs without `--traffic-metrics`.
  * - `restarted`: the speaker stopped or its totals started from zero between the samples.
  * - `unreadable`: the speaker cannot read its counters.
@@ -85,6 +85,8 @@ export function computeNodeRates(
     const reason = `only the ${MAX_SERVICES_PER_NODE} busiest Services are included; select a namespace with -n`
     return { state: 'partial', reason, services: busiest }
   }
+  const writeError = first.writeError ?? second.writeError
+  if (writeError !== undefined) return { state: 'partial', reason: writeError, services }
   const incomplete = (second.incomplete ?? []).filter((service) => isSelected({ service })).toSorted()
   if (incomplete.length === 0) return { state: 'measured', reason: '', services }
   const reason = `not all ports of ${formatList(incomplete)} are counted (trafficMetricsIncomplete)`

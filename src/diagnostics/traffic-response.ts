@@ -24,6 +24,8 @@ export type TrafficSnapshot = Readonly<
       services: readonly ServiceTraffic[]
       /** The Services of which some or all ports are not counted, because they exceed a limit. */
       incomplete?: readonly string[]
+      /** Why the nftables agent cannot write all entries. It is not known which Services are then left uncounted. */
+      writeError?: string
     }
   | { ok: false; reason: string }
 >

@@ -43,7 +43,7 @@ export async function runTop(context: CommandContext, args: readonly string[], o
   await requireLiveApiToken(cluster)
   const listed = await readTenantServiceRows(cluster, namespace)
   const selected = listed.filter(({ service }) => name === '' || service === `${namespace}/${name}`)
-  // Without our pool annotation, the address is from another load balancer, whose traffic is not counted.
+  // Without our pool annotation, the address is from another load balancer, and speakers may not count its traffic.
   const services = selected.filter(({ addresses, pool }) => addresses.length > 0 && pool !== null)
   const scope = namespace === '' ? '' : ` in namespace ${namespace}`
   if (name !== '' && services.length === 0) {

@@ -92,7 +92,9 @@ export function createTrafficMetrics({ agent, links, clock, log }: TrafficMetric
       if (!result.ok) return result
       const services = Array.from(totals.list(), (one) => ({ ...one }))
       const incomplete = [...withTooManyPorts.union(new Set(listUncountedServices(agent.listOverQuota('traffic'))))]
-      return { ...result, startedAtMs, services, ...(incomplete.length > 0 && { incomplete }) }
+      const state = agent.getTableState('traffic')
+      const writeError = state.code === 'failing' && { writeError: state.reason }
+      return { ...result, startedAtMs, services, ...(incomplete.length > 0 && { incomplete }), ...writeError }
     },
     close: () => poller.close(),
   }
