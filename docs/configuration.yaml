@@ -46,6 +46,7 @@ spec:
   announceClasses:
     - gateway.nginx.org/nginx-gateway-controller
 ---
+# A pool in a second network of the nodes, whose replies go back through the router of that network:
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
 metadata:
