@@ -5,10 +5,9 @@
  * does not proxy to loopback addresses.
  */
 import assert from 'node:assert/strict'
-import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { IncomingHttpHeaders } from 'node:http'
-import { createServer, request, type Server } from 'node:https'
+import { createServer, type Server } from 'node:https'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
@@ -27,20 +26,30 @@ import { createSelfSignedCertificate } from '../../../src/server/serving-certifi
 import { buildWebUi } from '../../../tools/build-ui.ts'
 import { applyManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { writeKubeconfig } from '../../framework/apiserver/credentials.ts'
-import { LAUNCHER, MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
+import { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { createNode } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
-import { runIp } from '../../framework/netns/network-namespace.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { bind } from './cli-fixture.ts'
 import { NAMESPACE_FLAGS, startController } from './controller-fixture.ts'
 import { createFakeSpeakerPod } from './fake-speaker-pod.ts'
+import {
+  createControllerPod,
+  getStatus,
+  PORTS,
+  retry,
+  routeServiceTo,
+  runCli,
+  spawnCli,
+  startBackend,
+  stopChildren,
+  type Target,
+} from './live-api-fixture.ts'
 import { API_SERVER_ADDRESS, MemberlistFixture, NODE_NAMES } from './speaker-memberlist-fixture.ts'
 import { RESPONSE_BYTES, TrafficMetricsNode } from './traffic-metrics-fixture.ts'
 
 const namespace = 'metallb-system'
 const EXAMPLE = join(import.meta.dirname, '../../../examples/failover-test')
-const PORTS = { leader: 9121, follower: 9122, recorder: 9120 }
 const CONTROLLER_AUDIENCE = 'metallb.io/controller'
 const MAX_GAP_MS = 300
 const USERS = ['operator', 'viewer', 'tenant'] as const
@@ -54,7 +63,6 @@ let recorded: IncomingHttpHeaders[] = []
 let traffic: readonly TrafficMetricsNode[] = []
 let recorderBody = '{}'
 const daemons: MetallbProcess[] = []
-const children: ChildProcess[] = []
 const userTokens = new Map<User, string>()
 
 before(async () => {
@@ -79,16 +87,16 @@ before(async () => {
   )
   await (await startReplica('leader')).waitForLog('leading')
   await startReplica('follower')
-  await routeServiceTo('follower')
+  await routeServiceTo(fixture, 'follower')
   recorder = createServer(await createSelfSignedCertificate(systemClock), ({ headers }, response) => {
     recorded.push(headers)
     response.end(recorderBody)
   }).listen(PORTS.recorder)
-  await createControllerPod('recorder')
+  await createControllerPod(fixture, 'recorder')
   await fixture.waitForL2Status('web', 'node-1')
 })
 after(async () => {
-  for (const child of children) child.kill()
+  stopChildren()
   for (const node of traffic) node.stop()
   recorder?.close()
   await Promise.all(daemons.map((daemon) => daemon.kill()))
@@ -132,21 +140,8 @@ async function createToken(account: string, audience?: string): Promise<string> 
   return getNestedString(await api.request({ method: 'POST', path, body }), 'status', 'token')
 }
 
-async function createControllerPod(name: keyof typeof PORTS): Promise<void> {
-  const containers = [
-    { name: 'controller', image: 'none', ports: [{ name: 'metricshttps', containerPort: PORTS[name] }] },
-  ]
-  const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name, namespace }, spec: { containers } }
-  await fixture.server.client.create(pod)
-  await fixture.server.client.patchStatus(pod, {
-    phase: 'Running',
-    podIP: API_SERVER_ADDRESS,
-    podIPs: [{ ip: API_SERVER_ADDRESS }],
-  })
-}
-
 async function startReplica(name: 'leader' | 'follower'): Promise<MetallbProcess> {
-  await createControllerPod(name)
+  await createControllerPod(fixture, name)
   const flags = [...NAMESPACE_FLAGS, `--secure-port=${PORTS[name]}`]
   const replica = startController(fixture.server.createKubeconfig('controller'), flags, {
     env: { METALLB_POD_NAME: name },
@@ -156,58 +151,9 @@ async function startReplica(name: 'leader' | 'follower'): Promise<MetallbProcess
   return replica
 }
 
-/** Writes the endpoints of the controller's Service. The proxy reads Endpoints or EndpointSlices, depending on its version. */
-async function routeServiceTo(name: keyof typeof PORTS | null): Promise<void> {
-  const targetRef = { kind: 'Pod', namespace, name }
-  const ports = [{ name: 'metricshttps', port: PORTS[name ?? 'leader'] }]
-  const metadata = { name: 'controller', namespace, labels: { 'kubernetes.io/service-name': 'controller' } }
-  const endpoints = name ? [{ addresses: [API_SERVER_ADDRESS], targetRef, conditions: { ready: true } }] : []
-  const subsets = name ? [{ addresses: [{ ip: API_SERVER_ADDRESS, targetRef }], ports }] : []
-  await applyManifests(fixture.server.client, [
-    { apiVersion: 'v1', kind: 'Endpoints', metadata, subsets },
-    { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, addressType: 'IPv4', endpoints, ports },
-  ])
-}
-
-/** Repeats a check until it passes, because the API server's caches and the daemons follow a change with a delay. */
-async function retry(check: () => Promise<unknown>): Promise<void> {
-  for (const deadlineMs = performance.now() + 30_000; ; await sleep(250)) {
-    try {
-      return void (await check())
-    } catch (error) {
-      if (performance.now() > deadlineMs) throw error
-    }
-  }
-}
-
-type Target = Readonly<{ host: string; port: number; path: string }>
 const FOLLOWER: Target = { host: API_SERVER_ADDRESS, port: PORTS.follower, path: '/live/v1/status' }
 const SPEAKER_1: Target = { host: '192.168.1.11', port: 9120, path: '/live/v1/nodes/node-1/peers' }
 const API_SERVER: Target = { host: API_SERVER_ADDRESS, port: 6443, path: '/api' }
-
-/** Sends a request with a token directly, as any Pod can, and returns the HTTP status. */
-function getStatus(target: Target, token: string): Promise<number | undefined> {
-  const headers = token === '' ? {} : { 'x-metallb-token': token, authorization: `Bearer ${token}` }
-  return new Promise((resolve, reject) => {
-    request({ ...target, headers, rejectUnauthorized: false, agent: false }, (response) =>
-      resolve(response.resume().statusCode),
-    )
-      .on('error', reject)
-      .end()
-  })
-}
-
-function spawnCli(args: readonly string[]) {
-  const child = spawn(LAUNCHER, [...args, '--metallb-namespace', namespace], { stdio: ['ignore', 'pipe', 'pipe'] })
-  children.push(child)
-  return child
-}
-
-async function runCli(...args: readonly string[]): Promise<{ status: number | null; out: string; err: string }> {
-  const child = spawnCli(args)
-  const [out, err] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
-  return { status: child.exitCode, out, err }
-}
 
 test("requestLiveApi gives an operator the leader's response, although a follower receives the request", async () => {
   await retry(async () => {
@@ -376,8 +322,8 @@ for (const { name, target, getToken, expected } of TOKEN_CASES) {
 }
 
 test("a compromised controller receives neither the user's credentials nor a token that the API server accepts", async (t) => {
-  t.after(() => routeServiceTo('follower'))
-  await routeServiceTo('recorder')
+  t.after(() => routeServiceTo(fixture, 'follower'))
+  await routeServiceTo(fixture, 'recorder')
   await retry(async () =>
     assert.deepEqual(await requestLiveApi(connectAs('operator'), 'status', { only: 'isLeader' }), {}),
   )
@@ -435,17 +381,6 @@ test('ui names the permission that a viewer lacks, and ui -o exports a snapshot 
   assert.deepEqual(JSON.parse(json).status.services[0].addresses, [address])
 })
 
-/** Starts a TCP server for the address on a node, as a substitute for Pods behind kube-proxy. */
-async function startBackend(node: string): Promise<void> {
-  const within = ['netns', 'exec', node]
-  runIp(...within, 'sysctl', '-qw', 'net.ipv4.conf.all.arp_ignore=1')
-  runIp(...within, 'ip', 'address', 'add', `${address}/32`, 'dev', 'lo')
-  const server = `require('net').createServer((socket) => socket.on('error', () => {})).listen(80, '${address}', () => console.log('ready'))`
-  const child = spawn('ip', [...within, process.execPath, '-e', server], { stdio: ['ignore', 'pipe', 'inherit'] })
-  children.push(child)
-  await once(child.stdout, 'data')
-}
-
 /** Starts a speaker on the client's host. Its Node is excluded from load balancers, so it never takes an address over. */
 async function startThirdSpeaker(): Promise<void> {
   const labels = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
@@ -468,7 +403,11 @@ async function startThirdSpeaker(): Promise<void> {
 }
 
 test("failover-test, with the permissions of the example's Job, probes from a third node while the address moves away and back", async () => {
-  await Promise.all([...NODE_NAMES.map(startBackend), startThirdSpeaker(), createFakeSpeakerPod(fixture.server)])
+  await Promise.all([
+    ...NODE_NAMES.map((node) => startBackend(node, address)),
+    startThirdSpeaker(),
+    createFakeSpeakerPod(fixture.server),
+  ])
   const user = ['--kubeconfig', fixture.server.kubeconfig, '--as', `system:serviceaccount:${namespace}:failover-test`]
   const { status, out, err } = await runCli(
     'failover-test',
@@ -503,6 +442,6 @@ test('top services names the nodes that have the feature off, have no running sp
 })
 
 test('requestLiveApi says that no controller is reachable if the Service has no endpoints', async () => {
-  await routeServiceTo(null)
+  await routeServiceTo(fixture, null)
   await retry(() => assert.rejects(requestLiveApi(connectAs('operator'), 'status'), { kind: { code: 'noController' } }))
 })
