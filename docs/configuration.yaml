@@ -99,6 +99,18 @@ spec:
     - lan
     - gateways
 ---
+# The pool of a second network is announced only there:
+apiVersion: metallb.io/v1beta1
+kind: L2Advertisement
+metadata:
+  name: dmz
+  namespace: metallb-system
+spec:
+  ipAddressPools:
+    - dmz
+  interfaces:
+    - eth1
+---
 # Only some nodes answer, on one interface, and those in zone a are preferred:
 apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
