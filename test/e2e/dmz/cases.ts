@@ -86,8 +86,8 @@ before(async () => {
 async function assertConnections(t: TestContext, namespace: string, options: ClientOptions, expected = CONNECTIONS) {
   const result = await runClient(namespace, options)
   const what = `${options.type ?? 'tcp'} from ${namespace.startsWith('cni-') ? 'a Pod' : namespace}`
-  t.diagnostic(`measured: ${what}: ${Object.values(result).join(', ')} of ${options.count ?? CONNECTIONS}`)
-  assert.deepEqual(result, expectEach(options.ips, expected), `${what}: ${JSON.stringify(result)}`)
+  t.diagnostic(`measured: ${what}: ${Object.values(result.successes).join(', ')} of ${options.count ?? CONNECTIONS}`)
+  assert.deepEqual(result.successes, expectEach(options.ips, expected), `${what}: ${JSON.stringify(result)}`)
 }
 
 async function assertAllSucceed(t: TestContext, namespace: string, ips: readonly string[] = DMZ_IPS): Promise<void> {
@@ -141,8 +141,8 @@ async function assertConnectionsSurviveDrain(t: TestContext): Promise<void> {
       await waitForNextHop(DMZ_IPS, { isOwner: false })
       await assertConnections(t, 'outside', { ips: DMZ_IPS })
     })
-    t.diagnostic(`measured: survived the drain: ${Object.values(survivors).join(', ')} of ${CONNECTIONS}`)
-    assert.deepEqual(survivors, expectEach(DMZ_IPS, CONNECTIONS))
+    t.diagnostic(`measured: survived the drain: ${Object.values(survivors.successes).join(', ')} of ${CONNECTIONS}`)
+    assert.deepEqual(survivors.successes, expectEach(DMZ_IPS, CONNECTIONS), survivors.failures.join('\n'))
   } finally {
     await fixture.shell.runOrFail(`kubectl metallb undrain ${OWNER}`)
     await waitForNextHop(DMZ_IPS, { isOwner: true })
@@ -220,7 +220,8 @@ for (const feature of ['returnPath', 'ping', 'trafficMetrics', 'rejectUnusedPort
     const [ip = ''] = DMZ_IPS
     const curl = `curl -sS --max-time 1 http://${ip}:81/`
     const observe = async () => ({
-      returnPath: (await runClient('outside', { ips: [ip], count: 1, timeoutMs: FAILURE_TIMEOUT_MS }))[ip] === 1,
+      returnPath:
+        (await runClient('outside', { ips: [ip], count: 1, timeoutMs: FAILURE_TIMEOUT_MS })).successes[ip] === 1,
       ping: (await countPingReplies('dmz-host', ip)) === 5,
       trafficMetrics: (await scrapeTraffic(fixture, 'dmz-local')).connections > 0,
       rejectUnusedPorts: (await fixture.shell.run(curl, 'dmz-host')).lines.join().includes('(7)'),

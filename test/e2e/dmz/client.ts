@@ -23,16 +23,32 @@ export type ClientJob = Readonly<{
   timeoutMs: number
 }>
 
-/** Number of connections that received all their replies in full, by address. */
-export type ClientResult = Readonly<Record<string, number>>
+export type ClientResult = Readonly<{
+  /** Number of connections that received all their replies in full, by address. */
+  successes: Readonly<Record<string, number>>
+  /** The address, source port, time and error of the first TCP connections that failed. */
+  failures: readonly string[]
+}>
 
 const PORT = 80
 const HOLD_INTERVAL_MS = 500
+const MAX_REPORTED_FAILURES = 10
 
 const job: ClientJob = JSON.parse(process.argv[2] ?? '')
 
+const failures: string[] = []
+
 function openConnection(ip: string): Socket {
-  return connect({ host: ip, port: PORT, noDelay: true }).on('error', () => {}) // `request` sees the socket close.
+  const socket = connect({ host: ip, port: PORT, noDelay: true })
+  let sourcePort: number | undefined
+  socket.on('connect', () => (sourcePort = socket.localPort))
+  const report = (reason: string) => {
+    const source = sourcePort === undefined ? 'during the handshake' : `from port ${sourcePort}`
+    if (failures.length < MAX_REPORTED_FAILURES) failures.push(`${new Date().toISOString()} ${ip} ${source}: ${reason}`)
+  }
+  return socket
+    .on('error', (error) => report(error.message))
+    .on('end', () => report('the server has closed the connection'))
 }
 
 /** Sends one request, and reports whether the whole reply arrived in time. */
@@ -42,7 +58,10 @@ async function request(socket: Socket): Promise<boolean> {
   let receivedBytes = 0
   const onData = (data: Buffer) => (receivedBytes += data.length) === job.replyBytes && resolve(true)
   const fail = () => resolve(false)
-  const timer = setTimeout(fail, job.timeoutMs)
+  const timer = setTimeout(
+    () => socket.destroy(new Error(`only ${receivedBytes} bytes arrived within ${job.timeoutMs} ms`)),
+    job.timeoutMs,
+  )
   socket.on('data', onData).on('close', fail).write(String(job.replyBytes))
   const isComplete = await promise
   clearTimeout(timer)
@@ -94,4 +113,5 @@ async function countSuccesses(ip: string): Promise<number> {
 
 if (job.type === 'hold') process.on('SIGTERM', () => (isStopping = true))
 const counts = await Promise.all(job.ips.map(async (ip) => [ip, await countSuccesses(ip)]))
-process.stdout.write(`${JSON.stringify(Object.fromEntries(counts))}\n`)
+const result: ClientResult = { successes: Object.fromEntries(counts), failures }
+process.stdout.write(`${JSON.stringify(result)}\n`)

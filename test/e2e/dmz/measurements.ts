@@ -24,8 +24,8 @@ function formatClientCommand(options: ClientOptions): string[] {
 
 const enterNamespace = (namespace: string) => ['ip', 'netns', 'exec', namespace]
 
-/** Returns the result in which each address has `count` successful connections. */
-export function expectEach(ips: readonly string[], count: number): ClientResult {
+/** Returns the `successes` of a result in which each address has `count` successful connections. */
+export function expectEach(ips: readonly string[], count: number): ClientResult['successes'] {
   return Object.fromEntries(ips.map((ip) => [ip, count]))
 }
 
@@ -36,10 +36,10 @@ export async function runClient(namespace: string, options: ClientOptions): Prom
 
 /** Waits until small requests to all addresses succeed, so that a measurement does not start during a change. */
 export async function waitUntilReachable(namespace: string, ips: readonly string[]): Promise<void> {
-  let result: ClientResult = {}
+  let result: ClientResult | undefined
   const isReachable = async () => {
     result = await runClient(namespace, { ips, count: 10, replyBytes: 1, timeoutMs: FAILURE_TIMEOUT_MS })
-    return isDeepStrictEqual(result, expectEach(ips, 10)) || undefined
+    return isDeepStrictEqual(result.successes, expectEach(ips, 10)) || undefined
   }
   await pollUntil(isReachable, () => `of 10 connections from ${namespace}: ${JSON.stringify(result)}`, E2E_TIMEOUT_MS)
 }
