@@ -116,7 +116,13 @@ const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string;
       offset: 3,
       message: /^not valid YAML: nested mappings/,
     },
-    { name: 'an alias without an anchor', text: 'a: *x', code: 'notYaml', offset: 3, message: /no anchor x above/ },
+    {
+      name: 'an alias without an anchor',
+      text: 'a: *x',
+      code: 'notYaml',
+      offset: 3,
+      message: /this alias has no anchor/,
+    },
     { name: 'a recursive alias', text: 'a: &x [*x]', code: 'tooDeep', offset: 7, message: /more than 100 levels/ },
     {
       name: 'a list used as a key',
@@ -232,3 +238,20 @@ test('parseYamlDocument parses a list of 100,000 entries', () => {
   const { value } = parseYamlDocument(`list:\n${'- 192.0.2.1\n'.repeat(100_000)}`)
   assert.deepEqual(value, { list: Array.from({ length: 100_000 }, () => '192.0.2.1') })
 })
+
+for (const value of [
+  '*S3cret',
+  '|S3cret',
+  '>S3cret',
+  '!S3!cret',
+  '!S3cret!',
+  '!<S3cret',
+  '"\\xS3cret"',
+  '"\\S3cret"',
+]) {
+  test(`parseYamlDocument does not repeat the malformed value ${value}, which may be a password`, () => {
+    const [diagnostic] = parseYamlDocument(`password: ${value}\n`).diagnostics
+    assert.equal(diagnostic?.code, 'notYaml')
+    assert.doesNotMatch(diagnostic.message, /\\S|S3|cret/)
+  })
+}

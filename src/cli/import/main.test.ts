@@ -503,3 +503,16 @@ test('import reads a cluster without writing to it or reading its Secrets', asyn
   )
   assert(api.requests.every(({ method, path }) => method === 'GET' && !path.includes('secrets')))
 })
+
+for (const [resource, text] of [
+  [CONFIG_MAPS, configMap('range-global: x')],
+  [SERVICES, service('kubevip, annotations: {lbipam.cilium.io/ips: x}', '10.1.0.1')],
+] as const) {
+  test(`import names the namespace of a cluster's malformed ${resource.kind}, and says how to continue`, async () => {
+    const context = new FakeCommandContext()
+    const { metadata, ...rest } = parse(text)
+    context.cluster.api.put(resource, { ...rest, metadata: { ...metadata, namespace: 'shop' } })
+    assert.equal(await runCommandLine(context, ['import']), 2)
+    assert.match(context.stderr, new RegExp(`${resource.kind} shop/kubevip .*"x" is not .*import from files`))
+  })
+}
