@@ -3,7 +3,7 @@
  * Parses one YAML document with kubectl's semantics. The library's lexer, parser and composer are driven step by step,
  * so that malicious input is rejected early: time and memory grow with the number of tokens and the nesting depth.
  */
-import { Composer, type Document, Lexer, type ParsedNode, Parser, Schema, type Tags } from 'yaml'
+import { Composer, type Document, Lexer, type ParsedNode, Parser, Schema, type Tags, type YAMLError } from 'yaml'
 import type { TextDiagnostic } from './problem-codes.ts'
 import { convertYamlToJsonValue, MAX_YAML_DEPTH, YAML_TOO_DEEP_MESSAGE } from './yaml-to-json.ts'
 
@@ -121,15 +121,20 @@ function checkForDirective(text: string): TextDiagnostic | undefined {
 function findSyntaxError([first, second]: readonly Document.Parsed[]): TextDiagnostic | undefined {
   const [syntaxError] = first?.errors ?? []
   if (syntaxError)
-    return createError('notYaml', `not valid YAML: ${shortenMessage(syntaxError.message)}`, syntaxError.pos[0])
+    return createError('notYaml', `not valid YAML: ${describeSyntaxError(syntaxError)}`, syntaxError.pos[0])
   const message = 'another document begins here; write its `---` on a line of its own'
   return second && createError('notYaml', message, second.range[0])
 }
 
-/** Shortens a message of the yaml library, which may quote much of the file, for embedding in a diagnostic. */
-function shortenMessage(message: string): string {
-  const line = message.replaceAll(/\s+/g, ' ').trim()
-  return `${line.charAt(0).toLowerCase()}${line.slice(1, 160)}`
+/**
+ * Describes an error of the yaml library without the text that it quotes, which may be an unquoted password. The library
+ * puts that text after a colon, except in the errors that get their own message here.
+ */
+function describeSyntaxError({ code, message }: YAMLError): string {
+  if (code === 'TAG_RESOLVE_FAILED') return 'this tag is malformed; put a value that starts with ! in quotes'
+  if (code === 'BAD_DQ_ESCAPE') return 'invalid escape sequence; put a value with backslashes in single quotes'
+  const [summary = ''] = message.split(/(?<=\w): /, 1)
+  return `${summary.charAt(0).toLowerCase()}${summary.slice(1)}`
 }
 
 function createError(code: TextDiagnostic['code'], message: string, offset: number): TextDiagnostic {

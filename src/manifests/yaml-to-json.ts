@@ -72,7 +72,8 @@ function convertNode(node: unknown, state: ConversionState): unknown {
 function convertAlias(alias: Alias, state: ConversionState): unknown {
   const target = state.anchors.get(alias.source)
   if (!target) {
-    const message = `not valid YAML: the document has no anchor ${quoteForMessage(alias.source)} above this alias`
+    // The name is left out, because it may be an unquoted password.
+    const message = 'not valid YAML: this alias has no anchor above it; put a value that starts with * in quotes'
     return recordError(alias, { code: 'notYaml', message }, state)
   }
   const outer = state.alias
