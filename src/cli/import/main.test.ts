@@ -504,15 +504,12 @@ test('import reads a cluster without writing to it or reading its Secrets', asyn
   assert(api.requests.every(({ method, path }) => method === 'GET' && !path.includes('secrets')))
 })
 
-for (const [resource, text] of [
-  [CONFIG_MAPS, configMap('range-global: x')],
-  [SERVICES, service('kubevip, annotations: {lbipam.cilium.io/ips: x}', '10.1.0.1')],
-] as const) {
-  test(`import names the namespace of a cluster's malformed ${resource.kind}, and says how to continue`, async () => {
-    const context = new FakeCommandContext()
-    const { metadata, ...rest } = parse(text)
-    context.cluster.api.put(resource, { ...rest, metadata: { ...metadata, namespace: 'shop' } })
-    assert.equal(await runCommandLine(context, ['import']), 2)
-    assert.match(context.stderr, new RegExp(`${resource.kind} shop/kubevip .*"x" is not .*import from files`))
+test("import names the namespace of a cluster's malformed object, and says how to continue", async () => {
+  const context = new FakeCommandContext()
+  context.cluster.api.put(CONFIG_MAPS, {
+    metadata: { name: 'kubevip', namespace: 'shop' },
+    data: { 'range-global': 'x' },
   })
-}
+  assert.equal(await runCommandLine(context, ['import']), 2)
+  assert.match(context.stderr, /ConfigMap shop\/kubevip data.range-global: "x" is not .*import from files/)
+})

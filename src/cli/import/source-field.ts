@@ -19,10 +19,18 @@ type Source = Readonly<{ object: KubeObject; input: ImportInput; readPaths: Set<
 
 export const MAX_UINT32 = 4_294_967_295
 
-/** Formats a problem as `file:line: Kind name field: message`, without the parts that are unknown. */
+/**
+ * Formats a problem as `file:line: Kind name field: message`, without the parts that are unknown. An object of a cluster
+ * has no file, so its namespace identifies it instead.
+ */
 export function formatInputProblem(problem: Problem): string {
-  const subject = [problem.object.kind, problem.object.name, problem.field].filter(Boolean).join(' ')
-  return [formatFileLine(problem), subject, problem.message].filter(Boolean).join(': ')
+  const { kind, namespace, name } = problem.object
+  const position = formatFileLine(problem)
+  const subject = [kind, !position && namespace ? `${namespace}/${name}` : name, problem.field]
+    .filter(Boolean)
+    .join(' ')
+  const advice = position ? '' : '. Correct the object, or import from files that leave it out'
+  return [position, subject, problem.message + advice].filter(Boolean).join(': ')
 }
 
 /**
