@@ -3,7 +3,7 @@
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { CONTROL_PLANE_APP_NAME } from '../../model/control-plane.ts'
 
-/** Returns a sentence that warns of losing the VIP if one of the workloads provides it, or else null. */
+/** Returns a warning about the loss of the VIP if one of the workloads provides it, or else null. */
 export function describeChartVip(workloads: readonly unknown[]): string | null {
   const template = ['spec', 'template'] as const
   const daemonSet = workloads.find(

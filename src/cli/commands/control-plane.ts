@@ -13,7 +13,7 @@ import { createStructuredOutputOption } from './output-option.ts'
 declare const RELEASE_REGISTRY: string | undefined
 const DEFAULT_REGISTRY = (typeof RELEASE_REGISTRY === 'string' && RELEASE_REGISTRY) || 'localhost'
 const MANIFEST_EXAMPLE = 'control-plane manifest --address 192.0.2.10 --peers 192.0.2.11,192.0.2.12,192.0.2.13'
-/** The daemon's limit for --proxy-port, which leaves room for the ports that follow it. */
+/** The daemon's limit for --proxy-port, so that the ports that follow it are valid too. */
 const MAX_PROXY_PORT = 65_500
 
 const MANIFEST_HELP: CommandHelp = {

@@ -44,7 +44,7 @@ export type UninstallPlan = Readonly<{
   configuration: readonly Deletion[]
   /** The kinds of such objects that cannot be listed. */
   unlistedKinds: readonly string[]
-  /** One sentence for each thing that stays. */
+  /** A description of each thing that the uninstallation leaves in the cluster. */
   kept: readonly string[]
 }>
 

@@ -117,7 +117,7 @@ test('TcpProxy closes a connection that the client has half closed', async (cont
   assert.equal(proxy.connectionCount, 0)
 })
 
-test('TcpProxy makes room at the expense of the client with the most connections', async (context) => {
+test('TcpProxy at its connection limit evicts a connection of the client that has the most', async (context) => {
   const { proxy, open } = await startProxy(context, { maxConnections: 3 })
   const modest = await open('127.0.0.9')
   const evicted = assertReset((await open()).client)
