@@ -14,6 +14,7 @@ import {
   runKubectl,
   waitForAnnouncingNode,
   waitForClusterObject,
+  waitForKubeProxy,
   waitForLeader,
   waitForLoadBalancerIp,
   waitForReadyPods,
@@ -80,6 +81,7 @@ async function serveWeb(fixture: E2eFixture, log: DemoLogger): Promise<string> {
 async function requestAllPods(fixture: E2eFixture, log: DemoLogger): Promise<string> {
   const owner = await waitForRespondingNode(fixture, ADDRESS)
   log(`client: ARP who-has ${ADDRESS}: reply from ${owner}`)
+  await waitForKubeProxy(fixture, [ADDRESS])
   const pods = new Set<string>()
   await pollUntil(
     async () => {

@@ -13,6 +13,7 @@ import {
   type E2eFixture,
   retryUntilAccepted,
   runKubectl,
+  waitForKubeProxy,
   waitForLoadBalancerIp,
 } from '../framework/cluster/e2e-fixture.ts'
 import { buildEchoImage } from '../framework/cluster/images.ts'
@@ -135,7 +136,9 @@ export async function createConnectionForwardingFixture(): Promise<ConnectionFor
     const [stats] = await once(client, 'message', { signal: AbortSignal.timeout(90_000) })
     return stats
   }
-  return { ...fixture, router, sendCommand, ips: { lan: await getPoolIps('lan'), routed: await getPoolIps('routed') } }
+  const ips = { lan: await getPoolIps('lan'), routed: await getPoolIps('routed') }
+  await waitForKubeProxy(fixture, Object.values(ips).flat())
+  return { ...fixture, router, sendCommand, ips }
 }
 
 export async function runHelm({ server }: E2eFixture, ...args: readonly string[]): Promise<string> {

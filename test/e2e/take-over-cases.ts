@@ -11,6 +11,7 @@ import type { Manifest } from '../framework/apiserver/api-client.ts'
 import {
   runKubectl,
   waitForClusterObject,
+  waitForKubeProxy,
   waitForLoadBalancerIp,
   waitForRespondingNode,
 } from '../framework/cluster/e2e-fixture.ts'
@@ -31,7 +32,6 @@ import {
   type MigrationFixture,
   revertToMetallb,
   runHelm,
-  waitForKubeProxy,
   waitForNextHops,
 } from './take-over-fixture.ts'
 
@@ -66,7 +66,7 @@ before(async () => {
   initialState = await readPreservedState()
   assert.deepEqual(initialState.addresses, [L2_SERVICE_IP, BGP_SERVICE_IP])
   await waitForRespondingNode(fixture, L2_SERVICE_IP)
-  await waitForKubeProxy(fixture)
+  await waitForKubeProxy(fixture, [L2_SERVICE_IP, BGP_SERVICE_IP])
   await waitForNextHops(fixture, 3)
 })
 

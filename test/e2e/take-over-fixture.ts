@@ -132,19 +132,6 @@ export async function waitForNextHops({ routers }: MigrationFixture, count: numb
   )
 }
 
-/**
- * Waits until kube-proxy on every node serves both addresses. A connection that is opened earlier never gets a
- * response.
- */
-export async function waitForKubeProxy({ nodes }: E2eFixture): Promise<void> {
-  for (const { name, host } of nodes) {
-    for (const ip of [L2_SERVICE_IP, BGP_SERVICE_IP]) {
-      const isAnswered = async () => ((await host.fetch(`http://${ip}/`, 500)).ok ? true : undefined)
-      await pollUntil(isAnswered, () => `expected ${name} to proxy connections to ${ip}`, E2E_TIMEOUT_MS)
-    }
-  }
-}
-
 /** Returns the NodePort URL of the web Service, which works without any speaker. */
 export async function getNodePortUrl(fixture: E2eFixture): Promise<string> {
   const port = await runKubectl(fixture, 'get', 'service', 'web', '-o', 'jsonpath={.spec.ports[0].nodePort}')

@@ -12,7 +12,13 @@ import { CHART_DIRECTORY } from '../../../tools/render-chart.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import type { ClusterNode, KubeProxyMode } from '../../framework/cluster/cluster-node.ts'
 import { buildE2eCluster } from '../../framework/cluster/e2e-cluster.ts'
-import { E2E_TIMEOUT_MS, type E2eFixture, retryUntilAccepted, runKubectl } from '../../framework/cluster/e2e-fixture.ts'
+import {
+  E2E_TIMEOUT_MS,
+  type E2eFixture,
+  retryUntilAccepted,
+  runKubectl,
+  waitForKubeProxy,
+} from '../../framework/cluster/e2e-fixture.ts'
 import { buildDownloadImage, buildFakeNginxImage, DOWNLOAD_IMAGE } from '../../framework/cluster/images.ts'
 import { PollingHttpClient } from '../../framework/cluster/polling-client.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
@@ -165,6 +171,7 @@ export class DmzFixture {
       await retryUntilAccepted(() => applyYaml(this.cluster, formatLayer2Objects(setup.hasGateways)))
     this.#applied = setup
     await this.waitForPods()
+    await waitForKubeProxy(this.cluster, [...DMZ_IPS, ...SERVICES.lan.ips])
     if (!setup.features.includes('returnPath')) return
     const ipv4Method = setup.hasAddress && setup.rpFilter !== 1 ? 'Duplicate' : 'PolicyRouting'
     const ipv6Method = setup.hasAddress ? 'Duplicate' : 'PolicyRouting'
@@ -271,6 +278,7 @@ export class DmzFixture {
         const hasAllPaths = async () => (await showRoute()).match(/nexthop/g)?.length === NODES.length || undefined
         await pollUntil(hasAllPaths, () => `the firewall lacks a path to ${ip}. ${router.describe()}`, E2E_TIMEOUT_MS)
       }
+      await waitForKubeProxy(this.cluster, SERVICES.routed.ips)
       await work()
     } finally {
       await runKubectl(this.cluster, 'delete', '-f', writeTempYaml(this.cluster, formatList(BGP_OBJECTS.toReversed())))

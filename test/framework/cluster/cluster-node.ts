@@ -102,6 +102,16 @@ export class ClusterNode {
     this.startProxy()
   }
 
+  /** Reports whether kube-proxy translates connections to a load balancer address. It must have a ready endpoint. */
+  async hasProxyRules(ip: string): Promise<boolean> {
+    const family = ip.includes(':') ? 'ip6' : 'ip'
+    const object =
+      this.#proxyMode === 'nftables' ? `map ${family} kube-proxy service-ips` : `chain ${family} nat KUBE-SERVICES`
+    // The object does not exist before kube-proxy's first sync.
+    const rules = await this.host.run(['sh', '-c', `nft list ${object} || true`])
+    return rules.split(/\s+/).includes(ip)
+  }
+
   /** Sends a signal to kube-proxy, such as SIGSTOP to simulate that it hangs. */
   signalProxy(signal: NodeJS.Signals): void {
     this.#proxy?.signal(signal)

@@ -99,6 +99,19 @@ export async function waitForLoadBalancerIp(fixture: E2eFixture, name: string): 
   return String(getIngressIp(service))
 }
 
+/**
+ * Waits until kube-proxy on every node translates the addresses. A client must not connect earlier: its SYN would leave a
+ * conntrack entry without NAT for 120 s, and a later connection that happens to get the same source port would fail too.
+ */
+export async function waitForKubeProxy({ nodes }: E2eCluster, ips: readonly string[]): Promise<void> {
+  for (const node of nodes) {
+    for (const ip of ips) {
+      const hasRules = async () => (await node.hasProxyRules(ip)) || undefined
+      await pollUntil(hasRules, () => `kube-proxy on ${node.name} has no rules for ${ip}`, E2E_TIMEOUT_MS)
+    }
+  }
+}
+
 /** Waits until a controller accepted by `isNew` holds the leader election Lease, and returns its Pod name. */
 export async function waitForLeader(
   fixture: E2eFixture,
