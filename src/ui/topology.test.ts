@@ -1,26 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type {
-  BgpSessionStatusRow,
-  NodeStatusRow,
-  ServiceStatusRow,
-  StatusResponse,
-} from '../diagnostics/status-response.ts'
+import { buildNodeRow } from '../../test/framework/builders/diagnostics/cluster-snapshot.ts'
+import type { BgpSessionStatusRow, ServiceStatusRow, StatusResponse } from '../diagnostics/status-response.ts'
 import { buildTopology, type Topology } from './topology.ts'
 
-const buildNodeRow = (name: string, fields: Partial<NodeStatusRow> = {}): NodeStatusRow => ({
-  name,
-  ready: true,
-  speaker: true,
-  excluded: false,
-  leaving: null,
-  drained: null,
-  networkUnavailable: false,
-  addresses: [],
-  announces: { layer2: 1, bgp: 1 },
-  ...fields,
-})
 const buildServiceRow = (service: string, ip: string, announcers: ServiceStatusRow['announcers']): ServiceStatusRow => {
   const state = 'Announced'
   return { service, state, addresses: [ip], pool: 'lan', code: null, message: '', since: null, announcers }

@@ -2,26 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildNodeRow } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildServiceFinding } from '../../diagnostics/status-findings.ts'
-import type {
-  BgpSessionStatusRow,
-  NodeStatusRow,
-  ServiceStatusRow,
-  StatusResponse,
-} from '../../diagnostics/status-response.ts'
+import type { BgpSessionStatusRow, ServiceStatusRow, StatusResponse } from '../../diagnostics/status-response.ts'
 import { renderClusterStatus } from './render.ts'
 
-const NODE: NodeStatusRow = {
-  name: 'node-1',
-  ready: true,
-  speaker: true,
-  excluded: false,
-  leaving: null,
-  drained: null,
-  networkUnavailable: false,
-  addresses: [],
-  announces: { layer2: 1, bgp: 0 },
-}
+const NODE = buildNodeRow('node-1', { announces: { layer2: 1, bgp: 0 } })
 const WEB: ServiceStatusRow = {
   service: 'default/web',
   state: 'Announced',

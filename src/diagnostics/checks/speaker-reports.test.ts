@@ -1,22 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildSnapshot, HEALTHY, WEB } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
+import {
+  buildNodeRow,
+  buildSnapshot,
+  HEALTHY,
+  WEB,
+} from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildBgpAdvertisement, buildPeerObject } from '../../../test/framework/builders/model/kube-objects.ts'
 import { runDoctorChecks } from '../run-doctor-checks.ts'
 import type { NodeStatusRow } from '../status-response.ts'
 
-const RUNNING: NodeStatusRow = {
-  name: 'n1',
-  ready: true,
-  speaker: true,
-  excluded: false,
-  leaving: null,
-  drained: null,
-  networkUnavailable: false,
-  addresses: [],
-  announces: null,
-}
+const RUNNING = buildNodeRow('n1', { announces: null })
 const RESTARTING: NodeStatusRow = { ...RUNNING, name: 'n2', maintenance: 'restarting' }
 const OBJECTS = [...HEALTHY, buildPeerObject('tor', { peerAddress: '192.168.1.1' }), buildBgpAdvertisement('bgp')]
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the input of the doctor checks. */
 import type { ClusterSnapshot } from '../../../../src/diagnostics/checks/check.ts'
-import type { ClusterOverview, ServiceStatusRow } from '../../../../src/diagnostics/status-response.ts'
+import type { ClusterOverview, NodeStatusRow, ServiceStatusRow } from '../../../../src/diagnostics/status-response.ts'
 import { buildExcludedAddresses } from '../../../../src/ipam/infrastructure-addresses.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
 import { loadConfig } from '../../../../src/model/load-config.ts'
@@ -14,6 +14,20 @@ export const N2 = buildNode('n2', '192.168.1.12', { rack: 'r2' })
 export const HEALTHY = [N1, N2, buildPoolObject('lan', ['192.168.1.100-192.168.1.110']), buildL2Advertisement('lan')]
 export const NOW_MS = Date.UTC(2026, 0, 1)
 export const DAY_MS = 86_400_000
+
+/** Builds the status of a ready node whose speaker announces one address with each protocol. */
+export const buildNodeRow = (name: string, fields: Partial<NodeStatusRow> = {}): NodeStatusRow => ({
+  name,
+  ready: true,
+  speaker: true,
+  excluded: false,
+  leaving: null,
+  drained: null,
+  networkUnavailable: false,
+  addresses: [],
+  announces: { layer2: 1, bgp: 1 },
+  ...fields,
+})
 
 export const WEB: ServiceStatusRow = {
   service: 'default/web',
