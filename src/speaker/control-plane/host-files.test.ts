@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { OperationalError } from '../../lib/errors.ts'
 import { parseIp } from '../../net/ip.ts'
 import { hasJoinedBefore, readGossipKey, recordJoined } from './host-files.ts'
@@ -82,4 +83,17 @@ test('recordJoined returns why it cannot write, and hasJoinedBefore then finds n
   mkdirSync(join(directory, 'joined'))
   assert.match((await recordJoined(directory, key)) ?? '', /^cannot write to .*EISDIR.*make the directory writable/)
   assert.equal(await hasJoinedBefore(directory, key), false)
+})
+
+test('recordJoined never leaves an incomplete record, wherever the process is killed', async () => {
+  const [directory, key] = [mkdtempSync(join(root, 'state-')), await readKey()]
+  const path = join(directory, 'joined')
+  const recording = recordJoined(directory, key)
+  const seen = new Set<string>()
+  do {
+    // Blocking this thread lets the pending system call finish, and keeps the next one from starting.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+    if (existsSync(path)) seen.add(readFileSync(path, 'utf8'))
+  } while ((await Promise.race([recording, setImmediate('pending')])) === 'pending')
+  assert.deepEqual([...seen], [readFileSync(path, 'utf8')])
 })
