@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the memberlist key, and reads and writes the record that this node has joined the VIP. Both are on the host. */
 import { createHash, createHmac } from 'node:crypto'
-import { mkdir, stat, writeFile } from 'node:fs/promises'
+import { mkdir, open, rename, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import { MIN_CONTROL_PLANE_KEY_BYTES } from '../../model/control-plane.ts'
@@ -57,7 +57,17 @@ export async function hasJoinedBefore(directory: string, key: GossipKey): Promis
 export async function recordJoined(directory: string, key: GossipKey): Promise<string | null> {
   try {
     await mkdir(directory, { mode: 0o700 }).catch(() => {}) // It usually exists, and `writeFile` reports all else.
-    await writeFile(join(directory, JOINED_FILE), formatRecord(key), { mode: 0o600, flush: true })
+    // A kill between creating and writing the file would otherwise leave an empty record.
+    const temporary = join(directory, `${JOINED_FILE}.tmp`)
+    await writeFile(temporary, formatRecord(key), { mode: 0o600, flush: true })
+    await rename(temporary, join(directory, JOINED_FILE))
+    // The new name is durable only after the directory has been flushed too.
+    const handle = await open(directory)
+    try {
+      await handle.sync()
+    } finally {
+      await handle.close()
+    }
     return null
   } catch (thrown) {
     return `cannot write to ${directory} (${getErrorMessage(thrown)}), so a host that answers for the VIP can keep this node from announcing it after a restart; make the directory writable`
