@@ -68,8 +68,9 @@ export function checkForPlaceholders({ metadata, spec }: UnstructuredObject): st
   if (template) return template.message
   const [found] = PLACEHOLDER_PATTERN.exec(text) ?? []
   if (found === undefined) return null
-  const reason = found.startsWith('ENC[')
-    ? 'a value is encrypted with SOPS'
-    : `${quoteForMessage(found)} is an unresolved placeholder`
+  // A real password may contain text that looks like a placeholder.
+  const passwords = JSON.stringify(isRecord(spec) ? [spec['password'], spec['passwordSecret']] : [])
+  const subject = passwords.includes(found) ? 'a part of the password or passwordSecret' : quoteForMessage(found)
+  const reason = found.startsWith('ENC[') ? 'a value is encrypted with SOPS' : `${subject} is an unresolved placeholder`
   return `${reason}, so this object was skipped; check the rendered manifest instead`
 }
