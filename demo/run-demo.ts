@@ -36,7 +36,7 @@ async function runAndGetExitCode<Options>({
   try {
     const directory = getSandboxDirectory()
     if (directory !== undefined) {
-      await initSandbox()
+      initSandbox()
       return await run(directory, options)
     }
     const blockingError = prepare?.()

@@ -1,19 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests the API server's VIP with three real API servers. `make test-api-failover` repeats the cases and checks their times. */
-import { join } from 'node:path'
+/** Runs each scenario once, on the owner of the VIP. The clients must recover; benchmark.ts checks how quickly. */
+import '../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
 import { before, test } from 'node:test'
-import { ensureKubernetesBinaries } from '../framework/apiserver/kubernetes-binaries.ts'
-import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
+import { formatMeasurement } from './api-failover/client.ts'
+import { type ApiFailoverFixture, createApiFailoverFixture } from './api-failover/fixture.ts'
+import { SCENARIOS } from './api-failover/scenarios.ts'
 
-const LIMIT_MS = 600_000
+let fixture: ApiFailoverFixture
 
-// The sandbox has no network access for the build.
-before(() => ensureKubernetesBinaries('node'))
-
-test('the VIP of the API server survives failures (api-failover/cases.ts, in a sandbox)', {
-  timeout: LIMIT_MS + 10_000,
-}, async (t) => {
-  const cases = join(import.meta.dirname, 'api-failover/cases.ts')
-  const output = await runScriptInSandbox(['--test-force-exit', cases], LIMIT_MS)
-  for (const line of output.match(/measured: .*/g) ?? []) t.diagnostic(line)
+before(async () => {
+  fixture = await createApiFailoverFixture()
+  await fixture.ensureApiServers({ shutdownDelaySeconds: 5 })
 })
+
+for (const [position, { name, allowsFailedRequests, measure }] of SCENARIOS.entries()) {
+  test(`the API stays reachable through the VIP: ${name}`, async (t) => {
+    const proxyMode = position % 2 === 0 ? 'nftables' : 'iptables'
+    const measurement = await measure({ fixture, balancer: fixture.speakers.IPv4, proxyMode, index: 0 })
+    t.diagnostic(`measured: ${name}: ${formatMeasurement(measurement)}`)
+    if (!allowsFailedRequests) assert.deepEqual(measurement.failures, [])
+  })
+}

@@ -1,20 +1,242 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests the chart's lifecycle on an e2e cluster with kubelets, using the Helm version that METALLB_HELM selects. */
-import { execFileSync } from 'node:child_process'
-import { join } from 'node:path'
-import { after, before, test } from 'node:test'
-import { removeCgroups } from '../framework/cluster/host-isolation.ts'
-import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
+/**
+ * Tests a Helm release of the chart from installation to uninstallation. Each test builds on the state that the
+ * previous one left.
+ */
+import '../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { dirname, join } from 'node:path'
+import { before, test } from 'node:test'
+import { CHART_DIRECTORY, ensureHelmBinary } from '../../tools/render-chart.ts'
+import { getNestedField } from '../framework/apiserver/nested-field.ts'
+import { buildE2eCluster } from '../framework/cluster/e2e-cluster.ts'
+import {
+  applyDemoManifest,
+  E2E_TIMEOUT_MS,
+  type E2eFixture,
+  retryUntilAccepted,
+  runKubectl,
+  waitForAnnouncingNode,
+  waitForClusterObject,
+  waitForLoadBalancerIp,
+  waitForReadyPods,
+  waitForRespondingNode,
+} from '../framework/cluster/e2e-fixture.ts'
+import { PollingHttpClient } from '../framework/cluster/polling-client.ts'
+import { pollUntil } from '../framework/netns/poll.ts'
+import { run } from '../framework/netns/run-command.ts'
+import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
+import { readGuideBlock } from '../integration/apiserver/guide-text.ts'
+import { applyYaml, METALLB_NAMESPACE_ARGS, writeTempYaml } from './guide-cluster-fixture.ts'
+import { CLIENT_BGP_MANIFESTS, CLIENT_IP, runGuideScript, startClientRouter } from './guide-scripts.ts'
+import { runReplaceIngressGuide } from './replace-ingress-guide.ts'
 
-const ROOT = join(import.meta.dirname, '../..')
-/** Builds all prerequisites first, because the sandbox has no network access. */
-before(() => {
-  execFileSync('make', ['image'], { cwd: ROOT, stdio: 'pipe' })
-  execFileSync('tools/build-kubernetes', ['node'], { cwd: ROOT, stdio: 'pipe' })
-  execFileSync('tools/build-helm', { cwd: ROOT, stdio: 'pipe' })
-})
-after(() => removeCgroups())
+const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
+const CONFIGURATIONS = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations'
+/** Time limit from `helm install` to the first ARP reply for an address. */
+const MAX_INSTALL_MS = 20_000
+/** The values of guide block 0.2 (../integration/apiserver/guide-text.ts), with the port that its Prometheus scrapes. */
+const GUIDE_VALUES = 'speaker.frr.enabled=true,prometheus.scrapeAnnotations=true,prometheus.metricsPort=7472'
+/** Nothing listens at the endpoint of this Service, so it opts out of the data path probes. */
+const SERVICE = `
+apiVersion: v1
+kind: Service
+metadata: {name: shop, namespace: default, annotations: {metallb.io/data-path-probes: "false"}}
+spec: {type: LoadBalancer, ports: [{port: 80}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: shop-1, namespace: default, labels: {kubernetes.io/service-name: shop}}
+addressType: IPv4
+ports: [{port: 80}]
+endpoints: [{addresses: [192.168.1.100], conditions: {ready: true}}]
+`
 
-test('the chart installs, upgrades and uninstalls on an e2e cluster (chart-cases.ts, in a sandbox)', async () => {
-  await runScriptInSandbox(['--test-force-exit', join(import.meta.dirname, 'chart-cases.ts')])
+let fixture: E2eFixture
+/** Path of an earlier release of the chart, which is the same chart with a lower version. */
+let previous: string
+before(async () => {
+  const directory = getSandboxDirectory()
+  assert(directory, 'this file must run in a sandbox')
+  const cluster = await buildE2eCluster(directory, (line) => process.stderr.write(`${line}\n`))
+  fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
+  await run([ensureHelmBinary(), 'package', CHART_DIRECTORY, '--version', '0.0.9', '--destination', directory])
+  previous = join(directory, 'metallb-0.0.9.tgz')
 })
+
+async function runHelm(...args: readonly string[]): Promise<string> {
+  return await run([ensureHelmBinary(), '--kubeconfig', fixture.server.kubeconfig, ...METALLB_NAMESPACE_ARGS, ...args])
+}
+
+/** Returns the `kubectl diff` between the release's manifest and the live objects. */
+async function diffRelease(): Promise<string> {
+  const manifest = writeTempYaml(fixture, await runHelm('get', 'manifest', 'metallb'))
+  return await runKubectl(fixture, 'diff', '--server-side', '-f', manifest)
+}
+
+test('a pool applied during helm install gets its first address announced within 20 s', async () => {
+  await applyYaml(fixture, SERVICE)
+  const mark = fixture.neighbors.mark()
+  const startMs = performance.now()
+  const installing = runHelm('install', 'metallb', previous, '--create-namespace', '--wait', '--set', GUIDE_VALUES)
+  await retryUntilAccepted(() => applyDemoManifest(fixture, 'pool.yaml'))
+  const address = await waitForLoadBalancerIp(fixture, 'shop')
+  await waitForAnnouncingNode(fixture, address, mark) // No node would receive an ARP request before this.
+  await waitForRespondingNode(fixture, address)
+  const tookMs = performance.now() - startMs
+  process.stderr.write(`answered after ${Math.round(tookMs)} ms\n`)
+  await installing
+  assert.ok(tookMs < MAX_INSTALL_MS)
+})
+
+test('the chart grants all RBAC permissions that its components need', async () => {
+  const logs = await runKubectl(
+    fixture,
+    'logs',
+    ...METALLB_NAMESPACE_ARGS,
+    '--selector=app=metallb',
+    '--tail=-1',
+    '--max-log-requests=9',
+  )
+  assert.match(logs, /"msg":"leading"/)
+  assert.doesNotMatch(logs, /forbidden/i)
+})
+
+test('helm test reaches a controller', async () => {
+  assert.match(await runHelm('test', 'metallb'), /Phase: +Succeeded/)
+})
+
+/** Runs `kubectl metallb` and returns its output. */
+async function runPlugin(...args: readonly string[]): Promise<string> {
+  const { kubectl: kubectlPath, kubeconfig } = fixture.server
+  const env = ['env', `PATH=${dirname(kubectlPath)}:${process.env['PATH']}`, `KUBECONFIG=${kubeconfig}`]
+  return await run([...env, PLUGIN, ...args])
+}
+
+test('kubectl metallb status and explain describe the installation', async () => {
+  const status = await runPlugin('status')
+  process.stderr.write(status)
+  assert.match(status, /\bleader metallb-controller-\S+/)
+  assert.match(status, /^SERVICES +1 Announced$/m)
+  assert.match(status, /^NODES +3 of 3 can announce$/m)
+  const explanation = await runPlugin('explain', 'service', 'default/shop')
+  process.stderr.write(explanation)
+  assert.match(explanation, /^service default\/shop: it has \S+ from pool first-pool, announced by\snode-\d/)
+})
+
+test('kubectl diff shows no drift from the release, even after the webhook certificate is regenerated', async () => {
+  assert.equal(await diffRelease(), '')
+  const resource = { path: CONFIGURATIONS, name: 'metallb-webhook-configuration' }
+  const old = getCaBundle(await fixture.server.client.get(`${resource.path}/${resource.name}`))
+  const empty = '[{"op": "remove", "path": "/data"}]'
+  await runKubectl(
+    fixture,
+    'patch',
+    'secret',
+    'metallb-webhook-cert',
+    ...METALLB_NAMESPACE_ARGS,
+    '--type=json',
+    '--patch',
+    empty,
+  )
+  await waitForClusterObject(
+    fixture,
+    resource,
+    (object) => getCaBundle(object) !== old,
+    'the webhook has a new CA bundle',
+  )
+  assert.equal(await diffRelease(), '')
+})
+
+function getCaBundle(configuration: unknown): unknown {
+  return getNestedField(configuration, 'webhooks', 0, 'clientConfig', 'caBundle')
+}
+
+test('helm upgrade and helm rollback keep the pool and the address', async () => {
+  const values = 'controller.logLevel=debug,fleet.enabled=true,fleet.cluster=a'
+  await runHelm('upgrade', 'metallb', CHART_DIRECTORY, '--wait', '--reset-then-reuse-values', '--set', values)
+  await assertPoolAndAddressKept()
+  assert.match(
+    await runPlugin('fleet', 'status'),
+    /^Fleet status from cluster a, .+\n\nSERVICES +none: create a GlobalService\n/,
+  )
+  await runHelm('rollback', 'metallb', '1', '--wait')
+  await assertPoolAndAddressKept()
+  assert.match(await runHelm('list'), /metallb-0\.0\.9/)
+})
+
+test('docs/guides/replace-ingress-nginx.md moves the address to the new Service and back under traffic', () =>
+  runReplaceIngressGuide(fixture))
+
+test('helm uninstall keeps the pool and the address, and a new installation with a guide’s values adopts them', async () => {
+  await runHelm('uninstall', 'metallb', '--wait')
+  await assertPoolAndAddressKept()
+  await runKubectl(fixture, 'label', 'nodes', '--all', 'node-role.kubernetes.io/worker=true')
+  await runKubectl(fixture, 'label', 'nodes', '--all', 'node-role.kubernetes.io/control-plane=true')
+  const output = await runHelm(
+    'install',
+    'metallb',
+    CHART_DIRECTORY,
+    '--values',
+    writeTempYaml(fixture, readGuideBlock('4.3-values.yaml')),
+    '--wait',
+  )
+  assert.match(output, /serviceMonitor has no effect now: there is no Prometheus operator/)
+  await waitForReadyPods(fixture, 'deployments', 'metallb-controller', 2)
+  await waitForReadyPods(fixture, 'daemonsets', 'metallb-speaker', 3)
+  await assertPoolAndAddressKept()
+  await waitForRespondingNode(fixture, await waitForLoadBalancerIp(fixture, 'shop'))
+})
+
+test("4.17: a third-party guide's diagnostics script finds each object by name, an established BGP session, and no listener on port 179", async () => {
+  const nodes = fixture.nodes.map(({ host }) => host.config.address)
+  const router = await startClientRouter(fixture, nodes)
+  await applyYaml(fixture, CLIENT_BGP_MANIFESTS)
+  await pollUntil(
+    async () => ((await router.listRoutes()).length === nodes.length ? true : undefined),
+    () => `expected the client to have a route from each node: ${router.describe()}`,
+    E2E_TIMEOUT_MS,
+  )
+  const { status, stdout, stderr } = await runGuideScript(fixture, readGuideBlock('4.17-diagnostics.sh'))
+  const output = stderr.trimEnd().split('\n')
+  assert.equal(status, 1, 'the script exits with the status of its last command')
+  const refused = nodes.map((node) => `nc: connect to ${node} port 179 (tcp) failed: Connection refused`)
+  assert.deepEqual(output, refused, 'the script must print no other errors')
+  const sections = stdout.split(/^=== .* ===\n/m).slice(1)
+  const [pods = '', objects = '', services = '', summary = '', speakers = '', controllers = ''] = sections
+  for (const name of ['controller', 'speaker'])
+    assert.match(pods, new RegExp(`^metallb-${name}-\\S+ +1/1 +Running`, 'm'))
+  for (const kind of ['IPAddressPool', 'BGPPeer', 'L2Advertisement', 'BGPAdvertisement'])
+    assert.match(objects, new RegExp(`^ +kind: ${kind}$`, 'm'))
+  assert.match(services, /^default +shop +LoadBalancer +\S+ +192\.168\.1\.240 /m)
+  assert.match(summary, new RegExp(`^${CLIENT_IP.replaceAll('.', '\\.')} +4 +64501 +\\d+ +\\d+ +\\S+ +\\d+ +1 `, 'm'))
+  assert.match(speakers, /"msg":"session up/)
+  assert.match(controllers, /"msg":"/)
+})
+
+test('helm uninstall and kubectl metallb uninstall remove everything, and the Service claims no address', async () => {
+  await runHelm('uninstall', 'metallb')
+  process.stderr.write(await runPlugin('uninstall', '--yes'))
+  const kinds =
+    'namespaces,crds,clusterroles,clusterrolebindings,validatingwebhookconfigurations,validatingadmissionpolicies'
+  assert.doesNotMatch(await runKubectl(fixture, 'get', kinds, '--output=name'), /metallb/)
+  const status = await runKubectl(fixture, 'get', 'service', 'shop', '--output=jsonpath={.status}')
+  assert.deepEqual(JSON.parse(status), { loadBalancer: {} })
+})
+
+test('one helm install with the value addresses gives a Service an address that answers', async () => {
+  const mark = fixture.neighbors.mark()
+  const addresses = 'addresses={192.168.1.240-192.168.1.250}'
+  process.stderr.write(await runHelm('install', 'metallb', CHART_DIRECTORY, '--create-namespace', '--set', addresses))
+  const address = await waitForLoadBalancerIp(fixture, 'shop')
+  await waitForAnnouncingNode(fixture, address, mark)
+  await waitForRespondingNode(fixture, address)
+  const objects = await runKubectl(fixture, 'get', 'ipaddresspools,l2advertisements', ...METALLB_NAMESPACE_ARGS)
+  process.stderr.write(objects)
+  assert.match(objects, /^ipaddresspool\S+\/default [^]*^l2advertisement\S+\/default /m)
+})
+
+async function assertPoolAndAddressKept(): Promise<void> {
+  assert.match(await runKubectl(fixture, 'get', 'ipaddresspools', ...METALLB_NAMESPACE_ARGS), /^first-pool /m)
+  assert.equal(await waitForLoadBalancerIp(fixture, 'shop'), '192.168.1.240')
+}

@@ -99,8 +99,8 @@ spec: { type: LoadBalancer, externalTrafficPolicy: ${policy}, selector: { app: e
  */
 export async function createConnectionForwardingFixture(): Promise<ConnectionForwardingFixture> {
   const directory = getSandboxDirectory()
-  assert(directory, 'this file must be run by connections.long.test.ts, in a sandbox')
-  await initSandbox()
+  assert(directory, 'this file must run in a sandbox')
+  initSandbox()
   process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const cluster = await buildE2eCluster(directory, () => {}, { archives: [await buildEchoImage(directory), IMAGE] })
   const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }

@@ -1,35 +1,175 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests connection forwarding on an e2e cluster with the real kube-proxy. CONNECTION_SEEDS is the number of seeds per
- * kube-proxy mode. If ROLLING_UPDATES is set, only that many rolling updates run instead, with and without connection
- * forwarding.
+ * Tests connection forwarding with 1,000 established connections on an e2e cluster. CONNECTION_SEEDS is the number of
+ * seeds per kube-proxy mode. Each test builds on the state that the previous one left.
  */
-import { execFileSync } from 'node:child_process'
-import { join } from 'node:path'
-import { after, before, test } from 'node:test'
-import { removeCgroups } from '../framework/cluster/host-isolation.ts'
-import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
+import '../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { dirname, join } from 'node:path'
+import { before, type TestContext, test } from 'node:test'
+import { E2E_TIMEOUT_MS } from '../framework/cluster/e2e-fixture.ts'
+import { pollUntil } from '../framework/netns/poll.ts'
+import { run } from '../framework/netns/run-command.ts'
+import type { BrokenConnection } from './connections-client.ts'
+import {
+  type ConnectionForwardingFixture,
+  createConnectionForwardingFixture,
+  rollOutHelmValue,
+  runHelm,
+} from './connections-fixture.ts'
+import { RandomDisruptionRunner } from './random-disruptions.ts'
+import { assertRollingUpdates } from './rolling-updates.ts'
 
-const ROOT = join(import.meta.dirname, '../..')
 const SEEDS = Number(process.env['CONNECTION_SEEDS'] ?? 2)
-const UPDATES = Number(process.env['ROLLING_UPDATES'] ?? 0)
-const [SCRIPT, COUNT] = UPDATES > 0 ? ['rolling-updates-cases.ts', UPDATES] : ['connections-cases.ts', SEEDS]
-const LIMIT_MS = 700_000 + (UPDATES > 0 ? UPDATES * 60_000 : SEEDS * 240_000)
+const CONNECTIONS = 1000
+const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 
-/** Builds all prerequisites first, because the sandbox has no network access. */
-before(() => {
-  execFileSync('make', ['image'], { cwd: ROOT, stdio: 'pipe' })
-  execFileSync('tools/build-kubernetes', ['node'], { cwd: ROOT, stdio: 'pipe' })
-  execFileSync('tools/build-helm', { cwd: ROOT, stdio: 'pipe' })
+let fixture: ConnectionForwardingFixture
+before(async () => {
+  fixture = await createConnectionForwardingFixture()
 })
-after(() => removeCgroups())
 
-test(`established connections survive disruptions on an e2e cluster (${SCRIPT}, in a sandbox)`, {
-  timeout: LIMIT_MS + 10_000,
-}, async (t) => {
-  const output = await runScriptInSandbox(
-    ['--test-force-exit', join(import.meta.dirname, SCRIPT), String(COUNT)],
-    LIMIT_MS,
+type LoadOptions = Readonly<{ ips?: readonly string[]; events?: RandomDisruptionRunner }>
+
+/** Runs `work` under load and returns the connections that broke although their Pod and node stayed alive. */
+async function collectBrokenConnections(
+  t: TestContext,
+  work: () => Promise<unknown>,
+  options: LoadOptions = {},
+): Promise<readonly BrokenConnection[]> {
+  const { ips = [...fixture.ips.lan, ...fixture.ips.routed], events } = options
+  await fixture.sendCommand({ type: 'hold', ips, each: CONNECTIONS / ips.length })
+  await work()
+  const { answered, endedWithPod, broken } = await fixture.sendCommand({ type: 'settle' })
+  await fixture.sendCommand({ type: 'hold', ips: [], each: 0 })
+  const { died = [], lost = [] } = Object.groupBy(broken, (item) => (events?.diedWithNode(item) ? 'died' : 'lost'))
+  t.diagnostic(
+    `${t.name}: ${answered} answers, ${lost.length} broken; ${endedWithPod} ended with their Pod, ${died.length} with their node`,
   )
-  for (const line of output.split('\n')) if (/ answers, | rolling updates, /.test(line)) t.diagnostic(line.trim())
+  // A client whose Pod is alive must get a reset instead of timing out.
+  return [...lost, ...died.filter(({ reason, node }) => reason === 'silent' && node !== events?.deadNode)]
+}
+
+function assertNoneBroken(broken: readonly BrokenConnection[], eventLog: readonly string[] = []): void {
+  const kinds = Map.groupBy(broken, ({ brokenMs, ip, node, sourceAddress, reason }) => {
+    return `${new Date(brokenMs).toISOString().slice(11, 19)}.999 BROKEN: to ${ip} on ${node}, seen as ${sourceAddress}: ${reason}`
+  })
+  const lines = [...kinds].map(([kind, all]) => `${kind} (${all.length})`)
+  assert.equal(broken.length, 0, [...eventLog, ...lines].toSorted().join('\n'))
+}
+
+/** Waits until an nftables table that matches the pattern exists on every node, or on none. */
+async function waitForNftTable(pattern: RegExp, { isPresent }: Readonly<{ isPresent: boolean }>): Promise<void> {
+  for (const { host } of fixture.nodes) {
+    const matches = async () => pattern.test(await host.run(['nft', 'list', 'tables'])) === isPresent || undefined
+    await pollUntil(
+      matches,
+      () => `${host.name} ${isPresent ? 'lacks' : 'still has'} the table ${pattern.source}`,
+      E2E_TIMEOUT_MS,
+    )
+  }
+}
+
+/** Waits until the output of `kubectl metallb` matches the pattern, regardless of its exit status. */
+async function waitForPluginOutput(pattern: RegExp, ...args: readonly string[]): Promise<void> {
+  const { kubectl, kubeconfig } = fixture.server
+  const env = ['env', `PATH=${dirname(kubectl)}:${process.env['PATH']}`, `KUBECONFIG=${kubeconfig}`]
+  let output = ''
+  const matches = async () =>
+    pattern.test((output = await run([...env, 'sh', '-c', '"$@" 2>&1; true', 'sh', PLUGIN, ...args]))) || undefined
+  await pollUntil(
+    matches,
+    () => `the output of ${args.join(' ')} does not match ${pattern.source}:\n${output}`,
+    E2E_TIMEOUT_MS,
+  )
+}
+
+const METALLB_TABLE = /metallb/
+
+// This test runs before the random events, in which a dead node misses the end of connections and keeps their conntrack
+// entries.
+test('drain reports the connections that still pass through the node, and waits for them', async (t) => {
+  t.after(() => waitForPluginOutput(/^node node-1 (undrained|has no annotation)/m, 'undrain', 'node-1'))
+  await fixture.sendCommand({ type: 'hold', ips: fixture.ips.routed, each: 50 })
+  await waitForPluginOutput(/^[1-9]\d* open connections? through node-1 will break/m, 'drain', 'node-1')
+  await fixture.sendCommand({ type: 'hold', ips: [], each: 0 })
+  await waitForPluginOutput(
+    /^no open connection passes through node-1$/m,
+    'drain',
+    'node-1',
+    '--wait-for-connections',
+    '20s',
+  )
+})
+
+// kube-proxy is in nftables mode here. In iptables mode, single connections can fail (docs/guides/rolling-updates.md).
+test('with connection forwarding, rolling updates refuse and break no connection', async (t) => {
+  await assertRollingUpdates(t, fixture, { updates: 2, keepsConnections: true })
+})
+
+for (const [index, mode] of (['nftables', 'iptables'] as const).entries()) {
+  for (let seed = index * SEEDS + 1; seed <= (index + 1) * SEEDS; seed++) {
+    test(`no connection breaks during 30 random events with kube-proxy in ${mode} mode, seed ${seed}`, async (t) => {
+      if (seed === SEEDS + 1) await Promise.all(fixture.nodes.map((node) => node.switchProxyMode(mode)))
+      await waitForNftTable(/kube-proxy/, { isPresent: mode === 'nftables' })
+      const events = new RandomDisruptionRunner(fixture, seed)
+      assertNoneBroken(await collectBrokenConnections(t, () => events.run(), { events }), events.eventLog)
+    })
+  }
+}
+
+test('status counts the forwarded connections, and explain describes the forwarding', async () => {
+  await waitForPluginOutput(/^CONNECTIONS +preserved on 3 of 3 nodes, [1-9]\d* forwarded to another node$/m, 'status')
+  await waitForPluginOutput(
+    /preserved for TCP: a node forwards unknown connections to the former owners/,
+    'explain',
+    'service',
+    'default/lan-local',
+  )
+})
+
+test('no connection breaks when an upgrade replaces all speakers', async (t) => {
+  assertNoneBroken(await collectBrokenConnections(t, () => rollOutHelmValue(fixture, 'speaker.logLevel=warn')))
+})
+
+// Only BGP is tested, because its routes stay. A Layer 2 address moves while its speaker restarts, and half of the
+// nodes have no rules during this rollout.
+test('disabling connection forwarding breaks no BGP connection and removes the nftables rules', async (t) => {
+  await waitForNftTable(METALLB_TABLE, { isPresent: true })
+  assertNoneBroken(
+    await collectBrokenConnections(t, () => rollOutHelmValue(fixture, 'speaker.connectionForwarding=false'), {
+      ips: fixture.ips.routed,
+    }),
+  )
+  await waitForNftTable(METALLB_TABLE, { isPresent: false })
+})
+
+test('30 random disruptions break many established connections if connection forwarding is disabled', async (t) => {
+  const events = new RandomDisruptionRunner(fixture, 1, ['speaker'])
+  const broken = await collectBrokenConnections(t, () => events.run(), { events })
+  assert.ok(
+    broken.length > CONNECTIONS / 10,
+    'the events move too few connections for the other tests to be meaningful',
+  )
+})
+
+test('without connection forwarding, a rolling update refuses no connection', async (t) => {
+  // Earlier tests left kube-proxy in iptables mode, in which single connections can fail.
+  await Promise.all(fixture.nodes.map((node) => node.switchProxyMode('nftables')))
+  await waitForNftTable(/kube-proxy/, { isPresent: true })
+  await assertRollingUpdates(t, fixture, { updates: 1, keepsConnections: false })
+})
+
+test('enabling connection forwarding breaks no BGP connection', async (t) => {
+  assertNoneBroken(
+    await collectBrokenConnections(t, () => rollOutHelmValue(fixture, 'speaker.connectionForwarding=true'), {
+      ips: fixture.ips.routed,
+    }),
+  )
+  await waitForNftTable(METALLB_TABLE, { isPresent: true })
+})
+
+test('helm uninstall removes the nftables rules', async () => {
+  await runHelm(fixture, 'uninstall', 'metallb', '--wait')
+  await waitForNftTable(METALLB_TABLE, { isPresent: false })
 })

@@ -48,8 +48,8 @@ const PATCHES = [
  */
 export async function createGuideCluster(): Promise<E2eFixture> {
   const directory = getSandboxDirectory()
-  assert(directory, 'this file must be run by guides.long.test.ts, in a sandbox')
-  await initSandbox()
+  assert(directory, 'this file must run in a sandbox')
+  initSandbox()
   process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const cluster = await buildE2eCluster(directory, (line) => process.stdout.write(`${line}\n`), { kind: '-debug' })
   const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }

@@ -73,8 +73,8 @@ export class AdminShellFixture {
   /** Creates the cluster and resolves when all Pods are ready. No pool exists yet. */
   static async create(): Promise<AdminShellFixture> {
     const directory = getSandboxDirectory()
-    assert(directory, 'this file must be run by mistakes.long.test.ts, in a sandbox')
-    await initSandbox()
+    assert(directory, 'this file must run in a sandbox')
+    initSandbox()
     process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
     const cluster = await buildE2eCluster(directory, (line) => process.stdout.write(`${line}\n`))
     const clusterFixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }

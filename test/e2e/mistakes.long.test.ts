@@ -1,28 +1,112 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests the diagnostics for common operator mistakes on an e2e cluster with kubelets. METALLB_MISTAKES=all runs all
- * scenarios of mistake-scenarios/ instead of one of each kind. TEST_CASE selects rounds by their titles. The commands of
- * each case and their output are saved in build/test/mistakes/.
+ * Runs the tables of common operator mistakes on one cluster. METALLB_MISTAKES=all runs all scenarios of
+ * mistake-scenarios/ instead of one of each kind. The commands of each case and their output are saved in
+ * build/test/mistakes/.
  */
-import { execFileSync } from 'node:child_process'
-import { join } from 'node:path'
-import { after, before, test } from 'node:test'
-import { removeCgroups } from '../framework/cluster/host-isolation.ts'
-import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
+import '../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { before, describe, test } from 'node:test'
+import { CONFIGURATION_MISTAKES } from './configuration-mistakes.ts'
+import { INFRASTRUCTURE_MISTAKES } from './infrastructure-mistakes.ts'
+import { applyLanPool, type MistakeRounds, type OperatorMistake, STATUS_COMMAND } from './mistake-builders.ts'
+import { BGP_ROUND } from './mistake-scenarios/bgp.ts'
+import { CONFIGURATION_ROUND, WHOLE_SUBNET_ROUND } from './mistake-scenarios/configuration.ts'
+import { FIREWALL_ROUND, KUBE_PROXY_ROUND } from './mistake-scenarios/data-path.ts'
+import { MISSING_CRD_ROUND, MISSING_IMAGE_ROUND } from './mistake-scenarios/installation.ts'
+import { INTENDED_SETUPS_ROUND } from './mistake-scenarios/intended-setups.ts'
+import { LAYER2_ROUND } from './mistake-scenarios/layer2.ts'
+import { runRound } from './mistake-scenarios/run-round.ts'
+import { AdminShellFixture } from './mistakes-fixture.ts'
 
-const LIMIT_MS = process.env['METALLB_MISTAKES'] === 'all' ? 1_400_000 : 600_000
+/** Time limit from making a mistake to the command that diagnoses it. Scenarios have their own limit. */
+const MAX_DIAGNOSIS_MS = 15_000
+const RUNS_ALL_SCENARIOS = process.env['METALLB_MISTAKES'] === 'all'
+/**
+ * The rounds that disturb the cluster most come late. The one that restarts all Pods is not the last, because the grace
+ * period of starting controllers would delay the diagnoses that follow.
+ */
+const SCENARIO_ROUNDS = [
+  INTENDED_SETUPS_ROUND,
+  CONFIGURATION_ROUND,
+  FIREWALL_ROUND,
+  WHOLE_SUBNET_ROUND,
+  LAYER2_ROUND,
+  BGP_ROUND,
+  MISSING_IMAGE_ROUND,
+  MISSING_CRD_ROUND,
+  KUBE_PROXY_ROUND,
+]
 
-/** Builds all prerequisites first, because the sandbox has no network access. */
-before(() => {
-  const needed = 'make image && tools/build-kubernetes node && tools/build-helm'
-  execFileSync('sh', ['-c', needed], { cwd: join(import.meta.dirname, '../..'), stdio: 'pipe' })
+let rootShell: AdminShellFixture
+before(async () => {
+  rootShell = await AdminShellFixture.create()
 })
-after(() => removeCgroups())
 
-test('each operator mistake is diagnosed in time (mistakes-cases.ts, in a sandbox)', {
-  timeout: LIMIT_MS + 10_000,
-}, async (context) => {
-  const script = join(import.meta.dirname, 'mistakes-cases.ts')
-  const printed = await runScriptInSandbox(['--test-force-exit', script], LIMIT_MS)
-  for (const [line] of printed.matchAll(/named after .*/g)) context.diagnostic(line)
+let lanPool: Promise<void> | undefined
+/** Creates the pool that the first round leaves behind, so that any later round can also run alone. */
+const ensureLanPool = () => (lanPool ??= applyLanPool(rootShell))
+
+test('the end-to-end test of operator mistakes covers at least 30 mistakes', () => {
+  assert.ok(Object.values({ ...CONFIGURATION_MISTAKES, ...INFRASTRUCTURE_MISTAKES }).flat().length >= 30)
 })
+
+defineRounds(CONFIGURATION_MISTAKES)
+for (const round of SCENARIO_ROUNDS) {
+  const scenarios = round.scenarios.filter(({ isRepresentative }) => RUNS_ALL_SCENARIOS || isRepresentative)
+  if (scenarios.length === 0) continue
+  test(round.name, async (context) => {
+    await ensureLanPool()
+    for (const { name, failures } of await runRound(rootShell, { ...round, scenarios }))
+      await context.test(name, () => assert.ok(failures.length === 0, failures.join('\n\n')))
+  })
+}
+defineRounds(INFRASTRUCTURE_MISTAKES)
+
+function defineRounds(rounds: MistakeRounds): void {
+  for (const [name, mistakes] of Object.entries(rounds)) {
+    describe(name, { concurrency: true }, () => {
+      if (name !== Object.keys(CONFIGURATION_MISTAKES)[0]) before(ensureLanPool)
+      for (const mistake of mistakes) {
+        test(mistake.name, async () => {
+          const admin = rootShell.openShell(mistake.name)
+          try {
+            await runMistake(admin, mistake)
+          } finally {
+            await mistake.fix?.(admin)
+          }
+        })
+      }
+    })
+  }
+}
+
+async function runMistake(
+  admin: AdminShellFixture,
+  {
+    name,
+    inject,
+    diagnoseCommand,
+    expectedOutput,
+    expectedFinding = diagnoseCommand === STATUS_COMMAND ? expectedOutput : undefined,
+    service,
+    verify,
+  }: OperatorMistake,
+) {
+  const output = await inject(admin)
+  const injectedMs = performance.now()
+  if (diagnoseCommand === undefined) assert.match(String(output), expectedOutput)
+  const tookMs =
+    diagnoseCommand === undefined
+      ? 0
+      : Math.max(0, (await admin.waitForOutput(diagnoseCommand, expectedOutput)).startedMs - injectedMs)
+  process.stderr.write(`named after ${(tookMs / 1000).toFixed(1)} s: ${name}\n`)
+  // Other mistakes are present at the same time, so the exit status alone would prove nothing.
+  if (expectedFinding)
+    await Promise.all(
+      [STATUS_COMMAND, 'kubectl metallb doctor'].map((line) => admin.waitForOutput(line, expectedFinding)),
+    )
+  if (expectedFinding && service) await admin.waitForOutput(`kubectl metallb explain svc ${service}`, expectedFinding)
+  await verify?.(admin)
+  assert.ok(tookMs <= MAX_DIAGNOSIS_MS, `diagnosed only after ${Math.round(tookMs)} ms`)
+}

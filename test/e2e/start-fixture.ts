@@ -34,8 +34,8 @@ export type ReaderCluster = Readonly<{
 /** Builds the network and the cluster. With `hasDebugImage`, the nodes also have the speaker's `-debug` image. */
 export async function createReaderCluster(hasDebugImage: boolean): Promise<ReaderCluster> {
   const directory = getSandboxDirectory()
-  assert(directory, 'this file must be run by start.long.test.ts, in a sandbox')
-  await initSandbox()
+  assert(directory, 'this file must run in a sandbox')
+  initSandbox()
   process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const archives = [
     await buildFakeNginxImage(directory, NGINX),

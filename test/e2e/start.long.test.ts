@@ -1,20 +1,138 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Follows the first tutorial and docs/help.md on an e2e cluster with kubelets. */
-import { execFileSync } from 'node:child_process'
-import { join } from 'node:path'
-import { after, before, test } from 'node:test'
-import { removeCgroups } from '../framework/cluster/host-isolation.ts'
-import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
+/**
+ * Follows the tutorials, the guides that build on them, and docs/help.md on one dual-stack cluster, as a new user
+ * would, and compares each output with the page. The cases continue from each other. The guides to Services, IPv6 and
+ * packet captures run only in test/matrix/doc-pages.test.ts (`make test-doc-pages`).
+ */
+import '../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { before, test } from 'node:test'
+import { isTestVariant } from '../framework/netns/test-variant.ts'
+import { DocPageRunner } from './doc-page-runner.ts'
+import { createReaderCluster, type ReaderCluster } from './start-fixture.ts'
 
-const ROOT = join(import.meta.dirname, '../..')
-/** Builds all prerequisites first, because the sandbox has no network access. */
-before(() => {
-  execFileSync('make', ['image'], { cwd: ROOT, stdio: 'pipe' })
-  execFileSync('tools/build-kubernetes', ['node'], { cwd: ROOT, stdio: 'pipe' })
-  execFileSync('tools/build-helm', { cwd: ROOT, stdio: 'pipe' })
-})
-after(() => removeCgroups())
+const IS_COMPLETE = isTestVariant('all')
+const REQUEST = 'curl -s --max-time 2 http://192.168.1.240/'
 
-test('the tutorials work on an end-to-end test cluster (start-cases.ts, in a sandbox)', async () => {
-  await runScriptInSandbox(['--test-force-exit', join(import.meta.dirname, 'start-cases.ts')])
+let fixture: ReaderCluster
+const pages = new Map<string, DocPageRunner>()
+before(async () => {
+  fixture = await createReaderCluster(IS_COMPLETE)
 })
+
+function getPage(name: string): DocPageRunner {
+  const page = pages.get(name) ?? new DocPageRunner(`docs/${name}.md`, fixture.shell)
+  pages.set(name, page)
+  return page
+}
+
+test('first-address.md installs the chart, reaches a Service and fails over', async () => {
+  const page = getPage('tutorials/first-address')
+  // tools/quickstart builds images and needs a registry, so it has a test of its own in test/matrix.
+  assert.ok(page.take('From a clone').length <= 3, 'an address must answer after at most three commands')
+  await page.runUntil('Clean up')
+})
+
+test('migrate-from-metallb.md verifies that the addresses are unchanged, and help.md writes a bundle', async () => {
+  await getPage('tutorials/migrate-from-metallb').run('Step 1: Check your configuration', 'Step 4: Verify')
+  await getPage('help').run('Support bundle')
+})
+
+test('help.md shows the status with and without the plugin, and explains a pending Service', async () => {
+  const page = getPage('help')
+  await page.run('Start with the status')
+  await fixture.shell.runOrFail('kubectl annotate service web metallb.io/address-pool=defualt')
+  await page.run('A Service stays pending')
+  await fixture.shell.runOrFail('kubectl annotate service web metallb.io/address-pool-')
+})
+
+if (IS_COMPLETE) {
+  test('services.md gives each Service the address and the node that it shows', async () => {
+    await getPage('guides/services').runUntil()
+  })
+}
+
+test('first-bgp-session.md peers with FRR, reaches a Service through it, and brings BFD up', async () => {
+  const page = getPage('tutorials/first-bgp-session')
+  await page.runUntil('Step 2: Peer the cluster with the router')
+  await fixture.startRouter()
+  await page.runUntil('Clean up')
+})
+
+if (IS_COMPLETE) {
+  test('ipv6.md reaches IPv6 and dual-stack Services in Layer 2 mode and with BGP', async () => {
+    await getPage('guides/ipv6').runUntil('Roll back')
+  })
+
+  test('packet-capture.md shows the ARP and NDP packets of healthy and broken addresses', async () => {
+    const { shell } = fixture
+    const page = getPage('guides/packet-capture')
+    await page.runUntil('Nobody answers')
+    await runWithFault(
+      'Nobody answers',
+      `kubectl patch service web -p '{"spec":{"selector":{"app":"none"}}}'`,
+      `kubectl patch service web -p '{"spec":{"selector":{"app":"web"}}}'`,
+    )
+    await runWithFault(
+      'Two hosts answer',
+      'ip -n router address add 192.168.1.240/32 dev eth0',
+      'ip -n router address del 192.168.1.240/32 dev eth0',
+    )
+    await page.run('Check NDP')
+    await Promise.all([page.run('Watch a failover'), shell.runOrFail('kubectl metallb drain node-3')])
+    await shell.runOrFail('kubectl metallb undrain node-3')
+  })
+
+  test('packet-capture.md shows connections in a capture from the debug image', async () => {
+    const page = getPage('guides/packet-capture')
+    await page.run('Capture on a node')
+    await fixture.shell.repeatDuring(REQUEST, async () => {
+      await page.run('The connection succeeds')
+      await runWithFault(
+        'The node drops the connection',
+        `ip netns exec node-3 nft 'table ip fault { chain c { type filter hook forward priority 0; tcp dport 80 drop; }; }'`,
+        'ip netns exec node-3 nft delete table ip fault',
+      )
+      await runWithFault(
+        'The Pod refuses the connection',
+        `kubectl patch service web -p '{"spec":{"ports":[{"port":80,"targetPort":8080}]}}'`,
+        `kubectl patch service web -p '{"spec":{"ports":[{"port":80,"targetPort":80}]}}'`,
+      )
+    })
+  })
+
+  test('packet-capture.md shows healthy and broken BGP and BFD sessions', async () => {
+    const page = getPage('guides/packet-capture')
+    const refresh = `ip netns exec router vtysh -c 'clear bgp 192.168.1.13 soft in'`
+    await fixture.shell.repeatDuring(refresh, () => page.run('A route is advertised'))
+    await page.run('BFD is up')
+    await fixture.stopRouter()
+    await page.runUntil()
+    await getPage('guides/ipv6').runUntil()
+  })
+}
+
+test('help.md restores the pools after the CRDs are deleted, and the Services keep their addresses', async () => {
+  const { shell } = fixture
+  const listAddresses = () => shell.runOrFail('kubectl get services -o jsonpath={..ingress[*].ip}')
+  const addresses = await listAddresses()
+  assert.match(addresses, /203\.0\.113\.1/)
+  await shell.runOrFail('kubectl get crd -o name | grep metallb.io | xargs kubectl delete')
+  await getPage('help').runUntil()
+  await shell.runOrFail('kubectl -n metallb-system get ipaddresspool/routed ipaddresspool/default bgppeer/router')
+  assert.equal(await listAddresses(), addresses)
+  await shell.runOrFail(REQUEST)
+  await getPage('tutorials/first-bgp-session').runUntil()
+})
+
+test('the clean-up of first-address.md leaves no CRD behind', async () => {
+  await getPage('tutorials/first-address').runUntil()
+  assert.doesNotMatch(await fixture.shell.runOrFail('kubectl get crd -o name'), /metallb\.io/)
+})
+
+/** Runs a section of packet-capture.md while the fault that it describes is present. */
+async function runWithFault(heading: string, inject: string, repair: string): Promise<void> {
+  await fixture.shell.runOrFail(inject)
+  await getPage('guides/packet-capture').run(heading)
+  await fixture.shell.runOrFail(repair)
+}

@@ -53,8 +53,8 @@ export type MigrationFixture = E2eFixture &
 
 export async function createMigrationFixture(): Promise<MigrationFixture> {
   const directory = getSandboxDirectory()
-  assert(directory, 'this file must be run by take-over.long.test.ts, in a sandbox')
-  await initSandbox()
+  assert(directory, 'this file must run in a sandbox')
+  initSandbox()
   process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const archives = [await buildFrrImage(directory)]
   const cluster = await buildE2eCluster(directory, (line) => process.stdout.write(`${line}\n`), { archives })

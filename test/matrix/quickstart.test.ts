@@ -1,34 +1,150 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements `make test-quickstart`: runs tools/quickstart with buildah, Debian's registry and an e2e cluster. */
-import { execFileSync } from 'node:child_process'
-import { cpSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { after, before, test } from 'node:test'
-import { listRepoFiles, ROOT } from '../conventions/repo-files.ts'
-import { removeCgroups } from '../framework/cluster/host-isolation.ts'
-import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
+/**
+ * Runs tools/quickstart on the client host of an e2e cluster whose nodes have none of the project's images. The cases
+ * continue from each other.
+ */
+import '../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { before, test } from 'node:test'
+import { ensureHelmBinary } from '../../tools/render-chart.ts'
+import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
+import { runKubectl } from '../framework/cluster/e2e-fixture.ts'
+import { type Registry, startClusterRegistry } from '../framework/cluster/registry.ts'
+import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 
-const TIMEOUT_MS = 1_500_000
-/** A copy of the repository without node_modules, like a new clone. The cases change a file in it. */
-const clone = mkdtempSync(join(tmpdir(), 'metallb-quickstart-'))
-const runTool = (path: string, ...args: string[]) => execFileSync(path, args, { cwd: ROOT, encoding: 'utf8' }).trim()
+const CLONE = process.env['QUICKSTART_CLONE'] ?? assert.fail('prepare-quickstart.ts has not run')
+const RANGE = '192.168.1.240-192.168.1.250'
+const NAMESPACE = 'metallb-system'
+const POD_SECURITY = 'pod-security.kubernetes.io/enforce'
 
-/** The sandbox has no network, so the build steps that download packages have to be in buildah's cache already. */
-before(() => {
-  for (const file of listRepoFiles()) cpSync(join(ROOT, file), join(clone, file), { verbatimSymlinks: true })
-  runTool('tools/build-kubernetes', 'node')
-  runTool('tools/build-helm')
-  process.env['CONTAINER_ENGINE'] = 'buildah'
-  process.env['BASE_IMAGE'] = runTool('tools/build-base-image')
-  runTool(join(clone, 'tools/container-build'), '--archive', join(clone, 'build'))
-})
-after(() => {
-  removeCgroups()
-  rmSync(clone, { recursive: true })
+let cluster: E2eCluster
+let registry: Registry
+let path = ''
+before(async () => {
+  const directory = getSandboxDirectory()
+  assert(directory, 'this file must run in a sandbox')
+  cluster = await buildE2eCluster(directory, (line) => process.stderr.write(`${line}\n`), { pullsImages: true })
+  registry = await startClusterRegistry(cluster)
+  const blocked = join(directory, 'blocked')
+  mkdirSync(blocked)
+  for (const name of ['node', 'npm', 'jq', 'make'])
+    writeFileSync(join(blocked, name), `#!/bin/sh\necho "a user may not have ${name}" >&2; exit 127\n`, { mode: 0o755 })
+  path = [blocked, dirname(cluster.server.kubectl), dirname(ensureHelmBinary()), '/usr/bin', '/usr/sbin'].join(':')
 })
 
-test('tools/quickstart installs from a clone through a registry (quickstart-cases.ts, in a sandbox)', async () => {
-  const cases = join(import.meta.dirname, 'quickstart-cases.ts')
-  process.stdout.write(await runScriptInSandbox(['--test-force-exit', cases, clone], TIMEOUT_MS))
+test('tools/quickstart leaves an existing MetalLB alone', async () => {
+  const image = '--image=quay.io/metallb/controller:v0.15.3'
+  await runKubectl(cluster, 'create', 'deployment', 'load-balancer', image, '--replicas=0')
+  await assertRefusal(RANGE, /already runs in this cluster.*\n {2}default\/load-balancer\n/)
+  await runKubectl(cluster, 'delete', 'deployment', 'load-balancer')
 })
+
+test("tools/quickstart refuses a range that contains a node's address", async () => {
+  await assertRefusal('192.168.1.12-192.168.1.20', /contains 192\.168\.1\.1[23], the address of a node/)
+})
+
+test('tools/quickstart does not lower a Pod Security level that somebody has set, and prints the command for it', async () => {
+  await runKubectl(cluster, 'create', 'namespace', NAMESPACE)
+  await runKubectl(cluster, 'label', 'namespace', NAMESPACE, `${POD_SECURITY}=baseline`)
+  const output = await assertRefusal(RANGE, /enforces the Pod Security level 'baseline'/)
+  const [command = 'false'] = /kubectl .* label .*/.exec(output) ?? []
+  assert.equal((await runOnClient(command)).status, 0)
+  assert.equal(await readPodSecurityLevel(), 'privileged')
+  await runKubectl(cluster, 'delete', 'namespace', NAMESPACE)
+})
+
+test('tools/quickstart builds, pushes and installs, and its Service answers a client outside the cluster', async () => {
+  const { status, output } = await runQuickstart(RANGE)
+  assert.equal(status, 0)
+  assert.ok(output.includes(`(${cluster.server.url})`), 'it shows which cluster it changes')
+  assert.match(output, /answers at http:\/\/192\.168\.1\.240\/\. Observed from this machine \(192\.168\.1\.100\)/)
+  assert.match(output, /192\.168\.1\.240 also answers ping/)
+  assert.equal(await readPodSecurityLevel(), 'privileged')
+  const requests = readFileSync(registry.server.logFile, 'utf8')
+  for (const { host } of cluster.nodes)
+    assert.match(requests, new RegExp(`^${host.config.address} .*"GET /v2/metallb-ts/speaker/blobs/`, 'm'))
+})
+
+test('tools/quickstart leaves its own release alone if the addresses differ', async () => {
+  await assertRefusal('192.168.1.230-192.168.1.239', /exists with other values/)
+})
+
+let cleanup: string[] = []
+test('a second run rolls out a changed image, and says so if only a Pod can reach the Service', async () => {
+  const change = 'This line was added between two runs.'
+  appendFileSync(join(CLONE, 'docs/errors.md'), `${change}\n`) // The images contain this file.
+  await cluster.client.run(['ip', 'route', 'add', 'unreachable', '192.168.1.240'])
+  const { status, output } = await runQuickstart(RANGE)
+  await cluster.client.run(['ip', 'route', 'del', 'unreachable', '192.168.1.240'])
+  assert.equal(status, 3)
+  assert.match(output, /not reached from this machine: curl: [^]*It answers a Pod inside the cluster/)
+  assert.match(
+    (await runOnClient('curl --silent --noproxy "*" http://192.168.1.240/')).output,
+    /^Hello from metallb-ts/,
+  )
+  const print = 'fs.readFileSync("/usr/lib/metallb/cli/errors.md", "utf8").slice(-100)'
+  for (const workload of ['deployment/metallb-controller', 'daemonset/metallb-speaker']) {
+    const end = await runKubectl(cluster, '-n', NAMESPACE, 'exec', workload, '--', '/usr/lib/metallb/node', '-p', print)
+    assert.ok(end.includes(change), `${workload} runs the previous build`)
+  }
+  cleanup = output.match(/^ {2}(?:kubectl|helm) .*/gm) ?? []
+})
+
+test('the commands that tools/quickstart prints remove everything that it has created', async () => {
+  assert.equal(cleanup.length, 3)
+  path = `${join(import.meta.dirname, '../../bin')}:${path}` // The last command needs the kubectl plugin.
+  for (const command of cleanup)
+    assert.equal((await runOnClient(command.replace('metallb uninstall', '$& --yes'))).status, 0)
+  assert.doesNotMatch(
+    await runKubectl(cluster, 'get', 'crds,clusterroles,services,daemonsets', '-A', '-o', 'name'),
+    /metallb/,
+  )
+})
+
+type Result = Readonly<{ status: number | null; output: string }>
+
+/** Runs a shell command in the clone, in the network namespace of the client, and logs it with its output. */
+async function runOnClient(line: string): Promise<Result> {
+  const env = { ...process.env, PATH: path, KUBECONFIG: cluster.server.kubeconfig }
+  const command = [`--net=/run/netns/${cluster.client.name}`, 'sh', '-c', `${line} 2>&1`]
+  const result = await new Promise<Result>((resolve) => {
+    const child = execFile('nsenter', command, { cwd: CLONE, env }, (_, output) =>
+      resolve({ status: child.exitCode, output }),
+    )
+    child.stdin?.end()
+  })
+  process.stderr.write(`$ ${line}\n${result.output}`)
+  return result
+}
+
+async function runQuickstart(addresses: string): Promise<Result> {
+  return await runOnClient(`tools/quickstart --registry ${registry.host} --insecure --addresses ${addresses}`)
+}
+
+/** Checks that the script refuses with a message, and has changed neither the cluster nor the registry. */
+async function assertRefusal(addresses: string, message: RegExp): Promise<string> {
+  const stateBefore = await readState()
+  const { status, output } = await runQuickstart(addresses)
+  assert.match(output, message)
+  assert.equal(status, 2)
+  assert.deepEqual(await readState(), stateBefore)
+  return output
+}
+
+async function readPodSecurityLevel(): Promise<unknown> {
+  return JSON.parse(await runKubectl(cluster, 'get', 'namespace', NAMESPACE, '-o', 'json')).metadata.labels[
+    POD_SECURITY
+  ]
+}
+
+/** Returns the versions of the namespaces and CRDs, the Helm revisions, and the number of uploads to the registry. */
+async function readState(): Promise<unknown[]> {
+  return [
+    await runKubectl(cluster, 'get', 'namespaces,crds', '-o', 'jsonpath={.items[*].metadata.resourceVersion}'),
+    await runKubectl(cluster, 'get', 'secrets', '-A', '-l', 'owner=helm', '-o', 'name'),
+    readFileSync(registry.server.logFile, 'utf8').match(/"PUT /g)?.length,
+  ]
+}

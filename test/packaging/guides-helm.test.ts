@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests the Helm steps of third-party MetalLB guides that need no cluster. ../e2e/chart-cases.ts installs the
+ * Tests the Helm steps of third-party MetalLB guides that need no cluster. ../e2e/chart.long.test.ts installs the
  * chart with the same values. The numbers in titles are the guide blocks of ../integration/apiserver/guide-blocks.ts.
  */
 import assert from 'node:assert/strict'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests the detection of another BGP daemon on the node, in simulated time. test/integration/interop/bgp-conflict-cases.ts uses
+ * Tests the detection of another BGP daemon on the node, in simulated time. test/integration/interop/bgp-conflict.test.ts uses
  * real daemons.
  */
 import assert from 'node:assert/strict'

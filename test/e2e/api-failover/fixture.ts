@@ -129,7 +129,7 @@ export class ApiFailoverFixture {
 export async function createApiFailoverFixture(): Promise<ApiFailoverFixture> {
   const directory = getSandboxDirectory()
   if (directory === undefined) throw new Error('run this file with test/framework/netns/run-script-in-sandbox.ts')
-  await initSandbox()
+  initSandbox()
   return new ApiFailoverFixture(await createControlPlaneCluster(directory))
 }
 

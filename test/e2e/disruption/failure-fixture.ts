@@ -74,7 +74,7 @@ export class FailureFixture {
   static async create(): Promise<FailureFixture> {
     const directory = getSandboxDirectory()
     assert.ok(directory, 'this file must be run in a sandbox')
-    await initSandbox()
+    initSandbox()
     process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
     // Temporary directories are named after PIDs, which are unique only within the sandbox.
     process.env['TMPDIR'] = directory

@@ -132,8 +132,8 @@ spec:
 /** Builds the cluster and the DMZ, without the chart. It must be called inside a sandbox. */
 export async function createDmzFixture(): Promise<DmzFixture> {
   const directory = getSandboxDirectory()
-  assert(directory, 'this file must be run by dmz.long.test.ts, in a sandbox')
-  await initSandbox()
+  assert(directory, 'this file must run in a sandbox')
+  initSandbox()
   process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const archives = [await buildDownloadImage(directory), await buildFakeNginxImage(directory, NGINX)]
   const cluster = await buildE2eCluster(directory, () => {}, { archives, isDualStack: true })

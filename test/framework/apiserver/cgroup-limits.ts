@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Applies Pod-like CPU and memory limits to a process with cgroup v1 or v2, as a kubelet would. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { readFileIfExists } from '../netns/read-file-if-exists.ts'
 import { RUN_DIRECTORY_PREFIX } from '../netns/run-directory.ts'
+import { getSandboxDirectory } from '../netns/sandbox.ts'
 import { runAfterExit } from './cleanup-after-exit.ts'
 
 const ROOT = '/sys/fs/cgroup'
@@ -25,7 +26,9 @@ export class ResourceCgroup {
    * Creates the cgroups, which are removed after this process exits. Requires root; errors from the kernel are thrown.
    */
   constructor({ cores, memoryBytes }: ResourceLimits) {
-    const name = `${RUN_DIRECTORY_PREFIX}${process.pid}-${++count}`
+    // A sandbox has its own PIDs. Its launcher removes the cgroups that are named after its directory.
+    const runId = basename(getSandboxDirectory() ?? `${RUN_DIRECTORY_PREFIX}${process.pid}`)
+    const name = `${runId}-${++count}`
     const unified = existsSync(join(ROOT, 'cgroup.controllers'))
     const [cpu, memory] = unified
       ? [join(ROOT, name), join(ROOT, name)]

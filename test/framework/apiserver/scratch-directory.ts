@@ -3,6 +3,7 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { createRunDirectory } from '../netns/run-directory.ts'
+import { getSandboxDirectory } from '../netns/sandbox.ts'
 import { runAfterExit } from './cleanup-after-exit.ts'
 
 let root: string | undefined
@@ -11,7 +12,8 @@ let count = 0
 /** Creates a numbered directory (`NAME-1`, `NAME-2`, ...) under the run directory and returns its path. */
 export function createScratchDirectory(name: string): string {
   if (root === undefined) {
-    root = createRunDirectory()
+    // A sandbox has its own PIDs, which are unique only within its directory.
+    root = createRunDirectory(getSandboxDirectory())
     runAfterExit('rm -rf "$1"', root)
   }
   const directory = join(root, `${name}-${++count}`)

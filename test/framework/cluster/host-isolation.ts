@@ -5,6 +5,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { runAfterExit } from '../apiserver/cleanup-after-exit.ts'
 import { readFileIfExists } from '../netns/read-file-if-exists.ts'
 import { run } from '../netns/run-command.ts'
 import { isProcessAlive, RUN_DIRECTORY_PREFIX } from '../netns/run-directory.ts'
@@ -70,10 +71,9 @@ export function removeCgroups(finishedRunId?: string): void {
   }
 }
 
-/** Removes the cgroups of one run whose processes have exited. */
-export function removeRunCgroups(runId: string): void {
-  if (!existsSync(CGROUPS)) return
-  for (const hierarchy of listCgroupHierarchies()) removeCgroupTree(join(hierarchy, runId))
+/** Removes the cgroups of a run (`RUN_ID` and `RUN_ID-*`) shortly after this process exits, even if it is killed. */
+export function removeCgroupsAfterExit(runId: string): void {
+  runAfterExit('find "$1" -ignore_readdir_race -depth -type d -regex "$2" -delete', CGROUPS, `.*/${runId}\\([-/].*\\)?`)
 }
 
 function removeCgroupTree(root: string): void {

@@ -1,70 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Network namespaces, veth pairs and taps for packet-level tests. A test file runs its cases in a new namespace through
- * `unshare`, with a user namespace if it is not root. The namespace vanishes with the process, so nothing needs
- * cleanup.
- */
-import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process'
+/** Network namespaces, veth pairs and taps for packet-level tests, which run in a sandbox (enter-sandbox.ts). */
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { promisify } from 'node:util'
 import { decodeHex, encodeHex } from '../../../src/net/mac-and-hex.ts'
-import { buildNestedTestRun } from './nested-test-run.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
-const execute = promisify(execFile)
-/** Just below Node's test timeout, so that the error can include the test's output. */
-const TIMEOUT_MS = 290_000
+/** Only a failing test waits this long, so it is generous enough for a slow and busy machine. */
+const WAIT_TIMEOUT_MS = 30_000
 
-/**
- * Builds the native addon and compiles a test tool from a single C file, unless it is up to date. Returns the tool's
- * path.
- */
+/** Builds the native addon and the C test programs unless they are up to date. Returns the program of `source`. */
 export function buildNativeTestTool(source: string): string {
-  execFileSync(join(ROOT, 'tools/build-native'))
-  const from = join(ROOT, source)
-  const to = join(ROOT, 'build', source.replace(/\.c$/, ''))
-  if (existsSync(to) && statSync(to).mtimeMs > statSync(from).mtimeMs) return to
-  mkdirSync(dirname(to), { recursive: true })
-  execFileSync('gcc', ['-O2', '-Wall', '-Wextra', '-Werror', '-std=gnu11', from, '-o', `${to}.${process.pid}`])
-  renameSync(`${to}.${process.pid}`, to)
-  return to
+  for (const script of ['tools/build-native', 'tools/build-test-programs']) execFileSync(join(ROOT, script))
+  return join(ROOT, 'build', source.replace(/\.c$/, ''))
 }
 
 /** Returns the executable and arguments that run `command` as root in a new network namespace. */
 export function buildUnshareCommand(command: readonly string[]): [string, string[]] {
   const flags = process.getuid?.() === 0 ? '-n' : '-Urn'
   return ['unshare', [flags, '--kill-child', '--fork', ...command]]
-}
-
-/**
- * Runs a test file in a new network namespace, optionally under a wrapper command. Throws with its output if a test
- * fails.
- */
-export async function runTestsInNamespace(
-  file: string,
-  wrapper: readonly string[] = [],
-  timeoutMs = TIMEOUT_MS,
-): Promise<void> {
-  buildNativeTestTool('test/integration/netns/tap.c')
-  const { flags: testFlags, env } = buildNestedTestRun()
-  const tests = [process.execPath, '--test', ...testFlags, '--test-reporter=spec', '--test-force-exit', file]
-  const [executable, args] = buildUnshareCommand([...wrapper, ...tests])
-  try {
-    await execute(executable, args, { cwd: ROOT, env, timeout: timeoutMs, maxBuffer: 1 << 24 })
-  } catch (error) {
-    // oxlint-disable-next-line preserve-caught-error -- the cause has all of the output once more
-    throw new Error(
-      `${file} ${describeProcessFailure(error, timeoutMs)} in a namespace:\n${String(Reflect.get(Object(error), 'stdout'))}`,
-    )
-  }
-}
-
-/** Describes an execFile error as a timeout if Node killed the process, and as a failure otherwise. */
-export function describeProcessFailure(error: unknown, timeoutMs: number): string {
-  return Reflect.get(Object(error), 'killed') === true ? `timed out after ${timeoutMs / 1000} s` : 'failed'
 }
 
 /** Runs iproute2's `ip` in this process's network namespace. */
@@ -144,8 +100,14 @@ export class EthernetTap {
   }
 
   /** Waits up to `timeoutMs` until `count` frames have arrived, then removes and returns all captured frames. */
-  async waitForFrames(count: number, timeoutMs = 5000): Promise<Uint8Array[]> {
+  async waitForFrames(count: number, timeoutMs = WAIT_TIMEOUT_MS): Promise<Uint8Array[]> {
     await waitUntil(() => this.#frames.length >= count, `${count} frames`, timeoutMs)
+    return this.drainFrames()
+  }
+
+  /** Waits until the captured frames satisfy the condition, then removes and returns them. */
+  async drainWhen(condition: (frames: readonly Uint8Array[]) => boolean, description: string): Promise<Uint8Array[]> {
+    await waitUntil(() => condition(this.#frames), description)
     return this.drainFrames()
   }
 
@@ -157,7 +119,11 @@ export class EthernetTap {
 }
 
 /** Polls until the condition holds. Throws with `description` after `timeoutMs`. */
-export async function waitUntil(condition: () => boolean, description: string, timeoutMs = 5000): Promise<void> {
+export async function waitUntil(
+  condition: () => boolean,
+  description: string,
+  timeoutMs = WAIT_TIMEOUT_MS,
+): Promise<void> {
   const deadline = performance.now() + timeoutMs
   while (!condition()) {
     if (performance.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms waiting for ${description}`)

@@ -11,9 +11,9 @@ export const RUN_DIRECTORY_PREFIX = 'metallb-lab-'
  * Creates the directory for this run. Its name contains the PID, so that later runs can detect whether the owner is
  * still alive.
  */
-export function createRunDirectory(): string {
-  removeStaleDirectories()
-  const directory = join(tmpdir(), `${RUN_DIRECTORY_PREFIX}${process.pid}`)
+export function createRunDirectory(parent = tmpdir()): string {
+  removeStaleDirectories(parent)
+  const directory = join(parent, `${RUN_DIRECTORY_PREFIX}${process.pid}`)
   mkdirSync(directory, { mode: 0o700 })
   return directory
 }
@@ -23,12 +23,12 @@ export function removeRunDirectory(directory: string): void {
 }
 
 /** Removes the directories of dead processes, since a run killed with SIGKILL cannot clean up after itself. */
-function removeStaleDirectories(): void {
-  for (const name of readdirSync(tmpdir())) {
+function removeStaleDirectories(parent: string): void {
+  for (const name of readdirSync(parent)) {
     const pid = name.startsWith(RUN_DIRECTORY_PREFIX) ? Number(name.slice(RUN_DIRECTORY_PREFIX.length)) : Number.NaN
     if (!Number.isInteger(pid) || (pid !== process.pid && isProcessAlive(pid))) continue
     try {
-      removeRunDirectory(join(tmpdir(), name))
+      removeRunDirectory(join(parent, name))
     } catch {
       // The directory belongs to another user, whose next run removes it.
     }

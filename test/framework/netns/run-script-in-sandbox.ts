@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs a script in a network sandbox. Usage: `node run-script-in-sandbox.ts SCRIPT [ARGUMENT...]`. The launcher is a
- * separate process, because a sandbox and its files are named after the process that owns them.
+ * separate process, because a sandbox and its files are named after the process that owns them. Test files use
+ * enter-sandbox.ts instead.
  */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { removeRunCgroups } from '../cluster/host-isolation.ts'
-import { buildNestedTestRun } from './nested-test-run.ts'
-import { describeProcessFailure } from './network-namespace.ts'
+import { removeCgroupsAfterExit } from '../cluster/host-isolation.ts'
 import { RUN_DIRECTORY_PREFIX } from './run-directory.ts'
 import { runInSandbox } from './sandbox.ts'
 
@@ -19,24 +18,21 @@ const DEFAULT_TIMEOUT_MS = 290_000
  * The sandbox is destroyed when this process exits.
  */
 export async function runScriptInSandbox(command: readonly string[], timeoutMs = DEFAULT_TIMEOUT_MS): Promise<string> {
-  const { flags, env } = buildNestedTestRun()
-  const options = { env, timeout: timeoutMs, maxBuffer: 1 << 26 }
+  const options = { timeout: timeoutMs, maxBuffer: 1 << 26 }
   try {
-    const launcher = ['--pdeathsig', 'TERM', process.execPath, import.meta.filename, ...flags, ...command]
+    const launcher = ['--pdeathsig', 'TERM', process.execPath, import.meta.filename, ...command]
     const { stdout } = await promisify(execFile)('setpriv', launcher, options)
     return stdout
   } catch (error) {
     const output = ['stdout', 'stderr'].map((stream) => String(Reflect.get(Object(error), stream)))
+    const failure = Reflect.get(Object(error), 'killed') === true ? `timed out after ${timeoutMs / 1000} s` : 'failed'
     // oxlint-disable-next-line preserve-caught-error -- the cause has all of the output once more
-    throw new Error(
-      `${command.join(' ')} ${describeProcessFailure(error, timeoutMs)} in its sandbox:\n${output.join('\n')}`,
-    )
+    throw new Error(`${command.join(' ')} ${failure} in its sandbox:\n${output.join('\n')}`)
   }
 }
 
 if (import.meta.main) {
   const [script = '', ...args] = process.argv.slice(2)
-  // Cgroups outlive the sandbox, and the `after` hook of the calling test does not run after Ctrl-C.
-  process.on('exit', () => removeRunCgroups(`${RUN_DIRECTORY_PREFIX}${process.pid}`))
+  removeCgroupsAfterExit(`${RUN_DIRECTORY_PREFIX}${process.pid}`)
   process.exitCode = await runInSandbox(script, args)
 }

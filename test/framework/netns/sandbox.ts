@@ -2,10 +2,10 @@
 /**
  * Runs a script in new network, mount and PID namespaces, plus a user namespace when not running as root.
  *
- * The kernel does the cleanup. The script is PID 1 of its PID namespace: when it exits for any reason, the kernel kills
- * all other processes there, which releases the network namespaces, links, rules and mounts. Parent-death signals send
- * SIGKILL to the script when `unshare` dies, and to `unshare` when this launcher dies. A killed launcher therefore
- * leaves only its run directory behind.
+ * The kernel does the cleanup. PID 1 of the sandbox is a shell that waits for the script: when it exits for any reason,
+ * the kernel kills all other processes there, which releases the network namespaces, links, rules and mounts.
+ * Parent-death signals send SIGKILL to PID 1 when `unshare` dies, and to `unshare` when this launcher dies. A killed
+ * launcher therefore leaves only its run directory behind.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -21,19 +21,21 @@ export type SandboxError = OperationalError<{ code: 'toolMissing' | 'noNamespace
 const TOOLS = { ip: 'iproute2', nft: 'nftables', unshare: 'util-linux', setpriv: 'util-linux', mount: 'mount' }
 const DIRECTORY_ENV = 'METALLB_LAB_DIRECTORY'
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+/**
+ * PID 1 of the sandbox. `ip netns` stores namespace names in /run. The shell does not `exec` the script, because PID 1
+ * ignores signals such as SIGSTOP from within its namespace.
+ */
+const INIT_SCRIPT = 'mount -t tmpfs lab /run && mkdir /run/netns && ip link set lo up && "$@"; exit $?'
 
 /** Returns the run directory if this process is inside the sandbox, and undefined otherwise. */
 export function getSandboxDirectory(): string | undefined {
   return process.env[DIRECTORY_ENV]
 }
 
-/** Initializes the sandbox from the inside. Mounts a private /run, where `ip netns` stores namespace names. */
-export async function initSandbox(): Promise<void> {
-  process.on('disconnect', () => process.exit(1)) // The launcher received a stop signal.
+/** Makes this process, which runs in the sandbox, exit when the launcher receives a stop signal. */
+export function initSandbox(): void {
+  process.on('disconnect', () => process.exit(1))
   if (!process.connected) process.exit(1)
-  await run(['mount', '-t', 'tmpfs', 'lab', '/run'])
-  await run(['mkdir', '/run/netns'])
-  await run(['ip', 'link', 'set', 'lo', 'up'])
 }
 
 /** Sends the final exit code to the launcher, for a sandboxed script that keeps running until it is stopped. */
@@ -42,15 +44,20 @@ export function reportExitCode(exitCode: number): void {
 }
 
 /**
- * Runs a script in a new sandbox and resolves to the exit code to use. Throws a `SandboxError` if the sandbox cannot be
- * created.
+ * Runs a script in a new sandbox and resolves to the exit code to use. `wrapper` is a command prefix for Node. Throws a
+ * `SandboxError` if the sandbox cannot be created.
  */
-export async function runInSandbox(script: string, args: readonly string[]): Promise<number> {
+export async function runInSandbox(
+  script: string,
+  args: readonly string[],
+  wrapper: readonly string[] = [],
+): Promise<number> {
   checkTools()
   const namespaces = await detectUnshareFlags()
   const directory = createRunDirectory()
   process.on('exit', () => removeRunDirectory(directory))
-  const command = ['--pdeathsig', 'KILL', 'unshare', ...namespaces, process.execPath, script, ...args]
+  const init = ['sh', '-c', INIT_SCRIPT, 'init', ...wrapper, process.execPath, script, ...args]
+  const command = ['--pdeathsig', 'KILL', 'unshare', ...namespaces, ...init]
   const child = spawn('setpriv', command, {
     env: { ...process.env, PATH: SEARCH_PATH, [DIRECTORY_ENV]: directory },
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],

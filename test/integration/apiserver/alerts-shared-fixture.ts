@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Creates the AlertsFixture that is shared by all case files that alerts-cases.ts imports. */
+/** Creates the AlertsFixture that is shared by all case files that alerts.long.test.ts imports. */
 import { after } from 'node:test'
 import { AlertsFixture } from './alerts-fixture.ts'
 import { withPendingDuration } from './alerts-rules.ts'

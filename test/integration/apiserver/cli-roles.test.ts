@@ -2,7 +2,7 @@
 /**
  * Runs every command against a real API server as tenant, viewer, operator and cluster administrator, first with a
  * controller and then without. No speaker and no fleet controller runs, so the commands that need one get only as far
- * as saying so; live-api-cases.ts and the tests of drain and of the fleet cover the rest. The tests run in order.
+ * as saying so; live-api.long.test.ts and the tests of drain and of the fleet cover the rest. The tests run in order.
  */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

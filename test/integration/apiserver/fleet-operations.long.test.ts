@@ -300,7 +300,7 @@ function findRbacMismatches({ server }: FleetGuideCluster, name: string): readon
   const account = { name, namespace: NAMESPACE }
   return findPermissionMismatches(
     account,
-    // Events are written only while a permission or a CRD is missing, which missing-access-cases.ts tests.
+    // Events are written only while a permission or a CRD is missing, which missing-access.long.test.ts tests.
     listGrantedPermissions(account, FLEET_MANIFESTS).filter(({ resource }) => resource !== 'events'),
     listAuditedRequests(`system:serviceaccount:${NAMESPACE}:${name}`, server.readAuditEvents()),
   )

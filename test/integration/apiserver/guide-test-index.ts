@@ -7,9 +7,9 @@ import type { GuideTestLocation } from './guide-test-locations.ts'
 const ROOT = join(import.meta.dirname, '../../..')
 /** Glob pattern of the test files of each kind. */
 const FILES = {
-  apiserver: 'test/integration/apiserver/guides-*-cases.ts',
+  apiserver: 'test/integration/apiserver/guides-*.long.test.ts',
   routers: 'test/integration/apiserver/routers-*-cases.ts',
-  e2e: 'test/e2e/{chart,guides}-cases.ts',
+  e2e: 'test/e2e/{chart,guides}.long.test.ts',
 } as const
 export type GuideTestKind = keyof typeof FILES
 export const GUIDE_TEST_KINDS: readonly GuideTestKind[] = ['apiserver', 'routers', 'e2e']

@@ -40,11 +40,11 @@ export const ADOPTED: GuideTestLocation = {
     'the controller adopts Services from MetalLB without writing them, even if no speaker reports them, and stores the last valid configuration',
 }
 export const BY_HELM: GuideTestLocation = {
-  file: 'test/e2e/chart-cases.ts',
+  file: 'test/e2e/chart.long.test.ts',
   title: 'a pool applied during helm install gets its first address announced within 20 s',
 }
 export const BY_HELM_WITH_VALUES: GuideTestLocation = {
-  file: 'test/e2e/chart-cases.ts',
+  file: 'test/e2e/chart.long.test.ts',
   title: 'helm uninstall keeps the pool and the address, and a new installation with a guide’s values adopts them',
 }
 export const chartTest = (title: string): GuideTestLocation => ({ file: 'test/packaging/guides-helm.test.ts', title })
@@ -58,7 +58,7 @@ export const VALUES = chartTest(
   '4.3: the chart accepts legacy value names and prints notices for values without effect',
 )
 export const dashboardTest = (title: string): GuideTestLocation => ({
-  file: 'test/integration/apiserver/dashboards-cases.ts',
+  file: 'test/integration/apiserver/dashboards.long.test.ts',
   title,
 })
 export const FAILURES: GuideTestLocation = {
@@ -74,10 +74,10 @@ export const monitorTest = (title: string): GuideTestLocation => ({
   title,
 })
 export const HEALTH: GuideTestLocation = {
-  file: 'test/integration/netns/health-cases.ts',
+  file: 'test/integration/netns/health-check.long.test.ts',
   title: "the address moves when the owner's health check fails, and returns when it passes or fails on every node",
 }
 export const PARTITION: GuideTestLocation = {
-  file: 'test/integration/netns/failover-network-cases.ts',
+  file: 'test/integration/netns/failover-network.long.test.ts',
   title: 'both sides of a partition announce every address, and the split brain ends within 2 s of healing',
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Creates the controllers' Pods and endpoints for live-api-cases.ts, and runs its clients and backends. */
+/** Creates the controllers' Pods and endpoints for live-api.long.test.ts, and runs its clients and backends. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { request } from 'node:https'

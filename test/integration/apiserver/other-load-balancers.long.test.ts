@@ -13,10 +13,6 @@ import {
   KUBE_VIP_SERVICES,
   SERVICELB_SERVICE,
 } from './other-load-balancers-objects.ts'
-import { runTestsWithHosts } from './run-with-netns-hosts.ts'
-
-test('a cluster switches from Cilium and kube-vip without an address change, and doctor cleans up after them', () =>
-  runTestsWithHosts('other-load-balancers-cases.ts'))
 
 const NODES = SERVICELB_SERVICE.addresses.map((address, at) => ({
   apiVersion: 'v1',

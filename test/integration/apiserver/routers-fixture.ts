@@ -91,12 +91,12 @@ export class RoutersFixture {
    */
   static async start(options: ComponentStartOptions = {}): Promise<RoutersFixture> {
     const directory = getSandboxDirectory()
-    assert.ok(directory, 'this file must be run in a sandbox by routers.long.test.ts')
+    assert.ok(directory, 'this file must run in a sandbox')
     for (const [tool, name] of Object.entries(REQUIRED_PACKAGES)) {
       const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, tool)))
       assert.ok(isInstalled, `these tests need ${tool}: apt-get install ${name}`)
     }
-    await initSandbox()
+    initSandbox()
     process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
     // Temporary directories are named by PID, and PIDs are unique only within the sandbox.
     process.env['TMPDIR'] = directory

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests a fourth cluster that runs the guide's nginx in front of the three clusters, and the guide's scripts. Titles
- * start with the block numbers. routers-fleet-all.ts imports this file.
+ * start with the block numbers. routers-fleet.long.test.ts imports this file.
  */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

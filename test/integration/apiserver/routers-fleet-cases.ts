@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests the third-party multi-cluster guide with all three clusters running, as seen by their routers and a client.
- * Titles start with the block numbers. routers-fleet-all.ts imports this file.
+ * Titles start with the block numbers. routers-fleet.long.test.ts imports this file.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests one Prometheus per cluster, of which the first federates the metrics of the other two. Titles start with the
- * block numbers. routers-fleet-all.ts imports this file.
+ * block numbers. routers-fleet.long.test.ts imports this file.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Creates the guide's three clusters, which are shared by all case files that routers-fleet-all.ts imports. */
+/** Creates the guide's three clusters, which are shared by all case files that routers-fleet.long.test.ts imports. */
 import assert from 'node:assert/strict'
 import { after } from 'node:test'
 import { forEachConcurrently } from '../../framework/apiserver/apply-manifests.ts'
@@ -13,8 +13,8 @@ import { GUIDE_CLUSTERS, type GuideClusterParameters } from './guide-multi-clust
 
 export const TIMEOUT_MS = 30_000
 const directory = getSandboxDirectory()
-assert.ok(directory, 'this file must be run in a sandbox by routers-fleet.long.test.ts')
-await initSandbox()
+assert.ok(directory, 'this file must run in a sandbox')
+initSandbox()
 process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
 // Temporary directories are named by PID, and PIDs are unique only within the sandbox.
 process.env['TMPDIR'] = directory

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests the third-party multi-cluster guide with three running clusters, two routers and a client behind them. */
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
-
-test('the third-party multi-cluster guide works with three running clusters and real routers', async () => {
-  await runScriptInSandbox([join(import.meta.dirname, 'routers-fleet-all.ts')])
-})
+/** Runs the case files of the multi-cluster guide in order, from its pools to the loss of a cluster. */
+import '../../framework/netns/enter-sandbox.ts'
+import './routers-fleet-cases.ts'
+import './routers-fleet-balancer-cases.ts'
+import './routers-fleet-monitoring-cases.ts'

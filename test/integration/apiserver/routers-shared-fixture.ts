@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Creates the RoutersFixture that is shared by all case files that routers-cases.ts imports. */
+/** Creates the RoutersFixture that is shared by all case files that routers.long.test.ts imports. */
 import { after } from 'node:test'
 import { RoutersFixture } from './routers-fixture.ts'
 

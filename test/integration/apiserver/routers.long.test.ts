@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests what third-party routers receive for the guides' BGP code blocks, with nodes, routers and a client on one link
- * in network namespaces of a temporary sandbox.
+ * Tests what third-party routers receive for the guides' BGP code blocks. The guides run in this order against one
+ * cluster. Titles start with the block numbers.
  */
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { buildNativeTestTool } from '../../framework/netns/network-namespace.ts'
-import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
-
-test('FRR and BIRD get the sessions and routes that the third-party BGP guides describe', async () => {
-  buildNativeTestTool('test/integration/netns/tap.c') // This also builds the native addon.
-  await runScriptInSandbox([join(import.meta.dirname, 'routers-cases.ts')])
-})
+import '../../framework/netns/enter-sandbox.ts'
+import './routers-multi-router-cases.ts'
+import './routers-scripts-cases.ts'
+import './routers-replaces-cases.ts'
+import './routers-nodes-cases.ts'
+import './routers-clusters-cases.ts'
+import './routers-enterprise-cases.ts'

@@ -2,7 +2,7 @@
 /**
  * Tests the web UI in a real browser with data from a running controller. Screenshots are saved in build/test/page/;
  * review them after every change to the UI, and copy laptop.png to docs/images/page.png.
- * live-api-cases.ts tests how `kubectl metallb ui` serves the same page.
+ * live-api.long.test.ts tests how `kubectl metallb ui` serves the same page.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'

@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
-import { test } from 'node:test'
 import type { Link } from '../../../src/net/links.ts'
 import { SimClock } from '../../framework/fake/clock.ts'
 import { buildLink } from '../../framework/fake/link-builder.ts'
 import { SimNeighborFastPath } from '../../framework/fake/neighbor-fast-path.ts'
 import { SimLinks } from '../../framework/fake/network-links.ts'
-import { runTestsInNamespace } from '../../framework/netns/network-namespace.ts'
 import { defineArpAndLinkTests, type LinkFixture } from './arp-and-links-suite.ts'
 import { defineNdpTests } from './ndp-suite.ts'
 
@@ -50,6 +47,3 @@ async function createFixture(linkLocal: string | null): Promise<LinkFixture> {
 
 defineArpAndLinkTests('simulated', () => createFixture(null))
 defineNdpTests('simulated', () => createFixture('fe80::1'))
-
-test('the native ARP/NDP responder thread and the interface list pass the contract tests in a network namespace', () =>
-  runTestsInNamespace(join(import.meta.dirname, 'arp-ndp-kernel.ts')))

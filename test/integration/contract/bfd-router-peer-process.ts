@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Child process that runs a BFD fast path for bfd-router-kernel.ts. Each line on stdin is a JSON array of a method name
+ * Child process that runs a BFD fast path for bfd-router-kernel.test.ts. Each line on stdin is a JSON array of a method name
  * and its arguments, and the result is printed as a JSON line. The extra method "strange" sends raw datagrams that the
  * fast path would never send. The process exits when stdin closes.
  */

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
 import { SimBfdFastPath } from '../../framework/fake/bfd-fast-path.ts'
 import { SimClock } from '../../framework/fake/clock.ts'
 import { SimNetwork } from '../../framework/fake/network.ts'
-import { runTestsInNamespace } from '../../framework/netns/network-namespace.ts'
 import { type BfdRouterFixture, defineBfdRouterTests, type RemoteBfdFastPath } from './bfd-router-suite.ts'
 
 const TIMEOUT_MS = 10_000
@@ -59,6 +56,3 @@ function wrapAsRemote(fastPath: SimBfdFastPath): RemoteBfdFastPath {
 
 defineBfdRouterTests('simulated', createSimulatedFactory({ near: '192.0.2.1', far: '192.0.2.2' }))
 defineBfdRouterTests('simulated, IPv6', createSimulatedFactory({ near: '2001:db8::1', far: '2001:db8::2' }))
-
-test('the native BFD thread handles router sessions and echo packets on Linux, in a network namespace', () =>
-  runTestsInNamespace(join(import.meta.dirname, 'bfd-router-kernel.ts')))

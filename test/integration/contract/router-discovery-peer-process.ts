@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Peer process for router-discovery-kernel.ts, in a separate network namespace. Prints the neighbors on an interface
+ * Peer process for router-discovery.test.ts, in a separate network namespace. Prints the neighbors on an interface
  * whenever they change.
  */
 import { systemClock } from '../../../src/lib/clock.ts'

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
-import { test } from 'node:test'
 import { SimClock } from '../../framework/fake/clock.ts'
 import { SimNetwork } from '../../framework/fake/network.ts'
-import { runTestsInNamespace } from '../../framework/netns/network-namespace.ts'
 import { FAR_IPV4, FAR_IPV6, NEAR_IPV4, NEAR_IPV6 } from './sockets-fixture.ts'
 import { defineSocketsTests } from './sockets-suite.ts'
 
@@ -26,6 +23,3 @@ defineSocketsTests('simulated', async () => {
     waitForDelivery: () => clock.advance(20),
   }
 })
-
-test('kernel UDP and TCP sockets pass the socket contract tests in a network namespace', () =>
-  runTestsInNamespace(join(import.meta.dirname, 'sockets-kernel.ts')))

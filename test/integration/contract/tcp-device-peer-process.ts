@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Stand-in router for tcp-device-kernel.ts, in a separate network namespace. It sends its name on every connection, and
+ * Stand-in router for tcp-device.test.ts, in a separate network namespace. It sends its name on every connection, and
  * connects back to each port that it reads from stdin.
  */
 import { createInterface } from 'node:readline'

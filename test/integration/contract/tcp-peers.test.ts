@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
-import { test } from 'node:test'
 import { SimBgpNetwork } from '../../framework/fake/bgp-sockets.ts'
 import { SimClock } from '../../framework/fake/clock.ts'
 import { SimNetwork } from '../../framework/fake/network.ts'
-import { runTestsInNamespace } from '../../framework/netns/network-namespace.ts'
 import { FAR_IPV4, FAR_IPV6, NEAR_IPV4, NEAR_IPV6 } from './sockets-fixture.ts'
 import { definePeerSocketsTests } from './tcp-peers-suite.ts'
 
@@ -27,6 +24,3 @@ definePeerSocketsTests('simulated', async () => {
     waitUntil,
   }
 })
-
-test('kernel TCP sockets pass the BGP peer socket contract tests in a network namespace', () =>
-  runTestsInNamespace(join(import.meta.dirname, 'tcp-peers-kernel.ts')))

@@ -1,8 +1,179 @@
 // SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
+/**
+ * Tests that a real HAProxy applies the fleet controller's routing decisions and keeps working without the controller.
+ */
+import '../../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { after, test } from 'node:test'
+import { HaproxyPublisher } from '../../../src/fleet-controller/publish/haproxy-publisher.ts'
+import { sleep, systemClock } from '../../../src/lib/clock.ts'
+import { createLog } from '../../../src/lib/log.ts'
+import { createStaticServerPods, mountControlKeys } from '../../framework/netns/control-port.ts'
+import { READINESS_PORT, startBalancer } from '../../framework/netns/haproxy.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
+import {
+  BALANCER_ENDPOINT,
+  blackholeClusters,
+  connectToBalancer,
+  parseDestinations,
+  queryBalancer,
+  queryBalancerRepeatedly,
+  RESPONSE_TIMEOUT_MS,
+  startClusterBackends,
+} from './balancer-fixture.ts'
+import { assertControlPortRequiresFleetKey } from './control-port-assertions.ts'
 
-test('HAProxy routes clients to clusters as the fleet controller configures it', async () => {
-  await runScriptInSandbox([join(import.meta.dirname, 'balancer-cases.ts')])
+const SHOP = 'default/shop'
+/**
+ * Upper bound for HAProxy's own failure detection: one check per second, two failures, and a check timeout of one
+ * second.
+ */
+const HAPROXY_DETECTION_MS = 5000
+
+await startClusterBackends()
+const keys = await mountControlKeys('/run/keys')
+const plan = {
+  directory: '/run/haproxy',
+  keys,
+  podIp: '::1',
+  ports: { [BALANCER_ENDPOINT]: '80:default:shop', '*:8001': '8080:default:nothing' },
+}
+let haproxy = await startBalancer(plan)
+const lines: string[] = []
+const log = createLog('info', (line) => lines.push(line))
+const createBalancer = () =>
+  new HaproxyPublisher({
+    servers: createStaticServerPods(keys, plan.podIp),
+    clock: systemClock,
+    log,
+    onChange: () => changes++,
+  })
+let changes = 0
+let balancer = createBalancer()
+after(() => {
+  balancer.close()
+  haproxy.signal('SIGKILL')
+})
+
+/** Applies the targets and waits until every client reaches the expected cluster. */
+async function routeClients(text: string, expectedCluster: string): Promise<void> {
+  balancer.publish(SHOP, parseDestinations(text))
+  const all = Array.from({ length: 10 }, () => expectedCluster).join('')
+  const allArrive = async () => (await queryBalancerRepeatedly(10)).join('') === all || undefined
+  await pollUntil(allArrive, () => `not all clients arrive at ${expectedCluster}`)
+}
+
+/**
+ * Waits until the cluster serves a client, asserts that it serves all later clients too, and returns the wait in
+ * milliseconds.
+ */
+async function waitForCluster(cluster: string): Promise<number> {
+  const startMs = performance.now()
+  await pollUntil(
+    async () => (await queryBalancer()) === cluster || undefined,
+    () => `cluster ${cluster} does not respond`,
+    HAPROXY_DETECTION_MS,
+  )
+  const elapsedMs = performance.now() - startMs
+  assert.deepEqual(new Set(await queryBalancerRepeatedly(50)), new Set([cluster]))
+  return elapsedMs
+}
+
+/** Returns the HTTP status of the readiness probe. */
+async function fetchReadinessStatus(): Promise<number> {
+  return (await fetch(`http://[${plan.podIp}]:${READINESS_PORT}/readyz`)).status
+}
+
+test('HAProxy is not ready until it has a target, and queues early clients until then', async () => {
+  const response = queryBalancer(RESPONSE_TIMEOUT_MS)
+  await sleep(systemClock, 500)
+  assert.equal(await fetchReadinessStatus(), 503)
+  balancer.publish(SHOP, parseDestinations('a'))
+  assert.equal(await response, 'a')
+  assert.equal(await fetchReadinessStatus(), 200)
+})
+
+test('HAProxy control port rejects every client except the fleet controller', async () => {
+  await assertControlPortRequiresFleetKey(plan, 'show servers state\n', /srv_admin_state/)
+})
+
+/** Returns targets in which the local cluster "a" may serve only until the given Unix time. */
+const buildDeadlineTargets = (untilSeconds: number) => {
+  const { members, targets } = parseDestinations('a | b')
+  return { members, targets: targets.map((entry) => (entry.cluster === 'a' ? { ...entry, untilSeconds } : entry)) }
+}
+
+test('in single-active mode, HAProxy sends clients to the local cluster only until its deadline', async () => {
+  balancer.publish(SHOP, buildDeadlineTargets(0))
+  await waitForCluster('b')
+  balancer.publish(SHOP, buildDeadlineTargets(Math.floor(Date.now() / 1000) + 3))
+  await pollUntil(
+    async () => (await queryBalancer()) === 'a' || undefined,
+    () => 'cluster a does not respond',
+  )
+  await waitForCluster('b')
+})
+
+test('HAProxy distributes clients across clusters by weight', async () => {
+  const percents = { a: 70, b: 20, c: 10 }
+  balancer.publish(SHOP, parseDestinations('a70 b20 c10'))
+  await pollUntil(
+    async () => (await queryBalancer()) === 'c' || undefined,
+    () => 'cluster c does not respond',
+  )
+  const names = await queryBalancerRepeatedly(1000)
+  for (const [name, percent] of Object.entries(percents)) {
+    const measured = names.filter((entry) => entry === name).length / 10
+    assert.ok(Math.abs(measured - percent) <= 2, `${name}: ${measured} %`)
+  }
+})
+
+test('HAProxy keeps an open client connection when the cluster behind it stops being a traffic target', async () => {
+  await routeClients('a | b', 'a')
+  const socket = connectToBalancer()
+  for (const targets of ['b | c', 'c5 | b', 'c']) {
+    socket.write('stay')
+    assert.equal(String((await once(socket, 'data'))[0]), 'a')
+    await routeClients(targets, targets.slice(0, 1))
+  }
+  socket.write('stay')
+  assert.equal(String((await once(socket, 'data'))[0]), 'a')
+  socket.destroy()
+})
+
+test('the fleet controller logs an HAProxy port that has no GlobalService once', () => {
+  const matches = lines.filter((line) => line.includes('port 8080 of the balancer refers to'))
+  assert.equal(matches.length, 1)
+})
+
+test('HAProxy detects a failed and a recovered cluster while the fleet controller is down', async () => {
+  await routeClients('a | c b', 'a')
+  balancer.close()
+  await blackholeClusters('a')
+  console.log(`HAProxy failed over without the controller in ${await waitForCluster('c')} ms`)
+  await blackholeClusters()
+  await waitForCluster('a')
+  balancer = createBalancer()
+})
+
+test('the fleet controller reports an unreachable HAProxy and resynchronizes it after HAProxy restarts', async () => {
+  await routeClients('b | a', 'b')
+  haproxy.signal('SIGKILL')
+  await pollUntil(
+    () => balancer.getProblem(SHOP) ?? undefined,
+    () => 'HAProxy is not reported as unreachable',
+  )
+  assert.match(
+    balancer.getProblem(SHOP)?.message ?? '',
+    /cannot update HAProxy, which keeps its previous backends.*: connect ECONNREFUSED/,
+  )
+  assert.equal(balancer.getProblem('default/other'), null)
+  haproxy = await startBalancer(plan)
+  await waitForCluster('b')
+  await pollUntil(
+    () => (balancer.getProblem(SHOP) ? undefined : true),
+    () => 'HAProxy is still reported as unreachable',
+  )
+  assert.equal(changes, 2)
 })

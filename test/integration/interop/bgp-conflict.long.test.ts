@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
+/** Tests the detection of another daemon's BGP session in both directions, both IP families and on custom ports. */
+import '../../framework/netns/enter-sandbox.ts'
+import { setTestVariant } from '../../framework/netns/test-variant.ts'
 
-test("the speaker detects another daemon's BGP session in both directions, both IP families and on custom ports", async () => {
-  await runScriptInSandbox([join(import.meta.dirname, 'bgp-conflict-cases.ts'), 'all'])
-})
+setTestVariant('all')
+await import('./bgp-conflict.test.ts')

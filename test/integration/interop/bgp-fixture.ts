@@ -84,12 +84,12 @@ export class BgpFixture {
     registerCleanup: (end: () => Promise<void>) => void = after,
   ): Promise<BgpFixture> {
     const directory = getSandboxDirectory()
-    assert(directory, 'this file must be run in a sandbox by its .test.ts file')
+    assert(directory, 'this file must run in a sandbox')
     for (const [tool, name] of Object.entries(TOOL_PACKAGES)) {
       const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, tool)))
       assert(isInstalled, `these tests need ${tool}: apt-get install ${name}`)
     }
-    await initSandbox()
+    initSandbox()
     // FRR writes crash data to /var/tmp regardless of its other paths.
     await run(['mount', '-t', 'tmpfs', 'lab', '/var/tmp'])
     // The launcher may wait for this process, but the IPC channel must not keep this process alive.

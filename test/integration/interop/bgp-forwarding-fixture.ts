@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Topology for bgp-forwarding-cases.ts. Three nodes and a forwarding router share a switch. A client and two more
+ * Topology for bgp-forwarding.test.ts. Three nodes and a forwarding router share a switch. A client and two more
  * routers are behind that router. node-1 has two extra links, each to one more router.
  */
 import { run } from '../../framework/netns/run-command.ts'

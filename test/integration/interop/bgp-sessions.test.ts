@@ -1,12 +1,140 @@
 // SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
+/** Tests BGP sessions between the speaker and one kind of router, selected by the first argument. */
+import '../../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
-import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
+import { isTestVariant } from '../../framework/netns/test-variant.ts'
+import type { ReceivedRoute, RouterKind, TestRouter } from '../../framework/routers/router.ts'
+import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import {
+  buildAddressPool,
+  buildBgpAdvertisement,
+  buildBgpPeerManifest,
+  buildNode,
+  buildPasswordSecret,
+  buildServiceWithEndpoint,
+} from './bgp-manifest-builders.ts'
+import {
+  BGP_SESSION_CASES,
+  type BgpSessionCase,
+  type ExpectedRoute,
+  ROUTER_PASSWORD,
+  type SessionAddresses,
+} from './bgp-session-table.ts'
 
-await suite('BGP interoperability with third-party routers', { concurrency: 3 }, () => {
-  for (const kind of ['frr', 'bird', 'gobgp', 'exabgp', 'openbgpd']) {
-    test(`the speaker establishes BGP sessions with ${kind} and advertises the expected routes`, async () => {
-      await runScriptInSandbox([join(import.meta.dirname, 'bgp-sessions-cases.ts'), kind])
-    })
+const KINDS: readonly RouterKind[] = ['frr', 'bird', 'gobgp', 'exabgp', 'openbgpd']
+const kind = KINDS.find((name) => isTestVariant(name)) ?? 'frr'
+/** An unanswered connection attempt takes 7 s to time out. */
+const FAILURE_TIMEOUT_MS = 20_000
+/** The node's second IPv4 address. */
+const SECOND_ADDRESS = '192.168.1.211'
+
+const cases = BGP_SESSION_CASES.filter(({ except = [] }) => !except.includes(kind))
+const fixture = await BgpFixture.build(['node', ...cases.map(({ name }) => name)])
+
+await fixture.host('node').run(['ip', 'address', 'add', `${SECOND_ADDRESS}/24`, 'dev', 'eth0'])
+
+function getAddresses({ name }: BgpSessionCase): SessionAddresses {
+  const [nodeIpv4, nodeIpv6, routerIpv4, routerIpv6] = [
+    fixture.ipv4('node'),
+    fixture.ipv6('node'),
+    fixture.ipv4(name),
+    fixture.ipv6(name),
+  ]
+  return { nodeIpv4, nodeSecondIpv4: SECOND_ADDRESS, nodeIpv6, routerIpv4, routerIpv6 }
+}
+
+/** Adjusts an expected route for BIRD and OpenBGPD, which show the default localPref on eBGP routes. */
+function applyRouterDefaults(expected: ExpectedRoute): ExpectedRoute {
+  return (kind === 'bird' || kind === 'openbgpd') && expected.localPref === null
+    ? { ...expected, localPref: 100 }
+    : expected
+}
+
+async function startRouter(testCase: BgpSessionCase): Promise<[string, TestRouter]> {
+  const addresses = getAddresses(testCase)
+  // Without zebra, bgpd knows no interfaces and rejects link-local next hops.
+  const router = fixture.createRouter(kind ?? 'frr', testCase.name, ['zebra'])
+  const { nodeIpv4: address, routerIpv4: localAddress } = addresses
+  const neighbor = { address, localAddress, families: ['ipv4' as const], ...testCase.neighbor(addresses) }
+  await router.start({ asn: testCase.asn, routerId: localAddress, neighbors: [neighbor] })
+  return [testCase.name, router]
+}
+
+/** Returns the node address under which the router has its neighbor configured. */
+function getNeighborAddress(testCase: BgpSessionCase): string {
+  const addresses = getAddresses(testCase)
+  return testCase.neighbor(addresses).address ?? addresses.nodeIpv4
+}
+
+/** Converts a router's route to the expected form, replacing its next hops by `nextHop` if that is among them. */
+function normalizeRoute(route: ReceivedRoute, nextHop: string): ExpectedRoute {
+  const { prefix, asPath, origin, med, localPref, communities, largeCommunities, nextHops, stale } = route
+  assert.equal(stale, false, `${prefix} is stale`)
+  const hop = nextHops.includes(nextHop) ? nextHop : nextHops.join(' ')
+  return { prefix, asPath, origin, med, localPref, communities, largeCommunities, nextHop: hop }
+}
+
+async function assertRoutes(router: TestRouter, expected: readonly ExpectedRoute[]): Promise<void> {
+  let shown: readonly ReceivedRoute[] = []
+  await pollUntilDefined(
+    async () => {
+      shown = await router.listRoutes()
+      return shown.length === expected.length ? true : undefined
+    },
+    () => `the router shows ${JSON.stringify(shown)}. ${router.describe()}`,
+  )
+  const inOrder = shown.toSorted((a, b) => (a.prefix < b.prefix ? -1 : 1))
+  const seen = inOrder.map((route, at) => normalizeRoute(route, expected[at]?.nextHop ?? ''))
+  assert.deepEqual(seen, expected.map(applyRouterDefaults))
+}
+
+fixture.write('base', [
+  buildNode('node', fixture.ipv4('node')),
+  buildAddressPool(),
+  buildPasswordSecret('router-secret', `${ROUTER_PASSWORD}\n`),
+  ...buildServiceWithEndpoint('both', ['198.51.100.7', 'fd11::7']),
+  ...cases.map((testCase) => buildBgpPeerManifest(testCase.name, testCase.peer(getAddresses(testCase)))),
+  ...cases.map((testCase) =>
+    buildBgpAdvertisement(testCase.name, { peers: [testCase.name], ...testCase.advertisement }),
+  ),
+])
+const routers = new Map(await Promise.all(cases.map(startRouter)))
+const speaker = await fixture.startSpeaker('node', { flags: ['--bgp-listen', ':179'] })
+
+await suite(`BGP sessions with a ${kind} router are established with the configured options`, {
+  concurrency: 4,
+}, () => {
+  for (const testCase of cases) {
+    const router = routers.get(testCase.name)
+    assert(router)
+    if ('routes' in testCase) {
+      const expected = testCase.routes(getAddresses(testCase))
+      test(testCase.title, async () => {
+        const isUp = async () => ((await router.getSession(getNeighborAddress(testCase))).isUp ? true : undefined)
+        await pollUntilDefined(
+          isUp,
+          () => `no session with ${testCase.name}. ${router.describe()} ${readPeerLog(testCase.name)}`,
+        )
+        await assertRoutes(router, expected)
+      })
+    } else {
+      test(testCase.title, async () => {
+        const readLog = () => readPeerLog(testCase.name)
+        await pollUntilDefined(
+          async () => (readLog().includes('session not up') ? true : undefined),
+          readLog,
+          FAILURE_TIMEOUT_MS,
+        )
+        assert.match(readLog(), testCase.refused)
+        assert.equal((await router.getSession(getNeighborAddress(testCase))).isUp, false)
+      })
+    }
   }
 })
+
+/** Returns the speaker's log lines about one BGPPeer. */
+function readPeerLog(name: string): string {
+  const lines = fixture.readLog(speaker).split('\n')
+  return lines.filter((line) => line.includes(`"bgpPeer":"${name}"`)).join('\n')
+}

@@ -121,7 +121,7 @@ export class FleetDnsFixture {
   #resolver: LoggedProcess | undefined
 
   static async create(): Promise<FleetDnsFixture> {
-    await initSandbox()
+    initSandbox()
     const fixture = new FleetDnsFixture()
     mkdirSync(fixture.directory)
     await mountControlKeys(fixture.keys)

@@ -52,10 +52,10 @@ export class GossipFixture {
   /** Creates `count` hosts, which must suffice for all tests of the file. Call it once per sandbox. */
   static async build(count: number): Promise<GossipFixture> {
     const directory = getSandboxDirectory()
-    assert(directory, 'this file is run by gossip-serf.test.ts, in a sandbox')
+    assert(directory, 'this file must run in a sandbox')
     const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, 'serf')))
     assert(isInstalled, 'these tests need serf: apt-get install serf')
-    await initSandbox()
+    initSandbox()
     // The launcher may wait for this process, but the IPC channel must not keep this process alive.
     process.channel?.unref()
     const plans = Array.from({ length: count }, (_, index) => {

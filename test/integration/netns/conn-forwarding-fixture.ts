@@ -10,7 +10,6 @@
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { globSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { awaitWithTimeout, systemClock } from '../../../src/lib/clock.ts'
@@ -43,21 +42,11 @@ export const applyNftScript = (host: string, script: string) => run(buildNetnsCo
 export const listNftObjects = (host: string, ...args: readonly string[]) =>
   run(buildNetnsCommand(host, 'nft', 'list', ...args))
 
-/** Compiles the agent with AddressSanitizer and UndefinedBehaviorSanitizer, and returns the path of the binary. */
+/** Compiles the agent with sanitizers unless it is up to date, and returns the path of the binary. */
 export async function buildSanitizedAgent(): Promise<string> {
-  const sources = globSync(join(import.meta.dirname, '../../../src/nftables-agent/native/*.c'))
-  const binary = join(DIRECTORY, 'connections')
-  await run([
-    'clang',
-    '-g',
-    '-std=c11',
-    '-fsanitize=address,undefined',
-    '-fno-sanitize-recover=all',
-    ...sources,
-    '-o',
-    binary,
-  ])
-  return binary
+  const root = join(import.meta.dirname, '../../..')
+  await run([join(root, 'tools/build-test-programs'), 'sanitized'])
+  return join(root, 'build/test/connections')
 }
 
 const cleanups: (() => void)[] = []
@@ -180,7 +169,7 @@ const UPLINKS: Readonly<Record<string, string>> = {
 export async function buildForwardingNetwork(
   uplinks: readonly string[] = ['cable'],
 ): Promise<[NftablesAgentFixture, NftablesAgentFixture, NftablesAgentFixture, NftablesAgentFixture]> {
-  await initSandbox()
+  initSandbox()
   const hosts = ['router', ...NODES.flatMap((node) => [`node-${node}`, `pod-${node}`])]
   const settings = ['ipv6/conf/all/forwarding=1', 'ipv6/conf/default/accept_dad=0', 'ipv4/ip_forward=1']
   const writes = settings.map((setting) => setting.replace(/(.*)=(.)/, 'echo $2 >/proc/sys/net/$1')).join('; ')

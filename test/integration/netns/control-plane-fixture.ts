@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs control-plane speakers with their nftables agents and stand-in API servers. Each test gets its own subnet and
- * hosts on the shared switch, so that tests can run concurrently. Nodes have the host numbers 11 and up, and the VIP 10.
- * With the argument `sanitized`, the agents run under AddressSanitizer.
+ * hosts on the shared switch, so that tests can run concurrently. Nodes have the host numbers 11 and up, and the VIP
+ * 10. In the variant `sanitized`, the agents run under AddressSanitizer.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -24,6 +24,7 @@ import type { NetnsHost } from '../../framework/netns/netns-host.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
+import { isTestVariant } from '../../framework/netns/test-variant.ts'
 import { AGENT_BINARY, buildSanitizedAgent } from './conn-forwarding-fixture.ts'
 import type { ServerMode } from './control-plane-server.ts'
 
@@ -44,9 +45,9 @@ const TIMEOUT_MS = 40_000
 const VIP_NUMBER = 10
 const CLIENT_NUMBER = 100
 
-await initSandbox()
+initSandbox()
 await Promise.all([buildNetwork([]), generateCertificates(DIRECTORY, ['127.0.0.1'])])
-const agentBinary = process.argv.includes('sanitized') ? await buildSanitizedAgent() : AGENT_BINARY
+const agentBinary = isTestVariant('sanitized') ? await buildSanitizedAgent() : AGENT_BINARY
 let subnets = 0
 
 /** A node or a client. */

@@ -94,7 +94,7 @@ async function createLinks(): Promise<void> {
 /** Builds the network. The Pod logs `accepted` for each connection. */
 export async function buildDataPathNetwork(): Promise<DataPathNetwork> {
   const directory = getSandboxDirectory() ?? assert.fail('this file must run in a sandbox')
-  await initSandbox()
+  initSandbox()
   process.channel?.unref()
   await createLinks()
   await run(['ip', 'netns', 'exec', 'node', 'nft', '-f', '-'], RULES)

@@ -19,8 +19,8 @@ afterEach(async () => {
 })
 
 const directory = getSandboxDirectory()
-assert(directory, 'this file is run by failover.long.test.ts, in a sandbox')
-await initSandbox()
+assert(directory, 'this file must run in a sandbox')
+initSandbox()
 // The launcher may wait for this process, but the IPC channel must not keep this process alive.
 process.channel?.unref()
 const DIRECTORY = directory

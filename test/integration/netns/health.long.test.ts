@@ -1,8 +1,58 @@
 // SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
+/**
+ * Tests tenant isolation: one namespace requests hundreds of health checks, many of which hang, and another has a
+ * single Service.
+ */
+import '../../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
+import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
+import { waitForServiceAddress } from '../../framework/netns/wait-for-service.ts'
+import { HealthCheckFixture } from './health-fixture.ts'
 
-test('health checks of one namespace do not affect those of another', async () => {
-  await runScriptInSandbox(['--test-force-exit', join(import.meta.dirname, 'health-tenants-cases.ts')])
+const directory = getSandboxDirectory()
+assert(directory, 'this file must run in a sandbox')
+
+const PORT = 8081
+/** Ports of the greedy tenant. The first ones respond on one node only, and the rest hang on every node. */
+const [FIRST_PORT, RESPONDING, HANGING] = [20_000, 180, 150]
+/** Three probes at 2 s intervals, the first within one interval, plus slack for a loaded machine. */
+const FAIL_TIMEOUT_MS = 3 * 2000 + 2000
+
+test("330 health checks in one namespace neither move another namespace's address nor delay its failover", async () => {
+  const fixture = await HealthCheckFixture.build(directory)
+  const { nodes } = fixture.cluster
+  await Promise.all(nodes.map((node) => fixture.startResponder(node, PORT)))
+  fixture.applyServiceCopy('checked', PORT)
+  const ip = await waitForServiceAddress(fixture.cluster, 'checked')
+  const [owner, next] = fixture.rankNodes(ip)
+  assert(owner && next)
+  const prober = await fixture.startArpProber(ip)
+  await prober.waitForSoleOwner(owner.config.mac)
+  for (const node of nodes)
+    await fixture.getSpeaker(node).waitForLog(`health check on port ${PORT} is passing`, FAIL_TIMEOUT_MS)
+
+  const fromMs = monotonicMs()
+  await fixture.startResponder(owner, FIRST_PORT, { count: RESPONDING })
+  await Promise.all(
+    nodes.map((node) => fixture.startResponder(node, FIRST_PORT + RESPONDING, { count: HANGING, hang: true })),
+  )
+  fixture.applyTenantServices(
+    'greedy',
+    Array.from({ length: RESPONDING + HANGING }, (_, at) => FIRST_PORT + at),
+  )
+  const last = `health check on port ${FIRST_PORT + RESPONDING - 1}`
+  await fixture.getSpeaker(owner).waitForLog(`${last} is passing`, 2 * FAIL_TIMEOUT_MS)
+  await fixture.getSpeaker(next).waitForLog(`${last} is failing on this node`, 2 * FAIL_TIMEOUT_MS)
+  await prober.flush()
+  const claimants = prober.record.listClaimants(ip, { fromMs, toMs: monotonicMs() })
+  assert.deepEqual([...claimants], [owner.config.mac], "the healthy Service's address did not move")
+
+  const stoppedMs = monotonicMs()
+  await fixture.stopResponder(owner, PORT)
+  const elapsedMs = (await prober.waitForTakeover(owner.config.mac, stoppedMs)) - stoppedMs
+  assert.ok(elapsedMs <= FAIL_TIMEOUT_MS, `${elapsedMs} ms`)
+  await prober.waitForSoleOwner(next.config.mac)
+  await prober.stop()
 })

@@ -1,8 +1,55 @@
 // SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
+/** Tests two speakers that probe each other's addresses on a real link. */
+import '../../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
+import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
+import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import { addHostAddresses, createL2ProbeFixture, LOG_TIMEOUT_MS, listProbeWarnings } from './l2-probe-fixture.ts'
 
-test('ARP/NDP probes on a real link identify which host replies for each address', async () => {
-  await runScriptInSandbox([join(import.meta.dirname, 'l2-probe-cases.ts')])
+const nodes = ['node-1', 'node-2']
+const listAddressesOwnedBy = (node: string) =>
+  generateServiceAddresses(60).filter((ip) => rankL2Candidates({ candidates: nodes, ads: [], ip })[0] === node)
+
+test('ARP/NDP probes distinguish a conflicting host, a switch filter, kube-proxy without strictARP and proxy ARP', async () => {
+  const [conflicting = '', unresponsive = '', healthy = '', bound = ''] = listAddressesOwnedBy('node-1')
+  const proxied = listAddressesOwnedBy('node-2').slice(0, 4)
+  const fixture = await createL2ProbeFixture({
+    nodes,
+    addresses: [healthy, conflicting, unresponsive, bound, ...proxied],
+  })
+  await addHostAddresses(fixture, 'visitor', [conflicting])
+  await addHostAddresses(fixture, 'node-2', [bound]) // kube-proxy does this in IPVS mode.
+  // With local routes, the kernel replies immediately and only for these addresses.
+  await fixture
+    .host('client')
+    .run(['ip', '-batch', '-'], proxied.map((ip) => `route add local ${ip} dev lo`).join('\n'))
+  const filter = `chain in { type filter hook ingress device node-1 priority 0; arp saddr ip ${unresponsive} drop; }`
+  await run(['nft', '-f', '-'], `table netdev switch { ${filter}; }`)
+  await fixture.startAll()
+  await fixture.speaker('node-1').waitForLog('"event":"proxyArp"', LOG_TIMEOUT_MS)
+  for (const event of ['addressConflict', 'addressUnresponsive', 'duplicateResponder'])
+    await fixture.speaker('node-2').waitForLog(`"event":"${event}"`, LOG_TIMEOUT_MS)
+  assert.match(
+    listProbeWarnings(fixture, 'node-1').join('\n'),
+    new RegExp(`^proxyArp host ${fixture.getMac('client')} [^\n]+$`),
+  )
+  assert.deepEqual(
+    listProbeWarnings(fixture, 'node-2').map((line) => line.split(';')[0]),
+    [
+      `addressConflict ${conflicting}: host ${fixture.getMac('visitor')} answers for the address on interface eth0 of node-2`,
+      `addressUnresponsive ${unresponsive}: node-1 should answer, but node-2 gets no ARP/NDP reply for the address on interface eth0, although node-1 itself is reachable there`,
+      `duplicateResponder ${bound}: node-1 answers, and node-2 answers, too: its kernel does`,
+    ],
+  )
+  const learnt = await fixture.host('visitor').run(['ip', '-4', 'neighbour'])
+  // node-1 also probes the address if it starts well before node-2. Each neighbor entry must be correct, whichever node
+  // caused it.
+  const entries = learnt.match(/^\S+ dev eth0 lladdr \S+/gm) ?? []
+  const [first, second] = nodes.map((node, at) => `198.18.255.${at + 1} dev eth0 lladdr ${fixture.getMac(node)}`)
+  assert.deepEqual(
+    entries.filter((entry) => entry !== first),
+    [second],
+  )
 })

@@ -1,18 +1,216 @@
 // SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
+/**
+ * Takes away node-1's carrier while a client keeps opening and using connections, with layer 2 and BGP. Only
+ * connections that began on node-1 may break. LINK_OUTAGES is the number of outages of each length.
+ */
+import '../../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { connect, type Socket } from 'node:net'
+import { after, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { applyNftScript, NODES, waitForCondition } from './conn-forwarding-fixture.ts'
+import {
+  addClientNics,
+  clearOpenedPorts,
+  countLogEvents,
+  countNextHops,
+  listArpResponders,
+  listOpenedPorts,
+  NODE_1_ADDRESSES,
+  readLog,
+  restartSpeaker,
+  SECOND_NIC_ADDRESS,
+  SERVICE_ADDRESSES,
+  setSwitchPort,
+  startCluster,
+  stopCluster,
+  writeManifests,
+} from './link-outage-fixture.ts'
 
-/** Number of outages of each length. `make test-matrix` sets it to 10. */
 const COUNT = Number(process.env['LINK_OUTAGES'] ?? 1)
-const TIMEOUT_MS = 230_000 + COUNT * 60_000
+const TICK_MS = 100
+/** Covers the period in which a returning node used to reset connections. */
+const AFTER_RETURN_MS = 2500
 
-test("a node's link outage breaks no connection that another node serves", {
-  timeout: TIMEOUT_MS + 10_000,
-}, async (t) => {
-  const output = await runScriptInSandbox(
-    [join(import.meta.dirname, 'link-outage-cases.ts'), String(COUNT)],
-    TIMEOUT_MS,
-  )
-  for (const [line] of output.matchAll(/\d+ outages of .*/g)) t.diagnostic(line)
+type Connection = {
+  address: string
+  port: number
+  socket: Socket
+  isEstablished: boolean
+  echoedAtMs: number
+  error: string | null
+}
+
+/** Each connection has a unique source port, by which the nodes record it. */
+let nextPort = 10_000
+
+/**
+ * Traffic generator. On each tick it opens one connection per address and sends a byte on every connection whose last
+ * byte was echoed.
+ */
+class Client {
+  readonly connections: Connection[] = []
+  readonly #idle = new Set<Socket>()
+  readonly #opener = setInterval(() => this.#openConnections(), TICK_MS)
+  readonly #sender = setInterval(() => {
+    for (const socket of this.#idle) socket.write('?')
+    this.#idle.clear()
+  }, TICK_MS)
+
+  stopOpening(): void {
+    clearInterval(this.#opener)
+  }
+
+  close(): void {
+    this.stopOpening()
+    clearInterval(this.#sender)
+    for (const { socket } of this.connections) socket.destroy()
+  }
+
+  #openConnections(): void {
+    for (const address of SERVICE_ADDRESSES) {
+      const port = nextPort++
+      const socket = connect({ host: address, port: 80, localPort: port, noDelay: true })
+      const connection: Connection = { address, port, socket, isEstablished: false, echoedAtMs: 0, error: null }
+      socket.on('connect', () => (connection.isEstablished = true))
+      socket.on('error', ({ message }) => (connection.error = message))
+      socket.on('data', () => {
+        connection.echoedAtMs = performance.now()
+        this.#idle.add(socket)
+      })
+      socket.write('?')
+      this.connections.push(connection)
+    }
+  }
+}
+
+type Outcome = Readonly<{ elsewhere: readonly Connection[]; throughNode: readonly Connection[] }>
+
+/** Runs `outage` under traffic, and returns the established connections once each has echoed again or has broken. */
+async function runUnderTraffic(outage: (client: Client) => Promise<void>): Promise<Outcome> {
+  await clearOpenedPorts(1)
+  const client = new Client()
+  try {
+    await sleep(1000)
+    await outage(client)
+    await sleep(AFTER_RETURN_MS)
+    client.stopOpening()
+    const endMs = performance.now()
+    const established = client.connections.filter(({ isEstablished }) => isEstablished)
+    const ports = await listOpenedPorts(1)
+    const elsewhere = established.filter(({ port }) => !ports.has(port))
+    const isDecided = ({ echoedAtMs, error }: Connection) => error !== null || echoedAtMs > endMs
+    await waitForCondition('each connection of another node has echoed or broken', () => elsewhere.every(isDecided))
+    return { elsewhere, throughNode: established.filter(({ port }) => ports.has(port)) }
+  } finally {
+    client.close()
+  }
+}
+
+async function takeLinkDown(outageMs: number): Promise<void> {
+  await setSwitchPort(1, 'down')
+  await sleep(outageMs)
+  await setSwitchPort(1, 'up')
+}
+
+/** The bridge takes up to a second to use a port that has returned, and a lost ARP request costs another one. */
+async function waitForFailback({ connections }: Client): Promise<void> {
+  const firstPort = nextPort
+  await waitForCondition('node-1 gets new connections for its Layer 2 addresses', async () => {
+    const ports = await listOpenedPorts(1)
+    const opened = connections.filter(({ port }) => port >= firstPort && ports.has(port))
+    return NODE_1_ADDRESSES.every((address) => opened.some((connection) => connection.address === address))
+  })
+}
+
+/** Waits until exactly one node replies to ARP for the address on the second NIC, and it is an expected node. */
+async function waitForResponder(description: string, isExpected: (node: number) => boolean): Promise<void> {
+  await waitForCondition(description, async () => {
+    const responders = await listArpResponders(SECOND_NIC_ADDRESS)
+    return responders.length === 1 && responders.every(isExpected)
+  })
+}
+
+const waitForNextHops = (count: number) =>
+  waitForCondition(`the router has ${count} next hops`, async () => (await countNextHops()) === count)
+
+function listBroken(connections: readonly Connection[]): string[] {
+  return connections.flatMap(({ address, port, error }) => (error === null ? [] : `${address} from ${port}: ${error}`))
+}
+
+after(stopCluster)
+await startCluster()
+
+for (const outageMs of [1000, 10_000]) {
+  test(`a link outage of ${outageMs / 1000} s breaks no connection that began on another node`, async (t) => {
+    const [elsewhere, throughNode]: [Connection[], Connection[]] = [[], []]
+    let slowestFailbackMs = 0
+    for (let round = 0; round < COUNT; round++) {
+      // Each lost BGP session doubles the speaker's reconnect backoff (RFC 4271 §8.1.1), up to two minutes.
+      if (outageMs === 10_000 && round > 0) await restartSpeaker(1).then(() => waitForNextHops(NODES.length))
+      const rejoinsBefore = countLogEvents(1, 'rejoined')
+      const outcome = await runUnderTraffic(async (client) => {
+        await takeLinkDown(outageMs)
+        const returnMs = performance.now()
+        await waitForFailback(client)
+        slowestFailbackMs = Math.max(slowestFailbackMs, performance.now() - returnMs)
+        await waitForNextHops(NODES.length)
+      })
+      for (const address of SERVICE_ADDRESSES) {
+        assert.ok(
+          outcome.elsewhere.some((connection) => connection.address === address),
+          `no other node served ${address}`,
+        )
+      }
+      assert.equal(countLogEvents(1, 'rejoined'), rejoinsBefore + 1, readLog(1))
+      elsewhere.push(...outcome.elsewhere)
+      throughNode.push(...outcome.throughNode)
+    }
+    const [others, firstNode] = [elsewhere, throughNode].map((some) => `${listBroken(some).length} of ${some.length}`)
+    t.diagnostic(
+      `${COUNT} outages of ${outageMs / 1000} s broke ${others} connections of other nodes, and ${firstNode} of node-1; slowest failback ${Math.round(slowestFailbackMs)} ms`,
+    )
+    assert.deepEqual(listBroken(elsewhere), [], readLog(1))
+    // The other nodes keep node-1 as a forwarding target through a short flap.
+    if (outageMs === 1000) assert.deepEqual(listBroken(throughNode), [])
+  })
+}
+
+test('a node that has not rejoined the memberlist advertises no BGP route and sends no ARP reply', async (t) => {
+  const sessionsBefore = countLogEvents(1, 'sessionUp')
+  await setSwitchPort(1, 'down')
+  const drop = 'meta l4proto { tcp, udp } th dport { 7946, 7947 } drop'
+  const chains = ['input', 'output'].map((hook) => `chain ${hook} { type filter hook ${hook} priority 0; ${drop}; }`)
+  await applyNftScript('node-1', `table inet blocked {\n${chains.join('\n')}\n}`)
+  t.after(async () => {
+    await applyNftScript('node-1', 'delete table inet blocked')
+    await waitForNextHops(NODES.length)
+  })
+  await waitForNextHops(NODES.length - 1)
+  const { throughNode } = await runUnderTraffic(async () => {
+    await setSwitchPort(1, 'up')
+    await waitForCondition(
+      'the BGP session is established again',
+      () => countLogEvents(1, 'sessionUp') > sessionsBefore,
+    )
+  })
+  assert.deepEqual([throughNode.length, await countNextHops()], [0, NODES.length - 1], readLog(1))
+})
+
+test('with two NICs, an address on the second NIC keeps exactly one owner during a memberlist link outage', async () => {
+  await addClientNics()
+  await waitForResponder('only node-1 replies', (node) => node === 1)
+  await setSwitchPort(1, 'down')
+  await waitForResponder('only its successor replies', (node) => node !== 1)
+  await setSwitchPort(1, 'up')
+  await waitForResponder('only node-1 replies again', (node) => node === 1)
+})
+
+test('a drained node announces nothing during or after a link outage', async () => {
+  writeManifests({ drainedNode: 1 })
+  await waitForCondition('node-1 is drained', () => readLog(1).includes('and announces nothing'))
+  const announcedBefore = countLogEvents(1, 'serviceAnnounced')
+  const { elsewhere, throughNode } = await runUnderTraffic(() => takeLinkDown(2000))
+  assert.deepEqual([listBroken(elsewhere), throughNode.length], [[], 0])
+  assert.equal(countLogEvents(1, 'serviceAnnounced'), announcedBefore, readLog(1))
 })

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Child process for native-addon-stress-cases.ts. It runs the neighbor fast path and then exits in the way that its
+ * Child process for native-addon-stress.long.test.ts. It runs the neighbor fast path and then exits in the way that its
  * argument names.
  */
 import { once } from 'node:events'

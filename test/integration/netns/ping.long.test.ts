@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
+/** Tests that the nftables agent writes the ping rules without a sanitizer error. */
+import '../../framework/netns/enter-sandbox.ts'
+import { setTestVariant } from '../../framework/netns/test-variant.ts'
 
-test('the nftables agent writes the ping rules without a sanitizer error', async () => {
-  await runScriptInSandbox([join(import.meta.dirname, 'ping-cases.ts'), 'sanitized'])
-})
+setTestVariant('sanitized')
+await import('./ping.test.ts')

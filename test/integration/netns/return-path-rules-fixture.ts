@@ -193,7 +193,7 @@ async function connectHosts(): Promise<void> {
 
 /** Builds the network and starts its endpoints. */
 export async function buildReturnPathNetwork(): Promise<void> {
-  await initSandbox()
+  initSandbox()
   const hosts = ['firewall', NODE, 'node-2', 'pod', 'client-pod']
   const settings = `cd /proc/sys/net
     echo 1 | tee ipv4/ip_forward ipv6/conf/all/forwarding

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
+/** Tests that the nftables agent reads traffic counters without memory errors. */
+import '../../framework/netns/enter-sandbox.ts'
+import { setTestVariant } from '../../framework/netns/test-variant.ts'
 
-test('the nftables agent reads traffic counters without memory errors', async () => {
-  await runScriptInSandbox([join(import.meta.dirname, 'traffic-metrics-cases.ts'), 'sanitized'])
-})
+setTestVariant('sanitized')
+await import('./traffic-metrics.test.ts')

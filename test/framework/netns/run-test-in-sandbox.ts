@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Prepares what a test file needs, and runs it in a sandbox. enter-sandbox.ts starts this launcher with the arguments
+ * `FILE [NODE_FLAG...]`.
+ */
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { runAfterExit } from '../apiserver/cleanup-after-exit.ts'
+import { removeCgroupsAfterExit } from '../cluster/host-isolation.ts'
+import { buildNativeTestTool } from './network-namespace.ts'
+import { RUN_DIRECTORY_PREFIX } from './run-directory.ts'
+import { runInSandbox } from './sandbox.ts'
+import { findSandboxRequirements } from './sandbox-requirements.ts'
+
+const [testFile = '', ...flags] = process.argv.slice(2)
+const requirements = findSandboxRequirements(testFile)
+buildNativeTestTool('test/integration/netns/tap.c') // This also builds the native addon.
+for (const { prepare } of requirements) await prepare?.()
+
+const runId = `${RUN_DIRECTORY_PREFIX}${process.pid}`
+removeCgroupsAfterExit(runId)
+runAfterExit('rm -rf "$1"', join(tmpdir(), runId))
+const wrapper = requirements.flatMap((requirement) => requirement.wrapper ?? [])
+// The processes of a fixture run until the sandbox ends, so they would keep the test process alive.
+process.exitCode = await runInSandbox('--test-force-exit', [...flags, testFile], wrapper)

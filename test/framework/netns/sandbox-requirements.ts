@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lists what test files need before they enter their sandbox, in which nothing can be downloaded. */
+import { execFileSync } from 'node:child_process'
+import { join, matchesGlob, relative } from 'node:path'
+
+export type SandboxRequirement = Readonly<{
+  /** Glob pattern of the test files, relative to test/. */
+  files: string
+  /** Runs outside the sandbox. The test inherits the environment variables that it sets. */
+  prepare?: () => unknown
+  /** Command prefix of the test process, inside the sandbox. */
+  wrapper?: readonly string[]
+}>
+
+const ROOT = join(import.meta.dirname, '../../..')
+
+/** Adds the test addresses, and drops all capabilities that a speaker lacks (deploy/manifests/speaker.yaml). */
+const AS_SPEAKER = `for address in fd00::1 fd00:1::1 fd00:1::2 fd00:2::1; do ip address add $address/128 dev lo nodad; done
+exec setpriv --bounding-set -all,+net_raw --inh-caps -all,+net_raw "$@"`
+
+const REQUIREMENTS: readonly SandboxRequirement[] = [
+  { files: 'integration/contract/accept-rate-limit.test.ts', wrapper: ['sh', '-ec', AS_SPEAKER, 'sh'] },
+  { files: 'integration/{apiserver/*,netns/address-in-use.*}', prepare: () => build('tools/build-kubernetes api') },
+  {
+    files: 'integration/apiserver/gateways.*',
+    prepare: () => (process.env['GATEWAY_API_DEFINITIONS'] = build('tools/build-gateway-api')),
+  },
+  { files: '{e2e,matrix}/*', prepare: () => build('tools/build-kubernetes node') },
+  {
+    files: '{e2e,matrix}/!(api-failover.*|guides.*)',
+    prepare: () => (process.env['HELM'] = build('tools/build-helm')),
+  },
+  { files: '{e2e/!(api-failover.*|guides.*),matrix/rolling-updates.*}', prepare: () => build('make image') },
+  { files: '{e2e/guides.*,matrix/doc-pages.*}', prepare: () => build('make image-debug') },
+  { files: 'e2e/healthy-cluster.*', prepare: () => build('make build') },
+  { files: 'e2e/kubeadm.*', prepare: () => build('tools/build-kubernetes kubeadm') },
+  { files: 'matrix/quickstart.*', prepare: () => import('../../matrix/prepare-quickstart.ts') },
+  { files: 'matrix/release.*', prepare: () => import('../../matrix/prepare-release.ts') },
+]
+
+/** Returns the requirements of a test file, in the order in which they are to be prepared. */
+export function findSandboxRequirements(testFile: string): readonly SandboxRequirement[] {
+  return REQUIREMENTS.filter(({ files }) => matchesGlob(relative(join(ROOT, 'test'), testFile), files))
+}
+
+/** Runs a shell command in the project root and returns its trimmed stdout. Throws with its output if it fails. */
+function build(command: string): string {
+  return execFileSync('sh', ['-c', command], { cwd: ROOT, encoding: 'utf8', stdio: 'pipe', maxBuffer: 1 << 26 }).trim()
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests that the results of L2 probes on a real link reach users through events, `status`, `explain` and `doctor`. */
+import '../../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { execFile, execFileSync } from 'node:child_process'
+import { dirname } from 'node:path'
+import { after, before, test } from 'node:test'
+import type { Manifest } from '../../framework/apiserver/api-client.ts'
+import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
+import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
+import { buildEndpointSlice, buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
+import { waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import { formatCondition, SERVICES_PATH, startLeader } from './controller-fixture.ts'
+import { MemberlistFixture, NODE_NAMES, type NodeName } from './speaker-memberlist-fixture.ts'
+
+/** Allows for a busy machine. */
+const TIMEOUT_MS = 40_000
+let fixture: MemberlistFixture
+let controller: MetallbProcess
+let directory = ''
+
+before(async () => {
+  fixture = await MemberlistFixture.create()
+  await fixture.fixNodeAddresses()
+  for (const [at, node] of NODE_NAMES.entries())
+    await run(['ip', '-n', node, 'address', 'add', `192.0.2.25${at}/24`, 'dev', 'eth0'])
+  controller = await startLeader(fixture.server.createKubeconfig('controller'))
+  directory = dirname(String((await controller.waitForLog('listening'))['socket']))
+  for (const node of NODE_NAMES) await fixture.startSpeaker(node)
+})
+after(async () => {
+  await controller.stop()
+  await fixture.close()
+})
+
+/** Repeats a CLI command until its output, joined into one line, matches. Returns its exit status. */
+async function waitForCliOutput(expected: RegExp, ...command: readonly string[]): Promise<number | null> {
+  let printed = ''
+  const attempt = () =>
+    new Promise<{ status: number | null } | undefined>((resolve) => {
+      const child = execFile(LAUNCHER, [...command, '--run-dir', directory], (_, out, err) => {
+        printed = (out + err).replaceAll(/\s+/g, ' ')
+        resolve(expected.test(printed) ? { status: child.exitCode } : undefined)
+      })
+    })
+  return (await pollUntil(attempt, () => `${command.join(' ')} prints ${printed}`, TIMEOUT_MS)).status
+}
+
+test("status, explain and doctor report an external host that responds for a Service's address, until the conflict ends", async () => {
+  const address = await fixture.createServiceOwnedBy('web', 'node-1')
+  await fixture.client.run(['ip', 'address', 'add', `${address}/32`, 'dev', 'lo'])
+  const selector = encodeURIComponent('involvedObject.name=web,reason=AddressConflict')
+  await waitForObjects(fixture.server.client, `/api/v1/namespaces/default/events?fieldSelector=${selector}`, {
+    holds: ({ size }) => size > 0,
+    what: 'an AddressConflict event exists',
+    deadlineMs: TIMEOUT_MS,
+  })
+  const message = `${address}: host ${fixture.client.config.mac} answers for the address on interface eth0 of node-2`
+  assert.equal(
+    await waitForCliOutput(new RegExp(`default/web ${address} Conflict ${message}.* LAYER 2 1 failed`), 'status'),
+    1,
+  )
+  assert.equal(await waitForCliOutput(new RegExp(message), 'explain', 'service', 'default/web'), 1)
+  assert.equal(await waitForCliOutput(new RegExp(`✗ ARP/NDP replies: .*${message}`), 'doctor'), 1)
+  const runWhoHas = (node: NodeName) =>
+    execFileSync(LAUNCHER, ['who-has', address, '--run-dir', fixture.getRunDirectory(node)], { encoding: 'utf8' })
+  assert.equal(runWhoHas('node-1'), '{"instead":"node-2"}\n', 'the owner cannot receive its own reply')
+  const expectedProbe = `node-2:? sent a probe on interface eth0 ✓ node-1:? answers ✗ ${fixture.client.config.mac}:? answers, and is not a Node`
+  await waitForCliOutput(
+    new RegExp(expectedProbe),
+    'explain',
+    'address',
+    address,
+    `--who-has-result=${runWhoHas('node-2')}`,
+  )
+  await fixture.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
+  await waitForCliOutput(/SERVICES 1 Announced LAYER 2 1 verified by ARP\/NDP/, 'status')
+  await waitForCliOutput(/announced by node-1, verified by ARP\/NDP/, 'explain', 'service', 'default/web')
+})
+
+const reportsAnnounceFailed = (web?: Manifest) => formatCondition(web, 'Announced') === 'False announceFailed'
+
+test('a Service reports within 15 s that no node has the advertised interface, despite constant EndpointSlice churn', async () => {
+  const { client } = fixture.server
+  const sinceMs = performance.now()
+  await applyManifests(client, [buildMetallbObject('L2Advertisement', 'lan', { interfaces: ['enp0s3'] })])
+  const churn = setInterval(
+    () => void applyManifests(client, [buildEndpointSlice('web', [NODE_NAMES[Date.now() % 2] ?? ''])]),
+    700,
+  )
+  try {
+    const web = await waitForObject(
+      client,
+      { path: SERVICES_PATH, name: 'web' },
+      reportsAnnounceFailed,
+      'web reports announceFailed',
+    )
+    assert.ok(performance.now() - sinceMs < 15_000)
+    assert.match(JSON.stringify(web?.['status']), /has interface enp0s3, .*; node-\d has eth0; correct spec.interfaces/)
+  } finally {
+    clearInterval(churn)
+  }
+})

@@ -1,0 +1,7 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests BGP sessions and advertised routes with GoBGP. */
+import '../../framework/netns/enter-sandbox.ts'
+import { setTestVariant } from '../../framework/netns/test-variant.ts'
+
+setTestVariant('gobgp')
+await import('./bgp-sessions.test.ts')

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests layer 2 failover when a speaker exits or is suspended: which node takes over, how fast, and that two nodes
+ * never announce for long.
+ */
+import '../../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import { sleep, suspendProcess } from '../../framework/netns/network-namespace.ts'
+import { assertSoleOwner, measureLongestReplyGapMs, startSpeakerCluster } from './failover-setup.ts'
+
+/** Twice the benchmark's threshold of 1 s, because the machine may be loaded. */
+const MAX_FAILOVER_MS = 2000
+const MAX_DUAL_OWNER_MS = 2000
+/** Half of the outage that a crash causes. */
+const MAX_HANDOVER_GAP_MS = 200
+
+test('other nodes take over from a crashed speaker within 2 s, and it regains its addresses after a restart', async () => {
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const crashedMs = monotonicMs()
+  fixture.speaker('node-1').signal('SIGKILL')
+  const elapsedMs = (await prober.waitForTakeover(owner, crashedMs)) - crashedMs
+  assert.ok(elapsedMs <= MAX_FAILOVER_MS, `${elapsedMs} ms`)
+  const restartedMs = monotonicMs()
+  await fixture.start('node-1')
+  await prober.waitForSoleOwner(owner)
+  assert.ok(
+    measureLongestReplyGapMs(prober, restartedMs) <= MAX_HANDOVER_GAP_MS,
+    'failback causes no gap in ARP replies',
+  )
+})
+
+test('other nodes take over from a suspended speaker, which is the sole owner again within 2 s of resuming', async () => {
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const hungMs = monotonicMs()
+  await suspendProcess(fixture.speaker('node-1').pid)
+  const elapsedMs = (await prober.waitForTakeover(owner, hungMs)) - hungMs
+  assert.ok(elapsedMs <= MAX_FAILOVER_MS, `${elapsedMs} ms`)
+  await sleep(1000)
+  const resumedMs = monotonicMs()
+  fixture.speaker('node-1').signal('SIGCONT')
+  await sleep(MAX_DUAL_OWNER_MS + 1000)
+  await assertSoleOwner(prober, resumedMs, MAX_DUAL_OWNER_MS)
+  await prober.waitForSoleOwner(owner)
+})
+
+test('suspending a speaker for 150 ms causes no failover', async () => {
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const hungMs = monotonicMs()
+  await suspendProcess(fixture.speaker('node-1').pid)
+  await sleep(150)
+  fixture.speaker('node-1').signal('SIGCONT')
+  await sleep(1500)
+  await prober.waitForSoleOwner(owner)
+  const span = { fromMs: hungMs, toMs: monotonicMs() }
+  for (const ip of prober.ips) assert.deepEqual([...prober.record.listClaimants(ip, span)], [owner])
+})
+
+test('a speaker hands over its addresses on SIGTERM before it exits', async () => {
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const signalledMs = monotonicMs()
+  fixture.speaker('node-1').signal('SIGTERM')
+  assert.equal(await fixture.speaker('node-1').waitForExit(), 0)
+  const exitedMs = monotonicMs()
+  assert.ok(exitedMs - signalledMs <= 2000, `it ended after ${exitedMs - signalledMs} ms`)
+  await prober.waitForTakeover(owner, signalledMs)
+  await sleep(1000)
+  const gapMs = measureLongestReplyGapMs(prober, signalledMs)
+  assert.ok(gapMs <= MAX_HANDOVER_GAP_MS, `${gapMs} ms without an ARP reply`)
+  await assertSoleOwner(prober, signalledMs, MAX_DUAL_OWNER_MS)
+})
+
+test('a rolling restart of all speakers causes no long ARP gap, and every address returns to its owner', async () => {
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const startMs = monotonicMs()
+  for (const node of fixture.nodes) {
+    fixture.speaker(node).signal('SIGTERM')
+    assert.equal(await fixture.speaker(node).waitForExit(), 0)
+    await fixture.start(node)
+  }
+  await prober.waitForSoleOwner(owner)
+  const gapMs = measureLongestReplyGapMs(prober, startMs)
+  assert.ok(gapMs <= MAX_HANDOVER_GAP_MS, `${gapMs} ms without an ARP reply`)
+})
