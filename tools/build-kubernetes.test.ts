@@ -2,7 +2,7 @@
 /** Tests which directory tools/build-kubernetes prints, using stub binaries. Nothing is compiled. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -54,4 +54,46 @@ test('build-kubernetes rejects KUBEBUILDER_ASSETS together with an explicit META
     assert.deepEqual([status, stdout], [1, ''])
     assert.match(stderr, /unset KUBEBUILDER_ASSETS/)
   }
+})
+
+test('build-kubernetes takes the node binaries from KUBEBUILDER_ASSETS if it has them all', () => {
+  const complete = writeStubBinaries(join(scratch, 'complete'), [...API, ...NODE])
+  assert.deepEqual(runBuildScript('node', { KUBEBUILDER_ASSETS: complete }), {
+    status: 0,
+    stdout: complete,
+    stderr: '',
+  })
+})
+
+/** Returns the variables of a machine that has built only etcd, and whose micromamba fails `failures` times. */
+function createMachineWithMicromamba(failures: number) {
+  const root = mkdtempSync(join(scratch, 'machine-'))
+  copyFileSync(
+    join(MODULE, 'go.sum'),
+    join(writeStubBinaries(join(root, `kubernetes-v${version}`), ['etcd']), 'go.sum'),
+  )
+  const bin = writeStubBinaries(join(root, 'bin'), ['sleep', 'go'])
+  const packages = writeStubBinaries(join(root, 'packages'), ['kube-apiserver', 'kubectl', 'kubeadm', ...NODE])
+  const micromamba = `#!/bin/sh
+echo >>${root}/calls
+[ "$(wc -l <${root}/calls)" -gt ${failures} ] || exit 1
+while [ "$1" != --prefix ]; do shift; done
+mkdir -p "$2" && cp -r ${packages} "$2/bin"
+`
+  writeFileSync(join(bin, 'micromamba'), micromamba, { mode: 0o755 })
+  return { PATH: `${bin}:/usr/bin:/bin`, METALLB_TEST_CACHE: root }
+}
+
+test('build-kubernetes installs Kubernetes with micromamba once, retries a failed download, and adds etcd', () => {
+  const machine = createMachineWithMicromamba(2)
+  const { status, stdout } = runBuildScript('api', machine)
+  assert.equal(status, 0)
+  assert.deepEqual(readdirSync(stdout).toSorted(), [...API, ...NODE, 'kubeadm', 'lock'].toSorted())
+  assert.deepEqual(runBuildScript('kubeadm', machine), { status: 0, stdout, stderr: '' })
+})
+
+test('build-kubernetes falls back to Go if micromamba keeps failing, and names Go if that is missing too', () => {
+  const { status, stdout, stderr } = runBuildScript('api', createMachineWithMicromamba(3))
+  assert.deepEqual([status, stdout], [1, ''])
+  assert.match(stderr, /micromamba failed.*\n.*this takes Go 1\.\d+ or newer \(here: none\)/)
 })
