@@ -94,9 +94,9 @@ for (const { name, machine, expected } of CASES) {
   test(name, () => assert.deepEqual(runSetup(machine, 'demo'), expected))
 }
 
-test('tools/setup requires test-only packages only for the test target', () => {
+test('tools/setup requires test-only packages only for the integration target', () => {
   assert.equal(runSetup({ has: NEEDED, uid: 1000, aptGet: '' }, 'demo').status, 0)
-  const { stderr } = runSetup({ has: NEEDED, uid: 1000, aptGet: '' }, 'test')
+  const { stderr } = runSetup({ has: NEEDED, uid: 1000, aptGet: '' }, 'integration')
   // Some packages are optional in the pattern, because their files may already exist on this machine.
   const cluster = 'util-linux openssl buildah mmdebstrap containerd runc conntrack( containernetworking-plugins)?'
   const images = 'netcat-openbsd tcpdump'
@@ -116,7 +116,7 @@ test('tools/setup prevents installed routers and servers from starting, without 
     'for name in frr nginx.service cron; do "${0%apt-get}policy" "$name" start; echo "$name $?" >>"${0%apt-get}calls"; done'
   const { status, calls } = runSetup(
     { has: listToolsExcept('bird'), uid: 0, aptGet: policyProbe, systemctl: 'exit 1' },
-    'test',
+    'integration',
   )
   assert.equal(status, 0)
   assert.match(

@@ -1,117 +1,122 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines the stages that `make check`, `make test` and `make test-all` run, in order. */
+/** Defines the stages of the test tiers in the order in which they run. docs/dev/testing.md describes the tiers. */
 import { globSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { CountingMode } from './stage-results.ts'
 
-/**
- * One stage of the test run. Up to three of its commands run concurrently, since tests often wait. Stages normally run
- * in sequence. An `early` stage starts before all others. `background` stages are CPU-bound and run one after another
- * at idle priority, starting with the first stage that mostly waits. A `withPrevious` stage runs at the same time as the
- * one before it, because both mostly wait for protocol timers. The results of all kinds are still reported in sequence.
- */
+/** The first Make target that runs a stage: `make check`, `make test`, `make test-integration` or `make test-all`. */
+export type TestTier = 'check' | 'test' | 'test-integration' | 'test-all'
+
+/** One stage of the test run. Up to three of its commands run concurrently, since tests often wait. */
 export type TestStage = Readonly<{
   name: string
+  tier: TestTier
   counting: CountingMode
   commands: readonly (readonly string[])[]
-  start?: 'early' | 'background' | 'withPrevious'
-  /** `quick` stages are part of `make check`. `long` stages run only in `make test-all`. */
-  length?: 'quick' | 'long'
 }>
 
 const ROOT = join(import.meta.dirname, '..')
 /** Timeout of a single test in node:test. */
 const TEST_TIMEOUT_MS = 300_000
-/** Tests that run one file at a time, because they measure latency or CPU time, or need much CPU. */
+const UNIT_TEST_DIRECTORIES = '{src,tools,test/bench,test/framework/fake}'
+/** The tests in test/integration/netns/ that `make test` runs. They may use only the packages of `tools/setup test`. */
+const SMOKE_TESTS = 'demo|speaker|responder-arp|responder-ndp'
+/** Tests that run one file at a time, because they need much CPU or suffer from another test's use of it. */
 const SERIAL_TESTS = {
   contract: 'arp-ndp|bfd-fast-path|bfd-mesh|bfd-router|unauthenticated-flood',
-  netns: 'demo|multi-cluster-bgp',
+  netns: 'multi-cluster-bgp',
 }
 
+/** The unit tests that need neither Linux nor the native addon, relative to the repository's root. */
+export const PORTABLE_UNIT_TESTS = findFiles(`${UNIT_TEST_DIRECTORIES}/**/!(*.linux).test.ts`)
+
 export const TEST_STAGES: readonly TestStage[] = [
-  markQuick(defineCheckStage('types', 'tsc')),
-  // The web UI is checked against browser types instead of Node's.
-  markQuick(defineCheckStage('ui', 'tsc', '--project', 'src/ui')),
-  markQuick(defineCheckStage('lint', 'oxlint', '--type-aware', '--deny-warnings')),
-  markQuick(defineCheckStage('format', 'biome', 'check', '--error-on-warnings')),
-  markQuick(defineCheckStage('generated', process.execPath, 'tools/generate.ts', '--check')),
-  markQuick(defineTestStage('conventions', 2, 'test/conventions/**/*.test.ts')),
-  markQuick({ name: 'unit', counting: 'tests', commands: groupUnitTests().map(buildSingleProcessCommand) }),
-  defineTestStage(
-    'serial',
-    1,
-    `test/integration/contract/@(${SERIAL_TESTS.contract}).test.ts`,
-    `test/integration/netns/@(${SERIAL_TESTS.netns}).test.ts`,
-  ),
-  defineTestStage('contract', 2, `test/integration/contract/!(${SERIAL_TESTS.contract}|*.long).test.ts`),
-  { ...defineCheckStage('coredns', 'tools/build-coredns'), start: 'background' },
-  defineTestStage(
-    'netns',
-    2,
-    `test/integration/netns/!(${SERIAL_TESTS.netns}|*.long).test.ts`,
-    'test/framework/{cluster,netns,routers}/**/*.test.ts',
-  ),
-  { ...defineTestStage('interop', 2, 'test/integration/interop/!(*.long).test.ts'), start: 'withPrevious' },
-  // Takes minutes if the Kubernetes binaries are not cached, and no time otherwise.
-  { ...defineCheckStage('kubernetes', 'tools/build-kubernetes', 'node'), start: 'early' },
-  { ...defineCheckStage('helm', 'tools/build-helm'), start: 'early' },
-  { ...defineCheckStage('external-dns', 'tools/build-external-dns'), start: 'background' },
-  defineTestStage('apiserver', 2, 'test/integration/apiserver/!(*.long).test.ts'),
-  defineTestStage('packaging', 1, 'test/packaging/!(*.long).test.ts'),
-  // Takes minutes if the toolchain is not cached, and the e2e tests would otherwise wait for it.
-  { ...defineCheckStage('images', 'tools/build-images', '--debug'), start: 'background' },
-  defineTestStage('e2e', 1, 'test/e2e/!(*.long).test.ts'),
-  { ...defineTestStage('golden', 2, 'test/golden/**/!(*.long).test.ts'), start: 'background' },
-  { ...defineTestStage('simulation', 2, 'test/simulation/**/!(*.long).test.ts'), start: 'background' },
-  { ...defineTestStage('fuzz', 2, 'test/fuzz/**/*.test.ts'), start: 'background' },
-  markLong(defineCheckStage('workflows', 'tools/lint-workflows')),
-  markLong(defineTestStage('offline-long', 2, 'test/{golden,simulation}/**/*.long.test.ts')),
-  markLong(defineTestStage('netns-long', 1, 'test/integration/{contract,netns,interop}/*.long.test.ts')),
-  markLong(defineTestStage('apiserver-long', 2, 'test/integration/apiserver/*.long.test.ts')),
-  markLong(defineTestStage('packaging-long', 1, 'test/packaging/*.long.test.ts')),
-  markLong(defineTestStage('e2e-long', 1, 'test/e2e/*.long.test.ts')),
-  markLong(defineTestStage('disruption', 1, 'test/e2e/disruption/**/*.test.ts')),
-  markLong({
-    name: 'bench',
-    counting: 'benchmarks',
-    // To tolerate a busy machine, only twice the threshold is a failure here, which also allows shorter measurements.
-    commands: [[process.execPath, 'test/bench/run.ts', '--tolerance', '2', '--brief']],
-  }),
+  ...assignTier('check', [
+    defineCheckStage('types', 'tsc'),
+    // The web UI is checked against browser types instead of Node's.
+    defineCheckStage('ui', 'tsc', '--project', 'src/ui'),
+    defineCheckStage('lint', 'oxlint', '--type-aware', '--deny-warnings'),
+    defineCheckStage('format', 'biome', 'check', '--error-on-warnings'),
+    defineCheckStage('generated', process.execPath, 'tools/generate.ts', '--check'),
+    defineTestStage('conventions', 2, 'test/conventions/**/*.test.ts'),
+    defineUnitStage('unit', PORTABLE_UNIT_TESTS),
+    defineUnitStage('unit-linux', findFiles(`${UNIT_TEST_DIRECTORIES}/**/*.linux.test.ts`)),
+  ]),
+  ...assignTier('test', [
+    defineTestStage('golden', 2, 'test/golden/**/!(*.long).test.ts'),
+    defineTestStage('smoke', 1, `test/integration/netns/@(${SMOKE_TESTS}).test.ts`),
+  ]),
+  ...assignTier('test-integration', [
+    defineTestStage('simulation', 2, 'test/simulation/**/!(*.long).test.ts'),
+    defineTestStage('fuzz', 2, 'test/fuzz/**/*.test.ts'),
+    defineTestStage(
+      'serial',
+      1,
+      `test/integration/contract/@(${SERIAL_TESTS.contract}).test.ts`,
+      `test/integration/netns/@(${SERIAL_TESTS.netns}).test.ts`,
+    ),
+    defineTestStage('contract', 2, `test/integration/contract/!(${SERIAL_TESTS.contract}|*.long).test.ts`),
+    // These tests mostly wait for protocol timers, so four run at a time.
+    defineTestStage(
+      'netns',
+      4,
+      `test/integration/netns/!(${SMOKE_TESTS}|${SERIAL_TESTS.netns}|*.long).test.ts`,
+      'test/integration/interop/!(*.long).test.ts',
+      'test/framework/{cluster,netns,routers}/**/*.test.ts',
+    ),
+    defineTestStage('apiserver', 2, 'test/integration/apiserver/!(*.long).test.ts'),
+    defineTestStage('packaging', 1, 'test/packaging/!(*.long).test.ts'),
+    defineTestStage('e2e', 1, 'test/e2e/!(*.long).test.ts'),
+  ]),
+  ...assignTier('test-all', [
+    defineCheckStage('workflows', 'tools/lint-workflows'),
+    defineTestStage('offline-long', 2, 'test/{golden,simulation}/**/*.long.test.ts'),
+    defineTestStage('netns-long', 1, 'test/integration/{contract,netns,interop}/*.long.test.ts'),
+    defineTestStage('apiserver-long', 2, 'test/integration/apiserver/*.long.test.ts'),
+    defineTestStage('packaging-long', 1, 'test/packaging/*.long.test.ts'),
+    defineTestStage('e2e-long', 1, 'test/e2e/*.long.test.ts'),
+    defineTestStage('disruption', 1, 'test/e2e/disruption/**/*.test.ts'),
+    { name: 'bench', counting: 'benchmarks', commands: [[process.execPath, 'test/bench/run.ts', '--brief']] },
+  ]),
 ]
 
-function defineCheckStage(name: string, ...command: readonly string[]): TestStage {
+type StageWithoutTier = Omit<TestStage, 'tier'>
+
+/** Returns the command that runs node:test with `args`, which are further flags and then files or globs. */
+export function buildTestCommand(args: readonly string[]): readonly string[] {
+  return [process.execPath, '--test', '--test-reporter=spec', `--test-timeout=${TEST_TIMEOUT_MS}`, ...args]
+}
+
+function findFiles(glob: string): readonly string[] {
+  return globSync(glob, { cwd: ROOT }).toSorted()
+}
+
+function assignTier(tier: TestTier, stages: readonly StageWithoutTier[]): readonly TestStage[] {
+  return stages.map((stage) => ({ ...stage, tier }))
+}
+
+function defineCheckStage(name: string, ...command: readonly string[]): StageWithoutTier {
   return { name, counting: 'one', commands: [command] }
 }
 
 /** Defines a stage that runs each test file in a separate process, `concurrency` at a time. */
-function defineTestStage(name: string, concurrency: number, ...globs: readonly string[]): TestStage {
+function defineTestStage(name: string, concurrency: number, ...globs: readonly string[]): StageWithoutTier {
   return { name, counting: 'tests', commands: [buildTestCommand([`--test-concurrency=${concurrency}`, ...globs])] }
 }
 
-function buildTestCommand(args: readonly string[]): readonly string[] {
-  return [process.execPath, '--test', '--test-reporter=spec', `--test-timeout=${TEST_TIMEOUT_MS}`, ...args]
-}
-
-function markQuick(stage: TestStage): TestStage {
-  return { ...stage, length: 'quick' }
-}
-
-function markLong(stage: TestStage): TestStage {
-  return { ...stage, length: 'long' }
-}
-
-/** Returns the unit test files grouped by source directory, largest group first. */
-function groupUnitTests(): readonly (readonly string[])[] {
-  const globs = ['src/**/*.test.ts', 'tools/**/*.test.ts', 'test/{bench,framework/fake}/**/*.test.ts']
-  const files = globSync(globs, { cwd: ROOT }).toSorted()
-  return [...Map.groupBy(files, getTestGroup).values()].toSorted((a, b) => b.length - a.length)
+/**
+ * Defines a stage with one process for each source directory, largest first, because starting a process takes longer
+ * than most unit tests.
+ */
+function defineUnitStage(name: string, files: readonly string[]): StageWithoutTier {
+  const groups = [...Map.groupBy(files, getTestGroup).values()].toSorted((a, b) => b.length - a.length)
+  return {
+    name,
+    counting: 'tests',
+    commands: groups.map((group) => buildTestCommand(['--test-isolation=none', ...group])),
+  }
 }
 
 function getTestGroup(file: string): string {
   return /^src\/[^/]+(?=\/)/.exec(file)?.[0] ?? dirname(file)
-}
-
-/** Returns a command that runs the files in one process, because process startup takes longer than most unit tests. */
-function buildSingleProcessCommand(files: readonly string[]): readonly string[] {
-  return buildTestCommand(['--test-isolation=none', ...files])
 }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Every step is either one of GitHub's own actions or a Make target, so that it can be repeated on a developer's machine.
+# Every step is one of GitHub's own actions, a Make target or `npm test`, so that it can be repeated on a developer's machine.
 name: CI
 
 on:
@@ -43,9 +43,9 @@ jobs:
             ~/.cache/metallb-ts/kubernetes-*
             ~/.cache/metallb-ts/helm-*
             ~/.cache/metallb-ts/coredns-*
-            ~/.cache/metallb-ts/external-dns-*
           key: go-programs-${{ hashFiles('tools/**/go.sum', 'tools/build-*') }}
       - run: make test
+      - run: make test-integration
       - if: failure()
         uses: actions/upload-artifact@v7
         with:
@@ -82,6 +82,9 @@ jobs:
         with:
           node-version-file: build/node-version
           package-manager-cache: false
+      # This step has never run: see docs/dev/testing.md.
+      - if: runner.os == 'macOS'
+        run: npm ci && npm test
       - run: make test-cli
         env:
           # The release publishes these executables, so this is the registry of release.yaml.

@@ -10,7 +10,8 @@ type Job = Readonly<{ steps?: readonly Step[]; permissions?: Readonly<Record<str
 type Workflow = Readonly<{ permissions?: unknown; jobs: Readonly<Record<string, Job>> }>
 
 const MAKEFILE = readRepoFile('Makefile')
-const TARGETS = new Set(MAKEFILE.match(/^[a-z/-]+(?=:)/gm))
+const TARGETS = MAKEFILE.match(/^[a-z/-]+(?=:)/gm) ?? []
+const COMMANDS = new Set([...TARGETS.map((target) => `make ${target}`), 'npm ci && npm test'])
 const PATHS = listRepoFiles().filter((path) => path.startsWith('.github/workflows/'))
 
 for (const path of PATHS) {
@@ -18,9 +19,9 @@ for (const path of PATHS) {
   const jobs = Object.values(workflow.jobs)
   const steps = jobs.flatMap((job) => job.steps ?? [])
 
-  test(`${path} runs only targets of the Makefile, and only GitHub's own actions`, () => {
+  test(`${path} runs only targets of the Makefile or npm test, and only GitHub's own actions`, () => {
     const others = steps.filter(({ run, uses }) =>
-      run === undefined ? !uses?.startsWith('actions/') : !TARGETS.has(/^make (\S+)$/.exec(run)?.[1] ?? ''),
+      run === undefined ? !uses?.startsWith('actions/') : !COMMANDS.has(run),
     )
     assert.deepEqual(others, [])
   })

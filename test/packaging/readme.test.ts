@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs the commands of README.md and of the guide to running without Kubernetes verbatim, in a temporary directory. It
- * skips the demos, which have separate tests (test/integration/netns/demo.test.ts, test/e2e/), `make test`, which runs this
- * file, kubectl commands, which the tests in test/integration/apiserver/ cover, and the installation, which needs a cluster
+ * skips the demos, which have separate tests (test/integration/netns/demo.test.ts, test/e2e/), `make test`,
+ * kubectl commands, which the tests in test/integration/apiserver/ cover, and the installation, which needs a cluster
  * (test/e2e/, test/matrix/).
  */
 import assert from 'node:assert/strict'

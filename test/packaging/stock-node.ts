@@ -35,3 +35,5 @@ export function ensureStockNode(): string {
   }
   return node
 }
+
+if (import.meta.main) ensureStockNode()

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests how `npm test` selects files and cases, and that the tiers run every test file exactly once. */
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { TEST_STAGES } from './test-stages.ts'
+
+const ROOT = join(import.meta.dirname, '..')
+const scratch = mkdtempSync(join(tmpdir(), 'metallb-runner-'))
+after(() => rmSync(scratch, { recursive: true }))
+
+const FILE = join(scratch, 'sample.test.ts')
+const SAMPLE = `const { describe, test } = require('node:test')
+describe('sample', () => {
+  test('passes', () => {})
+  test('fails', () => require('node:assert').fail())
+})`
+writeFileSync(FILE, SAMPLE)
+mkdirSync(join(scratch, 'empty'))
+
+const SELECTIONS = [
+  { name: 'fails if a test of the file fails', args: [FILE], status: 1, output: /✖ fails/ },
+  {
+    name: 'selects a case in a directory',
+    args: [scratch, '--test-name-pattern=passes'],
+    status: 0,
+    output: /✔ passes/,
+  },
+  {
+    name: 'fails if no title matches',
+    args: [FILE, '--test-name-pattern=x{9}'],
+    status: 1,
+    output: /no test was selected/,
+  },
+  {
+    name: 'fails for a directory without tests',
+    args: [join(scratch, 'empty')],
+    status: 1,
+    output: /no test was selected/,
+  },
+  {
+    name: 'names a missing file',
+    args: [FILE, 'typo.test.ts'],
+    status: 2,
+    output: /no such file .*: typo\.test\.ts\n/,
+  },
+  {
+    name: 'prints its usage for an unknown option',
+    args: ['--grep=x'],
+    status: 2,
+    output: /--grep.*\nusage: npm test/,
+  },
+]
+for (const { name, args, status, output } of SELECTIONS) {
+  test(`run-tests ${name}`, () => {
+    const { NODE_TEST_CONTEXT: _, ...env } = process.env
+    const result = spawnSync(process.execPath, [join(ROOT, 'tools/run-tests.ts'), ...args], { env, encoding: 'utf8' })
+    assert.match(result.stdout + result.stderr, output)
+    assert.equal(result.status, status)
+  })
+}
+
+test('TEST_STAGES runs each test file outside test/matrix/ exactly once', () => {
+  const globs = TEST_STAGES.flatMap(({ commands }) => commands.flat()).filter((arg) => arg.endsWith('.test.ts'))
+  const staged = globs.flatMap((glob) => globSync(glob, { cwd: ROOT }))
+  const all = globSync('{demo,src,test,tools}/**/*.test.ts', { cwd: ROOT, exclude: ['test/matrix/**'] })
+  assert.deepEqual(staged.toSorted(), all.toSorted())
+})
