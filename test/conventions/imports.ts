@@ -51,6 +51,8 @@ const CLI_LIBRARIES: ReadonlySet<string> = new Set([
 
 /** The command reference is generated from the CLI's definitions. */
 const COMMAND_REFERENCE_GENERATOR = 'tools/emit-command-reference.ts'
+/** Imports the test file that has imported it, whichever that is. */
+const SANDBOX_ENTRY = 'test/framework/netns/enter-sandbox.ts'
 
 const STATEMENT = /^[ \t]*(?:import|export)\s+(type\s+)?(?:[\w*{}\s,$]+?\s*from\s*)?['"]([^'"\n]+)['"]/gm
 const DYNAMIC = /\bimport\(\s*(?:(['"])([^'"\n]+)\1)?/g
@@ -83,6 +85,7 @@ export function checkImports(path: string, source: string): string[] {
 
 function checkImport(path: string, { specifier, typeOnly }: Import): string | undefined {
   const from = getTopLevelDir(path)
+  if (specifier === '' && path === SANDBOX_ENTRY) return undefined
   if (specifier === '')
     return 'an import must name its module in quotes, because tools cannot resolve a computed import'
   if (!specifier.startsWith('.')) return from === undefined ? undefined : checkPackageImport(specifier, from)

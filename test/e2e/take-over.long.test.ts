@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests `helm upgrade` over a running release of MetalLB's chart, and the revert to MetalLB, under continuous client
- * traffic.
+ * traffic. OLD_VERSIONS selects the MetalLB versions.
  */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

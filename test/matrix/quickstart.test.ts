@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs tools/quickstart on the client host of an e2e cluster whose nodes have none of the project's images. The cases
- * continue from each other.
+ * Implements `make test-quickstart`: runs tools/quickstart on the client host of an e2e cluster whose nodes have none
+ * of the project's images. The cases continue from each other.
  */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

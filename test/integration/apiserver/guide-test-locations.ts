@@ -3,7 +3,7 @@
 
 /**
  * Identifies the test that covers a code block of a guide. A string selects a group of files in which a test title
- * starts with the block's number: the API server tests (guides-*-cases.ts), the router tests (routers-*-cases.ts) or
+ * starts with the block's number: the API server tests (guides-*.long.test.ts), the router tests (routers-*-cases.ts) or
  * the e2e tests with real Pods. Otherwise it is an explicit file and title, or the reason why there is no test.
  */
 export type GuideTestLocation =
@@ -41,7 +41,7 @@ export const ADOPTED: GuideTestLocation = {
 }
 export const BY_HELM: GuideTestLocation = {
   file: 'test/e2e/chart.long.test.ts',
-  title: 'a pool applied during helm install gets its first address announced within 20 s',
+  title: 'a pool applied during helm install gets its first address announced',
 }
 export const BY_HELM_WITH_VALUES: GuideTestLocation = {
   file: 'test/e2e/chart.long.test.ts',

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests the per-source rate limit on incoming connections on Linux. sandbox-requirements.ts starts this file that has
- * the addresses below.
+ * Tests the per-source rate limit on incoming connections on Linux. sandbox-requirements.ts adds the addresses below,
+ * and leaves this process only the speaker's capabilities.
  */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

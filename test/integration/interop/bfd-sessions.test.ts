@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests single-hop BFD sessions with FRR or BIRD, selected by the first argument: they come up and fail in every
- * possible way. The BGP hold time is 90 s, so only BFD can end a BGP session in time.
+ * Tests single-hop BFD sessions with FRR, or with BIRD in the variant `bird`: they come up and fail in every possible
+ * way. The BGP hold time is 90 s, so only BFD can end a BGP session in time.
  */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

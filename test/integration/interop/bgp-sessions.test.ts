@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests BGP sessions between the speaker and one kind of router, selected by the first argument. */
+/** Tests BGP sessions between the speaker and FRR, or the router that the test variant names. */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'

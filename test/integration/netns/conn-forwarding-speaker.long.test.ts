@@ -3,7 +3,7 @@
  * Tests connection forwarding with real speakers on nodes with two networks. The InternalIPs are on `mgmt`, and the
  * Service addresses are advertised on `uplink`. Each test continues from the state that the previous one left.
  *
- * Without arguments, the reverse path filter is strict. With `transit`, the nodes share no subnet on `uplink`, so
+ * By default, the reverse path filter is strict. In the variant `transit`, the nodes share no subnet on `uplink`, so
  * forwarded packets use `mgmt`. With `asymmetric`, the default route uses a third interface.
  */
 import '../../framework/netns/enter-sandbox.ts'

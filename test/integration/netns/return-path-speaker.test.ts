@@ -4,7 +4,7 @@
  * is on `dmz`. The router is the gateway of both networks, and drops replies that arrive from the wrong one. Each test
  * continues from the state that the previous one left.
  *
- * Arguments: `addressed` gives the nodes addresses on `dmz`, `strict` turns on the strict reverse-path filter, and
+ * Variants: `addressed` gives the nodes addresses on `dmz`, `strict` turns on the strict reverse-path filter, and
  * `failures` adds the cases that wait for probes to time out.
  */
 import '../../framework/netns/enter-sandbox.ts'
