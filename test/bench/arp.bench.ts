@@ -75,14 +75,14 @@ export async function bench(): Promise<Measurement[]> {
       name: 'ARP: cost of other traffic, 100,000 packets/s',
       value: 100 * result.noiseShareOfCore,
       unit: '% of a core',
-      threshold: 1,
+      threshold: null,
       note: `${Math.round(result.noisePerSecond)} packets/s were sent`,
     },
     {
       name: 'ARP: one changed address among 10,000, table and filter',
       value: result.updateMs,
       unit: 'ms',
-      threshold: 1,
+      threshold: null,
     },
   ]
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Determines how long a benchmark measures. `make test` must detect a result above twice its threshold, `make bench`
- * one above its threshold, and a recorded run may take longer than either.
+ * Determines how long a benchmark measures: shortest in `make test-all`, longer in `make bench`, and longest in a
+ * recorded run. The thresholds are the same at every scale.
  */
 export type BenchScale = 'test' | 'bench' | 'record'
 

@@ -53,14 +53,30 @@ async function measureDetection(launcher: string): Promise<readonly Measurement[
 }
 
 function buildDetectionMeasurement(name: string, times: readonly number[]): Measurement {
-  return { name, value: Math.max(...times), unit: 'ms', threshold: 250, note: formatRunTimes(times) }
+  return {
+    name,
+    value: Math.max(...times),
+    unit: 'ms',
+    threshold: 250,
+    timer: 'BFD detection time',
+    note: formatRunTimes(times),
+  }
 }
 
 async function measureReroute(launcher: string): Promise<readonly Measurement[]> {
   const options: BfdRerouteOptions = { launcher, rounds: REROUTE_ROUNDS, intervalMs: 300 }
   const times: readonly number[] = JSON.parse(await runBenchWorker('bfd-reroute-worker.ts', options))
   const name = 'BFD at 300 ms × 3 (FRR), a node dies: last request that a client loses, worst'
-  return [{ name, value: Math.max(...times), unit: 'ms', threshold: 1000, note: formatRunTimes(times) }]
+  return [
+    {
+      name,
+      value: Math.max(...times),
+      unit: 'ms',
+      threshold: 1000,
+      timer: 'BFD detection time',
+      note: formatRunTimes(times),
+    },
+  ]
 }
 
 async function measureScale(launcher: string): Promise<readonly Measurement[]> {
@@ -70,7 +86,7 @@ async function measureScale(launcher: string): Promise<readonly Measurement[]> {
   const spread = `${shortest.toFixed(1)} to ${longest.toFixed(1)} ms, mean ${mean.toFixed(1)} ms, of ${count}`
   const name = 'BFD, 100 sessions at 100 ms (FRR)'
   return [
-    { name: `${name}: processor time`, value: 100 * cores, unit: '% of a core', threshold: 5 },
+    { name: `${name}: processor time`, value: 100 * cores, unit: '% of a core', threshold: null },
     {
       name: `${name}: intervals below 75 % or above 100 %`,
       value: (100 * outOfRange) / count,

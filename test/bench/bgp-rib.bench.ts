@@ -28,7 +28,7 @@ export function bench(): Promise<readonly Measurement[]> {
       unit: 'bytes',
       threshold: 1500,
     },
-    { name: `${name}, among 10,000`, value: many ?? Number.NaN, unit: 'ms', threshold: 0.1 },
+    { name: `${name}, among 10,000`, value: many ?? Number.NaN, unit: 'ms', threshold: null },
     {
       name: `${name}, among 10,000 against among 10`,
       value: (many ?? Number.NaN) / (few ?? Number.NaN),

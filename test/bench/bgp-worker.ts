@@ -94,7 +94,7 @@ async function measureChurn(testbed: BgpTestbed): Promise<Pick<BgpBenchResult, '
 
 const directory = getSandboxDirectory()
 assert(directory, 'this script must run in a sandbox')
-await initSandbox()
+initSandbox()
 const testbed = await BgpTestbed.build(directory)
 await testbed.sendCommand({ type: 'configure', peers: [buildRouterPeer('router')] })
 await testbed.sendCommand({ type: 'set', from: 0, to: PREFIX_COUNT })

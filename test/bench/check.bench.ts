@@ -10,12 +10,13 @@ import { join } from 'node:path'
 import { buildBundle } from '../../tools/bundle.ts'
 import { LAUNCHER_PATH } from '../packaging/daemon-process.ts'
 import { selectByScale } from './bench-scale.ts'
-import { type Measurement, median } from './measurement.ts'
+import { buildRatio, type Measurement, median } from './measurement.ts'
+import { compareWithNodeStartup } from './node-startup.ts'
 
 const DOCUMENTS = 10_000
 const ROUNDS = selectByScale({ test: 3, bench: 5, record: 5 })
 
-/** Returns run times in milliseconds, from process start to exit. */
+/** Compares run times from process start to exit. */
 export async function bench(): Promise<readonly Measurement[]> {
   await buildBundle()
   const directory = mkdtempSync(join(tmpdir(), 'metallb-bench-'))
@@ -23,28 +24,27 @@ export async function bench(): Promise<readonly Measurement[]> {
     const services = Array.from({ length: DOCUMENTS - 2 }, (_, index) => index)
     const valid = [POOL, ADVERTISEMENT, ...services.map((index) => formatServiceYaml(index, CURRENT_PREFIX))]
     const deprecated = [POOL, ADVERTISEMENT, ...services.map((index) => formatServiceYaml(index, DEPRECATED_PREFIX))]
-    const count = DOCUMENTS.toLocaleString('en-US')
     return [
-      measureCheck('check: one document, start to end', { directory, documents: [POOL], threshold: 150 }),
-      measureCheck(`check: ${count} documents`, { directory, documents: valid, threshold: 5000 }),
-      measureCheck(`check: ${count} documents, a problem in each`, {
-        directory,
-        documents: deprecated,
-        threshold: 5000,
-      }),
+      compareWithNodeStartup('check: one document', measureMedianMs(directory, [POOL]), 8),
+      measureGrowth('check: valid documents', directory, valid),
+      measureGrowth('check: documents with a problem in each', directory, deprecated),
     ]
   } finally {
     rmSync(directory, { recursive: true })
   }
 }
 
-type CheckWorkload = Readonly<{ directory: string; documents: readonly string[]; threshold: number }>
+/** The threshold is that of linear growth. */
+function measureGrowth(name: string, directory: string, documents: readonly string[]): Measurement {
+  const ms = measureMedianMs(directory, documents)
+  const baselineMs = measureMedianMs(directory, documents.slice(0, DOCUMENTS / 10))
+  return buildRatio(`${name}, 10,000 against 1,000`, { ms, baselineMs }, 10)
+}
 
-function measureCheck(name: string, { directory, documents, threshold }: CheckWorkload): Measurement {
+function measureMedianMs(directory: string, documents: readonly string[]): number {
   const file = join(directory, 'objects.yaml')
   writeFileSync(file, documents.join('---\n'))
-  const rounds = Array.from({ length: ROUNDS }, () => measureCheckMs(file, documents.length))
-  return { name, value: median(rounds), unit: 'ms', threshold }
+  return median(Array.from({ length: ROUNDS }, () => measureCheckMs(file, documents.length)))
 }
 
 function measureCheckMs(file: string, objects: number): number {

@@ -10,10 +10,11 @@ import { promisify } from 'node:util'
 import { buildBundle } from '../../tools/bundle.ts'
 import { DaemonProcess, LAUNCHER_PATH } from '../packaging/daemon-process.ts'
 import { type Measurement, median } from './measurement.ts'
+import { compareWithNodeStartup } from './node-startup.ts'
 
 const SERVICES = 2000
 const ROUNDS = 7
-const THRESHOLD_MS = 300
+const MAX_STARTUP_RATIO = 16
 
 /** The last Service gets no address, so that `explain` has to search for a remediation. */
 export async function bench(): Promise<readonly Measurement[]> {
@@ -34,18 +35,12 @@ export async function bench(): Promise<readonly Measurement[]> {
     await controller.ready
     const name = `${SERVICES.toLocaleString('en-US')} Services: metallb`
     return [
-      {
-        name: `${name} status`,
-        value: await measureCommandMs(runDirectory, 'status'),
-        unit: 'ms',
-        threshold: THRESHOLD_MS,
-      },
-      {
-        name: `${name} explain service, with a change that helps`,
-        value: await measureCommandMs(runDirectory, 'explain', 'service', `default/service-${SERVICES}`),
-        unit: 'ms',
-        threshold: THRESHOLD_MS,
-      },
+      compareWithNodeStartup(`${name} status`, await measureCommandMs(runDirectory, 'status'), MAX_STARTUP_RATIO),
+      compareWithNodeStartup(
+        `${name} explain service, with a change that helps`,
+        await measureCommandMs(runDirectory, 'explain', 'service', `default/service-${SERVICES}`),
+        MAX_STARTUP_RATIO,
+      ),
     ]
   } finally {
     await controller.stop()

@@ -10,11 +10,27 @@ import type { ForwardingOverheadRun } from './conn-forwarding-worker.ts'
 import { type Measurement, median } from './measurement.ts'
 import type { FeatureOverheadRun, Latencies } from './nftables-features-worker.ts'
 
-const VARIANTS: ReadonlyMap<string, string> = new Map([
-  [`duplicate:${SERVICE_TABLES.filter((table) => table !== 'returnPath').join()}`, 'all features but the return path'],
-  [`duplicate:${SERVICE_TABLES.join()}`, 'all features, return path by dup'],
-  [`policyRouting:${SERVICE_TABLES.join()}`, 'all features, return path by policy routing'],
-])
+/** Regression bounds: the percentage that the rules may add to the time of the node without rules. */
+const MAX_ADDED_PERCENT = { connect: 15, packet: 20 }
+const MAX_ADDED_PERCENT_WITH_RETURN_PATH = { connect: 30, packet: 80 }
+
+const VARIANTS = [
+  {
+    argument: `duplicate:${SERVICE_TABLES.filter((table) => table !== 'returnPath').join()}`,
+    name: 'all features but the return path',
+    bounds: MAX_ADDED_PERCENT,
+  },
+  {
+    argument: `duplicate:${SERVICE_TABLES.join()}`,
+    name: 'all features, return path by dup',
+    bounds: MAX_ADDED_PERCENT_WITH_RETURN_PATH,
+  },
+  {
+    argument: `policyRouting:${SERVICE_TABLES.join()}`,
+    name: 'all features, return path by policy routing',
+    bounds: MAX_ADDED_PERCENT_WITH_RETURN_PATH,
+  },
+]
 
 export async function bench(): Promise<Measurement[]> {
   return [...(await measureForwarding()), ...(await measureAllFeatures())]
@@ -22,10 +38,17 @@ export async function bench(): Promise<Measurement[]> {
 
 async function measureAllFeatures(): Promise<Measurement[]> {
   const runs: FeatureOverheadRun[] = JSON.parse(
-    await runScriptInSandbox([join(import.meta.dirname, 'nftables-features-worker.ts'), ...VARIANTS.keys()]),
+    await runScriptInSandbox([
+      join(import.meta.dirname, 'nftables-features-worker.ts'),
+      ...VARIANTS.map(({ argument }) => argument),
+    ]),
   )
-  const groups = Map.groupBy(runs, (run) => `${VARIANTS.get(run.variant)}, ${run.family.replace('ip', 'IP')}`)
-  return [...groups].flatMap(([name, group]) => summarizeRuns(`10,000 Services, ${name}`, group))
+  return VARIANTS.flatMap(({ argument, name, bounds }) => {
+    const variantRuns = runs.filter(({ variant }) => variant === argument)
+    return [...Map.groupBy(variantRuns, ({ family }) => family.replace('ip', 'IP'))].flatMap(([family, group]) =>
+      summarizeRuns(`10,000 Services, ${name}, ${family}`, group, bounds),
+    )
+  })
 }
 
 /** Returns the mean over both nodes of the median over their runs. */
@@ -34,26 +57,26 @@ function average(runs: readonly FeatureOverheadRun[], getValue: (run: FeatureOve
   return medians.reduce((sum, value) => sum + value, 0) / medians.length
 }
 
-function summarizeRuns(name: string, runs: readonly FeatureOverheadRun[]): Measurement[] {
-  const getAddedUs = (figure: keyof Latencies) =>
-    average(runs, (run) => run.withRules[figure] - run.withoutRules[figure]) / 1000
-  const formatBaseline = (figure: keyof Latencies) =>
-    `${(average(runs, (run) => run.withoutRules[figure]) / 1000).toFixed(1)} µs without rules`
-  return [
-    {
-      name: `${name}: added to a new connection`,
-      value: 100 * average(runs, (run) => run.withRules.connect / run.withoutRules.connect - 1),
+function summarizeRuns(
+  name: string,
+  runs: readonly FeatureOverheadRun[],
+  bounds: typeof MAX_ADDED_PERCENT,
+): Measurement[] {
+  const summarize = (figure: keyof Latencies, subject: string, threshold: number): Measurement => {
+    const addedUs = average(runs, (run) => run.withRules[figure] - run.withoutRules[figure]) / 1000
+    const baselineUs = average(runs, (run) => run.withoutRules[figure]) / 1000
+    return {
+      name: `${name}: added to ${subject}`,
+      value: 100 * average(runs, (run) => run.withRules[figure] / run.withoutRules[figure] - 1),
       unit: '%',
-      threshold: 5,
-      note: `${getAddedUs('connect').toFixed(1)} µs, to ${formatBaseline('connect')}`,
-    },
-    ...(['request', 'reply'] as const).map((figure) => ({
-      name: `${name}: added to a ${figure} packet`,
-      value: getAddedUs(figure),
-      unit: 'µs',
-      threshold: 1.5,
-      note: `to ${formatBaseline(figure)}`,
-    })),
+      threshold,
+      note: `${addedUs.toFixed(2)} µs, to ${baselineUs.toFixed(1)} µs without rules`,
+    }
+  }
+  return [
+    summarize('connect', 'a new connection', bounds.connect),
+    summarize('request', 'a request packet', bounds.packet),
+    summarize('reply', 'a reply packet', bounds.packet),
   ]
 }
 
@@ -61,22 +84,12 @@ async function measureForwarding(): Promise<Measurement[]> {
   const runs: ForwardingOverheadRun[] = JSON.parse(
     await runScriptInSandbox([join(import.meta.dirname, 'conn-forwarding-worker.ts')]),
   )
-  const formatBaseline = (name: 'connect' | 'packet') =>
-    (median(runs.map((run) => run.withoutRules[name])) / 1000).toFixed(1)
-  return [
-    {
-      name: 'connection forwarding: p50 of a new connection, longer with the rules by',
-      value: 100 * median(runs.map((run) => run.withRules.connect / run.withoutRules.connect - 1)),
-      unit: '%',
-      threshold: 5,
-      note: `of ${formatBaseline('connect')} µs over veth pairs; ${runs.length} alternating runs`,
-    },
-    {
-      name: 'connection forwarding: what the rules cost a packet',
-      value: median(runs.map((run) => run.withRules.packet - run.withoutRules.packet)) / 1000,
-      unit: 'µs',
-      threshold: 1,
-      note: `in addition to ${formatBaseline('packet')} µs from the client to the Pod`,
-    },
-  ]
+  const summarize = (figure: 'connect' | 'packet', subject: string): Measurement => ({
+    name: `2,000 Services, connection forwarding: added to ${subject}`,
+    value: 100 * median(runs.map((run) => run.withRules[figure] / run.withoutRules[figure] - 1)),
+    unit: '%',
+    threshold: MAX_ADDED_PERCENT[figure],
+    note: `to ${(median(runs.map((run) => run.withoutRules[figure])) / 1000).toFixed(1)} µs without rules`,
+  })
+  return [summarize('connect', 'a new connection'), summarize('packet', 'a packet')]
 }

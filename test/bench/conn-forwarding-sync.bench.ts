@@ -50,7 +50,7 @@ export async function bench(): Promise<Measurement[]> {
         name: 'connection forwarding: one changed EndpointSlice among 2,000 Services, processor time',
         value,
         unit: 'ms',
-        threshold: 5,
+        threshold: null,
       },
     ]
   } finally {

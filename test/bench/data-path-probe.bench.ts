@@ -12,7 +12,7 @@ export async function bench(): Promise<Measurement[]> {
   const { shareOfCore, perSecond, heapBytes, syncCpuMs, reportMs }: DataPathProbeCost = JSON.parse(stdout)
   const note = `${perSecond.toFixed(1)} probes per second, as one of three speakers with BGP`
   return [
-    { name: `${NAME}: periodic probes`, value: 100 * shareOfCore, unit: '% of a core', threshold: 0.2, note },
+    { name: `${NAME}: periodic probes`, value: 100 * shareOfCore, unit: '% of a core', threshold: null, note },
     { name: `${NAME}: heap of the targets`, value: heapBytes / 1e6, unit: 'MB', threshold: 5 },
     { name: `${NAME}: CPU time to compute all targets`, value: syncCpuMs, unit: 'ms', threshold: null },
     { name: `${NAME}: building one report`, value: reportMs, unit: 'ms', threshold: null },

@@ -30,7 +30,7 @@ const POLL_INTERVAL_MS = 100
 const { launcher, sizes, crashes }: FailoverSizesOptions = JSON.parse(process.argv[2] ?? '')
 const directory = getSandboxDirectory()
 assert(directory, 'this script must run in a sandbox')
-await initSandbox()
+initSandbox()
 const nodes = Array.from({ length: Math.max(...sizes) }, (_, index) => `node-${index + 1}`)
 const fixture = await FailoverFixture.build({ directory, nodes, preferred: OWNER_NODE, launcher: [launcher] })
 // All network namespaces share one limit of 1,024 learned neighbor entries, and 34 nodes need 1,122. Permanent entries

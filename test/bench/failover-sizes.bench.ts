@@ -14,7 +14,7 @@ import { type Measurement, median } from './measurement.ts'
 const SIZES = selectByScale({ test: [3, 10], bench: [3, 10, 34], record: [3, 10, 34] })
 
 export async function bench(): Promise<readonly Measurement[]> {
-  const crashes = selectByScale({ test: 1, bench: 3, record: 9 })
+  const crashes = selectByScale({ test: 3, bench: 3, record: 9 })
   const options: FailoverSizesOptions = { launcher: await buildTemporaryBundle(), sizes: SIZES, crashes }
   const output = await runScriptInSandbox([
     join(import.meta.dirname, 'failover-sizes-worker.ts'),
@@ -22,13 +22,20 @@ export async function bench(): Promise<readonly Measurement[]> {
   ])
   const result: FailoverSizesResult = JSON.parse(output)
   return [
-    ...result.crashes.map((times, index) => {
+    ...result.crashes.map((times, index): Measurement => {
       const name = `failover: one of ${SIZES[index]} speakers is killed, another node replies, p50`
-      return { name, value: median(times), unit: 'ms', threshold: 450, note: formatRunTimes(times) }
+      return {
+        name,
+        value: median(times),
+        unit: 'ms',
+        threshold: 450,
+        timer: 'BFD detection time',
+        note: formatRunTimes(times),
+      }
     }),
-    ...result.withBfdPeers.map((value) => {
+    ...result.withBfdPeers.map((value): Measurement => {
       const name = `failover: one of ${SIZES.at(-1)} speakers is killed with all its BFD peers, another node replies`
-      return { name, value, unit: 'ms', threshold: 3000 }
+      return { name, value, unit: 'ms', threshold: 3000, timer: 'memberlist probe interval and suspicion timeout' }
     }),
   ]
 }

@@ -37,7 +37,7 @@ export async function bench(): Promise<readonly Measurement[]> {
       name: `${namePrefix}, crash, another node replies, worst`,
       value: Math.max(...slowest),
       unit: 'ms',
-      threshold: 2000,
+      threshold: null,
       note: formatRunTimes(slowest),
     },
     {

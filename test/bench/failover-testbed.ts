@@ -42,7 +42,7 @@ export class FailoverTestbed {
   static async build(launcher: string, speakers: readonly SpeakerLaunchOptions[]): Promise<FailoverTestbed> {
     const directory = getSandboxDirectory()
     assert(directory, 'this script must run in a sandbox')
-    await initSandbox()
+    initSandbox()
     const addresses = generateServiceAddresses(SERVICES)
     const fixture = await FailoverFixture.build({ directory, addresses, preferred: OWNER_NODE, launcher: [launcher] })
     await Promise.all(fixture.nodes.map((node, index) => fixture.start(node, speakers[index])))

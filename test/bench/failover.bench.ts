@@ -8,7 +8,7 @@
 
 import { selectByScale } from './bench-scale.ts'
 import { buildTemporaryBundle, findSlowestPerRun, formatRunTimes, runFailoverRounds } from './failover-runner.ts'
-import { type Measurement, median } from './measurement.ts'
+import { buildRatio, type Measurement, median } from './measurement.ts'
 
 const WORKER_TIMEOUT_MS = 600_000
 /** Number of rounds per failure kind. Each round takes about four seconds. */
@@ -30,16 +30,15 @@ export async function bench(): Promise<readonly Measurement[]> {
       name: 'failover: crash, from the first address that others announce to the last of 2,000',
       value: Math.max(...moves),
       unit: 'ms',
-      threshold: 1000,
+      threshold: null,
       note: formatRunTimes(moves),
     },
-    {
-      name: 'failover: SIGTERM, longest time without a reply',
-      value: Math.max(...sigterms),
-      unit: 'ms',
-      threshold: 50,
-      note: formatRunTimes(sigterms),
-    },
+    // A handover must not wait for failure detection, which would give a ratio of 1.
+    buildRatio(
+      'failover: SIGTERM, longest time without a reply, against the p50 of a crash',
+      { ms: Math.max(...sigterms), baselineMs: median(crashes.flat()) },
+      0.5,
+    ),
   ]
 }
 
@@ -47,7 +46,14 @@ function buildFailoverMeasurements(failureKind: string, runs: readonly (readonly
   const slowest = findSlowestPerRun(runs)
   const name = `failover: ${failureKind}, another node replies`
   return [
-    { name: `${name}, p50`, value: median(runs.flat()), unit: 'ms', threshold: 500 },
-    { name: `${name}, worst`, value: Math.max(...slowest), unit: 'ms', threshold: 1000, note: formatRunTimes(slowest) },
+    { name: `${name}, p50`, value: median(runs.flat()), unit: 'ms', threshold: 500, timer: 'BFD detection time' },
+    {
+      name: `${name}, worst`,
+      value: Math.max(...slowest),
+      unit: 'ms',
+      threshold: 1000,
+      timer: 'BFD detection time',
+      note: formatRunTimes(slowest),
+    },
   ]
 }

@@ -20,7 +20,6 @@ const [PORT, API_PORT] = [22_053, 22_081]
 const POD_IP = '127.0.22.1'
 const HOSTNAME_COUNT = 1000
 const ROUNDS = 20
-const THRESHOLD_MS = 100
 const WEIGHTS = { a: 1, b: 0 }
 const ADDRESSES = ['192.0.2.10', '192.0.2.60']
 
@@ -68,7 +67,7 @@ export async function bench(): Promise<readonly Measurement[]> {
         name: `${name}, the longest of ${ROUNDS}`,
         value: Math.max(...latenciesMs),
         unit: 'ms',
-        threshold: THRESHOLD_MS,
+        threshold: null,
       },
     ]
   } finally {

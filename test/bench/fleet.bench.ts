@@ -49,7 +49,7 @@ export async function bench(): Promise<readonly Measurement[]> {
     const name = `fleet: ${SERVICES} GlobalServices × ${CLUSTERS} clusters, probed every 5 s`
     const percent = ((usage.cpuMs - before.usage.cpuMs) / elapsedMs) * 100
     return [
-      { name: `${name}: of a core`, value: percent, unit: '%', threshold: 20 },
+      { name: `${name}: processor time`, value: percent, unit: '% of a core', threshold: null },
       { name: `${name}: working set`, value: usage.workingSetMb, unit: 'MB', threshold: 120 },
     ]
   } finally {

@@ -48,7 +48,7 @@ function computeRates(before: UsageSample, after: UsageSample): GossipIdleUsage 
 
 const directory = getSandboxDirectory()
 assert(directory, 'this script must run in a sandbox')
-await initSandbox()
+initSandbox()
 const nodes = Array.from({ length: MEMBERS }, (_, index) => {
   return { name: `node-${index + 1}`, address: `192.168.1.${11 + index}` }
 })

@@ -16,12 +16,13 @@ export async function bench(): Promise<readonly Measurement[]> {
   const { coreShare, sentBitsPerSecond, receivedBitsPerSecond }: GossipIdleUsage = JSON.parse(output)
   const name = 'memberlist of 50 members at rest'
   return [
-    { name: `${name}: processor time`, value: 100 * coreShare, unit: '% of a core', threshold: 1 },
+    { name: `${name}: processor time`, value: 100 * coreShare, unit: '% of a core', threshold: null },
     {
       name: `${name}: sent and received`,
       value: (sentBitsPerSecond + receivedBitsPerSecond) / 1000,
       unit: 'kbit/s',
       threshold: 20,
+      timer: 'memberlist probe and push/pull intervals',
       note: `${(sentBitsPerSecond / 1000).toFixed(1)} kbit/s sent`,
     },
   ]

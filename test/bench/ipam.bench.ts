@@ -17,11 +17,14 @@ import {
   withMetallbAnnotations,
   withPorts,
 } from '../framework/builders/ipam/parsed-objects.ts'
-import { type Measurement, median } from './measurement.ts'
+import { buildRatio, type Measurement, median } from './measurement.ts'
 
 const SERVICE_COUNT = 10_000
 const RUNS = 5
+const BASELINE_SERVICE_COUNT = 1000
 const CHANGES = 1000
+/** Allows for cache misses. A cost per Service that is linear in the number of Services would give 10. */
+const MAX_GROWTH = 3
 const POOLS = [buildPool('a', '10.0.0.0/16 2001:db8::/64')]
 
 type Workload = Readonly<{ name: string; services: readonly Service[] }>
@@ -41,41 +44,38 @@ function buildWorkload(name: string, buildFields: (index: number) => Partial<Ser
   return { name, services: Array.from({ length: SERVICE_COUNT }, (_, i) => buildService(`web-${i}`, buildFields(i))) }
 }
 
-/** Returns milliseconds as the median of five runs. The time of a single change is the mean of 1,000 changes. */
+/** Compares the time per Service among 10,000 Services with that among 1,000, as medians of five alternating runs. */
 export async function bench(): Promise<Measurement[]> {
   return WORKLOADS.flatMap(({ name, services }) => {
     const allocated = [...convergeServiceBatch(new AllocationTable(POOLS), services)].map(([before, result]) =>
       applyAllocationToService(before, result),
     )
-    const label = `${SERVICE_COUNT.toLocaleString('en-US')} ${name}`
     return [
-      {
-        name: `ipam: ${label}, from nothing`,
-        value: measureMedian(() => measureAllocateAll(services)),
-        unit: 'ms',
-        threshold: 300,
-      },
-      {
-        name: `ipam: ${label}, restart`,
-        value: measureMedian(() => measureAllocateAll(allocated)),
-        unit: 'ms',
-        threshold: 300,
-      },
-      {
-        name: `ipam: one changed among ${label}`,
-        value: measureMedian(() => measureSingleChange(allocated)),
-        unit: 'ms',
-        threshold: 0.2,
-      },
+      measureGrowth(`ipam: ${name}, from nothing`, services, measureAllocateAll),
+      measureGrowth(`ipam: ${name}, restart`, allocated, measureAllocateAll),
+      measureGrowth(`ipam: ${name}, one changed`, allocated, measureSingleChange),
     ]
   })
 }
 
+function measureGrowth(
+  name: string,
+  services: readonly Service[],
+  measure: (services: readonly Service[]) => number,
+): Measurement {
+  const few = services.slice(0, BASELINE_SERVICE_COUNT)
+  const runs = Array.from({ length: RUNS }, () => ({ ms: measure(services), baselineMs: measure(few) }))
+  const times = { ms: median(runs.map(({ ms }) => ms)), baselineMs: median(runs.map(({ baselineMs }) => baselineMs)) }
+  return buildRatio(`${name}, per Service, among 10,000 against among 1,000`, times, MAX_GROWTH)
+}
+
+/** Returns the mean milliseconds per Service. */
 function measureAllocateAll(services: readonly Service[]): number {
-  return measureMs(() => {
+  const elapsedMs = measureMs(() => {
     for (const [{ key }, { allocation }] of convergeServiceBatch(new AllocationTable(POOLS), services))
       assert(allocation, key)
   })
+  return elapsedMs / services.length
 }
 
 /** Returns the mean milliseconds to release a Service's address and allocate the first free address to it again. */
@@ -83,7 +83,7 @@ function measureSingleChange(services: readonly Service[]): number {
   const table = new AllocationTable(POOLS)
   for (const _ of convergeServiceBatch(table, services));
   const changed = services
-    .filter((_, i) => i % (SERVICE_COUNT / CHANGES) === 0)
+    .filter((_, i) => i % (services.length / CHANGES) === 0)
     .map((changedService) => ({ ...changedService, ingress: [] }))
   const elapsedMs = measureMs(() => {
     for (const changedService of changed) {
@@ -98,8 +98,4 @@ function measureMs(work: () => void): number {
   const start = performance.now()
   work()
   return performance.now() - start
-}
-
-function measureMedian(measure: () => number): number {
-  return median(Array.from({ length: RUNS }, measure))
 }

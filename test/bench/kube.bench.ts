@@ -17,7 +17,7 @@ import { ResourceVersionTracker } from '../../src/kube/resource-versions.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import type { ObjectWatchEvent } from '../../src/lib/kube-object.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { type Measurement, median } from './measurement.ts'
+import { buildRatio, type Measurement, median } from './measurement.ts'
 
 const COUNT = 10_000
 const ROUNDS = 5
@@ -36,14 +36,12 @@ export async function bench(): Promise<readonly Measurement[]> {
   for (let round = 0; round < ROUNDS; round++) rounds.push(await measureInitialSync(String(url)))
   server.disconnect()
   const namePrefix = `kube: ${COUNT.toLocaleString('en-US')} Services and as many EndpointSlices`
+  const times = {
+    ms: median(rounds.map(({ longestIterationMs }) => longestIterationMs)),
+    baselineMs: median(rounds.map(({ readMs }) => readMs)),
+  }
   return [
-    { name: `${namePrefix}, read`, value: median(rounds.map(({ readMs }) => readMs)), unit: 'ms', threshold: 3000 },
-    {
-      name: `${namePrefix}, longest event loop iteration`,
-      value: median(rounds.map(({ longestIterationMs }) => longestIterationMs)),
-      unit: 'ms',
-      threshold: 20,
-    },
+    buildRatio(`${namePrefix}, longest event loop iteration against the whole read`, times, 0.06),
     {
       name: 'kube: one of 100,000 ServiceBGPStatus, kept by the leader',
       value: measureBytesPerStatus(),

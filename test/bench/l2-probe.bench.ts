@@ -17,14 +17,14 @@ export async function bench(): Promise<Measurement[]> {
       name: 'L2 probe: a round over 2,000 addresses',
       value: 100 * shareOfCore,
       unit: '% of a core',
-      threshold: 0.1,
+      threshold: null,
       note,
     },
     {
       name: 'L2 probe: a round over 2,000 addresses, against a timer that only sends a prepared request',
       value: shareOfCore / controlShareOfCore,
       unit: '',
-      threshold: null,
+      threshold: 2.5,
       note: `the timer takes ${(100 * controlShareOfCore).toFixed(3)} % of a core`,
     },
   ]

@@ -17,7 +17,7 @@ const TIMEOUT_MS = 60_000
 const PROBE_INTERVAL_MS = 1000
 
 const directory = getSandboxDirectory() ?? assert.fail('this script must run in a sandbox')
-await initSandbox()
+initSandbox()
 const hostConfigs = [11, 12, 13].map((lastOctet) => {
   const addresses = { address: `192.168.1.${lastOctet}`, mac: `02:00:00:00:00:${lastOctet}` }
   return { name: `node-${lastOctet}`, ...addresses, loopbackAddresses: [], routes: [], sysctls: {} }

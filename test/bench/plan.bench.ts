@@ -16,7 +16,7 @@ import {
   buildReadyEndpoint,
   buildService,
 } from '../framework/builders/plan/cluster-state-fixture.ts'
-import { type Measurement, median } from './measurement.ts'
+import { buildRatio, type Measurement, median } from './measurement.ts'
 
 type PlanInput = Readonly<{ service: Service; endpoints: readonly Endpoint[] }>
 
@@ -26,15 +26,18 @@ const CHANGES = 1000
 
 /** Returns milliseconds for 10,000 Services on 3, 10 and 100 nodes, and for one changed Service among them. */
 export async function bench(): Promise<Measurement[]> {
+  const [three, ten, hundred] = [measurePlanAll(3), measurePlanAll(10), measurePlanAll(100)]
   return [
-    measurePlanAll(3, 300),
-    measurePlanAll(10, 300),
-    measurePlanAll(100, null),
-    { name: 'plan: one changed Service, 10 nodes', value: measureSingleChange(10), unit: 'ms', threshold: 0.1 },
+    three,
+    ten,
+    hundred,
+    // The threshold is that of linear growth.
+    buildRatio('plan: 100 nodes against 10', { ms: hundred.value, baselineMs: ten.value }, 10),
+    { name: 'plan: one changed Service, 10 nodes', value: measureSingleChange(10), unit: 'ms', threshold: null },
   ]
 }
 
-function measurePlanAll(nodes: number, threshold: number | null): Measurement {
+function measurePlanAll(nodes: number): Measurement {
   const context = buildPlanContext(nodes)
   const inputs = buildInputs(context)
   const value = measureMedian(() => measureMs(() => inputs.forEach((input) => planBothProtocols(input, context))))
@@ -42,7 +45,7 @@ function measurePlanAll(nodes: number, threshold: number | null): Measurement {
     name: `plan: ${SERVICES.toLocaleString('en-US')} Services, both protocols, ${nodes} nodes`,
     value,
     unit: 'ms',
-    threshold,
+    threshold: null,
   }
 }
 

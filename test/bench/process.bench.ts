@@ -12,6 +12,7 @@ import { estimateWorkingSetMb } from '../framework/netns/working-set.ts'
 import { DaemonProcess, LAUNCHER_PATH, UNSHARE_NETNS_ARGS } from '../packaging/daemon-process.ts'
 import { selectByScale } from './bench-scale.ts'
 import { type Measurement, median } from './measurement.ts'
+import { compareWithNodeStartup } from './node-startup.ts'
 
 const SERVICES = 10_000
 const ROUNDS = selectByScale({ test: 3, bench: 5, record: 5 })
@@ -45,7 +46,7 @@ async function measureSpeaker(manifests: string): Promise<readonly Measurement[]
     await speaker.stop()
   }
   return [
-    { name: 'speaker bundle: ready', value: median(rounds.map(({ readyMs }) => readyMs)), unit: 'ms', threshold: 150 },
+    compareWithNodeStartup('speaker bundle: ready', median(rounds.map(({ readyMs }) => readyMs)), 8),
     {
       name: 'speaker bundle: idle working set',
       value: median(rounds.map(({ workingSetMb }) => workingSetMb)),
@@ -76,7 +77,7 @@ async function measureController(manifests: string): Promise<readonly Measuremen
   const count = SERVICES.toLocaleString('en-US')
   return [
     { name: `controller: ${count} Services from nothing, ready`, value: firstMs, unit: 'ms', threshold: null },
-    { name: `controller: restart over ${count} Services`, value: median(restarts), unit: 'ms', threshold: 1000 },
+    { name: `controller: restart over ${count} Services`, value: median(restarts), unit: 'ms', threshold: null },
     { name: `controller: one more among them, file to status`, value: median(changes), unit: 'ms', threshold: null },
   ]
 }

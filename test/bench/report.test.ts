@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Measurement, median } from './measurement.ts'
+import { buildRatio, type Measurement, median } from './measurement.ts'
 import { exceedsThreshold, formatReport, mergeRuns, prependRun, shouldRerun } from './report.ts'
 
 const buildMeasurement = (value: number, threshold: number | null): Measurement => ({
-  name: 'ready',
+  name: 'memory',
   value,
-  unit: 'ms',
+  unit: 'MB',
   threshold,
 })
 
@@ -15,48 +15,31 @@ const CASES: Readonly<{
   name: string
   value: number
   threshold: number | null
-  tolerance: number
   expected: boolean
 }>[] = [
-  { name: 'is false for a value equal to the threshold', value: 150, threshold: 150, tolerance: 1, expected: false },
-  { name: 'is true for a value above the threshold', value: 151, threshold: 150, tolerance: 1, expected: true },
-  {
-    name: 'is false for twice the threshold with a tolerance of 2',
-    value: 300,
-    threshold: 150,
-    tolerance: 2,
-    expected: false,
-  },
-  {
-    name: 'is true above twice the threshold with a tolerance of 2',
-    value: 301,
-    threshold: 150,
-    tolerance: 2,
-    expected: true,
-  },
+  { name: 'is false for a value equal to the threshold', value: 150, threshold: 150, expected: false },
+  { name: 'is true for a value above the threshold', value: 151, threshold: 150, expected: true },
   {
     name: 'is false for a measurement without a threshold',
     value: 9000,
     threshold: null,
-    tolerance: 1,
     expected: false,
   },
-  { name: 'is true for a failed measurement (NaN)', value: Number.NaN, threshold: 150, tolerance: 2, expected: true },
+  { name: 'is true for a failed measurement (NaN)', value: Number.NaN, threshold: 150, expected: true },
   {
-    name: 'is true for any value above a threshold of 0, regardless of the tolerance',
+    name: 'is true for any value above a threshold of 0',
     value: 1,
     threshold: 0,
-    tolerance: 2,
     expected: true,
   },
 ]
-for (const { name, value, threshold, tolerance, expected } of CASES) {
+for (const { name, value, threshold, expected } of CASES) {
   test(`the benchmark's check whether a measurement exceeds its threshold ${name}`, () =>
-    assert.equal(exceedsThreshold(buildMeasurement(value, threshold), tolerance), expected))
+    assert.equal(exceedsThreshold(buildMeasurement(value, threshold)), expected))
 }
 
 test('the benchmark report marks failed measurements and ends with the summary line that tools/run-tests.ts parses', () => {
-  const lines = formatReport([buildMeasurement(10, 20), buildMeasurement(30, 20), buildMeasurement(9, null)], 1).split(
+  const lines = formatReport([buildMeasurement(10, 20), buildMeasurement(30, 20), buildMeasurement(9, null)]).split(
     '\n',
   )
   assert.equal(lines.at(-2), '1 within bounds, 1 beyond')
@@ -71,7 +54,7 @@ test('prependRun records benchmark runs newest first, below the document header'
   const once = prependRun('', { ...run, date: '2026-01-01', commit: 'aaa' })
   const twice = prependRun(once, { ...run, date: '2026-01-02', commit: 'bbb' })
   assert.deepEqual(twice.match(/^#.*$/gm), ['# Runs of the benchmarks', '## 2026-01-02, bbb', '## 2026-01-01, aaa'])
-  assert.match(once, /\n\| ready \| 12\.3 ms \| ≤ 150 ms \|\n$/)
+  assert.match(once, /\n\| memory \| 12\.3 MB \| ≤ 150 MB \|\n$/)
   assert.ok(twice.endsWith(once.slice(once.indexOf('## '))))
 })
 
@@ -112,21 +95,35 @@ for (const { name, values, worst } of INVARIANT_CASES) {
     )
     assert.equal(merged?.value, worst)
     assert.equal(merged?.note, 'seen, worst of 3 runs')
-    assert.equal(exceedsThreshold(merged, 2), worst !== 0)
+    assert.equal(exceedsThreshold(merged), worst !== 0)
   })
 }
 
-test('a benchmark is rerun for a timing above its threshold, but not for a measurement whose threshold is 0', () => {
+test('a benchmark is rerun for a value above its threshold, but not for a measurement whose threshold is 0', () => {
   const measurements = [
-    buildMeasurement(301, 150),
+    buildMeasurement(151, 150),
     buildMeasurement(Number.NaN, 150),
-    buildMeasurement(300, 150),
+    buildMeasurement(150, 150),
     buildMeasurement(9000, null),
   ]
-  assert.deepEqual(
-    [...measurements, buildMeasurement(1, 0), buildMeasurement(Number.NaN, 0)].map((item) => shouldRerun(item, 2)),
-    [true, true, false, false, false, false],
-  )
+  assert.deepEqual([...measurements, buildMeasurement(1, 0), buildMeasurement(Number.NaN, 0)].map(shouldRerun), [
+    true,
+    true,
+    false,
+    false,
+    false,
+    false,
+  ])
+})
+
+test('buildRatio divides a time by its baseline and notes both', () => {
+  assert.deepEqual(buildRatio('start', { ms: 1500, baselineMs: 0.5 }, 2), {
+    name: 'start',
+    value: 3000,
+    unit: '',
+    threshold: 2,
+    note: '1,500 ms against 0.5 ms',
+  })
 })
 
 test('median returns the middle value of an unsorted list', () => {

@@ -13,14 +13,14 @@ const RUN_COUNT_SUFFIX = /(?:, )?(?:best|worst) of \d+ runs$/
 const DOCUMENT_HEADER = `# Runs of the benchmarks
 
 \`make bench\` and \`make bench-cluster\` measure these figures. With \`BENCH=--record\` they add a run to the top of this
-page. Smaller figures are better. A run fails if a figure is above its bound. \`make test\` allows twice the bound,
-because machines differ. Figures without a unit are ratios of two measurements in the same run, or counts.
+page. Smaller figures are better. A run fails if a figure is above its bound.
+Figures without a unit are ratios of two measurements in the same run, or counts.
 `
 
-/** Reports whether the measurement exceeds its threshold multiplied by `tolerance`. */
-export function exceedsThreshold({ value, threshold }: Measurement, tolerance: number): boolean {
+/** Reports whether the measurement exceeds its threshold. */
+export function exceedsThreshold({ value, threshold }: Measurement): boolean {
   // Do not use `value > …`: a failed measurement (NaN) must also exceed the threshold.
-  return threshold !== null && !(value <= threshold * tolerance)
+  return threshold !== null && !(value <= threshold)
 }
 
 /**
@@ -32,8 +32,8 @@ function isInvariant({ threshold }: Measurement): boolean {
 }
 
 /** Reports whether a measurement exceeds its threshold and could have done so because of other load on the machine. */
-export function shouldRerun(measurement: Measurement, tolerance: number): boolean {
-  return exceedsThreshold(measurement, tolerance) && !isInvariant(measurement)
+export function shouldRerun(measurement: Measurement): boolean {
+  return exceedsThreshold(measurement) && !isInvariant(measurement)
 }
 
 /**
@@ -66,10 +66,10 @@ function selectWorse(one: Measurement, other: Measurement): Measurement {
 }
 
 /** Formats the measurements as a terminal table, followed by the summary line that tools/run-tests.ts parses. */
-export function formatReport(measurements: readonly Measurement[], tolerance: number): string {
+export function formatReport(measurements: readonly Measurement[]): string {
   const width = Math.max(0, ...measurements.map(({ name }) => name.length))
   const lines = measurements.map((measurement) => {
-    const mark = exceedsThreshold(measurement, tolerance) ? '✖' : ' '
+    const mark = exceedsThreshold(measurement) ? '✖' : ' '
     const cells = [
       measurement.name.padEnd(width),
       formatAmount(measurement.value, measurement.unit).padStart(12),
@@ -78,14 +78,8 @@ export function formatReport(measurements: readonly Measurement[], tolerance: nu
     return `${mark} ${cells.join(' ')}${measurement.note === undefined ? '' : `  ${measurement.note}`}`
   })
   const withThreshold = measurements.filter(({ threshold }) => threshold !== null)
-  const failedCount = withThreshold.filter((measurement) => exceedsThreshold(measurement, tolerance)).length
-  const toleranceLine = tolerance === 1 ? [] : [`(failing above ${tolerance} times the bound)`]
-  return [
-    ...lines,
-    ...toleranceLine,
-    `${withThreshold.length - failedCount} within bounds, ${failedCount} beyond`,
-    '',
-  ].join('\n')
+  const failedCount = withThreshold.filter(exceedsThreshold).length
+  return [...lines, `${withThreshold.length - failedCount} within bounds, ${failedCount} beyond`, ''].join('\n')
 }
 
 /**

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Implements `make bench`. Runs every *.bench.ts in this directory and exits with status 1 if a measurement exceeds its
- * threshold. `--tolerance 2` allows twice the threshold, `--brief` shortens the measurements, and `--record` adds the
- * run to docs/dev/benchmarks.md. Positional arguments select benchmarks by name, and `--folder` selects another
- * directory under test/.
+ * threshold. `--brief` shortens the measurements, and `--record` adds the run to docs/dev/benchmarks.md. Positional
+ * arguments select benchmarks by name, and `--folder` selects another directory under test/.
  */
 import { execFileSync, fork } from 'node:child_process'
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
@@ -20,7 +19,6 @@ const RESULTS_DOCUMENT = join(ROOT, 'docs/dev/benchmarks.md')
 
 const { values: flags, positionals: names } = parseArgs({
   options: {
-    tolerance: { type: 'string', default: '1' },
     brief: { type: 'boolean', default: false },
     record: { type: 'boolean', default: false },
     folder: { type: 'string', default: 'bench' },
@@ -55,12 +53,12 @@ function describeMachine(load: number): string {
  * can only increase a time, so each measurement is the best of its runs, as its note states. Measurements with a
  * threshold of 0 are the exception: they never cause a repeat, and the worst value is kept.
  */
-async function measureWithRetries(file: string, maxRatio: number): Promise<readonly Measurement[]> {
+async function measureWithRetries(file: string): Promise<readonly Measurement[]> {
   let best = await measure(file)
   for (let runs = 2; runs <= MAX_RUNS; runs++) {
-    const failed = best.filter((measurement) => shouldRerun(measurement, maxRatio))
+    const failed = best.filter(shouldRerun)
     if (failed.length === 0) break
-    process.stderr.write(`${file}, repeating for:\n${formatReport(failed, maxRatio)}`)
+    process.stderr.write(`${file}, repeating for:\n${formatReport(failed)}`)
     best = mergeRuns(best, await measure(file), runs)
   }
   return best
@@ -82,13 +80,11 @@ function record(measurements: readonly Measurement[]): void {
 }
 
 const initialLoad = loadavg()[0] ?? 0
-const tolerance = Number(flags.tolerance)
 const measurements: Measurement[] = []
 for (const file of globSync('*.bench.ts', { cwd: FOLDER }).toSorted()) {
   if (names.length === 0 || names.includes(file.replace('.bench.ts', '')))
-    measurements.push(...(await measureWithRetries(file, tolerance)))
+    measurements.push(...(await measureWithRetries(file)))
 }
-process.stdout.write(formatReport(measurements, tolerance))
-if (measurements.length === 0 || measurements.some((measurement) => exceedsThreshold(measurement, tolerance)))
-  process.exitCode = 1
+process.stdout.write(formatReport(measurements))
+if (measurements.length === 0 || measurements.some(exceedsThreshold)) process.exitCode = 1
 if (flags.record) record(measurements)

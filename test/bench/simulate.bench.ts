@@ -9,13 +9,14 @@ import { join } from 'node:path'
 import { buildBundle } from '../../tools/bundle.ts'
 import { LAUNCHER_PATH } from '../packaging/daemon-process.ts'
 import { type Measurement, median } from './measurement.ts'
+import { compareWithNodeStartup } from './node-startup.ts'
 
 const SERVICES = 10_000
 const NODES = 100
 const ADVERTISEMENTS = 20
 const STARTUP_ROUNDS = 5
 
-/** Returns the seconds and peak RSS of one large run, and the milliseconds of a minimal run from start to exit. */
+/** Measures the time and peak RSS of one large run, and the time of a minimal run from start to exit. */
 export async function bench(): Promise<readonly Measurement[]> {
   await buildBundle()
   const directory = mkdtempSync(join(tmpdir(), 'metallb-simulate-'))
@@ -28,10 +29,10 @@ export async function bench(): Promise<readonly Measurement[]> {
     for (let round = 0; round < STARTUP_ROUNDS; round++) starts.push((await runSimulate(smallDirectory)).ms)
     const label = `simulate: ${SERVICES.toLocaleString('en-US')} Services, ${NODES} nodes, ${ADVERTISEMENTS} advertisements`
     return [
-      { name: label, value: large.ms / 1000, unit: 's', threshold: 8 },
+      { name: label, value: large.ms / 1000, unit: 's', threshold: null },
       { name: `${label}, memory`, value: large.peakMb, unit: 'MB', threshold: 600 },
       { name: `${label}, output`, value: large.outputMb, unit: 'MB', threshold: null },
-      { name: 'simulate: one Service, start to end', value: median(starts), unit: 'ms', threshold: 150 },
+      compareWithNodeStartup('simulate: one Service', median(starts), 8),
     ]
   } finally {
     rmSync(directory, { recursive: true })

@@ -223,7 +223,7 @@ async function measure(
   return { ...costs, replaced, writtenMs, workingSetMb }
 }
 
-await initSandbox()
+initSandbox()
 const [one, two, three] = await buildNetwork([1, 2, 3].map(buildHostConfig))
 assert(one && two && three)
 const ipCommands = [

@@ -7,7 +7,7 @@
 import { join } from 'node:path'
 import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
 import { buildTemporaryBundle } from './failover-runner.ts'
-import type { Measurement } from './measurement.ts'
+import { buildRatio, type Measurement } from './measurement.ts'
 import type { CpuComparison, ThousandNodesResult } from './thousand-nodes-worker.ts'
 
 const NAME_PREFIX = '1,000 nodes'
@@ -43,11 +43,11 @@ export async function bench(): Promise<readonly Measurement[]> {
       value: writtenMs / 1000,
       unit: 's',
       threshold: 15,
+      timer: 'rate limit of status writes',
     },
   ]
 }
 
-function buildRatioMeasurement(name: string, { ms, baselineMs }: CpuComparison, threshold: number): Measurement {
-  const note = `${ms.toFixed(2)} ms against ${baselineMs.toFixed(2)} ms`
-  return { name: `${NAME_PREFIX}: ${name}`, value: ms / baselineMs, unit: '', threshold, note }
+function buildRatioMeasurement(name: string, times: CpuComparison, threshold: number): Measurement {
+  return buildRatio(`${NAME_PREFIX}: ${name}`, times, threshold)
 }

@@ -9,6 +9,7 @@ import { getNestedList } from '../../../src/lib/unstructured.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { type Measurement, median } from '../measurement.ts'
+import { compareWithNodeStartup } from '../node-startup.ts'
 import { AllocationWatcher } from './allocation-watcher.ts'
 import { type BenchClusterFixture, createBenchCluster, startController, startSpeaker } from './cluster-fixture.ts'
 import { createEndpoints, createServices, waitForAllAssigned } from './service-churn.ts'
@@ -23,7 +24,7 @@ const PEAK_RSS_PROBE =
 
 type PluginRun = Readonly<{ status: number | null; stdout: string; ms: number; peakMb: number }>
 
-/** Returns times from process start to exit in milliseconds, and the peak RSS in megabytes (10^6 bytes). */
+/** Measures times from process start to exit, and the peak RSS in megabytes (10^6 bytes). */
 export async function bench(): Promise<readonly Measurement[]> {
   const fixture = await createBenchCluster()
   const assignments = new AllocationWatcher()
@@ -32,6 +33,7 @@ export async function bench(): Promise<readonly Measurement[]> {
     const helps: PluginRun[] = []
     for (let round = 0; round < ROUNDS; round++) helps.push(await runPlugin('--help'))
     assert.ok(helps.every(({ status }) => status === 0))
+    const help = compareWithNodeStartup('kubectl metallb --help', median(helps.map(({ ms }) => ms)), 8)
 
     await createEndpoints(fixture.server.client, 0, SERVICE_COUNT)
     const controller = await startController(fixture)
@@ -48,8 +50,8 @@ export async function bench(): Promise<readonly Measurement[]> {
 
     const name = `kubectl metallb status with ${SERVICE_COUNT.toLocaleString('en-US')} Services`
     return [
-      { name: 'kubectl metallb --help', value: median(helps.map(({ ms }) => ms)), unit: 'ms', threshold: 150 },
-      { name, value: median(statuses.map(({ ms }) => ms)), unit: 'ms', threshold: 2000 },
+      help,
+      { name, value: median(statuses.map(({ ms }) => ms)), unit: 'ms', threshold: null },
       {
         name: `${name}, peak RSS`,
         value: Math.max(...statuses.map(({ peakMb }) => peakMb)),

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { buildMetallbObject, buildService } from '../../framework/apiserver/object-builders.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { type Measurement, median } from '../measurement.ts'
+import { buildRatio, type Measurement, median } from '../measurement.ts'
 import { AllocationWatcher } from './allocation-watcher.ts'
 import { type BirdRouter, LOCAL_ASN, ROUTER_ASN } from './bird-router.ts'
 import {
@@ -213,16 +213,8 @@ function compare(current: Variant, other: Variant, otherName: string): Measureme
     name: string,
     read: (rounds: readonly Round[]) => number,
     threshold: number | null,
-  ): Measurement => {
-    const [ms, otherMs] = [read(current.rounds), read(other.rounds)]
-    return {
-      name: `${prefix}: ${name}`,
-      value: ms / otherMs,
-      unit: '',
-      threshold,
-      note: `${ms.toFixed(1)} ms against ${otherMs.toFixed(1)} ms`,
-    }
-  }
+  ): Measurement =>
+    buildRatio(`${prefix}: ${name}`, { ms: read(current.rounds), baselineMs: read(other.rounds) }, threshold)
   const otherWrites = `against ${medianBy(other.rounds, 'writesPerSecond').toFixed(0)}`
   return [
     ...METRICS.map(({ name, read }) => toMeasurement(name, read, MAX_RATIO)),

@@ -10,7 +10,7 @@ import { ipv4ToNumber } from '../../../src/l2/neighbor-protocols.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { buildEndpointSlice, buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
 import { EthernetTap } from '../../framework/netns/network-namespace.ts'
-import type { Measurement } from '../measurement.ts'
+import { buildRatio, type Measurement } from '../measurement.ts'
 import { type BenchClusterFixture, createBenchCluster, startController, startSpeaker } from './cluster-fixture.ts'
 import { NODE, quantile } from './service-churn.ts'
 
@@ -32,12 +32,11 @@ export async function bench(): Promise<readonly Measurement[]> {
     const name = 'create to the first ARP reply, p50'
     return [
       { name, value: withProbeMs, unit: 'ms', threshold: null, note: `${SERVICES} Services` },
-      {
-        name: `${name}: added by duplicate address detection`,
-        value: withProbeMs - withoutProbeMs,
-        unit: 'ms',
-        threshold: 5,
-      },
+      buildRatio(
+        `${name}: with duplicate address detection against without`,
+        { ms: withProbeMs, baselineMs: withoutProbeMs },
+        1.25,
+      ),
     ]
   } finally {
     await tap.close()

@@ -10,7 +10,8 @@ import type { GrowthAllowance, TimedSample } from '../leak-detection.ts'
 
 const SAMPLE_INTERVAL_MS = 1000
 
-export type SoakMetric = Readonly<{ name: string; unit: string; allowance: GrowthAllowance }>
+/** A metric without an allowance depends on the machine's speed, so its trend is only printed. */
+export type SoakMetric = Readonly<{ name: string; unit: string; allowance: GrowthAllowance | null }>
 
 /**
  * The sampled metrics and their allowed growth. `perHour` is the smallest growth that a one-hour run can distinguish
@@ -26,11 +27,7 @@ export const SOAK_METRICS = {
     allowance: { perHour: 3, oscillation: { amplitude: 12, hours: 1 / 30 } },
   },
   files: { name: 'open files', unit: '', allowance: { perHour: 1, oscillation: { amplitude: 12, hours: 1 / 30 } } },
-  loopIteration: {
-    name: 'mean event loop iteration',
-    unit: 'ms',
-    allowance: { perHour: 1, oscillation: { amplitude: 5, hours: 1 / 30 } },
-  },
+  loopIteration: { name: 'mean event loop iteration', unit: 'ms', allowance: null },
 } as const satisfies Record<string, SoakMetric>
 
 export class ResourceUsageRecorder {

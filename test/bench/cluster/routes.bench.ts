@@ -89,13 +89,13 @@ async function measure(
       name: `${first}: advertised to all at the router`,
       value: baseMs,
       unit: 'ms',
-      threshold: 1500,
+      threshold: null,
       note: 'MetalLB: 42 to 48 s',
     },
     ...newServiceMeasurements,
     ...memory,
     ...small,
-    { name: `${all}: advertised to all at the router`, value: largeMs, unit: 'ms', threshold: 5000 },
+    { name: `${all}: advertised to all at the router`, value: largeMs, unit: 'ms', threshold: null },
   ]
 }
 
@@ -168,7 +168,7 @@ async function measureNewServices(
   const sorted = latenciesMs.toSorted((a, b) => a - b)
   const name = `${BASE_SERVICE_COUNT.toLocaleString('en-US')} Services present: create to route from all three nodes`
   return [
-    { name: `${name}, p50`, value: quantile(sorted, 0.5), unit: 'ms', threshold: 60, note: 'MetalLB: 3.4 s' },
+    { name: `${name}, p50`, value: quantile(sorted, 0.5), unit: 'ms', threshold: null, note: 'MetalLB: 3.4 s' },
     { name: `${name}, p99`, value: quantile(sorted, 0.99), unit: 'ms', threshold: null },
   ]
 }

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type AuditEvent } from '../../framework/apiserver/audit-log.ts'
 import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { buildService } from '../../framework/apiserver/object-builders.ts'
-import type { Measurement } from '../measurement.ts'
+import { buildRatio, type Measurement } from '../measurement.ts'
 import { AllocationWatcher } from './allocation-watcher.ts'
 import {
   type BenchClusterFixture,
@@ -80,14 +80,18 @@ async function measureBurst({ server }: BenchClusterFixture, assignments: Alloca
   const pools = writes.filter(({ objectRef }) => objectRef?.resource === 'ipaddresspools')
   const name = `${BASE_SERVICE_COUNT.toLocaleString('en-US')} Services by 8 clients`
   return [
-    { name: `${name}: last address after last create`, value: lastAddress - lastCreate, unit: 'ms', threshold: 2000 },
-    { name: `${name}: creating them`, value: lastCreate - startMs, unit: 'ms', threshold: null },
+    buildRatio(
+      `${name}: last address after last create, against creating them`,
+      { ms: lastAddress - lastCreate, baselineMs: lastCreate - startMs },
+      0.1,
+    ),
     { name: `${name}: API writes for each, by the controller`, value: perService, unit: '', threshold: 2 },
     {
-      name: `${name}: writes of the pool's counters a second`,
+      name: `${name}: writes of the pool's counters`,
       value: computeRatePerSecond(pools),
-      unit: '',
+      unit: '/s',
       threshold: 1,
+      timer: 'minimum interval between writes of the pool status',
     },
   ]
 }
@@ -159,18 +163,16 @@ async function measureChurn(
   const note = `${result.latenciesMs.length} Services`
   const { latenciesMs, createsMs } = result
   return [
-    {
-      name: `${present}: the API server's response to the create, p50`,
-      value: quantile(createsMs, 0.5),
-      unit: 'ms',
-      threshold: null,
-    },
-    { name: `${present}: create to address, p50`, value: quantile(latenciesMs, 0.5), unit: 'ms', threshold: 50, note },
+    buildRatio(
+      `${present}: create to address against the API server's response to the create, p50`,
+      { ms: quantile(latenciesMs, 0.5), baselineMs: quantile(createsMs, 0.5) },
+      2.5,
+    ),
     {
       name: `${present}: create to address, p99`,
       value: quantile(latenciesMs, 0.99),
       unit: 'ms',
-      threshold: 250,
+      threshold: null,
       note,
     },
     ...buildMemoryMeasurements(`${present}: controller`, workingSet(result, controller), options.workingSetBoundsMb[0]),
@@ -208,12 +210,13 @@ async function measureRestarts(
   const name = `${LARGE_SERVICE_COUNT.toLocaleString('en-US')} Services present: start of a controller to its first address`
   return [
     { name: `${name}, after a stop`, value: stopped.tookMs, unit: 'ms', threshold: null },
-    { name: `${name}, after a crash`, value: crashed.tookMs, unit: 'ms', threshold: 2000 },
+    { name: `${name}, after a crash`, value: crashed.tookMs, unit: 'ms', threshold: null },
     {
       name: `${LARGE_SERVICE_COUNT.toLocaleString('en-US')} Services present: crash of the leader to the first address of another replica`,
       value: takeOverMs,
       unit: 'ms',
       threshold: 5000,
+      timer: 'Lease duration',
     },
   ]
 }

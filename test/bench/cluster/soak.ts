@@ -2,7 +2,7 @@
 /**
  * Soak test, part of `make soak`. Creates and deletes Services for an hour (SOAK_SECONDS) next to 2,000 stable ones,
  * against a real API server that is down for 90 seconds before the measurement starts. Exits with status 1 if a
- * daemon's memory, open files or event loop iteration time grow (as defined in ../leak-detection.ts), if an address was
+ * daemon's memory or open files grow (as defined in ../leak-detection.ts), if an address was
  * duplicated or lost, or if a daemon logged an error. Runs shorter than five minutes, such as in CI, use 200 Services
  * and no API server outage.
  */
@@ -91,7 +91,7 @@ function checkGrowth(component: string, { samples }: ResourceUsageRecorder): str
     const trend = `${slope.perHour.toFixed(1)} ± ${slope.noisePerHour.toFixed(1)} ${unit} an hour in the later half`
     const summary = `${component}, ${name}: ${first.toFixed(1)} to ${last.toFixed(1)} ${unit}, ${trend}`
     printLine(summary)
-    if (isRising(slope, allowance))
+    if (allowance !== null && isRising(slope, allowance))
       failures.push(`growth detected: ${summary}; the limit is ${allowance.perHour} per hour`)
     if (key === 'workingSet' && !(last <= MAX_WORKING_SET_MB))
       failures.push(`more than ${MAX_WORKING_SET_MB} MB: ${summary}`)

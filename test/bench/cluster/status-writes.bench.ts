@@ -76,7 +76,13 @@ async function measure(
     { name: `${name}: most writes in a second`, value: countPeakWritesPerSecond(writes), unit: '', threshold: 100 },
     // At the rate limit of 80 writes per second this takes 75 s. The margin covers the pauses in which announcements
     // have priority.
-    { name: `${name}: time until all is written`, value: elapsedMs / 1000, unit: 's', threshold: 100 },
+    {
+      name: `${name}: time until all is written`,
+      value: elapsedMs / 1000,
+      unit: 's',
+      threshold: 100,
+      timer: 'rate limit of status writes',
+    },
     { name: `${name}: API server, meanwhile`, value: 100 * cpuShare, unit: '% of a core', threshold: null },
   ]
 }

@@ -18,7 +18,10 @@ export type Run = Readonly<{
 
 export type Scenario = Readonly<{
   name: string
-  /** The bound of the benchmark, or null if only the assertions of `measure` apply. */
+  /**
+   * The bound of the benchmark, which follows from the timers of the health checks, the proxy's connect timeout and BFD.
+   * Null if only the assertions of `measure` apply.
+   */
   maxGapMs: number | null
   allowsFailedRequests: boolean
   /** Limits the runs of a scenario that only applies to the control-plane speaker. The others also run with keepalived. */
