@@ -14,41 +14,42 @@ async function assertVipIsNotLocal({ vip }: Subnet, node: Host): Promise<void> {
 }
 
 /** With the sanitized agent, only the case that exercises its rules runs. */
-const testUnlessSanitized = isTestVariant('sanitized') ? () => undefined : test
+const isSanitized = isTestVariant('sanitized')
 
 suite('the control-plane speaker', { concurrency: true }, () => {
   for (const family of FAMILIES) {
-    testUnlessSanitized(`takes nothing from a host that has the VIP (${family})`, async (t) => {
-      const subnet = new Subnet(t, family)
-      const [node, holder, client] = await Promise.all([subnet.addNode(1), subnet.addClient(1), subnet.addClient()])
-      await holder.run(`ip address add ${subnet.formatAssignment(subnet.vip)}`)
-      for (const host of [client, node]) await host.run(`ping -c 1 -w 20 ${subnet.vip}`)
-      const claims = `arp[14:4] = 0x${Buffer.from(subnet.formatAddress(10, 'IPv4').split('.').map(Number)).toString('hex')}`
-      const filter = `ether src ${node.mac} and (${claims} or (icmp6 and ip6[40] = 136 and ip6[62:2] = 0x10))`
-      const capture = client.start('tcpdump', [
-        'tcpdump',
-        '-lnp',
-        '--immediate-mode',
-        '-Z',
-        'root',
-        '-i',
-        'eth0',
-        filter,
-      ])
-      await capture.waitForLog('listening on', 20_000)
-      node.startPod()
-      assert.match(await node.waitForPhase('Blocked', 'addressInUse'), new RegExp(`${holder.mac}.*--migrate`))
-      await node.getProcess('speaker').waitForLog(holder.mac, 20_000)
-      assert.deepEqual(await client.listVipHolders(), [holder.mac])
-      assert.doesNotMatch(await node.run('nft list ruleset'), new RegExp(subnet.vip))
-      assert.doesNotMatch(await client.request(7952, node.address), new RegExp(node.name), 'the proxy relays')
-      node.assertCleanLog()
-      assert.deepEqual(await node.stopPod(), [0, 0])
-      for (const host of [client, node])
-        assert.match(await host.run(`ip neighbor show ${subnet.vip}`), new RegExp(holder.mac))
-      await client.stop('SIGTERM')
-      assert.match(capture.log, /^0 packets captured/m)
-    })
+    if (!isSanitized)
+      test(`takes nothing from a host that has the VIP (${family})`, async (t) => {
+        const subnet = new Subnet(t, family)
+        const [node, holder, client] = await Promise.all([subnet.addNode(1), subnet.addClient(1), subnet.addClient()])
+        await holder.run(`ip address add ${subnet.formatAssignment(subnet.vip)}`)
+        for (const host of [client, node]) await host.run(`ping -c 1 -w 20 ${subnet.vip}`)
+        const claims = `arp[14:4] = 0x${Buffer.from(subnet.formatAddress(10, 'IPv4').split('.').map(Number)).toString('hex')}`
+        const filter = `ether src ${node.mac} and (${claims} or (icmp6 and ip6[40] = 136 and ip6[62:2] = 0x10))`
+        const capture = client.start('tcpdump', [
+          'tcpdump',
+          '-lnp',
+          '--immediate-mode',
+          '-Z',
+          'root',
+          '-i',
+          'eth0',
+          filter,
+        ])
+        await capture.waitForLog('listening on', 20_000)
+        node.startPod()
+        assert.match(await node.waitForPhase('Blocked', 'addressInUse'), new RegExp(`${holder.mac}.*--migrate`))
+        await node.getProcess('speaker').waitForLog(holder.mac, 20_000)
+        assert.deepEqual(await client.listVipHolders(), [holder.mac])
+        assert.doesNotMatch(await node.run('nft list ruleset'), new RegExp(subnet.vip))
+        assert.doesNotMatch(await client.request(7952, node.address), new RegExp(node.name), 'the proxy relays')
+        node.assertCleanLog()
+        assert.deepEqual(await node.stopPod(), [0, 0])
+        for (const host of [client, node])
+          assert.match(await host.run(`ip neighbor show ${subnet.vip}`), new RegExp(holder.mac))
+        await client.stop('SIGTERM')
+        assert.match(capture.log, /^0 packets captured/m)
+      })
 
     test(`forwards the ports of the VIP, resets only a hung server's connections, and leaves nothing behind (${family})`, async (t) => {
       const subnet = new Subnet(t, family)
@@ -96,9 +97,8 @@ suite('the control-plane speaker', { concurrency: true }, () => {
     })
 
     // The kubelet always connects before it has started the static Pod.
-    testUnlessSanitized(
-      `does not leave a connection hanging that its node opened to the previous owner (${family})`,
-      async (t) => {
+    if (!isSanitized)
+      test(`does not leave a connection hanging that its node opened to the previous owner (${family})`, async (t) => {
         const subnet = new Subnet(t, family)
         const [first, second] = await Promise.all([subnet.addNode(1), subnet.addNode(2)])
         first.startPod()
@@ -110,7 +110,6 @@ suite('the control-plane speaker', { concurrency: true }, () => {
           streams.every(({ hasExited }) => hasExited),
         )
         await second.waitForAnswer(second)
-      },
-    )
+      })
   }
 })
