@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The part of tools/quickstart that creates a kind cluster and shows a failover. tools/quickstart sources it, and provides
-# its functions and variables. Untested: it has only run against the stand-ins of quickstart.test.ts.
+# its functions and variables. Untested: it has only run against the stand-ins of quickstart.linux.test.ts.
 # shellcheck shell=sh disable=SC2034,SC2154
 
 run_on_kind() {

@@ -74,7 +74,7 @@ function readHarmlessOutput({ stdout, stderr }: FakeCommandContext): string {
 
 test('the tests of untrusted text cover every command that reads a cluster', () => {
   // `ui` needs the built page, so cli-roles.test.ts runs it.
-  // control-plane/status.test.ts forges the responses that `control-plane status` reads.
+  // control-plane/status.linux.test.ts forges the responses that `control-plane status` reads.
   assert.deepEqual(listUncoveredCommands(COMMAND_LINES), ['ui', ...COMMANDS_WITHOUT_CLUSTER])
 })
 

@@ -9,10 +9,14 @@ const isCode = (path: string) => /^(?:src|demo|tools|test)\/.*\.(?:ts|c|h)$/.tes
 const isChecked = (path: string) => !path.startsWith('test/conventions/names.')
 /** ajv generates JavaScript, so the validators and the template in their generator turn type checking off. */
 const AJV_OUTPUT = new Set(['src/manifests/crd-validators.generated.ts', 'tools/emit-crd-validators.ts'])
-/** VitePress loads the default exports of these files. */
-const VITEPRESS_ENTRIES = new Set(['site/.vitepress/config.ts', 'site/.vitepress/theme/index.ts'])
+/** VitePress and node:test load the default exports of these files. */
+const DEFAULT_EXPORTERS = new Set([
+  'site/.vitepress/config.ts',
+  'site/.vitepress/theme/index.ts',
+  'tools/empty-run-reporter.ts',
+])
 const isSource = (path: string) =>
-  isTypeScript(path) && isChecked(path) && !AJV_OUTPUT.has(path) && !VITEPRESS_ENTRIES.has(path)
+  isTypeScript(path) && isChecked(path) && !AJV_OUTPUT.has(path) && !DEFAULT_EXPORTERS.has(path)
 const isText = (path: string) => !/(?:package-lock\.json|LICENSE|\.png)$/.test(path) && isChecked(path)
 
 test('all source files and directories have descriptive kebab-case names', () => {

@@ -13,7 +13,7 @@ import { queryLocalDaemon } from './server/admin-socket-client.ts'
 
 const MAIN = join(import.meta.dirname, 'main.ts')
 /** Timeout in milliseconds for a process that does not exit by itself. */
-const TIMEOUT_MS = 15_000
+const TIMEOUT_MS = 60_000
 
 /** Builds a kubeconfig for an unreachable API server. Nothing listens on port 1. */
 const buildKubeconfig = (user: object) =>

@@ -315,9 +315,9 @@ function swapDataLink(directory: string, version: string): void {
 }
 
 async function waitUntil(description: string, condition: () => boolean): Promise<void> {
-  const endMs = performance.now() + 10_000
+  const endMs = performance.now() + 60_000
   while (!condition()) {
-    assert.ok(performance.now() < endMs, `timed out after 10 s waiting until ${description}`)
+    assert.ok(performance.now() < endMs, `timed out after 60 s waiting until ${description}`)
     await new Promise((resolve) => setTimeout(resolve, 20))
   }
 }

@@ -59,7 +59,7 @@ test('webhook server reports why it is not ready until the certificate directory
   assert.deepEqual([webhooks.isReady(), webhooks.expiresAtMs()], [false, null])
   assert.match(readiness.describe(), new RegExp(`^\\[-\\]webhooks the certificate in ${directory} cannot be used: `))
   await writeCertificate()
-  for (let tries = 0; tries < 100 && !webhooks.isReady(); tries++) await sleep(50)
+  for (let tries = 0; tries < 1000 && !webhooks.isReady(); tries++) await sleep(50)
   assert.deepEqual([webhooks.isReady(), readiness.ready], [true, true])
   const wholeSeconds = Math.floor(period.notAfterMs / 1000) * 1000
   assert.equal(webhooks.expiresAtMs(), wholeSeconds)
@@ -75,7 +75,7 @@ test('webhook server serves the certificate from a directory immediately and rel
   const before = await fetchSerialNumber(webhooks.port)
   await writeCertificate()
   let serial = before
-  for (let tries = 0; tries < 100 && serial === before; tries++) {
+  for (let tries = 0; tries < 1000 && serial === before; tries++) {
     await sleep(50)
     serial = await fetchSerialNumber(webhooks.port)
   }

@@ -20,9 +20,13 @@ test('monitorEventLoop records the duration of a blocking iteration and excludes
   const blocked = read()
   assert.ok((blocked.counts[1] ?? 0) > before, 'a 60 ms iteration must fall into the bucket above 20 ms')
   assert.ok(blocked.maxMs >= 60 && blocked.totalMs >= blocked.maxMs)
+  const startMs = performance.now()
+  const idleBeforeMs = performance.eventLoopUtilization().idle
   await sleep(300)
   const asleep = read()
-  assert.ok(asleep.totalMs - blocked.totalMs < 250, '300 ms of idle time must not be counted as work')
+  const idleMs = performance.eventLoopUtilization().idle - idleBeforeMs
+  const maxWorkMs = performance.now() - startMs - idleMs / 2
+  assert.ok(asleep.totalMs - blocked.totalMs < maxWorkMs, `${idleMs} ms of idle time must not be counted as work`)
   assert.equal(asleep.counts[2], 0)
 })
 

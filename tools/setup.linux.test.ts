@@ -12,14 +12,20 @@ const NEEDED = ['npm', 'gcc', 'ip', 'nft', 'mount', 'unshare', 'bird', 'ping']
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-setup-'))
 after(() => rmSync(scratch, { recursive: true }))
 
-type FakeMachine = Readonly<{ has: readonly string[]; uid: number; aptGet?: string; systemctl?: string }>
+type FakeMachine = Readonly<{
+  has: readonly string[]
+  prints?: Readonly<Record<string, string>>
+  uid: number
+  aptGet?: string
+  systemctl?: string
+}>
 type Result = Readonly<{ status: number | null; stdout: string; stderr: string; calls: string }>
 
 /**
  * Runs tools/setup on a fake machine that has only the given commands. `aptGet` is the body of a stub script, or
  * undefined if apt-get is absent.
  */
-function runSetup({ has, uid, aptGet, systemctl }: FakeMachine, ...args: readonly string[]): Result {
+function runSetup({ has, prints = {}, uid, aptGet, systemctl }: FakeMachine, ...args: readonly string[]): Result {
   const bin = mkdtempSync(join(scratch, 'bin-'))
   const calls = join(bin, 'calls')
   const writeScript = (name: string, body: string) =>
@@ -27,6 +33,7 @@ function runSetup({ has, uid, aptGet, systemctl }: FakeMachine, ...args: readonl
   for (const name of ['cat', 'chmod', 'mktemp', 'rm', 'sed', 'tail', 'uname'])
     symlinkSync(`/usr/bin/${name}`, join(bin, name))
   for (const name of has) writeScript(name, 'exit 0')
+  for (const [name, text] of Object.entries(prints)) writeScript(name, `echo '${text}' >&2; exit 1`)
   writeScript('id', `echo ${uid}`)
   if (aptGet !== undefined) writeScript('apt-get', `echo "$DEBIAN_FRONTEND $*" >>${calls}\n${aptGet}`)
   if (systemctl !== undefined) writeScript('systemctl', `echo "systemctl $*" >>${calls}\n${systemctl}`)
@@ -99,7 +106,7 @@ test('tools/setup requires test-only packages only for the integration target', 
   const { stderr } = runSetup({ has: NEEDED, uid: 1000, aptGet: '' }, 'integration')
   // Some packages are optional in the pattern, because their files may already exist on this machine.
   const cluster = 'util-linux openssl buildah mmdebstrap containerd runc conntrack( containernetworking-plugins)?'
-  const images = 'netcat-openbsd tcpdump'
+  const images = 'iputils-ping netcat-openbsd tcpdump'
   const release = 'git qemu-user'
   const routers =
     'frr gobgpd exabgp openbgpd arping keepalived dhcpcd-base( systemd)? nginx( libnginx-mod-stream)? faketime'
@@ -110,6 +117,20 @@ test('tools/setup requires test-only packages only for the integration target', 
     new RegExp(`^setup: please run: sudo apt-get install ${cluster} ${release} ${images} ${tools}\n$`),
   )
 })
+
+for (const { command, wanted, other, debianPackage } of [
+  { command: 'arping', wanted: 'ARPing 2.23, by Thomas Habets', other: 'Usage: arping', debianPackage: 'arping' },
+  { command: 'nc', wanted: 'OpenBSD netcat', other: '[v1.10-47]', debianPackage: 'netcat-openbsd' },
+  { command: 'ping', wanted: 'ping from iputils', other: 'ping (GNU inetutils) 2.4', debianPackage: 'iputils-ping' },
+]) {
+  test(`tools/setup accepts only the ${command} of the package ${debianPackage} for the integration target`, () => {
+    const isMissing = (text: string) =>
+      runSetup({ has: NEEDED, prints: { [command]: text }, uid: 1000, aptGet: '' }, 'integration').stderr.includes(
+        ` ${debianPackage} `,
+      )
+    assert.deepEqual([isMissing(wanted), isMissing(other)], [false, true])
+  })
+}
 
 test('tools/setup prevents installed routers and servers from starting, without affecting other services', () => {
   const policyProbe =

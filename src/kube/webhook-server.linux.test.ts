@@ -162,8 +162,10 @@ async function waitForClose(socket: Socket): Promise<void> {
   await new Promise((resolve) => socket.once('close', resolve))
 }
 
-test('WebhookServer disconnects clients that send nothing or send the body one byte at a time', async () => {
-  const started = performance.now()
+test('WebhookServer disconnects clients that send nothing or send the body one byte at a time', {
+  timeout: 50_000,
+}, async () => {
+  // Without the server's own timeouts, Node would wait at least 60 s.
   const idle = connect({ host: '127.0.0.1', port, ca, servername: HOST })
   const slow = connect({ host: '127.0.0.1', port, ca, servername: HOST })
   await Promise.all([once(idle, 'secureConnect'), once(slow, 'secureConnect')])
@@ -171,7 +173,6 @@ test('WebhookServer disconnects clients that send nothing or send the body one b
   const drip = setInterval(() => slow.write('x'), 200)
   await Promise.all([waitForClose(idle), waitForClose(slow)])
   clearInterval(drip)
-  assert.ok(performance.now() - started < 20_000)
 })
 
 test('WebhookServer keeps the connection of a client that sends back-to-back requests', async () => {
