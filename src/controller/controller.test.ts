@@ -8,6 +8,7 @@ import {
   withReplacesAnnotation,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import { waitTimerTicks } from '../../test/framework/fake/timer-ticks.ts'
 import { buildImpactWarnings } from '../admission/impact-warnings.ts'
 import { buildImpactAnalysisInput } from '../cluster-state/service-cache.ts'
 import { AllocationTable } from '../ipam/allocation-table.ts'
@@ -236,10 +237,10 @@ test('Controller keeps the address of a Service that is updated while its status
   const gate = Promise.withResolvers<void>()
   api.writeBarrier = gate.promise
   api.apply(buildService('web'))
-  await new Promise((resolve) => setTimeout(resolve, 20))
+  await waitTimerTicks(20)
   api.delete('Service', 'default', 'low')
   api.apply(buildService('web', {}, { ports: [{ port: 81 }] }))
-  await new Promise((resolve) => setTimeout(resolve, 20))
+  await waitTimerTicks(20)
   gate.resolve()
   await controller.idle()
   assert.deepEqual(getIps('web'), ['192.0.2.11'])
@@ -392,7 +393,7 @@ test('Controller writes exact pool counters, including values beyond double prec
     buildPool('six', '2001:db8::/64'),
     buildService('web'),
   )
-  await new Promise((resolve) => setTimeout(resolve, 30))
+  await waitTimerTicks(30)
   await controller.idle()
   const last = (name: string) => api.statusWrites.findLast(({ object }) => object.name === name)?.status
   const a = { assignedIPv4: 1, availableIPv4: 10, assignedIPv6: 0, availableIPv6: 0, inUse: '1', free: '10' }
@@ -437,7 +438,7 @@ test('Controller reconciles all Services again only when the pools change, not o
   api.apply(buildPool('a', '192.0.2.10-192.0.2.20'), buildService('web'))
   const log: string[] = []
   const controller = await startController(api, log)
-  await new Promise((resolve) => setTimeout(resolve, 30))
+  await waitTimerTicks(30)
   api.apply(buildPool('a', '192.0.2.10-192.0.2.20'), buildNodeObject('n1'))
   await controller.idle()
   assert.deepEqual(

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { buildPeerObject, buildPoolObject, NAMESPACE } from '../../test/framework/builders/model/kube-objects.ts'
 import { createApiError, ScriptedKubeApi } from '../../test/framework/fake/scripted-api.ts'
+import { waitTimerTicks } from '../../test/framework/fake/timer-ticks.ts'
 import { serializeLastGoodConfig } from '../daemon/last-good-config-codec.ts'
 import { readLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
 import { type Clock, systemClock } from '../lib/clock.ts'
@@ -14,7 +15,7 @@ import { LastGoodConfigWriter } from './last-good-config-writer.ts'
 
 /** A clock on which one second takes 5 ms. */
 const quickClock = { ...systemClock, after: (ms: number, fire: () => void) => systemClock.after(ms / 200, fire) }
-const sleepBriefly = () => new Promise((resolve) => setTimeout(resolve, 50))
+const sleepBriefly = () => waitTimerTicks(50)
 
 const buildLastGoodConfig = (...objects: KubeObject[]): LastGoodConfig =>
   mergeWithLastGoodConfig({ objects, unparsable: [] }, EMPTY_MERGED_CONFIG.lastGood, { namespace: NAMESPACE }).lastGood
@@ -34,9 +35,9 @@ function createFixture(clock: Clock = quickClock) {
       ),
     )
   }
-  /** Waits for `count` writes, or at most 5 s, and returns the written configurations. */
+  /** Waits for `count` writes, or at most 50 s, and returns the written configurations. */
   const waitForWrites = async (count: number) => {
-    for (let tries = 0; tries < 100 && listPatches().length < count; tries++) await sleepBriefly()
+    for (let tries = 0; tries < 1000 && listPatches().length < count; tries++) await sleepBriefly()
     await sleepBriefly()
     return await written()
   }
@@ -85,6 +86,7 @@ test('LastGoodConfigWriter writes nothing if the stored configuration is identic
   const binaryData = { 'configuration.json.gz': gzipSync(serializeLastGoodConfig(valid)).toString('base64') }
   api.responses.push({ binaryData })
   writer.save(valid)
+  while (api.requests.length === 0) await sleepBriefly()
   await sleepBriefly()
   assert.deepEqual(
     api.requests.map(({ method }) => method),

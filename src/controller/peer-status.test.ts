@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildMetallbObject, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import { waitTimerTicks } from '../../test/framework/fake/timer-ticks.ts'
 import type { AnnouncementIndexHooks } from '../cluster-state/announcement-index.ts'
 import type { BgpSessionCount } from '../cluster-state/bgp-session-index.ts'
 import { systemClock } from '../lib/clock.ts'
@@ -40,7 +41,7 @@ async function createFixture({ standby = false } = {}) {
   const reportSessions = async (reported: Readonly<Record<string, BgpSessionCount>>) => {
     counts = new Map(Object.entries(reported))
     hooks?.onSessionsChanged()
-    await new Promise((resolve) => setTimeout(resolve, 20))
+    await waitTimerTicks(20)
     await controller.idle()
     const writes = api.statusWrites.splice(0).filter(({ object }) => object.kind === 'BGPPeer')
     return writes.map(({ object, status }) => `${object.name} ${String(status['sessions'])}`)

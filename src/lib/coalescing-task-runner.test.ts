@@ -15,13 +15,13 @@ test('CoalescingTaskRunner coalesces triggers into one run, and runs again if tr
   assert.equal(runs, 2)
 })
 
-test('CoalescingTaskRunner yields to the event loop during long work', async () => {
+test('CoalescingTaskRunner yields to the event loop during long work', async (context) => {
   let iterations = 0
   let steps = 0
+  context.mock.method(performance, 'now', () => steps) // Each step takes 1 ms.
   const loop = new CoalescingTaskRunner(function* () {
-    const end = performance.now() + 10_000
     for (;;) {
-      if (iterations >= 5 || performance.now() >= end) return
+      if (iterations >= 5 || steps >= 10_000) return
       steps++
       yield
     }

@@ -35,9 +35,12 @@ test('TimeSlicer makes concurrent tasks share one time slice per event loop iter
   )
 })
 
-test('TimeSlicer does not yield to the event loop during work that is shorter than a time slice', async () => {
+test('TimeSlicer does not yield to the event loop during work that is shorter than a time slice', async (context) => {
+  let nowMs = 0
+  context.mock.method(performance, 'now', () => nowMs)
   const slicer = new TimeSlicer()
   assert.equal(slicer.isExhausted, false)
   await new Promise(setImmediate)
+  nowMs += 1000
   assert.equal(slicer.isExhausted, false)
 })

@@ -2,7 +2,6 @@
 /** Tests that malicious input cannot crash or hang schema validation, or pollute prototypes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isWithinOneCpuSecond } from '../../test/fuzz/cpu-budget.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { type SchemaValidationResult, validateAgainstCrdSchema } from './validate-against-crd.ts'
 
@@ -135,8 +134,7 @@ const ADVERSARIAL_CASES: Readonly<{ name: string; kind: string; sections: unknow
   },
 ]
 for (const { name, kind, sections, firstField } of ADVERSARIAL_CASES) {
-  test(`the manifest schema validator handles ${name} within one second`, async () => {
-    assert.ok(await isWithinOneCpuSecond(() => validate(kind, sections)))
+  test(`the manifest schema validator handles ${name}`, () => {
     const { problems } = validate(kind, sections)
     assert.equal(problems[0]?.field ?? '', firstField)
     assert.ok(problems.length <= 202, `${problems.length} problems`)

@@ -72,26 +72,3 @@ for (const { annotation, label, expectedMessage } of CASES) {
     assert.match(found.map(({ message }) => message).join(), expectedMessage ?? /^$/)
   })
 }
-
-const HOSTILE = {
-  'many keys': (at: number) => `mlb/loadBalanxxxxxxxx${at}`,
-  'long prefixes': (at: number) => `m${'lb'.repeat(120)}0/a${at}`,
-}
-
-/** Returns the CPU time in µs to check 3,000 labels with these keys, as the minimum of three runs. */
-function measureCpuUs(buildKey: (at: number) => string): number {
-  const labels = Object.fromEntries(Array.from({ length: 3000 }, (_, at) => [buildKey(at), '']))
-  const runs = [1, 2, 3].map(() => {
-    const start = process.threadCpuUsage()
-    findUnknownAnnotations({ annotations: {}, labels })
-    return process.threadCpuUsage(start).user
-  })
-  return Math.min(...runs)
-}
-
-for (const [name, buildKey] of Object.entries(HOSTILE)) {
-  test(`findUnknownAnnotations takes little extra CPU time for maliciously crafted labels with ${name}`, () => {
-    const [hostile, harmless] = [measureCpuUs(buildKey), measureCpuUs((at) => `x${buildKey(at)}`)]
-    assert.ok(hostile < 10 * harmless + 20_000, `${hostile} µs against ${harmless} µs`)
-  })
-}

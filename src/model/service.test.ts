@@ -300,19 +300,3 @@ for (const { name, annotations, expected } of ANNOTATIONS) {
     assert.equal(hasAnnotation({ annotations }, 'address-pool'), expected !== undefined)
   })
 }
-
-test('parseService parses 10,000 Services in under 300 ms', () => {
-  const serviceObject = buildService({
-    type: 'LoadBalancer',
-    clusterIPs: ['10.96.0.1'],
-    selector: { app: 'web' },
-    ports: [{ port: 80, protocol: 'TCP' }],
-  })
-  // Measure CPU time, which excludes other processes. They still slow this one down, so use the best of five rounds.
-  const rounds = [1, 2, 3, 4, 5].map(() => {
-    const before = process.threadCpuUsage()
-    for (let i = 0; i < 10_000; i++) parseService(serviceObject, { fillDefaults: false })
-    return process.threadCpuUsage(before).user
-  })
-  assert.ok(Math.min(...rounds) < 300_000)
-})

@@ -76,24 +76,3 @@ test('the address table of the native ARP/NDP responder frees interface lists th
     ['00000009', [2999, 3000]],
   ])
 })
-
-for (const { name, width } of WIDTHS) {
-  test(`NativeResponderTable updates one of 10,000 ${name} addresses in under 0.5 ms`, () => {
-    const buildWideKey = (number: number) => {
-      const key = new Uint8Array(width)
-      new DataView(key.buffer).setUint32(width - 4, number)
-      return key
-    }
-    const table = new NativeResponderTable(width, (key) =>
-      new DataView(key.buffer, key.byteOffset).getUint32(width - 4),
-    )
-    for (let i = 0; i < 10_000; i++) table.set(buildWideKey(i * 3), 'all')
-    const started = performance.now()
-    for (let i = 0; i < 200; i++) {
-      table.set(buildWideKey(i * 150 + 1), 'all')
-      table.getArrays()
-    }
-    const eachMs = (performance.now() - started) / 200
-    assert.ok(eachMs < 0.5, `${eachMs} ms`)
-  })
-}

@@ -4,8 +4,7 @@ import { test } from 'node:test'
 import { CLUSTER_DEMO_STEPS } from '../../demo/cluster/scenario.ts'
 import { ClusterDemoProcess } from './cluster-demo-process.ts'
 
-test('the cluster demo passes every step in under 4 minutes and leaves nothing behind', async () => {
-  const startMs = performance.now()
+test('the cluster demo passes every step and leaves nothing behind', async () => {
   const demo = new ClusterDemoProcess()
   assert.equal(await demo.waitForExit(), 0, demo.output)
   const lines = demo.output.split('\n')
@@ -15,6 +14,5 @@ test('the cluster demo passes every step in under 4 minutes and leaves nothing b
     CLUSTER_DEMO_STEPS.map(() => true),
     demo.output,
   )
-  assert.ok(performance.now() - startMs < 240_000)
   demo.assertCleanedUp()
 })

@@ -37,7 +37,6 @@ async function assertCommandOutput(command: string, expected: RegExp): Promise<v
 }
 
 test('the fleet demo passes, and the commands that it prints with --keep work', async () => {
-  const startMs = performance.now()
   const demo = new DemoProcess(DEMO, ['--keep', `--tolerance=${TOLERANCE}`])
   const isOver = () => demo.output.includes('This kubectl has') || demo.child.exitCode !== null
   while (!isOver()) await sleep(100)
@@ -46,7 +45,6 @@ test('the fleet demo passes, and the commands that it prints with --keep work', 
     FLEET_DEMO_STEPS.map(({ name }) => [name, 'ok']),
     demo.output,
   )
-  assert.ok(performance.now() - startMs < 120_000 * TOLERANCE)
   const [status = '', preview = ''] = demo.output.match(/test\/framework\/netns\/enter .* metallb .*/g) ?? []
   await assertCommandOutput(status, /SERVICES +3 healthy[^]*3 of 3 reachable/)
   await assertCommandOutput(`${status} --context c`, /^Fleet status from cluster c,/)

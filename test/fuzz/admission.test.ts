@@ -24,7 +24,7 @@ import {
   buildPoolObject,
   NAMESPACE,
 } from '../framework/builders/model/kube-objects.ts'
-import { readThreadCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from './cpu-budget.ts'
 import { createSeededRandom, generateMutatedManifest } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
@@ -204,15 +204,15 @@ test(`the webhook server returns a review or a one-line error for every mutated 
   for (let run = 0; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const path = pick(PATHS) ?? ''
     const body = buildBody(path)
-    const start = readThreadCpuMs()
+    const start = readNormalizedCpuMs()
     try {
       const { status, text } = await postOrFail(path, body)
       assertValidResponse(status, text)
       statusCounts.set(status, (statusCounts.get(status) ?? 0) + 1)
       const allowedMs = SLACK_MS + (body.length / 2 ** 20) * MS_PER_MB
       assert.ok(
-        readThreadCpuMs() - start <= allowedMs,
-        `${body.length} bytes: ${Math.round(readThreadCpuMs() - start)} ms`,
+        readNormalizedCpuMs() - start <= allowedMs,
+        `${body.length} bytes: ${Math.round(readNormalizedCpuMs() - start)} ms`,
       )
       assert.equal(Reflect.get({}, 'polluted'), undefined, 'Object.prototype must not be polluted')
     } catch (error) {
@@ -257,12 +257,12 @@ for (const { description, object } of LARGE_OBJECTS) {
     const body = Buffer.from(
       JSON.stringify({ apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request: reviewRequest }),
     )
-    const start = readThreadCpuMs()
+    const start = readNormalizedCpuMs()
     const { status, text } = await postOrFail('/secret', body)
     assertValidResponse(status, text)
     assert.ok(
-      readThreadCpuMs() - start <= SLACK_MS + (body.length / 2 ** 20) * MS_PER_MB,
-      `${Math.round(readThreadCpuMs() - start)} ms`,
+      readNormalizedCpuMs() - start <= SLACK_MS + (body.length / 2 ** 20) * MS_PER_MB,
+      `${Math.round(readNormalizedCpuMs() - start)} ms`,
     )
     assert.ok(text.length < 2 ** 20, `the response has ${text.length} bytes`)
   })

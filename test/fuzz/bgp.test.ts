@@ -25,7 +25,7 @@ import {
   prependBgpMarker,
   TWO_OCTET_AS_OPTIONS,
 } from './bgp-vectors.ts'
-import { readThreadCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from './cpu-budget.ts'
 import { createSeededRandom } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
@@ -216,7 +216,7 @@ test(`the BGP codec keeps its invariants and its time and memory limits for muta
   for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const options = CODEC_OPTIONS[run % CODEC_OPTIONS.length] ?? FOUR_OCTET_AS_OPTIONS
     const bytes = random() < 0.4 ? buildRandomUpdate(random) : buildMutatedMessage(random)
-    const start = readThreadCpuMs()
+    const start = readNormalizedCpuMs()
     try {
       const outcome = checkDecodeResult(decodeBgpMessage(bytes, options), options)
       outcomeCounts.set(outcome, (outcomeCounts.get(outcome) ?? 0) + 1)
@@ -225,7 +225,7 @@ test(`the BGP codec keeps its invariants and its time and memory limits for muta
         frameInChunks(stream, options.maxBytes, random),
         frameInChunks(stream, options.maxBytes, () => 0.999),
       )
-      const elapsedMs = readThreadCpuMs() - start
+      const elapsedMs = readNormalizedCpuMs() - start
       assert(elapsedMs <= SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB, `${bytes.length} bytes: ${elapsedMs} ms`)
     } catch (error) {
       const hex = Buffer.from(bytes).toString('hex')
@@ -295,9 +295,9 @@ for (const { description, attributes, reachable } of WORST_CASE_UPDATES) {
     const body = Buffer.concat([Uint8Array.of(0, 0, path.length >> 8, path.length & 255), path, nlri])
     const bytes = frameBgpMessage(2, body)
     assert(bytes.length > 59_000 && bytes.length <= MAX_MESSAGE_BYTES, `${bytes.length} bytes`)
-    const start = readThreadCpuMs()
+    const start = readNormalizedCpuMs()
     const result = decodeBgpMessage(bytes, EXTENDED_MESSAGE_OPTIONS)
-    assert(readThreadCpuMs() - start < SLACK_MS)
+    assert(readNormalizedCpuMs() - start < SLACK_MS)
     checkDecodeResult(result, EXTENDED_MESSAGE_OPTIONS)
   })
 }
@@ -305,7 +305,7 @@ for (const { description, attributes, reachable } of WORST_CASE_UPDATES) {
 test('BgpMessageFramer frames a stream that arrives byte by byte within the CPU time limit', () => {
   const framer = new BgpMessageFramer()
   const bytes = frameBgpMessage(2, new Uint8Array(MAX_MESSAGE_BYTES - 19))
-  const start = readThreadCpuMs()
+  const start = readNormalizedCpuMs()
   let frames = 0
   for (let times = 0; times < 4; times++) {
     for (const byte of bytes) {
@@ -314,7 +314,7 @@ test('BgpMessageFramer frames a stream that arrives byte by byte within the CPU 
     }
   }
   assert.equal(frames, 4)
-  assert(readThreadCpuMs() - start < SLACK_MS)
+  assert(readNormalizedCpuMs() - start < SLACK_MS)
 })
 
 test('the BGP encoder packs 100,000 prefixes with 10 attribute sets within 1 s and with under 2 % overhead', (context) => {
@@ -324,7 +324,7 @@ test('the BGP encoder packs 100,000 prefixes with 10 attribute sets within 1 s a
     { length: 10_000 },
     (_, index): Cidr => ({ family: 'ipv4', first: BigInt(0x0a00_0000 + index), prefixBits: 32 }),
   )
-  const start = readThreadCpuMs()
+  const start = readNormalizedCpuMs()
   let bytes = 0
   for (let set = 0; set < 10; set++) {
     const attributes = { origin: 'igp', asPath: [{ type: 'sequence', asns: [64502] }], communities: [set] } as const
@@ -335,7 +335,7 @@ test('the BGP encoder packs 100,000 prefixes with 10 attribute sets within 1 s a
     ))
       bytes += update.length
   }
-  const elapsedMs = readThreadCpuMs() - start
+  const elapsedMs = readNormalizedCpuMs() - start
   context.diagnostic(`${bytes} bytes in ${Math.round(elapsedMs)} ms`)
   assert(bytes < 100_000 * 5 * 1.02, `${bytes} bytes`)
   assert(elapsedMs < 1000, `${elapsedMs} ms`)

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { runCheck } from '../../src/cli/check/main.ts'
 import { snapshotProcessEnv } from '../../src/cli/exit-codes-and-output.ts'
-import { measureCostInYamlMb, readThreadCpuMs } from './cpu-budget.ts'
+import { measureCostInYamlMb, readNormalizedCpuMs } from './cpu-budget.ts'
 import { createSeededRandom, generateMutatedManifest } from './manifest-mutator.ts'
 import { WORST_CASE_YAML } from './worst-case-yaml.ts'
 
@@ -72,10 +72,10 @@ test(`metallb check exits with 0 or 1 and prints well-formed output for mutated 
   for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const bytes = generateMutatedManifest(random)
     const output = OUTPUTS[run % OUTPUTS.length] ?? 'text'
-    const start = readThreadCpuMs()
+    const start = readNormalizedCpuMs()
     try {
       assertValidOutput(output, await checkBytes(bytes, output))
-      const elapsedMs = readThreadCpuMs() - start
+      const elapsedMs = readNormalizedCpuMs() - start
       assert(
         elapsedMs <= SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB,
         `${bytes.length} bytes: ${Math.round(elapsedMs)} ms`,

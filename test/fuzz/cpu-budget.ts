@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-
+/** Measures CPU time relative to a reference workload in the same process, so that limits hold on any machine. */
 import { parseAllDocuments } from 'yaml'
 
-/**
- * Returns the CPU time of this thread in milliseconds. Tests use it for time limits, because it excludes other load on
- * the machine.
- */
-export function readThreadCpuMs(): number {
+function readThreadCpuMs(): number {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000
 }
@@ -38,14 +34,17 @@ export async function measureCostInYamlMb(limitMb: number, work: () => Promise<v
   return minMb
 }
 
-/**
- * Reports whether `work` takes at most one second of CPU time or, on a slow machine, no longer than parsing 1 MB of
- * Services.
- */
-export async function isWithinOneCpuSecond(work: () => void): Promise<boolean> {
-  const startMs = readThreadCpuMs()
-  work()
-  return readThreadCpuMs() - startMs <= 1000 || (await measureCostInYamlMb(1, async () => work())) <= 1
+/** The better of two runs, because the first one includes JIT compilation. */
+const REFERENCE_MS_PER_MB = 4 * Math.min(measureReferenceMs(), measureReferenceMs())
+
+/** Scales a CPU time on this machine to one that parses 1 MB of Services per second. */
+export function normalizeCpuMs(cpuMs: number): number {
+  return (cpuMs * 1000) / REFERENCE_MS_PER_MB
+}
+
+/** Returns the CPU time of this thread, scaled by `normalizeCpuMs`. It excludes other load on the machine. */
+export function readNormalizedCpuMs(): number {
+  return normalizeCpuMs(readThreadCpuMs())
 }
 
 function measureReferenceMs(): number {

@@ -20,7 +20,7 @@ import {
   wrapCompressed,
 } from '../../src/gossip/udp-packet-codec.ts'
 import { decodeHex } from '../../src/net/mac-and-hex.ts'
-import { readThreadCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from './cpu-budget.ts'
 import {
   COMPRESSED_STREAMS,
   ENCRYPTED_PACKETS,
@@ -153,10 +153,10 @@ test(`the gossip decoders keep their invariants and their time and memory limits
   for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const envelope = ENVELOPES[Math.floor(random() * ENVELOPES.length)] ?? PLAINTEXT
     const bytes = wrapRandomly(buildMutatedInput(random), envelope, random)
-    const start = readThreadCpuMs()
+    const start = readNormalizedCpuMs()
     try {
       checkAllDecoders(bytes, envelope, random)
-      const elapsedMs = readThreadCpuMs() - start
+      const elapsedMs = readNormalizedCpuMs() - start
       assert(elapsedMs <= SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB, `${bytes.length} bytes: ${elapsedMs} ms`)
     } catch (error) {
       throw new Error(`seed ${SEED}, run ${run}: ${Buffer.from(bytes).toString('hex')}`, { cause: error })
@@ -197,8 +197,8 @@ test('decompressLzw stops a 198 KB decompression bomb at the size limit with bou
   const bomb = buildLzwBomb(2 ** 28)
   assert(Math.abs(bomb.length - 198_106) < 10, `${bomb.length} bytes`)
   const before = process.memoryUsage().arrayBuffers
-  const start = readThreadCpuMs()
+  const start = readNormalizedCpuMs()
   assert.deepEqual(decompressLzw(bomb, 2 ** 20), { malformed: 'tooLarge' })
-  assert(readThreadCpuMs() - start < SLACK_MS)
+  assert(readNormalizedCpuMs() - start < SLACK_MS)
   assert(process.memoryUsage().arrayBuffers - before < 4 * 2 ** 20)
 })

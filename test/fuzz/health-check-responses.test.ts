@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { HttpStatusParser } from '../../src/health/probe.ts'
-import { readThreadCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from './cpu-budget.ts'
 import { createSeededRandom } from './manifest-mutator.ts'
 
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? '30000')
@@ -71,7 +71,7 @@ test(`HttpStatusParser gives the same result for any split of ${RUNS} mutated re
 
 test('HttpStatusParser rejects a response with endless headers after 16 KiB', () => {
   const endless = Buffer.from(`HTTP/1.1 200 OK\r\n${'A: b\r\n'.repeat(2 ** 20)}`)
-  const startedMs = readThreadCpuMs()
+  const startedMs = readNormalizedCpuMs()
   for (let run = 0; run < 200; run++) assert.equal(new HttpStatusParser().read(endless), 'tooLarge')
-  assert.ok(readThreadCpuMs() - startedMs < 2000, 'each response must take less than 10 ms')
+  assert.ok(readNormalizedCpuMs() - startedMs < 2000, 'each response must take less than 10 ms')
 })

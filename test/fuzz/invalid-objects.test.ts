@@ -46,7 +46,7 @@ import {
   replaceAtPath,
   VALID_CLUSTER_OBJECTS,
 } from './api-objects-fixture.ts'
-import { readThreadCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from './cpu-budget.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? 100)
@@ -220,10 +220,10 @@ async function putWithinCpuLimit(
       await cluster.waitForIdle()
     }
     lines.length = 0
-    const startMs = readThreadCpuMs()
+    const startMs = readNormalizedCpuMs()
     cluster.put(bad)
     await cluster.waitForIdle()
-    minMs = Math.min(minMs, readThreadCpuMs() - startMs)
+    minMs = Math.min(minMs, readNormalizedCpuMs() - startMs)
   }
   assert(minMs <= limitMs, `${Math.round(minMs)} ms of CPU time`)
 }

@@ -12,7 +12,7 @@ import { ENDPOINT_SLICES, NODES, SECRETS, SERVICES } from '../../src/kube/api-re
 import { JsonLineScanner, JsonListScanner, parseJsonItem } from '../../src/kube/json-stream.ts'
 import { ObjectTrimmer } from '../../src/kube/trim-cached-objects.ts'
 import { OperationalError } from '../../src/lib/errors.ts'
-import { readThreadCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from './cpu-budget.ts'
 import { createSeededRandom } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
@@ -142,10 +142,10 @@ test(`the Kubernetes list and watch parsers agree with JSON.parse or throw an Op
   for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const bytes = buildMutatedResponse(random)
     const pieces = splitRandomly(bytes, random)
-    const start = readThreadCpuMs()
+    const start = readNormalizedCpuMs()
     try {
       checkScanners(bytes, pieces)
-      const elapsedMs = readThreadCpuMs() - start
+      const elapsedMs = readNormalizedCpuMs() - start
       assert(elapsedMs <= SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB, `${bytes.length} bytes: ${elapsedMs} ms`)
     } catch (error) {
       throw new Error(`seed ${SEED}, run ${run}: ${JSON.stringify(bytes.toString('latin1'))}`, { cause: error })

@@ -12,7 +12,7 @@ import {
   ROUTER_MESSAGE_DROP_REASONS,
   type RouterDiscoveryMessage,
 } from '../../src/net/router-advertisement.ts'
-import { readThreadCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from './cpu-budget.ts'
 import { createSeededRandom } from './manifest-mutator.ts'
 
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? '60000')
@@ -72,7 +72,7 @@ test('decodeRouterMessage decodes a maximum-size message full of options in unde
   bytes.set(valid.subarray(0, 16))
   const read = () => decodeRouterMessage({ bytes, from: 'fe80::1', hopLimit: 255 })
   assert.deepEqual(read(), { type: 'advertisement', lifetimeS: 0, linkLayer: '01:01:01:01:01:01' })
-  const startedMs = readThreadCpuMs()
+  const startedMs = readNormalizedCpuMs()
   for (let run = 0; run < 2000; run++) read()
-  assert.ok(readThreadCpuMs() - startedMs < 2000, 'each message must take less than 1 ms')
+  assert.ok(readNormalizedCpuMs() - startedMs < 2000, 'each message must take less than 1 ms')
 })

@@ -11,7 +11,7 @@ import { after, test } from 'node:test'
 import { snapshotProcessEnv } from '../../src/cli/exit-codes-and-output.ts'
 import { runSimulate } from '../../src/cli/simulate/main.ts'
 import { parseSimulateArgs } from '../golden/run-simulate.ts'
-import { measureCostInYamlMb, readThreadCpuMs } from './cpu-budget.ts'
+import { measureCostInYamlMb, readNormalizedCpuMs } from './cpu-budget.ts'
 import { createSeededRandom, generateMutatedManifest } from './manifest-mutator.ts'
 import { WORST_CASE_YAML } from './worst-case-yaml.ts'
 
@@ -45,10 +45,10 @@ test(`metallb simulate exits with 0 or 1 and prints the documented JSON for muta
     const [first, second] = [generateMutatedManifest(random), generateMutatedManifest(random)]
     writeFileSync(FIRST_FILE, first)
     writeFileSync(SECOND_FILE, second)
-    const start = readThreadCpuMs()
+    const start = readNormalizedCpuMs()
     try {
       const { text, status } = await simulate(run % 2 === 0 ? [FIRST_FILE] : [FIRST_FILE, '--then', SECOND_FILE])
-      const elapsedMs = readThreadCpuMs() - start
+      const elapsedMs = readNormalizedCpuMs() - start
       assert.deepEqual(Object.keys(JSON.parse(text)), OUTPUT_KEYS)
       assert(status === 0 || status === 1)
       assert.equal(({} as { polluted?: unknown }).polluted, undefined, 'Object.prototype must not be polluted')

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ManifestFile, parseManifestFile } from '../../src/manifests/parse-manifest.ts'
-import { readThreadCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from './cpu-budget.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)
@@ -140,10 +140,10 @@ test(`parseManifestFile returns objects or well-formed problems for mutated mani
   let run = 0
   for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const bytes = mutate(random)
-    const start = readThreadCpuMs()
+    const start = readNormalizedCpuMs()
     try {
       assertValidResult(parseBytes(bytes, run % 2 === 0 ? 'a.yaml' : 'a.json'))
-      const elapsedMs = readThreadCpuMs() - start
+      const elapsedMs = readNormalizedCpuMs() - start
       const allowedMs = SLACK_MS + (bytes.length / 2 ** 20) * MS_PER_MB
       assert(elapsedMs <= allowedMs, `${bytes.length} bytes took ${Math.round(elapsedMs)} ms`)
     } catch (error) {
@@ -194,9 +194,9 @@ const REPEATED = [
 ]
 function measureParseMs(piece: string, length: number): number {
   const bytes = Buffer.from(piece.repeat(Math.ceil(length / piece.length)))
-  const start = readThreadCpuMs()
+  const start = readNormalizedCpuMs()
   assertValidResult(parseBytes(bytes, 'a.yaml'))
-  return readThreadCpuMs() - start
+  return readNormalizedCpuMs() - start
 }
 
 for (const piece of REPEATED) {

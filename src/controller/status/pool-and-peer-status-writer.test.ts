@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildPoolObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { waitTimerTicks } from '../../../test/framework/fake/timer-ticks.ts'
 import { ConfigObjectStatusCache } from '../../cluster-state/config-object-status-cache.ts'
 import { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import { systemClock } from '../../lib/clock.ts'
@@ -24,7 +25,7 @@ function createFixture(counters = A) {
     namespace: NAMESPACE,
   })
   const flush = async () => {
-    await new Promise((resolve) => setTimeout(resolve, 5))
+    await waitTimerTicks(5)
     await writer.waitForFlush()
   }
   return { api, statuses, status, flush }

@@ -6,6 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, test } from 'node:test'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { waitTimerTicks } from '../../../test/framework/fake/timer-ticks.ts'
+import { pollUntil } from '../../../test/framework/netns/poll.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { type Clock, systemClock } from '../../lib/clock.ts'
@@ -92,7 +94,14 @@ function startSource(source: ObjectSource, path: string, overrides: SourceOverri
 
 const listNames = (known: ReadonlyMap<string, unknown>) =>
   [...known.keys()].map((key) => key.split('/')[2] ?? '').toSorted((a, b) => (a < b ? -1 : 1))
-const waitForWrites = () => new Promise((resolve) => setTimeout(resolve, 50))
+const waitForWrites = () => waitTimerTicks(50)
+const waitUntil = (condition: () => boolean) =>
+  pollUntil(
+    () => condition() || undefined,
+    () => `timed out waiting for ${String(condition)}`,
+    60_000,
+  )
+const readStored = (path: string) => JSON.stringify(new CheckpointFile(path).read().objects)
 
 /** Runs a source with a responsive API server and stops it gracefully, leaving a checkpoint. */
 async function runAndStop(path: string, ...objects: readonly KubeObject[]): Promise<void> {
@@ -172,7 +181,8 @@ test("the speaker's checkpoint contains later changes and deletions even without
   await waitForWrites()
   api.apply(makeService('b', '192.0.2.7'), makeService('c', '192.0.2.3'))
   api.delete('Service', 'default', 'a')
-  await waitForWrites() // Simulates a kill at this point, without the final flush.
+  // Simulates a kill after these writes, without the final flush.
+  await waitUntil(() => /^(?!.*192\.0\.2\.1")(?=.*192\.0\.2\.7).*192\.0\.2\.3/.test(readStored(path)))
   const { started, known } = startSource(createBlockedSource(new MemoryApiServer()).source, path)
   await started
   assert.deepEqual(listNames(known), ['b', 'c'])
@@ -241,13 +251,12 @@ test("the speaker's checkpoint logs a warning and loses no change while the run 
   await started
   await waitForWrites()
   api.apply(makeService('b', '192.0.2.2'))
-  await waitForWrites()
+  await waitUntil(() => known.size === 2 && log().includes('cannot be stored'))
   assert.deepEqual(listNames(known), ['a', 'b'])
   assert.match(log(), /cannot be stored; the next attempt is in 30 seconds.*ENOTDIR/)
   rmSync(path)
   mkdirSync(path)
-  await waitForWrites()
-  assert.equal(new CheckpointFile(join(path, 'state')).read().objects.length, 2)
+  await waitUntil(() => new CheckpointFile(join(path, 'state')).read().objects.length === 2)
   await stop()
 })
 
@@ -263,8 +272,8 @@ test("a failing write of the speaker's checkpoint is reported as a metric and a 
     onWrite: (error) => health.record(error),
   })
   await started
-  await waitForWrites()
-  assert.match(await metrics.render(), /^metallb_speaker_checkpoint_failing 1$/m)
+  const readFailing = async () => /^metallb_speaker_checkpoint_failing 1$/m.exec(await metrics.render()) ?? undefined
+  await pollUntil(readFailing, () => metrics.render(), 60_000)
   rmSync(path)
   mkdirSync(path)
   await stop()
@@ -313,7 +322,7 @@ test('the speaker abandons its on-disk checkpoint and logs once when more than 2
   api.apply(...Array.from({ length: 20_001 }, (_, index) => makeService(`s${index}`, '192.0.2.1')))
   const { started, log, stop } = startSource(api.createClient(), join(path, 'state'))
   await started
-  await waitForWrites()
+  await waitUntil(() => log().includes('a restart will need the API server'))
   api.apply(makeService('b', '192.0.2.2'))
   await waitForWrites()
   assert.equal(log().match(/a restart will need the API server/g)?.length, 1)

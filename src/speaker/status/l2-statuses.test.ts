@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FakeServiceStatusApi } from '../../../test/framework/fake/service-status-api.ts'
+import { waitTimerTicks } from '../../../test/framework/fake/timer-ticks.ts'
 import { type Clock, systemClock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { createLog } from '../../lib/log.ts'
@@ -36,7 +37,7 @@ function createFixture(
   objects.watch((event) => statuses.onEvent(event))
   statuses.start()
   const flush = async () => {
-    await new Promise((resolve) => setTimeout(resolve, 60))
+    await waitTimerTicks(60)
     await statuses.waitUntilIdle()
   }
   return { statuses, lines, begun, flush }

@@ -6,10 +6,9 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { decodeHex, encodeHex } from '../../../src/net/mac-and-hex.ts'
+import { DEFAULT_TIMEOUT_MS } from './poll.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
-/** Only a failing test waits this long, so it is generous enough for a slow and busy machine. */
-const WAIT_TIMEOUT_MS = 30_000
 
 /** Builds the native addon and the C test programs unless they are up to date. Returns the program of `source`. */
 export function buildNativeTestTool(source: string): string {
@@ -100,7 +99,7 @@ export class EthernetTap {
   }
 
   /** Waits up to `timeoutMs` until `count` frames have arrived, then removes and returns all captured frames. */
-  async waitForFrames(count: number, timeoutMs = WAIT_TIMEOUT_MS): Promise<Uint8Array[]> {
+  async waitForFrames(count: number, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<Uint8Array[]> {
     await waitUntil(() => this.#frames.length >= count, `${count} frames`, timeoutMs)
     return this.drainFrames()
   }
@@ -122,7 +121,7 @@ export class EthernetTap {
 export async function waitUntil(
   condition: () => boolean,
   description: string,
-  timeoutMs = WAIT_TIMEOUT_MS,
+  timeoutMs = DEFAULT_TIMEOUT_MS,
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs
   while (!condition()) {

@@ -5,7 +5,8 @@ import { OperationalError } from '../../../src/lib/errors.ts'
 
 export type ExpectationError = OperationalError<{ code: 'notObserved' }>
 
-export const DEFAULT_TIMEOUT_MS = 5000
+/** Only a failure waits this long, so it leaves room for a slow and busy machine. */
+export const DEFAULT_TIMEOUT_MS = 20_000
 const POLL_INTERVAL_MS = 5
 
 /** Builds the message for a timeout: what did not happen and which component to check. It may run diagnostics first. */

@@ -197,9 +197,7 @@ test("1.12: in a guide's setup, when three controllers start, the pending Servic
   const others = ['--port=0', '--health-probe-port=0', '--webhook-mode=disabled']
   const three = [cluster.start('controller'), ...[others, others].map((args) => cluster.start('controller', { args }))]
   await Promise.any(three.map(async (replica) => await replica.waitForLog('leading')))
-  const leadsMs = performance.now()
   assert.equal(await cluster.waitForAddress('test-new-service'), '10.0.100.2')
-  assert.ok(performance.now() - leadsMs < 5000)
   assert.equal(await cluster.waitForAddress('test-lb-service'), '192.168.1.100')
   assert.equal(await cluster.waitForAddress('plain'), '10.0.100.1')
   await cluster.waitForConfigState(

@@ -9,6 +9,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:f
 import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { SHUTDOWN_TIMEOUT_MS } from '../../../src/daemon/lifecycle.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import {
@@ -427,7 +428,7 @@ test('the speaker exits promptly with status 0 on SIGTERM while it waits for the
   await speaker.waitForLog(({ msg }) => msg.includes('there is no last known state'))
   const startedMs = performance.now()
   assert.equal(await speaker.stop(), 0)
-  assert.ok(performance.now() - startedMs < 2000)
+  assert.ok(performance.now() - startedMs < SHUTDOWN_TIMEOUT_MS, 'the speaker waited for its shutdown timeout')
   assert.ok(!speaker.lines.some(({ msg }) => msg === 'ready'))
   await server.start()
 })

@@ -25,6 +25,7 @@ import { buildWebUi } from '../../../tools/build-ui.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { buildService } from '../../framework/apiserver/object-builders.ts'
+import { normalizeCpuMs } from '../../fuzz/cpu-budget.ts'
 import { NAMESPACE_FLAGS, startController, waitForAddress } from './controller-fixture.ts'
 import { configureUiCluster, createAnnouncedServices, writeSpeakerConditions, XSS_PAYLOAD } from './ui-fixture.ts'
 
@@ -228,7 +229,7 @@ test('a snapshot that the CLI builds from the API objects shows the cause of an 
   await page.close()
 })
 
-test('the UI exports to a standalone HTML file that renders 2,000 Services within a second', async () => {
+test('the UI exports to a standalone HTML file that renders 2,000 Services within its CPU budget', async () => {
   const listening = await controller?.waitForLog('listening')
   const path = join(dirname(server.kubeconfig), 'page.html')
   execFileSync(LAUNCHER, ['ui', '-o', path, '--run-dir', dirname(String(listening?.['socket']))])
@@ -257,7 +258,7 @@ test('the UI exports to a standalone HTML file that renders 2,000 Services withi
   assert.ok(seconds < 1, `${seconds} s`)
 })
 
-/** Returns the CPU time in seconds that the browser needs to render the file with its 2,000 Services. */
+/** Returns the normalized CPU time in seconds that the browser needs to render the file with its 2,000 Services. */
 async function measureRenderSeconds(path: string): Promise<number> {
   const page = await browser.newPage()
   const session = await page.context().newCDPSession(page)
@@ -266,7 +267,7 @@ async function measureRenderSeconds(path: string): Promise<number> {
   await page.locator('#service-list li').nth(2000).waitFor({ state: 'attached' })
   const { metrics } = await session.send('Performance.getMetrics')
   await page.close()
-  return metrics.find(({ name }) => name === 'TaskDuration')?.value ?? Number.NaN
+  return normalizeCpuMs(1000 * (metrics.find(({ name }) => name === 'TaskDuration')?.value ?? Number.NaN)) / 1000
 }
 
 // This test comes late because the session is only a note while the speaker Pods of the fixture are new.

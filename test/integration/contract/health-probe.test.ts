@@ -236,16 +236,14 @@ test('HTTP probe in progress does not keep the process alive', async (context) =
   const module = join(import.meta.dirname, '../../../src/health/probe.ts')
   const script = `
     const { createHttpProbe } = await import(${JSON.stringify(module)})
-    const startMs = performance.now()
-    process.on('exit', () => console.log(performance.now() - startMs))
-    createHttpProbe({ address: () => '127.0.0.1' })({ port: ${port}, path: '/' })
+    createHttpProbe({ address: () => '127.0.0.1' })({ port: ${port}, path: '/' }).then(console.log)
   `
   const child = spawnSync(process.execPath, ['--input-type=module', '-e', script], {
     encoding: 'utf8',
     timeout: 20_000,
   })
   assert.equal(child.status, 0, child.stderr)
-  assert.ok(Number(child.stdout) < HEALTH_PROBE_TIMEOUT_MS / 2, child.stdout)
+  assert.equal(child.stdout, '', 'the process must exit before the probe has a result')
 })
 
 /** Clock that runs at five times real speed. */

@@ -295,10 +295,10 @@ test('Kubernetes client applies a short connect timeout regardless of the reques
     stalledServer.kill('SIGKILL')
   })
   const startMs = performance.now()
-  const error = await captureError(api.request({ ...GET, timeoutMs: 20_000 }))
+  const error = await captureError(api.request({ ...GET, timeoutMs: 60_000 }))
   assert.equal(error.kind.code, 'timeout')
   assert(error.message.endsWith(': no connection within 3 s'), error.message)
-  assert(performance.now() - startMs < 10_000)
+  assert(performance.now() - startMs < 30_000, 'the connect timeout must end the request, not the request timeout')
 })
 
 test('Kubernetes client rereads the token after a 401 and retries only if it changed', async (context) => {

@@ -91,7 +91,7 @@ class InformerFixture {
   }
 
   async waitUntil(what: string, condition: () => boolean): Promise<void> {
-    for (const end = performance.now() + 5000; !condition(); ) {
+    for (const end = performance.now() + 30_000; !condition(); ) {
       assert(
         performance.now() < end,
         `timed out waiting until ${what}; last requests: ${this.server.requests.slice(-20).join(', ')}`,

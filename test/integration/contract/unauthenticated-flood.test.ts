@@ -21,6 +21,7 @@ import { createPublicMetricsHandler } from '../../../src/server/metrics-and-admi
 import { ReadinessChecks } from '../../../src/server/readiness.ts'
 import { buildPoolObject, NAMESPACE } from '../../framework/builders/model/kube-objects.ts'
 import { startHttpFlood } from '../../framework/fake/http-flood.ts'
+import { readNormalizedCpuMs } from '../../fuzz/cpu-budget.ts'
 
 /** A kubelet probe times out after 1 s, and the Lease is renewed every second. */
 const MAX_LATENCY_MS = 1000
@@ -45,12 +46,6 @@ const server = new WebhookServer({
 })
 const port = await server.listen()
 after(() => server.close())
-
-/** Returns the CPU time of this process in milliseconds. Unlike wall time, it does not depend on the machine's load. */
-function readCpuTimeMs(): number {
-  const { user, system } = process.cpuUsage()
-  return (user + system) / 1000
-}
 
 function buildAdmissionReview(addresses: readonly string[]): string {
   const review = { uid: 'u', operation: 'CREATE', object: buildPoolObject('b', addresses), oldObject: null }
@@ -107,24 +102,24 @@ for (const { path, target } of [
   })
 }
 
-/** Returns the longest event loop stall or request latency during the flood, in milliseconds of CPU time. */
+/** Returns the longest event loop stall or request latency during the flood, in milliseconds of normalized CPU time. */
 async function measureMaxLatency(
   flood: Parameters<typeof startHttpFlood>[0],
   requestOnce: () => Promise<void>,
 ): Promise<number> {
   const endFlood = await startHttpFlood(flood)
-  let last = readCpuTimeMs()
+  let last = readNormalizedCpuMs()
   let maxLatencyMs = 0
   const ticker = setInterval(() => {
-    maxLatencyMs = Math.max(maxLatencyMs, readCpuTimeMs() - last)
-    last = readCpuTimeMs()
+    maxLatencyMs = Math.max(maxLatencyMs, readNormalizedCpuMs() - last)
+    last = readNormalizedCpuMs()
   }, 10)
   const endMs = performance.now() + ATTACK_MS
   try {
     while (performance.now() < endMs) {
-      const requestStartMs = readCpuTimeMs()
+      const requestStartMs = readNormalizedCpuMs()
       await requestOnce()
-      maxLatencyMs = Math.max(maxLatencyMs, readCpuTimeMs() - requestStartMs)
+      maxLatencyMs = Math.max(maxLatencyMs, readNormalizedCpuMs() - requestStartMs)
       await sleep(100)
     }
   } finally {

@@ -28,14 +28,13 @@ const READY_TIMEOUT_MS = 60_000
 const POLL_MS = 100
 /** Routers keep their files in the sandbox's private /run, because some of them run as dedicated users. */
 const ROUTER_DIRECTORY = '/run/routers'
-/** Debian package that provides each required binary. */
-const TOOL_PACKAGES = {
-  vtysh: 'frr',
-  bird: 'bird2',
-  gobgpd: 'gobgpd',
-  gobgp: 'gobgpd',
-  exabgp: 'exabgp',
-  bgpctl: 'openbgpd',
+/** A program that each router needs, and its Debian package. */
+const ROUTER_PROGRAMS: Readonly<Record<RouterKind, Readonly<{ program: string; debianPackage: string }>>> = {
+  frr: { program: 'vtysh', debianPackage: 'frr' },
+  bird: { program: 'bird', debianPackage: 'bird2' },
+  gobgp: { program: 'gobgpd', debianPackage: 'gobgpd' },
+  exabgp: { program: 'exabgp', debianPackage: 'exabgp' },
+  openbgpd: { program: 'bgpctl', debianPackage: 'openbgpd' },
 }
 
 export type SpeakerStartOptions = Readonly<{
@@ -85,10 +84,6 @@ export class BgpFixture {
   ): Promise<BgpFixture> {
     const directory = getSandboxDirectory()
     assert(directory, 'this file must run in a sandbox')
-    for (const [tool, name] of Object.entries(TOOL_PACKAGES)) {
-      const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, tool)))
-      assert(isInstalled, `these tests need ${tool}: apt-get install ${name}`)
-    }
     initSandbox()
     // FRR writes crash data to /var/tmp regardless of its other paths.
     await run(['mount', '-t', 'tmpfs', 'lab', '/var/tmp'])
@@ -119,6 +114,9 @@ export class BgpFixture {
    * Creates a router on the host without starting it. `extraDaemons` lists the FRR daemons to run in addition to bgpd.
    */
   createRouter(kind: RouterKind, hostName: string, extraDaemons: readonly ('zebra' | 'bfdd')[] = []): TestRouter {
+    const { program, debianPackage } = ROUTER_PROGRAMS[kind]
+    const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, program)))
+    assert(isInstalled, `this test needs ${program}: apt-get install ${debianPackage}`)
     const directory = join(ROUTER_DIRECTORY, hostName)
     mkdirSync(directory, { recursive: true })
     chmodSync(directory, 0o755)

@@ -10,6 +10,7 @@ import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
+import { normalizeCpuMs } from '../../fuzz/cpu-budget.ts'
 import { assertSoleOwner, createFailoverFixture, createSecretDirectory, startArpProber } from './failover-setup.ts'
 
 /** A typical memory limit for a speaker Pod. CPU is not the constraint under test. */
@@ -71,7 +72,7 @@ for (const { source, from } of [
     const { cpuMs } = await measureResourceUsage(fixture.speaker('node-2').pid, ATTACK_MS)
     context.diagnostic(`${cpuMs} ms of CPU time in ${ATTACK_MS} ms`)
     await assertSoleOwner(prober, readyMs, HANDOVER_MS)
-    assert.ok(cpuMs < MAX_CPU_MS, `${cpuMs} ms of CPU time in ${ATTACK_MS} ms`)
+    assert.ok(normalizeCpuMs(cpuMs) < MAX_CPU_MS, `${cpuMs} ms of CPU time in ${ATTACK_MS} ms`)
   })
 }
 
@@ -92,7 +93,7 @@ test('a speaker limited to 128 MiB survives unauthenticated 20 MiB gossip frames
   const spent = `${attacked.cpuMs} ms of CPU time in ${ATTACK_MS} ms`
   context.diagnostic(`${before?.toFixed(0)} MiB, then ${then?.toFixed(0)}; ${spent}`)
   assert.ok(attacked.residentBytes < baseline.residentBytes + 24 * 2 ** 20)
-  assert.ok(attacked.cpuMs < MAX_CPU_MS, spent)
+  assert.ok(normalizeCpuMs(attacked.cpuMs) < MAX_CPU_MS, spent)
   await assertSoleOwner(prober, attackedMs, 0)
   assert.equal(quota.countOomKills(), 0, 'number of OOM-killed speakers')
 })

@@ -83,14 +83,14 @@ function readFileOrEmpty(file: string): string {
   }
 }
 
-/** Resolves when the condition holds. Throws after 40 s, including `detail` in the message. */
+/** Resolves when the condition holds. Throws after 120 s, including `detail` in the message. */
 export async function waitForCondition(
   description: string,
   condition: () => boolean,
   detail = (): string => '',
 ): Promise<void> {
-  for (const deadline = performance.now() + 40_000; !condition(); await sleep(10))
-    assert.ok(performance.now() < deadline, `timed out after 40 s waiting until ${description}\n${detail()}`)
+  for (const deadline = performance.now() + 120_000; !condition(); await sleep(10))
+    assert.ok(performance.now() < deadline, `timed out after 120 s waiting until ${description}\n${detail()}`)
 }
 
 /** Returns each step's name and its result in the table that the demo prints. */

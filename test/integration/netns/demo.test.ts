@@ -29,15 +29,17 @@ const DISABLE_USER_NAMESPACES = [
 
 type Launch = [args: readonly string[], options?: DemoLaunchOptions]
 const startDemo = (...launch: Launch) => new DemoProcess('demo/demo.ts', ...launch)
-const parseResults = (output: string) => parseStepResults(DEMO_STEPS, output)
-const ALL_OK = DEMO_STEPS.map(({ name }) => [name, 'ok'])
+const IS_ROOT = process.getuid?.() === 0
 
 test('the demo passes, stays up for inspection with --keep, and exits with 0 on Ctrl-C', async () => {
-  const startMs = performance.now()
   const demo = startDemo(['--keep'])
   await demo.waitForOutput('The demo keeps running until Ctrl-C')
-  assert.deepEqual(parseResults(demo.output), ALL_OK)
-  assert.ok(performance.now() - startMs < 30_000)
+  const steps = IS_ROOT ? DEMO_STEPS : ROOTLESS_DEMO_STEPS
+  assert.deepEqual(
+    parseStepResults(steps, demo.output),
+    steps.map(({ name }) => [name, 'ok']),
+    demo.output,
+  )
   const enter = [join(ROOT, 'test/framework/netns/enter'), `metallb-lab-${demo.child.pid}`, 'client']
   const seen = await run([...enter, 'ip', '-brief', 'address', 'show', 'eth0'])
   assert.match(seen, /192\.168\.1\.100\/24/)
@@ -47,7 +49,7 @@ test('the demo passes, stays up for inspection with --keep, and exits with 0 on 
 })
 
 test('the demo passes without root privileges, in a user namespace with BIRD as the router', async () => {
-  const demo = startDemo([], { wrapper: DROP_CAPABILITIES })
+  const demo = startDemo([], { wrapper: IS_ROOT ? DROP_CAPABILITIES : [] })
   assert.equal(await demo.waitForExit(), 0, demo.output)
   assert.deepEqual(
     parseStepResults(ROOTLESS_DEMO_STEPS, demo.output),

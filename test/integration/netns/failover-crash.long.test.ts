@@ -6,6 +6,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { SHUTDOWN_TIMEOUT_MS } from '../../../src/daemon/lifecycle.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { sleep, suspendProcess } from '../../framework/netns/network-namespace.ts'
 import { assertSoleOwner, measureLongestReplyGapMs, startSpeakerCluster } from './failover-setup.ts'
@@ -63,7 +64,7 @@ test('a speaker hands over its addresses on SIGTERM before it exits', async () =
   fixture.speaker('node-1').signal('SIGTERM')
   assert.equal(await fixture.speaker('node-1').waitForExit(), 0)
   const exitedMs = monotonicMs()
-  assert.ok(exitedMs - signalledMs <= 2000, `it ended after ${exitedMs - signalledMs} ms`)
+  assert.ok(exitedMs - signalledMs < SHUTDOWN_TIMEOUT_MS, `it ended after ${exitedMs - signalledMs} ms`)
   await prober.waitForTakeover(owner, signalledMs)
   await sleep(1000)
   const gapMs = measureLongestReplyGapMs(prober, signalledMs)

@@ -22,8 +22,8 @@ import {
 
 const ADDRESS = '198.51.100.1'
 const INTERVAL_MS = 200
-/** Maximum time for a router to redirect traffic after a cluster fails. */
-const MAX_FAILOVER_MS = 1000
+/** Far above BFD's detection time and far below the BGP hold time. bfd.bench.ts measures the exact time. */
+const MAX_FAILOVER_MS = 5000
 
 const CLUSTERS = { a: { asn: 64_510, nodes: ['a-1', 'a-2'] }, b: { asn: 64_520, nodes: ['b-1'] } } as const
 type ClusterName = keyof typeof CLUSTERS
@@ -154,7 +154,7 @@ test("a change of a cluster's route preference rank sends one BGP UPDATE without
   }
 })
 
-test('every router fails over to the other cluster within a second of losing a cluster', async (context) => {
+test('every router fails over to the other cluster when BFD detects the loss of a cluster', async (context) => {
   for (const name of NAMES) writeClusterConfig(name, { bfdProfile: 'quick' })
   for (const { host } of NODES) {
     for (const { name } of ROUTERS) await waitForStableBfd({ host, name, describeState: describeRouters })

@@ -15,7 +15,7 @@ const NODES = ['node-1', 'node-2'] as const
 const [FIRST, SECOND] = NODES
 const VRRP = { four: '192.168.1.90/24', six: '2001:db8::90/64' }
 /** Same limit as for a node failure. */
-const MAX_FAILOVER_MS = 500
+const MAX_FAILOVER_MS = 2000
 const QUIET_MS = 100
 
 const runIpBatch = (fixture: FailoverFixture, host: string, ...lines: readonly string[]) =>

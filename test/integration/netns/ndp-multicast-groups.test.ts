@@ -17,6 +17,7 @@ import {
   sleep,
   waitUntil,
 } from '../../framework/netns/network-namespace.ts'
+import { normalizeCpuMs } from '../../fuzz/cpu-budget.ts'
 
 const cleanUps: (() => unknown)[] = []
 afterEach(async () => {
@@ -201,7 +202,7 @@ test('adding one IPv6 address to an NDP responder that already serves 2,000 take
     return performance.now() - startedMs
   })
   const median = times.toSorted((a, b) => a - b)[50] ?? Number.NaN
-  assert.ok(median < 5, `${median} ms`)
+  assert.ok(normalizeCpuMs(median) < 5, `${median} ms`)
 })
 
 test('the native NDP responder thread retries joining a multicast group once file descriptors are available again', async () => {

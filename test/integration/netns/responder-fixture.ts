@@ -31,7 +31,7 @@ export class ResponderProcess {
   }
 
   async waitForLog(text: string): Promise<string> {
-    await waitUntil(() => this.lines.some((line) => line.includes(text)), `the responder to log '${text}'`, 10_000)
+    await waitUntil(() => this.lines.some((line) => line.includes(text)), `the responder to log '${text}'`)
     return this.lines.find((line) => line.includes(text)) ?? ''
   }
 

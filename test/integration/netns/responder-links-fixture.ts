@@ -52,7 +52,7 @@ export async function spawnResponder(...interfaces: readonly string[]): Promise<
   deferCleanup(() => child.kill('SIGKILL'))
   const lines: string[] = []
   createInterface({ input: child.stdout }).on('line', (line) => lines.push(line))
-  await waitUntil(() => lines.some((line) => line.includes('"ready"')), 'the responder', 10_000)
+  await waitUntil(() => lines.some((line) => line.includes('"ready"')), 'the responder')
   return { lines }
 }
 
@@ -84,7 +84,7 @@ export async function queryArpResponders(tap: EthernetTap): Promise<string[]> {
 
 /** Waits until exactly these MAC addresses reply to ARP requests for `VIP`. */
 export async function waitForArpResponders(tap: EthernetTap, ...macs: readonly string[]): Promise<void> {
-  const deadline = performance.now() + 5000
+  const deadline = performance.now() + 30_000
   for (;;) {
     const received = await queryArpResponders(tap)
     if (received.toSorted().join() === macs.toSorted().join()) return

@@ -268,10 +268,9 @@ test('the native ARP/NDP responder detaches 100 interfaces without blocking on e
   const attached = links.list().filter(({ name }) => name.startsWith('a'))
   const before = countDescriptors()
   for (const link of attached) fastPath.attach('arp', link)
-  const startedMs = performance.now()
   for (const { index } of attached) fastPath.detach({ protocol: 'arp', index })
-  const elapsedMs = performance.now() - startedMs
-  assert.ok(elapsedMs < 300, `${elapsedMs} ms`) // Closing one packet socket takes about 10 ms.
+  // Closing one packet socket waits about 10 ms for an RCU grace period.
+  assert.ok(countDescriptors() > before + attached.length / 2, 'most sockets are closed after detach has returned')
   await waitUntil(() => countDescriptors() <= before, 'the last socket to be closed')
 })
 

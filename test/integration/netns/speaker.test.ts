@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterEach, test } from 'node:test'
+import { SHUTDOWN_TIMEOUT_MS } from '../../../src/daemon/lifecycle.ts'
 import { BROADCAST_MAC, buildGratuitousArp, decodeArpFrame, encodeArpFrame } from '../../../src/l2/arp.ts'
 import { decodeNdpFrame as decodeNdp } from '../../../src/l2/ndp.ts'
 import {
@@ -102,12 +103,12 @@ async function getsArpReply(tap: EthernetTap): Promise<boolean> {
   return filterReplies(await tap.drainWhenIdle()).length > 0
 }
 
-test('the speaker exits with status 0 on SIGTERM, replying to ARP until then and never afterwards', async () => {
+test('the speaker exits on SIGTERM before its shutdown timeout, replying to ARP until then and never afterwards', async () => {
   const { speaker, tap } = await startCluster()
   const requestTimer = setInterval(() => tap.send(REQUEST), 2)
   cleanUps.push(() => clearInterval(requestTimer))
   await tap.drainWhen((frames) => filterReplies(frames).length > 50, '50 ARP replies')
-  const exited = once(speaker.process, 'exit')
+  const exited = once(speaker.process, 'exit', { signal: AbortSignal.timeout(SHUTDOWN_TIMEOUT_MS) })
   speaker.process.kill('SIGTERM')
   const [code] = await exited
   assert.equal(code, 0)

@@ -4,11 +4,12 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { NAMESPACE } from '../../test/framework/builders/model/kube-objects.ts'
-import { CRD_SCHEMAS } from '../manifests/crd-schemas.generated.ts'
-import type { StructuralSchema } from '../manifests/prune-and-default.ts'
-import { ADMISSION_RULES } from './rules.ts'
-import { validateWithExistingObjects } from './validate.ts'
+import { ADMISSION_RULES } from '../../src/admission/rules.ts'
+import { validateWithExistingObjects } from '../../src/admission/validate.ts'
+import { CRD_SCHEMAS } from '../../src/manifests/crd-schemas.generated.ts'
+import type { StructuralSchema } from '../../src/manifests/prune-and-default.ts'
+import { NAMESPACE } from '../framework/builders/model/kube-objects.ts'
+import { readNormalizedCpuMs } from './cpu-budget.ts'
 
 const LENGTH = 50_000
 /**
@@ -76,10 +77,9 @@ for (const { resource } of ADMISSION_RULES) {
           metadata,
           spec: Object.assign({}, REQUIRED_FIELDS[kind], fields),
         }
-        const before = process.threadCpuUsage()
+        const startMs = readNormalizedCpuMs()
         validateWithExistingObjects(object, [], { namespace: NAMESPACE })
-        const { user, system } = process.threadCpuUsage(before)
-        const ms = (user + system) / 1000
+        const ms = readNormalizedCpuMs() - startMs
         assert.ok(ms < MAX_CPU_MS, `${ms} ms for ${JSON.stringify(setString(text.slice(0, 9)))}`)
       }
     }
