@@ -18,12 +18,14 @@ export type TestStage = Readonly<{
 const ROOT = join(import.meta.dirname, '..')
 /** Timeout of a single test in node:test. */
 const TEST_TIMEOUT_MS = 300_000
+/** The same for the long e2e tests, in which one hook starts a cluster, and one test may upgrade it. */
+const E2E_TEST_TIMEOUT_MS = 900_000
 const UNIT_TEST_DIRECTORIES = '{src,tools,test/bench,test/framework/fake}'
 /** The tests in test/integration/netns/ that `make test` runs. They may use only the packages of `tools/setup test`. */
 const SMOKE_TESTS = 'demo|speaker|responder-arp|responder-ndp'
 /** Tests that run one file at a time, because they need much CPU or suffer from another test's use of it. */
 const SERIAL_TESTS = {
-  contract: 'arp-ndp|bfd-fast-path|bfd-mesh|bfd-router|unauthenticated-flood',
+  contract: 'arp-ndp-kernel|bfd-fast-path|bfd-mesh|bfd-router-kernel|unauthenticated-flood',
   netns: 'multi-cluster-bgp',
 }
 
@@ -74,7 +76,7 @@ export const TEST_STAGES: readonly TestStage[] = [
     defineTestStage('netns-long', 1, 'test/integration/{contract,netns,interop}/*.long.test.ts'),
     defineTestStage('apiserver-long', 2, 'test/integration/apiserver/*.long.test.ts'),
     defineTestStage('packaging-long', 1, 'test/packaging/*.long.test.ts'),
-    defineTestStage('e2e-long', 1, 'test/e2e/*.long.test.ts'),
+    defineTestStage('e2e-long', 1, `--test-timeout=${E2E_TEST_TIMEOUT_MS}`, 'test/e2e/*.long.test.ts'),
     defineTestStage('disruption', 1, 'test/e2e/disruption/**/*.test.ts'),
     { name: 'bench', counting: 'benchmarks', commands: [[process.execPath, 'test/bench/run.ts', '--brief']] },
   ]),
