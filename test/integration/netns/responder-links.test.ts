@@ -280,7 +280,7 @@ test("the speaker's network interface list batches the changes of 1,000 interfac
   const times: number[] = []
   links.onChange(() => times.push(performance.now()))
   await runIpBatch((i) => `link add a${i} group 5 type veth peer name b${i}\nlink set a${i} up\nlink set b${i} up\n`)
-  const countWorkingLinks = () => links.list().filter(({ up, carrier }) => up && carrier).length
+  const countWorkingLinks = () => links.list().filter(({ name, up, carrier }) => name !== 'lo' && up && carrier).length
   await waitUntil(() => countWorkingLinks() === 1000, 'a thousand links')
   await runIpBatch((i) => `link set b${i} down\n`)
   await waitUntil(() => countWorkingLinks() === 0, 'the last link to lose its carrier')
