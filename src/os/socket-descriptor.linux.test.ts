@@ -6,7 +6,7 @@ import { after, test } from 'node:test'
 import { getUnixSocketPeerUid } from './socket-descriptor.ts'
 
 const server = createServer()
-const path = `\0metallb-test-${process.pid}`
+const path = `\0metallb-peer-uid-${process.pid}`
 server.listen(path)
 await once(server, 'listening')
 after(() => server.close())

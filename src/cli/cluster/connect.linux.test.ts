@@ -180,8 +180,8 @@ const ERRORS: readonly Readonly<{ name: string; setup: Setup; request?: KubeRequ
   },
   {
     name: 'a missing credential plugin',
-    setup: { user: { exec: { command: 'no-such-plugin', installHint: 'Ask IT.' } } },
-    expected: /exec credential plugin "no-such-plugin" was not found\. Ask IT\.$/,
+    setup: { user: { exec: { command: '/no-such-plugin', installHint: 'Ask IT.' } } },
+    expected: /exec credential plugin "\/no-such-plugin" was not found\. Ask IT\.$/,
   },
   {
     name: 'a failed credential plugin',

@@ -27,6 +27,7 @@ const filterAdvertisements = (frames: readonly Uint8Array[]) =>
     .map((frame) => decodeNdpFrame(frame))
     .filter((f) => 'type' in f && f.type === 'advertisement' && f.target === VIP)
 
+const isDatagram = (frame: Uint8Array) => frame[12] === 0x86 && frame[20] === 17
 const hasReply = (frames: readonly Uint8Array[]) =>
   filterAdvertisements(frames).some((frame) => 'destination' in frame && frame.destination === HOST_MAC)
 
@@ -58,7 +59,6 @@ test('the responder replies to every unreachability probe, so a Linux client los
     const t = setInterval(() => { s.send('x', 9, '${VIP}', () => { if (n === 300) s.close() }); if (++n === 300) clearInterval(t) }, 20)`
   await execute('nsenter', client.buildNsenterArgs(process.execPath, '-e', senderScript))
   clearInterval(watching)
-  const isDatagram = (frame: Uint8Array) => frame[12] === 0x86 && frame[20] === 17
   const frames = await tap.drainWhen((seen) => seen.filter(isDatagram).length === 300, 'all 300 datagrams')
   const solicitations = frames
     .map((frame) => decodeNdpFrame(frame))
