@@ -21,8 +21,8 @@ const TEST_TIMEOUT_MS = 300_000
 /** The same for the long e2e tests, in which one hook starts a cluster, and one test may upgrade it. */
 const E2E_TEST_TIMEOUT_MS = 900_000
 const UNIT_TEST_DIRECTORIES = '{src,tools,test/bench,test/framework/fake}'
-/** The tests in test/integration/netns/ that `make test` runs. They may use only the packages of `tools/setup test`. */
-const SMOKE_TESTS = 'demo|speaker|responder-arp|responder-ndp'
+/** The tests with real packets that `make test` runs. They may use only the packages of `tools/setup test`. */
+const SMOKE_TESTS = 'demo|speaker|responder-arp|responder-ndp|bfd-sessions-bird'
 /** Tests that run one file at a time, because they need much CPU or suffer from another test's use of it. */
 const SERIAL_TESTS = {
   contract: 'arp-ndp-kernel|bfd-fast-path|bfd-mesh|bfd-router-kernel|unauthenticated-flood',
@@ -46,7 +46,7 @@ export const TEST_STAGES: readonly TestStage[] = [
   ]),
   ...assignTier('test', [
     defineTestStage('golden', 2, 'test/golden/**/!(*.long).test.ts'),
-    defineTestStage('smoke', 1, `test/integration/netns/@(${SMOKE_TESTS}).test.ts`),
+    defineTestStage('smoke', 1, `test/integration/{netns,interop}/@(${SMOKE_TESTS}).test.ts`),
   ]),
   ...assignTier('test-integration', [
     defineTestStage('simulation', 2, 'test/simulation/**/!(*.long).test.ts'),
@@ -63,7 +63,7 @@ export const TEST_STAGES: readonly TestStage[] = [
       'netns',
       4,
       `test/integration/netns/!(${SMOKE_TESTS}|${SERIAL_TESTS.netns}|*.long).test.ts`,
-      'test/integration/interop/!(*.long).test.ts',
+      `test/integration/interop/!(${SMOKE_TESTS}|*.long).test.ts`,
       'test/framework/{cluster,netns,routers}/**/*.test.ts',
     ),
     defineTestStage('apiserver', 2, 'test/integration/apiserver/!(*.long).test.ts'),
