@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import type { TestEvent } from 'node:test/reporters'
 
 /** Yields an error message and sets the exit status if `events` has no result of a test. */
+// oxlint-disable-next-line import/no-default-export -- node:test loads the default export of a reporter
 export default async function* reportEmptyRun(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   let hasResult = false
   for await (const event of events) {
