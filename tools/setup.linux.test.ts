@@ -124,11 +124,11 @@ for (const { command, wanted, other, debianPackage } of [
   { command: 'ping', wanted: 'ping from iputils', other: 'ping (GNU inetutils) 2.4', debianPackage: 'iputils-ping' },
 ]) {
   test(`tools/setup accepts only the ${command} of the package ${debianPackage} for the integration target`, () => {
-    const isMissing = (text: string) =>
-      runSetup({ has: NEEDED, prints: { [command]: text }, uid: 1000, aptGet: '' }, 'integration').stderr.includes(
-        ` ${debianPackage} `,
-      )
-    assert.deepEqual([isMissing(wanted), isMissing(other)], [false, true])
+    const isRequested = [wanted, other].map((text) => {
+      const { stderr } = runSetup({ has: NEEDED, prints: { [command]: text }, uid: 1000, aptGet: '' }, 'integration')
+      return stderr.includes(` ${debianPackage} `)
+    })
+    assert.deepEqual(isRequested, [false, true])
   })
 }
 
