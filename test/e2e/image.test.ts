@@ -146,14 +146,14 @@ test("the -debug image adds network tools that work with a speaker's capabilitie
     ...capabilityArgs,
     'chroot',
   ]
-  const runDebugTool = (command: string, timeoutMs = 60_000) => {
+  const runDebugTool = (command: string) => {
     const inside = [...sandboxArgs, join(debug.folder, 'root'), '/bin/sh', '-c', command]
-    return spawnSync('unshare', inside, { encoding: 'utf8', timeout: timeoutMs, env: { PATH: SEARCH_PATH } })
+    return spawnSync('unshare', inside, { encoding: 'utf8', timeout: 60_000, env: { PATH: SEARCH_PATH } })
   }
   assert.match(runDebugTool('ping -V').stdout, /iputils/)
   assert.match(runDebugTool('ip address show dev lo').stdout, /inet 127\.0\.0\.1/)
   assert.match(runDebugTool('nc -zv 127.0.0.1 179').stderr, /Connection refused/)
-  assert.match(runDebugTool('exec tcpdump -i lo', 5000).stderr, /listening on lo/)
+  assert.match(runDebugTool('ping -w 60 127.0.0.1 & tcpdump -i lo -c 1; kill $!').stderr, /1 packet captured/)
 })
 
 test('the image contains the license of every component', () => {

@@ -102,9 +102,10 @@ test('joining the NDP multicast groups of 2,000 addresses on two interfaces does
   const { fastPath, near, other } = await setUp()
   fastPath.attach('ndp', near)
   fastPath.attach('ndp', other)
-  const startedMs = performance.now()
+  const [startedMs, cpuBefore] = [performance.now(), process.threadCpuUsage()]
   fastPath.update(Array.from({ length: 2000 }, (_, i) => ({ ip: formatNthAddress(i), links: 'all' })))
-  const blockedMs = performance.now() - startedMs
+  const { user, system } = process.threadCpuUsage(cpuBefore) // Unlike the elapsed time, this excludes other load.
+  const blockedMs = (user + system) / 1000
   await waitForGroupCount(2000, 'near', 'other')
   const allMs = performance.now() - startedMs
   assert.ok(blockedMs < allMs / 2, `${blockedMs} of ${allMs} ms`)
