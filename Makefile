@@ -11,11 +11,13 @@ export PATH := $(NODE):$(CURDIR)/node_modules/.bin:$(SYSTEM_PATH)
 WITH_SYSTEM_NODE := PATH="$(SYSTEM_PATH)"
 endif
 INSTALLED := node_modules/.installed
+# For the longest tests. Without a timeout, a test that hangs would never end.
+NODE_TEST := node --test --test-timeout=3600000
 
 .DEFAULT_GOAL := help
 
 # The tests and the cluster demo build the images with buildah, which needs no container registry (see tools/build-images).
-setup test test-integration test-all test-matrix test-demos test-dmz cluster-demo: export CONTAINER_ENGINE ?= buildah
+prepare test test-integration test-all test-matrix test-demos test-dmz cluster-demo: export CONTAINER_ENGINE ?= buildah
 
 ##@ Everyday
 .PHONY: demo check test test-integration generate help
@@ -23,10 +25,10 @@ setup test test-integration test-all test-matrix test-demos test-dmz cluster-dem
 demo: packages-demo native ## Run the demo in network namespaces: Layer 2 first, then routers (DEMO=--keep leaves it running)
 	@node demo/demo.ts $(DEMO)
 
-check: packages-test native ## Check types, lint, format, generated files and conventions, and run the unit tests
+check: native ## Check types, lint, format, generated files and conventions, and run the unit tests
 	@node tools/run-tests.ts check
 
-test: packages-test native ## Run make check, the golden tests, and the main job with real packets (STAGES="conventions unit" runs only these)
+test: packages-test native ## Run make check, the golden tests, and smoke tests with real packets (STAGES="conventions unit" runs only these)
 	@node tools/run-tests.ts $(or $(STAGES),test)
 
 test-integration: packages-integration native ## Run the simulations, the fuzzers, and the tests with routers, an API server, Helm and kubelets (needs root)
@@ -76,7 +78,7 @@ else
 	@node test/bench/failover-soak.ts
 	@node test/bench/bfd-soak.ts
 	@node test/e2e/disruption/measure.ts
-	@CONNECTION_SEEDS=10 node --test test/e2e/connections.long.test.ts
+	@CONNECTION_SEEDS=10 $(NODE_TEST) test/e2e/connections.long.test.ts
 endif
 
 ##@ Test matrix
@@ -87,21 +89,21 @@ test-matrix: ## Run all targets of this group, and then other versions of Kubern
 	@for minor in $(notdir $(wildcard tools/kubernetes/*)); do \
 	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/run-tests.ts apiserver apiserver-long || exit 1; done
 	@for part in full fleet; do seq 0 2 | METALLB_ACCESS_MATRIX=$$part xargs -P 3 -I {} \
-	  env METALLB_ACCESS_SHARD={}/3 node --test test/integration/apiserver/missing-access.long.test.ts || exit 1; done
-	@LINK_OUTAGES=10 node --test test/integration/netns/link-outage.long.test.ts
-	@METALLB_PROBE_ROUNDS=20 node --test test/integration/interop/network-daemons.long.test.ts
-	@METALLB_MISTAKES=all node --test test/e2e/mistakes.long.test.ts
-	@node --test test/matrix/rolling-updates.test.ts
-	@METALLB_HELM=3 node --test --test-concurrency=1 test/packaging/chart.test.ts test/packaging/chart-values.test.ts test/e2e/chart.long.test.ts
+	  env METALLB_ACCESS_SHARD={}/3 $(NODE_TEST) test/integration/apiserver/missing-access.long.test.ts || exit 1; done
+	@LINK_OUTAGES=10 $(NODE_TEST) test/integration/netns/link-outage.long.test.ts
+	@METALLB_PROBE_ROUNDS=20 $(NODE_TEST) test/integration/interop/network-daemons.long.test.ts
+	@METALLB_MISTAKES=all $(NODE_TEST) test/e2e/mistakes.long.test.ts
+	@$(NODE_TEST) test/matrix/rolling-updates.test.ts
+	@METALLB_HELM=3 $(NODE_TEST) --test-concurrency=1 test/packaging/chart.test.ts test/packaging/chart-values.test.ts test/e2e/chart.long.test.ts
 	@for major in 3 4; do for old in 0.13.12 0.14.9 0.15.3 0.16.1; do \
 	  echo "Helm $$major, MetalLB $$old"; \
-	  METALLB_HELM=$$major OLD_VERSIONS="$$old $$old" node --test test/e2e/take-over.long.test.ts || exit 1; done; done
-	@METALLB_HELM=3 node --test test/packaging/chart-ports.test.ts
-	@METALLB_THROTTLED_SECONDS=180 node --test test/integration/netns/speaker-host.long.test.ts
+	  METALLB_HELM=$$major OLD_VERSIONS="$$old $$old" $(NODE_TEST) test/e2e/take-over.long.test.ts || exit 1; done; done
+	@METALLB_HELM=3 $(NODE_TEST) test/packaging/chart-ports.test.ts
+	@METALLB_THROTTLED_SECONDS=180 $(NODE_TEST) test/integration/netns/speaker-host.long.test.ts
 
 test-kernels: packages-integration native ## Test the connection forwarding rules on Linux 5.10, 6.1 and Debian's newest, in an emulator, with a VLAN and a bond
 	@sh tools/setup kernels
-	@node --test test/integration/netns/conn-forwarding.test.ts # builds its tools, which the emulator may not
+	@tools/build-test-programs # The emulator cannot write to the checkout.
 	@for suite in bullseye bookworm sid; do \
 	  tools/other-kernel $$suite env METALLB_LINK_KINDS=vlan,bond node test/integration/netns/conn-forwarding.test.ts || exit 1; done
 	@tools/other-kernel bullseye node test/integration/netns/ping.test.ts
@@ -114,36 +116,38 @@ test-demos: packages-integration packages-fleet packages-cluster native image ##
 
 test-quickstart: packages-integration native ## Test tools/quickstart with buildah, a registry and a cluster that pulls from it (needs root)
 	@sh tools/setup registry
-	@node --test test/matrix/quickstart.test.ts
+	@$(NODE_TEST) test/matrix/quickstart.test.ts
 
 test-arm64: native ## Test ARP, NDP, BFD and a failover on Debian's arm64 kernel, in an emulator
 	@sh tools/setup arm64
-	@node --test test/matrix/arm64.test.ts
+	@$(NODE_TEST) test/matrix/arm64.test.ts
 
 test-doc-pages: packages-integration native ## Follow the tutorials and the guides to Services, IPv6 and packet captures on a cluster, and compare their output
-	@node --test test/matrix/doc-pages.test.ts
+	@$(NODE_TEST) test/matrix/doc-pages.test.ts
 
 test-dmz: packages-integration native ## Test the return path, ping and traffic metrics behind a stateful firewall, in all combinations, and follow the DMZ guide (needs root)
-	@METALLB_DMZ=all node --test test/e2e/dmz.long.test.ts
+	@METALLB_DMZ=all $(NODE_TEST) test/e2e/dmz.long.test.ts
 
 test-api-failover: packages-integration native ## Measure failovers of the API server's VIP with three API servers, and compare with keepalived and HAProxy (needs root; API_FAILOVER_RUNS=20, API_FAILOVER_KEEPALIVED_RUNS=4, API_FAILOVER_SCENARIO=regex)
 	@tools/build-kubernetes node >/dev/null
 	@node test/framework/netns/run-script-in-sandbox.ts test/e2e/api-failover/benchmark.ts
 
 test-cli: cli ## Install and run both packages of the CLI (also on macOS and Windows)
-	@node --test test/matrix/cli-packages.test.ts
+	@$(NODE_TEST) test/matrix/cli-packages.test.ts
 
 test-release: packages-integration native cli ## Publish a release to a local registry, verify its signatures, and install its chart and its CLI (needs root)
 	@sh tools/setup registry
-	@node --test test/matrix/release.test.ts
+	@$(NODE_TEST) test/matrix/release.test.ts
 
 test-reproducible: packages-release native ## Build the release twice, the second time in a new directory and without any cached image layer, and compare the checksums
-	@node --test test/matrix/reproducible-release.test.ts
+	@$(NODE_TEST) test/matrix/reproducible-release.test.ts
 
 ##@ Build
-.PHONY: setup build image image-debug cli clean
+.PHONY: setup prepare build image image-debug cli clean
 
-setup: packages-integration native ## Install and build everything that make test-all needs, without running a test
+setup: packages-test native ## Install what make test needs, and build the native addon
+
+prepare: packages-integration native ## Install and build what make test-all needs, without running a test
 	@node tools/prepare-tests.ts
 
 build: native ## Build dist/: the bundle, its native addon and a launcher

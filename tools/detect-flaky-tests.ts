@@ -6,6 +6,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { evaluateStageOutput, extractTestFailures } from './stage-results.ts'
+import { buildTestCommand } from './test-stages.ts'
 
 const RUNS = 20
 const BUSY_PROCESSES = 2
@@ -16,9 +17,8 @@ function startBusyLoop(): ChildProcess {
 
 /** Runs a test file once. Resolves to the failure details, or undefined if all tests passed. */
 async function runTestFile(file: string): Promise<string | undefined> {
-  const child = spawn(process.execPath, ['--test', '--test-reporter=spec', '--test-timeout=300000', file], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
+  const [executable = '', ...args] = buildTestCommand([file])
+  const child = spawn(executable, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   let output = ''
   child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text))
   const [code] = await once(child, 'close')

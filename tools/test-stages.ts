@@ -16,10 +16,8 @@ export type TestStage = Readonly<{
 }>
 
 const ROOT = join(import.meta.dirname, '..')
-/** Timeout of a single test in node:test. */
-const TEST_TIMEOUT_MS = 300_000
-/** The same for the long e2e tests, in which one hook starts a cluster, and one test may upgrade it. */
-const E2E_TEST_TIMEOUT_MS = 900_000
+/** Timeout of a single test or hook in node:test. In the e2e tests, one hook starts a cluster, and one test may upgrade it. */
+const TEST_TIMEOUT_MS = 900_000
 const UNIT_TEST_DIRECTORIES = '{src,tools,test/bench,test/framework/fake}'
 /** The tests with real packets that `make test` runs. They may use only the packages of `tools/setup test`. */
 const SMOKE_TESTS = 'demo|speaker|responder-arp|responder-ndp|bfd-sessions-bird'
@@ -76,7 +74,7 @@ export const TEST_STAGES: readonly TestStage[] = [
     defineTestStage('netns-long', 1, 'test/integration/{contract,netns,interop}/*.long.test.ts'),
     defineTestStage('apiserver-long', 2, 'test/integration/apiserver/*.long.test.ts'),
     defineTestStage('packaging-long', 1, 'test/packaging/*.long.test.ts'),
-    defineTestStage('e2e-long', 1, `--test-timeout=${E2E_TEST_TIMEOUT_MS}`, 'test/e2e/*.long.test.ts'),
+    defineTestStage('e2e-long', 1, 'test/e2e/*.long.test.ts'),
     defineTestStage('disruption', 1, 'test/e2e/disruption/**/*.test.ts'),
     { name: 'bench', counting: 'benchmarks', commands: [[process.execPath, 'test/bench/run.ts', '--brief']] },
   ]),

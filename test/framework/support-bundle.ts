@@ -9,7 +9,7 @@ import { join } from 'node:path'
 export function readBundle(file: string): ReadonlyMap<string, string> {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-unpacked-'))
   try {
-    execFileSync('tar', ['-xzf', file, '-C', directory, '--strip-components=1', '--touch'])
+    execFileSync('tar', ['-xzf', file, '-C', directory, '--strip-components=1', '-m'])
     const paths = readdirSync(directory, { recursive: true, encoding: 'utf8' })
     const files = paths.filter((path) => statSync(join(directory, path)).isFile())
     return new Map(files.map((path) => [path, readFileSync(join(directory, path), 'utf8')]))
