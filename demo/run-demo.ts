@@ -40,7 +40,7 @@ async function runAndGetExitCode<Options>({
       return await run(directory, options)
     }
     const blockingError = prepare?.()
-    if (blockingError === undefined) return await runInSandbox(script, process.argv.slice(2))
+    if (blockingError === undefined) return await runInSandbox([script, ...process.argv.slice(2)])
     process.stdout.write(`${blockingError}\n`)
     return 1
   } catch (error) {

@@ -160,7 +160,7 @@ test('stripPassedTests removes passed tests and suite headers from the output', 
   assert.equal(stripPassedTests('✔ a\n▶ suite\n  ✔ inner\n✖ b\nℹ tests 3'), '✖ b\nℹ tests 3')
 })
 
-test('extractTestFailures returns the error of each failed test, including nested runs, and shortens long errors', () => {
+test('extractTestFailures returns the error of each failed test, and shortens long errors', () => {
   const inner = [
     '  test at test/inner.ts:9:3',
     '  ✖ it answers (12.5ms)',
@@ -171,26 +171,10 @@ test('extractTestFailures returns the error of each failed test, including neste
     '        at TestContext.<anonymous> (file:///inner.ts:12:38)',
     '      actual: 0,',
   ]
-  const outer = [
-    'test at test/outer.test.ts:8:1',
-    '✖ in a sandbox (99.5ms)',
-    '  Error: inner.ts failed in its sandbox:',
-  ]
-  assert.deepEqual(extractTestFailures(['✖ failing tests:', '', ...outer, ...inner].join('\n')), [
+  assert.deepEqual(extractTestFailures(['✖ failing tests:', '', ...inner].join('\n')), [
     '✖ it answers (12.5ms) test/inner.ts:9',
     '    AssertionError [ERR_ASSERTION]: 3 packets a second',
     '    0 !== 1',
-  ])
-  const late = [
-    'test at test/a.test.ts:8:1',
-    '✖ late',
-    '  Error: a was not done after 290 s in its sandbox:',
-    '  ✔ first',
-  ]
-  assert.deepEqual(extractTestFailures([...late, '      at run (a.ts:1)'].join('\n')), [
-    '✖ late test/a.test.ts:8',
-    '    Error: a was not done after 290 s in its sandbox:',
-    '    ✔ first',
   ])
   assert.deepEqual(extractTestFailures('✔ a\nℹ tests 1'), [])
   const seen = Array.from({ length: 20 }, (_, at) => `    line ${at}`)

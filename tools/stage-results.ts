@@ -3,13 +3,13 @@ export type StageCounts = Readonly<{ passed: number; failed: number }>
 export type StageResult = Readonly<{ counts: StageCounts; problems: readonly string[] }>
 
 /**
- * How a CI stage's results are counted: from the node:test summary, from the benchmark summary, or as one check based
+ * How a stage's results are counted: from the node:test summary, from the benchmark summary, or as one check based
  * on the exit code.
  */
 export type CountingMode = 'tests' | 'benchmarks' | 'one'
 
 /**
- * Evaluates a CI stage from its output and exit code. The stage failed if `failed` is not 0, which includes a missing
+ * Evaluates a stage from its output and exit code. The stage failed if `failed` is not 0, which includes a missing
  * summary, no tests run, skipped tests, and a non-zero exit code without a counted failure.
  */
 export function evaluateStageOutput(mode: CountingMode, output: string, code: number): StageResult {
@@ -23,7 +23,7 @@ export function evaluateStageOutput(mode: CountingMode, output: string, code: nu
   }
 }
 
-/** Combines the results of a CI stage's commands. */
+/** Combines the results of a stage's commands. */
 export function sumStageResults(results: readonly StageResult[]): StageResult {
   const sum = (count: keyof StageCounts) => results.reduce((total, { counts }) => total + counts[count], 0)
   return {
@@ -82,10 +82,7 @@ export function stripPassedTests(output: string): string {
 const FIRST_LINES = 5
 const LAST_LINES = 8
 
-/**
- * Returns each failed test with the first and last lines of its error. Wrapper tests that run other tests in a child
- * process are omitted, because the failed inner tests are listed.
- */
+/** Returns each failed test with the first and last lines of its error. Omits a test that only its subtests failed. */
 export function extractTestFailures(output: string): string[] {
   const lines = output.split('\n').map((line) => line.trim())
   return lines.flatMap((line, index) => {
@@ -96,9 +93,7 @@ export function extractTestFailures(output: string): string[] {
     const reason = (end < 0 ? after : after.slice(0, end)).filter((text) => text !== '')
     const isLong = reason.length > FIRST_LINES + LAST_LINES
     const shown = isLong ? [...reason.slice(0, FIRST_LINES), '…', ...reason.slice(-LAST_LINES)] : reason
-    const isListed =
-      /^(?:test at |✖)/u.test(after[end] ?? '') && /in (?:its sandbox|a namespace):$/.test(reason[0] ?? '')
-    if (isListed || /subtests? failed/.test(reason[0] ?? '')) return []
+    if (/subtests? failed/.test(reason[0] ?? '')) return []
     return [`${lines[index + 1]} ${location}`, ...shown.map((text) => `    ${text}`)]
   })
 }

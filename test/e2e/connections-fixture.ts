@@ -19,7 +19,7 @@ import {
 import { buildEchoImage } from '../framework/cluster/images.ts'
 import { PollingHttpClient } from '../framework/cluster/polling-client.ts'
 import { run } from '../framework/netns/run-command.ts'
-import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
+import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 import type { BirdRouter } from '../framework/routers/bird.ts'
 import type { LoadClientCommand, LoadClientStats } from './connections-client.ts'
 import { applyYaml, METALLB_NAMESPACE_ARGS } from './guide-cluster-fixture.ts'
@@ -100,8 +100,6 @@ spec: { type: LoadBalancer, externalTrafficPolicy: ${policy}, selector: { app: e
 export async function createConnectionForwardingFixture(): Promise<ConnectionForwardingFixture> {
   const directory = getSandboxDirectory()
   assert(directory, 'this file must run in a sandbox')
-  initSandbox()
-  process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const cluster = await buildE2eCluster(directory, () => {}, { archives: [await buildEchoImage(directory), IMAGE] })
   const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
   await fixture.client.run(['sh', '-c', 'echo 1 >/proc/sys/net/ipv4/fib_multipath_hash_policy'])

@@ -24,7 +24,7 @@ import { PollingHttpClient } from '../framework/cluster/polling-client.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { readFileIfExists } from '../framework/netns/read-file-if-exists.ts'
 import { run } from '../framework/netns/run-command.ts'
-import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
+import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 import { readGuideBlock, replaceOrFail } from '../integration/apiserver/guide-text.ts'
 
 export const METALLB_NAMESPACE_ARGS = ['-n', 'metallb-system'] as const
@@ -49,8 +49,6 @@ const PATCHES = [
 export async function createGuideCluster(): Promise<E2eFixture> {
   const directory = getSandboxDirectory()
   assert(directory, 'this file must run in a sandbox')
-  initSandbox()
-  process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const cluster = await buildE2eCluster(directory, (line) => process.stdout.write(`${line}\n`), { kind: '-debug' })
   const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
   await runKubectl(fixture, 'label', 'nodes', '--all', 'metallb.universe.tf/speaker=true')

@@ -17,7 +17,7 @@ import {
 import { PollingHttpClient } from '../framework/cluster/polling-client.ts'
 import { addHosts } from '../framework/netns/bridge-network.ts'
 import type { NetnsHost } from '../framework/netns/netns-host.ts'
-import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
+import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 import { BirdRouter } from '../framework/routers/bird.ts'
 import { renderBirdConfig } from '../framework/routers/bird-config.ts'
 import { BIRD_ECMP_CONFIG, buildRouterHostPlan } from './router-hosts.ts'
@@ -74,8 +74,6 @@ export class AdminShellFixture {
   static async create(): Promise<AdminShellFixture> {
     const directory = getSandboxDirectory()
     assert(directory, 'this file must run in a sandbox')
-    initSandbox()
-    process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
     const cluster = await buildE2eCluster(directory, (line) => process.stdout.write(`${line}\n`))
     const clusterFixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
     await installMetallb(clusterFixture)

@@ -8,7 +8,7 @@ import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-clust
 import { buildFakeNginxImage } from '../framework/cluster/images.ts'
 import { addHosts } from '../framework/netns/bridge-network.ts'
 import { SEARCH_PATH } from '../framework/netns/run-command.ts'
-import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
+import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 import { FrrRouter } from '../framework/routers/frr.ts'
 import { ReaderShell } from './doc-page-runner.ts'
 
@@ -35,8 +35,6 @@ export type ReaderCluster = Readonly<{
 export async function createReaderCluster(hasDebugImage: boolean): Promise<ReaderCluster> {
   const directory = getSandboxDirectory()
   assert(directory, 'this file must run in a sandbox')
-  initSandbox()
-  process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const archives = [
     await buildFakeNginxImage(directory, NGINX),
     ...(hasDebugImage ? [join(ROOT, 'build/image/speaker-debug.tar')] : []),

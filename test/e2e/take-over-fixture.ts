@@ -22,7 +22,7 @@ import { addHosts } from '../framework/netns/bridge-network.ts'
 import type { HostConfig, NetnsHost } from '../framework/netns/netns-host.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
-import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
+import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 import { BirdRouter } from '../framework/routers/bird.ts'
 import { FrrRouter } from '../framework/routers/frr.ts'
 import type { TestRouter } from '../framework/routers/router.ts'
@@ -54,8 +54,6 @@ export type MigrationFixture = E2eFixture &
 export async function createMigrationFixture(): Promise<MigrationFixture> {
   const directory = getSandboxDirectory()
   assert(directory, 'this file must run in a sandbox')
-  initSandbox()
-  process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const archives = [await buildFrrImage(directory)]
   const cluster = await buildE2eCluster(directory, (line) => process.stdout.write(`${line}\n`), { archives })
   const routers = await startRouters(

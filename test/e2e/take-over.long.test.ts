@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { afterEach, before, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ensureHelmBinary } from '../../tools/render-chart.ts'
 import type { Manifest } from '../framework/apiserver/api-client.ts'
 import {
   runKubectl,
@@ -40,7 +41,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const CHART = join(ROOT, 'deploy/helm/metallb')
 /** The upstream MetalLB versions to test. metallb-ts is installed after each of them. */
 const VERSIONS = (process.env['OLD_VERSIONS'] ?? '0.13.12 0.16.1').split(' ')
-const HELM = process.env['HELM'] ?? 'helm'
+const HELM = ensureHelmBinary()
 /** Longest acceptable outage. Some connections break when a node or a route changes, but never all of them. */
 const MAX_OUTAGE_MS = 2000
 /** Interval of the control requests, which bypass all speakers and measure stalls of the machine itself. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
-import { buildNativeTestTool } from '../../framework/netns/network-namespace.ts'
+import { buildNativePrograms } from '../../framework/netns/network-namespace.ts'
 import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
 import type { ScenarioMeasurement } from './results-table.ts'
 import type { ScenarioResult } from './scenario-runner.ts'
@@ -15,7 +15,7 @@ export async function measureFailureScenarios(
   apiOutageSeconds: number,
   filters: readonly string[] = [],
 ): Promise<readonly ScenarioMeasurement[]> {
-  buildNativeTestTool('test/bench/arp-prober.c') // This also builds the native addon.
+  buildNativePrograms()
   process.env['FAILURES_AWAY_SECONDS'] = String(apiOutageSeconds)
   const output = await runScriptInSandbox(
     [join(import.meta.dirname, 'scenario-runner.ts'), ...filters],

@@ -23,7 +23,7 @@ import { buildDownloadImage, buildFakeNginxImage, DOWNLOAD_IMAGE } from '../../f
 import { PollingHttpClient } from '../../framework/cluster/polling-client.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import { runHelm } from '../connections-fixture.ts'
 import type { ReaderShell } from '../doc-page-runner.ts'
@@ -133,8 +133,6 @@ spec:
 export async function createDmzFixture(): Promise<DmzFixture> {
   const directory = getSandboxDirectory()
   assert(directory, 'this file must run in a sandbox')
-  initSandbox()
-  process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const archives = [await buildDownloadImage(directory), await buildFakeNginxImage(directory, NGINX)]
   const cluster = await buildE2eCluster(directory, () => {}, { archives, isDualStack: true })
   const fixture = new DmzFixture(

@@ -10,9 +10,14 @@ import { DEFAULT_TIMEOUT_MS } from './poll.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 
-/** Builds the native addon and the C test programs unless they are up to date. Returns the program of `source`. */
-export function buildNativeTestTool(source: string): string {
+/** Builds the native addon and the C test programs unless they are up to date. */
+export function buildNativePrograms(): void {
   for (const script of ['tools/build-native', 'tools/build-test-programs']) execFileSync(join(ROOT, script))
+}
+
+/** Returns the path of the up-to-date program of a C file, which is named relative to the repository's root. */
+export function buildNativeTestTool(source: string): string {
+  buildNativePrograms()
   return join(ROOT, 'build', source.replace(/\.c$/, ''))
 }
 

@@ -10,7 +10,6 @@ import { removeCgroupsAfterExit } from '../cluster/host-isolation.ts'
 import { RUN_DIRECTORY_PREFIX } from './run-directory.ts'
 import { runInSandbox } from './sandbox.ts'
 
-/** Just below Node's test timeout, so that the error can include the script's output. */
 const DEFAULT_TIMEOUT_MS = 290_000
 
 /**
@@ -32,7 +31,6 @@ export async function runScriptInSandbox(command: readonly string[], timeoutMs =
 }
 
 if (import.meta.main) {
-  const [script = '', ...args] = process.argv.slice(2)
   removeCgroupsAfterExit(`${RUN_DIRECTORY_PREFIX}${process.pid}`)
-  process.exitCode = await runInSandbox(script, args)
+  process.exitCode = await runInSandbox(process.argv.slice(2))
 }

@@ -7,14 +7,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAfterExit } from '../apiserver/cleanup-after-exit.ts'
 import { removeCgroupsAfterExit } from '../cluster/host-isolation.ts'
-import { buildNativeTestTool } from './network-namespace.ts'
+import { buildNativePrograms } from './network-namespace.ts'
 import { RUN_DIRECTORY_PREFIX } from './run-directory.ts'
 import { runInSandbox } from './sandbox.ts'
 import { findSandboxRequirements } from './sandbox-requirements.ts'
 
 const [testFile = '', ...flags] = process.argv.slice(2)
 const requirements = findSandboxRequirements(testFile)
-buildNativeTestTool('test/integration/netns/tap.c') // This also builds the native addon.
+buildNativePrograms()
 for (const { prepare } of requirements) await prepare?.()
 
 const runId = `${RUN_DIRECTORY_PREFIX}${process.pid}`
@@ -22,4 +22,4 @@ removeCgroupsAfterExit(runId)
 runAfterExit('rm -rf "$1"', join(tmpdir(), runId))
 const wrapper = requirements.flatMap((requirement) => requirement.wrapper ?? [])
 // The processes of a fixture run until the sandbox ends, so they would keep the test process alive.
-process.exitCode = await runInSandbox('--test-force-exit', [...flags, testFile], wrapper)
+process.exitCode = await runInSandbox(['--test-force-exit', ...flags, testFile], wrapper)

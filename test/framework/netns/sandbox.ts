@@ -44,19 +44,15 @@ export function reportExitCode(exitCode: number): void {
 }
 
 /**
- * Runs a script in a new sandbox and resolves to the exit code to use. `wrapper` is a command prefix for Node. Throws a
+ * Runs Node in a new sandbox and resolves to the exit code to use. `wrapper` is a command prefix for Node. Throws a
  * `SandboxError` if the sandbox cannot be created.
  */
-export async function runInSandbox(
-  script: string,
-  args: readonly string[],
-  wrapper: readonly string[] = [],
-): Promise<number> {
+export async function runInSandbox(nodeArgs: readonly string[], wrapper: readonly string[] = []): Promise<number> {
   checkTools()
   const namespaces = await detectUnshareFlags()
   const directory = createRunDirectory()
   process.on('exit', () => removeRunDirectory(directory))
-  const init = ['sh', '-c', INIT_SCRIPT, 'init', ...wrapper, process.execPath, script, ...args]
+  const init = ['sh', '-c', INIT_SCRIPT, 'init', ...wrapper, process.execPath, ...nodeArgs]
   const command = ['--pdeathsig', 'KILL', 'unshare', ...namespaces, ...init]
   const child = spawn('setpriv', command, {
     env: { ...process.env, PATH: SEARCH_PATH, [DIRECTORY_ENV]: directory },

@@ -3,14 +3,14 @@
  * Lets a test file run the cases of another one with a different setup. Each setup needs its own sandbox, and therefore
  * its own file, which calls `setTestVariant` and then imports the cases dynamically.
  */
-let options: readonly string[] = []
+let variants: readonly string[] = []
 
-/** Sets the options of the cases that are imported afterwards. */
+/** Sets the variants of the cases that are imported afterwards. */
 export function setTestVariant(...names: readonly string[]): void {
-  options = names
+  variants = names
 }
 
-/** Returns whether `setTestVariant` has set this option. */
+/** Returns whether `setTestVariant` has set this variant. */
 export function isTestVariant(name: string): boolean {
-  return options.includes(name)
+  return variants.includes(name)
 }

@@ -14,7 +14,7 @@ import { buildNetwork } from '../../framework/netns/bridge-network.ts'
 import type { HostConfig, NetnsHost } from '../../framework/netns/netns-host.ts'
 import { runIp } from '../../framework/netns/network-namespace.ts'
 import { run, SEARCH_PATH } from '../../framework/netns/run-command.ts'
-import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import { FrrRouter } from '../../framework/routers/frr.ts'
 import type { RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
@@ -96,8 +96,6 @@ export class RoutersFixture {
       const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, tool)))
       assert.ok(isInstalled, `these tests need ${tool}: apt-get install ${name}`)
     }
-    initSandbox()
-    process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
     // Temporary directories are named by PID, and PIDs are unique only within the sandbox.
     process.env['TMPDIR'] = directory
     // FRR writes its crash data to /var/tmp regardless of where its other files are.

@@ -7,15 +7,13 @@ import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import type { FleetCluster } from '../../framework/fleet/fleet-cluster.ts'
 import { buildFleetFixture, tearDownFleet } from '../../framework/fleet/fleet-fixture.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
-import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { GuideClusterFixture } from './guide-fixture.ts'
 import { GUIDE_CLUSTERS, type GuideClusterParameters } from './guide-multi-cluster-manifests.ts'
 
 export const TIMEOUT_MS = 30_000
 const directory = getSandboxDirectory()
 assert.ok(directory, 'this file must run in a sandbox')
-initSandbox()
-process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
 // Temporary directories are named by PID, and PIDs are unique only within the sandbox.
 process.env['TMPDIR'] = directory
 export const fixture = await buildFleetFixture(directory, 'frr')

@@ -11,7 +11,7 @@ import { type GossipConfig, LAN_GOSSIP_CONFIG } from '../../../src/gossip/config
 import { buildNetwork } from '../../framework/netns/bridge-network.ts'
 import type { NetnsHost } from '../../framework/netns/netns-host.ts'
 import { SEARCH_PATH } from '../../framework/netns/run-command.ts'
-import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { GossipMemberProcess } from './gossip-member.ts'
 import type { GossipMemberOptions } from './gossip-member-process.ts'
 import { SerfAgent, type SerfAgentOptions } from './serf-agent.ts'
@@ -55,9 +55,6 @@ export class GossipFixture {
     assert(directory, 'this file must run in a sandbox')
     const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, 'serf')))
     assert(isInstalled, 'these tests need serf: apt-get install serf')
-    initSandbox()
-    // The launcher may wait for this process, but the IPC channel must not keep this process alive.
-    process.channel?.unref()
     const plans = Array.from({ length: count }, (_, index) => {
       const lastOctet = index + 1
       const mac = `02:00:00:00:00:${lastOctet.toString(16).padStart(2, '0')}`

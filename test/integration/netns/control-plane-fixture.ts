@@ -23,7 +23,7 @@ import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import type { NetnsHost } from '../../framework/netns/netns-host.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { isTestVariant } from '../../framework/netns/test-variant.ts'
 import { AGENT_BINARY, buildSanitizedAgent } from './conn-forwarding-fixture.ts'
 import type { ServerMode } from './control-plane-server.ts'
@@ -45,7 +45,6 @@ const TIMEOUT_MS = 40_000
 const VIP_NUMBER = 10
 const CLIENT_NUMBER = 100
 
-initSandbox()
 await Promise.all([buildNetwork([]), generateCertificates(DIRECTORY, ['127.0.0.1'])])
 const agentBinary = isTestVariant('sanitized') ? await buildSanitizedAgent() : AGENT_BINARY
 let subnets = 0

@@ -10,7 +10,7 @@ import {
   type FailoverFixtureOptions,
   type SpeakerLaunchOptions,
 } from '../../framework/netns/failover-fixture.ts'
-import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { ArpProber } from './arp-prober.ts'
 
 const cleanUps: (() => Promise<void>)[] = []
@@ -20,9 +20,6 @@ afterEach(async () => {
 
 const directory = getSandboxDirectory()
 assert(directory, 'this file must run in a sandbox')
-initSandbox()
-// The launcher may wait for this process, but the IPC channel must not keep this process alive.
-process.channel?.unref()
 const DIRECTORY = directory
 
 /** Builds a failover fixture that is removed after the test. Its speakers are not started. */

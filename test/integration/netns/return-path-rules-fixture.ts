@@ -24,7 +24,6 @@ import {
   listGatewayEntries,
 } from '../../../src/nftables-agent/return-path-entries.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { initSandbox } from '../../framework/netns/sandbox.ts'
 import {
   applyNftScript,
   buildNetnsCommand,
@@ -193,7 +192,6 @@ async function connectHosts(): Promise<void> {
 
 /** Builds the network and starts its endpoints. */
 export async function buildReturnPathNetwork(): Promise<void> {
-  initSandbox()
   const hosts = ['firewall', NODE, 'node-2', 'pod', 'client-pod']
   const settings = `cd /proc/sys/net
     echo 1 | tee ipv4/ip_forward ipv6/conf/all/forwarding
