@@ -153,7 +153,7 @@ test("the -debug image adds network tools that work with a speaker's capabilitie
   assert.match(runDebugTool('ping -V').stdout, /iputils/)
   assert.match(runDebugTool('ip address show dev lo').stdout, /inet 127\.0\.0\.1/)
   assert.match(runDebugTool('nc -zv 127.0.0.1 179').stderr, /Connection refused/)
-  assert.match(runDebugTool('ping -w 60 127.0.0.1 & tcpdump -i lo -c 1; kill $!').stderr, /1 packet captured/)
+  assert.match(runDebugTool('ping -w 60 127.0.0.1 | tcpdump -i lo -c 1').stderr, /1 packet captured/)
 })
 
 test('the image contains the license of every component', () => {
