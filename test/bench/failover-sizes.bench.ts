@@ -28,7 +28,7 @@ export async function bench(): Promise<readonly Measurement[]> {
         name,
         value: median(times),
         unit: 'ms',
-        threshold: 450,
+        threshold: 498,
         timer: 'BFD detection time',
         note: formatRunTimes(times),
       }

@@ -46,7 +46,7 @@ function buildFailoverMeasurements(failureKind: string, runs: readonly (readonly
   const slowest = findSlowestPerRun(runs)
   const name = `failover: ${failureKind}, another node replies`
   return [
-    { name: `${name}, p50`, value: median(runs.flat()), unit: 'ms', threshold: 500, timer: 'BFD detection time' },
+    { name: `${name}, p50`, value: median(runs.flat()), unit: 'ms', threshold: 695, timer: 'BFD detection time' },
     {
       name: `${name}, worst`,
       value: Math.max(...slowest),

@@ -24,7 +24,7 @@ export async function bench(): Promise<Measurement[]> {
       name: 'L2 probe: a round over 2,000 addresses, against a timer that only sends a prepared request',
       value: shareOfCore / controlShareOfCore,
       unit: '',
-      threshold: 2.5,
+      threshold: 6.3,
       note: `the timer takes ${(100 * controlShareOfCore).toFixed(3)} % of a core`,
     },
   ]

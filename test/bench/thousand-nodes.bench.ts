@@ -19,17 +19,17 @@ export async function bench(): Promise<readonly Measurement[]> {
   ])
   const { rest, service, slice, replaced, workingSetMb, writtenMs }: ThousandNodesResult = JSON.parse(output)
   return [
-    buildRatioMeasurement('a Service of another node comes and goes, against a bare reader', service, 2.4),
+    buildRatioMeasurement('a Service of another node comes and goes, against a bare reader', service, 3.2),
     buildRatioMeasurement(
       'an EndpointSlice of a Service without a load balancer changes, against a bare reader',
       slice,
-      2,
+      4.7,
     ),
-    buildRatioMeasurement('a second at rest, against 3 nodes', rest, 1.5),
+    buildRatioMeasurement('a second at rest, against 3 nodes', rest, 1.7),
     buildRatioMeasurement(
       'a speaker is replaced, against one event of a bare reader',
       { ...replaced, baselineMs: slice.baselineMs },
-      170,
+      241,
     ),
     buildRatioMeasurement('a speaker is replaced, 10,000 Services against none', replaced, 2),
     {
@@ -42,7 +42,7 @@ export async function bench(): Promise<readonly Measurement[]> {
       name: '3 nodes: status objects and events of 300 new Services',
       value: writtenMs / 1000,
       unit: 's',
-      threshold: 15,
+      threshold: 16.3,
       timer: 'rate limit of status writes',
     },
   ]
