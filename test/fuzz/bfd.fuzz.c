@@ -124,7 +124,23 @@ static void try_echo(const uint8_t *data, const uint8_t *bytes, size_t len) {
   for (size_t cut = 0; cut < sizeof whole; cut++) require(!bfd_read_echo_frame(whole, cut, &frame));
 }
 
-/* Checks that a signed packet verifies once, unmodified, at its recipient. Other bytes pass with probability 2^-64. */
+/* Returns whether `bytes` is exactly what `sender` signs. */
+static bool is_signed_by(const struct bfd_auth *sender, const uint8_t *bytes, size_t len) {
+  if (len <= BFD_AUTH_BYTES) return false;
+  size_t packet_len = len - BFD_AUTH_BYTES;
+  uint8_t *expected = malloc(len);
+  require(expected != NULL);
+  memcpy(expected, bytes, packet_len);
+  bfd_auth_sign(sender, number(bytes, packet_len, 8), expected, packet_len);
+  bool is_equal = memcmp(expected, bytes, len) == 0;
+  free(expected);
+  return is_equal;
+}
+
+/*
+ * Checks that a signed packet verifies once, unmodified, at its recipient. The input can carry a valid signature too,
+ * because libFuzzer copies the operands of comparisons into it.
+ */
 static void try_auth(const uint8_t *data, const uint8_t *bytes, size_t len) {
   struct bfd_auth ours = {.is_enabled = true};
   memcpy(ours.send_key, data, SIPHASH_KEY_BYTES);
@@ -132,7 +148,8 @@ static void try_auth(const uint8_t *data, const uint8_t *bytes, size_t len) {
   struct bfd_auth theirs = {.is_enabled = true};
   memcpy(theirs.send_key, ours.receive_key, SIPHASH_KEY_BYTES);
   memcpy(theirs.receive_key, ours.send_key, SIPHASH_KEY_BYTES);
-  require(bfd_auth_verify(&ours, bytes, len) == 0 && ours.last_sequence == 0);
+  bool is_rejected = bfd_auth_verify(&ours, bytes, len) == 0 && ours.last_sequence == 0;
+  require(is_rejected || is_signed_by(&theirs, bytes, len));
   uint64_t sequence = number(data, 24, 8) | 1;
   uint8_t *signed_packet = malloc(len + BFD_AUTH_BYTES);
   require(signed_packet != NULL);

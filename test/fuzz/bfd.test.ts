@@ -29,6 +29,10 @@ const ECHO =
 const SEEDS: [string, string][] = [
   ['Up', `${SESSION} ${PACKET}`],
   ['sealed', `${SESSION} ${PACKET} 0000000000000001 0123456789abcdef`],
+  [
+    'validly signed',
+    '0000000a0b0c0dff1f0b000a0b0c0dff1f0b00000186a0040123456789abcdef 000000000000000145c00032a4154a8f5778f7b6',
+  ],
   ['first packet', `${SESSION} ${PACKET.replace('0a0b0c0d', '00000000')}`],
   ['for another session', `${SESSION} ${PACKET.replace('0a0b0c0d', '0a0b0c0e')}`],
   ['from another port', `${SESSION.replace('00 0000', '00 1f0d')} ${PACKET}`],
