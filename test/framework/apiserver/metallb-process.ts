@@ -11,6 +11,13 @@ import { withParentDeathSignal } from './child-process.ts'
 /** Launcher that runs the TypeScript sources. The bundled equivalent is `dist/metallb`. */
 export const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const DEFAULT_TIMEOUT_MS = 30_000
+
+/** Flags with which the successor of a killed controller leads after 4 s instead of 15 s. */
+export const SHORT_LEASE_FLAGS: readonly string[] = [
+  '--leader-elect-lease-duration=4s',
+  '--leader-elect-renew-deadline=3s',
+  '--leader-elect-retry-period=1s',
+]
 const LOG_TAIL_LINES = 20
 
 export type LogLine = Readonly<{ ts: string; level: string; msg: string; [field: string]: unknown }>

@@ -9,7 +9,7 @@ import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 import { readInstallManifests, readManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { type AuditEvent } from '../../framework/apiserver/audit-log.ts'
-import { MetallbProcess, type MetallbProcessOptions } from '../../framework/apiserver/metallb-process.ts'
+import { MetallbProcess, type MetallbProcessOptions, SHORT_LEASE_FLAGS } from '../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import { type ObjectsByName, waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
 
@@ -27,8 +27,11 @@ export function buildRbacManifests(targetNamespace: string): readonly Manifest[]
 /** Flags for a controller that reads its configuration from metallb-system. */
 export const NAMESPACE_FLAGS: readonly string[] = ['--namespace', 'metallb-system']
 
-/** Starts a controller from the checkout. The kubeconfig belongs to its service account or points to a proxy. */
-export function startController(
+/**
+ * Starts a controller from the checkout, with its default leader election timing. The kubeconfig belongs to its service
+ * account or points to a proxy.
+ */
+export function startDefaultController(
   kubeconfig: string,
   extraArgs: readonly string[] = NAMESPACE_FLAGS,
   options: MetallbProcessOptions = {},
@@ -39,6 +42,15 @@ export function startController(
     ['controller', '--kubeconfig', kubeconfig, '--ui-port=0', ...extraArgs, ...noListenerFlags],
     options,
   )
+}
+
+/** Starts a controller like `startDefaultController`, but with a Lease of 4 s. */
+export function startController(
+  kubeconfig: string,
+  extraArgs: readonly string[] = NAMESPACE_FLAGS,
+  options: MetallbProcessOptions = {},
+): MetallbProcess {
+  return startDefaultController(kubeconfig, [...SHORT_LEASE_FLAGS, ...extraArgs], options)
 }
 
 /** Starts a controller and resolves when it has become the leader. */
