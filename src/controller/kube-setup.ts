@@ -27,6 +27,7 @@ import {
   SERVICES,
 } from '../kube/api-resources.ts'
 import type { WatchedResource } from '../kube/informer-set.ts'
+import type { LeaderElectionTiming } from '../kube/leader-election-fsm.ts'
 import { runInBackground } from '../lib/background-task.ts'
 import { awaitWithTimeout, systemClock as clock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
@@ -85,7 +86,11 @@ export type ControllerEnvironment = Pick<
  * Creates the controller's dependencies for running in a cluster. No request is sent until the replica is started.
  * Throws OperationalError if the credentials cannot be read.
  */
-export async function createClusterEnvironment(flags: ControllerFlags, log: Log): Promise<ControllerEnvironment> {
+export async function createClusterEnvironment(
+  flags: ControllerFlags,
+  timing: LeaderElectionTiming,
+  log: Log,
+): Promise<ControllerEnvironment> {
   const { api: client, namespace } = await createDaemonKubeClient('controller', flags)
   const access = new AccessMonitor({
     api: client,
@@ -99,7 +104,14 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
   const { api } = access
   const deps = { api, namespace, clock, log }
   const resources = listWatchedResources(namespace, flags)
-  const replica = new LeaderElectedReplica({ ...deps, component: 'controller', lease: LEASE_NAME, flags, resources })
+  const replica = new LeaderElectedReplica({
+    ...deps,
+    component: 'controller',
+    lease: LEASE_NAME,
+    timing,
+    flags,
+    resources,
+  })
   const { sink, crdPresence, signal } = replica
   const mayWrite = () => replica.mayWrite()
   const lastGoodWriter = new LastGoodConfigWriter({ ...deps, mayWrite })

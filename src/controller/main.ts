@@ -15,7 +15,8 @@ import {
   SHUTDOWN_TIMEOUT_MS,
 } from '../daemon/lifecycle.ts'
 import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
-import type { ControllerFlags } from '../flags/daemon-flags.ts'
+import { type ControllerFlags, readLeaderElectionTiming } from '../flags/daemon-flags.ts'
+import type { LeaderElectionTiming } from '../kube/leader-election-fsm.ts'
 import { awaitWithTimeout, systemClock as clock, sleep } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
@@ -38,6 +39,7 @@ const WEBHOOK_DRAIN_MS = 2000
  * a port in use.
  */
 export async function main(flags: ControllerFlags, warnings: readonly string[]): Promise<void> {
+  const timing = readLeaderElectionTiming(flags)
   const daemon = await initializeDaemon('controller', flags, warnings)
   const { log, isInCluster, exposed } = daemon
   if (!isInCluster && flags.addresses.length > 0)
@@ -45,7 +47,7 @@ export async function main(flags: ControllerFlags, warnings: readonly string[]):
   const markStarted = registerReadinessCheck(flags, daemon)
   const port = flags['ui-port'] ?? (isInCluster ? DEFAULT_UI_PORT : 0)
   const ui = port === 0 ? null : await startUiServer({ adminHandlers: () => exposed.adminHandlers, port, clock, log })
-  const environment = await waitForUsableFiles(() => createEnvironment(flags, log), daemon)
+  const environment = await waitForUsableFiles(() => createEnvironment(flags, timing, log), daemon)
   if (environment) {
     const { controller, webhooks, publish } = await createController(environment, flags, daemon)
     const replica = environment.join?.(controller, publish) ?? controller
@@ -115,8 +117,13 @@ async function createController(
   return { controller, webhooks, publish: async (signal) => await (report && publishReports(report, signal)) }
 }
 
-async function createEnvironment(flags: ControllerFlags, log: Log): Promise<ControllerEnvironment> {
-  if (flags.manifests === '') return await (await import('./kube-setup.ts')).createClusterEnvironment(flags, log)
+async function createEnvironment(
+  flags: ControllerFlags,
+  timing: LeaderElectionTiming,
+  log: Log,
+): Promise<ControllerEnvironment> {
+  if (flags.manifests === '')
+    return await (await import('./kube-setup.ts')).createClusterEnvironment(flags, timing, log)
   const { createDirectoryStore } = await import('../manifests/store/directory-store.ts')
   const namespace = flags.namespace || DEFAULT_NAMESPACE
   const directory = createDirectoryStore(flags.manifests, { namespace, log, role: 'controller' })

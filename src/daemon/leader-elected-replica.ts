@@ -7,6 +7,7 @@ import { hostname } from 'node:os'
 import type { CommonFlags } from '../flags/daemon-flags.ts'
 import { createInformerSet, type WatchedResource } from '../kube/informer-set.ts'
 import { LeaderElection } from '../kube/leader-election.ts'
+import type { LeaderElectionTiming } from '../kube/leader-election-fsm.ts'
 import { ResourceVersionTracker } from '../kube/resource-versions.ts'
 import { createStatusWriter, type KubeStatusWriter, type OwnerReference } from '../kube/status-writer.ts'
 import { awaitWithTimeout, type Clock, getTimeSinceBootMs } from '../lib/clock.ts'
@@ -34,6 +35,7 @@ export type LeaderElectedReplicaOptions = DaemonKubeClient &
     component: 'controller' | 'fleet'
     /** The name of the leader election Lease. */
     lease: string
+    timing: LeaderElectionTiming
     flags: Pick<CommonFlags, 'pod-name' | 'kubeconfig'>
     /** The Kubernetes resources that every replica watches through `source`, whether or not it is the leader. */
     resources: readonly WatchedResource[]
@@ -149,7 +151,7 @@ export class LeaderElectedReplica {
   /** Stops sending writes, waits for the in-flight writes, and releases the Lease. The API client stays open. */
   async resign(): Promise<void> {
     this.#isResigning = true
-    await awaitWithTimeout(this.#options.clock, IN_FLIGHT_WRITES_TIMEOUT_MS, this.sink.waitForInFlightWrites())
-    await this.#election.stop()
+    const { clock } = this.#options
+    await this.#election.stop(awaitWithTimeout(clock, IN_FLIGHT_WRITES_TIMEOUT_MS, this.sink.waitForInFlightWrites()))
   }
 }

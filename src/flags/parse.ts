@@ -83,7 +83,8 @@ function checkUnknownFlag(arg: string, name: string, flags: FlagSet): void {
   if (match !== undefined) throw createFlagError(`unknown flag --${name}; did you mean --${match}?`)
 }
 
-function createFlagError(message: string): OperationalError<{ code: 'badFlag' }> {
+/** Creates the error for invalid arguments, with which a daemon exits with status 2. */
+export function createFlagError(message: string): OperationalError<{ code: 'badFlag' }> {
   return new OperationalError({ code: 'badFlag' }, message)
 }
 

@@ -59,6 +59,11 @@ import { GlobalServiceStatusWriter } from './status-writer.ts'
  * whatever remains.
  */
 const FLUSH_TIMEOUT_MS = 300
+/**
+ * Shorter than the controller's, because a new leader must renew the Leases of strict GlobalServices before they expire,
+ * and this Lease before other clusters consider this one down.
+ */
+const LEADER_ELECTION_TIMING = { leaseDurationMs: 4000, renewDeadlineMs: 3000, retryPeriodMs: 1000 }
 
 type ReplicaDeps = DaemonKubeClient & Pick<DaemonContext, 'log' | 'metrics' | 'flightRecorder' | 'clock'>
 
@@ -77,6 +82,7 @@ export function createFleetReplica(
     ...baseDeps,
     component: 'fleet',
     lease: FLEET_LEADER_ELECTION_LEASE_NAME,
+    timing: LEADER_ELECTION_TIMING,
     flags,
     resources,
   })

@@ -4,22 +4,23 @@ import { test } from 'node:test'
 import {
   createLeaderElectionState,
   holdsLease,
-  LEASE_DURATION_MS,
   type LeaderElectionEvent,
   type LeaderElectionState,
-  RENEW_DEADLINE_MS,
   stepLeaderElection,
 } from './leader-election-fsm.ts'
 
+const RENEW_DEADLINE_MS = 3000
+const TIMING = { leaseDurationMs: 4000, renewDeadlineMs: RENEW_DEADLINE_MS, retryPeriodMs: 1000 }
+
 const buildLease = (holder: string, resourceVersion: string) => ({
   holder,
-  durationMs: LEASE_DURATION_MS,
+  durationMs: TIMING.leaseDurationMs,
   transitions: 0,
   acquireTime: '',
   resourceVersion,
 })
-const fresh = createLeaderElectionState({ identity: 'me', pod: '' })
-const restarted = createLeaderElectionState({ identity: 'pod-1_second', pod: 'pod-1_' })
+const fresh = createLeaderElectionState({ identity: 'me', pod: '' }, TIMING)
+const restarted = createLeaderElectionState({ identity: 'pod-1_second', pod: 'pod-1_' }, TIMING)
 const waiting: LeaderElectionState = { ...fresh, record: buildLease('you', '5'), attemptAtMs: 4000 }
 const acquiring: LeaderElectionState = { ...waiting, writing: true, attemptAtMs: Number.POSITIVE_INFINITY }
 const leading: LeaderElectionState = {

@@ -8,29 +8,27 @@
  *
  * - A follower waits one lease duration from the moment it observes a change or renewal, then acquires the Lease. It
  *   acquires the Lease immediately if an earlier process of the same Pod holds it, because that process has exited.
- * - The leader renews every RENEW_INTERVAL_MS. It holds the Lease until RENEW_DEADLINE_MS after *sending* the last
- *   acknowledged renewal, which is before any other replica's wait of LEASE_DURATION_MS can end.
+ * - The leader renews once per retry period. It holds the Lease until the renew deadline has passed since *sending* the
+ *   last acknowledged renewal, which is before any other replica's wait can end.
  */
 import { compareResourceVersions } from '../lib/kube-object.ts'
 
-/**
- * Time that followers wait after a renewal before acquiring the Lease (client-go's LeaseDuration). A takeover after a
- * crash needs this long plus one attempt.
- */
-export const LEASE_DURATION_MS = 4000
-/**
- * Time for which the leader may rely on a Lease renewal (client-go's RenewDeadline). The remainder of the lease
- * duration is a margin for in-flight requests.
- */
-export const RENEW_DEADLINE_MS = 3000
-/** Interval between the leader's Lease renewals. */
-export const RENEW_INTERVAL_MS = 1000
 /** Delay before a failed Lease renewal is retried. */
 const RENEW_RETRY_MS = 200
-/** Interval between a follower's attempts to read or acquire the Lease (client-go's RetryPeriod). */
-export const RETRY_PERIOD_MS = 2000
+/** Delay before a follower repeats a failed read of the Lease. Otherwise it watches the Lease and does not poll. */
+export const FOLLOWER_RETRY_MS = 2000
 /** Upper limit for a lease duration set by another holder, and for the API server's Retry-After. */
 const MAX_DURATION_MS = 60_000
+
+/** The durations of client-go's LeaderElectionConfig. Each must be longer than the next. */
+export type LeaderElectionTiming = Readonly<{
+  /** Time that followers wait after a renewal before they acquire the Lease. It is at most MAX_DURATION_MS. */
+  leaseDurationMs: number
+  /** Time for which the leader relies on a renewal. The rest of the lease duration is a margin for in-flight requests. */
+  renewDeadlineMs: number
+  /** Interval between the leader's renewals. */
+  retryPeriodMs: number
+}>
 
 export type LeaseRecord = Readonly<{
   /** The holderIdentity of the Lease, or '' if it was released. */
@@ -55,6 +53,7 @@ export type LeaseCandidate = Readonly<{
 
 export type LeaderElectionState = Readonly<{
   self: LeaseCandidate
+  timing: LeaderElectionTiming
   role: 'follower' | 'leader' | 'stopped'
   /** The last observed Lease: null if it does not exist, undefined if it is unknown or stale. */
   record: LeaseRecord | null | undefined
@@ -103,9 +102,10 @@ export type LeaderElectionAction =
 type Transition = readonly [LeaderElectionState, readonly LeaderElectionAction[]]
 
 /** Returns the initial leader election state: a follower that has not read the Lease yet. */
-export function createLeaderElectionState(self: LeaseCandidate): LeaderElectionState {
+export function createLeaderElectionState(self: LeaseCandidate, timing: LeaderElectionTiming): LeaderElectionState {
   return {
     self,
+    timing,
     role: 'follower',
     record: undefined,
     attemptAtMs: Number.POSITIVE_INFINITY,
@@ -154,7 +154,7 @@ function handleEvent(state: LeaderElectionState, event: LeaderElectionEvent): Tr
     case 'failed': {
       const delayMs = Math.max(
         Math.min(event.retryAfterMs ?? 0, MAX_DURATION_MS),
-        getRetryDelayMs(state, RETRY_PERIOD_MS / 2),
+        getRetryDelayMs(state, FOLLOWER_RETRY_MS / 2),
       )
       return stopIfRequested({ ...state, writing: false, attemptAtMs: event.atMs + delayMs }, [])
     }
@@ -162,7 +162,7 @@ function handleEvent(state: LeaderElectionState, event: LeaderElectionEvent): Tr
       // A follower's watch loop reads the Lease again by itself, and sooner than this.
       return [
         state.record === undefined
-          ? { ...state, attemptAtMs: event.atMs + getRetryDelayMs(state, RETRY_PERIOD_MS) }
+          ? { ...state, attemptAtMs: event.atMs + getRetryDelayMs(state, FOLLOWER_RETRY_MS) }
           : state,
         [],
       ]
@@ -209,7 +209,8 @@ function isNewerRecord(observed: LeaderElectionState['record'], record: LeaseRec
 }
 
 function handleWritten(state: LeaderElectionState, { sentMs, atMs }: { sentMs: number; atMs: number }): Transition {
-  const renewed = { ...state, attemptAtMs: sentMs + RENEW_INTERVAL_MS, renewDeadlineMs: sentMs + RENEW_DEADLINE_MS }
+  const { retryPeriodMs, renewDeadlineMs } = state.timing
+  const renewed = { ...state, attemptAtMs: sentMs + retryPeriodMs, renewDeadlineMs: sentMs + renewDeadlineMs }
   // A response that arrives after the renew deadline does not prove that the Lease is still held.
   if (atMs >= renewed.renewDeadlineMs) return stopIfRequested({ ...renewed, attemptAtMs: atMs }, [])
   const actions: LeaderElectionAction[] = state.role === 'leader' || state.stopping ? [] : [{ type: 'lead' }]
@@ -219,7 +220,7 @@ function handleWritten(state: LeaderElectionState, { sentMs, atMs }: { sentMs: n
 function tryAcquireOrRenew(state: LeaderElectionState, atMs: number): Transition {
   const { record, writing, stopping } = state
   if (writing || stopping || atMs < state.attemptAtMs) return [state, []]
-  if (record === undefined) return [{ ...state, attemptAtMs: atMs + RETRY_PERIOD_MS }, [{ type: 'read' }]]
+  if (record === undefined) return [{ ...state, attemptAtMs: atMs + FOLLOWER_RETRY_MS }, [{ type: 'read' }]]
   return [
     { ...state, writing: true, attemptAtMs: Number.POSITIVE_INFINITY },
     [{ type: 'acquireOrRenew', current: record }],

@@ -9,13 +9,14 @@ import { test } from 'node:test'
 import {
   createLeaderElectionState,
   holdsLease,
-  LEASE_DURATION_MS,
   type LeaderElectionAction,
   type LeaderElectionEvent,
   type LeaseRecord,
   stepLeaderElection,
 } from './leader-election-fsm.ts'
 
+/** A short Lease, so that the simulated delays often exceed the renew deadline. */
+const TIMING = { leaseDurationMs: 4000, renewDeadlineMs: 3000, retryPeriodMs: 1000 }
 /** Maximum takeover time: the Lease duration, one delayed attempt and the slowest response. */
 const MAX_TAKEOVER_MS = 4500
 
@@ -60,7 +61,7 @@ class ElectionSimulation {
   write(current: LeaseRecord | null, holder: string): LeaseRecord | null {
     if ((current?.resourceVersion ?? '') !== (this.record?.resourceVersion ?? '')) return null
     const resourceVersion = String(++this.#version)
-    this.record = { holder, durationMs: LEASE_DURATION_MS, transitions: 0, acquireTime: '', resourceVersion }
+    this.record = { holder, durationMs: TIMING.leaseDurationMs, transitions: 0, acquireTime: '', resourceVersion }
     for (const replica of this.replicas) replica.deliverWatchEvent(this.record)
     return this.record
   }
@@ -83,7 +84,7 @@ class SimulatedReplica {
     this.#simulation = simulation
     this.name = name
     this.#roll = roll
-    this.#state = createLeaderElectionState({ identity: name, pod: '' })
+    this.#state = createLeaderElectionState({ identity: name, pod: '' }, TIMING)
     this.#read()
   }
 
@@ -210,7 +211,7 @@ test('leader election never has two leaders and always recovers one, in 500 rand
   }
 })
 
-test('leader election fails over within 4.5 s of a crash and 0.5 s of a graceful stop', () => {
+test('leader election with a Lease of 4 s fails over within 4.5 s of a crash and 0.5 s of a graceful stop', () => {
   for (let seed = 1; seed <= 100; seed++) {
     const roll = createRandom(seed)
     const simulation = new ElectionSimulation()

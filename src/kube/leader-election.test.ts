@@ -4,11 +4,13 @@ import { test } from 'node:test'
 import { SimClock } from '../../test/framework/fake/clock.ts'
 import { createApiError, ScriptedKubeApi } from '../../test/framework/fake/scripted-api.ts'
 import { runInBackground } from '../lib/background-task.ts'
-import { systemClock } from '../lib/clock.ts'
+import { sleep, systemClock } from '../lib/clock.ts'
+import { getNestedString } from '../lib/unstructured.ts'
 import { type KubeApi, KubeError, type KubeRequest } from './api.ts'
 import { LeaderElection } from './leader-election.ts'
 
 const CANDIDATE = { identity: 'me', pod: '' }
+const TIMING = { leaseDurationMs: 15_000, renewDeadlineMs: 10_000, retryPeriodMs: 2000 }
 const MAX_INT32 = 2_147_483_647
 
 /** Lease specs that a manual edit can produce and that the API server accepts. */
@@ -42,6 +44,7 @@ for (const { name, spec, transitions } of EDITED_SPEC_CASES) {
       api,
       namespace: 'metallb-system',
       name: 'metallb-controller',
+      timing: TIMING,
       clock: systemClock,
       bootMs: () => systemClock.monotonicMs(),
       random: () => 0,
@@ -65,6 +68,7 @@ test('LeaderElection sends at most one request per second to an unavailable API 
       api,
       namespace: 'metallb-system',
       name: 'metallb-controller',
+      timing: TIMING,
       clock,
       bootMs: () => clock.monotonicMs(),
       random: () => random,
@@ -82,4 +86,63 @@ test('LeaderElection sends at most one request per second to an unavailable API 
     assert.ok(requestCount <= 301 && requestCount >= 140, `${requestCount} requests in 300 s with jitter ${random}`)
     await lease.stop()
   }
+})
+
+/** Starts the only candidate for a free Lease, with an API server that takes `writeMs` for each write. */
+function startWithSlowWrites(writeMs: number, timing = TIMING) {
+  const clock = new SimClock()
+  const writes: Readonly<{ holder: string; sentMs: number; spec: unknown }>[] = []
+  const api: KubeApi = {
+    async request({ method, body, timeoutMs = 0 }) {
+      if (method === 'GET') return { metadata: { resourceVersion: '1' } }
+      const { spec } = Object(body)
+      writes.push({ holder: getNestedString(spec, 'holderIdentity'), sentMs: clock.monotonicMs(), spec })
+      await sleep(clock, Math.min(writeMs, timeoutMs))
+      if (writeMs > timeoutMs) throw createApiError('timeout')
+      return { metadata: { resourceVersion: String(1 + writes.length) }, spec }
+    },
+    async *stream() {},
+    close: () => {},
+  }
+  const bootMs = () => clock.monotonicMs()
+  const election = new LeaderElection({ api, namespace: 'own', name: 'lease', timing, clock, bootMs, random: () => 1 })
+  const changes: string[] = []
+  const listener = {
+    onStartedLeading: () => changes.push('started'),
+    onStoppedLeading: () => changes.push('stopped'),
+    onError: () => {},
+  }
+  runInBackground('seeking', election.start(CANDIDATE, listener))
+  return { clock, election, writes, changes }
+}
+
+const SLOW_WRITE_CASES = [
+  { writeMs: 10, timing: TIMING },
+  { writeMs: 4900, timing: TIMING },
+  { writeMs: 14_000, timing: { leaseDurationMs: 45_000, renewDeadlineMs: 30_000, retryPeriodMs: 5000 } },
+  { writeMs: 10, timing: { leaseDurationMs: 400, renewDeadlineMs: 300, retryPeriodMs: 200 } },
+]
+for (const { writeMs, timing } of SLOW_WRITE_CASES) {
+  test(`LeaderElection leads without interruption with writes of ${writeMs} ms and a renew deadline of ${timing.renewDeadlineMs} ms`, async () => {
+    const { clock, election, writes, changes } = startWithSlowWrites(writeMs, timing)
+    await clock.advance(10 * timing.leaseDurationMs)
+    assert.deepEqual([changes, election.mayWrite()], [['started'], true])
+    assert.ok(Object(writes[0]?.spec).leaseDurationSeconds * 1000 >= timing.leaseDurationMs)
+  })
+}
+
+test('LeaderElection.stop waits for a slow renewal and for other writes at the same time, and then releases the Lease', async () => {
+  const { clock, election, writes } = startWithSlowWrites(4000)
+  await clock.advance(5000)
+  const stopping = election.stop(sleep(clock, 3500))
+  await clock.advance(7500)
+  await stopping
+  assert.deepEqual(
+    writes.map(({ holder, sentMs }) => ({ holder, sentMs: sentMs - (writes[0]?.sentMs ?? 0) })),
+    [
+      { holder: 'me', sentMs: 0 },
+      { holder: 'me', sentMs: 4000 },
+      { holder: '', sentMs: 8500 },
+    ],
+  )
 })

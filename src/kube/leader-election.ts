@@ -17,23 +17,22 @@ import { buildResourcePath, LEASES } from './api-resources.ts'
 import { JsonLineScanner, parseJsonItem } from './json-stream.ts'
 import {
   createLeaderElectionState,
+  FOLLOWER_RETRY_MS,
   holdsLease,
-  LEASE_DURATION_MS,
   type LeaderElectionAction,
   type LeaderElectionEvent,
   type LeaderElectionState,
+  type LeaderElectionTiming,
   type LeaseCandidate,
   type LeaseRecord,
-  RETRY_PERIOD_MS,
   stepLeaderElection,
 } from './leader-election-fsm.ts'
 
 /**
- * Timeout of a Lease request. It leaves time for two attempts per renewal, and the second may reach another API server.
+ * Maximum random delay added to timers, so that replicas do not attempt to acquire the Lease simultaneously. It is less
+ * for retry periods below 1 s.
  */
-const REQUEST_TIMEOUT_MS = 1500
-/** Maximum random delay added to timers, so that replicas do not attempt to acquire the Lease simultaneously. */
-const JITTER_MS = 200
+const MAX_JITTER_MS = 200
 /** Server-side timeout of the Lease watch. The client-side idle timeout below is 30 s longer. */
 const WATCH_TIMEOUT_SECONDS = 300
 const WATCH_IDLE_TIMEOUT_MS = (WATCH_TIMEOUT_SECONDS + 30) * 1000
@@ -42,6 +41,7 @@ export type LeaderElectionOptions = Readonly<{
   api: KubeApi
   namespace: string
   name: string
+  timing: LeaderElectionTiming
   clock: Clock
   /** Returns milliseconds on a clock that keeps running while the machine is suspended. */
   bootMs(): number
@@ -69,6 +69,8 @@ export class LeaderElection {
   #listener: LeaderCallbacks | null = null
   #timer: Timer | null = null
   #releasing = false
+  /** Must resolve before the Lease is released. */
+  #writesFinished: Promise<void> | undefined
   /** The holder of the leader election Lease that was last reported to the listener. */
   #reportedHolder = ''
   readonly #leaderKnown = Promise.withResolvers<void>()
@@ -81,7 +83,7 @@ export class LeaderElection {
   /** Creates the leader elector. It sends no requests until `start` is called. */
   constructor(options: LeaderElectionOptions) {
     this.#options = options
-    this.#state = createLeaderElectionState({ identity: '', pod: '' })
+    this.#state = createLeaderElectionState({ identity: '', pod: '' }, options.timing)
   }
 
   /**
@@ -91,7 +93,7 @@ export class LeaderElection {
   async start(self: LeaseCandidate, listener: LeaderCallbacks): Promise<void> {
     if (this.#state.role === 'stopped') return
     this.#listener = listener
-    this.#state = createLeaderElectionState(self)
+    this.#state = createLeaderElectionState(self, this.#options.timing)
     runInBackground('watch of the Lease', this.#runWatchLoop())
     await this.#leaderKnown.promise
   }
@@ -127,10 +129,14 @@ export class LeaderElection {
     return this.#state.record?.acquireTime ?? ''
   }
 
-  /** Stops the election and releases the Lease if this replica holds it. A leader must finish its writes first. */
-  async stop(): Promise<void> {
+  /**
+   * Stops renewing the Lease at once. If this replica holds it, releases it when `writesFinished` has resolved. A leader
+   * must not start further writes.
+   */
+  async stop(writesFinished?: Promise<void>): Promise<void> {
+    this.#writesFinished = writesFinished
     this.#apply({ type: 'stop', atMs: this.#options.bootMs() })
-    await this.#stopped.promise
+    await Promise.all([this.#stopped.promise, writesFinished])
   }
 
   #apply(event: LeaderElectionEvent): void {
@@ -178,9 +184,10 @@ export class LeaderElection {
     this.#timer?.cancel()
     this.#timer = null
     if (atMs === Number.POSITIVE_INFINITY) return
-    const { clock, bootMs, random } = this.#options
+    const { clock, bootMs, random, timing } = this.#options
+    const jitterMs = random() * Math.min(MAX_JITTER_MS, timing.retryPeriodMs / 5)
     const delayMs = atMs - bootMs()
-    this.#timer = clock.after(delayMs > 0 ? delayMs + random() * JITTER_MS : 0, () => {
+    this.#timer = clock.after(delayMs > 0 ? delayMs + jitterMs : 0, () => {
       this.#apply({ type: 'timer', atMs: bootMs() })
     })
   }
@@ -203,7 +210,7 @@ export class LeaderElection {
   }
 
   async #acquireOrRenew(current: LeaseRecord | null): Promise<void> {
-    const { bootMs } = this.#options
+    const { bootMs, timing } = this.#options
     const { identity } = this.#state.self
     const sentMs = bootMs()
     const renews = current?.holder === identity
@@ -212,7 +219,7 @@ export class LeaderElection {
       const acquireTime = (renews && this.#state.role === 'leader' && current.acquireTime) || this.#formatMicroTime()
       const response = await this.#write(current, {
         holder: identity,
-        durationMs: LEASE_DURATION_MS,
+        durationMs: timing.leaseDurationMs,
         transitions,
         acquireTime,
       })
@@ -230,6 +237,7 @@ export class LeaderElection {
 
   async #release(record: LeaseRecord): Promise<void> {
     this.#releasing = true
+    await this.#writesFinished
     try {
       await this.#write(record, { ...record, holder: '', durationMs: 1000 })
     } catch (thrown) {
@@ -247,7 +255,7 @@ export class LeaderElection {
       metadata: { name, namespace, ...resourceVersion },
       spec: {
         holderIdentity: record.holder,
-        leaseDurationSeconds: Math.round(record.durationMs / 1000),
+        leaseDurationSeconds: Math.ceil(record.durationMs / 1000),
         leaseTransitions: record.transitions,
         acquireTime: record.acquireTime,
         renewTime: this.#formatMicroTime(),
@@ -273,7 +281,7 @@ export class LeaderElection {
         this.#handleError(thrown)
       }
       if (!this.#isFollowing) continue
-      const pauseMs = (RETRY_PERIOD_MS / 2) * (1 + random())
+      const pauseMs = (FOLLOWER_RETRY_MS / 2) * (1 + random())
       await new Promise<void>((resolve) => {
         this.#resume = resolve
         clock.after(pauseMs, resolve)
@@ -309,7 +317,9 @@ export class LeaderElection {
   }
 
   #request(request: KubeRequest): Promise<unknown> {
-    return this.#options.api.request({ ...request, timeoutMs: REQUEST_TIMEOUT_MS })
+    const { api, timing } = this.#options
+    // Two consecutive renewals must fit into the renew deadline, so a slower response would be of no use.
+    return api.request({ ...request, timeoutMs: timing.renewDeadlineMs / 2 })
   }
 
   #path(): string {
@@ -335,6 +345,8 @@ export class LeaderElection {
  * replica could take over.
  */
 const MAX_LEASE_TRANSITIONS = 2 ** 31 - 1
+/** Duration of a Lease from which leaseDurationSeconds was removed. */
+const FALLBACK_LEASE_DURATION_MS = 15_000
 
 /** Parses a Lease object. It may have been edited by hand, so invalid fields are treated as missing. */
 function parseLeaseRecord(lease: unknown): LeaseRecord {
@@ -343,7 +355,7 @@ function parseLeaseRecord(lease: unknown): LeaseRecord {
   const transitions = spec['leaseTransitions']
   return {
     holder: getNestedString(spec, 'holderIdentity'),
-    durationMs: typeof seconds === 'number' && seconds > 0 ? seconds * 1000 : LEASE_DURATION_MS,
+    durationMs: typeof seconds === 'number' && seconds > 0 ? seconds * 1000 : FALLBACK_LEASE_DURATION_MS,
     transitions: typeof transitions === 'number' ? transitions : 0,
     acquireTime: getNestedString(spec, 'acquireTime'),
     resourceVersion: getNestedString(lease, 'metadata', 'resourceVersion'),

@@ -9,7 +9,11 @@ import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 import { readInstallManifests, readManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { type AuditEvent } from '../../framework/apiserver/audit-log.ts'
-import { MetallbProcess, type MetallbProcessOptions, SHORT_LEASE_FLAGS } from '../../framework/apiserver/metallb-process.ts'
+import {
+  MetallbProcess,
+  type MetallbProcessOptions,
+  SHORT_LEASE_FLAGS,
+} from '../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import { type ObjectsByName, waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
 
