@@ -61,13 +61,13 @@ class FakePodApi implements KubeApi {
   close(): void {}
 }
 
-function createFixture(responses: readonly FakeResponse[], local = LOCAL) {
+function createFixture(responses: readonly FakeResponse[], local = LOCAL, nodes = NODES) {
   const api = new FakePodApi(responses)
   const clock = new SimClock()
   const lines: string[] = []
   const log = createLog('all', (line) => lines.push(JSON.parse(line).msg))
   const selector = { namespace: 'metallb-system', labels: 'app=metallb,component=speaker' }
-  const discovery = new SpeakerPodDiscovery({ api, ...selector, nodes: () => NODES, port: 7946, local, clock, log })
+  const discovery = new SpeakerPodDiscovery({ api, ...selector, nodes: () => nodes, port: 7946, local, clock, log })
   return { api, clock, lines, discovery }
 }
 
@@ -165,6 +165,27 @@ test('SpeakerPodDiscovery lists Pods by label in its namespace on first use and 
   await clock.advance(1)
   assert.deepEqual(await formatPeers(discovery), ['192.0.2.2 7946'])
   assert.equal(api.requests.length, 2)
+})
+
+test('SpeakerPodDiscovery forgets the Pod of a deleted Node without listing the Pods again', async () => {
+  const nodes = NODES.slice(0, 3)
+  const { api, discovery } = createFixture([RUNNING], LOCAL, nodes)
+  await discovery.listPeers()
+  nodes.pop()
+  assert.deepEqual([await formatPeers(discovery), api.requests.length], [['192.0.2.2 7946'], 1])
+})
+
+test('SpeakerPodDiscovery follows a Node to its new address without listing the Pods again', async () => {
+  const nodes = NODES.slice(0, 3)
+  const { discovery } = createFixture([RUNNING], LOCAL, nodes)
+  await discovery.listPeers()
+  nodes[1] = buildNode('node-2', '192.0.2.22')
+  assert.deepEqual(await formatPeers(discovery), ['192.0.2.22 7946', '192.0.2.3 7946'])
+})
+
+test('SpeakerPodDiscovery returns all Pods while no Node is known', async () => {
+  const { discovery } = createFixture([RUNNING], LOCAL, [])
+  assert.deepEqual(await formatPeers(discovery), ['192.0.2.2 7946', '192.0.2.3 7946'])
 })
 
 const ALL_NODES = ['192.0.2.2 7946', '192.0.2.3 7946']

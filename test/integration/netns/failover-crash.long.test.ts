@@ -84,3 +84,16 @@ test('a rolling restart of all speakers causes no long ARP gap, and every addres
   const gapMs = measureLongestReplyGapMs(prober, startMs)
   assert.ok(gapMs <= MAX_HANDOVER_GAP_MS, `${gapMs} ms without an ARP reply`)
 })
+
+test('a speaker exits when its node gets another address, and regains its addresses when it is restarted there', async () => {
+  const { fixture, prober, owner } = await startSpeakerCluster()
+  const host = fixture.host('node-1')
+  const changedMs = monotonicMs()
+  const commands = `address del ${host.config.address}/24 dev eth0\naddress add 192.168.1.33/24 dev eth0`
+  await host.run(['ip', '-batch', '-'], commands)
+  await fixture.speaker('node-1').waitForLog(`has changed from ${host.config.address} to 192.168.1.33`)
+  assert.equal(await fixture.speaker('node-1').waitForExit(), 0)
+  await prober.waitForTakeover(owner, changedMs)
+  await fixture.start('node-1', { address: '192.168.1.33' })
+  await prober.waitForSoleOwner(owner)
+})
