@@ -35,6 +35,7 @@ import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
 import { ProbeSenderAddressPolicy } from './layer2/probe-sender-policy.ts'
 import { createLayer2Responder } from './layer2/setup.ts'
 import { createSpeakerLiveApi, type SpeakerLiveApiOptions } from './live-api.ts'
+import { waitForAddressChange } from './membership/address-change.ts'
 import { type MemberlistConfig, readMemberlistConfig } from './membership/config.ts'
 import { createNodeDiscovery } from './membership/discovery.ts'
 import { buildMembersResponse } from './membership/members-response.ts'
@@ -52,8 +53,8 @@ import type { SpeakerComponents } from './reported-component-types.ts'
 import { DataPathReporter } from './status/data-path-reporter.ts'
 
 /**
- * Runs the speaker until SIGTERM or SIGINT, then withdraws all announcements. Throws OperationalError if a flag is
- * invalid or the memberlist port is in use.
+ * Runs the speaker until SIGTERM, SIGINT or a change of the node's address, then withdraws all announcements. Throws
+ * OperationalError if a flag is invalid or the memberlist port is in use.
  */
 export async function main(flags: SpeakerFlags, warnings: readonly string[]): Promise<void> {
   if (flags['node-name'] === '')
@@ -73,7 +74,9 @@ export async function main(flags: SpeakerFlags, warnings: readonly string[]): Pr
     const components = await createComponents(flags, { ...environment, ...settings }, log)
     const reporter = environment.createReporter?.(components)
     registerObservability(components, environment, daemon)
-    await runUntilStopped(daemon, createAnnouncer(components, reporter, daemon))
+    const stops = [daemon.stopped]
+    if (settings.config) stops.push(waitForAddressChange(settings.config.bind.address, { ...components, clock, log }))
+    await runUntilStopped({ ...daemon, stopped: Promise.race(stops) }, createAnnouncer(components, reporter, daemon))
   }
   environment?.api?.close()
   await daemon.close()

@@ -102,7 +102,7 @@ export class MembershipCoordinator implements SpeakerMembership {
   configure(model: ConfigModel): void {
     const { node, nodes, linkMetadata, drain, drainOnCordon } = this.#options
     linkMetadata.configure(model)
-    const haveNamesChanged = nodes.update(model.nodes)
+    const haveNodesChanged = nodes.update(model.nodes)
     this.linkMonitor.updateNodes(model.nodes)
     const localNode = model.nodes.get(node)
     if (localNode) {
@@ -111,7 +111,7 @@ export class MembershipCoordinator implements SpeakerMembership {
       drain.set(isNodeDrained(localNode, { onCordon: drainOnCordon }), { isAnnouncing })
       this.failback?.handleFailbackRequest(localNode.failbackRequest)
     }
-    if (haveNamesChanged) this.speakerList.joinMissing()
+    if (haveNodesChanged) this.speakerList.joinMissing()
   }
 
   resync(): Promise<void> {

@@ -9,7 +9,7 @@ import type { Log } from '../../lib/log.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Node } from '../../model/node.ts'
-import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
+import { formatIp, type Ip, isSameIp, parseIp } from '../../net/ip.ts'
 import type { SocketAddress } from '../../net/socket-interfaces.ts'
 
 export type SpeakerDiscovery = Readonly<{
@@ -96,9 +96,9 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
   }
 
   async #refresh(): Promise<void> {
-    const { clock, log } = this.#options
+    const { clock, nodes, log } = this.#options
     try {
-      this.#pods = await this.#listPods()
+      this.#pods = omitNodeAddresses(await this.#listPods(), nodes())
       this.#nextListMs = clock.monotonicMs() + RELIST_INTERVAL_MS
       if (this.#lastErrorCode !== '') log.info('speaker Pods can be listed again', {})
       this.#lastErrorCode = ''
@@ -155,12 +155,26 @@ function listNodeAddresses(nodes: KnownNodes): NodeAddresses[] {
 }
 
 /**
+ * Removes each address of a Pod that `addNodeAddresses` would supply anyway. The Pod then follows its Node to a new
+ * address before the Pods are listed again.
+ */
+function omitNodeAddresses(pods: readonly NodeAddresses[], nodes: KnownNodes): readonly NodeAddresses[] {
+  const known = new Map(Array.from(nodes, ({ name, addresses }) => [name, addresses]))
+  return pods.map(({ node, addresses }) => {
+    const [first] = known.get(node) ?? []
+    return { node, addresses: addresses.filter((ip) => !first || !isSameIp(ip, first)) }
+  })
+}
+
+/**
  * Adds the addresses of each speaker Pod's Node to the Pod's candidate memberlist addresses, because a Pod may have no
- * address yet, or none of the local IP family.
+ * address yet, or none of the local IP family. The Pods of deleted Nodes are dropped.
  */
 function addNodeAddresses(pods: readonly NodeAddresses[], nodes: KnownNodes): readonly NodeAddresses[] {
   const known = new Map(Array.from(nodes, ({ name, addresses }) => [name, addresses]))
-  return pods.map(({ node, addresses }) => ({ node, addresses: [...addresses, ...(known.get(node) ?? [])] }))
+  return pods
+    .filter(({ node }) => known.size === 0 || known.has(node))
+    .map(({ node, addresses }) => ({ node, addresses: [...addresses, ...(known.get(node) ?? [])] }))
 }
 
 /**

@@ -16,11 +16,12 @@ export class NodeCache {
     return this.#addresses
   }
 
-  /** Replaces the Nodes. Returns whether a Node was added or removed. */
+  /** Replaces the Nodes. Returns whether a Node was added or removed, or has a new address. */
   update(nodes: ReadonlyMap<string, Node>): boolean {
     const changedNames = new Set(this.#byName.keys()).symmetricDifference(nodes)
+    const before = this.#addresses
     this.#byName = nodes
     this.#addresses = new Set([...nodes.values()].flatMap(({ addresses }) => addresses.map(formatIp)))
-    return changedNames.size > 0
+    return changedNames.size > 0 || !this.#addresses.isSubsetOf(before)
   }
 }

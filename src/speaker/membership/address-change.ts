@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Detects that the node's address has been replaced, which the memberlist cannot follow without a restart. */
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import type { Link, LinkMonitor } from '../../net/links.ts'
+
+/** Time for which the address must be missing. Network managers remove and add addresses one by one. */
+const SETTLE_MS = 3000
+
+/**
+ * Resolves when the memberlist's address `bound` has been replaced: no link has it, and a link with a carrier has an
+ * address of its family that is new, or that was on the same link. An address that is merely missing may return, and a
+ * restarted speaker could not bind it.
+ */
+export function waitForAddressChange(
+  bound: string,
+  { links, clock, log }: Readonly<{ links: Pick<LinkMonitor, 'list' | 'onChange'>; clock: Clock; log: Log }>,
+): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  const hasBound = ({ addresses }: Link) => addresses.some(({ address }) => address === bound)
+  // The addresses of the other links when `bound` was last seen. It may never be on a link, like 127.0.0.2.
+  let unrelated: ReadonlySet<string> | undefined
+  let timer: Timer | undefined
+  const check = () => {
+    const all = links.list()
+    if (all.some(hasBound))
+      unrelated = new Set(all.flatMap((link) => (hasBound(link) ? [] : link.addresses.map(({ address }) => address))))
+    const successor = all
+      .flatMap(({ carrier, addresses }) => (carrier ? addresses : []))
+      .find(
+        ({ address, mayFloat }) =>
+          !mayFloat && address.includes(':') === bound.includes(':') && unrelated?.has(address) === false,
+      )
+    if (successor && !all.some(hasBound)) {
+      timer ??= clock.after(SETTLE_MS, () => {
+        const change = `from ${bound} to ${successor.address}`
+        log.warn(`the address of this node has changed ${change}; exiting, so that the kubelet restarts this container`)
+        resolve()
+      })
+    } else {
+      timer?.cancel()
+      timer = undefined
+    }
+  }
+  links.onChange(check)
+  check()
+  return promise
+}
