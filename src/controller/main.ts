@@ -15,7 +15,8 @@ import {
   SHUTDOWN_TIMEOUT_MS,
 } from '../daemon/lifecycle.ts'
 import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
-import { type ControllerFlags, readLeaderElectionTiming } from '../flags/daemon-flags.ts'
+import type { ControllerFlags } from '../flags/daemon-flags.ts'
+import { readLeaderElectionTiming } from '../flags/leader-election-flags.ts'
 import type { LeaderElectionTiming } from '../kube/leader-election-fsm.ts'
 import { awaitWithTimeout, systemClock as clock, sleep } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'

@@ -3,7 +3,6 @@
  * Defines the flags and environment variables of the daemons: those of MetalLB 0.13 to 0.16, with the same meanings,
  * and those that metallb-ts adds.
  */
-import type { LeaderElectionTiming } from '../kube/leader-election-fsm.ts'
 import { LOG_LEVELS } from '../lib/log-levels.ts'
 import {
   defineBooleanFlag,
@@ -26,7 +25,8 @@ import {
   defineStringFlag,
   defineStringListFlag,
 } from './flag-types.ts'
-import { createFlagError, type FlagValues } from './parse.ts'
+import { LEADER_ELECTION_FLAGS } from './leader-election-flags.ts'
+import type { FlagValues } from './parse.ts'
 
 export const COMPATIBILITY_FLAG = defineEnumListFlag({
   help: 'comma-separated load balancers whose address annotations, sharing rules and loadBalancerClasses to honor: cilium, kube-vip (alpha)',
@@ -38,9 +38,6 @@ const LB_CLASS_FLAG = defineStringListFlag({
   help: 'comma-separated loadBalancerClasses to handle; "none" matches Services without a class; default: no class, and all classes under metallb.io/',
   defaultValue: [],
 })
-
-/** Standby replicas wait at most a minute for a Lease, whatever duration it has. */
-const LEADER_ELECTION_RANGE = { min: '100ms', max: '1m' }
 
 const NO_FRR_REASON = 'BGP is built in and FRR is not used'
 const NO_PROFILER_REASON = 'there is no pprof endpoint'
@@ -123,6 +120,7 @@ const CONTROLLER_AND_SPEAKER_FLAGS = {
 
 export const CONTROLLER_FLAGS = {
   ...CONTROLLER_AND_SPEAKER_FLAGS,
+  ...LEADER_ELECTION_FLAGS,
   // The controller validates the entries itself, because a typo must not keep it from serving the other pools.
   addresses: defineStringListFlag({
     help: 'comma-separated ranges and CIDRs of the IPAddressPool "default", which is created with an L2Advertisement',
@@ -135,21 +133,6 @@ export const CONTROLLER_FLAGS = {
   'watch-static-pods': defineBooleanFlag({
     help: 'watch the Pods of the control-plane speakers in kube-system, to learn and check the VIP of the API server',
     defaultValue: true,
-  }),
-  'leader-elect-lease-duration': defineDurationFlag({
-    help: 'how long standby replicas wait after the last renewal of the Lease before they take over',
-    defaultValue: '15s',
-    ...LEADER_ELECTION_RANGE,
-  }),
-  'leader-elect-renew-deadline': defineDurationFlag({
-    help: 'how long the leader keeps leading without a successful renewal; a write to the Lease may take half of this',
-    defaultValue: '10s',
-    ...LEADER_ELECTION_RANGE,
-  }),
-  'leader-elect-retry-period': defineDurationFlag({
-    help: 'interval at which the leader renews the Lease',
-    defaultValue: '2s',
-    ...LEADER_ELECTION_RANGE,
   }),
   'ui-port': defineOptionalPortFlag({
     help: 'port for the web UI, on 127.0.0.1 only; 0 disables it; default: 7480 in a cluster, 0 with --manifests',
@@ -414,23 +397,3 @@ export type CommonFlags = FlagValues<typeof COMMON_FLAGS>
 export type ControllerFlags = FlagValues<typeof CONTROLLER_FLAGS>
 export type SpeakerFlags = FlagValues<typeof SPEAKER_FLAGS>
 export type FleetFlags = FlagValues<typeof FLEET_FLAGS>
-
-/**
- * Returns the values of the --leader-elect-* flags. Throws an OperationalError with code `badFlag` for a combination that
- * client-go's NewLeaderElector also rejects.
- */
-export function readLeaderElectionTiming(flags: ControllerFlags): LeaderElectionTiming {
-  const leaseDurationMs = flags['leader-elect-lease-duration']
-  const renewDeadlineMs = flags['leader-elect-renew-deadline']
-  const retryPeriodMs = flags['leader-elect-retry-period']
-  if (retryPeriodMs === 0) throw createFlagError('--leader-elect-retry-period must be greater than 0')
-  if (renewDeadlineMs <= 1.2 * retryPeriodMs)
-    throw createFlagError(
-      `--leader-elect-renew-deadline (${renewDeadlineMs / 1000}s) must be greater than 1.2 times --leader-elect-retry-period (${retryPeriodMs / 1000}s)`,
-    )
-  if (leaseDurationMs <= renewDeadlineMs)
-    throw createFlagError(
-      `--leader-elect-lease-duration (${leaseDurationMs / 1000}s) must be greater than --leader-elect-renew-deadline (${renewDeadlineMs / 1000}s)`,
-    )
-  return { leaseDurationMs, renewDeadlineMs, retryPeriodMs }
-}

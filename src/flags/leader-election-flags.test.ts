@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CONTROLLER_FLAGS, readLeaderElectionTiming } from './daemon-flags.ts'
+import { CONTROLLER_FLAGS } from './daemon-flags.ts'
+import { readLeaderElectionTiming } from './leader-election-flags.ts'
 import { parseFlags } from './parse.ts'
 
 const readTiming = (...argv: readonly string[]) =>
