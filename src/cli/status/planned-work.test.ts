@@ -286,9 +286,18 @@ const CASES: readonly Readonly<{
   },
   {
     name: 'a Lease that nobody acquires',
-    arrange: (fixture) => fixture.putLease({ holderIdentity: '', renewTime: fixture.ago(25) }),
+    arrange: (fixture) => fixture.putLease({ holderIdentity: '', leaseDurationSeconds: 1, renewTime: fixture.ago(25) }),
     expected: ['error noLeader'],
   },
+  ...[
+    { leaseDurationSeconds: 15, age: 23, expected: [] },
+    { leaseDurationSeconds: 15, age: 36, expected: ['error noLeader'] },
+    { leaseDurationSeconds: 60, age: 62, expected: [] },
+  ].map(({ leaseDurationSeconds, age, expected }) => ({
+    name: `a Lease of ${leaseDurationSeconds} s whose holder crashed ${age} s ago`,
+    arrange: (fixture: Fixture) => fixture.putLease({ leaseDurationSeconds, renewTime: fixture.ago(age) }),
+    expected,
+  })),
   {
     name: 'a drained node that was never cordoned',
     arrange: (fixture) => fixture.drain(),
@@ -449,7 +458,8 @@ const CASES: readonly Readonly<{
   },
   ...[
     { age: 1, expected: [TRANSITION] },
-    { age: 15, expected: ['error noIPAllocated'] },
+    { age: 25, expected: [TRANSITION] },
+    { age: 35, expected: ['error noIPAllocated'] },
   ].map(({ age, expected }) => ({
     name: `a Service that has had no address for ${age} s`,
     arrange(fixture: Fixture) {

@@ -67,7 +67,7 @@ test('BgpPasswordSource defers a new BGPPeer until its password arrives', async 
   takeBatches()
   api.put(makePeer('b'))
   api.put(makePeer('b', { peerPort: 1790 }))
-  await clock.advance(1000)
+  await clock.advance(4500)
   assert.deepEqual(takeBatches(), [])
   api.put(makePasswordCopy([makeSecret('a'), makeSecret('b')]))
   assert.deepEqual(takeBatches(), [['applied Secret/a', 'applied Secret/b', 'applied BGPPeer/tor']])
@@ -75,11 +75,11 @@ test('BgpPasswordSource defers a new BGPPeer until its password arrives', async 
   assert.deepEqual(takeBatches(), [])
 })
 
-test('BgpPasswordSource passes a BGPPeer on with its Secret marked as pending if the password has not arrived after 2 s', async () => {
+test('BgpPasswordSource passes a BGPPeer on with its Secret marked as pending if the password has not arrived after 5 s', async () => {
   const { api, clock, takeBatches } = await listen(makePasswordCopy([makeSecret('a')]))
   takeBatches()
   api.put(makePeer('b'))
-  await clock.advance(2000)
+  await clock.advance(5000)
   assert.deepEqual(takeBatches(), [['applied Secret/b awaited', 'applied BGPPeer/tor']])
   api.put(makePasswordCopy([makeSecret('b')]))
   assert.deepEqual(takeBatches(), [['applied Secret/b']])
