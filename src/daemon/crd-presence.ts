@@ -42,8 +42,6 @@ const POOLS_CRD = buildCrdDependency(IP_ADDRESS_POOLS)
 const CRDS_BY_KIND: ReadonlyMap<string, Dependency> = new Map(
   [...CONFIG_RESOURCES, GLOBAL_SERVICES].map((resource) => [resource.kind, buildCrdDependency(resource)]),
 )
-/** Timeout in milliseconds of one API request that checks whether a CRD or the namespace exists. */
-const REQUEST_TIMEOUT_MS = 2000
 /**
  * Number of consecutive requests that the API server must deny before an RBAC permission is considered missing. An API
  * server that has just started denies all requests for a second or two.
@@ -133,7 +131,7 @@ export class CrdPresenceChecker {
     const { api, clock, signal } = this.#options
     for (let failures = 1; !signal.aborted; failures++) {
       try {
-        const object = await api.request({ method: 'GET', path, timeoutMs: REQUEST_TIMEOUT_MS, signal })
+        const object = await api.request({ method: 'GET', path, signal })
         const isTerminating = getNestedString(object, 'metadata', 'deletionTimestamp') !== ''
         return {
           description,

@@ -23,6 +23,12 @@ export const STRATEGIC_MERGE_PATCH_CONTENT_TYPE = 'application/strategic-merge-p
  */
 export const APPLY_PATCH_CONTENT_TYPE = 'application/apply-patch+yaml'
 
+/**
+ * The shortest timeout for anything that depends on a write, including a dry run or a review. A slow etcd disk, or an
+ * admission webhook of another product that fails open, can delay every write by 4 s.
+ */
+export const MIN_WRITE_TIMEOUT_MS = 5000
+
 export type KubeRequest = Readonly<{
   method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
   /** Absolute URL path of a Kubernetes API request, as returned by `buildResourcePath`. */

@@ -3,7 +3,7 @@
 import { isPodInTransition, parseComponentPod } from '../../diagnostics/rollout.ts'
 import { LEASES, PODS } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { CONTROLLER_LEASE } from '../cluster/installation.ts'
 import { getObject, listObjects } from '../cluster/objects.ts'
@@ -12,7 +12,7 @@ import { getObject, listObjects } from '../cluster/objects.ts'
 const HANDOVER_GRACE_MS = 20_000
 
 /**
- * Reports whether the leader is changing: one has just acquired the Lease, or the last one has just stopped renewing it
+ * Reports whether the leader is changing: one has just acquired the Lease, or it has just expired or been released
  * and a controller Pod is ready or starting. `hasLeader` says whether the Lease was held when it was last read. Returns
  * false if the objects cannot be read.
  */
@@ -23,7 +23,10 @@ export async function isLeaderChanging(
   const namespace = await cluster.findMetallbNamespace()
   try {
     const lease = await getObject(cluster.api, LEASES, { namespace, name: CONTROLLER_LEASE })
-    const changedMs = Date.parse(getNestedString(lease, 'spec', hasLeader ? 'acquireTime' : 'renewTime'))
+    const durationMs = Number(getNestedField(lease, 'spec', 'leaseDurationSeconds') ?? 0) * 1000
+    const changedMs = hasLeader
+      ? Date.parse(getNestedString(lease, 'spec', 'acquireTime'))
+      : Date.parse(getNestedString(lease, 'spec', 'renewTime')) + durationMs
     if (!(Math.abs(nowMs - changedMs) < HANDOVER_GRACE_MS)) return false
     const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: 'app=metallb,component=controller' })
     return pods

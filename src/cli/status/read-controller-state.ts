@@ -39,9 +39,9 @@ export type ControllerState = Readonly<{
   history: readonly unknown[]
 }>
 
-/** The controller takes up to 1.5 s for its Pod probes, and up to 3.5 s for lookups that are not cached. */
+/** The controller takes up to 1.5 s for its Pod probes, and up to 5.5 s for lookups that are not cached. */
 const FRESH_REPORT_TIMEOUT_MS = 2000
-const REFRESHED_REPORT_TIMEOUT_MS = 4000
+const REFRESHED_REPORT_TIMEOUT_MS = 6000
 
 /** Reads the Lease and the report. It sends only GET requests unless `fresh` is given. */
 export async function readControllerState(

@@ -4,7 +4,7 @@
 import type { PodSecurityCheck } from '../../cluster-state/pod-security-check.ts'
 import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks/check.ts'
 import { KUBE_PROXY_CONFIG_KEY, KUBE_PROXY_CONFIG_MAP } from '../../diagnostics/kube-proxy-strict-arp.ts'
-import { ignoreNotFound, type KubeApi } from '../../kube/api.ts'
+import { ignoreNotFound, type KubeApi, MIN_WRITE_TIMEOUT_MS } from '../../kube/api.ts'
 import { buildResourcePath, CONFIG_MAPS } from '../../kube/api-resources.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -25,10 +25,10 @@ export type InstallationReaderDeps = Readonly<{
  * Timeout for each API lookup that the diagnostics make about the installation. A user is waiting, and a partial result
  * is more useful than a slow one.
  */
-const LOOKUP_TIMEOUT_MS = 3500
+const LOOKUP_TIMEOUT_MS = MIN_WRITE_TIMEOUT_MS + 500
 /**
  * Time for which the facts about the installation that diagnostic checks need are cached. The UI polls every 2 s, and
- * the webhook probe can take 3 s.
+ * the webhook probe can take 5 s.
  */
 const CACHE_TTL_MS = 10_000
 

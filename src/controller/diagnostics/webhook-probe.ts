@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks with a dry-run request whether the API server can call the admission webhooks. */
-import { type KubeApi, KubeError } from '../../kube/api.ts'
+import { type KubeApi, KubeError, MIN_WRITE_TIMEOUT_MS } from '../../kube/api.ts'
 import { buildResourcePath, COMMUNITIES } from '../../kube/api-resources.ts'
 import { getNestedList } from '../../lib/unstructured.ts'
 import {
@@ -9,7 +9,6 @@ import {
   WEBHOOK_PROBE_OBJECT_NAME,
 } from '../webhooks/ca-injection.ts'
 
-const PROBE_TIMEOUT_MS = 3000
 const DENIED = 'denied the request'
 /** The text that precedes the cause in the API server's error message about a failed webhook call. */
 const REASON_PREFIX = 'failed to call webhook: '
@@ -38,7 +37,7 @@ export async function checkWebhookReachability({ api, namespace }: WebhookProbeD
   }
   const path = buildResourcePath(COMMUNITIES, { namespace })
   try {
-    await api.request({ method: 'POST', path, query: { dryRun: 'All' }, body, timeoutMs: PROBE_TIMEOUT_MS })
+    await api.request({ method: 'POST', path, query: { dryRun: 'All' }, body, timeoutMs: MIN_WRITE_TIMEOUT_MS })
     return 'it accepted an invalid object in a dry run'
   } catch (error) {
     if (!(error instanceof KubeError)) throw error
@@ -51,7 +50,7 @@ function parseFailureReason(error: KubeError): string | null {
   // The path of a webhook's URL is a credential of the API server, and the result is published in the report.
   const message = error.reason.replaceAll(/(https:\/\/[^\s"/]+)\/[^\s"]*/g, '$1')
   if (message.includes(DENIED)) return null
-  if (kind.code === 'timeout') return `no response within ${PROBE_TIMEOUT_MS / 1000} s`
+  if (kind.code === 'timeout') return `no response within ${MIN_WRITE_TIMEOUT_MS / 1000} s`
   const at = message.indexOf(REASON_PREFIX)
   if (at < 0) throw new KubeError(kind, `the dry run failed: ${message}`)
   return message.slice(at + REASON_PREFIX.length)

@@ -26,8 +26,8 @@ import {
   listSkippedProbes,
 } from './speaker-reports.ts'
 
-/** Time that the controller gets to allocate an address to a new Service, which covers a change of leader. */
-const ALLOCATION_GRACE_MS = 10_000
+/** Time that the controller gets to allocate an address to a new Service: the default lease duration, and slow writes. */
+const ALLOCATION_GRACE_MS = 30_000
 
 const UNCONFIRMED_CAUSES = [...ACCESS_PROBLEM_CODES, 'speakerConfigInvalid'].map((code) => ({ code }))
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import { MIN_WRITE_TIMEOUT_MS } from '../../kube/api.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject, ObjectSource, ObjectWatchEvent, ObjectWatchListener } from '../../lib/kube-object.ts'
@@ -9,10 +10,10 @@ import {
 } from '../../model/bgp-passwords-secret.ts'
 
 /**
- * Maximum time that a BGPPeer waits for the copy of its password, which arrives through a separate watch. A longer
+ * Maximum time that a BGPPeer waits for the copy of its password, which the controller has to write. A longer
  * delay is reported as a missing Secret.
  */
-const PASSWORD_WAIT_MS = 2000
+const PASSWORD_WAIT_MS = MIN_WRITE_TIMEOUT_MS
 
 type DeferredPeer = Readonly<{ event: ObjectWatchEvent; timer: Timer }>
 
