@@ -105,11 +105,23 @@ for (const { name, change, expected } of CASES) {
 }
 
 test('CrdPresenceChecker ignores CRDs that it was never allowed to read but still checks the namespace', async () => {
-  const { responses, getCause } = createFixture({ [POOLS_CRD_PATH]: 'forbidden' })
+  const { responses, getCause } = createFixture({
+    [POOLS_CRD_PATH]: 'forbidden',
+    [buildCrdPath('l2advertisements')]: 'forbidden',
+  })
   assert.equal(await getCause('IPAddressPool'), null)
   assert.equal(await getCause('L2Advertisement'), null)
   responses[NAMESPACE] = TERMINATING
   assert.equal(await getCause('L2Advertisement'), 'the namespace metallb-system is being deleted')
+})
+
+test('CrdPresenceChecker checks the CRDs once it gets the permission that it lacked at the start', async () => {
+  const { responses, getCause } = createFixture({ [POOLS_CRD_PATH]: 'forbidden' })
+  assert.equal(await getCause('IPAddressPool'), null)
+  responses[POOLS_CRD_PATH] = TERMINATING
+  assert.match((await getCause('IPAddressPool')) ?? '', /is being deleted$/)
+  responses[POOLS_CRD_PATH] = 'forbidden'
+  assert.match((await getCause('IPAddressPool')) ?? '', /access denied/)
 })
 
 test('CrdPresenceChecker does not mistake denials from a starting API server for missing permissions', async () => {

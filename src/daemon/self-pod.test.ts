@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createApiError, ScriptedKubeApi } from '../../test/framework/fake/scripted-api.ts'
 import { type KubeApi, KubeError, type KubeErrorCode, type KubeRequest } from '../kube/api.ts'
 import { systemClock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'
-import { fetchOwnPodOwnerReference } from './self-pod.ts'
+import { createOwnPodLookup, fetchOwnPodOwnerReference } from './self-pod.ts'
 
 const buildPod = (name: string, more: object = {}) => ({
   metadata: { name, uid: `uid-${name}`, labels: { component: 'speaker' }, ...more },
@@ -94,4 +95,13 @@ test('fetchOwnPodOwnerReference retries while the API server is unavailable', as
     { podName: 'a' },
   )
   assert.deepEqual([found, requests.length, lines.length], [buildOwnerReference('a'), 3, 1])
+})
+
+test('createOwnPodLookup remembers the Pod, but not a denial', async () => {
+  const api = new ScriptedKubeApi()
+  api.responses.push(createApiError('forbidden'), buildPod('a'))
+  const options = { api, namespace: 'metallb-system', podName: 'a', log: createLog('none'), clock: systemClock }
+  const getOwner = createOwnPodLookup(options, new AbortController().signal)
+  const owner = buildOwnerReference('a')
+  assert.deepEqual([await getOwner(), await getOwner(), await getOwner(), api.requests.length], [null, owner, owner, 2])
 })

@@ -3,10 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildMembershipView } from '../../test/framework/builders/speaker/membership-view-fixture.ts'
+import { SimClock } from '../../test/framework/fake/clock.ts'
 import { buildLink } from '../../test/framework/fake/link-builder.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { SimNeighborFastPath } from '../../test/framework/fake/neighbor-fast-path.ts'
 import { SimLinks } from '../../test/framework/fake/network-links.ts'
+import { createApiError } from '../../test/framework/fake/scripted-api.ts'
 import { ConfigStore } from '../daemon/config-store.ts'
 import { serializeLastGoodConfig } from '../daemon/last-good-config-codec.ts'
 import { L2Responder } from '../l2/responder.ts'
@@ -17,7 +19,7 @@ import { HealthCheckAggregator } from './membership/health-check-aggregator.ts'
 import { type LiveMember } from './membership/member-view.ts'
 import type { SpeakerMembership } from './membership/membership.ts'
 import type { SpeakerMetadata } from './membership/node-meta.ts'
-import { Speaker } from './reconciler.ts'
+import { Speaker, type SpeakerOptions } from './reconciler.ts'
 
 const buildObject = (apiVersion: string, kind: string, name: string, rest: object): KubeObject => {
   const namespace = kind === 'Node' ? '' : apiVersion.startsWith('metallb.io') ? 'metallb-system' : 'default'
@@ -51,7 +53,7 @@ const flushEventLoop = async () => {
 async function createFixture(
   objects: readonly KubeObject[] = BASE_OBJECTS,
   sourceOverrides: Partial<ObjectSource> = {},
-  lastGoodConfig: string | null = null,
+  overrides: Partial<SpeakerOptions> = {},
 ) {
   const api = new MemoryApiServer()
   api.apply(...objects)
@@ -98,7 +100,7 @@ async function createFixture(
     log,
     ...options,
     membership,
-    loadLastGoodConfig: () => Promise.resolve(lastGoodConfig),
+    ...overrides,
   })
   const started = speaker.start()
   const setMembers = async (...names: readonly (string | LiveMember)[]) => {
@@ -166,7 +168,7 @@ test('Speaker falls back to the last known good configuration at startup and rep
   const { speaker, started, calls, setMembers, completeJoin } = await createFixture(
     [...BASE_OBJECTS, INVALID_ADVERTISEMENT],
     {},
-    serializeLastGoodConfig(before.lastGood),
+    { loadLastGoodConfig: () => Promise.resolve(serializeLastGoodConfig(before.lastGood)) },
   )
   completeJoin()
   await setMembers('iris1')
@@ -174,6 +176,26 @@ test('Speaker falls back to the last known good configuration at startup and rep
   assert.equal(speaker.blockingError, null)
   await speaker.configured
   assert.equal(calls.at(-1), 'announces, owns 1')
+  await speaker.stop()
+})
+
+test('Speaker reads the last known good configuration again if the request has failed', async () => {
+  const before = new ConfigStore('metallb-system')
+  for (const one of BASE_OBJECTS) before.apply({ type: 'applied', object: one })
+  before.reload()
+  const clock = new SimClock()
+  let reads = 0
+  const loadLastGoodConfig = () =>
+    ++reads < 3 ? Promise.reject(createApiError('timeout')) : Promise.resolve(serializeLastGoodConfig(before.lastGood))
+  const objects = [...BASE_OBJECTS, INVALID_ADVERTISEMENT]
+  const { speaker, started, setMembers, completeJoin } = await createFixture(objects, {}, { clock, loadLastGoodConfig })
+  completeJoin()
+  await setMembers('iris1')
+  await started
+  assert.notEqual(speaker.blockingError, null)
+  await clock.advance(120_000)
+  await flushEventLoop()
+  assert.deepEqual([speaker.blockingError, reads], [null, 3])
   await speaker.stop()
 })
 

@@ -12,11 +12,13 @@ import { after, type TestContext, test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { generateCertificates } from '../../../test/framework/apiserver/credentials.ts'
 import type { KubeRequest } from '../../kube/api.ts'
+import { SERVICES } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import type { ConnectionOptions } from './cluster.ts'
 import { connect } from './connect.ts'
 import { describeError } from './describe-error.ts'
+import { listObjects } from './objects.ts'
 
 type Setup = Readonly<{
   respond?(response: ServerResponse, request: IncomingMessage): void
@@ -99,6 +101,16 @@ test('the client runs an exec credential plugin once for concurrent requests, wi
   await Promise.all([api.request(GET), api.request(GET)])
   assert.match(requests[0]?.headers.authorization ?? '', /^Bearer ExecCredential\d+$/)
   assert.equal(requests[1]?.headers.authorization, requests[0]?.headers.authorization)
+})
+
+test('the client runs an exec credential plugin again after it has failed', async (t) => {
+  const marker = JSON.stringify(join(directory, 'has-failed'))
+  const failOnce = `if (!fs.existsSync(${marker})) { fs.writeFileSync(${marker}, ''); process.exit(1) }`
+  const user = buildPluginUser(`${failOnce}; console.log('%j', {status: {token: 'second'}})`)
+  const { api, requests } = await setUp(t, { user })
+  await assert.rejects(listObjects(api, SERVICES), { message: /^cannot get credentials .* exited with status 1$/ })
+  await api.request(GET)
+  assert.equal(requests[0]?.headers.authorization, 'Bearer second')
 })
 
 test('the client tunnels through HTTPS_PROXY', async (t) => {
