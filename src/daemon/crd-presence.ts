@@ -70,10 +70,10 @@ export class CrdPresenceChecker {
   readonly #options: CrdPresenceOptions
   readonly #namespaceDependency: Dependency
   /**
-   * The CRDs and the namespace that this daemon never had permission to read. A later denial for one of them does not
+   * The CRDs and the namespace that this daemon has not had permission to read so far. A denial for one of them does not
    * indicate an uninstallation.
    */
-  #forbidden: Promise<ReadonlySet<Dependency>> | null = null
+  #forbidden: Promise<Set<Dependency>> | null = null
 
   constructor(options: CrdPresenceOptions) {
     const { namespace } = options
@@ -96,13 +96,15 @@ export class CrdPresenceChecker {
   async check(kinds: Iterable<string>): Promise<CascadingDeletionCauseLookup> {
     const forbidden = await (this.#forbidden ??= this.#findForbidden())
     const crds = [...new Set(kinds)].flatMap((kind) => CRDS_BY_KIND.get(kind) ?? [])
-    const dependencies = [
-      ...(forbidden.has(POOLS_CRD) ? [] : crds),
-      ...(forbidden.has(this.#namespaceDependency) ? [] : [this.#namespaceDependency]),
-    ]
+    const dependencies = [...crds, this.#namespaceDependency]
     const states = new Map(
       await Promise.all(dependencies.map(async (dependency) => [dependency, await this.#read(dependency)] as const)),
     )
+    for (const [dependency, { reason }] of states) {
+      const probed = dependency === this.#namespaceDependency ? dependency : POOLS_CRD
+      if (reason !== FORBIDDEN_REASON) forbidden.delete(probed)
+      else if (forbidden.has(probed)) states.delete(dependency)
+    }
     return (kind, createdAt) => {
       const crd = CRDS_BY_KIND.get(kind)
       return (
@@ -112,7 +114,7 @@ export class CrdPresenceChecker {
     }
   }
 
-  async #findForbidden(): Promise<ReadonlySet<Dependency>> {
+  async #findForbidden(): Promise<Set<Dependency>> {
     const dependencies = [POOLS_CRD, this.#namespaceDependency] // One RBAC rule covers all CRDs.
     const results = await Promise.all(dependencies.map((dependency) => this.#isForbidden(dependency)))
     return new Set(dependencies.filter((_, index) => results[index]))

@@ -76,6 +76,12 @@ export async function fetchOwnPodOwnerReference(
   return null
 }
 
+/** Returns a function that calls `fetchOwnPodOwnerReference` until that has found the Pod. */
+export function createOwnPodLookup(options: SelfPodOptions, signal: AbortSignal): () => Promise<OwnerReference | null> {
+  let owner: OwnerReference | null = null
+  return async () => (owner ??= await fetchOwnPodOwnerReference(options, signal))
+}
+
 const POD_NOT_FOUND_MESSAGE =
   'the Pod of this process was not found, so objects written here will not be deleted with it'
 

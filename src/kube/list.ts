@@ -87,7 +87,8 @@ async function listPage(options: ListOptions, token: string, into: KubeObject[])
  * Prefixes the message of a JSON stream error with the request's method and path. Other errors are returned unchanged.
  */
 export function prefixErrorWithRequest(thrown: unknown, request: KubeRequest): unknown {
-  if (!(thrown instanceof OperationalError) || thrown instanceof KubeError) return thrown
+  if (!(thrown instanceof OperationalError) || !['malformed', 'tooLarge', 'cut'].includes(thrown.kind.code))
+    return thrown
   return new OperationalError(
     thrown.kind,
     `${formatMethodAndPath(request)}: cannot parse the response: ${thrown.message}`,

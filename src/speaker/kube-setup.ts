@@ -6,16 +6,17 @@
 
 import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { AccessEventWriter } from '../daemon/access-event-writer.ts'
 import { AccessMonitor } from '../daemon/access-monitor.ts'
 import { ConfigDeletionGuard } from '../daemon/config-deletion-guard.ts'
 import { CrdPresenceChecker } from '../daemon/crd-presence.ts'
 import { createDaemonKubeClient, type DaemonKubeClient, listWatchedConfigResources } from '../daemon/kube-client.ts'
-import { type KubeApiWithNamespace, readLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
+import { readLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
 import type { DaemonContext, Startable } from '../daemon/lifecycle.ts'
 import { buildPermitIssuerWatch } from '../daemon/permit-issuer-configmap.ts'
 import { listSpeakerPermissions } from '../daemon/required-permissions.ts'
-import { fetchOwnPodOwnerReference } from '../daemon/self-pod.ts'
+import { createOwnPodLookup } from '../daemon/self-pod.ts'
 import type { AccessProblem } from '../diagnostics/access-problems.ts'
 import { buildDataPathStatus } from '../diagnostics/data-path-report.ts'
 import { buildL2ProbeFindings, buildL2ProbeStatus } from '../diagnostics/l2-probe-report.ts'
@@ -27,7 +28,6 @@ import { ResourceVersionTracker } from '../kube/resource-versions.ts'
 import type { OwnerReference } from '../kube/status-writer.ts'
 import { runInBackground } from '../lib/background-task.ts'
 import { systemClock as clock, type Timer } from '../lib/clock.ts'
-import { OperationalError } from '../lib/errors.ts'
 import type { ObjectSource } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import { BGP_PASSWORDS_SECRET_NAME } from '../model/bgp-passwords-secret.ts'
@@ -54,7 +54,7 @@ import { hasAcceptedOpenWithoutCapabilities } from './status/bgp-session-state-c
 import { reportStartupError } from './status/startup-error.ts'
 import { SpeakerStatusReporter } from './status/status-reporter.ts'
 
-/** Timeout for reading the last known good configuration, when an error leaves this node without a valid one. */
+/** Timeout for reading the last known good configuration. It is short, because the speaker's start waits for it. */
 const RESTORE_TIMEOUT_MS = 2000
 
 /**
@@ -128,9 +128,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
   let podName = flags['pod-name']
   const node = flags['node-name']
   const podQuery = { node, labels: flags['ml-labels'] }
-  let ownerLookup: Promise<OwnerReference | null> | undefined
-  const getOwner = () =>
-    (ownerLookup ??= fetchOwnPodOwnerReference({ ...kubeOptions, podName, search: podQuery }, signal))
+  const getOwner = createOwnPodLookup({ ...kubeOptions, podName, search: podQuery }, signal)
 
   const createReporter = (components: SpeakerComponents): Startable => {
     const { speaker, nftables } = components
@@ -188,7 +186,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
         'reporting a startup error',
         reportStartupError(reason, { ...kubeOptions, node, podName, search: podQuery }),
       ),
-    loadLastGoodConfig: () => loadLastGoodConfig(kubeOptions),
+    loadLastGoodConfig: () => readLastGoodConfigMap(kubeOptions, RESTORE_TIMEOUT_MS),
     isDaemonSetDeleted: () => isDaemonSetDeleted({ ...kubeOptions, podName }),
     isLastAgent: (timeoutMs) => willReplacementPodLackContainer('connections', { ...kubeOptions, podName, timeoutMs }),
     acceptedOpenWithoutCapabilities: (peer) => hasAcceptedOpenWithoutCapabilities(peer, kubeOptions),
@@ -202,8 +200,12 @@ function createAccessReporter(
   options: DaemonKubeClient & Readonly<{ node: string; podName: string; log: Log }>,
 ): (problems: readonly AccessProblem[]) => Promise<void> {
   const event = new AccessEventWriter({ ...options, component: 'speaker', clock })
+  let last: readonly AccessProblem[] = []
   return async (problems) => {
-    reporter.setAccessProblems(problems, problems.length > 0 ? await getOwner() : null)
+    // The permission that was removed or restored may be the one to read the Pod.
+    const hasChanged = !isDeepStrictEqual(problems, last)
+    last = problems
+    reporter.setAccessProblems(problems, hasChanged ? await getOwner() : null)
     await event.update(problems)
   }
 }
@@ -318,23 +320,6 @@ async function createCheckpointSource(kube: KubeInformerSet, options: Checkpoint
     onWrite: (error, omitted) => health.record(error, omitted),
     serviceTrimOptions,
   })
-}
-
-/**
- * Reads the last known good configuration, or returns null on failure. It sends one request with a short timeout,
- * because this node announces nothing in the meantime.
- */
-async function loadLastGoodConfig({
-  log,
-  ...kubeOptions
-}: KubeApiWithNamespace & { log: Log }): Promise<string | null> {
-  try {
-    return await readLastGoodConfigMap(kubeOptions, RESTORE_TIMEOUT_MS)
-  } catch (thrown) {
-    if (!(thrown instanceof OperationalError)) throw thrown
-    log.warn('cannot read the last valid configuration', { error: thrown.message })
-    return null
-  }
 }
 
 /**

@@ -10,11 +10,13 @@
 import { setImmediate as nextTick } from 'node:timers/promises'
 import { ConfigProblemLogger } from '../daemon/config-problem-logger.ts'
 import { ConfigStore } from '../daemon/config-store.ts'
+import { KubeError } from '../kube/api.ts'
 import type { L2Responder } from '../l2/responder.ts'
 import { runInBackground } from '../lib/background-task.ts'
-import { type Clock, systemClock } from '../lib/clock.ts'
+import { type Clock, systemClock, type Timer } from '../lib/clock.ts'
 import { CoalescingTaskRunner } from '../lib/coalescing-task-runner.ts'
 import type { ObjectRef, Problem } from '../lib/config-problem.ts'
+import { OperationalError } from '../lib/errors.ts'
 import type { ObjectSource, ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import type { ConfigModel } from '../model/config-model.ts'
@@ -70,8 +72,8 @@ export type SpeakerOptions = Readonly<{
    */
   prefersReady?: boolean
   /**
-   * Reads the last known good configuration, or null if there is none. It must resolve promptly even if the API server
-   * does not respond.
+   * Reads the last known good configuration, or null if there is none. It must reject promptly with an
+   * OperationalError if the API server does not respond.
    */
   loadLastGoodConfig?: (() => Promise<string | null>) | undefined
   /** The BGP announcer. Without it, nothing is announced over BGP. */
@@ -93,6 +95,7 @@ export type SpeakerOptions = Readonly<{
  * them, and no node would reply to ARP/NDP in the meantime.
  */
 const RELIST_AFTER_PAUSE_MS = 5000
+const RESTORE_RETRY_MS = 30_000
 
 /** Reconciles this node's Layer 2 and BGP announcements with the Services, the configuration and the memberlist. */
 export class Speaker {
@@ -119,6 +122,7 @@ export class Speaker {
   #relisting: Promise<void> = Promise.resolve()
   /** Whether the warning about the missing local Node has been logged. */
   #isNodeMissing = false
+  #restoreTimer: Timer | undefined
   readonly #configured = Promise.withResolvers<void>()
   readonly #observers: Partial<AnnounceDecisionObserver>[] = []
 
@@ -180,9 +184,22 @@ export class Speaker {
     await membership?.waitForClaims()
   }
 
-  /** Restores the last known good configuration if an error leaves this node without a valid one. */
+  /**
+   * Restores the last known good configuration if an error leaves this node without a valid one. A failed request is
+   * repeated in the background.
+   */
   async restoreLastGoodConfig(): Promise<void> {
-    const lastGoodConfig = this.blockingError === null ? null : await this.#options.loadLastGoodConfig?.()
+    const { loadLastGoodConfig, log, clock = systemClock } = this.#options
+    if (this.blockingError === null) return
+    const lastGoodConfig = await loadLastGoodConfig?.().catch((thrown: unknown) => {
+      if (!(thrown instanceof OperationalError)) throw thrown
+      log.warn('cannot read the last valid configuration', { error: thrown.message })
+      this.#restoreTimer?.cancel()
+      if (thrown instanceof KubeError)
+        this.#restoreTimer = clock.after(RESTORE_RETRY_MS, () =>
+          runInBackground('restoring the last valid configuration', this.restoreLastGoodConfig()),
+        )
+    })
     if (!lastGoodConfig) return
     this.#configuration.restoreLastGood(lastGoodConfig)
     this.#loop.trigger()
@@ -270,6 +287,7 @@ export class Speaker {
     this.#dispatch({ type: 'stop' })
     this.#loop.close()
     this.#readinessDelay.close()
+    this.#restoreTimer?.cancel()
     this.#options.permits?.close()
     responder.stopAnnouncing()
     const leaveMemberlist = async () => {

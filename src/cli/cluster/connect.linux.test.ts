@@ -12,13 +12,13 @@ import { after, type TestContext, test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { generateCertificates } from '../../../test/framework/apiserver/credentials.ts'
 import type { KubeRequest } from '../../kube/api.ts'
-import { SERVICES } from '../../kube/api-resources.ts'
+import { listAllObjects } from '../../kube/list.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import { TimeSlicer } from '../../lib/time-slicer.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import type { ConnectionOptions } from './cluster.ts'
 import { connect } from './connect.ts'
 import { describeError } from './describe-error.ts'
-import { listObjects } from './objects.ts'
 
 type Setup = Readonly<{
   respond?(response: ServerResponse, request: IncomingMessage): void
@@ -108,7 +108,8 @@ test('the client runs an exec credential plugin again after it has failed', asyn
   const failOnce = `if (!fs.existsSync(${marker})) { fs.writeFileSync(${marker}, ''); process.exit(1) }`
   const user = buildPluginUser(`${failOnce}; console.log('%j', {status: {token: 'second'}})`)
   const { api, requests } = await setUp(t, { user })
-  await assert.rejects(listObjects(api, SERVICES), { message: /^cannot get credentials .* exited with status 1$/ })
+  const list = { api, path: GET.path, query: {}, slicer: new TimeSlicer(), signal: t.signal, transform: () => null }
+  await assert.rejects(listAllObjects(list), { message: /^cannot get credentials .* exited with status 1$/ })
   await api.request(GET)
   assert.equal(requests[0]?.headers.authorization, 'Bearer second')
 })

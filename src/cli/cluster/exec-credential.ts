@@ -17,8 +17,8 @@ export type ExecCredential = Readonly<{ token: string; cert: string; key: string
 const MAX_OUTPUT_BYTES = 2 ** 20
 
 /**
- * Returns a function that resolves with the plugin's credential, and runs the plugin again once that has expired. It
- * throws an OperationalError with code `credentialPluginFailed`.
+ * Returns a function that resolves with the plugin's credential, and runs the plugin again once that has expired or the
+ * plugin has failed. It throws an OperationalError with code `credentialPluginFailed`.
  */
 export function createExecCredentialSource(context: ResolvedContext): () => Promise<ExecCredential> {
   let current: Promise<ExecCredential> | undefined
@@ -26,10 +26,11 @@ export function createExecCredentialSource(context: ResolvedContext): () => Prom
   return () => {
     if (current && Date.now() < expiresAtMs) return current
     expiresAtMs = Number.POSITIVE_INFINITY
-    current = runPlugin(context).then((credential) => {
-      expiresAtMs = credential.expiresAtMs
-      return credential
-    })
+    current = runPlugin(context)
+    current.then(
+      (credential) => (expiresAtMs = credential.expiresAtMs),
+      () => (current = undefined),
+    )
     return current
   }
 }
