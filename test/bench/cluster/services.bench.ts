@@ -201,7 +201,7 @@ async function measureRestarts(
   await stopped.controller.kill()
   const crashed = await measureRestart('after-crash')
   const standby = await startStandby(fixture)
-  await sleep(1500) // Let the leader renew the Lease.
+  await sleep(2500) // Let the leader renew the Lease.
   await crashed.controller.kill()
   const killed = performance.now()
   await fixture.server.client.create(buildService('after-take-over'))
@@ -215,7 +215,7 @@ async function measureRestarts(
       name: `${LARGE_SERVICE_COUNT.toLocaleString('en-US')} Services present: crash of the leader to the first address of another replica`,
       value: takeOverMs,
       unit: 'ms',
-      threshold: 5000,
+      threshold: 16_000,
       timer: 'Lease duration',
     },
   ]

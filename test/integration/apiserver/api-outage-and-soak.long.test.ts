@@ -26,8 +26,8 @@ const MAX_RESYNC_MS = 10_000
 const MAX_ALLOCATION_MS = 10_000
 /**
  * Maximum number of requests in 30 s. The Lease is requested once per second. Lists and watches back off like any
- * informer. Writes are retried for 3 s, while the controller still holds the Lease, with a backoff that doubles from 10
- * ms.
+ * informer. Writes are retried until the renew deadline of 3 s that `startController` sets, with a backoff that doubles
+ * from 10 ms.
  */
 const MAX_REQUESTS = { lease: 31, read: 8, write: 12 }
 const FOREIGN_CLASS = { loadBalancerClass: 'example.com/nobody' }

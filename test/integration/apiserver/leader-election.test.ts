@@ -32,7 +32,10 @@ import {
 } from './controller-fixture.ts'
 import { RequestDelayingProxy } from './request-delaying-proxy.ts'
 
-/** Time limit from the leader's death until another replica has assigned an address to a new Service. */
+/**
+ * Time limit from the leader's death until another replica has assigned an address to a new Service, with the Lease of
+ * 4 s that `startController` sets.
+ */
 const MAX_CRASH_TAKEOVER_MS = 5000
 /**
  * Time limit for a takeover after the leader releases its Lease. It allows for a busy machine, but is below the
@@ -81,7 +84,7 @@ async function runStandby(kubeconfig: string = server.createKubeconfig('controll
   return controller
 }
 
-test('one of three controllers leads, and another takes over within 5 s of a kill and promptly after SIGTERM', async (context) => {
+test('with a Lease of 4 s, one of three controllers leads, and another takes over within 5 s of a kill and promptly after SIGTERM', async (context) => {
   const first = await runLeader()
   const others = [await runStandby(), await runStandby()]
   await server.client.create(buildService('web'))

@@ -11,7 +11,7 @@ import { type ApiServer, startApiServer } from '../../framework/apiserver/api-se
 import { applyManifests, readFleetManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { createServiceAccountUser, NAMESPACE } from '../../framework/apiserver/credentials.ts'
 import { createPod } from '../../framework/apiserver/emulated-pod.ts'
-import { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
+import { MetallbProcess, SHORT_LEASE_FLAGS } from '../../framework/apiserver/metallb-process.ts'
 import {
   buildEndpointSlice,
   buildMetallbObject,
@@ -156,7 +156,7 @@ export class AccessFixture {
     const files = ['--kubeconfig', this.server.createKubeconfig(daemon), '--run-dir', createScratchDirectory(daemon)]
     const common = ['--pod-name', daemon, '--port=0', '--health-probe-port=0', '--access-check-interval=300ms']
     const command = {
-      controller: ['controller', '--webhook-mode=disabled', '--ui-port=0'],
+      controller: ['controller', '--webhook-mode=disabled', '--ui-port=0', ...SHORT_LEASE_FLAGS],
       speaker: ['speaker', '--node-name', NODE, '--l2-probes=false'],
       fleet: ['fleet-controller', '--cluster=a'],
     }[daemon]

@@ -69,7 +69,7 @@ async function start(expectedLog: string): Promise<MetallbProcess> {
   return controller
 }
 
-test('with writes of 4 s, a controller acquires the Lease, keeps it and allocates, and a standby takes over after SIGTERM', async () => {
+test('with writes of 4 s, a controller acquires the Lease, keeps it and allocates, and a standby succeeds it', async () => {
   const leader = await start('leading')
   const standby = await start('ready')
   await server.client.create(buildService('first'))

@@ -292,7 +292,7 @@ test('when the leader is killed, only webhook calls to its Pod fail, and none af
   await leader.program.kill()
   await waitForMoreCalls(50)
   await setWebhookEndpoints(client, others)
-  // The Lease would stay valid for another ten seconds, which leader-election.test.ts covers.
+  // The Lease would stay valid for another 15 s, which leader-election.test.ts covers.
   await client.send('DELETE', LEASE)
   await Promise.any(others.map(({ program }) => program.waitForLog('leading')))
   const takeoverAtMs = performance.now()

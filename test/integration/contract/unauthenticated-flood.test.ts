@@ -23,7 +23,7 @@ import { buildPoolObject, NAMESPACE } from '../../framework/builders/model/kube-
 import { startHttpFlood } from '../../framework/fake/http-flood.ts'
 import { readNormalizedCpuMs } from '../../fuzz/cpu-budget.ts'
 
-/** A kubelet probe times out after 1 s, and the Lease is renewed every second. */
+/** A kubelet probe times out after 1 s, and the fleet controller renews its Lease every second. */
 const MAX_LATENCY_MS = 1000
 const ATTACK_MS = 4000
 const PATH = '/secret'
