@@ -5,6 +5,8 @@ import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { SimClock } from '../../test/framework/fake/clock.ts'
 import type { AccessProblem } from '../diagnostics/access-problems.ts'
+import { COMMON_FLAGS } from '../flags/daemon-flags.ts'
+import { parseFlags } from '../flags/parse.ts'
 import { type KubeApi, KubeError, type KubeErrorCode, type KubeRequest } from '../kube/api.ts'
 import { IP_ADDRESS_POOLS } from '../kube/api-resources.ts'
 import { createInformerSet } from '../kube/informer-set.ts'
@@ -58,11 +60,13 @@ function startMonitor(t: TestContext, { daemons = 1, ...changes }: Partial<StubA
     api: server,
     component: 'speaker',
     permissions: PERMISSIONS,
-    intervalMs: 20_000,
+    intervalMs: parseFlags(COMMON_FLAGS, [], {}).values['access-check-interval'],
   })
   const reports: (readonly AccessProblem[])[] = []
   const report = (problems: readonly AccessProblem[]) => Promise.resolve(void reports.push(problems))
-  const running = monitor.run({ report, countDaemons: () => daemons, listDeletedKinds: () => [] }, stopping.signal)
+  const deletedKinds: string[] = []
+  const hooks = { report, countDaemons: () => daemons, listDeletedKinds: () => deletedKinds }
+  const running = monitor.run(hooks, stopping.signal)
   const resources = [{ resource: IP_ADDRESS_POOLS }]
   const informers = createInformerSet({
     ...common,
@@ -75,7 +79,7 @@ function startMonitor(t: TestContext, { daemons = 1, ...changes }: Partial<StubA
     stopping.abort()
     await Promise.all([informers.stop(), running, starting])
   })
-  return { server, clock, monitor, reports }
+  return { server, clock, monitor, reports, deletedKinds }
 }
 
 const INFORMER_CASES: readonly Readonly<{ name: string; server: Partial<StubApi>; expected: readonly object[] }>[] = [
@@ -116,10 +120,38 @@ for (const { name, server: changes, expected } of INFORMER_CASES) {
 
 const NO_PATCH = [{ code: 'permissionMissing', subject: `patch ${POOLS} in namespace own` }]
 
-test('AccessMonitor reports a permission that no request has needed within 25 s', async (t) => {
+test('AccessMonitor reports a permission that no request has needed within five minutes, and its return within 20 s', async (t) => {
   const { server, clock, reports } = startMonitor(t)
   await clock.advance(5001)
   server.verbs = ['list']
+  await clock.advance(305_000)
+  assert.deepEqual(reports.at(-1), NO_PATCH)
+  server.verbs = ['list', 'patch']
+  await clock.advance(20_000)
+  assert.deepEqual(reports.at(-1), [])
+})
+
+test('AccessMonitor does not wait for its interval after a denied list or watch', async (t) => {
+  const { server, clock, monitor, reports } = startMonitor(t)
+  await clock.advance(60_000)
+  Object.assign(server, { verbs: ['list'], listFailure: { code: 'forbidden', status: 403 } })
+  await assert.rejects(Array.fromAsync(monitor.api.stream({ method: 'GET', path: '/' })), KubeError)
+  await clock.advance(10_001)
+  assert.deepEqual(reports.at(-1), NO_PATCH)
+})
+
+test('AccessMonitor reports a deleted configuration without waiting for the next review', async (t) => {
+  const { clock, reports, deletedKinds } = startMonitor(t)
+  await clock.advance(10_000)
+  deletedKinds.push('IPAddressPool')
+  await clock.advance(25_000)
+  assert.deepEqual(reports.at(-1), [{ code: 'configurationDeleted', subject: 'IPAddressPool' }])
+})
+
+test('AccessMonitor repeats a failed review without waiting for its interval', async (t) => {
+  const { server, clock, reports } = startMonitor(t, { verbs: ['list'], reviewFailure: { code: 'timeout', status: 0 } })
+  await clock.advance(10_000)
+  server.reviewFailure = null
   await clock.advance(25_000)
   assert.deepEqual(reports.at(-1), NO_PATCH)
 })
@@ -166,6 +198,7 @@ const LOAD_CASES: readonly Readonly<{
   maxReviews: number
   expected: readonly object[]
 }>[] = [
+  { name: 'all permissions', server: { daemons: 3 }, maxReviews: 16, expected: [] },
   {
     name: 'an authorizer that cannot list its rules',
     server: { daemons: 1000, isWebhook: true, verbs: ['list'] },
