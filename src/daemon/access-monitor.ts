@@ -21,7 +21,7 @@ export type AccessMonitorOptions = Readonly<{
   api: KubeApi
   component: AccessReport['component']
   permissions: readonly RequiredPermission[]
-  /** The value of --access-check-interval. With 0, nothing is checked. */
+  /** The longest time between two reviews of the permissions (--access-check-interval). With 0, nothing is checked. */
   intervalMs: number
   clock: Clock
   log: Log
@@ -37,6 +37,11 @@ export type AccessMonitorHooks = Readonly<{
 }>
 
 /**
+ * Maximum time between two checks. A check inspects the informers, which costs no request. It includes a review of the
+ * permissions only if one is due, or if the last check found a problem, so that the repair is noticed soon.
+ */
+const MAX_CHECK_GAP_MS = 20_000
+/**
  * Minimum time between two checks, before jitter. A problem is reported only if two consecutive checks find it, because
  * an API server that has just started denies all requests for a second or two.
  */
@@ -44,8 +49,8 @@ const MIN_CHECK_GAP_MS = 5000
 /** Limit for the checks of all speakers together. They have the same permissions, so one of them soon notices a change. */
 const MAX_CLUSTER_REQUESTS_PER_SECOND = 10
 /**
- * A daemon that cannot start does not know how many others there are. Its interval is multiplied by the minutes that it
- * has waited, up to this limit, at which it still renews its Event in time.
+ * A daemon that cannot start does not know how many others there are. The time between its checks is multiplied by the
+ * minutes that it has waited, up to this limit, at which it still renews its Event in time.
  */
 const MAX_STARTUP_SLOWDOWN = 6
 
@@ -63,17 +68,28 @@ export class AccessMonitor {
   /** Aborted to request a check before the interval ends. */
   #wake = new AbortController()
   #requestCount = 0
+  /** Monotonic time from which the next check includes a review. */
+  #reviewDueMs = 0
 
   constructor(options: AccessMonitorOptions) {
     const { api } = options
     this.#options = options
+    const observeError = (thrown: unknown): never => {
+      if (hasKubeErrorCode(thrown, 'forbidden')) {
+        this.#reviewDueMs = 0
+        if (this.#problems.length === 0) this.#wake.abort()
+      }
+      throw thrown
+    }
     this.api = {
-      request: (request) =>
-        api.request(request).catch((thrown: unknown) => {
-          if (hasKubeErrorCode(thrown, 'forbidden') && this.#problems.length === 0) this.#wake.abort()
-          throw thrown
-        }),
-      stream: (request) => api.stream(request),
+      request: (request) => api.request(request).catch(observeError),
+      async *stream(request) {
+        try {
+          yield* api.stream(request)
+        } catch (thrown) {
+          observeError(thrown)
+        }
+      },
       close: () => api.close(),
       informers: {
         add: (informer) => this.#informers.add(informer),
@@ -97,6 +113,7 @@ export class AccessMonitor {
     if (intervalMs === 0) return
     signal.addEventListener('abort', () => this.#wake.abort())
     const gapMs = Math.min(MIN_CHECK_GAP_MS, intervalMs)
+    const periodMs = Math.min(MAX_CHECK_GAP_MS, intervalMs)
     await sleep(clock, applyJitter(gapMs, random()), this.#wake.signal)
     const startMs = clock.monotonicMs()
     let isConfirming = false
@@ -117,7 +134,7 @@ export class AccessMonitor {
       const waitedMinutes = hooks.countDaemons() === 0 ? (clock.monotonicMs() - startMs) / 60_000 : 0
       const slowdown = Math.min(Math.max(1, waitedMinutes), MAX_STARTUP_SLOWDOWN)
       // The jitter also spreads the checks of speakers that started together and are limited by the budget.
-      const remainingMs = Math.max(applyJitter(slowdown * intervalMs, random()) - pauseMs, (random() * budgetMs) / 2)
+      const remainingMs = Math.max(applyJitter(slowdown * periodMs, random()) - pauseMs, (random() * budgetMs) / 2)
       if (isSettled) await sleep(clock, remainingMs, this.#wake.signal)
     }
   }
@@ -149,7 +166,11 @@ export class AccessMonitor {
    * If it responds with an error, the permissions that are already reported are returned, so that informers are still checked.
    */
   async #reviewPermissions(): Promise<readonly RequiredPermission[] | null> {
-    const { api, permissions, log } = this.#options
+    const { api, permissions, intervalMs, clock, random, log } = this.#options
+    const nowMs = clock.monotonicMs()
+    if (nowMs < this.#reviewDueMs && this.#suspected.size === 0) return []
+    // The jitter spreads the reviews of daemons that started together.
+    this.#reviewDueMs = nowMs + (intervalMs - MAX_CHECK_GAP_MS) * (1 - random() / 5)
     const request = (review: KubeRequest) => {
       this.#requestCount++
       return api.request(review)
@@ -159,6 +180,7 @@ export class AccessMonitor {
       return this.#missingPermissions
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown
+      this.#reviewDueMs = 0
       log.debug?.('cannot review the RBAC permissions', { error: thrown.message })
       const reported = new Set(this.#problems.map(({ subject }) => subject))
       if (thrown.kind.status !== 0)

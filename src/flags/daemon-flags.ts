@@ -95,10 +95,10 @@ export const COMMON_FLAGS = {
     env: 'METALLB_RUN_DIR',
   }),
   'access-check-interval': defineDurationFlag({
-    help: 'how often to check the own RBAC permissions and informers, and to report missing CRDs; 0 disables the check',
-    defaultValue: '20s',
+    help: 'how often to check the own RBAC permissions while no request is denied; 0 also disables the reports of missing CRDs and failing informers',
+    defaultValue: '5m',
     min: '100ms',
-    max: '2m',
+    max: '1h',
   }),
 }
 
