@@ -50,7 +50,7 @@ async function record(directory: string): Promise<number> {
     )
 
   await recordCommand(INSTALL)
-  await waitForReadyPods(fixture, 'deployments', 'metallb-controller', 3)
+  await waitForReadyPods(fixture, 'deployments', 'metallb-controller', 2)
   await waitForReadyPods(fixture, 'daemonsets', 'metallb-speaker', 3)
   await recordCommand('kubectl apply -f demo/cluster/manifests/web.yaml')
   const address = await waitForLoadBalancerIp(fixture, 'web')

@@ -54,11 +54,11 @@ const QUIET_PERIOD_MS = 2000
 async function installAll(fixture: E2eFixture, log: DemoLogger): Promise<string> {
   await installMetallb(fixture)
   log('kubectl apply -k deploy/manifests')
-  await waitForReadyPods(fixture, 'deployments', 'controller', 3)
-  log(`3 controllers are ready; the leader is ${await waitForLeader(fixture)}`)
+  await waitForReadyPods(fixture, 'deployments', 'controller', 2)
+  log(`2 controllers are ready; the leader is ${await waitForLeader(fixture)}`)
   await waitForReadyPods(fixture, 'daemonsets', 'speaker', 3)
   log('3 speakers are ready, one per node, each with only CAP_NET_RAW')
-  return '3 controllers and 3 speakers are ready'
+  return '2 controllers and 3 speakers are ready'
 }
 
 async function serveWeb(fixture: E2eFixture, log: DemoLogger): Promise<string> {

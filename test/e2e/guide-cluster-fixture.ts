@@ -60,6 +60,8 @@ export async function createGuideCluster(): Promise<E2eFixture> {
       fixture,
       name === '' ? readGuideBlock(file) : replaceOrFail(readGuideBlock(file), name, 'speaker'),
     )
+  // The guide runs three controllers, which its PodDisruptionBudget needs.
+  await runKubectl(fixture, '-n', 'metallb-system', 'scale', 'deployment', 'controller', '--replicas=3')
   await waitForReadyPods(fixture, 'deployments', 'controller', 3)
   await waitForSpeakerCount(fixture, 2)
   await retryUntilAccepted(() => applyDemoManifest(fixture, 'pool.yaml'))

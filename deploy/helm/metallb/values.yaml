@@ -187,8 +187,8 @@ networkpolicies:
 controller:
   # Runs the controller, which allocates addresses and serves the webhooks.
   enabled: true
-  # Number of replicas. One of them is elected leader.
-  replicas: 3
+  # Number of replicas. One of them is elected leader. A PodDisruptionBudget with `minAvailable: 2` needs three.
+  replicas: 2
   # `debug` adds details for troubleshooting, and `none` turns the log off.
   logLevel: info
   # `disabled` turns the webhooks off. With `onlywebhook`, the controller serves them but never allocates addresses.
@@ -211,7 +211,7 @@ controller:
     seccompProfile: {type: RuntimeDefault}
     sysctls: # for `ping` in the -debug image, which has no capability; every kubelet allows this safe sysctl
       - {name: net.ipv4.ping_group_range, value: 65534 65534}
-  # Default: requests of 20m CPU and 64Mi of memory.
+  # Default: requests of 20m CPU and 96Mi of memory.
   resources: {}
   nodeSelector: {}
   # They are added to those for control-plane nodes.
@@ -247,7 +247,7 @@ speaker:
   # The container runs as root, with NET_RAW as its only capability.
   securityContext:
     seccompProfile: {type: RuntimeDefault}
-  # Default: requests of 20m CPU and 64Mi of memory. A CPU limit below 100m slows down the failover.
+  # Default: requests of 20m CPU and 96Mi of memory. A CPU limit below 100m slows down the failover.
   resources: {}
   nodeSelector: {}
   # Also runs speakers on control-plane nodes.
@@ -386,7 +386,7 @@ controlPlane:
     health: 17474
   logLevel: info
   extraArgs: []
-  # Default: requests of 50m CPU and 80Mi of memory. Set no CPU limit: it slows down the failover.
+  # Default: requests of 50m CPU and 96Mi of memory. Set no CPU limit: it slows down the failover.
   resources: {}
   # Default: the nodes with the label node-role.kubernetes.io/control-plane.
   nodeSelector: {}
@@ -441,7 +441,7 @@ fleet:
     runAsUser: 65534
     runAsGroup: 65534
     seccompProfile: {type: RuntimeDefault}
-  # Default: requests of 20m CPU and 64Mi of memory, and a limit of 512Mi, because other clusters may be hostile.
+  # Default: requests of 20m CPU and 96Mi of memory, and a limit of 512Mi, because other clusters may be hostile.
   resources: {}
   nodeSelector: {}
   # They are added to those for control-plane nodes.

@@ -89,7 +89,7 @@ function buildSpeakerContainer(options: StaticPodOptions): object {
     // A restart interrupts the API's connections through this node, so the liveness probe is patient.
     livenessProbe: { ...buildProbe('/healthz'), initialDelaySeconds: 10, periodSeconds: 10, failureThreshold: 6 },
     readinessProbe: { ...buildProbe('/readyz'), periodSeconds: 5 },
-    resources: { requests: { cpu: '50m', memory: '80Mi' } },
+    resources: { requests: { cpu: '50m', memory: '96Mi' } },
     securityContext: buildSecurityContext('NET_RAW'),
     volumeMounts: [
       { name: 'key', mountPath: CONTROL_PLANE_KEY_DIRECTORY, readOnly: true },

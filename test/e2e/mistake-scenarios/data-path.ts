@@ -194,7 +194,7 @@ async function moveLeaderAwayFrom(admin: AdminShellFixture, node: string): Promi
     const previous = leader
     await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} delete pod ${previous}`)
     leader = await waitForLeader(admin.cluster, (holder) => holder !== previous)
-    await waitForReadyPods(admin.cluster, 'deployments', 'controller', 3)
+    await waitForReadyPods(admin.cluster, 'deployments', 'controller', 2)
   }
   await waitForCommand(admin, { line: STATUS_COMMAND, status: 0, contains: [] })
 }

@@ -232,8 +232,8 @@ export class ApiServer {
    * Returns the audit events so far, in order. A request that is still open, such as a watch, has the stage
    * `ResponseStarted`.
    */
-  readAuditEvents(): AuditEvent[] {
-    return readAuditLog(this.#config.auditFile)
+  readAuditEvents(options?: Readonly<{ withSelfReviews: boolean }>): AuditEvent[] {
+    return readAuditLog(this.#config.auditFile, options)
   }
 
   /** Kills etcd and kube-apiserver. Their files remain until this process exits. */

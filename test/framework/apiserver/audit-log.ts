@@ -42,12 +42,12 @@ export function writeAuditPolicy(file: string): void {
 }
 
 /**
- * Reads the events from an audit log file, ignoring an incomplete last line. Self-reviews are left out, because their
- * timer would add them to any interval in which a test counts requests.
+ * Reads the events from an audit log file, ignoring an incomplete last line. Self-reviews are left out by default,
+ * because their timer would add them to any interval in which a test counts requests.
  */
-export function readAuditLog(file: string): AuditEvent[] {
+export function readAuditLog(file: string, { withSelfReviews = false } = {}): AuditEvent[] {
   const lines = (readFileIfExists(file) ?? '').split('\n').slice(0, -1)
-  return lines.map((line): AuditEvent => JSON.parse(line)).filter((event) => !isSelfReview(event))
+  return lines.map((line): AuditEvent => JSON.parse(line)).filter((event) => withSelfReviews || !isSelfReview(event))
 }
 
 /** Returns whether the request is a daemon's periodic review of its own permissions. It is a POST, but stores nothing. */

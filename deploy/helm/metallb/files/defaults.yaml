@@ -151,7 +151,7 @@ networkpolicies.enabled: false
 networkpolicies.defaultDeny: false
 networkpolicies.apiPort: 6443
 controller.enabled: true
-controller.replicas: 3
+controller.replicas: 2
 controller.logLevel: info
 controller.webhookMode: enabled
 controller.extraArgs: []

@@ -282,7 +282,7 @@ affinity:
 
 {{/* Default requests. They are not in values.yaml, because Helm would merge them with lower limits, which the API server rejects. */}}
 {{- define "metallb.resources" -}}
-{{- $requests := dict "cpu" "20m" "memory" "64Mi" }}
+{{- $requests := dict "cpu" "20m" "memory" "96Mi" }}
 {{- (get (first .).Values (last .)).resources | default (dict "requests" $requests) | toYaml }}
 {{- end }}
 

@@ -94,7 +94,7 @@ spec:
             timeoutSeconds: 5
             periodSeconds: 5
           resources:
-            {{- .resources | default (dict "requests" (dict "cpu" "50m" "memory" "80Mi")) | toYaml | nindent 12 }}
+            {{- .resources | default (dict "requests" (dict "cpu" "50m" "memory" "96Mi")) | toYaml | nindent 12 }}
           securityContext:
             {{- include "metallb.rootSecurityContext" "NET_RAW" | nindent 12 }}
           volumeMounts:

@@ -92,7 +92,7 @@ spec:
           {{- include "metallb.probe" (list . "fleet" "liveness") | nindent 10 }}
           {{- include "metallb.probe" (list . "fleet" "readiness") | nindent 10 }}
           resources:
-            {{- $memory := dict "requests" (dict "cpu" "20m" "memory" "64Mi") "limits" (dict "memory" "512Mi") }}
+            {{- $memory := dict "requests" (dict "cpu" "20m" "memory" "96Mi") "limits" (dict "memory" "512Mi") }}
             {{- .Values.fleet.resources | default $memory | toYaml | nindent 12 }}
           securityContext:
             allowPrivilegeEscalation: false
