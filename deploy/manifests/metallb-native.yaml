@@ -3478,7 +3478,7 @@ spec:
           resources:
             requests:
               cpu: 20m
-              memory: 64Mi
+              memory: 96Mi
           securityContext:
             runAsUser: 0 # an ordinary user would not get NET_RAW
             runAsNonRoot: false # overrides a runAsNonRoot of the whole Pod
@@ -3515,7 +3515,7 @@ metadata:
     app.kubernetes.io/name: metallb
     component: controller
 spec:
-  replicas: 3
+  replicas: 2
   revisionHistoryLimit: 3
   strategy:
     rollingUpdate:
@@ -3609,7 +3609,7 @@ spec:
           resources:
             requests:
               cpu: 20m
-              memory: 64Mi
+              memory: 96Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -135,7 +135,7 @@ test('AccessMonitor does not wait for its interval after a denied list or watch'
   const { server, clock, monitor, reports } = startMonitor(t)
   await clock.advance(60_000)
   Object.assign(server, { verbs: ['list'], listFailure: { code: 'forbidden', status: 403 } })
-  await assert.rejects(Array.fromAsync(monitor.api.stream({ method: 'GET', path: '/' })), KubeError)
+  await assert.rejects(monitor.api.stream({ method: 'GET', path: '/' })[Symbol.asyncIterator]().next(), KubeError)
   await clock.advance(10_001)
   assert.deepEqual(reports.at(-1), NO_PATCH)
 })

@@ -3,7 +3,7 @@ import { OperationalError } from '../lib/errors.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { TimeSlicer } from '../lib/time-slicer.ts'
 import { getNestedList, getNestedString } from '../lib/unstructured.ts'
-import { formatMethodAndPath, hasKubeErrorCode, type KubeApi, KubeError, type KubeRequest } from './api.ts'
+import { formatMethodAndPath, hasKubeErrorCode, type KubeApi, type KubeRequest } from './api.ts'
 import { JsonListScanner, type JsonStreamErrorDetails, parseJsonItem } from './json-stream.ts'
 
 /** Maximum idle time while receiving a list. A server under memory pressure can be slow to send the first byte. */

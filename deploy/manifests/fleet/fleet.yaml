@@ -354,7 +354,7 @@ spec:
               memory: 512Mi
             requests:
               cpu: 20m
-              memory: 64Mi
+              memory: 96Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

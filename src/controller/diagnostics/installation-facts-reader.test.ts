@@ -31,7 +31,7 @@ async function readFacts(writeMs: number) {
 
 test('createInstallationReader finds working webhooks and permissions while API writes take 4 s', async () => {
   const { webhookError, speakerAccess } = await readFacts(4200)
-  assert.deepEqual([webhookError(), speakerAccess()], [null, []])
+  assert.deepEqual([webhookError(), speakerAccess?.()], [null, []])
 })
 
 test('createInstallationReader reports webhooks that do not respond', async () => {

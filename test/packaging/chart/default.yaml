@@ -16,7 +16,7 @@ metadata:
     component: controller
     helm.sh/chart: metallb-0.1.0
 spec:
-  replicas: 3
+  replicas: 2
   revisionHistoryLimit: 3
   strategy:
     rollingUpdate:
@@ -111,7 +111,7 @@ spec:
           resources:
             requests:
               cpu: 20m
-              memory: 64Mi
+              memory: 96Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -1052,7 +1052,7 @@ spec:
           resources:
             requests:
               cpu: 20m
-              memory: 64Mi
+              memory: 96Mi
           securityContext:
             runAsUser: 0 # an ordinary user would not get NET_RAW
             runAsNonRoot: false # overrides a runAsNonRoot of the whole Pod
