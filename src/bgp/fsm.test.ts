@@ -215,7 +215,7 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
   connected: {
     stopped: 'Idle, close #1',
     idle: 'Idle, close #1',
-    connect: 'OpenSent, disarm connectRetry, #1: OPEN, hold 60 s',
+    connect: 'OpenSent, disarm connectRetry, #1: OPEN, hold 10 s',
     active: 'Active, close #1',
     openSent: 'OpenSent, close #1',
     openConfirm: 'OpenConfirm, close #1',
@@ -227,11 +227,11 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
   accepted: {
     stopped: 'Idle, refuse NOTIFICATION 6/5',
     idle: 'Idle, refuse NOTIFICATION 6/5',
-    connect: 'OpenSent, adopt #3, disarm connectRetry, #3: OPEN, hold 60 s',
-    active: 'OpenSent, adopt #3, disarm connectRetry, #3: OPEN, hold 60 s',
-    openSent: 'OpenSent, adopt #3, #3: OPEN, collisionHold 60 s',
-    openConfirm: 'OpenConfirm, adopt #3, #3: OPEN, collisionHold 60 s',
-    established: 'Established, adopt #3, #3: OPEN, collisionHold 60 s',
+    connect: 'OpenSent, adopt #3, disarm connectRetry, #3: OPEN, hold 10 s',
+    active: 'OpenSent, adopt #3, disarm connectRetry, #3: OPEN, hold 10 s',
+    openSent: 'OpenSent, adopt #3, #3: OPEN, collisionHold 10 s',
+    openConfirm: 'OpenConfirm, adopt #3, #3: OPEN, collisionHold 10 s',
+    established: 'Established, adopt #3, #3: OPEN, collisionHold 10 s',
   },
   closed: {
     openSent: 'Active, close #2, disarm hold keepalive collisionHold, failed: gone, connectRetry 1 s',
@@ -306,7 +306,7 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
     active: 'Connect, connect #3, connectRetry 10 s',
   },
   'hold expired': {
-    openSent: 'Idle, #2: NOTIFICATION 4/0, close #2, disarm all, failed: no OPEN within 60 s, idleHold 0 s',
+    openSent: 'Idle, #2: NOTIFICATION 4/0, close #2, disarm all, failed: no OPEN within 10 s, idleHold 0 s',
     openConfirm:
       'Idle, #2: NOTIFICATION 4/0, close #2, disarm all, failed: hold time expired: no message received from the peer for 90 s, idleHold 0 s',
     established:
@@ -519,7 +519,7 @@ const COLLISIONS: Readonly<{
     localConfig: {},
     events: [receiveOn(2, makePeerOpen({ routerId: HIGHER_ID })), receiveOn(3, makePeerOpen({ routerId: HIGHER_ID }))],
     expected: [
-      'OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s',
+      'OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 10 s',
       'OpenConfirm, #3: KEEPALIVE, hold 90 s, keepalive 30 s',
     ],
   },
@@ -528,7 +528,7 @@ const COLLISIONS: Readonly<{
     localConfig: {},
     events: [receiveOn(3, makePeerOpen({ routerId: HIGHER_ID }))],
     expected: [
-      'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s, ' +
+      'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 10 s, ' +
         '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
     ],
   },
@@ -536,13 +536,13 @@ const COLLISIONS: Readonly<{
     name: 'router IDs are compared as unsigned integers',
     localConfig: { routerId: 0x7f_ff_ff_ff },
     events: [receiveOn(2, makePeerOpen({ routerId: 0xff_00_00_00 }))],
-    expected: ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s'],
+    expected: ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 10 s'],
   },
   {
     name: "with equal router IDs, the peer's higher AS number wins (RFC 6286)",
     localConfig: {},
     events: [receiveOn(2, makePeerOpen({ routerId: LOCAL_ID }))],
-    expected: ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s'],
+    expected: ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 10 s'],
   },
   {
     name: 'with equal router IDs, the higher local AS number wins (RFC 6286)',
@@ -555,7 +555,7 @@ const COLLISIONS: Readonly<{
     localConfig: {},
     events: [receiveOn(2, makeNotification(6, 7)), receiveOn(3, makePeerOpen())],
     expected: [
-      'OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s',
+      'OpenSent, close #2, disarm hold keepalive collisionHold, hold 10 s',
       'OpenConfirm, #3: KEEPALIVE, hold 90 s, keepalive 30 s',
     ],
   },
@@ -563,7 +563,7 @@ const COLLISIONS: Readonly<{
     name: 'inbound continues if outbound closes without a NOTIFICATION',
     localConfig: {},
     events: [{ type: 'closed', id: 2, reason: 'gone' }],
-    expected: ['OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s'],
+    expected: ['OpenSent, close #2, disarm hold keepalive collisionHold, hold 10 s'],
   },
   {
     name: 'outbound continues if inbound closes',
@@ -637,7 +637,7 @@ const LATE: Readonly<{ name: string; from: BgpFsmState; event: BgpFsmEvent; expe
     from: inLateCollision,
     event: receiveOn(3, makePeerOpen({ routerId: HIGHER_ID })),
     expected:
-      'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s, ' +
+      'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 10 s, ' +
       '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
   },
   {
@@ -651,7 +651,7 @@ const LATE: Readonly<{ name: string; from: BgpFsmState; event: BgpFsmEvent; expe
     name: 'inbound continues if the peer ceases outbound to resolve the collision',
     from: inLateCollision,
     event: receiveOn(2, makeNotification(6, 7)),
-    expected: 'OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s',
+    expected: 'OpenSent, close #2, disarm hold keepalive collisionHold, hold 10 s',
   },
   {
     name: 'both connections close if outbound is ceased for another reason',
@@ -665,7 +665,7 @@ const LATE: Readonly<{ name: string; from: BgpFsmState; event: BgpFsmEvent; expe
     from: { ...inLateCollision, primary: { id: 2, initiator: 'peer' } },
     event: receiveOn(3, makePeerOpen()),
     expected:
-      'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s, ' +
+      'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 10 s, ' +
       '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
   },
 ]
@@ -682,7 +682,7 @@ test('BGP FSM keeps its pending outgoing connection when the peer connects, and 
     receiveOn(1, makePeerOpen()),
     receiveOn(3, makePeerOpen()),
   )
-  assert.deepEqual(outcomes.slice(1, 2), ['OpenSent, #1: OPEN, collisionHold 60 s'])
+  assert.deepEqual(outcomes.slice(1, 2), ['OpenSent, #1: OPEN, collisionHold 10 s'])
   assert.deepEqual(
     [session.state, session.primary, session.colliding],
     ['OpenConfirm', { id: 1, initiator: 'local' }, null],
@@ -722,7 +722,7 @@ test('BGP FSM replaces the established connection when the peer reconnects with 
   assert.equal(
     outcomes[1],
     'OpenConfirm, close #2, disarm all, stale 60 s, down: the peer has restarted, idleHold 0 s, disarm idleHold, ' +
-      'hold 60 s, #3: KEEPALIVE, hold 90 s, keepalive 30 s',
+      'hold 10 s, #3: KEEPALIVE, hold 90 s, keepalive 30 s',
   )
   assert.equal(formatStaleFamilies(session), 'ipv4 ipv6')
   const back = run(session, receiveOn(3, keepalive))
@@ -741,7 +741,7 @@ test("BGP FSM continues on the peer's new connection when the established one is
   })
   assert.equal(
     outcomes[1],
-    'OpenSent, close #2, disarm all, stale 60 s, down: reset, idleHold 0 s, disarm idleHold, hold 60 s',
+    'OpenSent, close #2, disarm all, stale 60 s, down: reset, idleHold 0 s, disarm idleHold, hold 10 s',
   )
   assert.deepEqual([session.primary?.id, session.colliding, formatStaleFamilies(session)], [3, null, 'ipv4'])
 })

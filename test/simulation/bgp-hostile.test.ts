@@ -146,13 +146,16 @@ for (const { name, behave, expected } of PROTOCOL_ERROR_CASES) {
   })
 }
 
-test('a BGP session times out after 60 s without an OPEN and retries with backoff', async () => {
+test('a BGP session waits 10 s for an OPEN at first, up to 60 s later, and retries with backoff', async () => {
   const sim = new BgpSessionSimulation()
   const { near, peers } = await startWithScriptedPeer(sim, () => {})
-  await sim.clock.advance(61_000)
-  assert.equal(near.log[0], 'failed: no OPEN within 60 s')
-  assert.equal(peers[0]?.notification, '4/0')
+  await sim.clock.advance(11_000)
+  assert.deepEqual([peers[0]?.notification, peers.length], ['4/0', 2])
   await sim.clock.advance(60 * MINUTE_MS)
+  assert.deepEqual(
+    near.log.slice(0, 5),
+    [10, 20, 40, 60, 60].map((seconds) => `failed: no OPEN within ${seconds} s`),
+  )
   assert.ok(peers.length < 31, `${peers.length} attempts`)
   const retryDelays = near.dials.slice(1).map((at, before) => at - (near.dials[before] ?? 0))
   assert.ok(
@@ -160,6 +163,20 @@ test('a BGP session times out after 60 s without an OPEN and retries with backof
     'the last retry interval must be the 2 min backoff plus the 1 min OPEN timeout',
   )
   assert.ok(peers.filter(({ isClosed }) => !isClosed).length <= 1)
+})
+
+test('a BGP session waits 10 s for an OPEN again after it was up, even if other attempts have failed since', async () => {
+  const sim = new BgpSessionSimulation()
+  const { near } = await startWithScriptedPeer(sim, (peer, nth) => {
+    if (nth === 2) peer.sendHandshake()
+    if (nth >= 2 && nth <= 5) peer.sendMessages(endOfRib, PEER_OPEN)
+  })
+  await sim.clock.advance(55_000)
+  assert.ok(near.log.includes('up'))
+  assert.deepEqual(
+    near.log.filter((line) => line.includes('no OPEN')),
+    ['failed: no OPEN within 10 s', 'failed: no OPEN within 10 s'],
+  )
 })
 
 test('a BGP session expires the hold timer if the peer sends nothing after its OPEN', async () => {

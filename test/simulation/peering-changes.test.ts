@@ -3,8 +3,9 @@
  * Tests how BGP sessions react to changes of nodes, addresses, unnumbered neighbors and configuration, and to restarts.
  */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { buildBfdProfile, buildBgpAdvertisement, buildPoolObject } from '../framework/builders/model/kube-objects.ts'
+import { buildLink } from '../framework/fake/link-builder.ts'
 import {
   buildLocalNode,
   buildServiceObjects,
@@ -326,3 +327,28 @@ for (const { name, address, expected } of [
     await node.stop()
   })
 }
+
+const RED = buildLink({ index: 7, name: 'red', isVrf: true })
+const buildVrfLinks = (index: number) => [
+  { ...ETH0, hasMaster: true, master: index },
+  { ...RED, index },
+]
+
+test('the speaker replaces the listener and the session of a VRF that was recreated, and no other listener', async () => {
+  const sim = new PeeringSimulation(buildTorPeer({ vrf: 'red' }))
+  const router = await sim.startRouter(TOR_ADDRESS)
+  const node = new PeeringNode(sim, { links: buildVrfLinks(RED.index), listen: { address: '::', port: 179 } })
+  const listen = mock.method(node.sockets, 'listen')
+  const listDevices = () => listen.mock.calls.map(({ arguments: [{ device = '' }] }) => device)
+  await node.start()
+  await sim.waitUntil(() => router.getSession(NODE_IPV4).prefixes.length === 1, 1000, 'the router has the route')
+  node.links.replace([...buildVrfLinks(RED.index), buildLink({ index: 20, name: 'veth1' })])
+  node.links.replace(buildVrfLinks(RED.index))
+  await sim.advance(100)
+  assert.deepEqual(listDevices(), ['', 'red'])
+  assert.deepEqual(node.sessionEvents, ['up tor'])
+  node.links.replace(buildVrfLinks(RED.index + 1))
+  await sim.waitUntil(() => node.sessionEvents.lastIndexOf('up tor') > 0, 5000, 'the session is up again')
+  assert.deepEqual(listDevices(), ['', 'red', 'red'])
+  assert.equal(node.sessionEvents[1], 'down tor: the device red was deleted')
+})
