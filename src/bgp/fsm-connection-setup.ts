@@ -28,6 +28,7 @@ import {
   type BgpFsmStep,
   buildCloseConnectionAction,
   buildNotification,
+  buildOpenTimerAction,
   buildSendMessageAction,
   buildSendOpenAction,
   buildStartTimerAction,
@@ -42,7 +43,7 @@ import {
   transitionToActive,
   transitionToIdle,
 } from './fsm-teardown.ts'
-import { computeSendHoldMs, OPEN_TIMEOUT_MS, STABLE_SESSION_MS, STALE_ROUTES_TIMEOUT_MS } from './timers.ts'
+import { computeSendHoldMs, MAX_OPEN_TIMEOUT_MS, STABLE_SESSION_MS, STALE_ROUTES_TIMEOUT_MS } from './timers.ts'
 
 const KEEPALIVE: BgpMessage = { type: 'keepalive' }
 
@@ -92,7 +93,7 @@ function openPrimaryConnection(
   const session = { ...before, fallback: expireCapabilityFallback(before.fallback, before.nowMs) }
   return [
     { ...session, state: 'OpenSent', primary: connection },
-    [...actions, buildSendOpenAction(session, connection), buildStartTimerAction('hold', OPEN_TIMEOUT_MS)],
+    [...actions, buildSendOpenAction(session, connection), buildOpenTimerAction('hold', session)],
   ]
 }
 
@@ -103,7 +104,7 @@ function openCollidingConnection(
 ): BgpFsmStep {
   return [
     { ...session, colliding: connection },
-    [...actions, buildSendOpenAction(session, connection), buildStartTimerAction('collisionHold', OPEN_TIMEOUT_MS)],
+    [...actions, buildSendOpenAction(session, connection), buildOpenTimerAction('collisionHold', session)],
   ]
 }
 
@@ -176,7 +177,7 @@ function enterOpenConfirm(
   // RFC 4271 §4.2 runs no hold timer with hold time 0, but the confirming KEEPALIVE still needs a timeout.
   const timers =
     holdMs === 0
-      ? [buildStopTimersAction('keepalive'), buildStartTimerAction('hold', OPEN_TIMEOUT_MS)]
+      ? [buildStopTimersAction('keepalive'), buildStartTimerAction('hold', MAX_OPEN_TIMEOUT_MS)]
       : [buildStartTimerAction('hold', holdMs), buildStartTimerAction('keepalive', keepaliveMs)]
   return [
     { ...session, state: 'OpenConfirm', primary: connection, negotiated },
@@ -257,7 +258,7 @@ function establish(session: BgpFsmState, connection: BgpConnectionRef): BgpFsmSt
   const [withoutCollision, actions] = closeCollidingConnection(session, buildCollisionNotification())
   const stale = filterPreservedFamilies(session, negotiated)
   const fallback = recordFallbackSuccess(session.fallback, session.nowMs)
-  const fresh = { dialling: null, restarting: false, attempts: 0, stale, fallback } as const
+  const fresh = { dialling: null, restarting: false, attempts: 0, openTimeouts: 0, stale, fallback } as const
   return [
     { ...withoutCollision, ...fresh, state: 'Established', primary: connection },
     [

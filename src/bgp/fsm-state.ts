@@ -11,7 +11,7 @@ import type {
   RouteRefreshMessage,
   UpdateMessage,
 } from './codec/message-types.ts'
-import { type BgpTimerName, DIAL_RETRY_MS } from './timers.ts'
+import { type BgpTimerName, computeOpenTimeoutMs, DIAL_RETRY_MS } from './timers.ts'
 
 /** State of a BGP session (RFC 4271 §8.2.2). */
 export type BgpState = 'Idle' | 'Connect' | 'Active' | 'OpenSent' | 'OpenConfirm' | 'Established'
@@ -55,6 +55,8 @@ export type BgpFsmState = Readonly<{
   nowMs: number
   /** Number of consecutive failed attempts to connect to the BGP peer. */
   attempts: number
+  /** Number of connections that got no OPEN in time since the session was last Established. */
+  openTimeouts: number
   /** Number of times the BGP session was Established and went down before it was considered stable. */
   flaps: number
   /** Address families whose routes a restarting peer has not re-advertised yet. */
@@ -150,6 +152,7 @@ export function createInitialBgpSession(
     fallback,
     nowMs: 0,
     attempts: 0,
+    openTimeouts: 0,
     flaps: 0,
     stale: [],
     bfd: 'noReport',
@@ -175,6 +178,11 @@ export function dialPeer(session: BgpFsmState): BgpFsmStep {
  */
 export function buildConnectRetryTimerAction({ config }: BgpFsmState): BgpFsmAction {
   return buildStartTimerAction('connectRetry', Math.max(config.connectMs ?? 0, DIAL_RETRY_MS))
+}
+
+/** Returns the action that starts the wait for the peer's OPEN on the primary or the colliding connection. */
+export function buildOpenTimerAction(timer: 'hold' | 'collisionHold', { openTimeouts }: BgpFsmState): BgpFsmAction {
+  return buildStartTimerAction(timer, computeOpenTimeoutMs(openTimeouts))
 }
 
 /** Returns the action that starts a BGP session timer, or restarts it if it is running. */

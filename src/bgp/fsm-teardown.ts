@@ -29,6 +29,7 @@ import {
   buildCloseConnectionAction,
   buildConnectRetryTimerAction,
   buildNotification,
+  buildOpenTimerAction,
   buildSendMessageAction,
   buildStartTimerAction,
   buildStopTimersAction,
@@ -39,7 +40,8 @@ import {
   BGP_TIMER_NAMES,
   computeConnectRetryMs,
   computeIdleHoldMs,
-  OPEN_TIMEOUT_MS,
+  computeOpenTimeoutMs,
+  MAX_OPEN_TIMEOUT_MS,
 } from './timers.ts'
 
 /**
@@ -202,7 +204,7 @@ export function replaceConnectionAfterPeerRestart(
     { reason, notification: null, keepsRoutes: true },
   )
   const next: BgpFsmState = { ...idle, state: 'OpenSent', primary: replacement }
-  return [next, [...actions, buildStopTimersAction('idleHold'), buildStartTimerAction('hold', OPEN_TIMEOUT_MS)]]
+  return [next, [...actions, buildStopTimersAction('idleHold'), buildOpenTimerAction('hold', session)]]
 }
 
 /**
@@ -221,7 +223,7 @@ export function handlePrimaryConnectionLost(session: BgpFsmState, reason: string
   if (colliding !== null) {
     return [
       { ...disconnected, state: 'OpenSent', primary: colliding },
-      [...teardown, buildStartTimerAction('hold', OPEN_TIMEOUT_MS)],
+      [...teardown, buildOpenTimerAction('hold', session)],
     ]
   }
   if (session.dialling !== null)
@@ -256,11 +258,14 @@ export function closeCollidingConnection(session: BgpFsmState, outgoing: Notific
 export function handleHoldTimerExpired(session: BgpFsmState): BgpFsmStep {
   const outgoing = buildNotification(HOLD_TIMER_EXPIRED_CODE, 0)
   if (session.state === 'OpenSent')
-    return transitionToIdle(session, { reason: `no OPEN within ${OPEN_TIMEOUT_MS / 1000} s`, notification: outgoing })
+    return transitionToIdle(
+      { ...session, openTimeouts: session.openTimeouts + 1 },
+      { reason: `no OPEN within ${computeOpenTimeoutMs(session.openTimeouts) / 1000} s`, notification: outgoing },
+    )
   const { holdMs = 0, notificationRestart = false } = session.negotiated ?? {}
   if (holdMs === 0)
     return transitionToIdle(session, {
-      reason: `no KEEPALIVE within ${OPEN_TIMEOUT_MS / 1000} s`,
+      reason: `no KEEPALIVE within ${MAX_OPEN_TIMEOUT_MS / 1000} s`,
       notification: outgoing,
     })
   const reason = `hold time expired: no message received from the peer for ${holdMs / 1000} s`

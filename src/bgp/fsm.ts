@@ -10,7 +10,8 @@
  *
  * Deviations from the RFC: DelayOpen (§8.1.1, optional) is not implemented. A dial that fails, or that a peer in Idle
  * rejects (NOTIFICATION 6/5), leads to Active instead of Idle, so that the peer can connect to us. The timeout for the
- * peer's OPEN is one minute instead of four, and also applies to its first KEEPALIVE if the hold time is 0.
+ * peer's OPEN grows from 10 s to one minute instead of being four minutes. If the hold time is 0, its first KEEPALIVE
+ * must arrive within one minute.
  */
 
 import { skipNoCapabilitiesFallbackDelay } from './capability-fallback.ts'

@@ -17,11 +17,9 @@ export const BGP_TIMER_NAMES = [
 ] as const
 export type BgpTimerName = (typeof BGP_TIMER_NAMES)[number]
 
-/**
- * Timeout for receiving the peer's OPEN. RFC 4271 §8.2.2 suggests 4 minutes, but a peer that sends nothing for one
- * minute will not respond at all.
- */
-export const OPEN_TIMEOUT_MS = 60_000
+const INITIAL_OPEN_TIMEOUT_MS = 10_000
+/** RFC 4271 §8.2.2 suggests 4 minutes, but a peer that sends nothing for one minute will not respond at all. */
+export const MAX_OPEN_TIMEOUT_MS = 60_000
 /** Time after which an unanswered BGP connection attempt is repeated. */
 export const DIAL_RETRY_MS = 10_000
 /**
@@ -112,4 +110,12 @@ export function computeIdleHoldMs(failures: number): number {
  */
 export function computeConnectRetryMs(failures: number, connectMs: number | null): number {
   return connectMs ?? computeBackoffMs(failures - 1, { initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_CONNECT_RETRY_MS })
+}
+
+/**
+ * Returns the time in milliseconds to wait for the peer's OPEN, after the given number of such timeouts. It starts short,
+ * because a router that is reloading may never serve a connection that it has accepted, and doubles for a slow router.
+ */
+export function computeOpenTimeoutMs(timeouts: number): number {
+  return computeBackoffMs(timeouts, { initialMs: INITIAL_OPEN_TIMEOUT_MS, maxMs: MAX_OPEN_TIMEOUT_MS })
 }
