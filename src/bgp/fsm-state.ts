@@ -94,8 +94,8 @@ export type BgpFsmEvent =
   | Readonly<{ type: 'peerDown'; reason: string; independent: boolean }>
   /** BFD reports that forwarding to the peer works again. A session in backoff retries immediately. */
   | Readonly<{ type: 'peerUp' }>
-  /** This node has lost the local address of the primary connection. */
-  | Readonly<{ type: 'addressLost'; address: string }>
+  /** This node has lost the local address of the primary connection, or the device to which it is bound. */
+  | Readonly<{ type: 'addressLost'; reason: string }>
   /** This node may have regained an address. A session in backoff retries immediately. */
   | Readonly<{ type: 'retry' }>
   /** Another speaker has confirmed that the peer accepts only an OPEN without capabilities. */

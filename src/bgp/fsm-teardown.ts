@@ -106,14 +106,11 @@ export function handleBfdDown(
 }
 
 /**
- * Closes the BGP session because this node lost the connection's local address. The next connection attempt uses
- * whichever address the node has by then.
+ * Closes the BGP session because this node lost the connection's local address or device. The next connection attempt
+ * uses whichever address the node has by then.
  */
-export function handleLocalAddressLost(session: BgpFsmState, address: string): BgpFsmStep {
-  return transitionToIdle(session, {
-    reason: `this node no longer has the address ${address}`,
-    notification: buildAddressLostNotification(session),
-  })
+export function handleLocalAddressLost(session: BgpFsmState, reason: string): BgpFsmStep {
+  return transitionToIdle(session, { reason, notification: buildAddressLostNotification(session) })
 }
 
 function closeOnBfdDown(session: BgpFsmState, reason: string): BgpFsmStep {

@@ -84,7 +84,7 @@ export function stepBgpSession(session: BgpFsmState, event: BgpFsmEvent): BgpFsm
     case 'peerUp':
       return onPeerUp(session)
     case 'addressLost':
-      return handleLocalAddressLost(session, event.address)
+      return handleLocalAddressLost(session, event.reason)
     case 'retry':
       return skipBackoff(session)
     case 'fallbackConfirmed':

@@ -104,6 +104,12 @@ export class BgpListener {
     return access !== undefined && access.md5 === dial.md5 && (access.minTtl ?? 0) >= (dial.minTtl ?? 0)
   }
 
+  /** Replaces the socket of a device, if it has one. A device that does not exist is retried. */
+  reopen(device: string): void {
+    this.#open.get(device)?.close()
+    if (this.#open.delete(device)) this.#reconcile()
+  }
+
   close(): void {
     this.#isClosed = true
     this.#retry?.cancel()

@@ -162,6 +162,11 @@ export class BgpPeerRunner {
     this.#deps.triggerSend()
   }
 
+  /** Closes the BGP connection if it is bound to this device, which no longer exists. */
+  onDeviceDeleted(device: string): void {
+    if (this.#dial?.device === device) this.#session.onDeviceDeleted(device)
+  }
+
   /** Stops the BGP session permanently. Resolves when its connections are closed. */
   async stop(reason: BgpStopReason): Promise<void> {
     this.#isStopped = true

@@ -177,6 +177,15 @@ export class BgpServer {
   }
 
   /**
+   * Replaces the sockets that are bound to a deleted device. The kernel binds by interface index, so they would not work
+   * with a new device of the same name.
+   */
+  deviceDeleted(device: string): void {
+    this.#listener.reopen(device)
+    for (const peer of this.#peers.values()) peer.onDeviceDeleted(device)
+  }
+
+  /**
    * Handles BFD reporting a peer as unreachable. Its session closes immediately and reconnects, unless the peer is in
    * graceful restart and its BFD is not control plane `independent` (C bit).
    */

@@ -125,8 +125,13 @@ export class BgpSession {
     // Keep sending from the lost address. Without our NOTIFICATION the peer would use the old next hop until its hold
     // time expires.
     connection.keepSource()
-    this.#dispatch({ type: 'addressLost', address })
+    this.#dispatch({ type: 'addressLost', reason: `this node no longer has the address ${address}` })
     return true
+  }
+
+  /** Closes the BGP connection, if there is one, because the device to which it is bound no longer exists. */
+  onDeviceDeleted(device: string): void {
+    if (this.#machine.primary) this.#dispatch({ type: 'addressLost', reason: `the device ${device} was deleted` })
   }
 
   /**

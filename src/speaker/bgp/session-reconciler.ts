@@ -124,6 +124,8 @@ export class BgpSessionReconciler implements BgpAnnouncer {
     let known = links.list()
     links.onChange(() => {
       this.#reconcile()
+      const indexes = new Set(links.list().map(({ index }) => index))
+      for (const { index, name } of known) if (!indexes.has(index)) this.#bgp.deviceDeleted(name)
       this.#bgp.addressesChanged(listRemovedAddresses(known, links.list()))
       known = links.list()
     })
