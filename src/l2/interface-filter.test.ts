@@ -76,11 +76,11 @@ for (const { name, exclude, expected } of EXCLUDES) {
 
 const BRIDGE = buildLink({ index: 20, name: 'br0' })
 const BOND = buildLink({ index: 21, name: 'bond0', hasMaster: true, master: 20 })
-const VRF = buildLink({ index: 22, name: 'red', noArp: true })
+const SWITCH = buildLink({ index: 22, name: 'ovs-system', up: false })
 const UNUSABLE: readonly Readonly<{ fields: Partial<Link>; protocol?: 'ndp'; text: RegExp }>[] = [
   { fields: { hasMaster: true, master: 20 }, text: /^eth0 is a port of br0; name br0 in spec\.interfaces instead$/ },
   { fields: { hasMaster: true, master: 21 }, text: /^eth0 is a port of bond0; name br0 in spec\.interfaces instead$/ },
-  { fields: { hasMaster: true, master: 22 }, text: /^eth0 is a port of red$/ },
+  { fields: { hasMaster: true, master: 22 }, text: /^eth0 is a port of ovs-system$/ },
   { fields: { mac: null, noArp: true }, text: /^eth0 is not an Ethernet interface$/ },
   { fields: { noArp: true }, text: /NOARP/ },
   { fields: { up: false }, text: /^eth0 is down$/ },
@@ -92,7 +92,7 @@ const UNUSABLE: readonly Readonly<{ fields: Partial<Link>; protocol?: 'ndp'; tex
 for (const { fields, protocol = 'arp', text } of UNUSABLE) {
   test(`findUnusableInterfaces explains why an interface cannot be used for Layer 2 announcements: ${text.source}`, () => {
     const one = buildLink(fields)
-    const node = { links: [one, BRIDGE, BOND, VRF], exclude: [/^veth/], hasSocket: (name: string) => name === 'br0' }
+    const node = { links: [one, BRIDGE, BOND, SWITCH], exclude: [/^veth/], hasSocket: (name: string) => name === 'br0' }
     assert.match(describeUnusableInterfaces(findUnusableInterfaces(protocol, [one.name, 'br0'], node)), text)
     assert.deepEqual(findUnusableInterfaces(protocol, 'all', node), [])
   })

@@ -371,6 +371,17 @@ const INTERFACE_RECOVERY_CASES: Readonly<{ name: string; before: Link[]; after: 
   { name: 'comes up', before: [link(1, { up: false })], after: [link(1)] },
   { name: 'regains carrier', before: [link(1, { carrier: false })], after: [link(1)] },
   { name: 'leaves its bridge', before: [link(1, { hasMaster: true })], after: [link(1)] },
+  {
+    name: 'moves from its bridge to a VRF',
+    before: [link(1, { hasMaster: true })],
+    after: [link(1, { hasMaster: true, isVrfMember: true })],
+  },
+  { name: 'fails over to another slave', before: [link(1, { activeSlave: 5 })], after: [link(1, { activeSlave: 6 })] },
+  {
+    name: 'is affected by the failover of an underlying bond',
+    before: [link(1), link(2, { hasMaster: true, activeSlave: 5 })],
+    after: [link(1), link(2, { hasMaster: true, activeSlave: 6 })],
+  },
   { name: 'is re-created with the same name', before: [link(7, { name: 'eth1', mac: MAC(1) })], after: [link(1)] },
   { name: 'changes its MAC address', before: [link(1, { mac: MAC(9) })], after: [link(1)] },
 ]
@@ -386,6 +397,16 @@ for (const { name, before, after } of INTERFACE_RECOVERY_CASES) {
     assert.deepEqual(sendArpRequest(1), ['eth1 reply'])
   })
 }
+
+test('L2Responder announces nothing when interfaces change and a bond keeps its active slave', async () => {
+  const { responder, links, sent, nextTick, clock } = setUp([link(1, { activeSlave: 5 })])
+  responder.set('ns/s', [buildClaim(['eth1'])])
+  await nextTick()
+  clock.advance(9000)
+  sent()
+  links.replace([link(1, { activeSlave: 5 }), link(2)])
+  assert.deepEqual(sent(), [])
+})
 
 test('L2Responder cancels the pending announcements of an interface that goes down', async () => {
   const { responder, links, sent, nextTick, clock } = setUp([link(1)])

@@ -29,6 +29,9 @@ const textHex = (text: string) => encodeHex(new TextEncoder().encode(`${text}\0`
 /** Encodes IFLA_LINKINFO with IFLA_INFO_KIND and, for a member link, IFLA_INFO_SLAVE_KIND. */
 const kind = (linkKind: string, memberOf = '') =>
   attribute(18, (linkKind && attribute(1, textHex(linkKind))) + (memberOf && attribute(4, textHex(memberOf))))
+/** Encodes IFLA_LINKINFO whose IFLA_INFO_DATA has the attribute 2, which is IFLA_BOND_ACTIVE_SLAVE for a bond. */
+const kindWithData = (linkKind: string) =>
+  attribute(18, attribute(1, textHex(linkKind)) + attribute(2, attribute(2, '03000000')))
 const linkMessage = (index: string, flags: string, attributes: string) => {
   const length = (32 + decodeHex(attributes).length).toString(16).padStart(2, '0')
   return `${header(`${length}000000`, '1000')} ${info('0100', index, flags)} ${attributes}`
@@ -64,6 +67,16 @@ const STACKED: Readonly<{ title: string; hex: string; expected: Link }>[] = [
     expected: { ...ETHERNET, index: 9, name: 'bond0' },
   },
   {
+    title: 'a bond with its active slave',
+    hex: linkMessage('09000000', '43140100', `${named('bond0')}${MAC}${kindWithData('bond')}`),
+    expected: { ...ETHERNET, index: 9, name: 'bond0', activeSlave: 3 },
+  },
+  {
+    title: 'no active slave for a link of another kind',
+    hex: linkMessage('09000000', '43100100', `${named('br0')}${MAC}${kindWithData('bridge')}`),
+    expected: { ...ETHERNET, index: 9, name: 'br0' },
+  },
+  {
     title: 'a bond without members as having no carrier',
     hex: linkMessage('09000000', '03140000', `${named('bond0')}${MAC}${kind('bond')}`),
     expected: { ...ETHERNET, index: 9, name: 'bond0', carrier: false },
@@ -90,7 +103,7 @@ const STACKED: Readonly<{ title: string; hex: string; expected: Link }>[] = [
   {
     title: 'a VRF member with its master',
     hex: linkMessage('03000000', '43100100', `${named('eth1')}${MAC}${IN_LINK_9}${kind('', 'vrf')}`),
-    expected: { ...ETHERNET, index: 3, name: 'eth1', hasMaster: true, master: 9 },
+    expected: { ...ETHERNET, index: 3, name: 'eth1', hasMaster: true, master: 9, isVrfMember: true },
   },
   {
     title: 'a VRF device with the NOARP flag',

@@ -185,6 +185,12 @@ const CASES: readonly Case[] = [
     expected: {},
   },
   {
+    name: 'nothing for a strict rp_filter on the member of a VRF, which has its own routes',
+    fields: { links: [ETH0, { ...ETH1, hasMaster: true, isVrfMember: true }], ...withStrictFilter('eth1') },
+    objects: [],
+    expected: {},
+  },
+  {
     name: 'nothing for a loose rp_filter on a second interface',
     fields: { links: [ETH0, ETH1] },
     objects: [],
