@@ -30,15 +30,16 @@ function checkExclusion(link: Link, exclude: readonly InterfaceNamePattern[]): U
  * Checks whether ARP or NDP can be answered on a link. Returns the reason why not, or null if it can. Both the
  * responder and the election use this definition of a usable interface.
  *
- * The link must be an Ethernet interface that is up. For a port of a bridge, bond or VRF, the master interface replies
- * instead. ARP needs no address on the link, but neighbour advertisements are sent from its link-local address.
+ * The link must be an Ethernet interface that is up. For a port of a bridge or bond, the master interface replies
+ * instead, but a VRF device has no link layer, so its members reply themselves. ARP needs no address on the link, but
+ * neighbour advertisements are sent from its link-local address.
  */
 export function explainUnusableLink(
   link: Link,
   protocol: NeighborProtocol,
   exclude: readonly InterfaceNamePattern[] = [],
 ): UnusableInterfaceReason | null {
-  if (link.hasMaster) return 'port'
+  if (link.hasMaster && !link.isVrfMember) return 'port'
   if (link.mac === null) return 'notEthernet'
   const exclusion = checkExclusion(link, exclude)
   if (exclusion) return exclusion

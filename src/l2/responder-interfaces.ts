@@ -19,8 +19,8 @@ export type ResponderInterface = {
 }
 export type InterfaceRescanResult = Readonly<{
   /**
-   * Interfaces that the ARP/NDP responder just attached to or that regained carrier. This node's layer 2 addresses must
-   * be announced on them.
+   * Interfaces that the ARP/NDP responder just attached to, that regained carrier or that may be on a bond that failed
+   * over. This node's layer 2 addresses must be announced on them.
    */
   fresh: readonly ResponderInterface[]
   /** Whether the rescan changed which interface names map to the links that the ARP/NDP responder is attached to. */
@@ -48,9 +48,9 @@ export class ResponderInterfaceSet {
 
   /**
    * Attaches the ARP or NDP responder to exactly those network interfaces in `links` that support its protocol, and
-   * detaches it from all others.
+   * detaches it from all others. After a bond failover, all are fresh, because VLANs and bridges may be stacked on the bond.
    */
-  rescan(links: ReadonlyMap<string, Link>): InterfaceRescanResult {
+  rescan(links: ReadonlyMap<string, Link>, hasBondFailedOver: boolean): InterfaceRescanResult {
     const fresh: ResponderInterface[] = []
     let moved = false
     let failed = false
@@ -68,7 +68,7 @@ export class ResponderInterfaceSet {
       const iface = known ?? this.#attach(link)
       if (!iface) {
         failed = true
-      } else if (!known || (link.carrier && !iface.link.carrier)) {
+      } else if (!known || hasBondFailedOver || (link.carrier && !iface.link.carrier)) {
         fresh.push(iface)
         moved ||= !known
       }

@@ -75,6 +75,8 @@ export class L2Responder {
   #isLeaving = false
   #isSuspended = false
   #retryTimer: Timer | undefined
+  /** The interface indexes of the bonds' active slaves at the last rescan. */
+  #activeSlaves: ReadonlySet<number> = new Set()
   #repeatTimer: Timer | undefined
   /**
    * Snapshot of the ARP and NDP counters, taken when the responder is closed, because they may still be read during
@@ -318,8 +320,12 @@ export class L2Responder {
     if (this.#closed) return
     const { links, clock, excludeInterfaces } = this.#options
     const local = filterExcludedLinks(links.list(), excludeInterfaces)
+    // The kernel announces only its own addresses after a bond failover. On a VLAN without any, switches keep the old port.
+    const activeSlaves = new Set(links.list().flatMap(({ activeSlave }) => activeSlave ?? []))
+    const hasBondFailedOver = !activeSlaves.isSubsetOf(this.#activeSlaves)
+    this.#activeSlaves = activeSlaves
     // Rescan both protocols, even if the first one fails.
-    const failed = (['arp', 'ndp'] as const).filter((protocol) => this.#rescanProtocol(protocol, local)).length > 0
+    const failed = (['arp', 'ndp'] as const).filter((protocol) => this.#rescanProtocol(protocol, local, hasBondFailedOver)).length > 0
     this.#announcer.run()
     this.#retryTimer?.cancel()
     this.#retryTimer = failed ? clock.after(RETRY_ATTACH_MS, () => this.#retry()) : undefined
@@ -334,9 +340,9 @@ export class L2Responder {
    * Updates the network interfaces on which the responder answers either ARP or NDP. Returns whether attaching to any
    * interface failed.
    */
-  #rescanProtocol(protocol: NeighborProtocol, local: ReadonlyMap<string, Link>): boolean {
+  #rescanProtocol(protocol: NeighborProtocol, local: ReadonlyMap<string, Link>, hasBondFailedOver: boolean): boolean {
     const interfaceSet = this.#interfaces[protocol]
-    const { fresh, moved, failed } = interfaceSet.rescan(local)
+    const { fresh, moved, failed } = interfaceSet.rescan(local, hasBondFailedOver)
     if (fresh.length === 0 && !moved) return failed
     const claims = [...this.#claims].filter(({ ip }) => getNeighborProtocol(ip) === protocol)
     const restricted = moved ? claims.filter(({ interfaces }) => interfaces !== 'all') : []

@@ -30,7 +30,7 @@ export type UnusableInterface = Readonly<{
   name: string
   reason: UnusableInterfaceReason
   /**
-   * If the interface cannot answer ARP or NDP because it is a port of a bridge, bond or VRF, the name of that master
+   * If the interface cannot answer ARP or NDP because it is a port of a bridge or bond, the name of that master
    * interface. '' if it is unknown.
    */
   master: string

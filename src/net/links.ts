@@ -23,7 +23,7 @@ export type Link = Readonly<{
   mtu: number
   /** Whether the interface supports multicast. */
   multicast: boolean
-  /** Whether the interface is a member of a bridge, bond or VRF, whose interface is used instead. */
+  /** Whether the interface is a member of a bridge, bond or VRF. */
   hasMaster: boolean
   /**
    * Index of the bridge, bond or VRF to which the interface belongs, or null if there is none or it is in another
@@ -52,6 +52,10 @@ export type Link = Readonly<{
   onLinkPrefixes?: readonly string[]
   /** Whether the interface is a VRF device. */
   isVrf?: boolean
+  /** Whether the interface's master is a VRF device. */
+  isVrfMember?: boolean
+  /** For a bond in a mode with one active slave, such as active-backup, the index of that slave. */
+  activeSlave?: number
 }>
 
 /** Parameters of a route lookup, as in `ip route get`. */

@@ -29,6 +29,9 @@ const ATTRIBUTE_LINK_INFO = 18
 /** Mask that extracts the type of a netlink attribute, whose two upper bits are flags. */
 const ATTRIBUTE_TYPE_MASK = 0x3fff
 const LINK_INFO_KIND = 1
+const LINK_INFO_DATA = 2
+const LINK_INFO_SLAVE_KIND = 4
+const BOND_ACTIVE_SLAVE = 2
 const FLAG_REQUEST = 0x001
 const FLAG_DUMP = 0x300
 const FLAG_UP = 1 << 0
@@ -191,9 +194,14 @@ function decodeLink(bytes: Uint8Array): Link | undefined {
   const address = attributes.get(ATTRIBUTE_ADDRESS)
   if (!name) return undefined
   const ethernet = view.getUint16(2, true) === HARDWARE_ETHERNET && address?.length === 6
-  const kind = decodeNetlinkAttributes(attributes.get(ATTRIBUTE_LINK_INFO) ?? new Uint8Array()).get(LINK_INFO_KIND)
+  const info = decodeNetlinkAttributes(attributes.get(ATTRIBUTE_LINK_INFO) ?? new Uint8Array())
+  const [kind, masterKind] = [LINK_INFO_KIND, LINK_INFO_SLAVE_KIND].map((type) => new TextDecoder().decode(info.get(type)))
+  const bond = kind === 'bond\0' && info.get(LINK_INFO_DATA)
+  const activeSlave = bond ? readUint32(decodeNetlinkAttributes(bond).get(BOND_ACTIVE_SLAVE)) : null
   return {
-    ...(kind && new TextDecoder().decode(kind) === 'vrf\0' && { isVrf: true }),
+    ...(kind === 'vrf\0' && { isVrf: true }),
+    ...(masterKind === 'vrf\0' && { isVrfMember: true }),
+    ...(activeSlave !== null && { activeSlave }),
     index: view.getInt32(4, true),
     name: new TextDecoder().decode(name).replace(/\0.*$/s, ''),
     mac: ethernet ? formatMac(address) : null,

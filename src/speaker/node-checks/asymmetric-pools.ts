@@ -56,7 +56,7 @@ const MAX_DESCRIBED_POOLS = 3
 
 /** Returns the pools with an asymmetric path on this node, each with at most one path per family. */
 export function findAsymmetricPools(input: AsymmetryInput): readonly AsymmetricPool[] {
-  const links = input.links.filter((link) => supportsArp(link) && link.carrier)
+  const links = input.links.filter((link) => supportsArp(link) && link.carrier && !link.isVrfMember)
   const networks = new Map(links.map((link) => [link, listAttachedNetworks([link]).map(convertCidrToRange)]))
   const context = { ...input, links, networks }
   return input.model.pools.flatMap((pool) => {
