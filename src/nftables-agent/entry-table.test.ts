@@ -153,12 +153,13 @@ test('encoding a connection forwarding entry throws a RangeError for a target in
 
 test("the decoder of the nftables agent's reports parses the documented layout and rejects short reports and other versions", () => {
   const bytes = Buffer.from(
-    `0400000000000003${['4', '5', '6', '7', '800000009', '2000000000000', '0', 'a', 'b', 'c'].map((n) => n.padStart(16, '0')).join('')}`,
+    `0402000000000003${['4', '5', '6', '7', '800000009', '2000000000000', '0', 'a', 'b', 'c'].map((n) => n.padStart(16, '0')).join('')}`,
     'hex',
   )
   const counters = { found: 4, passed: 5, limited: 6, blocked: 7 }
   assert.deepEqual(decodeAgentReport(bytes), {
     errnos: AGENT_TABLES.map((table) => (table === 'forwarding' ? 2 : 0)),
+    familiesWithoutDup: ['ipv6'],
     done: 3,
     counters,
     pingCounters: { accepted: 10, denied: 11, limited: 12 },

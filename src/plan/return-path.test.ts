@@ -74,6 +74,17 @@ const METHODS = [
   { name: 'without a default route', input: { defaultRoute: null }, expected: 'policyRouting' },
   { name: 'for the default gateway', input: { defaultRoute: viaGateway, links: [addressed] }, expected: null },
   {
+    name: 'for the default gateway of a BGP pool, whatever rp_filter is',
+    input: { defaultRoute: viaGateway, links: [addressed], hasBgpPool: true, isStrict: true },
+    expected: 'duplicate',
+  },
+  { name: 'on a kernel without dup', input: { hasDup: false }, expected: 'policyRouting' },
+  {
+    name: 'for the default gateway on a kernel without dup',
+    input: { defaultRoute: viaGateway, links: [addressed], hasDup: false },
+    expected: null,
+  },
+  {
     name: 'for the default gateway beside another network',
     input: { defaultRoute: viaGateway },
     expected: 'duplicate',
@@ -89,6 +100,7 @@ for (const { name, gateway = '192.0.2.1', input, expected } of METHODS) {
   test(`chooseReturnPathMethod returns ${expected} ${name}`, () => {
     const defaultRoute = { link: 'eth0', gateway: mustParseIp('10.0.0.254') }
     const usual = { link: addressed, isOnLink: true, isStrict: false, defaultRoute, links: [eth0, addressed] }
-    assert.equal(chooseReturnPathMethod(mustParseIp(gateway), { ...usual, ...input }), expected)
+    const features = { hasDup: true, hasBgpPool: false }
+    assert.equal(chooseReturnPathMethod(mustParseIp(gateway), { ...usual, ...features, ...input }), expected)
   })
 }

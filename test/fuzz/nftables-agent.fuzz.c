@@ -40,10 +40,10 @@ static void check_ping_entry(const struct list_entry *entry, size_t address_byte
 static void check_return_path_entry(const struct list_entry *entry, size_t address_bytes) {
   const struct key *key = &entry->key;
   const struct value *value = &entry->desired;
-  assert(key->type <= RETURN_NEIGHBOR && is_zero(key->port, 2) && key->prefix_bits == 0);
+  assert(key->type <= RETURN_TTL_CHECK && is_zero(key->port, 2) && key->prefix_bits == 0);
   assert(is_zero(key->match, 16) == (key->type > RETURN_NEXT_HOP));
   if (key->type == RETURN_NEXT_HOP) assert(is_zero(key->match + address_bytes, 16 - address_bytes));
-  if (key->type >= RETURN_ROUTE)
+  if (key->type == RETURN_ROUTE || key->type == RETURN_NEIGHBOR)
     assert(is_zero(key->address, address_bytes - 1) && key->address[address_bytes - 1] <= MAX_GATEWAYS);
   if (!value->listed) return;
   bool has_gateway = key->type == RETURN_DUPLICATE || key->type == RETURN_ROUTE;

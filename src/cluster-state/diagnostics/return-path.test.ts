@@ -30,9 +30,11 @@ type Setup = Readonly<{
   statuses: readonly object[]
   advertisement?: object
   isAnnounced?: boolean
+  protocol?: 'layer2' | 'bgp'
 }>
 
-async function buildSources(context: TestContext, { statuses, advertisement = {}, isAnnounced = true }: Setup) {
+async function buildSources(context: TestContext, setup: Setup) {
+  const { statuses, advertisement = {}, isAnnounced = true, protocol = 'layer2' } = setup
   const api = new MemoryApiServer()
   api.apply(
     buildPoolObject('dmz', ['192.0.2.16/28'], { gateways: [GATEWAY] }),
@@ -47,7 +49,7 @@ async function buildSources(context: TestContext, { statuses, advertisement = {}
   await controller.start()
   context.after(() => controller.stop())
   const states = statuses.map((status, index) => ({ metadata: { name: `speaker-n${index + 1}` }, status }))
-  const announcers = new Map([['shop/web', isAnnounced ? [{ node: 'n1', protocol: 'layer2' as const, via: [] }] : []]])
+  const announcers = new Map([['shop/web', isAnnounced ? [{ node: 'n1', protocol, via: [] }] : []]])
   const installation = {
     speakerCreationError: () => null,
     kubeProxy: () => '',
@@ -125,7 +127,7 @@ for (const { name, expected, message, ...setup } of DOCTOR_CASES) {
 }
 
 const STATUSES = [report('Reachable', { interface: 'eth1', method: 'PolicyRouting' }), report('NotOnLink')]
-const ON_N1 = 'n1: replies go through gateway 192.0.2.1 on eth1, by policy routing'
+const ON_N1 = 'n1: replies go through gateway 192.0.2.1 on eth1, by policy routing, except to clients on that link'
 const EXPLAIN_CASES = [
   { kind: 'service', name: 'shop/web', expected: [ON_N1] },
   {
@@ -143,6 +145,19 @@ for (const { kind, name, expected } of EXPLAIN_CASES) {
       facts.map(({ subject, text }) => `${subject}: ${text}`),
       expected,
     )
+  })
+}
+
+for (const { name, fields, expected } of [
+  { name: 'redirects them', fields: { method: 'Duplicate' }, expected: '' },
+  { name: 'has no rules', fields: {}, expected: ', except to clients on that link' },
+]) {
+  test(`explain says where the replies of a BGP-only Service go if the node ${name}`, async (context) => {
+    const statuses = [report('Reachable', { interface: 'eth0', ...fields })]
+    const sources = { ...(await buildSources(context, { statuses, protocol: 'bgp' })), history: { findEntries: () => [] } }
+    const { steps } = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
+    const [fact] = steps.find(({ title }) => title === 'Return path')?.facts ?? []
+    assert.equal(fact?.text, `replies go through gateway 192.0.2.1 on eth0${expected}`)
   })
 }
 

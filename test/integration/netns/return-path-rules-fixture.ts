@@ -216,8 +216,9 @@ export async function buildReturnPathNetwork(): Promise<void> {
   ])
 }
 
-/** A gateway of both IP families. Its Service address is in the same network. */
-export type GatewaySpec = Partial<Omit<GatewayRoute, 'gateway'>> & Readonly<{ network?: number; ipv6Gateway?: string }>
+/** A gateway of both IP families. Its Service address is in the same network, or in network 2 if `isBgpOnly`. */
+export type GatewaySpec = Partial<Omit<GatewayRoute, 'gateway'>> &
+  Readonly<{ network?: number; ipv6Gateway?: string; isBgpOnly?: boolean }>
 
 /** One node's agent with NET_ADMIN only and a read-only /proc/sys, as in its container, and a client for it. */
 export class ReturnPathAgent {
@@ -258,12 +259,12 @@ export class ReturnPathAgent {
   /** Replaces all gateways, and waits until the agent has applied them. */
   async setGateways(...specs: readonly GatewaySpec[]): Promise<void> {
     for (const owner of this.#owners) this.client.setEntries('returnPath', owner, [])
-    this.#owners = specs.flatMap(({ network = 2, ipv6Gateway, ...fields }) =>
+    this.#owners = specs.flatMap(({ network = 2, ipv6Gateway, isBgpOnly = false, ...fields }) =>
       FAMILIES.map((family) => {
         const gateway = mustParseIp((family === 'ipv6' && ipv6Gateway) || formatAddress(family, network, ROUTER))
         const defaults = { slot: 1, interfaceName: `eth${network - 1}`, isReachable: true, mac: null }
         const route: GatewayRoute = { ...defaults, method: 'duplicate', gateway, ...fields }
-        const entries = listAddressEntries(mustParseIp(getServiceIp(family, network)), route)
+        const entries = listAddressEntries(mustParseIp(getServiceIp(family, isBgpOnly ? 2 : network)), route, { isBgpOnly })
         this.client.setEntries('returnPath', `default/${family}-${network}`, [...listGatewayEntries(route), ...entries])
         return `default/${family}-${network}`
       }),
@@ -315,6 +316,43 @@ export async function requestDatagram(family: IpFamily, port: number, size: numb
 export async function assertHostConnects(host: string): Promise<void> {
   const seconds = String(TIMEOUT_MS / 1000)
   await forBothFamilies((family) => run(buildNetnsCommand(host, 'nc', '-z', '-w', seconds, getServiceIp(family), '80')))
+}
+
+/** Routes the Service addresses from a host to host number `nextHop` of network 1, with further options of `ip route`. */
+function routeServices(host: string, nextHop: number, options = '') {
+  const routes = FAMILIES.map((family) => `${getServiceIp(family)} via ${formatAddress(family, 1, nextHop)} ${options}`)
+  return runIpBatch(
+    host,
+    routes.map((route) => `route replace ${route}`),
+  )
+}
+
+/** The ways in which node-2, a client on the link of the default gateway, can reach an address that BGP announces. */
+export const ON_LINK_PATHS = [
+  { name: 'through the gateway', nextHop: ROUTER, options: '' },
+  { name: 'directly', nextHop: 1, options: '' },
+  { name: 'directly with a low TTL, like a data path probe', nextHop: 1, options: 'hoplimit 3' },
+] as const
+
+/** Asserts that node-2 gets an echo from each kind of endpoint. The firewall drops a connection of which it sees one half. */
+export async function assertOnLinkClientWorks({ nextHop, options }: (typeof ON_LINK_PATHS)[number]): Promise<void> {
+  const noRedirects = `table inet quiet {
+    chain out { type filter hook output priority 0; icmp type redirect drop; icmpv6 type nd-redirect drop; }
+  }`
+  await applyNftScript('firewall', noRedirects)
+  await Promise.all([routeServices('firewall', 1), routeServices('node-2', nextHop, options)])
+  try {
+    for (const port of [PORTS.localPod, PORTS.masqueraded, PORTS.hostNetwork]) {
+      const echoes = await forBothFamilies((family) => {
+        const command = ['nc', '-N', '-w', String(TIMEOUT_MS / 1000), getServiceIp(family), String(port)]
+        return run(buildNetnsCommand('node-2', ...command), 'echo')
+      })
+      assert.deepEqual(echoes, ['echo', 'echo'], `port ${port}`)
+    }
+  } finally {
+    const deletions = FAMILIES.map((family) => `route delete ${getServiceIp(family)}`)
+    await Promise.all([runIpBatch('firewall', deletions), runIpBatch('node-2', deletions)])
+  }
 }
 
 export async function readCounter(host: string, table: string, name: string): Promise<number> {

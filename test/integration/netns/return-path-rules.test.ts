@@ -28,6 +28,7 @@ import {
 import {
   announceFromNode,
   assertHostConnects,
+  assertOnLinkClientWorks,
   assertRepliesUseDefaultRoute,
   assertTcpWorks,
   buildAddressChanges,
@@ -40,6 +41,7 @@ import {
   type GatewaySpec,
   getServiceIp,
   NODE,
+  ON_LINK_PATHS,
   PORTS,
   ReturnPathAgent,
   readCounter,
@@ -265,6 +267,15 @@ for (const method of ['duplicate', 'policyRouting'] as const) {
       routes.map((route) => `route delete ${route}`),
     )
   })
+
+  for (const path of ON_LINK_PATHS) {
+    test(`${method}: a client in the nodes' subnet reaches a BGP-only address ${path.name}`, async () => {
+      // Without the entries of `dup`, which a permanent neighbor entry leaves out, only policy routing can pass.
+      const mac = method === 'duplicate' ? null : formatMac(1, 254)
+      await agent.setGateways({ method, mac, network: 1, isBgpOnly: true })
+      await assertOnLinkClientWorks(path)
+    })
+  }
 
   test(`${method}: replies follow the node's routes while the gateway is unreachable`, async () => {
     await setReversePathFilter(2)
