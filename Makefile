@@ -101,11 +101,12 @@ test-matrix: ## Run all targets of this group, and then other versions of Kubern
 	@METALLB_HELM=3 $(NODE_TEST) test/packaging/chart-ports.test.ts
 	@METALLB_THROTTLED_SECONDS=180 $(NODE_TEST) test/integration/netns/speaker-host.long.test.ts
 
-test-kernels: packages-integration native ## Test the connection forwarding rules on Linux 5.10, 6.1 and Debian's newest, in an emulator, with a VLAN and a bond
+test-kernels: packages-integration native ## Test the nftables rules on Linux 5.10, 6.1 and Debian's newest, in an emulator, and VLANs, bonds and VRFs
 	@sh tools/setup kernels
 	@tools/build-test-programs # The emulator cannot write to the checkout.
 	@for suite in bullseye bookworm sid; do \
 	  tools/other-kernel $$suite env METALLB_LINK_KINDS=vlan,bond node test/integration/netns/conn-forwarding.test.ts || exit 1; done
+	@tools/other-kernel bookworm test/matrix/kernels/run
 	@tools/other-kernel bullseye node test/integration/netns/ping.test.ts
 	@tools/other-kernel bullseye node test/integration/netns/return-path-rules.test.ts
 
