@@ -75,9 +75,11 @@ export function explainServiceReturnPath(row: ServiceStatusRow, status: StatusRe
   )
   if (gateways.length === 0 && !isAsymmetric) return []
   const announcers = new Set(row.announcers?.map(({ node }) => node))
+  const isRelevant = (node: string) => announcers.size === 0 || announcers.has(node)
+  const isBgpOnly = announcers.size > 0 && !row.announcers?.some(({ protocol }) => protocol === 'layer2')
   const facts = row.addresses.flatMap((address): readonly ExplainFact[] => {
     const gateway = gateways.find((one) => parseIp(one)?.family === parseIp(address)?.family)
-    if (gateway) return describeGateway(gateway, status, (node) => announcers.size === 0 || announcers.has(node))
+    if (gateway) return describeGateway(gateway, status, { isRelevant, isBgpOnly })
     const text = `replies from ${address} follow the node's routing table, because pool ${row.pool} has no gateway for it`
     return [{ ok: null, subject: '', text }]
   })
@@ -86,36 +88,42 @@ export function explainServiceReturnPath(row: ServiceStatusRow, status: StatusRe
 
 const RETURN_PATH_STEP_TITLE = 'Return path'
 
-/** Returns the step of `metallb explain` about the gateways of a pool, if it has any. `nodes` may announce the pool. */
+/** Returns the step of `metallb explain` about the gateways of a pool, if it has any. `ads` are the pool's advertisements. */
 export function explainPoolReturnPath(
   pool: Pool,
   status: StatusResponse,
-  nodes: ReadonlySet<string>,
+  ads: readonly Readonly<{ kind: string; nodes: ReadonlySet<string> }>[],
 ): readonly ExplainStep[] {
-  const facts = listGatewayAddresses(pool).flatMap((one) => describeGateway(one, status, (node) => nodes.has(node)))
+  const isRelevant = (node: string) => ads.some(({ nodes }) => nodes.has(node))
+  const isBgpOnly = ads.every(({ kind }) => kind === 'BGPAdvertisement')
+  const facts = listGatewayAddresses(pool).flatMap((one) => describeGateway(one, status, { isRelevant, isBgpOnly }))
   return facts.length === 0 ? [] : [{ title: RETURN_PATH_STEP_TITLE, facts }]
 }
 
 function describeGateway(
   address: string,
   { gateways = [] }: StatusResponse,
-  isRelevant: (node: string) => boolean,
+  { isRelevant, isBgpOnly }: Readonly<{ isRelevant: (node: string) => boolean; isBgpOnly: boolean }>,
 ): readonly ExplainFact[] {
   const facts = gateways.flatMap((row) => {
     const nodes = row.address === address ? row.nodes.filter(isRelevant) : []
     const ok = row.state === 'Unknown' ? null : row.state === 'Reachable' && !row.mayLackRules
-    return nodes.length === 0 ? [] : { ok, subject: formatList(nodes), text: describeReport(row) }
+    return nodes.length === 0 ? [] : { ok, subject: formatList(nodes), text: describeReport(row, isBgpOnly) }
   })
   return facts.length > 0 ? facts : [{ ok: null, subject: '', text: `no speaker has reported on gateway ${address}` }]
 }
 
-function describeReport({ address, state, interface: name, method, mayLackRules }: GatewayReport): string {
+function describeReport(
+  { address, state, interface: name, method, mayLackRules }: GatewayReport,
+  isBgpOnly: boolean,
+): string {
   const gateway = `gateway ${address}${name === undefined ? '' : ` on ${name}`}`
+  const exception = isBgpOnly && method ? '' : ', except to clients on that link'
   const unused = 'so replies follow the routing table'
   switch (state) {
     case 'Reachable':
       if (mayLackRules) return `${gateway} answers, but the node may lack the rules that send replies there; run doctor`
-      return `replies go through ${gateway}${method === 'PolicyRouting' ? ', by policy routing' : ''}`
+      return `replies go through ${gateway}${method === 'PolicyRouting' ? ', by policy routing' : ''}${exception}`
     case 'Unreachable':
       return `${gateway} does not answer, ${unused}`
     case 'NotOnLink':

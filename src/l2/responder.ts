@@ -325,7 +325,8 @@ export class L2Responder {
     const hasBondFailedOver = !activeSlaves.isSubsetOf(this.#activeSlaves)
     this.#activeSlaves = activeSlaves
     // Rescan both protocols, even if the first one fails.
-    const failed = (['arp', 'ndp'] as const).filter((protocol) => this.#rescanProtocol(protocol, local, hasBondFailedOver)).length > 0
+    const rescan = (protocol: NeighborProtocol) => this.#rescanProtocol(protocol, local, hasBondFailedOver)
+    const failed = [rescan('arp'), rescan('ndp')].includes(true)
     this.#announcer.run()
     this.#retryTimer?.cancel()
     this.#retryTimer = failed ? clock.after(RETRY_ATTACH_MS, () => this.#retry()) : undefined

@@ -57,7 +57,7 @@ export type NftablesAgentClientOptions = Readonly<{
 
 const REMEDIATIONS: Readonly<Record<string, string>> = {
   EPERM: 'give the container "connections" the capability NET_ADMIN, outside of a user namespace',
-  ENOENT: 'load the kernel modules of nftables for ct, dup, fib, hash, limit, nat and reject',
+  ENOENT: 'load the kernel modules of nftables for ct, fib, hash, limit, nat and reject',
   ENOTSUP: 'use Linux 5.10 or newer, with nftables',
   EPROTONOSUPPORT: 'load the kernel module nf_tables',
   ECANCELED:
@@ -78,6 +78,8 @@ export class NftablesAgentClient {
    */
   counters: ForwardingCounters = { found: 0, passed: 0, limited: 0, blocked: 0 }
   pingCounters: PingCounters = { accepted: 0, denied: 0, limited: 0 }
+  /** As the agent last reported them. `onChange` is called when they change. */
+  familiesWithoutDup: NftablesAgentReport['familiesWithoutDup'] = []
   readonly #options: NftablesAgentClientOptions
   readonly #entries = new Map<AgentTable, EntryTable>()
   /** The errno of the last write of each of `AGENT_TABLES`. */
@@ -339,7 +341,12 @@ export class NftablesAgentClient {
     this.#trafficRead = null
   }
 
-  #onReport({ errnos, done, counters, pingCounters, countsDone, openConnections }: NftablesAgentReport): void {
+  #onReport(report: NftablesAgentReport): void {
+    const { errnos, familiesWithoutDup, done, counters, pingCounters, countsDone, openConnections } = report
+    if (familiesWithoutDup.join() !== this.familiesWithoutDup.join()) {
+      this.familiesWithoutDup = familiesWithoutDup
+      this.#options.onChange(this.state)
+    }
     if (countsDone !== this.#countsDone) this.#resolveCount(countsDone, openConnections)
     this.counters = counters
     this.pingCounters = pingCounters

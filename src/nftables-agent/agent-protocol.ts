@@ -35,17 +35,19 @@
  * The agent sends a report of 88 bytes after each `commit`, `remove` and `count`, and within a second of any other
  * change.
  *
- *    0         1   4      8       16       24        32        40       44     48       64      88
- *    +---------+---+------+-------+--------+---------+---------+--------+------+--------+-------+
- *    | version | 0 | done | found | passed | limited | blocked | counts | open | errors | pings |
- *    +---------+---+------+-------+--------+---------+---------+--------+------+--------+-------+
+ *    0         1       2   4      8       16       24        32        40       44     48       64      88
+ *    +---------+-------+---+------+-------+--------+---------+---------+--------+------+--------+-------+
+ *    | version | noDup | 0 | done | found | passed | limited | blocked | counts | open | errors | pings |
+ *    +---------+-------+---+------+-------+--------+---------+---------+--------+------+--------+-------+
  *
+ *    noDup: bit 0 is set if the kernel lacks `dup` for IPv4, and bit 1 for IPv6. With either, the first report is sent
+ *    as soon as the speaker connects.
  *    errors: 2 bytes for each table, with the errno of its last write.
  *    pings: the three `PingCounters`, with 8 bytes each.
  *    done: `commit` and `remove` records applied so far. counts: `count` records completed so far.
  *    open: the result of the last `count`; all bits are set if it failed.
  */
-import type { Ip } from '../net/ip.ts'
+import type { Ip, IpFamily } from '../net/ip.ts'
 import { encodeIpToBytes } from '../net/ip-bytes.ts'
 import type { Cidr } from '../net/prefix.ts'
 
@@ -183,6 +185,8 @@ export type PingCounters = Readonly<{ accepted: number; denied: number; limited:
 export type NftablesAgentReport = Readonly<{
   /** For each of `AGENT_TABLES`, the errno(3) value with which the agent failed to write it, or 0 on success. */
   errnos: readonly number[]
+  /** The IP families for which the kernel has no `dup` expression. The agent leaves out the rules that need it. */
+  familiesWithoutDup: readonly IpFamily[]
   /**
    * Number of `commit` and `remove` commands that the nftables agent has applied since the speaker
    * connected to its socket.
@@ -355,6 +359,7 @@ export function decodeAgentReport(bytes: Buffer): NftablesAgentReport | undefine
   const count = (offset: number) => Number(bytes.readBigUInt64BE(offset))
   return {
     errnos: AGENT_TABLES.map((_, index) => bytes.readUInt16BE(ERRORS_OFFSET + 2 * index)),
+    familiesWithoutDup: (['ipv4', 'ipv6'] as const).filter((_, bit) => (bytes.readUInt8(1) >> bit) & 1),
     done: bytes.readUInt32BE(4),
     counters: { found: count(8), passed: count(16), limited: count(24), blocked: count(32) },
     pingCounters: { accepted: count(PINGS_OFFSET), denied: count(PINGS_OFFSET + 8), limited: count(PINGS_OFFSET + 16) },

@@ -10,6 +10,7 @@
  * | `policy`    | address |                | slot (1 byte)           | sets the packet mark that selects the slot's route |
  * | `route`     | slot    |                | gateway, interface name | routing rules, route and `src_valid_mark`         |
  * | `neighbor`  | slot    |                | MAC address             | a permanent neighbor entry for the slot's gateway |
+ * | `ttlCheck`  | address |                |                         | also redirects replies to clients on the gateway's link, if the TTL of their requests shows a hop |
  *
  * A slot is encoded as the address with that number, such as 0.0.0.1 or ::1.
  */
@@ -22,7 +23,7 @@ import type { TableEntry } from './agent-protocol.ts'
 /** The slot of a gateway must fit into four bits of the packet mark, and 0 means no gateway. */
 export const MAX_GATEWAYS_PER_FAMILY = 15
 
-const TYPES = { interface: 0, nextHop: 1, duplicate: 2, policy: 3, route: 4, neighbor: 5 } as const
+const TYPES = { interface: 0, nextHop: 1, duplicate: 2, policy: 3, route: 4, neighbor: 5, ttlCheck: 6 } as const
 
 /** Specifies how this node sends replies to one gateway. */
 export type GatewayRoute = Readonly<{
@@ -37,6 +38,11 @@ export type GatewayRoute = Readonly<{
   isReachable: boolean
   /** If set, policy routing adds a permanent neighbor entry, so that the kernel does not resolve the gateway. */
   mac: string | null
+  /**
+   * Set if the default route leads to another router on the gateway's link, and the kernel has no `dup`. Policy routing
+   * would take all clients for hosts on that link, so the TTL must tell them apart for every address.
+   */
+  needsTtlCheck?: boolean
 }>
 
 function usesPolicyRouting({ method, gateway }: GatewayRoute): boolean {
@@ -54,9 +60,13 @@ export function listGatewayEntries(route: GatewayRoute): TableEntry[] {
   ]
 }
 
-/** Returns the entries that send the replies of one load balancer address to a gateway of the same IP family. */
-export function listAddressEntries(ip: Ip, route: GatewayRoute): TableEntry[] {
+/**
+ * Returns the entries that send the replies of one load balancer address to a gateway of the same IP family. If only BGP
+ * announces the address, even the clients on the gateway's link usually send through the gateway.
+ */
+export function listAddressEntries(ip: Ip, route: GatewayRoute, { isBgpOnly = false } = {}): TableEntry[] {
   const entries: TableEntry[] = [{ type: TYPES.interface, ip, match: Buffer.from(route.interfaceName, 'latin1') }]
+  if (isBgpOnly || route.needsTtlCheck) entries.push({ type: TYPES.ttlCheck, ip })
   // The mark has no effect without the gateway's route, so a node that takes addresses over has to add only that route.
   if (usesPolicyRouting(route)) entries.push({ type: TYPES.policy, ip, values: [Uint8Array.of(route.slot)] })
   if (!route.isReachable) return entries

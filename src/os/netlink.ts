@@ -195,7 +195,9 @@ function decodeLink(bytes: Uint8Array): Link | undefined {
   if (!name) return undefined
   const ethernet = view.getUint16(2, true) === HARDWARE_ETHERNET && address?.length === 6
   const info = decodeNetlinkAttributes(attributes.get(ATTRIBUTE_LINK_INFO) ?? new Uint8Array())
-  const [kind, masterKind] = [LINK_INFO_KIND, LINK_INFO_SLAVE_KIND].map((type) => new TextDecoder().decode(info.get(type)))
+  const [kind, masterKind] = [LINK_INFO_KIND, LINK_INFO_SLAVE_KIND].map((type) =>
+    new TextDecoder().decode(info.get(type)),
+  )
   const bond = kind === 'bond\0' && info.get(LINK_INFO_DATA)
   const activeSlave = bond ? readUint32(decodeNetlinkAttributes(bond).get(BOND_ACTIVE_SLAVE)) : null
   return {

@@ -32,6 +32,10 @@ export type ReturnPathMethodInput = Readonly<{
   isOnLink: boolean
   /** Whether the interface has a strict IPv4 reverse-path filter. */
   isStrict: boolean
+  /** Whether the kernel has the nftables expression `dup` for the gateway's family. */
+  hasDup: boolean
+  /** Whether BGP announces a pool of the gateway. Clients on the gateway's link then send through the gateway too. */
+  hasBgpPool: boolean
   defaultRoute: RouteEgress | null
   /** The node's interfaces, without those of Pods. */
   links: readonly Link[]
@@ -102,12 +106,14 @@ function hasAddress({ addresses }: Link, family: IpFamily): boolean {
  */
 export function chooseReturnPathMethod(
   gateway: Ip,
-  { link, isOnLink, isStrict, defaultRoute, links }: ReturnPathMethodInput,
+  { link, isOnLink, isStrict, hasDup, hasBgpPool, defaultRoute, links }: ReturnPathMethodInput,
 ): 'duplicate' | 'policyRouting' | null {
   if (!isOnLink || !defaultRoute) return 'policyRouting'
   const isDefault = defaultRoute.link === link.name && defaultRoute.gateway && isSameIp(defaultRoute.gateway, gateway)
   // Clients in another network of the node may come through the gateway too, and would get their replies directly.
   const others = listAttachedNetworks(links.filter(({ name }) => name !== link.name))
-  if (isDefault && !others.some(({ family }) => family === gateway.family)) return null
-  return isLinkLocal(gateway) || (isStrict && gateway.family === 'ipv4') ? 'policyRouting' : 'duplicate'
+  const isOnlyPath = isDefault && !others.some(({ family }) => family === gateway.family)
+  if (isOnlyPath && !hasBgpPool) return null
+  const isFiltered = isStrict && gateway.family === 'ipv4' && !isOnlyPath
+  return !hasDup || isLinkLocal(gateway) || isFiltered ? 'policyRouting' : 'duplicate'
 }

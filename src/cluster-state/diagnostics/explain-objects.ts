@@ -135,7 +135,7 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
     network: { pool: pool.name },
     steps: [
       { title: 'Announced', facts: announced.length === 0 ? [noAdvertisement] : announced },
-      ...explainPoolReturnPath(pool, status, new Set(ads.flatMap(({ nodes }) => [...nodes]))),
+      ...explainPoolReturnPath(pool, status, ads),
       { title: 'Services', facts: buildServiceFacts([...waiting, ...assigned], foreign) },
       ...(inUse.length === 0 ? [] : [{ title: 'Used by others', facts: describeInUse(inUse) }]),
     ],

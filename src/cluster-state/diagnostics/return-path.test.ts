@@ -154,7 +154,10 @@ for (const { name, fields, expected } of [
 ]) {
   test(`explain says where the replies of a BGP-only Service go if the node ${name}`, async (context) => {
     const statuses = [report('Reachable', { interface: 'eth0', ...fields })]
-    const sources = { ...(await buildSources(context, { statuses, protocol: 'bgp' })), history: { findEntries: () => [] } }
+    const sources = {
+      ...(await buildSources(context, { statuses, protocol: 'bgp' })),
+      history: { findEntries: () => [] },
+    }
     const { steps } = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
     const [fact] = steps.find(({ title }) => title === 'Return path')?.facts ?? []
     assert.equal(fact?.text, `replies go through gateway 192.0.2.1 on eth0${expected}`)

@@ -339,6 +339,8 @@ static void write_rules(const struct family *family, const struct settings *sett
                                        "search", "unclaimed", "copied", "no_service"};
   for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
 
+  reject_unmatched(family);
+  if (settings->lacks_dup[family - FAMILY]) return;
   classify_packets(family);
   check_source(family);
   check_link(family);
@@ -346,7 +348,6 @@ static void write_rules(const struct family *family, const struct settings *sett
   if (family->number == NFPROTO_IPV4) limit_fragments(family, settings);
   limit_search(family, settings);
   forward_packets(family, settings->loose);
-  reject_unmatched(family);
 }
 
 const struct ruleset FORWARDING_RULESET = {"metallb", write_rules, list_forwarding_sets};

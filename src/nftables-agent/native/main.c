@@ -61,7 +61,7 @@ static const char USAGE[] =
 
 /* Status report to the speaker. ../agent-protocol.ts documents the format. */
 struct report {
-  uint8_t version, unused[3];
+  uint8_t version, families_without_dup, unused[2];
   uint32_t done;
   uint64_t counters[COUNTERS];
   uint32_t counts_done, open_connections;
@@ -223,6 +223,7 @@ static void report_counters(int id, const char *const *names, size_t count, uint
 static void send_report(void) {
   if (speaker.socket < 0 || speaker.traffic.is_finished) return; /* `send_traffic` calls this again when it is done */
   struct report now = {.version = 4, .done = htobe32(speaker.done)};
+  now.families_without_dup = (uint8_t)(settings.lacks_dup[IPV4] | settings.lacks_dup[IPV6] << 1);
   now.counts_done = htobe32(speaker.counts_done);
   now.open_connections = htobe32(speaker.open_connections);
   for (int id = 0; id < TABLE_IDS; id++) now.errors[id] = htobe16((uint16_t)last_errors[id]);
@@ -367,6 +368,7 @@ static void serve(int listener, int signals) {
     if (accepted >= 0) { /* a node has only one speaker, so the newest connection wins */
       disconnect_speaker();
       speaker.socket = accepted;
+      if (settings.lacks_dup[IPV4] || settings.lacks_dup[IPV6]) send_report(); /* before it plans its first entries */
     }
     struct signalfd_siginfo signal;
     if (polled[2].revents && read(signals, &signal, sizeof signal) > 0) stops++;
@@ -443,6 +445,8 @@ int main(int count, char **arguments) {
     log_line("error", "cannot listen on --socket; its directory must exist and be writable", errno);
     return 1;
   }
+  for (int family = 0; family < FAMILIES && !is_control_plane; family++)
+    settings.lacks_dup[family] = kernel_lacks_dup(&FAMILY[family]);
   log_line("info", "waiting for the list of the speaker", 0);
   serve(listener, signals);
   log_line("info", complete ? "stopped; the rules stay for the next start" : "stopped", 0);

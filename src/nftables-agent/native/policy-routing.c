@@ -3,15 +3,17 @@
  * With the default mark mask, the gateway in slot 1 on eth1 has these rules, and a default route in table 747201:
  *
  *   105: fwmark 0x1011/0x101f iif eth1 goto 108
- *   106: fwmark 0x1001/0x101f iif eth1 lookup main suppress_prefixlength 0
+ *   106: fwmark 0x1000/0x101f iif eth1 lookup main suppress_prefixlength 0
+ *   107: fwmark 0x1000/0x101f iif eth1 lookup 747201
  *   107: fwmark 0x1001/0x100f lookup 747201
  *   108: nop
  *   109: fwmark 0x3 nop
  *
- * Rule 107 routes the replies. With `src_valid_mark`, it also answers the reverse-path check of a request, for which the
- * kernel uses the request's output interface as `iif`. Rule 105 leaves the request itself to the node's other rules. If
- * its endpoint is behind eth1 too, both lookups have the same `iif`, and rule 106 tells them apart: the endpoint has a
- * specific route and the client has none.
+ * The second rule 107 routes the replies. With `src_valid_mark`, it also answers the reverse-path check of a request, for
+ * which the kernel uses the request's output interface as `iif`. Rule 105 leaves the request itself to the node's other
+ * rules. If its endpoint is behind eth1 too, both lookups have the same `iif`. Such a request has a mark without a slot,
+ * and rule 106 tells the lookups apart: the endpoint has a specific route and the client has none. Replies must not match
+ * rule 106, which would send them directly to a client on the link.
  *
  * Rule 109 has no effect. It records that `src_valid_mark` was 0, so that a later agent can restore that value. Its
  * mark is the index of the interface, because the name may change, or pass to another interface.
@@ -89,15 +91,17 @@ static bool ensure_rule(struct pass *pass, struct routing_rule rule) {
   return true;
 }
 
-/* Rule 107 is added last, because without the others it would send requests back to the gateway. */
+/* The rules 107 are added last, because without the others they would send requests back to the gateway. */
 static bool ensure_gateway_rules(struct pass *pass, const struct marks *marks, int slot, const char *interface) {
   uint32_t mark = get_gateway_mark(marks, slot), table = TABLE_OF_SLOT_0 + (uint32_t)slot;
   struct routing_rule request = {PRIORITY_REQUEST, FR_ACT_GOTO, mark | marks->option, marks->mask, PRIORITY_END, 0, ""};
-  struct routing_rule same_interface = {PRIORITY_SAME_INTERFACE, FR_ACT_TO_TBL, mark, marks->mask, RT_TABLE_MAIN, 1, ""};
+  struct routing_rule same_interface = {PRIORITY_SAME_INTERFACE, FR_ACT_TO_TBL, marks->flag, marks->mask, RT_TABLE_MAIN, 1, ""};
+  struct routing_rule reverse_path = {PRIORITY_GATEWAY, FR_ACT_TO_TBL, marks->flag, marks->mask, table, 0, ""};
   struct routing_rule gateway = {PRIORITY_GATEWAY, FR_ACT_TO_TBL, mark, marks->mask & ~marks->option, table, 0, ""};
   return ensure_rule(pass, (struct routing_rule){.priority = PRIORITY_END, .action = FR_ACT_NOP}) &&
          ensure_rule(pass, limit_to_interface(request, interface)) &&
-         ensure_rule(pass, limit_to_interface(same_interface, interface)) && ensure_rule(pass, gateway);
+         ensure_rule(pass, limit_to_interface(same_interface, interface)) &&
+         ensure_rule(pass, limit_to_interface(reverse_path, interface)) && ensure_rule(pass, gateway);
 }
 
 static bool ensure_neighbor(struct pass *pass, struct next_hop key, const uint8_t mac[MAC_BYTES]) {

@@ -108,6 +108,7 @@ static bool parse_return_path_entry(const uint8_t *record, struct key *key, stru
   memcpy(key->match, record + AT_MATCH, sizeof key->match);
   if (key->type == RETURN_INTERFACE) return has_interface_name(record, AT_MATCH);
   if (key->type == RETURN_NEXT_HOP) return is_address(record, key->match) && is_zero_from(record, AT_PREFIX_BITS);
+  if (key->type == RETURN_TTL_CHECK) return is_zero_from(record, AT_MATCH);
   if (key->type > RETURN_NEIGHBOR || !is_zero(record + AT_MATCH, AT_VALUES - AT_MATCH)) return false;
   if (key->type >= RETURN_ROUTE && !has_slot_as_address(record)) return false;
   if (read_kind(record) == DELETE) return is_zero_from(record, AT_VALUES);

@@ -26,7 +26,15 @@ enum entry_type { ENTRY_PORT, ENTRY_INGRESS, ENTRY_TRANSIT, ENTRY_ASYMMETRIC, EN
 enum ping_entry_type { PING_ADDRESS, PING_ANY_SOURCE, PING_SOURCE };
 
 /* The types of the return path table's entries. ../return-path-entries.ts describes them. */
-enum return_path_type { RETURN_INTERFACE, RETURN_NEXT_HOP, RETURN_DUPLICATE, RETURN_POLICY, RETURN_ROUTE, RETURN_NEIGHBOR };
+enum return_path_type {
+  RETURN_INTERFACE,
+  RETURN_NEXT_HOP,
+  RETURN_DUPLICATE,
+  RETURN_POLICY,
+  RETURN_ROUTE,
+  RETURN_NEIGHBOR,
+  RETURN_TTL_CHECK,
+};
 
 /* The types of the control-plane table's entries. ../control-plane-entries.ts describes them. */
 enum control_plane_type { CONTROL_PLANE_ADDRESS, CONTROL_PLANE_PORT, CONTROL_PLANE_PROXY_PORT };

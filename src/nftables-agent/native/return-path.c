@@ -25,6 +25,7 @@
 #define DUPLICATED "duplicated"
 #define GATEWAYS "gateways"
 #define POLICY_ROUTED "policy_routed"
+#define TTL_CHECKED "ttl_checked"
 /*
  * The addresses whose slot has each bit. Linux 5.10 cannot combine a mark from a map with the other bits of the packet
  * mark, and the kernel would validate every element of a verdict map in each transaction.
@@ -39,6 +40,8 @@ _Static_assert(EXTRA_LATER_SLOT == SLOT_BITS, "the set follows those of the bits
 #define LEAVING "leaving"
 #define BLOCKED "blocked"
 
+/* The conntrack states of a client's own packets. The source of an ICMP error is a router. */
+#define FROM_CLIENT (NF_CT_STATE_BIT(IP_CT_NEW) | NF_CT_STATE_BIT(IP_CT_ESTABLISHED))
 #define TCP_SYN 2
 #define NEIGHBOR_ADVERTISEMENT 136 /* RFC 4861 §4.4 */
 
@@ -58,9 +61,20 @@ static void if_packet_mark(uint32_t bit) {
   if_bits(NFT_CMP_NEQ, &bit, sizeof bit);
 }
 
+/* Matches unless the conntrack mark lets replies follow the node's route to the gateway's link. */
+static void if_not_direct(const struct marks *marks) {
+  load_conntrack(NFT_CT_MARK);
+  if_bits(NFT_CMP_EQ, &marks->option, sizeof marks->option);
+}
+
 /* Loads the load balancer address of the packet's connection, which NAT may have removed from the packet itself. */
 static void load_address(const struct family *family) {
   load_original_tuple_at(family->number == NFPROTO_IPV4 ? NFT_CT_DST_IP : NFT_CT_DST_IP6, 0);
+}
+
+static void if_address_in(const struct family *family, const char *set) {
+  load_address(family);
+  if_in(set);
 }
 
 static void if_source_in(const struct family *family, const char *set) {
@@ -106,8 +120,7 @@ static void mark_unclaimed_connections(const struct family *family, const struct
   if_ttl(family, NFT_CMP_LT, FIRST_TTL);
   if_flags(NFT_CMP_EQ, TCP_SYN);
   if_conntrack(NFT_CT_STATE, NF_CT_STATE_BIT(IP_CT_NEW));
-  load_address(family);
-  if_in(POLICY_ROUTED);
+  if_address_in(family, POLICY_ROUTED);
   if_alive();
   change_conntrack_mark(0, marks->flag);
 }
@@ -129,28 +142,63 @@ static void drop_neighbor_advertisements(const struct family *family) {
 }
 
 /*
+ * A client on the gateway's link may send through the gateway, or directly, as a data path probe does or a client after
+ * an ICMP redirect. Only a direct request still has the TTL with which operating systems send. The source MAC address
+ * cannot tell, because a VRRP router forwards with another one than it has in its ARP replies.
+ *
+ * A low TTL belongs to a data path probe if it starts a connection, and otherwise to a copy of connection forwarding,
+ * which says nothing about the client's path.
+ */
+static void record_direct_requests(const struct family *family, const struct marks *marks) {
+  begin_rule("incoming");
+  if_reply(false);
+  if_address_in(family, TTL_CHECKED);
+  if_conntrack(NFT_CT_STATE, FROM_CLIENT);
+  set_verdict(NFT_JUMP, "check_ttl");
+
+  static const uint8_t initial_ttls[] = {64, 128, 255};
+  for (size_t i = 0; i < sizeof initial_ttls; i++) {
+    begin_rule("check_ttl");
+    if_ttl(family, NFT_CMP_EQ, initial_ttls[i]);
+    if_reverse_path(true);
+    change_conntrack_mark(0, marks->option);
+    set_verdict(NFT_RETURN, NULL);
+  }
+
+  begin_rule("check_ttl");
+  if_ttl(family, NFT_CMP_LT, FIRST_TTL);
+  if_conntrack(NFT_CT_STATE, NF_CT_STATE_BIT(IP_CT_NEW));
+  if_flags(NFT_CMP_NEQ, TCP_SYN);
+  change_conntrack_mark(0, marks->option);
+
+  begin_rule("check_ttl");
+  if_ttl(family, NFT_CMP_GTE, FIRST_TTL);
+  change_conntrack_mark(marks->option, 0);
+}
+
+/*
  * A request needs the packet mark only to pass the reverse-path filter. If the node's own route to the client uses the
  * gateway's interface, the client may be on that link, and neither direction gets a packet mark. The conntrack mark
- * records that for the replies. The source of an ICMP error is a router, and says nothing about the client.
+ * records that for the replies, unless `record_direct_requests` has decided. policy-routing.c explains the packet marks.
  */
-static void mark_requests(const struct marks *marks) {
-  const uint32_t from_client = NF_CT_STATE_BIT(IP_CT_NEW) | NF_CT_STATE_BIT(IP_CT_ESTABLISHED);
-  begin_rule("mark_request");
-  if_conntrack(NFT_CT_STATE, from_client);
-  if_reverse_path(true);
-  change_conntrack_mark(0, marks->option);
-  set_verdict(NF_ACCEPT, NULL);
+static void mark_requests(const struct family *family, const struct marks *marks) {
+  for (int is_checked = 1; is_checked >= 0; is_checked--) {
+    begin_rule("mark_request");
+    if (is_checked) if_address_in(family, TTL_CHECKED);
+    if_conntrack(NFT_CT_STATE, FROM_CLIENT);
+    if_reverse_path(true);
+    if (!is_checked) change_conntrack_mark(0, marks->option);
+    set_verdict(NF_ACCEPT, NULL);
+  }
 
   begin_rule("mark_request");
-  if_conntrack(NFT_CT_STATE, from_client);
+  if_conntrack(NFT_CT_STATE, FROM_CLIENT);
   change_conntrack_mark(marks->option, 0);
 
   begin_rule("mark_request");
   change_packet_mark(marks->mask, marks->flag);
   if_not_routed_back();
   change_packet_mark(0, marks->option);
-
-  begin_rule("mark_request");
   set_verdict(NFT_GOTO, "add_slot");
 }
 
@@ -163,17 +211,16 @@ static void mark_incoming_packets(const struct family *family, const struct mark
   if_loopback(NFT_META_IIF);
   if_reply(true);
   set_verdict(NF_DROP, NULL);
+  record_direct_requests(family, marks);
 
   begin_rule("incoming");
-  load_address(family);
-  if_in(POLICY_ROUTED);
+  if_address_in(family, POLICY_ROUTED);
   if_alive();
   set_verdict(NFT_GOTO, "policy_routing");
 
   begin_rule("policy_routing");
   if_reply(true);
-  load_conntrack(NFT_CT_MARK);
-  if_bits(NFT_CMP_EQ, &marks->option, sizeof marks->option);
+  if_not_direct(marks);
   change_packet_mark(marks->mask, marks->flag);
   set_verdict(NFT_GOTO, "add_slot");
 
@@ -183,7 +230,7 @@ static void mark_incoming_packets(const struct family *family, const struct mark
   append_interface_name(family->destination.length);
   if_in(INTERFACES);
   set_verdict(NFT_GOTO, "mark_request");
-  mark_requests(marks);
+  mark_requests(family, marks);
 
   begin_rule("add_slot");
   load_address(family);
@@ -193,8 +240,7 @@ static void mark_incoming_packets(const struct family *family, const struct mark
 
   for (int bit = 0; bit < SLOT_BITS; bit++) {
     begin_rule("add_slot");
-    load_address(family);
-    if_in(SLOT_BIT_SETS[bit]);
+    if_address_in(family, SLOT_BIT_SETS[bit]);
     change_packet_mark(0, marks->slot[bit]);
   }
 }
@@ -211,11 +257,16 @@ static void mark_local_replies(const struct family *family, const struct marks *
   set_verdict(NFT_GOTO, "local");
 
   begin_rule("local");
-  load_address(family);
-  if_in(POLICY_ROUTED);
+  if_address_in(family, POLICY_ROUTED);
   load_address(family);
   load_meta_at(NFT_META_OIFNAME, family->destination.length);
   if_not_in(INTERFACES);
+  set_verdict(NFT_GOTO, "local_policy");
+
+  begin_rule("local");
+  if_not_direct(marks);
+  if_address_in(family, TTL_CHECKED);
+  if_address_in(family, POLICY_ROUTED);
   set_verdict(NFT_GOTO, "local_policy");
 
   for (int has_nat = 1; has_nat >= 0; has_nat--) {
@@ -238,19 +289,27 @@ static void if_next_hop_is_not_gateway(const struct family *family) {
 }
 
 /*
- * Leaves replies to clients on the gateway's link alone. Such a client is its own next hop. nftables cannot compare two
- * fields, so the next hop is added to a set in which the destination is then looked up.
+ * Leaves replies to clients on the gateway's link alone, unless the TTL shows that they send through the gateway. Such a
+ * client is its own next hop. nftables cannot compare two fields, so the next hop is added to a set in which the
+ * destination is then looked up.
  */
-static void accept_on_link_replies(const struct family *family, const char *chain) {
-  begin_rule(chain);
-  load_address(family);
-  load_meta_at(NFT_META_OIFNAME, family->destination.length);
-  if_in(INTERFACES);
-  load_next_hop(family, 0);
-  update_set(NEIGHBORS);
-  load_fields(&family->destination, 1);
-  if_in(NEIGHBORS);
-  set_verdict(NF_ACCEPT, NULL);
+static void accept_on_link_replies(const struct family *family, const struct marks *marks, const char *chain) {
+  for (int is_direct = 0; is_direct <= 1; is_direct++) {
+    begin_rule(chain);
+    if (is_direct) if_conntrack(NFT_CT_MARK, marks->option);
+    load_address(family);
+    load_meta_at(NFT_META_OIFNAME, family->destination.length);
+    if_in(INTERFACES);
+    if (!is_direct) {
+      load_address(family);
+      if_not_in(TTL_CHECKED);
+    }
+    load_next_hop(family, 0);
+    update_set(NEIGHBORS);
+    load_fields(&family->destination, 1);
+    if_in(NEIGHBORS);
+    set_verdict(NF_ACCEPT, NULL);
+  }
 }
 
 /*
@@ -258,16 +317,15 @@ static void accept_on_link_replies(const struct family *family, const char *chai
  * The reply of a hostNetwork Pod is therefore routed to the loopback interface by a change of its destination, which
  * postrouting reverts before the copy is made. It is dropped when it arrives there.
  */
-static void loop_back_local_replies(const struct family *family) {
+static void loop_back_local_replies(const struct family *family, const struct marks *marks) {
   begin_rule("local");
-  load_address(family);
-  if_in(DUPLICATED);
+  if_address_in(family, DUPLICATED);
   if_next_hop_is_not_gateway(family);
   load_address(family);
   if_not_in(BLOCKED);
   set_verdict(NFT_GOTO, "loop_back");
 
-  accept_on_link_replies(family, "loop_back");
+  accept_on_link_replies(family, marks, "loop_back");
   for (int is_tcp = 1; is_tcp >= 0; is_tcp--) {
     begin_rule("loop_back");
     load_meta(NFT_META_L4PROTO);
@@ -283,8 +341,7 @@ static void loop_back_local_replies(const struct family *family) {
   store_address(family->destination, family->checksum_offset);
 }
 
-/* Selects the replies that are not yet on their way to the gateway or to a client on its link. */
-static void select_misrouted_replies(const struct family *family, const struct marks *marks) {
+static void clear_packet_marks(const struct marks *marks) {
   begin_rule("postrouting");
   if_conntrack(NFT_CT_MARK, marks->flag);
   set_verdict(NFT_GOTO, "outgoing");
@@ -292,14 +349,17 @@ static void select_misrouted_replies(const struct family *family, const struct m
   begin_rule("outgoing");
   if_packet_mark(marks->flag);
   change_packet_mark(marks->mask, 0);
+}
 
+/* Selects the replies that are not yet on their way to the gateway or to a client on its link. */
+static void select_misrouted_replies(const struct family *family, const struct marks *marks) {
   begin_rule("outgoing");
   if_reply(true);
   if_source_in(family, DUPLICATED);
   if_next_hop_is_not_gateway(family);
   if_alive();
   set_verdict(NFT_GOTO, "duplicate");
-  accept_on_link_replies(family, "duplicate");
+  accept_on_link_replies(family, marks, "duplicate");
 }
 
 /*
@@ -367,6 +427,7 @@ static void add_sets(const struct family *family) {
   add_set(DUPLICATED, type, length, 0);
   add_address_map(family, GATEWAYS, type, length);
   add_set(POLICY_ROUTED, type, length, 0);
+  add_set(TTL_CHECKED, type, length, 0);
   for (int bit = 0; bit < SLOT_BITS; bit++) add_set(SLOT_BIT_SETS[bit], type, length, 0);
   add_set(LATER_SLOTS, type, length, 0);
   add_dynamic_set(NEIGHBORS, type, length, 16384, 60);
@@ -382,7 +443,7 @@ static void write_rules(const struct family *family, const struct settings *sett
   add_hook("output", "route", NF_INET_LOCAL_OUT, 200); /* also after firewalls, which must see the real destination */
   add_hook("postrouting", "filter", NF_INET_POST_ROUTING, 110);
   static const char *const chains[] = {"incoming",  "policy_routing", "mark_request", "add_slot", "local", "local_policy",
-                                       "loop_back", "outgoing",       "duplicate",    "replaced", "copy"};
+                                       "loop_back", "outgoing",       "duplicate",    "replaced", "copy",  "check_ttl"};
   for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
 
   if (family->number == NFPROTO_IPV6) drop_neighbor_advertisements(family);
@@ -390,7 +451,9 @@ static void write_rules(const struct family *family, const struct settings *sett
   mark_unclaimed_connections(family, &marks);
   mark_incoming_packets(family, &marks);
   mark_local_replies(family, &marks);
-  loop_back_local_replies(family);
+  clear_packet_marks(&marks);
+  if (settings->lacks_dup[family - FAMILY]) return;
+  loop_back_local_replies(family, &marks);
   select_misrouted_replies(family, &marks);
   duplicate_replies(family, &marks);
 }
@@ -404,6 +467,7 @@ static size_t list_sets(const struct family *family, struct entry_set sets[MAX_E
   sets[count++] = name_entry_set(next_hop, NEXT_HOPS, FIELD_LISTED);
   sets[count++] = name_entry_set(duplicate, DUPLICATED, FIELD_LISTED);
   sets[count++] = name_entry_set(duplicate, GATEWAYS, 0);
+  sets[count++] = name_entry_set((struct entry_set){.type = RETURN_TTL_CHECK}, TTL_CHECKED, FIELD_LISTED);
   sets[count++] = name_entry_set(policy, POLICY_ROUTED, FIELD_LISTED);
   for (int bit = 0; bit < SLOT_BITS; bit++) sets[count++] = name_entry_set(policy, SLOT_BIT_SETS[bit], FIELD_EXTRA_SET(bit));
   sets[count++] = name_entry_set(policy, LATER_SLOTS, FIELD_EXTRA_SET(EXTRA_LATER_SLOT));

@@ -18,6 +18,7 @@ struct settings {
   uint32_t seed;               /* hash seed, so that an attacker cannot target another client's bucket */
   uint32_t mark_mask;          /* the bits of the packet and conntrack marks that we may use; see marks.h */
   bool loose;                  /* nf_conntrack_tcp_loose: conntrack picks up mid-stream connections as NEW */
+  bool lacks_dup[FAMILIES];    /* the kernel has no `dup` expression, so the rules that need it are left out */
 };
 
 /* The field of `struct value` that a set represents. Values from 0 upwards make it a map to `targets[field]`. */

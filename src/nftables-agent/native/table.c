@@ -257,3 +257,14 @@ int table_remove(struct table *table) {
   int error = nft_commit();
   return error == ENOENT ? 0 : error;
 }
+
+bool kernel_lacks_dup(const struct family *family) {
+  nft_begin_transaction(family->number, "metallb_dup_test");
+  nft_message(NFT_MSG_NEWTABLE);
+  add_chain("test");
+  begin_rule("test");
+  load_fields(&family->source, 1);
+  send_copy();
+  /* The kernel checks a transaction that is sent without its end, and then discards it. */
+  return nft_request(NULL, NULL) == ENOENT;
+}

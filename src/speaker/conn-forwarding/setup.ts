@@ -4,8 +4,7 @@
 import { awaitWithTimeout, systemClock as clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Node } from '../../model/node.ts'
-import { formatIp } from '../../net/ip.ts'
-import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
 import { createLinuxSocketFactory } from '../../os/memberlist-sockets.ts'
 import { hasStrictRpFilter, readDefaultRouteInterface } from '../../os/procfs.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
@@ -50,7 +49,8 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
   const { connectionForwarding: isForwardingEnabled, rejectUnusedPorts: rejectsUnusedPorts } = enabled
   let hasRules = false
   let isRemovingRules = false
-  const isForwarding = () => isForwardingEnabled && hasRules && !isRemovingRules && ruleSync.disabledReason === null
+  const explainDisabled = () => ruleSync.disabledReason ?? (isForwardingEnabled ? explainMissingDup(options) : null)
+  const isForwarding = () => isForwardingEnabled && hasRules && !isRemovingRules && explainDisabled() === null
   const publishMetadata = () => {
     const { local } = ruleSync.topology
     membership?.speakerList.updateMetadata({ forwardsConnections: isForwarding(), ...(local && { forwarding: local }) })
@@ -85,13 +85,13 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
     membership?.onChange(() => updateReachability(membership, { node, reachability, nodes: ruleSync.nodes }))
   if (isForwardingEnabled) membership?.onChange(() => ruleSync.topology.updateRemote(listPublished(membership)))
   const refreshing = isForwardingEnabled
-    ? refreshPeriodically(ruleSync, { log, rules, onRefresh: publishMetadata })
+    ? refreshPeriodically(ruleSync, { log, read: () => read(), onRefresh: publishMetadata })
     : null
   const read = (): ForwardingStatus => {
     const state = rules.getTableState('forwarding')
     return {
       isForwardingEnabled,
-      disabledReason: ruleSync.disabledReason,
+      disabledReason: explainDisabled(),
       limitation: rules.limitation ?? ruleSync.limitation,
       resetRisk: ruleSync.resetRisk,
       agentError: 'reason' in state ? state.reason : null,
@@ -128,19 +128,28 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
   }
 }
 
+/** Returns a reason if the kernel lacks `dup` for an IP family in which the node has an address, and otherwise null. */
+function explainMissingDup({ agent, links }: NftablesFeatureContext): string | null {
+  const family = agent.familiesWithoutDup.find((one) =>
+    links.list().some(({ addresses }) => addresses.some(({ address }) => parseIp(address)?.family === one)),
+  )
+  return family ? `the kernel lacks the nftables expression dup (CONFIG_NFT_DUP_${family.toUpperCase()})` : null
+}
+
 /**
  * Polls the kernel settings that affect forwarding. Also logs each new limitation, because a speaker that runs from a
  * directory of manifests writes no status.
  */
 function refreshPeriodically(
   ruleSync: ForwardingRuleSync,
-  { log, rules, onRefresh }: Readonly<{ log: Log; rules: NftablesAgentClient; onRefresh(): void }>,
+  { log, read, onRefresh }: Readonly<{ log: Log; read(): ForwardingStatus; onRefresh(): void }>,
 ): Timer {
   let logged: string | null = null
   const refresh = () => {
-    const limitation = rules.limitation ?? ruleSync.limitation
-    if (limitation !== null && limitation !== logged) log.warn(limitation)
-    logged = limitation
+    const { disabledReason, limitation } = read()
+    const problem = disabledReason === null ? limitation : `connection forwarding is disabled: ${disabledReason}`
+    if (problem !== null && problem !== logged) log.warn(problem)
+    logged = problem
     ruleSync.refresh()
     onRefresh()
     timer = clock.after(REFRESH_INTERVAL_MS, refresh)

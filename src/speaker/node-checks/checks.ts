@@ -169,7 +169,8 @@ function checkReversePathFilter(input: NodeCheckInput): NodeCheckFailure | null 
   const { links, kernel } = input
   const { strictLinks, defaultLink } = kernel
   const ipv4Links = links.filter(
-    (link) => supportsArp(link) && !link.isVrfMember && listAttachedNetworks([link]).some(({ family }) => family === 'ipv4'),
+    (link) =>
+      supportsArp(link) && !link.isVrfMember && listAttachedNetworks([link]).some(({ family }) => family === 'ipv4'),
   )
   const strict = ipv4Links
     .filter((link) => strictLinks.has(link.name) && link.name !== defaultLink && !hasReturnPath(link, input))

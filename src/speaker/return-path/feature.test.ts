@@ -1,7 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildClusterState, buildPool } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildPeer,
+  buildPool,
+  buildService,
+} from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { buildDmzModel, buildNodeLink, mustParseIp } from '../../../test/framework/builders/plan/return-path-fixture.ts'
 import { buildArpReply, SimArpProbeSocket } from '../../../test/framework/fake/arp-probe-socket.ts'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
@@ -13,9 +20,11 @@ import { L2Responder } from '../../l2/responder.ts'
 import { createLog } from '../../lib/log.ts'
 import { MetricRegistry } from '../../lib/metric-registry.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
-import { formatIp } from '../../net/ip.ts'
-import type { Link } from '../../net/links.ts'
+import { formatIp, type IpFamily } from '../../net/ip.ts'
+import type { Link, RouteEgress } from '../../net/links.ts'
 import type { InterfaceWithNeighborProtocol } from '../../net/neighbor-fast-path.ts'
+import type { TableEntry } from '../../nftables-agent/agent-protocol.ts'
+import type { ServicePlans } from '../planner.ts'
 import { ReturnPath } from './feature.ts'
 
 const [GATEWAY, ADDRESS] = ['192.0.2.1', '192.0.2.80']
@@ -24,7 +33,15 @@ const ETH0 = buildNodeLink(0, '10.0.0.1/24')
 const ADDRESSED = [ETH0, buildNodeLink(1, '192.0.2.11/24')]
 const UNADDRESSED = [ETH0, buildNodeLink(1), buildNodeLink(2)]
 
-type NodeOptions = Readonly<{ probes?: boolean; neighbors?: ReadonlyMap<number, string>; model?: ConfigModel }>
+const ENTRY_NAMES = ['interface', 'nextHop', 'duplicate', 'policy', 'route', 'neighbor', 'ttlCheck']
+const NO_PLANS: ServicePlans = { l2: { announce: true, claims: [] }, bgp: null }
+
+type NodeOptions = Readonly<{
+  probes?: boolean
+  neighbors?: ReadonlyMap<number, string>
+  model?: ConfigModel
+  defaultRoute?: RouteEgress
+}>
 
 /** Starts the feature on a node. `answers` has the MAC addresses that answer for the gateway, by interface name. */
 function startNode(
@@ -53,16 +70,26 @@ function startNode(
   const log = { ...createLog('error'), warn: (message: string) => void warnings.push(message) }
   const common = { node: 'a', links, clock, log, excludeInterfaces: [] }
   const responder = new L2Responder({ ...common, fastPath: new FastPath() })
+  const entryTypes = new Map<string, readonly number[]>()
+  const agent = {
+    familiesWithoutDup: [] as readonly IpFamily[],
+    setEntries: (_: string, owner: string, entries: readonly TableEntry[]) =>
+      void entryTypes.set(
+        owner,
+        entries.map(({ type }) => type),
+      ),
+    listOverQuota: () => new Set<string>(),
+  }
   const feature = new ReturnPath({
     ...common,
     responder,
-    agent: { setEntries() {}, listOverQuota: () => new Set() },
+    agent,
     probeSources: { isEnabled, select: ({ addresses }) => (isEnabled ? (addresses[0]?.address ?? null) : null) },
     openSocket: (_, { index }) =>
       sockets.set(index, new SimArpProbeSocket((frame) => respond(index, frame))).get(index) ?? assert.fail(),
     kernel: {
       isStrict: () => false,
-      lookUpDefaultRoute: () => ({ link: 'eth0', gateway: mustParseIp('10.0.0.254') }),
+      lookUpDefaultRoute: () => options.defaultRoute ?? { link: 'eth0', gateway: mustParseIp('10.0.0.254') },
       listPermanentNeighbors: () => neighbors,
     },
   })
@@ -76,6 +103,20 @@ function startNode(
     probes,
     warnings,
     configure,
+    loseDup: (family: IpFamily) => {
+      agent.familiesWithoutDup = [family]
+      feature.onAgentChange()
+    },
+    /** Plans a Service with `ADDRESS`, and returns the names of its entries. */
+    listEntries: () => {
+      const service = buildService({ ips: [ADDRESS] })
+      const clusterState = buildClusterState({}, { model })
+      feature.onServicePlanned({ service, uid: '', endpoints: [] }, NO_PLANS, { clusterState })
+      return entryTypes
+        .get(service.key)
+        ?.map((type) => ENTRY_NAMES[type])
+        .join(' ')
+    },
     announce: async (isAnnouncing = true) => {
       responder.set('default/web', isAnnouncing ? [{ ip: ADDRESS, interfaces: 'all' }] : [])
       await Promise.resolve()
@@ -266,4 +307,54 @@ test('ReturnPath replans no Service when it first resolves the gateway on its on
   await announce()
   await clock.advance(100)
   assert.deepEqual([describeRoute(), replanCount], [`eth1 ${ROUTER_MAC}`, 0])
+})
+
+const ROUTED = { bgp: [buildBgpAdvertisement(['a'])], peers: [buildPeer('router', ['a'])] }
+const LAYER2 = { l2: [buildL2Advertisement(['a'])] }
+const ONE_NETWORK_CASES = [
+  { name: 'a BGP-only address', ads: ROUTED, expected: 'interface ttlCheck nextHop duplicate' },
+  {
+    name: 'an address that Layer 2 announces too',
+    ads: { ...ROUTED, ...LAYER2 },
+    expected: 'interface nextHop duplicate',
+  },
+  { name: 'a Layer 2 address', ads: LAYER2, expected: '' },
+  {
+    name: 'a BGP-only address without dup',
+    ads: ROUTED,
+    lacksDup: true,
+    expected: 'interface ttlCheck policy nextHop duplicate',
+  },
+  {
+    name: 'a Layer 2 address without dup, if another router has the default route',
+    ads: LAYER2,
+    router: '192.0.2.2',
+    lacksDup: true,
+    expected: 'interface ttlCheck policy nextHop duplicate',
+  },
+]
+for (const { name, ads, router = GATEWAY, lacksDup, expected } of ONE_NETWORK_CASES) {
+  test(`ReturnPath on a node with one network has the entries "${expected}" for ${name}`, async () => {
+    const { model } = buildClusterState({ pools: buildDmzModel({ gateways: [GATEWAY] }).pools, ...ads })
+    const defaultRoute = { link: 'eth1', gateway: mustParseIp(router) }
+    const { clock, loseDup, listEntries } = startNode(
+      ADDRESSED.slice(1),
+      { eth1: [ROUTER_MAC] },
+      { model, defaultRoute },
+    )
+    await clock.advance(100)
+    if (lacksDup) loseDup('ipv4')
+    assert.equal(listEntries(), expected)
+  })
+}
+
+test("ReturnPath replans with policy routing when the agent reports that the gateway's family lacks dup", async () => {
+  const { clock, feature, loseDup } = startNode(ADDRESSED, { eth1: [ROUTER_MAC] })
+  await clock.advance(100)
+  let replanCount = 0
+  feature.onReplanNeeded(() => replanCount++)
+  loseDup('ipv6')
+  assert.deepEqual([feature.listGateways()[0]?.method, replanCount], ['Duplicate', 0])
+  loseDup('ipv4')
+  assert.deepEqual([feature.listGateways()[0]?.method, replanCount], ['PolicyRouting', 1])
 })

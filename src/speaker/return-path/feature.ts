@@ -15,6 +15,7 @@ import {
   listGatewayEntries,
   MAX_GATEWAYS_PER_FAMILY,
 } from '../../nftables-agent/return-path-entries.ts'
+import { findServiceAdvertisements } from '../../plan/conn-forwarding.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import type { ClusterState, PlanContext } from '../../plan/planner-input.ts'
 import { listPoolGateways, type PoolGateway } from '../../plan/return-path.ts'
@@ -66,9 +67,11 @@ export class ReturnPath implements NftablesFeature {
   onServicePlanned({ service }: CachedService, _: ServicePlans, { clusterState }: Omit<PlanContext, 'node'>): void {
     this.#setCluster(clusterState)
     const assigned = this.#gateways.size > 0 ? resolveAssignedAddresses(service, clusterState.model) : null
+    const ads = assigned?.ok ? findServiceAdvertisements(service, assigned.pool.name, clusterState) : null
+    const isBgpOnly = ads?.l2.length === 0 && ads.bgp.length > 0
     const entries = [...(assigned?.ok ? assigned.ips.values() : [])].flatMap((ip) => {
       const route = this.findRoute(ip)
-      return route ? listAddressEntries(ip, route) : []
+      return route ? listAddressEntries(ip, route, { isBgpOnly }) : []
     })
     this.#options.agent.setEntries('returnPath', service.key, entries)
   }
@@ -79,6 +82,10 @@ export class ReturnPath implements NftablesFeature {
 
   onAllPlanned(cluster: ClusterState): void {
     this.#setCluster(cluster)
+  }
+
+  onAgentChange(): void {
+    this.#refresh()
   }
 
   onReplanNeeded(listener: () => void): void {
@@ -247,6 +254,7 @@ export function registerReturnPathMetrics(metrics: MetricRegistry, list: () => r
 function describeWorkingGateway({ address, observation, route }: GatewaySnapshot): string | null {
   if (observation?.state !== 'answering' || !observation.location) return null
   const { link, mac } = observation.location
-  const methods = { duplicate: 'nftables sends', policyRouting: 'policy routing sends' }
-  return `gateway ${address} answers on ${link} from ${mac}; ${route ? methods[route.method] : 'the default route sends'} replies to it`
+  const methods = { duplicate: 'nftables dup', policyRouting: 'policy routing' }
+  // Whether the rules are in effect is for the agent to report.
+  return `gateway ${address} answers on ${link} from ${mac}; selected ${route ? methods[route.method] : 'the default route'} for replies`
 }

@@ -29,7 +29,12 @@ export type ReturnPathKernel = Readonly<{
 
 export type GatewayOptions = Omit<NftablesFeatureContext, 'agent'> &
   Pick<GatewayProbeSenderOptions, 'responder' | 'probeSources' | 'openSocket'> &
-  Readonly<{ kernel: ReturnPathKernel; countSpeakers(): number; onChange(): void }>
+  Readonly<{
+    agent: Pick<NftablesFeatureContext['agent'], 'familiesWithoutDup'>
+    kernel: ReturnPathKernel
+    countSpeakers(): number
+    onChange(): void
+  }>
 
 export class Gateway {
   readonly slot: number
@@ -65,7 +70,7 @@ export class Gateway {
   }
 
   /** Recomputes the route from the configuration, the node's current settings and the last probes. */
-  update(config: PoolGateway, { l2ByPool }: Pick<ConfigModel, 'l2ByPool'>): void {
+  update(config: PoolGateway, { l2ByPool, bgpByPool, peers }: ConfigModel): void {
     const { node, excludeInterfaces } = this.#options
     const links = this.#options.links.list().filter(({ name }) => isNftSafeInterfaceName(name))
     const protocol = getNeighborProtocol(formatIp(config.ip))
@@ -81,7 +86,12 @@ export class Gateway {
     this.#sender.closeSockets(this.#placement.links)
     this.#monitor ??= this.#createMonitor()
     if (JSON.stringify(before) !== JSON.stringify(this.#placement)) this.probeSoon()
-    this.#route = this.#buildRoute(this.#monitor, [...filterExcludedLinks(links, excludeInterfaces).values()])
+    const hasBgpPool = peers.length > 0 && config.pools.some(({ name }) => bgpByPool.get(name)?.length)
+    this.#route = this.#buildRoute(
+      this.#monitor,
+      [...filterExcludedLinks(links, excludeInterfaces).values()],
+      hasBgpPool,
+    )
   }
 
   probeSoon(): void {
@@ -121,23 +131,34 @@ export class Gateway {
   }
 
   /** Until the gateway is found, the route uses the most likely interface, so that a takeover changes few entries. */
-  #buildRoute({ observation: { state, location } }: GatewayMonitor, nodeLinks: readonly Link[]): GatewayRoute | null {
-    const { kernel } = this.#options
+  #buildRoute(
+    { observation: { state, location } }: GatewayMonitor,
+    nodeLinks: readonly Link[],
+    hasBgpPool: boolean,
+  ): GatewayRoute | null {
+    const { kernel, agent } = this.#options
     const { isOnLink, links } = this.#placement
     const found = links.find(({ name }) => name === location?.link)
     const link = found ?? links[0]
     if (!link) return null
+    const hasDup = !agent.familiesWithoutDup.includes(this.ip.family)
+    const defaultRoute = kernel.lookUpDefaultRoute(this.ip.family)
     const method = chooseReturnPathMethod(this.ip, {
       link,
       isOnLink,
       isStrict: kernel.isStrict(link.name),
-      defaultRoute: kernel.lookUpDefaultRoute(this.ip.family),
+      hasDup,
+      hasBgpPool,
+      defaultRoute,
       links: nodeLinks,
     })
     const hasAnswered = found !== undefined && (state === 'answering' || state === 'kept')
     // If no probe may be sent on an addressed interface, the kernel resolves the gateway as it does for any route.
     const isReachable = hasAnswered || (isOnLink && state === 'skipped')
     const mac = hasAnswered && !isOnLink ? (location?.mac ?? null) : null
-    return method && { slot: this.slot, gateway: this.ip, interfaceName: link.name, method, isReachable, mac }
+    const needsTtlCheck = !hasDup && defaultRoute?.link === link.name && defaultRoute.gateway?.bits !== this.ip.bits
+    return (
+      method && { slot: this.slot, gateway: this.ip, interfaceName: link.name, method, isReachable, mac, needsTtlCheck }
+    )
   }
 }

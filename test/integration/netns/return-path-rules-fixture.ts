@@ -264,7 +264,9 @@ export class ReturnPathAgent {
         const gateway = mustParseIp((family === 'ipv6' && ipv6Gateway) || formatAddress(family, network, ROUTER))
         const defaults = { slot: 1, interfaceName: `eth${network - 1}`, isReachable: true, mac: null }
         const route: GatewayRoute = { ...defaults, method: 'duplicate', gateway, ...fields }
-        const entries = listAddressEntries(mustParseIp(getServiceIp(family, isBgpOnly ? 2 : network)), route, { isBgpOnly })
+        const entries = listAddressEntries(mustParseIp(getServiceIp(family, isBgpOnly ? 2 : network)), route, {
+          isBgpOnly,
+        })
         this.client.setEntries('returnPath', `default/${family}-${network}`, [...listGatewayEntries(route), ...entries])
         return `default/${family}-${network}`
       }),
@@ -319,7 +321,7 @@ export async function assertHostConnects(host: string): Promise<void> {
 }
 
 /** Routes the Service addresses from a host to host number `nextHop` of network 1, with further options of `ip route`. */
-function routeServices(host: string, nextHop: number, options = '') {
+export function routeServices(host: string, nextHop: number, options = '') {
   const routes = FAMILIES.map((family) => `${getServiceIp(family)} via ${formatAddress(family, 1, nextHop)} ${options}`)
   return runIpBatch(
     host,
