@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs 30 random, routine disruptions while connections are open. An event does not wait for the cluster to recover
- * from the previous one.
+ * from the previous one. The lifecycle test (lifecycle/) shares the functions that cause the disruptions.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedList, getNestedString } from '../../src/lib/unstructured.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import type { ClusterNode } from '../framework/cluster/cluster-node.ts'
+import type { E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import { isPodReady, runKubectl, waitForSpeakerPod } from '../framework/cluster/e2e-fixture.ts'
 import { listCgroupPids } from '../framework/cluster/host-isolation.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
@@ -20,7 +21,7 @@ const EVENT_COUNT = 30
 /** Delay between events. Every connection sends at least one request in this time. */
 const EVENT_INTERVAL_MS = 600
 /** Duration of a power outage, which exceeds the router's BGP hold time. */
-const POWER_OFF_MS = 4000
+export const POWER_OFF_MS = 4000
 const RECOVERY_TIMEOUT_MS = 120_000
 
 export class RandomDisruptionRunner {
@@ -81,7 +82,7 @@ export class RandomDisruptionRunner {
     const node = this.#drained ?? this.#pick(this.#fixture.nodes)
     this.#drained = this.#drained ? null : node
     this.#log(`${node.name} is ${this.#drained ? 'drained' : 'undrained'}`)
-    await runKubectl(this.#fixture, 'annotate', 'node', node.name, `metallb.io/drain${this.#drained ? '=test' : '-'}`)
+    await setNodeDrain(this.#fixture, node, { isDrained: this.#drained !== null })
   }
 
   /** Disables or re-enables one of the router's next hops, which rehashes all flows. */
@@ -122,11 +123,7 @@ export class RandomDisruptionRunner {
       )
     } else {
       this.#log(`the ${container} of ${node.name} is killed`)
-      const isContainerProcess = (pid: number) =>
-        readFileIfExists(`/proc/${pid}/cmdline`)
-          ?.split('\0')
-          .some((arg) => arg === container || arg === `/${container}`)
-      const pids = listCgroupPids(node.config.cgroup).filter(isContainerProcess)
+      const pids = listContainerPids(node, container)
       if (pids.length !== 1) throw new Error(`${node.name} has ${pids.length} processes of ${container}`)
       for (const pid of pids) process.kill(pid, 'SIGKILL')
     }
@@ -175,6 +172,24 @@ export class RandomDisruptionRunner {
     if (item === undefined) throw new RangeError('cannot pick from an empty list')
     return item
   }
+}
+
+/** Sets or removes the annotation with which `kubectl metallb drain` moves a node's announcements. */
+export async function setNodeDrain(
+  cluster: E2eCluster,
+  { name }: ClusterNode,
+  { isDrained }: Readonly<{ isDrained: boolean }>,
+): Promise<void> {
+  await runKubectl(cluster, 'annotate', 'node', name, `metallb.io/drain${isDrained ? '=test' : '-'}`)
+}
+
+/** Returns the PIDs of a container of the node's speaker Pod: one, or none while it restarts. */
+export function listContainerPids(node: ClusterNode, container: string): number[] {
+  const isContainerProcess = (pid: number) =>
+    readFileIfExists(`/proc/${pid}/cmdline`)
+      ?.split('\0')
+      .some((arg) => arg === container || arg === `/${container}`)
+  return listCgroupPids(node.config.cgroup).filter(isContainerProcess)
 }
 
 function countRestarts(pod: unknown): number {

@@ -18,6 +18,7 @@ export type ClusterNodeTools = Readonly<{ components: string; kubeletConfig: str
 
 export type KubeProxyMode = 'nftables' | 'iptables'
 
+const CNI_FILE = 'cni/10-pods.conflist'
 const START_TIMEOUT_MS = 30_000
 const KILL_TIMEOUT_MS = 10_000
 /** Conntrack settings that kube-proxy must leave unchanged, because they would affect the whole machine. */
@@ -28,6 +29,8 @@ export class ClusterNode {
   readonly config: ClusterNodeConfig
   readonly #tools: ClusterNodeTools
   #running: ManagedChildProcess[] = []
+  #address: string
+  #kubelet: ManagedChildProcess | undefined
   #proxy: ManagedChildProcess | undefined
   #proxyMode: KubeProxyMode = 'nftables'
 
@@ -35,11 +38,17 @@ export class ClusterNode {
     this.host = host
     this.config = config
     this.#tools = tools
+    this.#address = host.config.address
     mkdirSync(join(config.directory, 'cni'), { recursive: true })
   }
 
   get name(): string {
     return this.config.name
+  }
+
+  /** The current IPv4 address, which differs from that in `host.config` after `changeAddress`. */
+  get address(): string {
+    return this.#address
   }
 
   /** The command prefix that enters the node's namespaces. */
@@ -50,7 +59,7 @@ export class ClusterNode {
   /** Starts containerd and loads the given image archives. */
   async startContainers(archives: readonly string[]): Promise<void> {
     writeFileSync(this.#resolveFile('containerd.toml'), renderContainerdConfig(this.config))
-    writeFileSync(this.#resolveFile('cni/10-pods.conflist'), renderCniConfig(this.config))
+    writeFileSync(this.#resolveFile(CNI_FILE), renderCniConfig(this.config))
     const containerd = this.start('containerd', ['containerd', '--config', this.#resolveFile('containerd.toml')])
     const isResponding = () =>
       this.runCtr('version').then(
@@ -80,18 +89,36 @@ export class ClusterNode {
 
   /** Starts kubelet and kube-proxy. The kubelet then registers the Node. */
   startKubelet(): void {
-    const { name, host, config } = this
-    const { components, kubeletConfig: kubeletAccess } = this.#tools
-    writeFileSync(this.#resolveFile('kubelet.json'), renderKubeletConfig(config))
-    this.start('kubelet', [
-      join(components, 'kubelet'),
-      `--config=${this.#resolveFile('kubelet.json')}`,
-      `--kubeconfig=${kubeletAccess}`,
-      `--root-dir=${this.#resolveFile('kubelet')}`,
-      `--cert-dir=${this.#resolveFile('kubelet-pki')}`,
-      `--hostname-override=${name}`,
-      `--node-ip=${host.config.address}${config.ipv6 ? `,${config.ipv6.address}` : ''}`,
-    ])
+    this.#startOnlyKubelet()
+    this.startProxy()
+  }
+
+  /** Installs or removes the Pod network. Without it, the Node is NotReady and forwards no packets. */
+  async setPodNetwork({ isInstalled }: Readonly<{ isInstalled: boolean }>): Promise<void> {
+    const switches = ['net.ipv4.ip_forward', ...(this.config.ipv6 ? ['net.ipv6.conf.all.forwarding'] : [])]
+    await this.host.run(['sysctl', '-w', ...switches.map((key) => `${key}=${Number(isInstalled)}`)])
+    if (isInstalled) writeFileSync(this.#resolveFile(CNI_FILE), renderCniConfig(this.config))
+    else rmSync(this.#resolveFile(CNI_FILE))
+  }
+
+  /**
+   * Replaces the IPv4 address with another one of the same /24, and restarts the kubelet, which reports it. Containers
+   * keep running. The caller must update the routes to this node's Pods.
+   */
+  async changeAddress(address: string): Promise<void> {
+    // Otherwise, the kernel would delete the new address and all routes together with the old address.
+    await this.host.run(['sysctl', '-w', 'net.ipv4.conf.eth0.promote_secondaries=1'])
+    const commands = [`address add ${address}/24 dev eth0`, `address del ${this.#address}/24 dev eth0`]
+    await this.host.run(['ip', '-batch', '-'], commands.join('\n'))
+    this.#address = address
+    await this.#kubelet?.terminate('SIGKILL')
+    this.#startOnlyKubelet()
+  }
+
+  /** Restarts kube-proxy, whose rules stay in place. Does nothing while the kubelet is not running. */
+  restartProxy(): void {
+    if (this.#kubelet?.hasExited !== false) return
+    this.#proxy?.signal('SIGKILL')
     this.startProxy()
   }
 
@@ -168,6 +195,21 @@ export class ClusterNode {
     const child = new ManagedChildProcess(`${name} of ${this.name}`, [...this.enterCommand, ...command], logFile)
     this.#running.push(child)
     return child
+  }
+
+  #startOnlyKubelet(): void {
+    const { name, config } = this
+    const { components, kubeletConfig: kubeletAccess } = this.#tools
+    writeFileSync(this.#resolveFile('kubelet.json'), renderKubeletConfig(config))
+    this.#kubelet = this.start('kubelet', [
+      join(components, 'kubelet'),
+      `--config=${this.#resolveFile('kubelet.json')}`,
+      `--kubeconfig=${kubeletAccess}`,
+      `--root-dir=${this.#resolveFile('kubelet')}`,
+      `--cert-dir=${this.#resolveFile('kubelet-pki')}`,
+      `--hostname-override=${name}`,
+      `--node-ip=${this.#address}${config.ipv6 ? `,${config.ipv6.address}` : ''}`,
+    ])
   }
 
   #resolveFile(name: string): string {

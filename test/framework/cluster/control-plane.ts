@@ -31,6 +31,7 @@ export async function startControlPlane(
   directory: string,
   address: string,
   nodes: readonly string[],
+  nodeGracePeriodSeconds = NODE_GRACE_PERIOD_SECONDS,
 ): Promise<ControlPlane> {
   const components = await ensureKubernetesBinaries('node')
   const workDirectory = join(directory, 'control-plane')
@@ -59,7 +60,7 @@ export async function startControlPlane(
     `--service-account-private-key-file=${server.serviceAccountKeyFile}`,
     `--root-ca-file=${server.caFile}`,
     '--node-monitor-period=1s',
-    `--node-monitor-grace-period=${NODE_GRACE_PERIOD_SECONDS}s`,
+    `--node-monitor-grace-period=${nodeGracePeriodSeconds}s`,
   ])
   start('kube-scheduler', [`--kubeconfig=${createKubeconfig(SCHEDULER_USER)}`])
   return { server, components, createKubeconfig }

@@ -22,6 +22,8 @@ export type E2eCluster = Readonly<{
   directory: string
   server: ApiServer
   nodes: readonly ClusterNode[]
+  /** A fourth machine, which has the images and joins the cluster when its kubelet is started. */
+  spareNode?: ClusterNode | undefined
   client: NetnsHost
   /** Monitor of the client's neighbor table. */
   neighbors: NeighborMonitor
@@ -35,11 +37,15 @@ export type E2eImageOptions = Readonly<{
   pullsImages?: boolean
   /** If true, the hosts also get addresses in 2001:db8:1::/64, and the Pods in fd00:244::/32. */
   isDualStack?: boolean
+  hasSpareNode?: boolean
+  /** Time without a heartbeat after which a Node becomes NotReady. The default is much shorter than Kubernetes'. */
+  nodeGracePeriodSeconds?: number
 }>
 
 /** Address of the control plane, and of the test process itself. */
 export const CONTROL_PLANE = '192.168.1.10'
 const NODE_NUMBERS = [1, 2, 3]
+const SPARE_NODE_NUMBER = 4
 const READY_TIMEOUT_MS = 90_000
 
 /**
@@ -49,26 +55,28 @@ const READY_TIMEOUT_MS = 90_000
 export async function buildE2eCluster(
   directory: string,
   log: (line: string) => void,
-  { kind = '', archives: extraArchives = [], pullsImages = false, isDualStack = false }: E2eImageOptions = {},
+  options: E2eImageOptions = {},
 ): Promise<E2eCluster> {
+  const { kind = '', archives: extraArchives = [], pullsImages = false, isDualStack = false } = options
+  const numbers = options.hasSpareNode ? [...NODE_NUMBERS, SPARE_NODE_NUMBER] : NODE_NUMBERS
   await isolateHostFiles(directory)
-  const names = NODE_NUMBERS.map(formatNodeName)
-  const { client, hosts } = await buildClusterNetwork()
+  const names = numbers.map(formatNodeName)
+  const { client, hosts } = await buildClusterNetwork(numbers)
   if (isDualStack) await configureIpv6(client, hosts)
   const preloaded = pullsImages ? await buildTestImages(directory) : await prepareImageArchives(directory, kind)
   const archives = [...preloaded, ...extraArchives]
   const [controlPlane, snapshotter] = [
-    await startControlPlane(directory, CONTROL_PLANE, names),
+    await startControlPlane(directory, CONTROL_PLANE, names, options.nodeGracePeriodSeconds),
     await detectSnapshotter(directory),
   ]
   const { server, components, createKubeconfig } = controlPlane
   log('the API server is ready')
   const proxyConfig = createKubeconfig(KUBE_PROXY_USER)
-  const nodes = hosts.map((host, index) => {
+  const machines = hosts.map((host, index) => {
     const config = {
-      ...prepareNode(directory, NODE_NUMBERS[index] ?? 0),
+      ...prepareNode(directory, index + 1),
       snapshotter,
-      ...(isDualStack && { ipv6: buildNodeIpv6Config(NODE_NUMBERS[index] ?? 0) }),
+      ...(isDualStack && { ipv6: buildNodeIpv6Config(index + 1) }),
     }
     return new ClusterNode(host, config, {
       components,
@@ -76,7 +84,8 @@ export async function buildE2eCluster(
       kubeletConfig: createKubeconfig(formatNodeUserName(host.name)),
     })
   })
-  await Promise.all(nodes.map((node) => node.startContainers(archives)))
+  await Promise.all(machines.map((node) => node.startContainers(archives)))
+  const nodes = machines.slice(0, NODE_NUMBERS.length)
   log(`images are loaded on all nodes (${snapshotter})`)
   const waitForNodes = async (what: string, holds: (found: ObjectsByName) => boolean) => {
     await waitForObjects(server.client, '/api/v1/nodes', { holds, what, deadlineMs: READY_TIMEOUT_MS }).catch(
@@ -94,14 +103,19 @@ export async function buildE2eCluster(
   const neighbors = new NeighborMonitor(client)
   await neighbors.start()
   await waitForNodes('all nodes are Ready', (found) => [...found.values()].every(isNodeReady))
-  return { directory, server, nodes, client, neighbors }
+  return { directory, server, nodes, spareNode: machines[nodes.length], client, neighbors }
 }
 
-/** Builds the switch with the client and the hosts of three nodes. */
-export async function buildClusterNetwork(): Promise<Readonly<{ client: NetnsHost; hosts: readonly NetnsHost[] }>> {
-  const [client, ...hosts] = await buildNetwork([CLIENT, ...NODE_NUMBERS.map(buildNodeHostConfig)])
+/** Builds the switch with the client and the hosts of the nodes with these numbers, by default three. */
+export async function buildClusterNetwork(
+  numbers: readonly number[] = NODE_NUMBERS,
+): Promise<Readonly<{ client: NetnsHost; hosts: readonly NetnsHost[] }>> {
+  const [client, ...hosts] = await buildNetwork([
+    CLIENT,
+    ...numbers.map((number) => buildNodeHostConfig(number, numbers)),
+  ])
   if (!client) throw new Error('the network has no client host')
-  await connectControlPlane()
+  await connectControlPlane(numbers)
   return { client, hosts }
 }
 
@@ -124,15 +138,15 @@ export function isNodeReady(node: unknown): boolean {
 }
 
 /** Adds the control plane's address and Pod routes to the switch, in whose network namespace the control plane runs. */
-async function connectControlPlane(): Promise<void> {
-  const routes = NODE_NUMBERS.map((number) => `route add ${formatPodSubnet(number)} via ${formatNodeAddress(number)}`)
+async function connectControlPlane(numbers: readonly number[]): Promise<void> {
+  const routes = numbers.map((number) => `route add ${formatPodSubnet(number)} via ${formatNodeAddress(number)}`)
   await run(['ip', '-batch', '-'], [`address add ${CONTROL_PLANE}/24 dev switch`, ...routes].join('\n'))
 }
 
 /** Gives the client and the nodes an IPv6 address, and the nodes routes to each other's Pods. */
 async function configureIpv6(client: NetnsHost, hosts: readonly NetnsHost[]): Promise<void> {
   await client.run(['ip', 'address', 'add', '2001:db8:1::100/64', 'dev', 'eth0', 'nodad'])
-  const configs = NODE_NUMBERS.map(buildNodeIpv6Config)
+  const configs = hosts.map((_, index) => buildNodeIpv6Config(index + 1))
   for (const [index, host] of hosts.entries()) {
     const commands = configs.map(({ address, podSubnet }, other) =>
       other === index
@@ -166,8 +180,8 @@ const buildNodeIpv6Config = (number: number) => ({
   podSubnet: `fd00:244:${number}::/64`,
 })
 
-function buildNodeHostConfig(number: number): HostConfig {
-  const others = NODE_NUMBERS.filter((other) => other !== number)
+function buildNodeHostConfig(number: number, numbers: readonly number[]): HostConfig {
+  const others = numbers.filter((other) => other !== number)
   return {
     name: formatNodeName(number),
     address: formatNodeAddress(number),
