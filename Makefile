@@ -17,7 +17,7 @@ NODE_TEST := node --test --test-timeout=3600000
 .DEFAULT_GOAL := help
 
 # The tests and the cluster demo build the images with buildah, which needs no container registry (see tools/build-images).
-prepare test test-integration test-all test-matrix test-demos test-dmz cluster-demo: export CONTAINER_ENGINE ?= buildah
+prepare test test-integration test-all test-matrix test-demos test-dmz test-lifecycle cluster-demo: export CONTAINER_ENGINE ?= buildah
 
 ##@ Everyday
 .PHONY: demo check test test-integration generate help
@@ -82,9 +82,9 @@ else
 endif
 
 ##@ Test matrix
-.PHONY: test-matrix test-kernels test-demos test-quickstart test-arm64 test-doc-pages test-dmz test-api-failover test-cli test-release test-reproducible
+.PHONY: test-matrix test-kernels test-demos test-quickstart test-arm64 test-doc-pages test-dmz test-lifecycle test-api-failover test-cli test-release test-reproducible
 
-test-matrix: test-kernels test-demos test-quickstart test-arm64 test-doc-pages test-dmz test-api-failover test-cli test-release test-reproducible
+test-matrix: test-kernels test-demos test-quickstart test-arm64 test-doc-pages test-dmz test-lifecycle test-api-failover test-cli test-release test-reproducible
 test-matrix: ## Run all targets of this group, and then other versions of Kubernetes, Helm and MetalLB, and all operator mistakes
 	@for minor in $(notdir $(wildcard tools/kubernetes/*)); do \
 	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/run-tests.ts apiserver apiserver-long || exit 1; done
@@ -128,6 +128,11 @@ test-doc-pages: packages-integration native ## Follow the tutorials and the guid
 
 test-dmz: packages-integration native ## Test the return path, ping and traffic metrics behind a stateful firewall, in all combinations, and follow the DMZ guide (needs root)
 	@METALLB_DMZ=all $(NODE_TEST) test/e2e/dmz.long.test.ts
+
+test-lifecycle: packages-integration native ## Take ten clusters through 12 random, overlapping operations and faults each, while a client uses their Services (needs root; LIFECYCLE_SEEDS="3 7" runs only these)
+	@failed=; for seed in $(or $(LIFECYCLE_SEEDS),$$(seq 10)); do \
+	  LIFECYCLE_SEED=$$seed $(NODE_TEST) test/matrix/lifecycle.test.ts || failed="$$failed $$seed"; done; \
+	  [ -z "$$failed" ] || { echo "test-lifecycle: these seeds failed:$$failed" >&2; exit 1; }
 
 test-api-failover: packages-integration native ## Measure failovers of the API server's VIP with three API servers, and compare with keepalived and HAProxy (needs root; API_FAILOVER_RUNS=20, API_FAILOVER_KEEPALIVED_RUNS=4, API_FAILOVER_SCENARIO=regex)
 	@tools/build-kubernetes node >/dev/null

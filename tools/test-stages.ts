@@ -18,7 +18,7 @@ export type TestStage = Readonly<{
 const ROOT = join(import.meta.dirname, '..')
 /** Timeout of a single test or hook in node:test. In the e2e tests, one hook starts a cluster, and one test may upgrade it. */
 const TEST_TIMEOUT_MS = 900_000
-const UNIT_TEST_DIRECTORIES = '{src,tools,test/bench,test/framework/fake}'
+const UNIT_TEST_DIRECTORIES = '{src,tools,test/bench,test/e2e/lifecycle,test/framework/fake}'
 /** The tests with real packets that `make test` runs. They may use only the packages of `tools/setup test`. */
 const SMOKE_TESTS = 'demo|speaker|responder-arp|responder-ndp|bfd-sessions-bird'
 /** Tests that run one file at a time, because they need much CPU or suffer from another test's use of it. */

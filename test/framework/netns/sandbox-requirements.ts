@@ -31,7 +31,10 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     files: '{e2e,matrix}/!(api-failover.*|guides.*)',
     prepare: () => build('tools/build-helm'),
   },
-  { files: '{e2e/!(api-failover.*|guides.*),matrix/rolling-updates.*}', prepare: () => build('make image') },
+  {
+    files: '{e2e/!(api-failover.*|guides.*),matrix/@(lifecycle|rolling-updates).*}',
+    prepare: () => build('make image'),
+  },
   { files: '{e2e/guides.*,matrix/doc-pages.*}', prepare: () => build('make image-debug') },
   { files: 'e2e/healthy-cluster.*', prepare: () => build('make build') },
   { files: 'e2e/kubeadm.*', prepare: () => build('tools/build-kubernetes kubeadm') },

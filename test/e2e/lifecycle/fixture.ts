@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The cluster of the lifecycle test: the chart with its defaults, and dual-stack Services on Layer 2 and BGP with both
+ * traffic policies. The client is also the BGP router, and spreads its requests over all next hops (ECMP).
+ */
+import assert from 'node:assert/strict'
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { CHART_DIRECTORY } from '../../../tools/render-chart.ts'
+import type { Manifest } from '../../framework/apiserver/api-client.ts'
+import { buildMetallbObject, buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
+import type { ClusterNode } from '../../framework/cluster/cluster-node.ts'
+import { buildE2eCluster, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
+import { type E2eFixture, runKubectl } from '../../framework/cluster/e2e-fixture.ts'
+import { buildFakeNginxImage } from '../../framework/cluster/images.ts'
+import { PollingHttpClient } from '../../framework/cluster/polling-client.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
+import { BirdRouter } from '../../framework/routers/bird.ts'
+import type { RouterAddressFamily, RouterConfig, RouterNeighborConfig } from '../../framework/routers/router.ts'
+import { runHelm } from '../connections-fixture.ts'
+import { CLIENT_IP } from '../guide-scripts.ts'
+import { listContainerPids } from '../random-disruptions.ts'
+import { ServiceObserver } from './observer.ts'
+
+export type PoolName = (typeof POOLS)[number]
+
+export type LifecycleFixture = E2eFixture &
+  Readonly<{
+    /** The nodes that belong to the cluster now, by name. */
+    members: Map<string, ClusterNode>
+    pools: AddressPools
+    router: BirdRouter
+    observer: ServiceObserver
+  }>
+
+/** `lan` is announced on Layer 2, and `routed` with BGP. */
+export const POOLS = ['lan', 'routed'] as const
+export const POLICIES = ['Cluster', 'Local'] as const
+/** The arguments with which kubectl finds each workload. */
+export const WORKLOADS = {
+  speaker: ['daemonset/metallb-speaker', '--namespace=metallb-system'],
+  controller: ['deployment/metallb-controller', '--namespace=metallb-system'],
+  web: ['deployment/web'],
+} as const
+
+const WEB_IMAGE = 'localhost/metallb-lab/nginx:1'
+const ROUTER_ADDRESSES = { ipv4: CLIENT_IP, ipv6: '2001:db8:1::100' }
+const [CLUSTER_ASN, ROUTER_ASN] = [64_500, 64_501]
+/** Kubernetes' default. With less, a restart of the API server would make all Nodes and their Pods not ready. */
+const NODE_GRACE_PERIOD_SECONDS = 50
+const RETRY_INTERVAL_MS = 500
+const RETRY_TIMEOUT_MS = 180_000
+
+/** Each revision of a pool has a larger IPv4 range than the last, and another IPv6 prefix. */
+export class AddressPools {
+  readonly #revisions = { lan: 1, routed: 1 }
+
+  /** Returns the IPAddressPool in its current revision. */
+  build(pool: PoolName): Manifest {
+    const [ipv4, ipv6] = [pool === 'lan' ? '192.168.1.' : '198.51.100.', this.#getIpv6Prefix(pool)]
+    return buildPool(pool, `${ipv4}200-${ipv4}${220 + this.#revisions[pool]}`, `${ipv6}1-${ipv6}ff`)
+  }
+
+  revise(pool: PoolName): void {
+    this.#revisions[pool]++
+  }
+
+  /** Reports whether an address that was in a pool is still there. */
+  readonly isValid = (ip: string): boolean =>
+    !ip.includes(':') || POOLS.some((pool) => ip.startsWith(this.#getIpv6Prefix(pool)))
+
+  #getIpv6Prefix(pool: PoolName): string {
+    return `2001:db8:${pool === 'lan' ? '1' : 'ff'}::${this.#revisions[pool]}:`
+  }
+}
+
+/** Reports whether an address of a pool is on the client's link, and therefore announced on Layer 2. */
+export function isOnLink(ip: string): boolean {
+  return ip.startsWith('192.168.1.') || ip.startsWith('2001:db8:1:')
+}
+
+/** Returns the IPv4 address that a node gets in place of `address`. The router accepts sessions from both. */
+export function getAlternativeAddress(address: string): string {
+  return address.replace(/\d+$/, (last) => String(Number(last) + (Number(last) < 30 ? 20 : -20)))
+}
+
+/** Creates the cluster, which may still be starting its Pods. It must be called inside a sandbox. */
+export async function createLifecycleFixture(hasSpareNode: boolean): Promise<LifecycleFixture> {
+  const directory = getSandboxDirectory()
+  assert(directory, 'this file must run in a sandbox')
+  const cluster = await buildE2eCluster(directory, () => {}, {
+    archives: [await buildFakeNginxImage(directory, WEB_IMAGE)],
+    isDualStack: true,
+    hasSpareNode,
+    nodeGracePeriodSeconds: NODE_GRACE_PERIOD_SECONDS,
+  })
+  const { client, server, nodes } = cluster
+  for (const family of ['ipv4', 'ipv6']) {
+    // A request waits for its neighbor lookup until it times out, as with the kernel's default timers.
+    const settings = ['fib_multipath_hash_policy=1', 'neigh.eth0.retrans_time_ms=100', 'neigh.eth0.mcast_solicit=30']
+    await client.run(['sysctl', '-w', ...settings.map((setting) => `net.${family}.${setting}`)])
+  }
+  mkdirSync(join(directory, 'router'))
+  const pools = new AddressPools()
+  const fixture = {
+    ...cluster,
+    traffic: new PollingHttpClient(client),
+    members: new Map(nodes.map((node) => [node.name, node])),
+    pools,
+    router: new BirdRouter({ host: client, directory: join(directory, 'router'), name: 'router' }),
+    observer: new ServiceObserver(server.client, client, pools.isValid),
+  }
+  await fixture.router.start(buildRouterConfig(cluster))
+  await applyObjects(cluster, WEB_DEPLOYMENT)
+  await runHelm(fixture, 'install', 'metallb', CHART_DIRECTORY, '--create-namespace', '--wait')
+  await applyObjects(cluster, ...POOLS.map((pool) => pools.build(pool)), ...ADVERTISEMENTS)
+  for (const pool of POOLS)
+    await applyObjects(cluster, ...POLICIES.map((policy, index) => buildWebService(`${pool}-${index}`, pool, policy)))
+  return fixture
+}
+
+/** Returns the configuration of a router that waits for a session of each family from every machine. */
+export function buildRouterConfig({ nodes, spareNode }: E2eCluster): RouterConfig {
+  const neighbors = [...nodes, ...(spareNode ? [spareNode] : [])].flatMap(({ address, config }) => [
+    buildNeighbor(address, 'ipv4'),
+    buildNeighbor(getAlternativeAddress(address), 'ipv4'),
+    buildNeighbor(config.ipv6?.address ?? '', 'ipv6'),
+  ])
+  const extra = ['ipv4', 'ipv6'].map((family) => `protocol kernel { merge paths on; ${family} { export all; }; }`)
+  return { asn: ROUTER_ASN, routerId: CLIENT_IP, neighbors, extra }
+}
+
+function buildNeighbor(address: string, family: RouterAddressFamily): RouterNeighborConfig {
+  return { address, localAddress: ROUTER_ADDRESSES[family], remoteAs: CLUSTER_ASN, families: [family], isPassive: true }
+}
+
+export function buildWebService(name: string, pool: PoolName, externalTrafficPolicy: string): Manifest {
+  const spec = { selector: { app: 'web' }, ipFamilyPolicy: 'RequireDualStack', externalTrafficPolicy }
+  return buildService(name, spec, { annotations: { 'metallb.io/address-pool': pool } })
+}
+
+/**
+ * Repeats `work` until it succeeds, and throws its last error after `timeoutMs`. Any request can fail, because another
+ * event may have stopped the API server.
+ */
+export async function retry<Result>(
+  work: () => Result | Promise<Result>,
+  timeoutMs = RETRY_TIMEOUT_MS,
+): Promise<Result> {
+  for (const deadlineMs = performance.now() + timeoutMs; ; await sleep(RETRY_INTERVAL_MS)) {
+    try {
+      return await work()
+    } catch (error) {
+      if (performance.now() > deadlineMs) throw error
+    }
+  }
+}
+
+export async function retryKubectl(cluster: E2eCluster, ...args: readonly string[]): Promise<string> {
+  return await retry(() => runKubectl(cluster, ...args))
+}
+
+export async function applyObjects({ server }: E2eCluster, ...objects: readonly Manifest[]): Promise<void> {
+  for (const object of objects) await retry(() => server.client.apply(object))
+}
+
+export async function waitForRollout(cluster: E2eCluster, workload: readonly string[]): Promise<void> {
+  await retryKubectl(cluster, 'rollout', 'status', ...workload, '--timeout=10s')
+}
+
+export async function waitForSpeakerProcess(node: ClusterNode): Promise<void> {
+  await retry(() => assert(listContainerPids(node, 'speaker').length > 0, `no speaker runs on ${node.name}`))
+}
+
+/** The peers have no BFD, because it rightly drops the routes of speakers that stall. */
+const ADVERTISEMENTS = [
+  buildMetallbObject('L2Advertisement', 'lan', { ipAddressPools: ['lan'] }),
+  buildMetallbObject('BGPAdvertisement', 'routed', { ipAddressPools: ['routed'] }),
+  ...Object.entries(ROUTER_ADDRESSES).map(([name, peerAddress]) =>
+    buildMetallbObject(
+      'BGPPeer',
+      name,
+      { myASN: CLUSTER_ASN, peerASN: ROUTER_ASN, peerAddress, holdTime: '9s' },
+      'v1beta2',
+    ),
+  ),
+]
+
+/** Three nodes have a Pod each, so every Service has a reachable Pod whenever the cluster has settled. */
+const WEB_DEPLOYMENT: Manifest = {
+  apiVersion: 'apps/v1',
+  kind: 'Deployment',
+  metadata: { name: 'web', namespace: 'default' },
+  spec: {
+    replicas: 3,
+    selector: { matchLabels: { app: 'web' } },
+    template: {
+      metadata: { labels: { app: 'web' } },
+      spec: {
+        dnsPolicy: 'Default',
+        automountServiceAccountToken: false,
+        affinity: {
+          podAntiAffinity: {
+            requiredDuringSchedulingIgnoredDuringExecution: [
+              {
+                topologyKey: 'kubernetes.io/hostname',
+                labelSelector: { matchLabels: { app: 'web' } },
+                matchLabelKeys: ['pod-template-hash'],
+              },
+            ],
+          },
+        },
+        containers: [{ name: 'web', image: WEB_IMAGE, resources: { requests: { cpu: '50m' } } }],
+      },
+    },
+  },
+}

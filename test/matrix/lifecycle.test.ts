@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Runs the lifecycle test with the seed in LIFECYCLE_SEED. Each seed needs a new cluster, so `make test-lifecycle` loops. */
+import '../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { runLifecycle } from '../e2e/lifecycle/runner.ts'
+import { FULL_ROUND_COUNT } from '../e2e/lifecycle/schedule.ts'
+
+const SEED = process.env['LIFECYCLE_SEED'] ?? '1'
+
+test(`Services keep their addresses and answer throughout the life of a cluster, seed ${SEED}`, async () => {
+  assert.match(SEED, /^\d+$/, `the seed is "${SEED}"; expected a whole number`)
+  await runLifecycle(Number(SEED), FULL_ROUND_COUNT)
+})
