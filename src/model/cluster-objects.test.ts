@@ -5,7 +5,7 @@ import { buildCoreObject, buildNodeObject, loadTestConfig } from '../../test/fra
 import type { KubeObject } from '../lib/kube-object.ts'
 import { formatIp } from '../net/ip.ts'
 import { type Endpoint, parseEndpointSlice } from './endpoint-slice.ts'
-import { type Node, parseNode, shouldIgnoreExcludeFromLbLabel } from './node.ts'
+import { getExcludeLabelEffect, type Node, parseNode } from './node.ts'
 
 const buildSlice = (endpoints: unknown, labels: Record<string, string> = { 'kubernetes.io/service-name': 'web' }) =>
   buildCoreObject('EndpointSlice', 'web-x1', { endpoints }, { namespace: 'default', labels })
@@ -116,62 +116,39 @@ test('parseNode reads the NetworkUnavailable condition and the exclude label', (
 const EXCLUDED = { [EXCLUDE]: '' }
 const ROLE = { 'node-role.kubernetes.io/control-plane': '' }
 const OLD_ROLE = { 'node-role.kubernetes.io/master': 'true' }
-/**
- * Each case has a name, the labels of each Node, the expected problem codes, and whether the label is ignored by
- * default.
- */
-const LABELS: readonly Readonly<{
-  name: string
-  labels: readonly Record<string, string>[]
-  codes: readonly string[]
-  isIgnored: boolean
-}>[] = [
-  { name: 'causes no warning without Nodes', labels: [], codes: [], isIgnored: false },
-  {
-    name: 'is ignored on a single control-plane node',
-    labels: [{ ...ROLE, ...EXCLUDED }],
-    codes: ['excludeLabelIgnored'],
-    isIgnored: true,
-  },
-  {
-    name: 'several',
-    labels: [
-      { ...ROLE, ...EXCLUDED },
-      { ...OLD_ROLE, ...EXCLUDED },
-    ],
-    codes: ['excludeLabelIgnored'],
-    isIgnored: true,
-  },
-  {
-    name: 'is honored when there is a worker node',
-    labels: [{ ...ROLE, ...EXCLUDED }, {}],
-    codes: [],
-    isIgnored: false,
-  },
-  {
-    name: 'is honored when a control-plane node does not have it',
-    labels: [{ ...ROLE, ...EXCLUDED }, ROLE],
-    codes: [],
-    isIgnored: false,
-  },
-  {
-    name: 'causes allNodesExcluded when the worker has it too',
-    labels: [{ ...ROLE, ...EXCLUDED }, EXCLUDED],
-    codes: ['allNodesExcluded'],
-    isIgnored: false,
-  },
+const ALL_EXCLUDED_CASES = [
+  { name: 'without Nodes', labels: [], codes: [] },
+  { name: 'for a control-plane node with the label', labels: [{ ...ROLE, ...EXCLUDED }, EXCLUDED], codes: [] },
+  { name: 'for a worker without the label', labels: [EXCLUDED, {}], codes: [] },
+  { name: 'for workers that all have the label', labels: [EXCLUDED, EXCLUDED], codes: ['allNodesExcluded'] },
 ]
-for (const { name, labels, codes, isIgnored } of LABELS) {
-  test(`the Node label exclude-from-external-load-balancers ${name}`, () => {
+for (const { name, labels, codes } of ALL_EXCLUDED_CASES) {
+  test(`loadConfig reports ${codes[0] ?? 'no exclusion'} ${name}`, () => {
     const objects = labels.map((nodeLabels, index) => buildNodeObject(`n${index}`, nodeLabels))
     assert.deepEqual(
       loadTestConfig(...objects).problems.map(({ code, object }) => [code, object.name]),
       codes.map((code) => [code, 'n0']),
     )
-    const nodes = new Map(objects.map((object) => [object.metadata.name, parseNode(object)]))
+  })
+}
+
+/** `effects` are for --ignore-exclude-lb unset, true and false. */
+const LABEL_EFFECT_CASES = [
+  { name: 'a node without the label', labels: ROLE, effects: [null, null, null] },
+  { name: 'a worker', labels: EXCLUDED, effects: ['excluded', null, 'excluded'] },
+  { name: 'a control-plane node', labels: { ...ROLE, ...EXCLUDED }, effects: ['lastResort', null, 'excluded'] },
+  {
+    name: 'a node with the role master',
+    labels: { ...OLD_ROLE, ...EXCLUDED },
+    effects: ['lastResort', null, 'excluded'],
+  },
+]
+for (const { name, labels, effects } of LABEL_EFFECT_CASES) {
+  test(`getExcludeLabelEffect follows --ignore-exclude-lb for ${name}`, () => {
+    const node = parseNode(buildNodeObject('n', labels))
     assert.deepEqual(
-      [null, true, false].map((flag) => shouldIgnoreExcludeFromLbLabel(flag, nodes)),
-      [isIgnored, true, false],
+      [null, true, false].map((flag) => getExcludeLabelEffect(node, flag)),
+      effects,
     )
   })
 }

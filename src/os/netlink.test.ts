@@ -386,3 +386,36 @@ for (const { title, hex, hasVrrp = false, expected } of [
   test(`when decoding the kernel's interface addresses from netlink, decodeLinks ${title}`, () =>
     assert.deepEqual(decodeLinks(decodeHex(ETH0 + hex), { hasVrrp }), [link(expected)]))
 }
+
+const [WITH_CARRIER, WITHOUT_CARRIER] = ['43100100', '03100000']
+
+/** `ports` has the flags of each port by name. The kernel reports a carrier for the bridge in all cases. */
+const BRIDGE_CASES: readonly Readonly<{ title: string; ports: Record<string, string>; carrier: boolean }>[] = [
+  { title: 'a working uplink', ports: { eno1: WITH_CARRIER, tap100i0: WITH_CARRIER }, carrier: true },
+  { title: 'one of two uplinks', ports: { eno1: WITHOUT_CARRIER, bond0: WITH_CARRIER }, carrier: true },
+  { title: 'only guests', ports: { veth1: WITH_CARRIER, vnet0: WITHOUT_CARRIER }, carrier: true },
+  {
+    title: 'guests but no working uplink',
+    ports: {
+      eno1: WITHOUT_CARRIER,
+      tap1: WITH_CARRIER,
+      vnet0: WITH_CARRIER,
+      veth1: WITH_CARRIER,
+      fwpr1p0: WITH_CARRIER,
+    },
+    carrier: false,
+  },
+]
+for (const { title, ports, carrier } of BRIDGE_CASES) {
+  test(`decodeLinks reports ${carrier ? 'a' : 'no'} carrier for a bridge with ${title}, and for its VLAN`, () => {
+    const onBridge = `${attribute(5, '09000000')}${kind('vlan')}`
+    const messages = [
+      linkMessage('09000000', WITH_CARRIER, `${named('vmbr0')}${kind('bridge')}`),
+      linkMessage('0a000000', WITH_CARRIER, `${named('vmbr0.5')}${onBridge}`),
+      linkMessage('0b000000', WITH_CARRIER, `${named('foreign')}${onBridge}${attribute(37, '00000000')}`),
+      ...Object.entries(ports).map(([port, flags], at) => linkMessage(`1${at}000000`, flags, named(port) + IN_LINK_9)),
+    ]
+    const carriers = decodeLinks(decodeHex(messages.join(' '))).map((link) => link.carrier)
+    assert.deepEqual(carriers.slice(0, 3), [carrier, carrier, true])
+  })
+}

@@ -26,6 +26,8 @@ type ForwardingCase = Readonly<{
   terminating?: readonly number[]
   withoutRules?: readonly number[]
   offSegment?: readonly number[]
+  /** Control-plane nodes with the exclude label. */
+  labelled?: readonly number[]
   routed?: true
   /** Whether the owners announced the address for another Service. */
   moved?: true
@@ -40,6 +42,7 @@ function planCase({
   terminating = [],
   withoutRules = [],
   offSegment = [],
+  labelled = [],
   routed,
   moved,
 }: ForwardingCase): Readonly<{
@@ -56,9 +59,10 @@ function planCase({
   const ads = routed
     ? { bgp: [buildBgpAdvertisement(names)], peers: [buildPeer('tor', names)] }
     : { l2: [buildL2Advertisement(names)] }
+  const labels = { 'node-role.kubernetes.io/control-plane': '' }
   const clusterState = buildClusterState(
-    { nodes: names.map((name) => buildNode(name)), ...ads },
-    { drained: new Set(toNames(drained)) },
+    { nodes: names.map((name, at) => buildNode(name, { labels, excluded: labelled.includes(at) })), ...ads },
+    { drained: new Set(toNames(drained)), ignoreExcludeLabel: null },
   )
   const linked = names.flatMap((name, at) => {
     return offSegment.includes(at)
@@ -96,6 +100,12 @@ const CASES: readonly Readonly<{ name: string; spec: ForwardingCase; expected: r
     name: 'forwards from the successor to the drained former owner',
     spec: { self: 1, owners: [0], drained: [0] },
     expected: [0, 0, 2],
+  },
+  { name: 'skips a control-plane node with the exclude label', spec: { self: 0, labelled: [1] }, expected: [2, 2, 3] },
+  {
+    name: 'forwards between control-plane nodes with the exclude label',
+    spec: { self: 0, nodes: 3, labelled: [0, 1, 2] },
+    expected: [1, 1, 2],
   },
   { name: 'forwards to the previous owners first', spec: { self: 0, owners: [20, 9] }, expected: [20, 20, 9] },
   {

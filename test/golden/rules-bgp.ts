@@ -39,13 +39,13 @@ export const BGP_RULES = [
     [
       'excluded',
       'a node with the exclude-from-external-load-balancers label advertises nothing',
-      'if (state?.excluded && !clusterState.ignoreExcludeLabel) {',
+      'if (isNodeExcluded(state, clusterState.ignoreExcludeLabel)) {',
       'if (false) {',
     ],
     [
       'excluded-ignored',
       'a node with the exclude label advertises routes under --ignore-exclude-lb',
-      'if (state?.excluded && !clusterState.ignoreExcludeLabel) {',
+      'if (isNodeExcluded(state, clusterState.ignoreExcludeLabel)) {',
       'if (state?.excluded) {',
     ],
     [
@@ -57,7 +57,7 @@ export const BGP_RULES = [
     [
       'leaving-last',
       'a leaving node keeps advertising a Service that no other node can',
-      'if (!speakers.values().some(isBetter)) return null',
+      'if (better === undefined) return null',
       '',
     ],
     [
@@ -69,7 +69,7 @@ export const BGP_RULES = [
     [
       'ready-first',
       'with externalTrafficPolicy Local, a node with only terminating endpoints yields to one with a ready endpoint',
-      '(terminating.has(name) ? 4 : 0)',
+      '(terminating.has(name) ? 8 : 0)',
       '0',
     ],
     [

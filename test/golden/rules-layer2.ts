@@ -89,13 +89,13 @@ export const LAYER2_RULES = [
     [
       'excluded',
       'a node with the exclude-from-external-load-balancers label is not a candidate',
-      'if (state?.excluded && !clusterState.ignoreExcludeLabel) {',
+      'if (isNodeExcluded(state, clusterState.ignoreExcludeLabel)) {',
       'if (false) {',
     ],
     [
       'excluded-ignored',
       'a node with the exclude label is a candidate under --ignore-exclude-lb',
-      'if (state?.excluded && !clusterState.ignoreExcludeLabel) {',
+      'if (isNodeExcluded(state, clusterState.ignoreExcludeLabel)) {',
       'if (state?.excluded) {',
     ],
     [
@@ -113,7 +113,7 @@ export const LAYER2_RULES = [
     [
       'ready-first',
       'with externalTrafficPolicy Local, nodes with a ready endpoint outrank those with only terminating ones',
-      '(terminating.has(node) ? 4 : 0)',
+      '(terminating.has(node) ? 16 : 0)',
       '0',
     ],
     [

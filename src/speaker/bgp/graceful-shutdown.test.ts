@@ -11,6 +11,7 @@ const makeNode = (fields: Partial<Node> = {}): Node => ({
   addresses: [],
   networkUnavailable: false,
   isUnreachable: false,
+  isNotReady: false,
   outOfService: false,
   excluded: false,
   leaving: null,

@@ -24,6 +24,7 @@ import { formatIp, type IpFamily } from '../../net/ip.ts'
 import type { Link, RouteEgress } from '../../net/links.ts'
 import type { InterfaceWithNeighborProtocol } from '../../net/neighbor-fast-path.ts'
 import type { TableEntry } from '../../nftables-agent/agent-protocol.ts'
+import type { GatewayResults } from '../membership/last-resort-tracker.ts'
 import type { ServicePlans } from '../planner.ts'
 import { ReturnPath } from './feature.ts'
 
@@ -80,8 +81,10 @@ function startNode(
       ),
     listOverQuota: () => new Set<string>(),
   }
+  const results: GatewayResults[] = []
   const feature = new ReturnPath({
     ...common,
+    membership: { lastResort: { setGateways: (result) => void results.push(result) } },
     responder,
     agent,
     probeSources: { isEnabled, select: ({ addresses }) => (isEnabled ? (addresses[0]?.address ?? null) : null) },
@@ -102,6 +105,7 @@ function startNode(
     links,
     probes,
     warnings,
+    results,
     configure,
     loseDup: (family: IpFamily) => {
       agent.familiesWithoutDup = [family]
@@ -357,4 +361,22 @@ test("ReturnPath replans with policy routing when the agent reports that the gat
   assert.deepEqual([feature.listGateways()[0]?.method, replanCount], ['Duplicate', 0])
   loseDup('ipv4')
   assert.deepEqual([feature.listGateways()[0]?.method, replanCount], ['PolicyRouting', 1])
+})
+
+test('ReturnPath passes the result of each gateway in a network of the node to the election', async () => {
+  const answers = { eth1: [ROUTER_MAC] }
+  const { clock, results } = startNode(ADDRESSED, answers)
+  await clock.advance(100)
+  assert.deepEqual(results.at(-1), { answering: new Set([GATEWAY]), silent: new Set(), intervalMs: 2000 })
+  answers.eth1 = []
+  await clock.advance(4100)
+  assert.deepEqual(results.at(-1), { answering: new Set(), silent: new Set([GATEWAY]), intervalMs: 2000 })
+})
+
+test('ReturnPath keeps a silent gateway out of the election if the node has no address on its link', async () => {
+  const { clock, results, announce, listStates } = startNode(UNADDRESSED, {})
+  await announce()
+  await clock.advance(5000)
+  assert.deepEqual(listStates(), ['Unreachable'])
+  assert.deepEqual(results.at(-1)?.silent, new Set())
 })

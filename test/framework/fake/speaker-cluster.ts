@@ -166,6 +166,13 @@ export class SimSpeakerCluster {
     this.api.put({ ...node, metadata: { ...metadata, annotations } })
   }
 
+  /** Sets the status of a Node's Ready condition, and its labels. */
+  setNodeState(number: number, ready: string, labels: Readonly<Record<string, string>> = {}): void {
+    const node = buildNodeObject(number)
+    const status = { ...Object(node.status), conditions: [{ type: 'Ready', status: ready }] }
+    this.api.put({ ...node, metadata: { ...node.metadata, labels }, status })
+  }
+
   /** Marks a node as NotReady and adds the out-of-service taint. */
   putOutOfService(number: number): void {
     const node = buildNodeObject(number)

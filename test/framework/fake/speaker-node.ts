@@ -82,7 +82,7 @@ export class SimSpeakerNode {
       namespace: 'metallb-system',
       node: name,
       classes: [],
-      ignoreExcludeLabel: false,
+      ignoreExcludeLabel: null,
       drainOnCordon: false,
     }
     const deps = {

@@ -305,7 +305,7 @@ test('the speaker lists advertised interfaces in ServiceL2Status, and records an
   await waitForNoL2Status('bound')
 })
 
-test('the speaker ignores the exclusion label when every Node is an excluded control-plane node, and records a Node event', async () => {
+test('the speaker announces from a control-plane node with the exclude label when there is no other node', async () => {
   const labels = {
     'node-role.kubernetes.io/control-plane': '',
     'node.kubernetes.io/exclude-from-external-load-balancers': '',
@@ -318,12 +318,6 @@ test('the speaker ignores the exclusion label when every Node is an excluded con
   const web = await createAssignedService('single', '192.0.2.9')
   await startSpeaker()
   await waitForArpReplies('192.0.2.9', true)
-  const selector = encodeURIComponent(`involvedObject.kind=Node,reason=ExcludeLabelIgnored`)
-  await waitForObjects(server.client, `${EVENTS}?fieldSelector=${selector}`, {
-    holds: (objects) =>
-      [...objects.values()].some(({ involvedObject }) => getNestedField(involvedObject, 'name') === NODE),
-    what: 'the Node has an ExcludeLabelIgnored event',
-  })
   await labelNode(Object.fromEntries(Object.keys(labels).map((key) => [key, null])))
   await server.client.delete(web)
   await waitForNoL2Status('single')

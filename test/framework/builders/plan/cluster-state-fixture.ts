@@ -61,6 +61,7 @@ export function buildNode(name: string, fields: Partial<Node> = {}): Node {
     addresses: [],
     networkUnavailable: false,
     isUnreachable: false,
+    isNotReady: false,
     outOfService: false,
     excluded: false,
     leaving: null,

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests that `status` and `explain` agree with the speakers about nodes that rank last. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
+import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
+import { CONFIGURATION_STATES, NODES, PODS } from '../../kube/api-resources.ts'
+import { runExplain } from '../explain/main.ts'
+import { runStatus } from './main.ts'
+
+const POD_LABELS = { component: 'speaker', 'app.kubernetes.io/component': 'speaker' }
+const LABELLED = {
+  'node-role.kubernetes.io/control-plane': '',
+  'node.kubernetes.io/exclude-from-external-load-balancers': '',
+}
+const NOT_READY = { conditions: [{ type: 'Ready', status: 'False' }] }
+const EXPLAIN = ['service', 'default/web']
+
+/** node-1 announces default/web, although node-5 comes first by the hash. `reports` is a code of its speaker. */
+const CASES: readonly Readonly<{
+  name: string
+  node: ReturnType<typeof buildNodeObject>
+  speaker?: Readonly<{ args?: string[]; reports?: string }>
+  explain?: string[]
+  expected: RegExp
+}>[] = [
+  {
+    name: 'status notes a joining node instead of warning that it has no speaker',
+    node: buildNodeObject('node-5', {}, NOT_READY),
+    expected: /NODES 1 of 2 can announce .*is not ready yet, so it ranks last \(nodeNotReady\)/,
+  },
+  {
+    name: 'status names the label of a control-plane node, which needs no speaker',
+    node: buildNodeObject('node-5', LABELLED),
+    expected: /^(?!.*speakerMissing).*node-5 is a control-plane node with the exclude label, so it ranks last/,
+  },
+  {
+    name: 'status follows --ignore-exclude-lb=false of the speakers',
+    node: buildNodeObject('node-5', LABELLED),
+    speaker: { args: ['--ignore-exclude-lb=false'] },
+    expected: /node-5 is excluded by its label/,
+  },
+  {
+    name: 'explain says that a node is not ready, for both protocols',
+    node: buildNodeObject('node-5', {}, NOT_READY),
+    speaker: {},
+    explain: EXPLAIN,
+    expected: /node-5 is not ready yet, so it ranks last.* node-5 is not ready yet, and others announce/,
+  },
+  {
+    name: 'explain does not blame readiness if the speaker has seen its node ready',
+    node: buildNodeObject('node-5', {}, NOT_READY),
+    speaker: { reports: 'notReadyIgnored' },
+    explain: EXPLAIN,
+    expected: /^(?!.*not ready yet).*comes first in the election/,
+  },
+  {
+    name: 'explain quotes the speaker of a node that has lost its gateway',
+    node: buildNodeObject('node-5'),
+    speaker: { reports: 'lastResort' },
+    explain: EXPLAIN,
+    expected: /comes first in the election, but node-1 answers; its speaker reports: the reason/,
+  },
+]
+for (const { name, node, speaker, explain, expected } of CASES) {
+  test(name, async () => {
+    const context = createDiagnosedCluster()
+    const { api } = context.cluster
+    api.put(NODES, node)
+    if (speaker) {
+      const { args = [], reports } = speaker
+      for (const nodeName of ['node-1', node.metadata.name]) {
+        const metadata = { namespace: NAMESPACE, name: nodeName.replace('node', 'speaker'), labels: POD_LABELS }
+        const spec = { nodeName, containers: [{ name: 'speaker', args }] }
+        api.put(PODS, { metadata, spec, status: { phase: 'Running' } })
+      }
+      const conditions = reports ? [{ type: `metallb.io/${reports}`, status: 'True', message: 'the reason' }] : []
+      const metadata = { namespace: NAMESPACE, name: `speaker-${node.metadata.name}` }
+      api.put(CONFIGURATION_STATES, { metadata, status: { conditions } })
+    }
+    const options = { output: 'table' }
+    await context.run(() => (explain ? runExplain(context, explain, options) : runStatus(context, options)))
+    assert.match(context.stdout.replaceAll(/\s+/g, ' '), expected)
+  })
+}

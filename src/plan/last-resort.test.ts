@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildNode,
+  buildPeer,
+  buildPool,
+  buildReadyEndpoint,
+  buildService,
+} from '../../test/framework/builders/plan/cluster-state-fixture.ts'
+import { mustParseIp } from '../../test/framework/builders/plan/return-path-fixture.ts'
+import type { Node } from '../model/node.ts'
+import { planBgp } from './bgp.ts'
+import { PlanDependencyIndex } from './dependency-index.ts'
+import { groupEquivalentBgpNodes } from './equivalent-bgp-nodes.ts'
+import { planL2 } from './l2.ts'
+import type { ClusterState, LastResortState } from './planner-input.ts'
+
+const NODES = ['a', 'b']
+const NOT_READY = { isNotReady: true }
+const LABELLED = { excluded: true, labels: { 'node-role.kubernetes.io/control-plane': '' } }
+const GATEWAYS = { ipv4: mustParseIp('10.0.0.254'), ipv6: mustParseIp('2001:db8::fe') }
+
+const publishForA = (state: Partial<LastResortState>) => ({
+  lastResort: new Map([['a', { isNotReady: false, hasExcludeLabel: false, ...state }]]),
+})
+
+type Setup = Readonly<{ a?: Partial<Node>; b?: Partial<Node>; fields?: Partial<ClusterState>; localPods?: string[] }>
+
+/** Builds a cluster of two nodes, in which `a` wins the Layer 2 election by its weight unless it ranks last. */
+function buildCluster({ a, b, fields }: Setup): ClusterState {
+  return buildClusterState(
+    {
+      nodes: [buildNode('a', a), buildNode('b', b)],
+      pools: [{ ...buildPool('lan', '10.0.0.0/25', '2001:db8::/124'), gateways: GATEWAYS }],
+      l2: [buildL2Advertisement(NODES, { scores: new Map([['a', 1]]) })],
+      bgp: [buildBgpAdvertisement(NODES)],
+      peers: [buildPeer('tor', NODES)],
+    },
+    { ignoreExcludeLabel: null, ...fields },
+  )
+}
+
+/** `l2` and `bgp` are the names of the nodes that announce. */
+const CASES: readonly (Setup & Readonly<{ name: string; l2: string; bgp: string }>)[] = [
+  { name: 'a node that is not ready yields', a: NOT_READY, l2: 'b', bgp: 'b' },
+  { name: 'nodes that are all not ready announce', a: NOT_READY, b: NOT_READY, l2: 'a', bgp: 'ab' },
+  { name: 'a node that is not ready serves the only Pod', a: NOT_READY, localPods: ['a'], l2: 'a', bgp: 'a' },
+  { name: 'published readiness overrides the Node', a: NOT_READY, fields: publishForA({}), l2: 'a', bgp: 'ab' },
+  { name: 'a labelled control-plane node yields', a: LABELLED, l2: 'b', bgp: 'b' },
+  { name: 'labelled control-plane nodes announce alone', a: LABELLED, b: LABELLED, l2: 'a', bgp: 'ab' },
+  { name: 'a labelled node serves the only Pod', a: LABELLED, localPods: ['a'], l2: 'a', bgp: 'a' },
+  { name: 'a labelled node outranks one that is not ready', a: NOT_READY, b: LABELLED, l2: 'b', bgp: 'b' },
+  {
+    name: 'a labelled node replaces a worker without a speaker',
+    a: LABELLED,
+    fields: { speakers: new Set(['a']) },
+    l2: 'a',
+    bgp: 'a',
+  },
+  {
+    name: 'a labelled node keeps its route while the worker has no session',
+    a: LABELLED,
+    fields: { noBgpSession: new Set(['b']) },
+    l2: 'b',
+    bgp: 'ab',
+  },
+  {
+    name: '--ignore-exclude-lb ignores the label',
+    a: LABELLED,
+    fields: { ignoreExcludeLabel: true },
+    l2: 'a',
+    bgp: 'ab',
+  },
+  {
+    name: '--ignore-exclude-lb=false excludes a labelled node',
+    a: LABELLED,
+    fields: { ignoreExcludeLabel: false },
+    localPods: ['a'],
+    l2: '',
+    bgp: '',
+  },
+  {
+    name: 'a lost gateway matters only on Layer 2',
+    fields: publishForA({ lostGateways: new Set(['10.0.0.254']) }),
+    l2: 'b',
+    bgp: 'ab',
+  },
+  {
+    name: 'the gateways of other families and pools do not matter',
+    fields: publishForA({ lostGateways: new Set(['2001:db8::fe', '192.0.2.1']) }),
+    l2: 'a',
+    bgp: 'ab',
+  },
+  { name: 'a flapping bridge yields', fields: publishForA({ flappingPools: new Set(['lan']) }), l2: 'b', bgp: 'ab' },
+  {
+    name: 'with a MetalLB member, only BGP follows readiness and gateways',
+    fields: { ...publishForA({ ...NOT_READY, lostGateways: new Set(['10.0.0.254']) }), hasLegacySpeaker: true },
+    l2: 'a',
+    bgp: 'b',
+  },
+  {
+    name: 'with a MetalLB member, the label counts',
+    a: LABELLED,
+    fields: { hasLegacySpeaker: true },
+    l2: 'b',
+    bgp: 'b',
+  },
+]
+for (const { name, l2, bgp, ...setup } of CASES) {
+  test(`planL2 and planBgp: ${name}`, () => {
+    const clusterState = buildCluster(setup)
+    const service = buildService({ externalTrafficPolicy: setup.localPods ? 'Local' : 'Cluster' })
+    const endpoints = (setup.localPods ?? NODES).map(buildReadyEndpoint)
+    const announcers = [planL2, planBgp].map((plan) =>
+      [...clusterState.speakers].filter((node) => plan(service, endpoints, { clusterState, node }).announce).join(''),
+    )
+    assert.deepEqual(announcers, [l2, bgp])
+  })
+}
+
+test('planL2 and planBgp say why a node ranks last', () => {
+  const context = { clusterState: buildCluster({ a: NOT_READY }), node: 'a' }
+  const skipped = [planL2, planBgp].map((plan) => {
+    const result = plan(buildService(), [buildReadyEndpoint('b')], context)
+    return result.announce || `${result.reason}: ${result.message}`
+  })
+  assert.deepEqual(skipped, [
+    'notOwner: node b answers for 10.0.0.1; a is not ready yet, so it ranks last',
+    'nodeNotReady: node a is not ready yet, and others announce default/web',
+  ])
+})
+
+test('PlanDependencyIndex replans all Services of a last resort when another node loses its BGP sessions', () => {
+  const before = buildCluster({ a: LABELLED })
+  const now = { ...before, noBgpSession: new Set(['b']) }
+  assert.equal(new PlanDependencyIndex('a').findAffected(new Set(), before, now), null)
+})
+
+test('groupEquivalentBgpNodes separates a node that is not ready', () => {
+  assert.deepEqual(groupEquivalentBgpNodes(buildCluster({ a: NOT_READY })), [['a'], ['b']])
+})
