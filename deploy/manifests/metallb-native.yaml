@@ -3426,8 +3426,7 @@ spec:
         - {key: node-role.kubernetes.io/master, operator: Exists, effect: NoSchedule}
         - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
         - {key: CriticalAddonsOnly, operator: Exists} # servers of k3s and RKE2
-        # A node with problems continues to announce. The speakers decide this for each address, not the scheduler.
-        - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoSchedule}
+        # A node that has lost the API server continues to announce. A new node gets its speaker when it is ready.
         - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoSchedule}
       containers:
         - name: speaker

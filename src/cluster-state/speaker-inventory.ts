@@ -21,15 +21,18 @@ const SPEAKER = 'speaker'
 const RUNNING = 'Running'
 const METALLB_ENDPOINT_RULE = '--prefer-ready-endpoints=false'
 const DRAIN_ON_CORDON = '--drain-on-cordon'
+const IGNORE_EXCLUDE_LB = '--ignore-exclude-lb'
 
 export type SpeakerInventoryOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock }>
 
 /**
- * Codes of the node problems that only a speaker can observe: those that make its node less preferred in the Layer 2
+ * Codes of the node problems that only a speaker can observe: those that affect its node's rank in the
  * election, and blocked network paths to other speakers.
  */
 const LINK_CODES = [
   'noCarrier',
+  'lastResort',
+  'notReadyIgnored',
   'interfaceMissing',
   'poolOutsideNetworks',
   ...GOSSIP_BLOCKED_CODES,
@@ -43,17 +46,18 @@ export type SpeakerInterfaceProblems = Readonly<Partial<Record<(typeof LINK_CODE
  * The running speakers, keyed by node. `drainsOnCordon`: the speaker runs with --drain-on-cordon, a flag that the
  * controller does not have. `failbackFlag`: the flag that lets a node other than the hash winner announce. `links`: the
  * interface problems that it reports, if any. `treatsTerminatingAsReady`: it is MetalLB's speaker or runs with
- * --prefer-ready-endpoints=false.
+ * --prefer-ready-endpoints=false. `isLegacy`: it is MetalLB's speaker. `ignoreExcludeLabel`: the value of
+ * --ignore-exclude-lb, if it is set.
  */
-export type RunningSpeakers = ReadonlyMap<
-  string,
-  Readonly<{
-    drainsOnCordon: boolean
-    failbackFlag?: string
-    treatsTerminatingAsReady?: true
-    links?: SpeakerInterfaceProblems
-  }>
->
+export type RunningSpeakers = ReadonlyMap<string, SpeakerFlags & Readonly<{ links?: SpeakerInterfaceProblems }>>
+
+type SpeakerFlags = Readonly<{
+  drainsOnCordon: boolean
+  failbackFlag?: string
+  treatsTerminatingAsReady?: true
+  isLegacy?: true
+  ignoreExcludeLabel?: boolean
+}>
 
 type Inventory = Readonly<{
   running: RunningSpeakers
@@ -129,7 +133,7 @@ export class SpeakerInventory {
 
 /** Derives the running and the stalled speakers from the Pods and ConfigurationStates of MetalLB's namespace. */
 export class SpeakerInventoryBuilder {
-  readonly #running = new Map<string, ReturnType<typeof parseSpeakerFlags>>()
+  readonly #running = new Map<string, SpeakerFlags>()
   readonly #notRunning = new Map<string, string>()
   readonly #links = new Map<string, SpeakerInterfaceProblems | null>()
   readonly #pods: ComponentPod[] = []
@@ -190,17 +194,18 @@ function getPodState(pod: unknown): string {
   return candidates.find((candidate) => candidate !== RUNNING && /^[A-Za-z]{1,40}$/.test(candidate)) ?? 'Pending'
 }
 
-function parseSpeakerFlags(
-  pod: unknown,
-): Readonly<{ drainsOnCordon: boolean; failbackFlag?: string; treatsTerminatingAsReady?: true }> {
+function parseSpeakerFlags(pod: unknown): SpeakerFlags {
   const speaker = getNestedList(pod, 'spec', 'containers').find((one) => getNestedString(one, 'name') === SPEAKER)
   const args = getNestedList(speaker, 'args').map(String)
   const isOn = (flag: string) => args.includes(flag) || args.includes(`${flag}=true`)
   const delaysFailback = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
-  const hasMetallbRule = args.includes(METALLB_ENDPOINT_RULE) || listUpstreamSpeakerNodes([pod]).length > 0
+  const isLegacy = listUpstreamSpeakerNodes([pod]).length > 0
+  const hasMetallbRule = args.includes(METALLB_ENDPOINT_RULE) || isLegacy
   return {
     drainsOnCordon: isOn(DRAIN_ON_CORDON),
     ...(delaysFailback && { failbackFlag: '--l2-failback' }),
     ...(hasMetallbRule && { treatsTerminatingAsReady: true }),
+    ...(isLegacy && { isLegacy }),
+    ...(args.some((arg) => arg.startsWith(IGNORE_EXCLUDE_LB)) && { ignoreExcludeLabel: isOn(IGNORE_EXCLUDE_LB) }),
   }
 }

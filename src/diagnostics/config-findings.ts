@@ -14,11 +14,10 @@ import { excludeInfrastructureAddresses } from './lint/pool-overlaps.ts'
 import { applyObjectEdit, quoteShellArgument } from './suggested-object-edit.ts'
 import { buildTypoPatch } from './typo-corrections.ts'
 
-/** Converts configuration problems to findings with fix commands, omitting problems that need no action. */
+/** Converts configuration problems to findings with fix commands. */
 export function configProblemsToFindings(problems: Iterable<Problem>, context: LintContext): readonly Finding[] {
   return [...problems].flatMap((problem) => {
     const { code, severity, object } = problem
-    if (code === 'excludeLabelIgnored') return []
     const concerns = object.kind === '' ? [] : [`${object.kind} ${object.name}`]
     const finding = {
       code,

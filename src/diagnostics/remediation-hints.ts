@@ -24,6 +24,7 @@ const HINTS: Readonly<Record<NotAnnouncedStatus['reason'], string>> = {
   conflictingAdvertisements: '',
   nodeNetworkUnavailable: 'repair the network plugin of the node',
   nodeLabeledExcludeBalancers: 'remove it where traffic should come in',
+  nodeNotReady: '',
   nodeLeaving: 'if the node should stay, remove the taint that marks it, or end its drain',
   healthCheckFailing: 'check what listens on that port of the node',
   noLocalEndpoints: 'run Pods of the Service on nodes that may announce it, or use externalTrafficPolicy Cluster',

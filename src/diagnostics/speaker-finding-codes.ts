@@ -23,6 +23,8 @@ export const SPEAKER_FINDING_SEVERITIES = {
   layer2Disabled: 'warning',
   healthCheckNeverPassed: 'warning',
   failbackPending: 'note',
+  lastResort: 'note',
+  notReadyIgnored: 'note',
   poolOutsideNetworks: 'warning',
   poolInsideNetwork: 'warning',
   duplicateResponder: 'error',

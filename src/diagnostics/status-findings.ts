@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives findings from the Service, node and BGP session rows of the status response. */
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
+import { LAST_RESORT_PHRASES } from '../plan/last-resort.ts'
 import { type Finding, getAffectedObjectNames } from './finding.ts'
 import { formatSpeakerPodHint } from './remediation-hints.ts'
 import { buildTransitionNote } from './rollout.ts'
@@ -65,7 +66,9 @@ function findNodeProblem(node: NodeStatusRow): Finding | null {
       'nodeNetworkUnavailable',
       'the node has the condition NetworkUnavailable; repair its network plugin',
     )
-  if (node.speaker !== false || node.excluded || node.leaving !== null) return null
+  if (node.lastResort === 'notReady' && node.drained === null)
+    return buildFinding('nodeNotReady', `the node ${LAST_RESORT_PHRASES.notReady}, so it ranks last`, 'note')
+  if (node.speaker !== false || node.excluded || node.lastResort || node.leaving !== null) return null
   const hint = `check the nodeSelector and the tolerations of the DaemonSet, or give the node the label ${EXCLUDE_FROM_LB_LABEL}`
   return buildFinding('speakerMissing', `no speaker runs, and the node has no Pod for one; ${hint}`, 'warning')
 }
@@ -85,10 +88,16 @@ export function checkBgpSession(row: BgpSessionStatusRow, nodeFinding: Finding |
   return { code: 'noSession', severity: 'error', message: `${down}: ${detail}`, fix: '', concerns }
 }
 
-/** Returns the intentional reasons why a node announces nothing: it is excluded by label, being removed, or drained. */
-export function listNodeOptOutReasons({ excluded, leaving, drained }: NodeStatusRow): readonly string[] {
+/**
+ * Returns the intentional reasons why a node announces nothing: it is excluded by label, an unused last resort, being
+ * removed, or drained.
+ */
+export function listNodeOptOutReasons(row: NodeStatusRow): readonly string[] {
+  const { excluded, lastResort, leaving, drained, announces } = row
+  const isUsed = announces !== null && announces.layer2 + announces.bgp > 0
   return [
     ...(excluded ? ['is excluded by its label'] : []),
+    ...(lastResort && !isUsed ? [`${LAST_RESORT_PHRASES[lastResort]}, so it ranks last`] : []),
     ...(leaving === null ? [] : ['is about to leave']),
     ...(drained === null ? [] : [`is drained (${drained})`]),
   ]

@@ -191,7 +191,7 @@ export const SPEAKER_FLAGS = {
     env: 'METALLB_NODE_NAME',
   }),
   'ignore-exclude-lb': defineOptionalBooleanFlag({
-    help: 'also announce from nodes labelled exclude-from-external-load-balancers; default: only if all nodes have the label and are control-plane nodes',
+    help: 'also announce from nodes labelled exclude-from-external-load-balancers; default: only from control-plane nodes, and only what no other node can announce',
   }),
   'drain-on-cordon': defineBooleanFlag({
     help: 'move announcements off a node while it is cordoned, as the annotation metallb.io/drain does',

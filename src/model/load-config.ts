@@ -27,7 +27,7 @@ import type { ConfigModel } from './config-model.ts'
 import { groupObjectsByKind, type ObjectsByKind } from './group-by-kind.ts'
 import { reportLocalPrefConflicts } from './local-pref-conflicts.ts'
 import { formatList, quoteUserString } from './message-format.ts'
-import { areAllNodesExcludedControlPlane, type Node, parseNode } from './node.ts'
+import { isNodeExcluded, type Node, parseNode } from './node.ts'
 import { assumeAllNodes, type NodeSelection } from './node-overlap.ts'
 import { parseBgpAdvertisement } from './parse-bgp-advertisement.ts'
 import { parseCommunityAliases } from './parse-community.ts'
@@ -119,23 +119,17 @@ export function loadConfig(
 }
 
 /**
- * Reports a warning on the first Node if all Nodes have the exclude-from-external-load-balancers label. That is the
+ * Reports a warning on the first Node if the exclude-from-external-load-balancers label excludes all Nodes. That is the
  * most common reason why nothing is announced although there is no error.
  */
 function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: ProblemCollector): void {
   const [name] = [...nodes.keys()].toSorted()
-  if (name === undefined || !nodes.values().every(({ excluded }) => excluded)) return
+  if (name === undefined || !nodes.values().every((node) => isNodeExcluded(node, null))) return
   const reporter = report.forObject({ kind: 'Node', namespace: '', name })
   const field = 'metadata.labels["node.kubernetes.io/exclude-from-external-load-balancers"]'
-  if (areAllNodesExcludedControlPlane(nodes)) {
-    const message =
-      'all Nodes are control-plane nodes with this label, so it is ignored; set --ignore-exclude-lb=false to honor it'
-    reporter.warning('excludeLabelIgnored', field, message)
-  } else {
-    const message =
-      'all Nodes have this label, so none announces anything; remove it from the nodes that should receive traffic, or start the speakers with --ignore-exclude-lb'
-    reporter.warning('allNodesExcluded', field, message)
-  }
+  const message =
+    'all Nodes have this label, so none announces anything; remove it from the nodes that should receive traffic, or start the speakers with --ignore-exclude-lb'
+  reporter.warning('allNodesExcluded', field, message)
 }
 
 /**

@@ -18,6 +18,8 @@ export type Node = Readonly<{
    * for a while.
    */
   isUnreachable: boolean
+  /** True if the Ready condition is False, as on a new node that has no Pod network yet. */
+  isNotReady: boolean
   /**
    * True if the node is not ready and has the node.kubernetes.io/out-of-service taint, which confirms that it is shut
    * down.
@@ -53,7 +55,7 @@ export const DRAIN_ANNOTATION = 'metallb.io/drain'
 /** Node annotation that returns the Layer 2 addresses to a node that has rejoined. Each new value is a request. */
 export const FAILBACK_ANNOTATION = 'metallb.io/failback'
 
-/** Node label that prevents the node from announcing any address. */
+/** Node label that keeps traffic away from the node; see `getExcludeLabelEffect`. */
 export const EXCLUDE_FROM_LB_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers'
 
 /** Taints that autoscalers set before they drain and delete a node, including the one that Karpenter used before v1. */
@@ -94,13 +96,15 @@ export function parseNode(object: KubeObject): Node {
   const drain = Object.hasOwn(annotations, DRAIN_ANNOTATION) ? annotations[DRAIN_ANNOTATION] : undefined
   const taints = spec.getSections('taints').map((taint) => taint.getString('key') ?? '')
   const isUnreachable = hasCondition('Ready', 'Unknown')
+  const isNotReady = hasCondition('Ready', 'False')
   return {
     name,
     labels,
     addresses,
     networkUnavailable: hasCondition('NetworkUnavailable', 'True'),
     isUnreachable,
-    outOfService: (isUnreachable || hasCondition('Ready', 'False')) && taints.includes(OUT_OF_SERVICE_TAINT),
+    isNotReady,
+    outOfService: (isUnreachable || isNotReady) && taints.includes(OUT_OF_SERVICE_TAINT),
     excluded: Object.hasOwn(labels, EXCLUDE_FROM_LB_LABEL),
     leaving: getLeavingReason(object, { taints, status }),
     drain: drain === undefined || drain === 'false' ? null : drain,
@@ -139,20 +143,18 @@ function getLeavingReason(
 export const CONTROL_PLANE_LABELS = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master']
 
 /**
- * Returns whether all Nodes are control-plane nodes with the exclude-from-external-load-balancers label. kubeadm, Talos
- * and k3s set that label, so no node in such a cluster could announce anything.
+ * Returns what the exclude-from-external-load-balancers label does to a node, or null if it is absent or ignored. `flag`
+ * is --ignore-exclude-lb, or null if that is unset. kubeadm and Talos label every control-plane node, even the only node
+ * of a cluster, so such a node then still announces what no other node can.
  */
-export function areAllNodesExcludedControlPlane(nodes: ReadonlyMap<string, Node>): boolean {
-  if (nodes.size === 0) return false
-  return nodes.values().every((node) => node.excluded && isControlPlaneNode(node))
+export function getExcludeLabelEffect(node: Node | undefined, flag: boolean | null): 'excluded' | 'lastResort' | null {
+  if (!node?.excluded || flag) return null
+  return flag === null && isControlPlaneNode(node) ? 'lastResort' : 'excluded'
 }
 
-/**
- * Returns whether the exclude-from-external-load-balancers label is ignored. `flag` is --ignore-exclude-lb; if it is
- * null, the label is ignored when all Nodes are excluded control-plane nodes.
- */
-export function shouldIgnoreExcludeFromLbLabel(flag: boolean | null, nodes: ReadonlyMap<string, Node>): boolean {
-  return flag ?? areAllNodesExcludedControlPlane(nodes)
+/** Reports whether the exclude label forbids a node to announce anything. `flag` is --ignore-exclude-lb. */
+export function isNodeExcluded(node: Node | undefined, flag: boolean | null): boolean {
+  return getExcludeLabelEffect(node, flag) === 'excluded'
 }
 
 /** Reports whether the Node exists and has the control-plane role, a label that a kubelet may not set itself. */

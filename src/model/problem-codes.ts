@@ -55,22 +55,12 @@ export const CONFIG_PROBLEM_CODES = [
   'notListening',
   'hostBits',
   'allNodesExcluded',
-  'excludeLabelIgnored',
   'unknownPool',
   'unknownPeer',
   'localPrefOnEbgp',
 ] as const
 
 export type ConfigProblemCode = (typeof CONFIG_PROBLEM_CODES)[number]
-
-/**
- * Codes of the warnings about the exclude-from-external-load-balancers label. They do not apply if --ignore-exclude-lb
- * is set.
- */
-export const EXCLUDE_FROM_LB_WARNING_CODES: ReadonlySet<string> = new Set<ConfigProblemCode>([
-  'allNodesExcluded',
-  'excludeLabelIgnored',
-])
 
 /**
  * Error codes of the configuration rules that the CRDs also enforce in CEL, so that the API server rejects a violating

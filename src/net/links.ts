@@ -15,7 +15,10 @@ export type Link = Readonly<{
   mac: string | null
   /** Whether the interface is administratively up. */
   up: boolean
-  /** Whether the interface has a carrier: a cable or its virtual equivalent is connected. */
+  /**
+   * Whether the interface has a carrier: a cable or its virtual equivalent is connected. With `isBridged`, one of the
+   * bridge's uplinks must have a carrier too.
+   */
   carrier: boolean
   broadcast: boolean
   noArp: boolean
@@ -50,6 +53,8 @@ export type Link = Readonly<{
    * used instead.
    */
   onLinkPrefixes?: readonly string[]
+  /** Whether the interface is a bridge that has uplinks, or a VLAN or macvlan on such a bridge. */
+  isBridged?: boolean
   /** Whether the interface is a VRF device. */
   isVrf?: boolean
   /** Whether the interface's master is a VRF device. */

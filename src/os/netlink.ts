@@ -24,8 +24,11 @@ const HARDWARE_ETHERNET = 1
 const ATTRIBUTE_ADDRESS = 1
 const ATTRIBUTE_NAME = 3
 const ATTRIBUTE_MTU = 4
+const ATTRIBUTE_PARENT = 5
 const ATTRIBUTE_MASTER = 10
 const ATTRIBUTE_LINK_INFO = 18
+/** IFLA_LINK_NETNSID, which is present if the parent is in another network namespace. */
+const ATTRIBUTE_PARENT_NAMESPACE = 37
 /** Mask that extracts the type of a netlink attribute, whose two upper bits are flags. */
 const ATTRIBUTE_TYPE_MASK = 0x3fff
 const LINK_INFO_KIND = 1
@@ -74,7 +77,7 @@ const NOT_USABLE = 0x08 | 0x40
  * order. Skips other message types and a truncated final message. Set `hasVrrp` if a VRRP daemon runs on this machine.
  */
 export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[] {
-  const links: Link[] = []
+  const links: DecodedLink[] = []
   const addressesByLink = new Map<number, Addresses>()
   for (const { type, body } of splitNetlinkMessages(bytes)) {
     if (type === NEWLINK) {
@@ -82,12 +85,36 @@ export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[]
       if (link) links.push(link)
     } else if (type === NEWADDR) collectAddress(body, addressesByLink, hasVrrp)
   }
-  return links.map((link) => {
+  return applyUplinkCarriers(links).map((link) => {
     const addresses = addressesByLink.get(link.index)
     if (!addresses) return link
     const { linkLocal, others } = addresses
     const floating = hasVrrp && linkLocal?.skipsDad && { linkLocalMayFloat: true }
     return { ...link, linkLocal: linkLocal && formatIp(linkLocal.ip), ...floating, addresses: others }
+  })
+}
+
+/** A link with its kind, such as `bridge`, and the index of the link on which it is stacked. */
+type DecodedLink = Link & Readonly<{ kind: string; parent: number | null }>
+
+/** Matches the bridge ports that lead to guests: those of QEMU, libvirt, containers and the firewall of Proxmox VE. */
+const GUEST_PORT_PATTERN = /^(?:tap|vnet|veth|fw)/
+
+/**
+ * Takes the carrier from each bridge whose uplinks all have none, and from the VLANs and macvlans on it. For the kernel,
+ * a bridge has a carrier as long as any port has one, even that of a guest.
+ */
+function applyUplinkCarriers(links: readonly DecodedLink[]): Link[] {
+  const uplinks = Map.groupBy(
+    links.filter(({ name }) => !GUEST_PORT_PATTERN.test(name)),
+    ({ master }) => master,
+  )
+  const bridges = new Map<number | null, readonly Link[] | undefined>(
+    links.flatMap(({ index, kind }) => (kind === 'bridge' ? [[index, uplinks.get(index)]] : [])),
+  )
+  return links.map(({ kind, parent, ...link }) => {
+    const ports = bridges.get(kind.endsWith('vlan') ? parent : link.index)
+    return ports ? { ...link, isBridged: true, carrier: link.carrier && ports.some(({ carrier }) => carrier) } : link
   })
 }
 
@@ -185,7 +212,7 @@ export function readUint32(bytes: Uint8Array | undefined): number | null {
   return bytes?.length === 4 ? new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0, true) : null
 }
 
-function decodeLink(bytes: Uint8Array): Link | undefined {
+function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
   if (bytes.length < INFO_BYTES) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const flags = view.getUint32(8, true)
@@ -196,13 +223,15 @@ function decodeLink(bytes: Uint8Array): Link | undefined {
   const ethernet = view.getUint16(2, true) === HARDWARE_ETHERNET && address?.length === 6
   const info = decodeNetlinkAttributes(attributes.get(ATTRIBUTE_LINK_INFO) ?? new Uint8Array())
   const [kind, masterKind] = [LINK_INFO_KIND, LINK_INFO_SLAVE_KIND].map((type) =>
-    new TextDecoder().decode(info.get(type)),
+    new TextDecoder().decode(info.get(type)).replace('\0', ''),
   )
-  const bond = kind === 'bond\0' && info.get(LINK_INFO_DATA)
+  const bond = kind === 'bond' && info.get(LINK_INFO_DATA)
   const activeSlave = bond ? readUint32(decodeNetlinkAttributes(bond).get(BOND_ACTIVE_SLAVE)) : null
   return {
-    ...(kind === 'vrf\0' && { isVrf: true }),
-    ...(masterKind === 'vrf\0' && { isVrfMember: true }),
+    kind: kind ?? '',
+    parent: attributes.has(ATTRIBUTE_PARENT_NAMESPACE) ? null : readUint32(attributes.get(ATTRIBUTE_PARENT)),
+    ...(kind === 'vrf' && { isVrf: true }),
+    ...(masterKind === 'vrf' && { isVrfMember: true }),
     ...(activeSlave !== null && { activeSlave }),
     index: view.getInt32(4, true),
     name: new TextDecoder().decode(name).replace(/\0.*$/s, ''),

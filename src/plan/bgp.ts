@@ -10,6 +10,7 @@ import type { Endpoint } from '../model/endpoint-slice.ts'
 import { matchesAnySelector } from '../model/label-selector.ts'
 import { hasLocalPrefConflict } from '../model/local-pref-conflicts.ts'
 import { formatList, joinClauses } from '../model/message-format.ts'
+import { isNodeExcluded } from '../model/node.ts'
 import type { Peer } from '../model/peer.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
 import { isSameIp } from '../net/ip.ts'
@@ -17,6 +18,7 @@ import { buildPeerRoutes, doesAdvertisementTargetPeer } from './bgp-routes.ts'
 import { type AssignedAddresses, failsHealthCheck, resolveAssignedAddresses } from './eligibility.ts'
 import { buildServedByOtherClusterResult, resolveFleetRoute } from './fleet-routes.ts'
 import { parseServiceHealthCheck } from './health-check.ts'
+import { findLastResortReason, LAST_RESORT_PHRASES } from './last-resort.ts'
 import { DEPENDS_ON_ALL_NODES } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext } from './planner-input.ts'
 import { buildSkippedPlan, type SkippedPlan } from './skip-reason.ts'
@@ -116,7 +118,7 @@ function checkNodeEligible({ clusterState, node }: PlanContext): SkippedPlan | n
     return buildSkippedPlan('nodeNetworkUnavailable', `node ${node} has the condition NetworkUnavailable`)
   }
   if (clusterState.draining) return null
-  if (state?.excluded && !clusterState.ignoreExcludeLabel) {
+  if (isNodeExcluded(state, clusterState.ignoreExcludeLabel)) {
     return buildSkippedPlan(
       'nodeLabeledExcludeBalancers',
       `node ${node} carries the label node.kubernetes.io/exclude-from-external-load-balancers`,
@@ -126,10 +128,16 @@ function checkNodeEligible({ clusterState, node }: PlanContext): SkippedPlan | n
 }
 
 /**
+ * Penalties for ranking last. A node that is not ready cannot forward at all. A control-plane node can, so it ranks above
+ * a failing node.
+ */
+const LAST_RESORT_PENALTIES = { notReady: 16, controlPlane: 2, none: 0 } as const
+
+/**
  * Returns the reason why a node does not announce a Service over BGP if the node is degraded and a better node can
  * announce it, so that the last route is never withdrawn. A node is degraded if it has only terminating endpoints,
- * fails the health check, or is leaving. A leaving node still serves, so it ranks above a failing one. Terminating
- * endpoints weigh most, because the health check detects them only seconds later.
+ * fails the health check, is a last resort, or is leaving. A leaving node still serves, so it ranks above a failing one.
+ * Terminating endpoints outweigh the health check, which detects them only seconds later.
  */
 function checkBetterAnnouncer(
   service: SpeakerCachedService,
@@ -148,12 +156,12 @@ function checkBetterAnnouncer(
     draining && name === node ? null : describeNodeLeaving(name, clusterState)
   const terminating = findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState)
   const getPenalty = (name: string) =>
-    (terminating.has(name) ? 4 : 0) +
-    (healthCheck && failsHealthCheck(name, healthCheck, clusterState) ? 2 : 0) +
+    LAST_RESORT_PENALTIES[findLastResortReason(name, clusterState) ?? 'none'] +
+    (terminating.has(name) ? 8 : 0) +
+    (healthCheck && failsHealthCheck(name, healthCheck, clusterState) ? 4 : 0) +
     (getLeavingReason(name) ? 1 : 0)
   const penalty = getPenalty(node)
   if (penalty === 0) return null
-  dependsOn?.(DEPENDS_ON_ALL_NODES)
   const ads = poolAds.filter(({ serviceSelectors }) => matchesAnySelector(serviceSelectors, service.labels))
   const nonDraining = { ...clusterState, draining: false }
   const sessions = model.peers.map((peer) => ({ peer, nodes: findNodesThatMayPeerWith(peer, model) }))
@@ -168,9 +176,18 @@ function checkBetterAnnouncer(
       ({ peer, nodes }) => nodes.has(other) && buildPeerRoutes(peer, { ...routeInput, ads: otherAds }).length > 0,
     )
   }
-  if (!speakers.values().some(isBetter)) return null
+  const better = speakers.values().find(isBetter)
+  dependsOn?.(better ?? DEPENDS_ON_ALL_NODES)
+  if (better === undefined) return null
   const leaving = getLeavingReason(node)
   if (leaving) return buildSkippedPlan('nodeLeaving', `node ${node} is ${leaving}, and others announce ${service.key}`)
+  const lastResort = findLastResortReason(node, clusterState)
+  if (lastResort && lastResort !== findLastResortReason(better, clusterState)) {
+    return buildSkippedPlan(
+      lastResort === 'notReady' ? 'nodeNotReady' : 'nodeLabeledExcludeBalancers',
+      `node ${node} ${LAST_RESORT_PHRASES[lastResort]}, and others announce ${service.key}`,
+    )
+  }
   if (terminating.has(node)) {
     return buildSkippedPlan(
       'noLocalEndpoints',

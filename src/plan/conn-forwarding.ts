@@ -15,6 +15,7 @@
 
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { matchesAnySelector, type Selector } from '../model/label-selector.ts'
+import { getExcludeLabelEffect } from '../model/node.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
 import { resolveAssignedAddresses } from './eligibility.ts'
@@ -114,8 +115,7 @@ export function planConnectionForwarding(
   }
   if (bgp.length > 0) dependsOn?.(DEPENDS_ON_ALL_NODES) // Any leaving node may become a target.
   const hasPods = (name: string) => pods?.has(name) !== false
-  const isExcluded = (name: string) =>
-    !clusterState.ignoreExcludeLabel && clusterState.model.nodes.get(name)?.excluded === true
+  const isExcluded = createExclusionPredicate(context)
   const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isExcluded(name)
   const allOwners = tracksOwner ? updateOwnerHistory(context.owners, elect()) : []
   // With policy Cluster every node may announce, so a few of them represent all.
@@ -157,6 +157,17 @@ export function planConnectionForwarding(
     return addResetRisk(forwarding, usesSharedThirdHop(routed))
   })
   return { forwardings, owners, announcers }
+}
+
+/**
+ * Returns a predicate for the nodes that the exclude label rules out as targets. Control-plane nodes with the label
+ * rarely have connections while other nodes announce, so they are targets only for each other.
+ */
+function createExclusionPredicate({ clusterState, node }: PlanContext): (name: string) => boolean {
+  const getEffect = (name: string) =>
+    getExcludeLabelEffect(clusterState.model.nodes.get(name), clusterState.ignoreExcludeLabel)
+  const tolerated = getEffect(node) === 'lastResort' ? [null, 'lastResort'] : [null]
+  return (name) => !tolerated.includes(getEffect(name))
 }
 
 function findResetRisk(targets: Nodes, isOneWay: boolean): ConnectionResetRisk | undefined {

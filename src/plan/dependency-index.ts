@@ -4,6 +4,7 @@
  * the affected Services.
  */
 import { isDeepStrictEqual } from 'node:util'
+import { findLastResortReason } from './last-resort.ts'
 import { canTrackDependencies, DEPENDS_ON_ALL_NODES } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './planner-input.ts'
 
@@ -58,10 +59,10 @@ export class PlanDependencyIndex {
    * Returns null if all Services must be replanned.
    */
   findAffected(changed: ReadonlySet<string>, before: ClusterState, now: ClusterState): readonly string[] | null {
-    // The member view does not know that the local Node is being removed. Like a drained node, it must react when BGP
-    // sessions on other nodes change.
-    const isLeaving = Boolean(now.model.nodes.get(this.#node)?.leaving)
-    if (isLeaving && !isDeepStrictEqual(before.noBgpSession, now.noBgpSession)) return null
+    // Like a drained node, one that is being removed or is a last resort must react when BGP sessions on other nodes
+    // change. The member view tracks that only for drained nodes.
+    const isStandby = now.model.nodes.get(this.#node)?.leaving || findLastResortReason(this.#node, now)
+    if (isStandby && !isDeepStrictEqual(before.noBgpSession, now.noBgpSession)) return null
     if (changed.size === 0) return []
     if (
       !canTrackDependencies(before) ||

@@ -15,13 +15,14 @@ import { mayShareAddress } from '../model/compatibility.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { formatList, quoteUserString } from '../model/message-format.ts'
-import { OUT_OF_SERVICE_TAINT } from '../model/node.ts'
+import { isNodeExcluded, OUT_OF_SERVICE_TAINT } from '../model/node.ts'
 import type { Pool } from '../model/pool.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 import { getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import { formatHealthCheckKey, type NodeHealthCheck, parseServiceHealthCheck } from './health-check.ts'
 import { filterUnusableInterfaces, listPoolNeighborProtocols } from './l2-usable-interfaces.ts'
+import { findL2LastResortReason } from './last-resort.ts'
 import type { ClusterState } from './planner-input.ts'
 import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
 import { findNodesWithOnlyTerminatingEndpoints } from './terminating-endpoints.ts'
@@ -103,6 +104,7 @@ function findUnknownField(
 /** Input of the rules that decide which nodes are eligible to announce a Service on Layer 2. */
 export type EligibilityInput = Readonly<{
   clusterState: ClusterState
+  pool: Pool
   /** The pool's advertisements that select the Service, on any node. */
   ads: readonly L2Advertisement[]
   /** Nodes with an endpoint that can serve, or null if endpoint location does not matter (policy Cluster). */
@@ -151,6 +153,7 @@ export function buildEligibilityInput(
   const terminating = findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState)
   const common = {
     clusterState,
+    pool: assigned.pool,
     ads,
     terminating,
     isInNetwork,
@@ -196,6 +199,12 @@ function applyFailbackHoldDown(nodes: string[], { failback, drained }: ClusterSt
 }
 
 /**
+ * Penalties for ranking last. A node that cannot forward is worse than any other. One that can is still better than a
+ * node with one of the defects that `createL2ElectionPenaltyFunction` lists.
+ */
+const LAST_RESORT_PENALTIES = { notReady: 128, gateway: 64, flapping: 2, controlPlane: 1, none: 0 } as const
+
+/**
  * Returns a function that computes a node's penalty in the Layer 2 election. In descending weight, a node is penalized
  * for being outside the subnet, having only terminating endpoints, not supporting one address family, and failing the
  * health check. The health check weighs least because it lags: for some seconds it still passes for a terminating Pod,
@@ -207,10 +216,11 @@ export function createL2ElectionPenaltyFunction(input: EligibilityInput): (node:
     ? clusterState.failingHealthChecks?.get(formatHealthCheckKey(healthCheck))
     : undefined
   return (node) =>
-    (isInNetwork?.(node) === false ? 8 : 0) +
-    (terminating.has(node) ? 4 : 0) +
-    (lacksPreferredNeighborProtocol(node, input) ? 2 : 0) +
-    (failingNodes?.has(node) ? 1 : 0)
+    LAST_RESORT_PENALTIES[findL2LastResortReason(node, input) ?? 'none'] +
+    (isInNetwork?.(node) === false ? 32 : 0) +
+    (terminating.has(node) ? 16 : 0) +
+    (lacksPreferredNeighborProtocol(node, input) ? 8 : 0) +
+    (failingNodes?.has(node) ? 4 : 0)
 }
 
 /** Reports whether a node has published that it cannot answer one of the preferred protocols (ARP or NDP). */
@@ -246,7 +256,7 @@ export function getIneligibleReason(node: string, input: EligibilityInput): stri
   if (state?.networkUnavailable) return 'has the condition NetworkUnavailable'
   if (state?.outOfService && !clusterState.hasLegacySpeaker)
     return `is not ready and has the taint ${OUT_OF_SERVICE_TAINT}`
-  if (state?.excluded && !clusterState.ignoreExcludeLabel) {
+  if (isNodeExcluded(state, clusterState.ignoreExcludeLabel)) {
     return 'carries the label node.kubernetes.io/exclude-from-external-load-balancers'
   }
   if (!ads.some(({ nodes }) => nodes.has(node))) return 'is selected by no L2Advertisement'

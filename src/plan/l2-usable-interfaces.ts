@@ -3,12 +3,30 @@
 
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
-import type { Pool } from '../model/pool.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../model/pool.ts'
+import { type Link, listAttachedNetworks } from '../net/links.ts'
 import type { NeighborProtocol } from '../net/neighbor-fast-path.ts'
 
 /** Returns the neighbor protocols that a pool's addresses need: ARP for IPv4, and NDP for IPv6. */
 export function listPoolNeighborProtocols({ blocks }: Pool): readonly NeighborProtocol[] {
   return [...new Set(blocks.map(({ range }) => (range.family === 'ipv4' ? 'arp' : 'ndp')))].toSorted()
+}
+
+/**
+ * Returns those of a node's links on which the clients of a Layer 2 pool reach it: the ones that an L2Advertisement
+ * names or, if it names none, the ones in a network of the pool.
+ */
+export function listPoolLinks(
+  pool: Pool,
+  { node, model, links }: Readonly<{ node: string; model: ConfigModel | null; links: readonly Link[] }>,
+): readonly Link[] {
+  const ads = model?.l2ByPool.get(pool.name)?.filter((ad) => ad.nodes.has(node)) ?? []
+  const isPoolLink = (link: Link, { interfaces }: L2Advertisement) =>
+    interfaces.length > 0
+      ? interfaces.includes(link.name)
+      : listAttachedNetworks([link]).some((one) => doesPoolOverlapNetwork(pool, one))
+  return links.filter((link) => ads.some((ad) => isPoolLink(link, ad)))
 }
 
 /** Returns those of a node's unusable interfaces that an L2Advertisement would use for one of the given protocols. */

@@ -25,6 +25,7 @@ import {
 import { checkL2AllowedByFleet } from './fleet-routes.ts'
 import { type ElectionInput, electL2OwnerNode, rankL2Candidates } from './l2-election.ts'
 import { findHigherRankedNode } from './l2-election-early-exit.ts'
+import { findL2LastResortReason, LAST_RESORT_PHRASES } from './last-resort.ts'
 import { DEPENDS_ON_ALL_NODES, MAX_SPEAKERS_FOR_FULL_ELECTION } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './planner-input.ts'
 import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
@@ -135,7 +136,7 @@ export function planL2ForAllNodes(
  */
 type ElectionContext = EligibilityInput &
   ServiceWithEndpoints &
-  Readonly<{ ok: true; ips: readonly string[]; ip: string; pool: string }>
+  Readonly<{ ok: true; ips: readonly string[]; ip: string }>
 type ServiceWithEndpoints = Readonly<{ service: SpeakerCachedService; endpoints: readonly Endpoint[] }>
 
 /** Evaluates the part of the Layer 2 decision that is the same on every node. */
@@ -168,7 +169,6 @@ function prepareElection(
     endpoints,
     ips: [...ips.keys()],
     ip,
-    pool: pool.name,
     ...buildEligibilityInput(service, endpoints, { clusterState, ads, assigned }),
   }
 }
@@ -245,7 +245,7 @@ function formatSharingConflict({ key }: SpeakerCachedService, { name }: L2Advert
 function explainNoAdvertisement(
   node: string,
   { key }: SpeakerCachedService,
-  { ads, pool, clusterState }: ElectionContext,
+  { ads, pool: { name: pool }, clusterState }: ElectionContext,
 ): string {
   const names = formatList(ads.map(({ name }) => name))
   if (names !== '') return `node ${node} does not match the nodeSelectors of L2Advertisement ${names}`
@@ -295,6 +295,9 @@ function buildNotOwnerPlan(
  */
 function explainLowerRank(node: string, owner: string, election: ElectionContext): string | null {
   const { clusterState, isInNetwork, terminating, preferredProtocols } = election
+  const lastResort = findL2LastResortReason(node, election)
+  if (lastResort && lastResort !== findL2LastResortReason(owner, election))
+    return `${LAST_RESORT_PHRASES[lastResort]}, so it ranks last`
   if (isInNetwork?.(owner) && !isInNetwork(node)) return 'has no address in that network on an interface with a carrier'
   if (terminating.has(node) && !terminating.has(owner)) return 'has only terminating endpoints'
   if (lacksPreferredNeighborProtocol(node, election) && !lacksPreferredNeighborProtocol(owner, election))

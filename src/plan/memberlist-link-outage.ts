@@ -14,7 +14,7 @@ import type { CarrierLossRestrictions, ClusterState, PlanContext } from './plann
 import { buildSkippedPlan } from './skip-reason.ts'
 
 /**
- * Returns the cluster state with this node's drain and failback state reset to what it last gossiped, for use during a
+ * Returns the cluster state with this node's rank reset to what it last gossiped, for use during a
  * link outage. While all nodes keep their addresses, acting on a change that the peers cannot receive would leave an
  * address with no owner or with two (split brain).
  */
@@ -27,7 +27,9 @@ function restorePublishedState(clusterState: ClusterState): ClusterState {
   else drained.delete(node)
   const failback =
     clusterState.failback && published.failback && new Map(clusterState.failback).set(node, published.failback)
-  return { ...clusterState, drained, failback }
+  const lastResort = new Map(clusterState.lastResort)
+  if (published.lastResort) lastResort.set(node, published.lastResort)
+  return { ...clusterState, drained, failback, lastResort }
 }
 
 /**

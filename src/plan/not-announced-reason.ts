@@ -7,7 +7,7 @@ import type { ConfigModel } from '../model/config-model.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { needsAnnouncePermit, parseFleetRouteRankAnnotation } from '../model/fleet-annotations.ts'
 import { formatList, joinClauses } from '../model/message-format.ts'
-import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
+import { EXCLUDE_FROM_LB_LABEL, isNodeExcluded } from '../model/node.ts'
 import type { Service, SpeakerCachedService } from '../model/service.ts'
 import { type BgpPlan, buildNoEndpointsResult, planBgp } from './bgp.ts'
 import { resolveAssignedAddresses } from './eligibility.ts'
@@ -261,8 +261,8 @@ function checkAllNodesExcluded(
   const selected = listPoolAdvertisements(pool, model).map(({ nodes }) =>
     isLocal ? serving.intersection(nodes) : nodes,
   )
-  const isExcluded = (node: string) => model.nodes.get(node)?.excluded === true
-  if (ignoreExcludeLabel || !selected.every((group) => group.values().every(isExcluded))) return null
+  const isExcluded = (node: string) => isNodeExcluded(model.nodes.get(node), ignoreExcludeLabel)
+  if (!selected.every((group) => group.values().every(isExcluded))) return null
   const nodes = [...new Set(selected.flatMap((group) => [...group]))].toSorted()
   if (nodes.length === 0) return null
   const carry = nodes.length === 1 ? 'carries' : 'carry'

@@ -13,6 +13,18 @@ import type { NodeSubnetIndex } from './node-subnet-index.ts'
  */
 export type FailbackState = Readonly<{ epoch: number; holdDown: boolean }>
 
+/** What a speaker publishes about the reasons why its node ranks last (plan/last-resort.ts). */
+export type LastResortState = Readonly<{
+  /** Whether the Node has had Ready=False ever since the speaker started. */
+  isNotReady: boolean
+  /** Whether it is a control-plane node with the exclude label, and --ignore-exclude-lb is unset. */
+  hasExcludeLabel: boolean
+  /** Addresses of the gateways that have stopped answering this node while they answered another one. */
+  lostGateways?: ReadonlySet<string>
+  /** Names of the pools that the node announces on a bridge whose carrier flaps. */
+  flappingPools?: ReadonlySet<string>
+}>
+
 /**
  * Restrictions on the local node from the moment its memberlist interface loses carrier until it reaches a peer again.
  */
@@ -34,8 +46,15 @@ export type CarrierLossRestrictions = Readonly<{
    * addresses on them. Defaults to none.
    */
   restoredLinks?: readonly string[]
-  /** The drain and failback state that this node last published to its peers. */
-  published?: Readonly<{ node: string; isDrained: boolean; failback: FailbackState | undefined }> | undefined
+  /** The drain, failback and last-resort state that this node last published to its peers. */
+  published?:
+    | Readonly<{
+        node: string
+        isDrained: boolean
+        failback: FailbackState | undefined
+        lastResort?: LastResortState | undefined
+      }>
+    | undefined
   /** The subnets in which the node has an address, but only on interfaces that are affected by the link outage. */
   lostNetworks: readonly Cidr[]
   /** Whether the node must not announce BGP routes because of the outage of its memberlist link. */
@@ -62,8 +81,9 @@ export type ClusterState = Readonly<{
   /** The subnets in which each node has an address; absent if unknown. */
   networks?: NodeSubnetIndex
   /**
-   * Whether an upstream MetalLB speaker is in the memberlist. Its Layer 2 election ignores carrier state, subnets and
-   * the out-of-service taint. All speakers must elect the same node, so the metallb-ts speakers then ignore them too.
+   * Whether an upstream MetalLB speaker is in the memberlist. Its Layer 2 election ignores carrier state, subnets,
+   * readiness, gateways and the out-of-service taint. All speakers must elect the same node, so the metallb-ts speakers
+   * then ignore them too.
    */
   hasLegacySpeaker?: boolean
   /**
@@ -84,6 +104,8 @@ export type ClusterState = Readonly<{
    * these addresses. Defaults to none.
    */
   mixedHealthChecks?: Pick<SharedIpHealthCheckMismatchIndex, 'has'>
+  /** The state that each speaker has published. For a node without an entry, it is derived from the Node. */
+  lastResort?: ReadonlyMap<string, LastResortState>
   /** Drained nodes, which announce only what no other node can. Defaults to none. */
   drained?: ReadonlySet<string>
   /**
@@ -105,8 +127,8 @@ export type ClusterState = Readonly<{
   permits?: Pick<ReadonlySet<string>, 'has'>
   /** The restrictions on the local node's announcements, which are set while its memberlist interface has an outage. */
   linkOutage?: CarrierLossRestrictions | undefined
-  /** Whether speakers ignore the Node label that excludes a node from external load balancers (--ignore-exclude-lb). */
-  ignoreExcludeLabel: boolean
+  /** Value of --ignore-exclude-lb, or null if it is unset; see `getExcludeLabelEffect`. */
+  ignoreExcludeLabel: boolean | null
   /**
    * Whether the local node is in graceful shutdown and keeps announcing its BGP routes. The planner then ignores the
    * reasons why it is leaving.

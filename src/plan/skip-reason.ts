@@ -23,6 +23,7 @@ export const SKIP_REASONS = [
   'conflictingAdvertisements',
   'nodeNetworkUnavailable',
   'nodeLabeledExcludeBalancers',
+  'nodeNotReady',
   'nodeLeaving',
   'healthCheckFailing',
   'noLocalEndpoints',

@@ -252,6 +252,7 @@ function createStatusReporter(
   })
   components.membership?.onFindings((findings) => reporter.setFindings(findings, 'health'))
   components.membership?.failback?.onFindings((findings) => reporter.setFindings(findings, 'failback'))
+  components.membership?.lastResort.onFindings((findings) => reporter.setFindings(findings, 'lastResort'))
   bgpAnnouncer.onStatsChange(() => reporter.onSessionsChange())
   return reporter
 }

@@ -246,6 +246,7 @@ async function createComponents(
       ...layer2,
       failback: flags['l2-failback'],
       prefersReady,
+      ignoreExcludeLabel,
       config,
       discover,
       allowsAnyPort: probesAnyPort,

@@ -22,8 +22,6 @@ import type { Log } from '../lib/log.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import { getPermitAnnotation } from '../model/fleet-annotations.ts'
 import { formatList } from '../model/message-format.ts'
-import { shouldIgnoreExcludeFromLbLabel } from '../model/node.ts'
-import { EXCLUDE_FROM_LB_WARNING_CODES } from '../model/problem-codes.ts'
 import { removeRoutesToUnusablePeers } from '../plan/bgp.ts'
 import { PlanDependencyIndex } from '../plan/dependency-index.ts'
 import { parseServiceHealthCheck } from '../plan/health-check.ts'
@@ -308,7 +306,7 @@ export class Speaker {
     if (isReloaded) this.#reconfigure()
     if (this.#membersStale || this.#clusterStale) this.#refreshClusterState()
     const isExcludeLabelExplicit = this.#options.ignoreExcludeLabel !== null
-    const isRelevant = ({ code }: Problem) => !(isExcludeLabelExplicit && EXCLUDE_FROM_LB_WARNING_CODES.has(code))
+    const isRelevant = ({ code }: Problem) => !(isExcludeLabelExplicit && code === 'allNodesExcluded')
     const problems = this.#configuration.problems.filter(isRelevant)
     this.#problemLog.report([...this.#sourceProblems, ...problems, ...this.#serviceCache.problems()])
     if (isReloaded) {
@@ -396,8 +394,7 @@ export class Speaker {
   }
 
   #buildClusterState(model: ConfigModel): ClusterState | null {
-    const { membership, bgpAnnouncer, permits = new Set<string>() } = this.#options
-    const ignoreExcludeLabel = shouldIgnoreExcludeFromLbLabel(this.#options.ignoreExcludeLabel, model.nodes)
+    const { membership, bgpAnnouncer, ignoreExcludeLabel, permits = new Set<string>() } = this.#options
     const { mixedHealthChecks } = this.#serviceCache
     const local = { model, ignoreExcludeLabel, permits, mixedHealthChecks, draining: bgpAnnouncer?.isDraining ?? false }
     if (!membership) return { ...local, ...buildStaticMemberView(model, this.#options) }

@@ -147,6 +147,7 @@ function describeNodeProblem(row: NodeStatusRow): readonly [string, StatusColorT
   if (row.speaker === false) return ['no speaker', 'bad']
   if (row.networkUnavailable) return ['no network', 'bad']
   if (row.excluded) return ['excluded', 'quiet']
+  if (row.lastResort) return ['last resort', 'quiet']
   if (row.leaving !== null) return ['leaving', 'quiet']
   return row.drained === null ? null : ['drained', 'quiet']
 }

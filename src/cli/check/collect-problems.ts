@@ -91,7 +91,9 @@ export function collectProblems(
   const subject = { ...given, ...resolved }
   for (const fact of listMissingFacts(subject, guessed)) options.onMissingFact?.(fact)
   const warnings = [...RULES.flatMap((rule) => [...rule(subject)]), ...checkEmbeddedAnnotations(files, subject)]
-  const configProblems = draft.problems.filter((problem) => !shouldSuppress(problem, subject))
+  const configProblems = draft.problems.filter(
+    (problem) => !mayReferToUnrenderedTemplate(problem, subject.invalidKinds),
+  )
   const reservations = objects.flatMap((one) =>
     one.kind === RESERVATION_KIND ? validateReservationObject(one, options.namespace) : [],
   )
@@ -139,14 +141,6 @@ function parseServices(
     else if (isLoadBalancer) problems.push(...parsed.problems)
   }
   return { services, problems }
-}
-
-/**
- * Returns true if `metallb check` should not report the problem, because the object that seems to be missing may merely
- * be invalid, or because the problem concerns a Node of the cluster.
- */
-function shouldSuppress(problem: Problem, { invalidKinds }: LintContext): boolean {
-  return problem.code === 'excludeLabelIgnored' || mayReferToUnrenderedTemplate(problem, invalidKinds)
 }
 
 function downgradeTransient(problem: Problem): Problem {

@@ -87,6 +87,7 @@ function formatNodeState(row: NodeStatusRow): string {
     NoSpeaker: row.speaker === false,
     NetworkUnavailable: row.networkUnavailable,
     Excluded: row.excluded,
+    LastResort: row.lastResort !== undefined,
     Leaving: row.leaving !== null,
     Drained: row.drained !== null,
   }

@@ -14,7 +14,6 @@ import { parseDuration } from '../../model/duration.ts'
 import { type LoadedConfig, loadConfig } from '../../model/load-config.ts'
 import { hasLocalPrefConflict } from '../../model/local-pref-conflicts.ts'
 import { formatList, getNames } from '../../model/message-format.ts'
-import { areAllNodesExcludedControlPlane } from '../../model/node.ts'
 import { haveCommonNode } from '../../model/node-overlap.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { Pool } from '../../model/pool.ts'
@@ -168,7 +167,8 @@ function* checkOldLocalPrefRule({ config, target }: RuleInput): Generator<string
 
 function* checkNodes({ config, target }: RuleInput): Generator<string> {
   const { nodes, poolIndex } = config.model
-  if (isAtLeast(target, '0.14.2') && !target.ignoresExcludeLabel && areAllNodesExcludedControlPlane(nodes)) {
+  const areAllExcluded = nodes.size > 0 && nodes.values().every(({ excluded }) => excluded)
+  if (isAtLeast(target, '0.14.2') && !target.ignoresExcludeLabel && areAllExcluded) {
     yield 'All Nodes have the label node.kubernetes.io/exclude-from-external-load-balancers, so MetalLB would announce ' +
       'nothing; remove the label, or set speaker.ignoreExcludeLB=true'
   }

@@ -85,6 +85,12 @@ const RULES: readonly AssumptionRule[] = [
     describe: (keys) => `the health checks of ${keys} are taken to pass on every node`,
   },
   {
+    code: 'readiness',
+    findSubjects: ({ model }) =>
+      [...(model?.nodes.values() ?? [])].flatMap((node) => (node.isNotReady ? node.name : [])),
+    describe: (nodes) => `${nodes} is not ready, and ranks last unless its running speaker has seen it ready`,
+  },
+  {
     code: 'generatedServices',
     findSubjects: ({ manifests }) =>
       manifests

@@ -14,8 +14,8 @@ import {
   mergeWithLastGoodConfig,
 } from '../../model/merge-last-good.ts'
 import { formatDidYouMeanHint } from '../../model/message-format.ts'
-import { listDrainedNodes, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
-import { CEL_VALIDATED_CODES, EXCLUDE_FROM_LB_WARNING_CODES } from '../../model/problem-codes.ts'
+import { listDrainedNodes } from '../../model/node.ts'
+import { CEL_VALIDATED_CODES } from '../../model/problem-codes.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
@@ -117,7 +117,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   const isExcludeFlagSet = settings.ignoreExcludeLabel !== null
   const skippedKinds = findUnrenderedTemplateKinds([...cluster.documentProblems.values()].flat())
   const modelProblems = activeConfig.problems.filter((problem) => {
-    if (isExcludeFlagSet && EXCLUDE_FROM_LB_WARNING_CODES.has(problem.code)) return false
+    if (isExcludeFlagSet && problem.code === 'allNodesExcluded') return false
     return problem.severity === 'error' || !mayReferToUnrenderedTemplate(problem, skippedKinds)
   })
   const problems = collectProblems(cluster, [
@@ -184,7 +184,7 @@ function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings 
     speakers: new Set(speakers),
     interfaces,
     networks: new NodeSubnetIndex(settings.networks),
-    ignoreExcludeLabel: shouldIgnoreExcludeFromLbLabel(settings.ignoreExcludeLabel, model.nodes),
+    ignoreExcludeLabel: settings.ignoreExcludeLabel,
     treatsTerminatingAsReady: !settings.prefersReady,
     drained: listDrainedNodes(model.nodes),
   }

@@ -194,10 +194,12 @@ function summarizeNodes({ nodes: rows, findings, configured, unreadable }: Statu
   // Without a valid configuration, the response has no rows for the Nodes.
   if (unreadable?.Node !== undefined || (!configured && rows.length === 0))
     return { title: 'NODES', summary: 'unknown' }
-  const drainFindings = findings.filter(({ code }) => code === 'nodeDrained' || code === 'undrainForgotten')
-  const described = new Set(drainFindings.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))
+  const optOuts = findings.filter(({ code }) => ['nodeDrained', 'undrainForgotten', 'nodeNotReady'].includes(code))
+  const described = new Set(optOuts.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))
   const rest = rows.flatMap((row) => {
-    const reasons = listNodeOptOutReasons(described.has(row.name) ? { ...row, drained: null } : row)
+    const reasons = listNodeOptOutReasons(
+      described.has(row.name) ? { ...row, drained: null, lastResort: undefined } : row,
+    )
     return reasons.length > 0 ? `${row.name} ${reasons.join(', ')}` : []
   })
   const ability = unreadable?.Pod === undefined ? 'can announce' : 'are eligible; whether their speakers run is unknown'

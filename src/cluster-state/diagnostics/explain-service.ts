@@ -44,6 +44,7 @@ import { planBgp } from '../../plan/bgp.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { resolveFleetRoute } from '../../plan/fleet-routes.ts'
 import { planL2, runL2Election } from '../../plan/l2.ts'
+import { findLastResortReason } from '../../plan/last-resort.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import type { CachedService } from '../service-cache.ts'
 import type { RunningSpeakers } from '../speaker-inventory.ts'
@@ -351,7 +352,10 @@ function explainSkippedNodes(
   const announcingNodes = new Set(
     row.announcers?.flatMap(({ node, protocol }) => (protocol === 'layer2' ? [node] : [])),
   )
-  const { order } = runL2Election(service, endpoints, clusterState)
+  const { order: preferred } = runL2Election(service, endpoints, clusterState)
+  // A last resort is not in the order. If it announces, all nodes that are were skipped.
+  const standby = [...announcingNodes].filter((node) => findLastResortReason(node, clusterState))
+  const order = [...preferred, ...standby]
   const rank = order.findIndex((node) => announcingNodes.has(node))
   return new Map(
     order.slice(0, Math.max(rank, 0)).map((node) => {

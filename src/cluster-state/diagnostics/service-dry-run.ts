@@ -17,11 +17,12 @@ import { getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
-import { isNodeDrained, type Node, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
+import { isNodeDrained, type Node } from '../../model/node.ts'
 import { parseService, type Service } from '../../model/service.ts'
 import { parseIp } from '../../net/ip.ts'
 import { planBgp } from '../../plan/bgp.ts'
 import { planL2ForAllNodes } from '../../plan/l2.ts'
+import { deriveLastResortState } from '../../plan/last-resort.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { RunningSpeakers } from '../speaker-inventory.ts'
@@ -159,11 +160,21 @@ export function buildAnnouncementPlannerInput(model: ConfigModel, speakers: Runn
     .values()
     .filter(({ name, isUnreachable }) => !isUnreachable && (speakers?.has(name) ?? true))
   const drained = model.nodes.values().filter((node) => isNodeDrained(node, getDrainOnCordonPolicy(node, speakers)))
+  const running = [...(speakers ?? [])]
+  const ignoreExcludeLabel = running[0]?.[1].ignoreExcludeLabel ?? null // It is the same on all speakers.
+  const getReadyState = (node: string) => ({
+    ...deriveLastResortState(model.nodes.get(node), ignoreExcludeLabel),
+    isNotReady: false,
+  })
   return {
     model,
     speakers: new Set(available.map(({ name }) => name)),
     interfaces: new Map(),
-    ignoreExcludeLabel: shouldIgnoreExcludeFromLbLabel(null, model.nodes),
+    ignoreExcludeLabel,
+    lastResort: new Map(
+      running.flatMap(([node, { links }]) => (links?.notReadyIgnored ? [[node, getReadyState(node)]] : [])),
+    ),
+    hasLegacySpeaker: running.some(([, { isLegacy }]) => isLegacy),
     treatsTerminatingAsReady: speakers?.values().some((one) => one.treatsTerminatingAsReady) ?? false,
     drained: new Set(drained.map(({ name }) => name)),
   }

@@ -57,10 +57,11 @@ import { VERSION } from '../../lib/version.ts'
 import { getConfigPart } from '../../model/config-error-scope.ts'
 import { isFleetManaged } from '../../model/fleet-annotations.ts'
 import { loadConfig } from '../../model/load-config.ts'
-import { isNodeDrained, type Node, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
+import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node.ts'
 import type { Pool } from '../../model/pool.ts'
 import type { Service } from '../../model/service.ts'
 import { formatIp } from '../../net/ip.ts'
+import { findLastResortReason } from '../../plan/last-resort.ts'
 import { isIntentionallyNotAnnounced } from '../../plan/not-announced-reason.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { CachedService } from '../service-cache.ts'
@@ -77,7 +78,7 @@ import {
   listLocalServices,
   prioritizeForPodCheck,
 } from './service-backend-checks.ts'
-import { getDrainOnCordonPolicy } from './service-dry-run.ts'
+import { buildAnnouncementPlannerInput, getDrainOnCordonPolicy } from './service-dry-run.ts'
 import { createRemediationResolver } from './service-remediation.ts'
 
 export type StatusSources = Readonly<{
@@ -293,17 +294,21 @@ function buildNodeRows(
 ): readonly NodeStatusRow[] {
   if (!model) return []
   const counts = Map.groupBy([...(announcers?.values() ?? [])].flat(), ({ node }) => node)
-  const isExcludeIgnored = shouldIgnoreExcludeFromLbLabel(null, model.nodes)
+  const clusterState = buildAnnouncementPlannerInput(model, speakers)
+  // The label makes no difference if all nodes have it.
+  const isLabelRelevant = model.nodes.values().some(({ excluded }) => !excluded)
   const buildRow = (node: Node): NodeStatusRow => {
-    const { name, isUnreachable, excluded, leaving, drain, networkUnavailable, addresses } = node
+    const { name, isUnreachable, leaving, drain, networkUnavailable, addresses } = node
     const announcements = counts.get(name) ?? []
     const layer2 = announcements.filter(({ protocol }) => protocol === 'layer2').length
     const pod = stalled?.get(name)
+    const lastResort = findLastResortReason(name, clusterState)
     return {
       name,
       ready: !isUnreachable,
       speaker: speakers?.has(name) ?? null,
-      excluded: excluded && !isExcludeIgnored,
+      excluded: isNodeExcluded(node, clusterState.ignoreExcludeLabel),
+      ...(lastResort && (lastResort === 'notReady' || isLabelRelevant) && { lastResort }),
       leaving,
       drained: drain ?? (isNodeDrained(node, getDrainOnCordonPolicy(node, speakers)) ? 'cordoned' : null),
       networkUnavailable,

@@ -10,7 +10,7 @@ import type { BgpRoute } from '../../bgp/route.ts'
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import type { UnstructuredObject } from '../../lib/unstructured.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
-import { listDrainedNodes, type Node, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
+import { listDrainedNodes, type Node } from '../../model/node.ts'
 import { isIbgpPeer, type Peer } from '../../model/peer.ts'
 import type { Service } from '../../model/service.ts'
 import { formatIp } from '../../net/ip.ts'
@@ -35,7 +35,7 @@ function* listServiceRoutes(service: Service, model: ConfigModel): Generator<Uns
     model,
     speakers: new Set(model.nodes.keys()),
     interfaces: new Map(),
-    ignoreExcludeLabel: shouldIgnoreExcludeFromLbLabel(null, model.nodes),
+    ignoreExcludeLabel: null,
     drained: listDrainedNodes(model.nodes),
   }
   // With policy Cluster, a single endpoint on any node is enough.

@@ -57,7 +57,7 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
   createSpeakerCheck({
     group: 'nodes',
     subject: 'Failback',
-    codes: ['failbackPending'],
+    codes: ['failbackPending', 'lastResort', 'notReadyIgnored'],
     explainUnused: explainLayer2Unused,
   }),
   { ...FORWARDING_CHECK, inputs: ['Node'], run: checkConnectionForwarding },
@@ -89,7 +89,8 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   if (findings.length === 0 && nodes.some(({ speaker }) => speaker === null)) return reportUnreadable(overview, 'Pod')
   if (expectedNodes.length === 0) return { notApplicable: 'no node is known to need a speaker' }
   const running = expectedNodes.filter(
-    ({ ready, speaker, pod, maintenance }) => ready && speaker === true && pod === undefined && maintenance !== 'down',
+    ({ ready, lastResort, speaker, pod, maintenance }) =>
+      ready && lastResort !== 'notReady' && speaker === true && pod === undefined && maintenance !== 'down',
   )
   const drained = expectedNodes.filter((node) => node.drained !== null).length
   const summary = `${running.length} of ${expectedNodes.length} ready with a running speaker`

@@ -4,7 +4,7 @@
  * announced with the lowest preference for the drain time, and only then withdrawn.
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
-import { isNodeDrained, type Node } from '../../model/node.ts'
+import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node.ts'
 
 /** The reason why a node drains and withdraws its BGP routes. */
 export type NodeDrainReason = Readonly<{
@@ -16,7 +16,7 @@ export type NodeDrainReason = Readonly<{
   message: string
 }>
 
-type DrainSettings = Readonly<{ ignoreExcludeLabel: boolean; daemonSetDeleted: boolean; drainOnCordon: boolean }>
+type DrainSettings = Readonly<{ ignoreExcludeLabel: boolean | null; daemonSetDeleted: boolean; drainOnCordon: boolean }>
 
 /**
  * Returns the reason why this node must stop announcing routes, or null if it may continue. An unknown Node is not a
@@ -33,7 +33,7 @@ export function getNodeDrainReason(node: Node | undefined, settings: DrainSettin
     const note = node.drain ? ` (${node.drain})` : ''
     return { code: 'nodeDrained', message: `node ${node.name} is drained${note}` }
   }
-  if (node?.excluded !== true || ignoreExcludeLabel) return null
+  if (!node || !isNodeExcluded(node, ignoreExcludeLabel)) return null
   return { code: 'nodeLabeledExcludeBalancers', message: `node ${node.name} is excluded from external load balancers` }
 }
 

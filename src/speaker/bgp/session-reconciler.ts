@@ -16,7 +16,7 @@ import { runInBackground } from '../../lib/background-task.ts'
 import { awaitWithTimeout, sleep } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
-import { type Node, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
+import type { Node } from '../../model/node.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { SocketAddress } from '../../net/socket-interfaces.ts'
 import type { AdminCommands } from '../../server/admin-commands.ts'
@@ -172,9 +172,8 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   }
 
   applyConfig(model: ConfigModel): void {
-    const { node, clock, drainOnCordon } = this.#options
+    const { node, clock, drainOnCordon, ignoreExcludeLabel } = this.#options
     this.#configuredAtMs ??= clock.monotonicMs()
-    const ignoreExcludeLabel = shouldIgnoreExcludeFromLbLabel(this.#options.ignoreExcludeLabel, model.nodes)
     const announced = this.#model?.nodes.has(node) ?? false
     const before = this.#peers
     this.#peersBefore = before
@@ -218,7 +217,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   /**
    * Closes the BGP sessions of a drained node after its Services have been replanned. By then it has withdrawn all
    * routes that other nodes can announce, and its sessions end once those withdrawals are sent, unless it still has
-   * routes. A node that was excluded from the start keeps its sessions, as kubeadm control plane nodes do with MetalLB.
+   * routes. A node that was excluded from the start keeps its sessions, as with MetalLB.
    */
   onPlansApplied(): void {
     const { state } = this.#drain
@@ -255,9 +254,8 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   }
 
   async #shutDown(): Promise<void> {
-    const { node, isRemoved, drainOnCordon } = this.#options
+    const { node, isRemoved, drainOnCordon, ignoreExcludeLabel } = this.#options
     const nodes = this.#model?.nodes ?? new Map<string, Node>()
-    const ignoreExcludeLabel = shouldIgnoreExcludeFromLbLabel(this.#options.ignoreExcludeLabel, nodes)
     // Whether another speaker will start matters only if a peer retains the routes through graceful restart.
     const mayReturn = this.#peers.some(({ gracefulRestart }) => gracefulRestart !== null)
     const daemonSetDeleted = mayReturn && isRemoved !== undefined && (await isRemoved())

@@ -12,6 +12,7 @@ import type { Layer2DrainSequencer } from '../layer2/drain.ts'
 import type { FailbackController } from '../layer2/failback.ts'
 import type { SplitBrainGuard } from '../layer2/split-brain-guard.ts'
 import type { MemberlistConfig } from './config.ts'
+import type { LastResortTracker } from './last-resort-tracker.ts'
 import type { MembershipView } from './member-view.ts'
 import type { MemberlistLinkMonitor } from './memberlist-link-monitor.ts'
 import type { SpeakerMembership } from './membership.ts'
@@ -28,6 +29,7 @@ export type MembershipCoordinatorOptions = Readonly<{
   speakerList: SpeakerList
   linkMonitor: MemberlistLinkMonitor
   failback: FailbackController | null
+  lastResort: LastResortTracker
   portConflicts: readonly string[]
   claims: SplitBrainGuard
   watchdog: Timer
@@ -42,6 +44,7 @@ export class MembershipCoordinator implements SpeakerMembership {
   readonly config: MemberlistConfig
   readonly linkMonitor: MemberlistLinkMonitor
   readonly failback: FailbackController | null
+  readonly lastResort: LastResortTracker
   readonly portConflicts: readonly string[]
   readonly claims: SplitBrainGuard
   readonly #options: MembershipCoordinatorOptions
@@ -52,6 +55,7 @@ export class MembershipCoordinator implements SpeakerMembership {
     this.config = options.config
     this.linkMonitor = options.linkMonitor
     this.failback = options.failback
+    this.lastResort = options.lastResort
     this.portConflicts = options.portConflicts
     this.claims = options.claims
     this.#options = options
@@ -102,6 +106,7 @@ export class MembershipCoordinator implements SpeakerMembership {
   configure(model: ConfigModel): void {
     const { node, nodes, linkMetadata, drain, drainOnCordon } = this.#options
     linkMetadata.configure(model)
+    this.lastResort.configure(model)
     const haveNodesChanged = nodes.update(model.nodes)
     this.linkMonitor.updateNodes(model.nodes)
     const localNode = model.nodes.get(node)
@@ -127,6 +132,7 @@ export class MembershipCoordinator implements SpeakerMembership {
     drain.close()
     this.linkMonitor.close()
     this.failback?.close()
+    this.lastResort.close()
     watchdog.cancel()
     this.claims.close()
     health.checks.close()
@@ -135,6 +141,7 @@ export class MembershipCoordinator implements SpeakerMembership {
 
   async #publishAnnouncing(): Promise<void> {
     this.#isAnnouncing = true
+    this.lastResort.markAnnouncing()
     await this.claims.waitForClaims()
     this.#options.health.checks.markAnnouncing()
     this.failback?.markStarted()

@@ -5,7 +5,7 @@
  */
 
 import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
-import type { ClusterState, FailbackState } from '../../plan/planner-input.ts'
+import type { ClusterState, FailbackState, LastResortState } from '../../plan/planner-input.ts'
 import type { HealthCheckAggregator } from './health-check-aggregator.ts'
 import type { SpeakerMetadata } from './node-meta.ts'
 
@@ -22,6 +22,7 @@ export type MembershipView = Required<
   Readonly<{
     unusable?: NonNullable<ClusterState['unusable']>
     treatsTerminatingAsReady?: boolean
+    lastResort?: NonNullable<ClusterState['lastResort']>
     l2Disabled: NonNullable<ClusterState['l2Disabled']>
     drained: NonNullable<ClusterState['drained']>
     legacySpeakers: NonNullable<ClusterState['legacySpeakers']>
@@ -55,6 +56,7 @@ export class LiveMemberMetadataIndex {
     unusable: new Map<string, NonNullable<SpeakerMetadata['unusable']>>(),
     healthChecks: new Map<string, SpeakerMetadata['healthChecks']>(),
     failback: new Map<string, FailbackState>(),
+    lastResort: new Map<string, LastResortState>(),
     legacySpeakers: new Set<string>(),
     l2Disabled: new Set<string>(),
     drained: new Set<string>(),
@@ -88,6 +90,7 @@ export class LiveMemberMetadataIndex {
     this.#networks.set(name, networks)
     if (healthChecks.size > 0) announcing.healthChecks.set(name, healthChecks)
     if (failback) announcing.failback.set(name, failback)
+    if (metadata.lastResort) announcing.lastResort.set(name, metadata.lastResort)
     if (metadata.l2Disabled) announcing.l2Disabled.add(name)
     // A drained node has closed its BGP sessions deliberately, and reopens them if necessary.
     if (metadata.drained) announcing.drained.add(name)
@@ -122,6 +125,7 @@ export class LiveMemberMetadataIndex {
       interfaces: new Map(announcing.interfaces),
       noCarrier: new Map(announcing.noCarrierInterfaces),
       unusable: new Map(announcing.unusable),
+      lastResort: new Map(announcing.lastResort),
       networks: this.#networks.copy(),
       l2Disabled: new Set(announcing.l2Disabled),
       legacySpeakers: new Set(announcing.legacySpeakers),
@@ -166,8 +170,12 @@ function computeFingerprint({
   l2Disabled,
   drained,
   failback,
+  lastResort,
 }: SpeakerMetadata): string {
   const prefixes = networks.map(({ first, prefixBits }) => `${first}/${prefixBits}`)
-  const lists = [missingInterfaces, noCarrierInterfaces, prefixes].map((list) => [...list].toSorted())
-  return JSON.stringify([lists, unusable, l2Disabled, drained, failback])
+  const { lostGateways = [], flappingPools = [], ...flags } = lastResort ?? {}
+  const lists = [missingInterfaces, noCarrierInterfaces, prefixes, lostGateways, flappingPools].map((list) =>
+    [...list].toSorted(),
+  )
+  return JSON.stringify([lists, unusable, l2Disabled, drained, failback, flags])
 }

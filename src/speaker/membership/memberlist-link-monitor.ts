@@ -182,7 +182,9 @@ export class MemberlistLinkMonitor {
     const self = speakerList.members().find(({ name }) => name === node)
     const metadata = self && decodeSpeakerMetadata(self.meta)
     if (!this.isDetectionSuspended) {
-      this.#published = metadata ? { node, isDrained: metadata.drained, failback: metadata.failback } : undefined
+      this.#published = metadata
+        ? { node, isDrained: metadata.drained, failback: metadata.failback, lastResort: metadata.lastResort }
+        : undefined
     }
     this.#dispatch({
       type: 'observed',

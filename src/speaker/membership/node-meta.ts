@@ -24,6 +24,10 @@
  *                         the names of the interface, its master and its replacement, each followed by 00
  *  21 prefersReady        u8 1; absent with --prefer-ready-endpoints=false
  *  24 forwarding          as in forwarding-metadata.ts; only with connection forwarding enabled
+ *  25 lastResort          u8: 1 not ready · 2 control-plane node with the exclude label
+ *  26 lostGateways        addresses as text, encoded like field 5
+ *  27 flappingPools       names of pools, encoded like field 5
+ *  28 reachableGateways   addresses as text, encoded like field 5
  */
 
 import { UNUSABLE_INTERFACE_REASONS, type UnusableInterface } from '../../lib/unusable-interface.ts'
@@ -31,7 +35,7 @@ import { ADDRESS_BITS } from '../../net/ip.ts'
 import { decodeIpFromBytes, encodeIpToBytes } from '../../net/ip-bytes.ts'
 import { decodeHex, encodeHex, formatMac, parseMac } from '../../net/mac-and-hex.ts'
 import { type Cidr, maskIp } from '../../net/prefix.ts'
-import type { FailbackState } from '../../plan/planner-input.ts'
+import type { FailbackState, LastResortState } from '../../plan/planner-input.ts'
 import {
   decodeForwardingMetadata,
   encodeForwardingMetadata,
@@ -57,6 +61,8 @@ export const MAX_HEALTH_CHECK_METADATA_BYTES = 384
  * prefixes.
  */
 const MAX_NETWORK_BYTES = 64
+/** Maximum number of bytes for each of the lists of gateways and pools: about ten IPv4 gateways. */
+const MAX_LAST_RESORT_LIST_BYTES = 128
 /**
  * Number of MAC addresses for which the health check results must leave space in a speaker's memberlist metadata. A
  * node whose memberlist link is down recognizes its peers by their MAC addresses.
@@ -114,6 +120,10 @@ export type SpeakerMetadata = Readonly<{
   failback?: FailbackState
   /** Whether the speaker's election ranks ready endpoints above terminating ones (--prefer-ready-endpoints). */
   prefersReady?: boolean
+  /** Why the node ranks last, if at all. It is absent until the speaker has a configuration. */
+  lastResort?: LastResortState
+  /** Addresses of the gateways that answer the node's probes. It is absent if there are none. */
+  reachableGateways?: ReadonlySet<string>
 }>
 
 const HEADER = [0x4d, 0x62, 1]
@@ -132,12 +142,18 @@ const FIELD_TYPES = {
   unusable: 20,
   prefersReady: 21,
   forwarding: 24,
+  lastResort: 25,
+  lostGateways: 26,
+  flappingPools: 27,
+  reachableGateways: 28,
 } as const
 const FLAG_ANNOUNCES = 1
 const FLAG_L2_DISABLED = 4
 const FLAG_DRAINED = 8
 const FLAG_NO_BGP_SESSION = 16
 const FLAG_FORWARDS_CONNECTIONS = 64
+const FLAG_NOT_READY = 1
+const FLAG_EXCLUDE_LABEL = 2
 const IPV6 = 128
 const NODE_WIDE = 64
 
@@ -160,7 +176,7 @@ export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
     macs,
     mtu,
   } = metadata
-  const { noCarrierInterfaces, networks, failback } = metadata
+  const { noCarrierInterfaces, networks, failback, lastResort, reachableGateways } = metadata
   const flags =
     (announces ? FLAG_ANNOUNCES : 0) |
     (l2Disabled ? FLAG_L2_DISABLED : 0) |
@@ -183,12 +199,16 @@ export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
   if (mtu > 0) appendField(FIELD_TYPES.mtu, [[(mtu >> 8) & 0xff, mtu & 0xff]])
   if (failback) appendField(FIELD_TYPES.failback, [encodeFailbackState(failback)])
   if (metadata.prefersReady) appendField(FIELD_TYPES.prefersReady, [[1]])
+  if (lastResort) appendField(FIELD_TYPES.lastResort, [[encodeLastResortFlags(lastResort)]])
   appendField(FIELD_TYPES.networks, networks.map(encodeNetwork), MAX_NETWORK_BYTES)
   appendField(FIELD_TYPES.noCarrierInterfaces, encodeNames(noCarrierInterfaces))
   appendField(FIELD_TYPES.missingInterfaces, encodeNames(missingInterfaces))
   appendField(FIELD_TYPES.unusable, (metadata.unusable ?? []).map(encodeUnusable))
   if (metadata.forwarding)
     appendField(FIELD_TYPES.forwarding, encodeForwardingMetadata(metadata.forwarding), MAX_FORWARDING_METADATA_BYTES)
+  const lists = { ...lastResort, reachableGateways }
+  for (const kind of ['lostGateways', 'flappingPools', 'reachableGateways'] as const)
+    appendField(FIELD_TYPES[kind], encodeNames(lists[kind] ?? NO_NAMES), MAX_LAST_RESORT_LIST_BYTES)
   const macBytes = 3 + 6 * Math.min(macs.length, MIN_MACS)
   const availableBytes = Math.min(MAX_HEALTH_CHECK_METADATA_BYTES, MAX_METADATA_BYTES - out.length - 3 - macBytes)
   const included = selectHealthChecksThatFit([...healthChecks.keys()], availableBytes)
@@ -231,6 +251,7 @@ function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
   }
   const getField = (kind: keyof typeof FIELD_TYPES) => fields.get(FIELD_TYPES[kind]) ?? new Uint8Array()
   const flags = getField('flags')[0] ?? 0
+  const [lastResortFlags] = getField('lastResort')
   return {
     announces: (flags & FLAG_ANNOUNCES) !== 0,
     l2Disabled: (flags & FLAG_L2_DISABLED) !== 0,
@@ -250,7 +271,20 @@ function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
     mtu: getField('mtu').length < 2 ? 0 : readUint16(getField('mtu'), 0),
     ...(getField('failback').length >= 5 && { failback: decodeFailbackState(getField('failback')) }),
     ...(getField('prefersReady')[0] === 1 && { prefersReady: true }),
+    ...(lastResortFlags !== undefined && {
+      lastResort: {
+        isNotReady: (lastResortFlags & FLAG_NOT_READY) !== 0,
+        hasExcludeLabel: (lastResortFlags & FLAG_EXCLUDE_LABEL) !== 0,
+        lostGateways: decodeNames(getField('lostGateways')),
+        flappingPools: decodeNames(getField('flappingPools')),
+      },
+    }),
+    ...(getField('reachableGateways').length > 0 && { reachableGateways: decodeNames(getField('reachableGateways')) }),
   }
+}
+
+function encodeLastResortFlags({ isNotReady, hasExcludeLabel }: LastResortState): number {
+  return (isNotReady ? FLAG_NOT_READY : 0) | (hasExcludeLabel ? FLAG_EXCLUDE_LABEL : 0)
 }
 
 function encodeFailbackState({ holdDown, epoch }: FailbackState): number[] {

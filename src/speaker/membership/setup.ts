@@ -38,6 +38,7 @@ import { MembershipCoordinator, type MembershipCoordinatorOptions } from './coor
 import type { SpeakerDiscovery, SpeakerDiscoveryOptions } from './discovery.ts'
 import { startEventLoopWatchdog } from './event-loop-watchdog.ts'
 import { buildL2AdvertisementScope, buildLinkMetadata, type L2AdvertisementScope } from './interface-metadata.ts'
+import { LastResortTracker } from './last-resort-tracker.ts'
 import { MemberlistLinkMonitor } from './memberlist-link-monitor.ts'
 import type { SpeakerMembership } from './membership.ts'
 import { NodeCache } from './node-cache.ts'
@@ -58,6 +59,8 @@ export type SpeakerMembershipOptions = Readonly<{
   allowsAnyPort: boolean
   /** Whether the speaker moves its announcements to other nodes when its Node is cordoned (--drain-on-cordon). */
   drainOnCordon: boolean
+  /** Value of --ignore-exclude-lb. Defaults to unset. */
+  ignoreExcludeLabel?: boolean | null
   /**
    * When Layer 2 addresses return to this node after it has recovered (--l2-failback). By default, they return
    * immediately.
@@ -108,6 +111,7 @@ export type MembershipComponents = SpeakerMembership &
     portConflicts: readonly string[]
     /** The failback controller, or null if a returning node takes its addresses back immediately. */
     failback: FailbackController | null
+    lastResort: Pick<LastResortTracker, 'setGateways' | 'onFindings'>
     /** Sets the listener that receives Events about Services. Without it, they are logged. */
     onEvent(listener: (event: EventWrite) => void): void
     /** Sets the listener that receives findings about misconfigured health checks. */
@@ -142,7 +146,8 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
     // would trigger gratuitous ARP.
     if (!step.drained) responder.reannounce()
   })
-  const parts = { ...detection, nodes, claims, watchdog, health, linkMetadata, drain }
+  const lastResort = new LastResortTracker({ ...options, speakerList, clock })
+  const parts = { ...detection, lastResort, nodes, claims, watchdog, health, linkMetadata, drain }
   return new MembershipCoordinator({ ...parts, node, config, drainOnCordon })
 }
 

@@ -6,7 +6,6 @@ import type { Finding } from '../../diagnostics/finding.ts'
 import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
 import { supportsArp } from '../../l2/interface-filter.ts'
 import { describeUnusableInterfaces, type UnusableInterface } from '../../lib/unusable-interface.ts'
-import type { L2Advertisement } from '../../model/advertisement.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import { formatList } from '../../model/message-format.ts'
 import { doesPoolOverlapNetwork, type Pool } from '../../model/pool.ts'
@@ -14,7 +13,7 @@ import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
 import { formatCidr } from '../../net/prefix.ts'
-import { filterUnusableInterfaces, listPoolNeighborProtocols } from '../../plan/l2-usable-interfaces.ts'
+import { filterUnusableInterfaces, listPoolLinks, listPoolNeighborProtocols } from '../../plan/l2-usable-interfaces.ts'
 import type { GatewayStatus } from '../return-path/status.ts'
 import { type AsymmetricPool, describeAsymmetricPools } from './asymmetric-pools.ts'
 
@@ -273,15 +272,8 @@ function checkInterfacesExist({ node, model, links }: NodeCheckInput): NodeCheck
 }
 
 /** Checks for pools none of whose Layer 2 interfaces has a carrier. */
-function checkCarrier({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
-  const poolLinks = (model?.pools ?? []).map((pool) => {
-    const ads = model?.l2ByPool.get(pool.name)?.filter((ad) => ad.nodes.has(node)) ?? []
-    const isPoolLink = (link: Link, { interfaces }: L2Advertisement) =>
-      interfaces.length > 0
-        ? interfaces.includes(link.name)
-        : listAttachedNetworks([link]).some((one) => doesPoolOverlapNetwork(pool, one))
-    return { pool, localLinks: links.filter((link) => ads.some((ad) => isPoolLink(link, ad))) }
-  })
+function checkCarrier(input: NodeCheckInput): NodeCheckFailure | null {
+  const poolLinks = (input.model?.pools ?? []).map((pool) => ({ pool, localLinks: listPoolLinks(pool, input) }))
   const disconnected = poolLinks.filter(
     ({ localLinks }) => localLinks.length > 0 && !localLinks.some(({ carrier }) => carrier),
   )

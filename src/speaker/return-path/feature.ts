@@ -19,11 +19,13 @@ import { findServiceAdvertisements } from '../../plan/conn-forwarding.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import type { ClusterState, PlanContext } from '../../plan/planner-input.ts'
 import { listPoolGateways, type PoolGateway } from '../../plan/return-path.ts'
+import type { GatewayResults } from '../membership/last-resort-tracker.ts'
 import { findUnsupportedDataPlane } from '../nftables/data-plane.ts'
 import { createFinding, type NftablesFeature } from '../nftables/feature.ts'
 import type { ServicePlans } from '../planner.ts'
 import type { CachedService } from '../service-cache.ts'
 import { Gateway, type GatewayOptions } from './gateway.ts'
+import { getProbeIntervalMs } from './gateway-monitor.ts'
 import {
   buildGatewayStatus,
   findGatewayProblem,
@@ -37,6 +39,8 @@ export type ReturnPathOptions = Omit<GatewayOptions, 'countSpeakers' | 'onChange
   Readonly<{
     agent: Pick<NftablesAgentClient, 'setEntries' | 'listOverQuota'>
     responder: Pick<L2Responder, 'sendAs' | 'listClaims' | 'onClaimChange'>
+    /** The memberlist, whose election uses the results of the probes. */
+    membership?: Readonly<{ lastResort: Readonly<{ setGateways(results: GatewayResults): void }> }> | null
   }>
 
 /** Interval for polling rp_filter and the default route, because no event reports their changes. */
@@ -169,6 +173,7 @@ export class ReturnPath implements NftablesFeature {
       for (const claim of responder.listClaims()) this.#recordClaim(claim.ip, claim)
     }
     this.#logChanges()
+    this.#reportResults()
     this.#timer?.cancel()
     if (this.#gateways.size > 0) this.#timer = clock.after(REFRESH_INTERVAL_MS, () => this.#refresh())
     if (!isReconfigured && !isDeepStrictEqual(before, this.#describeAddressEntries()))
@@ -222,6 +227,16 @@ export class ReturnPath implements NftablesFeature {
       const ignored = { links: [], isOnLink: false, isAnnouncing: false, observation: null, route: null }
       return this.#gateways.get(address)?.read() ?? { address, pools: pools.map(({ name }) => name), ...ignored }
     })
+  }
+
+  /** Without an address on the link, only the owner can probe, so its result cannot be compared with that of others. */
+  #reportResults(): void {
+    const onLink = this.#readGateways().filter(({ isOnLink }) => isOnLink)
+    const [answering = new Set<string>(), silent = new Set<string>()] = ['answering', 'silent'].map(
+      (state) => new Set(onLink.flatMap(({ address, observation }) => (observation?.state === state ? address : []))),
+    )
+    const intervalMs = getProbeIntervalMs(this.#speakerCount)
+    this.#options.membership?.lastResort.setGateways({ answering, silent, intervalMs })
   }
 
   #logChanges(): void {

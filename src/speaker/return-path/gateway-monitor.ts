@@ -55,6 +55,11 @@ const MIN_ROUND_GAP_MS = 200
 
 const UNKNOWN: GatewayObservation = { state: 'pending', location: null, otherLinks: null }
 
+/** Returns the time between two rounds of probes of a gateway. */
+export function getProbeIntervalMs(speakerCount: number): number {
+  return Math.min(INTERVAL_MS.max, Math.max(INTERVAL_MS.min, INTERVAL_MS.perSpeaker * speakerCount))
+}
+
 export class GatewayMonitor {
   observation: GatewayObservation
   readonly #options: GatewayMonitorOptions
@@ -109,7 +114,7 @@ export class GatewayMonitor {
     const previous = this.observation
     this.observation = next
     this.#forgetImpossibleLocation() // The interfaces may have changed during the round.
-    this.#schedule(Math.min(INTERVAL_MS.max, Math.max(INTERVAL_MS.min, INTERVAL_MS.perSpeaker * countSpeakers())))
+    this.#schedule(getProbeIntervalMs(countSpeakers()))
     if (!isDeepStrictEqual(this.observation, previous)) onChange()
   }
 

@@ -21,7 +21,6 @@ import { createStatusWriter, type OwnerReference } from '../../kube/status-write
 import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import { filterExcludedLinks, supportsArp, supportsNdp } from '../../l2/interface-filter.ts'
 import type { Clock } from '../../lib/clock.ts'
-import type { Problem } from '../../lib/config-problem.ts'
 import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import type { UnstructuredObject } from '../../lib/unstructured.ts'
@@ -109,7 +108,6 @@ export class SpeakerStatusReporter {
   readonly #node: string
   #owner: OwnerReference | null = null
   #gossipFindings: readonly Finding[] = []
-  #hasReportedExcludeLabel = false
 
   constructor(options: SpeakerStatusReporterOptions) {
     const { api, namespace, node, liveSpeakers, reportsBgp, waitUntilReachable, waitUntilPlanned, clock, log } = options
@@ -218,10 +216,7 @@ export class SpeakerStatusReporter {
       },
       onMembersChanged: () => this.#sampler.updateMode(),
       onLocalNode: (localNode) => this.#state.setNode(localNode),
-      onConfigProblems: (problems) => {
-        this.#state.setProblems(problems)
-        this.#reportExcludeLabel(problems, node)
-      },
+      onConfigProblems: (problems) => this.#state.setProblems(problems),
       onDrainChanged: (result) => {
         this.#state.setDrainResult(result)
         if (!result) return
@@ -318,17 +313,6 @@ export class SpeakerStatusReporter {
   /** Emits a Kubernetes Event, subject to the rate limit. */
   event(event: EventWrite): void {
     this.#writer.enqueueEvent(event)
-  }
-
-  /** Emits the `excludeLabelIgnored` Event once, and only on the Node that the problem names. */
-  #reportExcludeLabel(problems: readonly Problem[], node: string): void {
-    const problem = problems.find(({ code, object }) => code === 'excludeLabelIgnored' && object.name === node)
-    if (problem && !this.#hasReportedExcludeLabel) {
-      const { object, message } = problem
-      // The kubelet's Node Events use the node name as UID, and kubectl looks Events up by it.
-      this.#writer.enqueueEvent({ object, uid: node, type: 'Normal', reason: 'excludeLabelIgnored', message })
-    }
-    this.#hasReportedExcludeLabel = problem !== undefined
   }
 
   /**

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Determines which nodes are a last resort: they stay eligible, but announce a Service only if no other node can serve
+ * it (docs/concepts/election.md#last-resort). Layer 2, BGP and the diagnostics all use this definition.
+ */
+import { getExcludeLabelEffect, type Node } from '../model/node.ts'
+import type { Pool } from '../model/pool.ts'
+import { formatIp } from '../net/ip.ts'
+import { getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast-path.ts'
+import type { ClusterState, LastResortState } from './planner-input.ts'
+
+/** The reasons for ranking last, each with a phrase that follows the node's name. */
+export const LAST_RESORT_PHRASES = {
+  notReady: 'is not ready yet',
+  gateway: "has lost the pool's gateway",
+  flapping: 'has a bridge whose carrier flaps',
+  controlPlane: 'is a control-plane node with the exclude label',
+} as const
+
+export type LastResortReason = keyof typeof LAST_RESORT_PHRASES
+
+/** Returns the state that a speaker would publish if it started now. `flag` is --ignore-exclude-lb. */
+export function deriveLastResortState(node: Node | undefined, flag: boolean | null): LastResortState {
+  return { isNotReady: node?.isNotReady ?? false, hasExcludeLabel: getExcludeLabelEffect(node, flag) === 'lastResort' }
+}
+
+/** Returns why a node ranks last for all Services, which is all that matters with BGP, or null if it does not. */
+export function findLastResortReason(node: string, clusterState: ClusterState): 'notReady' | 'controlPlane' | null {
+  const { isNotReady, hasExcludeLabel } = getState(node, clusterState)
+  if (isNotReady) return 'notReady'
+  return hasExcludeLabel ? 'controlPlane' : null
+}
+
+/** The pool of a Layer 2 election, and the protocols (ARP, NDP) whose gateways matter. */
+type L2Scope = Readonly<{ clusterState: ClusterState; pool: Pool; preferredProtocols: readonly NeighborProtocol[] }>
+
+/** Returns the most serious reason why a node ranks last in a Layer 2 election, or null if there is none. */
+export function findL2LastResortReason(
+  node: string,
+  { clusterState, pool, preferredProtocols }: L2Scope,
+): LastResortReason | null {
+  const { isNotReady, hasExcludeLabel, lostGateways, flappingPools } = getState(node, clusterState)
+  // MetalLB's speakers know only the label. They never elect a node that has it, so they agree if it ranks last.
+  if (!clusterState.hasLegacySpeaker) {
+    if (isNotReady) return 'notReady'
+    const isLost = (ip: string) => lostGateways?.has(ip) && preferredProtocols.includes(getNeighborProtocol(ip))
+    if (lostGateways?.size && Object.values(pool.gateways).map(formatIp).some(isLost)) return 'gateway'
+    if (flappingPools?.has(pool.name)) return 'flapping'
+  }
+  return hasExcludeLabel ? 'controlPlane' : null
+}
+
+function getState(node: string, { lastResort, model, ignoreExcludeLabel }: ClusterState): LastResortState {
+  return lastResort?.get(node) ?? deriveLastResortState(model.nodes.get(node), ignoreExcludeLabel)
+}

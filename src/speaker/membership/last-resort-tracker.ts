@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides whether this node is a last resort (plan/last-resort.ts), and publishes that in its memberlist metadata. Each
+ * input is latched or has a hold-down, so that flapping does not move addresses back and forth.
+ */
+import type { Finding } from '../../diagnostics/finding.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import { formatList } from '../../model/message-format.ts'
+import type { LinkMonitor } from '../../net/links.ts'
+import { listPoolLinks } from '../../plan/l2-usable-interfaces.ts'
+import { deriveLastResortState } from '../../plan/last-resort.ts'
+import { decodeSpeakerMetadata } from './node-meta.ts'
+import type { SpeakerList } from './speaker-list.ts'
+
+export type LastResortTrackerOptions = Readonly<{
+  node: string
+  /** Value of --ignore-exclude-lb. Defaults to unset. */
+  ignoreExcludeLabel?: boolean | null
+  speakerList: Pick<SpeakerList, 'onChange' | 'listLivePeers' | 'updateMetadata'>
+  links: Pick<LinkMonitor, 'list' | 'onChange'>
+  clock: Clock
+  log: Log
+}>
+
+/** The results of this node's probes of the gateways in whose networks it has an address. */
+export type GatewayResults = Readonly<{
+  answering: ReadonlySet<string>
+  silent: ReadonlySet<string>
+  intervalMs: number
+}>
+
+/**
+ * Number of probe intervals for which a gateway must answer a peer but not this node. When a gateway restarts, the
+ * results of the nodes differ for a shorter time.
+ */
+const LOST_GATEWAY_INTERVALS = 3
+/** How long a gateway must answer, or a flapping bridge keep its carrier, before the node regains its rank. */
+const HOLD_DOWN_MS = 30_000
+/** A bridge flaps if it loses its carrier twice within this time. */
+const FLAP_WINDOW_MS = 60_000
+
+export class LastResortTracker {
+  readonly #options: LastResortTrackerOptions
+  #model: ConfigModel | null = null
+  #hasBeenReady = false
+  #isAnnouncing = false
+  #gateways: GatewayResults = { answering: new Set(), silent: new Set(), intervalMs: 0 }
+  readonly #lostGateways = new Set<string>()
+  readonly #flappingBridges = new Set<string>()
+  /** The timers that add a gateway or a bridge to its set, or remove it. */
+  readonly #timers = new Map<string, Timer>()
+  #bridgesWithoutCarrier: ReadonlySet<string> = new Set()
+  readonly #carrierLostAtMs = new Map<string, number>()
+  #findings: readonly Finding[] = []
+  #listener: (findings: readonly Finding[]) => void = () => {}
+
+  constructor(options: LastResortTrackerOptions) {
+    this.#options = options
+    options.speakerList.onChange(() => this.#updateGateways())
+    options.links.onChange(() => this.#updateBridges())
+  }
+
+  /** Sets the listener for the findings `lastResort` and `notReadyIgnored`, and passes it the current ones. */
+  onFindings(listener: (findings: readonly Finding[]) => void): void {
+    this.#listener = listener
+    listener(this.#findings)
+  }
+
+  configure(model: ConfigModel): void {
+    this.#model = model
+    this.#hasBeenReady ||= model.nodes.get(this.#options.node)?.isNotReady === false
+    this.#publish()
+  }
+
+  /** Until this is called, the node has no address that could move, so a lost gateway counts without a delay. */
+  markAnnouncing(): void {
+    this.#isAnnouncing = true
+  }
+
+  setGateways(results: GatewayResults): void {
+    this.#gateways = results
+    this.#updateGateways()
+    this.#publish()
+  }
+
+  close(): void {
+    for (const timer of this.#timers.values()) timer.cancel()
+  }
+
+  #updateGateways(): void {
+    const { answering, silent, intervalMs } = this.#gateways
+    const lost = this.#lostGateways
+    const peers = this.#options.speakerList
+    for (const gateway of silent.union(answering).union(lost)) {
+      const answersPeer = () =>
+        peers.listLivePeers().some(({ meta }) => decodeSpeakerMetadata(meta)?.reachableGateways?.has(gateway))
+      const isLost = silent.has(gateway) && (lost.has(gateway) || answersPeer())
+      this.#debounce(lost, gateway, isLost ? Number(this.#isAnnouncing) * LOST_GATEWAY_INTERVALS * intervalMs : null)
+    }
+  }
+
+  #updateBridges(): void {
+    const { links, clock } = this.#options
+    const nowMs = clock.monotonicMs()
+    const down = new Set(links.list().flatMap(({ name, isBridged, carrier }) => (isBridged && !carrier ? name : [])))
+    for (const [name, atMs] of this.#carrierLostAtMs)
+      if (nowMs - atMs > FLAP_WINDOW_MS) this.#carrierLostAtMs.delete(name)
+    for (const name of down.difference(this.#bridgesWithoutCarrier)) {
+      if (this.#carrierLostAtMs.has(name)) this.#debounce(this.#flappingBridges, name, 0)
+      this.#carrierLostAtMs.set(name, nowMs)
+    }
+    this.#bridgesWithoutCarrier = down
+    for (const name of this.#flappingBridges) this.#debounce(this.#flappingBridges, name, down.has(name) ? 0 : null)
+  }
+
+  /**
+   * Adds `name` to a set after `addAfterMs`, or with null removes it after the hold-down. An opposite call in between
+   * cancels that.
+   */
+  #debounce(names: Set<string>, name: string, addAfterMs: number | null): void {
+    const stopTimer = () => {
+      this.#timers.get(name)?.cancel()
+      this.#timers.delete(name)
+    }
+    const toggle = () => {
+      stopTimer()
+      if (!names.delete(name)) names.add(name)
+      this.#publish()
+    }
+    if (names.has(name) === (addAfterMs !== null)) stopTimer()
+    else if (addAfterMs === 0) toggle()
+    else if (!this.#timers.has(name))
+      this.#timers.set(name, this.#options.clock.after(addAfterMs ?? HOLD_DOWN_MS, toggle))
+  }
+
+  #publish(): void {
+    const { node, ignoreExcludeLabel = null, speakerList, links } = this.#options
+    const model = this.#model
+    if (!model) return
+    const { isNotReady, hasExcludeLabel } = deriveLastResortState(model.nodes.get(node), ignoreExcludeLabel)
+    const bridges = links.list().filter(({ name }) => this.#flappingBridges.has(name))
+    const flappingPools = new Set(
+      model.pools.flatMap((pool) => (listPoolLinks(pool, { node, model, links: bridges }).length > 0 ? pool.name : [])),
+    )
+    const lostGateways = new Set(this.#lostGateways)
+    speakerList.updateMetadata({
+      lastResort: { isNotReady: !this.#hasBeenReady && isNotReady, hasExcludeLabel, lostGateways, flappingPools },
+      reachableGateways: this.#gateways.answering,
+    })
+    const causes = [
+      ...(lostGateways.size > 0
+        ? [`it lost gateway ${formatList([...lostGateways])} while other nodes reached it`]
+        : []),
+      ...(flappingPools.size > 0 ? [`the carrier of ${formatList([...this.#flappingBridges])} flaps`] : []),
+    ]
+    this.#report({
+      lastResort:
+        causes.length > 0 &&
+        `this node ranks last on Layer 2 because ${causes.join(', and ')}; that ends ${HOLD_DOWN_MS / 1000} s after the link works again`,
+      notReadyIgnored:
+        this.#hasBeenReady &&
+        isNotReady &&
+        'this node is not ready, but keeps its rank because its speaker has seen it ready',
+    })
+  }
+
+  /** Logs and reports the findings, given by code, if they have changed. */
+  #report(messages: Readonly<Record<'lastResort' | 'notReadyIgnored', string | false>>): void {
+    const findings = Object.entries(messages).flatMap(([code, message]): Finding[] =>
+      message ? [{ code, severity: 'note', message, fix: '' }] : [],
+    )
+    if (JSON.stringify(findings) === JSON.stringify(this.#findings)) return
+    this.#findings = findings
+    for (const { code, message } of findings) this.#options.log.info(message, { code })
+    this.#listener(findings)
+  }
+}
