@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reports about addresses from a host on the LAN or from a single speaker are unauthenticated. These tests compare an
- * allocator that received such in-use hints with one that has the same history and received none.
+ * Replies to probes and the interface addresses that speakers report are only hints. These tests compare an allocator
+ * that received such hints with one that has the same history and received none.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -70,15 +70,7 @@ const histories = fc.array(
 )
 
 const addressSubsets = fc.subarray([...INTERNAL, ...OTHERS], { maxLength: 4 })
-/** Random values for every ConfigurationState field in which a speaker reports addresses. */
-const hints = fc.record({
-  answers: addressSubsets,
-  interfaces: addressSubsets,
-  gateways: addressSubsets,
-  nameServers: addressSubsets,
-  nodeAddresses: addressSubsets,
-  prefix: fc.constantFrom('192.0.2.0/30', '10.0.0.0/8'),
-})
+const hints = fc.record({ answers: addressSubsets, interfaces: addressSubsets })
 
 function runHistory(
   retainMs: number,
@@ -102,7 +94,7 @@ function listRetained({ table }: AllocatorFixture, key: string): readonly string
 }
 
 test("Allocator never changes a Service's pool or reassigns a retained address because an address appears to be in use", () => {
-  const coverage = { reordered: 0, waiting: 0, returned: 0 }
+  const coverage = { reordered: 0, returned: 0 }
   const cases = fc.tuple(
     fc.constantFrom(0, HOUR_MS),
     fc.constantFrom(null, PEERS),
@@ -113,14 +105,13 @@ test("Allocator never changes a Service's pool or reassigns a retained address b
   )
   const property = fc.property(
     cases,
-    ([retainMs, hosts, start, { answers: replies, interfaces, ...network }, next, isRecreated]) => {
+    ([retainMs, hosts, start, { answers: replies, interfaces }, next, isRecreated]) => {
       const history = isRecreated ? [...start, next, next.key] : start
       const [plain, hinted] = [0, 1].map(() => runHistory(retainMs, history, buildExcludedAddresses(hosts)))
       assert(plain && hinted)
       const retained = listRetained(hinted, next.key)
-      const before = hinted.table.getAllocation(next.key)?.ips ?? []
       hinted.setExcludedAddresses(
-        buildExcludedAddresses(hosts, [network], {
+        buildExcludedAddresses(hosts, [], {
           replies: replies.map((address, at) => ({ address, mac: `02:00:00:00:00:0${at}` })),
           interfaces: [['node', interfaces.map((address) => ({ address, interface: 'lo' }))]],
         }),
@@ -128,17 +119,7 @@ test("Allocator never changes a Service's pool or reassigns a retained address b
       for (const cluster of [plain, hinted]) cluster.apply(next)
       const [expected, actual] = [plain.table.getAllocation(next.key), hinted.table.getAllocation(next.key)]
 
-      if (actual) assert.equal(actual.pool, expected?.pool)
-      const reported = new Set([...network.gateways, ...network.nameServers, ...network.nodeAddresses, '192.0.2.3'])
-      if (expected && !actual) {
-        assert.equal(hinted.results.get(next.key)?.error?.code, 'poolExhausted')
-        assert.ok(
-          expected.ips.some(
-            (address) => reported.has(address) || replies.includes(address) || interfaces.includes(address),
-          ),
-        )
-        coverage.waiting++
-      }
+      assert.equal(actual?.pool, expected?.pool)
       if (expected && actual && expected.ips.join() !== actual.ips.join()) coverage.reordered++
       for (const { key } of NAMES.map((name) => buildService(name))) {
         const spared: readonly string[] = listRetained(plain, key).filter((address) => !expected?.ips.includes(address))
@@ -152,15 +133,6 @@ test("Allocator never changes a Service's pool or reassigns a retained address b
         )
         coverage.returned++
       }
-      for (const address of actual?.ips.filter(
-        (item) => hinted.table.getExcluded(parseIp(item) ?? assert.fail())?.kind === 'gateway',
-      ) ?? []) {
-        const isShared = [...hinted.table.listHolders(address)].length > 1
-        assert.ok(
-          isShared || [...before, ...retained].includes(address),
-          `the gateway ${address} must not be allocated`,
-        )
-      }
     },
   )
   fc.assert(property, { numRuns: 400, seed: 1 })
@@ -170,22 +142,17 @@ test("Allocator never changes a Service's pool or reassigns a retained address b
   )
 })
 
-const reportGateways = (...gateways: string[]) => buildExcludedAddresses(null, [{ prefix: '10.0.0.0/8', gateways }])
-
-test("Allocator keeps a Service pending while its pool has only gateway addresses left, until the speakers' report or the pool changes", () => {
-  const [internal, spare] = [buildPool('a', '192.0.2.1-192.0.2.2'), buildPool('b', '203.0.113.0/28')]
-  const cluster = new AllocatorFixture([internal, spare])
-  cluster.setExcludedAddresses(reportGateways('192.0.2.1', '192.0.2.2'))
-  cluster.apply(buildService('first'), buildService('second'))
-  assert.match(
-    cluster.results.get('default/first')?.error?.message ?? '',
-    /pool a is full: 0 of 2 in use, and 2 excluded.*192\.0\.2\.1 is a gateway of the nodes.*remove the excluded addresses/,
-  )
-  cluster.setExcludedAddresses(reportGateways('192.0.2.1'))
-  assert.deepEqual(cluster.table.getAllocation('default/first')?.ips, ['192.0.2.2'])
-  assert.equal(cluster.table.getAllocation('default/second'), null)
-  cluster.configure([buildPool('a', '192.0.2.2/32'), spare])
-  assert.equal(cluster.table.getAllocation('default/second')?.pool, 'b')
+test('Allocator treats a reported gateway like the address of a BGPPeer: it is used, and the search goes on', () => {
+  const property = fc.property(histories, addressSubsets, services, (history, gateways, next) => {
+    const peers = gateways.map((text) => ({ name: text, address: parseIp(text) ?? null, port: 179 }))
+    const [reported, configured] = [
+      buildExcludedAddresses(null, [{ prefix: '10.0.0.0/8', gateways }]),
+      buildExcludedAddresses({ nodes: new Map(), peers }),
+    ].map((excluded) => runHistory(HOUR_MS, [...history, next], excluded).table.getAllocation(next.key))
+    assert.deepEqual(reported, configured)
+    assert.ok(!reported?.ips.some((address) => gateways.includes(address)))
+  })
+  fc.assert(property, { numRuns: 200, seed: 1 })
 })
 
 test('Allocator keeps a Service in its previous pool, ahead of an older Service, even if its previous address replied to a probe', () => {

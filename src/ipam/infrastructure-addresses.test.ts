@@ -70,7 +70,7 @@ const CASES: readonly Readonly<{
       '192.0.2.5',
       '192.0.2.6',
       '192.0.2.4 with a warning',
-      'no available IPs: pool a is full: 3 of 8 in use, and 5 excluded, which are assigned only on request (192.0.2.0 is the first address of the network 192.0.2.0/29); add addresses to the pool, or remove the excluded addresses from it so that another pool can be used',
+      'no available IPs: pool a is full: 3 of 8 in use, and 5 excluded, which are assigned only on request (192.0.2.0 is the first address of the network 192.0.2.0/29)',
     ],
   },
   {
@@ -168,13 +168,13 @@ for (const { name, nodes, advertisement = {}, request, isReported } of OWN_ADDRE
     const nodeObjects = nodes.map((host, at) =>
       buildNodeObject(host, { host }, { addresses: [{ type: 'InternalIP', address: `192.0.2.${3 + at}` }] }),
     )
-    const objects = [...nodeObjects, buildPoolObject('a', ['192.0.2.3/32']), buildL2Advertisement('a', advertisement)]
+    const objects = [...nodeObjects, buildPoolObject('a', ['192.0.2.2/31']), buildL2Advertisement('a', advertisement)]
     const excluded = buildExcludedAddresses(loadConfig(objects, { namespace: NAMESPACE }).model)
     const service = buildService('s', { ...request, ...withIngressIps('192.0.2.3') })
     assert.equal(findAssignedInfrastructureAddress(service, excluded) !== undefined, isReported)
     assert.equal(listInfrastructureAddresses(excluded, [service]).length, nodes.length - Number(!isReported))
 
-    const { allocator, reconcile } = createFixture([buildPool('a', '192.0.2.3/32')], [buildService('s', REQUEST)])
+    const { allocator, reconcile } = createFixture([buildPool('a', '192.0.2.2/31')], [buildService('s', REQUEST)])
     allocator.setExcludedAddresses(excluded)
     const isShared = nodes.length > 1 && isReported
     assert.deepEqual(reconcile(), [`192.0.2.3${isShared ? ' with a warning' : ''}`])

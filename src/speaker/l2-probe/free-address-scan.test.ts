@@ -245,3 +245,20 @@ test("memoizeWithExpiry reads the node's routes at most twice a minute", async (
   }
   assert.equal(reads, 2)
 })
+
+const NAME_SERVER_CASES = [
+  { name: 'probes a name server whose pool has no other address', addresses: '192.0.2.53/32', expected: ['192.0.2.53'] },
+  { name: 'does not probe a name server in an ordinary pool', addresses: '192.0.2.52/31', expected: ['192.0.2.52'] },
+]
+for (const { name, addresses, expected } of NAME_SERVER_CASES) {
+  test(`FreeAddressScanner ${name}`, async () => {
+    const network = { ...LAN, nameServers: ['192.0.2.53'] }
+    const objects = [buildPoolObject('dns', [addresses]), buildL2Advertisement('all')]
+    const { collectProbes, report } = createFixture({ objects, networks: [network], reply: () => [MAC] })
+    await collectProbes(1000)
+    assert.deepEqual(
+      report.externalHosts.map(({ address }) => address),
+      expected,
+    )
+  })
+}
