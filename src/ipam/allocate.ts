@@ -19,16 +19,16 @@ import {
 import {
   explainNoAutoAssignPool,
   explainNoFreeAddress,
-  explainReportedInfrastructureAddress,
   hasPoolRequiredFamilies,
   preferStaleConfigError,
 } from './allocation-failure-reason.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
+import { isIntendedUse } from './infrastructure-addresses.ts'
 import { getPrimaryFamily, listFamilies } from './ip-family.ts'
 import { checkNamespaceLabelsSize } from './oversized-objects.ts'
 import { checkServiceAllocation, listAutoAssignPoolGroups } from './pool-selection.ts'
-import { mayReuseAddressDespiteInUseHint, reusePreviousAddresses } from './previous-address.ts'
+import { reusePreviousAddresses } from './previous-address.ts'
 
 /**
  * Returns the addresses that a Service without an allocation may claim now, or the allocation error that is most
@@ -52,28 +52,8 @@ function searchPools(table: AllocationTable, request: AllocationRequest): Alloca
   if (familySet === 'dual' && service.ipFamilyPolicy === 'SingleStack')
     return createAllocateFailure(createSingleStackMismatchError())
   const candidate = reusePreviousAddresses(table, request)
-  if (candidate) return removeWithheld(table, request, candidate)
-  const found = pool === '' ? allocateAutomatically(table, request) : allocateFromPool(table, request)
-  return found.ok ? removeWithheld(table, request, found.candidate) : found
-}
-
-/**
- * Removes the addresses that a speaker reports as infrastructure, such as a gateway, from those proposed for a Service.
- * The pool was chosen without regard to such reports. If they exclude all that is left in the pool, the Service waits,
- * because a forged report must not redirect it to another pool.
- */
-function removeWithheld(
-  table: AllocationTable,
-  request: AllocationRequest,
-  candidate: CandidateAllocation,
-): AllocateResult {
-  const isWithheld = (ip: Ip) => table.isWithheldByReport(ip) && !mayReuseAddressDespiteInUseHint(table, request, ip)
-  const withheld = candidate.ips.find(isWithheld)
-  if (!withheld) return { ok: true, candidate }
-  const ips = candidate.ips.filter((ip) => !isWithheld(ip))
-  if (ips.length > 0 && request.service.ipFamilyPolicy === 'PreferDualStack')
-    return { ok: true, candidate: { ...candidate, ips } }
-  return explainReportedInfrastructureAddress(table, request, { ...candidate, ip: withheld })
+  if (candidate) return { ok: true, candidate }
+  return pool === '' ? allocateAutomatically(table, request) : allocateFromPool(table, request)
 }
 
 function allocateFromPool(table: AllocationTable, request: AllocationRequest): AllocateResult {
@@ -109,8 +89,9 @@ function allocateAutomatically(table: AllocationTable, request: AllocationReques
 /**
  * Returns addresses from the first of `pools` that satisfies the Service's IP families and ipFamilyPolicy, or null.
  * PreferDualStack gets one address of each family if a pool has both, else one of the primary family, else one of the
- * other family. A pool that has only retained addresses left is tried last. Hints that another host uses an address
- * (infrastructure-addresses.ts) do not affect the choice of the pool.
+ * other family. A pool that has only retained addresses left is tried last. So is a dedicated pool
+ * (infrastructure-addresses.ts) if nothing shows that it was made for this Service. Hints that another host uses an
+ * address do not affect the choice of the pool.
  */
 function chooseFromPools(
   table: AllocationTable,
@@ -122,11 +103,15 @@ function chooseFromPools(
   const primary = getPrimaryFamily(service.ipFamilies)
   let fallback: CandidateAllocation | null = null
   let lastResort: AllocateResult | null = null
-  for (const { name } of pools) {
-    const ips = families.map((family) => table.findCandidate(name, family, sharing)).filter((ip) => ip !== null)
+  const isMeantForOthers = (ip: Ip) => {
+    const excluded = table.getExcluded(ip)
+    return excluded?.isDedicated && !isIntendedUse(excluded, service)
+  }
+  for (const { name, allocation } of pools) {
+    const ips = families.map((family) => table.findFirstUsable(name, family, sharing)).filter((ip) => ip !== null)
     if (ips.length === families.length) {
       const found = { ok: true, candidate: { pool: name, ips, sharing } } as const
-      if (!includesRetained(table, ips)) return found
+      if (!includesRetained(table, ips) && (allocation || !ips.some(isMeantForOthers))) return found
       lastResort = pickLeastDisruptive(table, lastResort, found)
     }
     const better = fallback === null || (fallback.ips[0]?.family !== primary && ips[0]?.family === primary)

@@ -52,11 +52,8 @@ export const ALLOCATION_ERROR_CODES = [
 ] as const
 
 export type AllocationErrorCode = (typeof ALLOCATION_ERROR_CODES)[number]
-/**
- * Reason why a Service gets no address. `withheldAddresses` lists the addresses that it would have if no speaker had
- * reported them as infrastructure, such as a gateway.
- */
-export type AllocationError = Diagnostic<AllocationErrorCode> & Readonly<{ withheldAddresses?: readonly string[] }>
+/** Reason why a Service gets no address. */
+export type AllocationError = Diagnostic<AllocationErrorCode>
 
 const POOL_ANNOTATION = 'annotation metallb.io/address-pool'
 const SHARING_ANNOTATION = 'annotation metallb.io/allow-shared-ip'

@@ -16,7 +16,7 @@
 
 import { getNames } from '../model/message-format.ts'
 import type { Pool } from '../model/pool.ts'
-import { formatIp, getOtherFamily, type Ip, type IpFamily } from '../net/ip.ts'
+import { getOtherFamily, type IpFamily } from '../net/ip.ts'
 import { type AllocateResult, checkAddressConflicts, createAllocateFailure } from './allocate-requested.ts'
 import {
   type AllocationErrorCode,
@@ -30,7 +30,7 @@ import {
   type PoolFamilyUsage,
 } from './allocation-error.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
-import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
+import type { AllocationTable } from './allocation-table.ts'
 import { listFamilies } from './ip-family.ts'
 import { checkServiceAllocation } from './pool-selection.ts'
 
@@ -53,28 +53,6 @@ export function explainNoFreeAddress(
     ({ assigned, capacity, withheld = 0n }) => capacity > 0n && assigned + withheld >= capacity,
   )
   return createAllocateFailure(createPoolExhaustedError(requestedPool, full), getNames(suitable))
-}
-
-/**
- * Returns the allocation failure for a Service that cannot get the address `ip` only because a speaker reports it as
- * belonging to infrastructure, such as a gateway.
- */
-export function explainReportedInfrastructureAddress(
-  table: AllocationTable,
-  request: AllocationRequest,
-  { pool, ips, ip }: CandidateAllocation & Readonly<{ ip: Ip }>,
-): AllocateResult {
-  const usage = getFamilyUsage(table, pool, ip.family)
-  const { code, message } = createPoolExhaustedError(request.pool, [
-    { ...usage, withheld: usage.withheld || 1n, firstWithheld: table.getExcluded(ip) },
-  ])
-  const remediation =
-    'add addresses to the pool, or remove the excluded addresses from it so that another pool can be used'
-  const permitted = table.pools.filter((item) => checkServiceAllocation(item, request.service) === null)
-  return createAllocateFailure(
-    { code, message: `${message}; ${remediation}`, withheldAddresses: ips.map(formatIp) },
-    getNames(permitted),
-  )
 }
 
 function getFamilyUsage(table: AllocationTable, pool: string, family: IpFamily): PoolFamilyUsage {

@@ -6,11 +6,7 @@ import type { Pool } from '../model/pool.ts'
 import { PoolIndex } from '../model/pool-index.ts'
 import { formatIp, type Ip, type IpFamily, isSameIp, parseIp } from '../net/ip.ts'
 import { isBuggyIp, UNBOUNDED_CAPACITY } from './free-ranges.ts'
-import {
-  type ExcludedAddress,
-  type ExcludedAddresses,
-  hasOnlyUnauthenticatedEvidence,
-} from './infrastructure-addresses.ts'
+import { type ExcludedAddress, type ExcludedAddresses, isWithheld } from './infrastructure-addresses.ts'
 import { isSharing, type SharingConflict, type SharingParams } from './ip-sharing.ts'
 import { PoolAddressUsageTracker } from './pool-usage.ts'
 import { ReservationIndex } from './reservation-index.ts'
@@ -115,9 +111,7 @@ export class AllocationTable {
     if (excluded === before) return []
     this.#excluded = excluded
     for (const address of excluded.keys()) if (!before.has(address)) this.#refreshAddressState(address)
-    const changed = before
-      .entries()
-      .filter(([address, { description }]) => excluded.get(address)?.description !== description)
+    const changed = before.entries().filter(([address, item]) => !isDeepStrictEqual(excluded.get(address), item))
     return [...changed].flatMap(([address]) => this.#refreshAddressState(address))
   }
 
@@ -132,11 +126,13 @@ export class AllocationTable {
   #refreshAddressState(address: string): readonly string[] {
     const located = this.#locate([address])
     const excluded = this.#excluded.get(address)
-    // An unauthenticated hint does not override a reservation or a retention.
-    const reserved =
-      excluded && !hasOnlyUnauthenticatedEvidence(excluded) ? undefined : this.reservations.getAddressState(address)
-    for (const { usage, bits } of located)
-      usage.setState(bits, reserved ? { ...reserved, ip: { family: usage.family, bits } } : excluded)
+    const reserved = this.reservations.getAddressState(address)
+    for (const { usage, bits } of located) {
+      const ip = { family: usage.family, bits }
+      // Services may share an address that is only reported, unless it is also reserved or retained.
+      if (excluded && isWithheld(excluded)) usage.setState(bits, reserved ? { ...excluded, isReported: false } : excluded)
+      else usage.setState(bits, reserved ? { ...reserved, ip } : excluded && { ...excluded, kind: 'hint' })
+    }
     return located.map(({ pool }) => pool)
   }
 
@@ -192,21 +188,7 @@ export class AllocationTable {
    * is none.
    */
   findFirstUsable(pool: string, family: IpFamily, sharing: SharingParams): Ip | null {
-    const ip = this.findCandidate(pool, family, sharing)
-    return ip && !this.isWithheldByReport(ip) ? ip : null
-  }
-
-  /**
-   * Returns the first usable address of the pool, even if a speaker reports it as infrastructure, such as a gateway
-   * (see `isWithheldByReport`). Pool selection uses this method.
-   */
-  findCandidate(pool: string, family: IpFamily, sharing: SharingParams): Ip | null {
     return this.#getUsages(pool)[family].findFirstUsable(sharing)
-  }
-
-  /** Returns whether a speaker reports the address as infrastructure, such as a gateway, and no Service has it yet. */
-  isWithheldByReport(ip: Ip): boolean {
-    return this.getExcluded(ip)?.isReported === true && !this.isAllocated(formatIp(ip))
   }
 
   /**

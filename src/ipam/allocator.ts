@@ -329,7 +329,6 @@ export class Allocator<One extends AllocatorServiceEntry> {
     this.#pending.onFreed(this.table.setUnmanagedAddresses(service.key, []))
     this.#conflictDirty.add(service.key)
     const events = [...result.events, ...this.retention.onServiceConverged(service, allocation)]
-    if (isAwaitingMove(service, result)) this.retention.forget(service.key)
     this.reservations.onServiceConverged(service, allocation)
     this.table.externallyWritten.set(service.key, [])
     entry.lastEvents = new Set(events.map(formatEventKey))
@@ -357,16 +356,6 @@ export class Allocator<One extends AllocatorServiceEntry> {
   #requeueAll(): void {
     for (const key of this.#entries.keys()) this.#dirty.add(key)
   }
-}
-
-/**
- * Returns whether a Service that is changing all its addresses is pending only because a speaker reports the new ones
- * as infrastructure. Retaining its old addresses would return the Service to them, so the unauthenticated report would
- * have decided its pool.
- */
-function isAwaitingMove(service: Service, { error }: ConvergeResult): boolean {
-  const [previous, awaited] = [getStatusAddresses(service), error?.withheldAddresses]
-  return awaited !== undefined && previous.length > 0 && !previous.some((address) => awaited.includes(address))
 }
 
 function listVips(excluded: ExcludedAddresses): readonly ExcludedAddress[] {

@@ -205,14 +205,16 @@ function buildExcludedAddressWarnings(
   { service, requested }: AllocationRequest,
   ips: readonly Ip[],
 ): readonly ServiceEvent[] {
+  const isAutomatic = isAutomaticRequest(requested)
   // Proxy ARP replies for any address, so a weak hint is no reason to request another address.
   const isRelevant = (item: ExcludedAddress) =>
-    !isIntendedUse(item, service) && (isAutomaticRequest(requested) || !item.isWeak)
+    (isAutomatic && item.isDedicated) || (!isIntendedUse(item, service) && (isAutomatic || !item.isWeak))
   const excluded = ips.flatMap((ip) => table.getExcluded(ip) ?? []).filter(isRelevant)
   if (excluded.length === 0) return []
-  const remediation = isAutomaticRequest(requested)
-    ? 'no other address was free, so add addresses to the pool'
-    : 'request another address'
+  const cause = excluded.every(({ isDedicated }) => isDedicated)
+    ? 'it is assigned because its pool has only such addresses; if that is intended, request it with metallb.io/loadBalancerIPs'
+    : 'no other address was free, so add addresses to the pool'
+  const remediation = isAutomatic ? cause : 'request another address'
   return [
     createWarningEvent(
       'addressUsedByInfrastructure',

@@ -10,12 +10,17 @@
  *   that of a BGPPeer                             only on request                      likewise, unless it has the peer's port
  *   on a node interface, or replied to a probe    after all free addresses of the pool keeps it
  *
- * A node's address is no error if the Service requests it and no other node may announce it.
+ * An address that a Service gets only on request, or never, is withheld. It counts as used, so the search for an address
+ * goes on in the next pool.
  *
- * Only Nodes and BGPPeers are authenticated. Everything else comes from a single speaker, and any host on the link can
- * forge a probe reply. Such data therefore never decides which pool a Service gets, and never causes a retained address
- * to be reassigned (`hasOnlyUnauthenticatedEvidence`). A Service whose pool has only reported infrastructure addresses left stays
- * pending, because allocating a gateway's address could take down the whole network.
+ * A pool whose addresses of one IP family are all withheld is dedicated: it was made for these addresses, so they are
+ * assigned like those of the last row. That does not apply to the VIP, a gateway, a BGPPeer, or an address for which a
+ * host outside the cluster replies.
+ *
+ * A node's address is no error if the Service requests it or its pool is dedicated, and no other node may announce it.
+ *
+ * Any host on the link can forge a probe reply. The last row therefore never decides which pool a Service gets, and
+ * never causes a retained address to be reassigned.
  */
 
 import { resolveForeignRequest } from '../model/compatibility.ts'
@@ -23,10 +28,12 @@ import type { ConfigModel } from '../model/config-model.ts'
 import type { Node } from '../model/node.ts'
 import type { HostUsingPoolAddress, InterfaceAddress, ReportedNetwork } from '../model/node-network.ts'
 import type { Peer } from '../model/peer.ts'
+import type { PoolIndex } from '../model/pool-index.ts'
 import type { Service } from '../model/service.ts'
 import { getAnnotation } from '../model/service-annotations.ts'
 import { ADDRESS_BITS, formatIp, type Ip, parseIp } from '../net/ip.ts'
 import { convertCidrToRange, parseCidr } from '../net/prefix.ts'
+import { getPoolCapacity, isBuggyIp } from './free-ranges.ts'
 import { getStatusAddresses } from './service-address-index.ts'
 
 /** An address that a node, gateway or other host uses. `description` completes the phrase "192.0.2.1 is". */
@@ -50,6 +57,8 @@ export type ExcludedAddress = Readonly<{
   isReported?: boolean
   /** True for the address of a node if no other node may announce it, so that a Service can share it with the node. */
   isShareable?: boolean
+  /** True if the address is assigned automatically after all, because its pool is dedicated to it. */
+  isDedicated?: boolean
   /** See `ControlPlaneAddress`. */
   isServing?: boolean
 }>
@@ -89,6 +98,7 @@ export type ExcludedAddresses = ReadonlyMap<string, ExcludedAddress>
 export const INFRASTRUCTURE_ADDRESS_PROBLEM_CODE = 'addressUsedByInfrastructure'
 
 const DNS_PORT = 53
+const NEVER_DEDICATED_KINDS: ReadonlySet<string> = new Set(['controlPlane', 'gateway', 'bgpPeer'])
 /**
  * Minimum number of free addresses for which one MAC address must reply to be treated as a possible proxy ARP router.
  */
@@ -105,8 +115,11 @@ export function buildExcludedAddresses(
   vips: readonly ControlPlaneAddress[] = [],
 ): ExcludedAddresses {
   const excluded = new Map<string, ExcludedAddress>()
-  const add = (ip: Ip | null | undefined, user: Omit<ExcludedAddress, 'ip'>) => {
-    if (ip && !excluded.has(formatIp(ip))) excluded.set(formatIp(ip), { ip, ...user })
+  const neverDedicated = new Set<string>()
+  const add = (ip: Ip | null | undefined, user: Omit<ExcludedAddress, 'ip'>, isOutside = false) => {
+    if (!ip) return
+    if (!excluded.has(formatIp(ip))) excluded.set(formatIp(ip), { ip, ...user })
+    if (isOutside || NEVER_DEDICATED_KINDS.has(user.kind)) neverDedicated.add(formatIp(ip))
   }
   for (const { address, isServing } of vips)
     add(parseIp(address), { kind: 'controlPlane', description: 'the VIP of the API server', isServing })
@@ -138,14 +151,27 @@ export function buildExcludedAddresses(
   for (const [mac, hostReplies] of Map.groupBy(replies, (reply) => reply.mac)) {
     const isWeak = new Set(hostReplies.map(({ address }) => address)).size >= MIN_PROXY_ARP_REPLIES
     for (const { address, node } of hostReplies) {
-      const host = node && configured?.nodes.has(node) ? `Node ${node} (${mac})` : `host ${mac}`
+      const isNode = node && configured?.nodes.has(node)
+      const host = isNode ? `Node ${node} (${mac})` : `host ${mac}`
       const description = isWeak
         ? `one of many addresses for which ${host} answers, perhaps by proxy ARP`
         : `in use by ${host}`
-      add(parseIp(address), { kind: 'hint', description, isWeak })
+      add(parseIp(address), { kind: 'hint', description, isWeak }, !isNode)
     }
   }
+  for (const item of listAddressesOfDedicatedPools(excluded, configured?.poolIndex))
+    if (!neverDedicated.has(formatIp(item.ip))) excluded.set(formatIp(item.ip), { ...item, isDedicated: true })
   return excluded
+}
+
+function listAddressesOfDedicatedPools(excluded: ExcludedAddresses, pools?: PoolIndex): readonly ExcludedAddress[] {
+  const byPool = Map.groupBy(excluded.values().filter(isWithheld), ({ ip }) => pools?.find(ip))
+  return [...byPool].flatMap(([pool, items]) =>
+    (['ipv4', 'ipv6'] as const).flatMap((family) => {
+      const withheld = items.filter(({ ip }) => ip.family === family && !(pool?.avoidBuggyIps && isBuggyIp(ip)))
+      return pool && getPoolCapacity(pool, family) === BigInt(withheld.length) ? withheld : []
+    }),
+  )
 }
 
 /** Returns `isShareable` if the address is in a pool whose advertisements select no node other than `owner`. */
@@ -156,9 +182,9 @@ function markShareable(ip: Ip, owner: string, model: NodesAndBgpPeers | null): P
   return ads.every(({ nodes }) => nodes.size === Number(nodes.has(owner))) ? { isShareable: true } : {}
 }
 
-/** Returns whether the only evidence that the address is in use is a speaker's report or a probe reply. */
-export function hasOnlyUnauthenticatedEvidence({ kind, isReported = false }: ExcludedAddress): boolean {
-  return kind === 'hint' || isReported
+/** Returns whether the address is never assigned automatically. */
+export function isWithheld({ kind, isDedicated }: ExcludedAddress): boolean {
+  return kind !== 'hint' && !isDedicated
 }
 
 /**
@@ -181,10 +207,12 @@ export function isServiceThePeerOrNameServer(excluded: ExcludedAddress, { ports 
 
 /**
  * Returns whether the Service uses the address of an infrastructure host on purpose and without harm: it is that host,
- * or it requests the address of the only node that may announce it, as on a rented server with one public address.
+ * or it has the address of the only node that may announce it, by request or from a dedicated pool, as on a rented
+ * server with one public address.
  */
 export function isIntendedUse(excluded: ExcludedAddress, service: Service): boolean {
   if (!excluded.isShareable) return isServiceThePeerOrNameServer(excluded, service)
+  if (excluded.isDedicated) return true
   const foreign = resolveForeignRequest(service)
   if (foreign?.type === 'honored') return foreign.ips.some((ip) => formatIp(ip) === formatIp(excluded.ip))
   const requested = (getAnnotation(service, 'loadBalancerIPs') ?? service.loadBalancerIp).split(',')

@@ -63,11 +63,6 @@ export class PoolAddressUsageTracker {
    * belong to another host. Retained addresses and those that only appear to be in use are tracked separately.
    */
   #withheld: Positions = null
-  /**
-   * The pool addresses that are excluded from automatic allocation only because a speaker reports them as
-   * infrastructure. A subset of `#withheld`.
-   */
-  #reported: Positions = null
   #assigned = 0n
   /**
    * Addresses that Services share, indexed by the keys of `listIndexKeys` and by the sharing key alone.
@@ -109,17 +104,13 @@ export class PoolAddressUsageTracker {
 
   /**
    * Returns the first address in pool order that is free or that the Service can share. If there is none, falls back to
-   * the first address that another host appears to use, then to the first that a speaker reports as infrastructure, and
-   * only then to a retained address (retained-address-queue.ts). Retained addresses come last because a forged hint or
-   * report must not cause one to be reassigned.
+   * the first address that another host appears to use, and only then to a retained address
+   * (retained-address-queue.ts), because a forged hint must not cause one to be reassigned.
    */
   findFirstUsable(sharing: SharingParams): Ip | null {
     const free = this.#free.findFirstFree()
     const shared = this.#findShared(sharing)
-    const fallback =
-      findFirstPosition(this.#hinted) ??
-      findMinEntry(this.#reported)?.key ??
-      toPosition(this.#retained.findNext(sharing.namespace))
+    const fallback = findFirstPosition(this.#hinted) ?? toPosition(this.#retained.findNext(sharing.namespace))
     // Cilium puts Services with one key on one address, even if an earlier address is free.
     const position =
       shared !== null && (free === null || shared < free || sharing.otherNamespaces) ? shared : (free ?? fallback)
@@ -177,13 +168,8 @@ export class PoolAddressUsageTracker {
    * uses the address never separate Services that share it, such as the TCP and UDP Services of a name server.
    */
   #isShareable(bits: bigint): boolean {
-    const kind = this.#states.get(bits)?.kind
-    return !this.#unmanaged.has(bits) && (kind === undefined || kind === 'hint' || this.#isReported(bits))
-  }
-
-  #isReported(bits: bigint): boolean {
     const state = this.#states.get(bits)
-    return state !== undefined && 'isReported' in state && state.isReported
+    return !this.#unmanaged.has(bits) && (!state || state.kind === 'hint' || ('isReported' in state && state.isReported))
   }
 
   /**
@@ -280,7 +266,6 @@ export class PoolAddressUsageTracker {
     else if (kind === 'hint') this.#hinted = removeSortedMapEntry(this.#hinted, this.#getRank(bits))
     else if (state?.kind === 'retained') this.#retained.delete(state.namespace, this.#getRank(bits))
     else this.#withheld = removeSortedMapEntry(this.#withheld, position)
-    if (this.#isReported(bits)) this.#reported = removeSortedMapEntry(this.#reported, position)
     this.#assigned++
   }
 
@@ -292,7 +277,6 @@ export class PoolAddressUsageTracker {
     else if (kind === 'hint') this.#hinted = insertSortedMapEntry(this.#hinted, this.#getRank(bits), null)
     else if (state?.kind === 'retained') this.#retained.add(state.namespace, this.#getRank(bits))
     else this.#withheld = insertSortedMapEntry(this.#withheld, position, null)
-    if (this.#isReported(bits)) this.#reported = insertSortedMapEntry(this.#reported, position, null)
     this.#assigned--
   }
 

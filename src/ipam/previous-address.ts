@@ -9,11 +9,7 @@ import { createAutoAssignOffError } from './allocation-error.ts'
 import { isAutomaticRequest } from './allocation-request.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
-import {
-  describeExcludedAddress,
-  hasOnlyUnauthenticatedEvidence,
-  isServiceThePeerOrNameServer,
-} from './infrastructure-addresses.ts'
+import { describeExcludedAddress, isServiceThePeerOrNameServer, isWithheld } from './infrastructure-addresses.ts'
 import { listFamilies } from './ip-family.ts'
 import { listAutoAssignPoolGroups } from './pool-selection.ts'
 import { parseReservationIps } from './reservation-policy.ts'
@@ -41,7 +37,7 @@ export function reusePreviousAddresses(table: AllocationTable, request: Allocati
   const families = listFamilies(familySet)
   const ips = families.flatMap((family) => {
     const previous = candidate.ips.find((ip) => ip.family === family)
-    if (!previous) return table.findCandidate(candidate.pool, family, sharing) ?? []
+    if (!previous) return table.findFirstUsable(candidate.pool, family, sharing) ?? []
     return isAvoided(table, request, previous) ? (table.findUnclaimed(candidate.pool, family) ?? previous) : previous
   })
   return ips.length === families.length || service.ipFamilyPolicy === 'PreferDualStack' ? { ...candidate, ips } : null
@@ -65,24 +61,11 @@ export function findPreviousAddresses(table: AllocationTable, request: Allocatio
  * is not proof, so it rules out neither a retained address nor one that the Service would share with another Service.
  */
 function isAvoided(table: AllocationTable, request: AllocationRequest, ip: Ip): boolean {
-  const excluded = table.getExcluded(ip)
-  if (!excluded || !hasOnlyUnauthenticatedEvidence(excluded)) return false
-  return !mayReuseAddressDespiteInUseHint(table, request, ip) && !table.isAllocated(formatIp(ip))
+  return table.getExcluded(ip)?.kind === 'hint' && !isRetainedOrShared(table, request, ip)
 }
 
-/**
- * Returns whether a Service may get an address back although another host appears to use it. It may if the address is
- * retained for it, or if it is its previous address and the Service is itself the name server that speakers report
- * there.
- */
-export function mayReuseAddressDespiteInUseHint(
-  table: AllocationTable,
-  { service }: AllocationRequest,
-  ip: Ip,
-): boolean {
-  const [record, excluded] = [table.reservations.getRecord(service.key), table.getExcluded(ip)]
-  if (!record?.addresses.includes(formatIp(ip))) return false
-  return record.state === 'Retained' || (excluded !== undefined && isServiceThePeerOrNameServer(excluded, service))
+function isRetainedOrShared(table: AllocationTable, { service }: AllocationRequest, ip: Ip): boolean {
+  return table.reservations.getRecord(service.key)?.state === 'Retained' || table.isAllocated(formatIp(ip))
 }
 
 /** Returns a warning event if the Service is assigned `ips` although a different address was retained for it. */
@@ -114,7 +97,9 @@ function validatePreviousAddress(table: AllocationTable, request: AllocationRequ
   const { service, sharing } = request
   const isRetained = table.reservations.getRecord(service.key)?.state === 'Retained'
   const excluded = table.getExcluded(ip)
-  if (excluded && !isServiceThePeerOrNameServer(excluded, service) && !hasOnlyUnauthenticatedEvidence(excluded))
+  // The report of a single speaker is no proof either.
+  const mayIgnore = excluded?.isReported && isRetainedOrShared(table, request, ip)
+  if (excluded && isWithheld(excluded) && !mayIgnore && !isServiceThePeerOrNameServer(excluded, service))
     return createAllocateFailure({ code: 'addressInUse', message: describeExcludedAddress(excluded) })
   // Unless the address is retained for the Service, the Service has no more right to it than any other.
   const reserved = isRetained ? undefined : table.reservations.getAddressState(formatIp(ip))

@@ -53,10 +53,12 @@ export function checkNonServiceAddressConflict(
   const conflict = findAssignedInfrastructureAddress(service, excluded)
   if (!conflict) return null
   const { requested } = parseAllocationRequest(service, { findPool: (ip) => model?.poolIndex.find(ip) })
-  if (!isAutomaticRequest(requested)) {
+  const isAutomatic = isAutomaticRequest(requested)
+  // Without its address, the Service would get the same one again.
+  if (!isAutomatic || conflict.isDedicated) {
+    const change = isAutomatic ? 'give the pool other addresses' : 'change the Service to request another address'
     const alternative = conflict.kind === 'node' ? ", or let the pool's advertisements select only that node" : ''
-    const message = `${describeExcludedAddress(conflict)}; change the Service to request another address${alternative}`
-    return { message, fix: '' }
+    return { message: `${describeExcludedAddress(conflict)}; ${change}${alternative}`, fix: '' }
   }
   const patchArgs = `-n ${quoteShellArgument(service.namespace)} patch service ${quoteShellArgument(service.name)}`
   return {

@@ -125,5 +125,7 @@ function formatOverlapMessage(
   const hint =
     ranges.length === 0 ? 'choose other addresses' : `write ${ranges.slice(0, MAX_SUGGESTED_RANGES).join(', ')}${more}`
   const details = joinClauses(machinesFirst.map(describeExcludedAddress), '; ')
-  return `${quoteUserString(text)} contains addresses in use, which a Service only gets if it requests them (${details}); ${hint} instead${ranges.length === 0 ? '' : ', without what DHCP or other hosts use'}`
+  // A pool without other addresses may assign these (ipam/infrastructure-addresses.ts).
+  const rule = ranges.length === 0 ? '' : ', which a Service only gets if it requests them'
+  return `${quoteUserString(text)} contains addresses in use${rule} (${details}); ${hint} instead${ranges.length === 0 ? '' : ', without what DHCP or other hosts use'}`
 }

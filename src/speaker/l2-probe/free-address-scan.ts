@@ -214,9 +214,10 @@ export class FreeAddressScanner {
       this.#allocations = pools.length === 0 ? null : new AllocationTable(pools)
       for (const key of this.#allocations ? services.keys() : []) this.#dirty.add(key)
     }
-    this.#allocations?.setExcluded(
-      buildExcludedAddresses(model, this.#networks, { interfaces: [[node, this.#interfaceAddresses]] }),
-    )
+    const excluded = buildExcludedAddresses(model, this.#networks, { interfaces: [[node, this.#interfaceAddresses]] })
+    // A pool of only a name server's address assigns it unless another host replies, so it is probed like a free one.
+    const unprobed = excluded.entries().filter(([, { kind, isDedicated }]) => !(isDedicated && kind === 'nameServer'))
+    this.#allocations?.setExcluded(new Map(unprobed))
     this.#bursts.setPools(
       pools.filter((pool) => this.#burstNetworks.some((network) => doesPoolOverlapNetwork(pool, network))),
     )
