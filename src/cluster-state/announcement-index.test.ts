@@ -9,7 +9,7 @@ const buildStatus = (name: string, service: string, sections: object = {}, node 
     name,
     labels: { 'metallb.io/node': node, 'metallb.io/service-name': service, 'metallb.io/service-namespace': 'default' },
   },
-  status: { peers: ['tor'] },
+  status: { node, peers: ['tor'] },
   ...sections,
 })
 
@@ -217,4 +217,11 @@ test('AnnouncementIndex updates each affected Service once when a BGP session go
   relist(sessions, buildSession('node-0', 'tor'))
   relist(sessions, buildSession('node-0', 'tor'), buildSession('node-0', 'other'))
   assert.equal(takeChanges().length, 0)
+})
+
+test('AnnouncementIndex ignores the objects that a backup has restored without their status', () => {
+  const { announcers } = createFixture()
+  for (const protocol of ['layer2', 'bgp'] as const)
+    relist(announcers.createStatusStore(protocol), buildStatus('one', 'web', { status: undefined }))
+  assert.deepEqual(announcers.all(), new Map())
 })

@@ -30,7 +30,7 @@ function createContext({ drain, snapshots = [], statuses = [] }: Setup = {}): Fa
       api.delete(SERVICE_L2_STATUSES, { namespace, name: getNestedString(object, 'metadata', 'name') })
     for (const [name, node] of snapshot.map((line) => line.split(' '))) {
       const labels = { 'metallb.io/service-namespace': 'd', 'metallb.io/service-name': name, 'metallb.io/node': node }
-      api.put(SERVICE_L2_STATUSES, { metadata: { namespace, name: `${name}-${node}`, labels } })
+      api.put(SERVICE_L2_STATUSES, { metadata: { namespace, name: `${name}-${node}`, labels }, status: { node } })
     }
   }
   api.put(NODES, { metadata: { name: 'n1' } }, { metadata: { name: 'no-speaker' } })

@@ -132,13 +132,16 @@ class Scenario {
     })
   }
 
-  announceFrom(node: string): void {
+  announceFrom(node: string, { isRestored = false } = {}): void {
     const labels = {
       'metallb.io/node': node,
       'metallb.io/service-namespace': 'default',
       'metallb.io/service-name': 'web',
     }
-    this.api.put(SERVICE_L2_STATUSES, { metadata: { namespace, name: 'l2', labels } })
+    this.api.put(SERVICE_L2_STATUSES, {
+      metadata: { namespace, name: isRestored ? 'l2-restored' : 'l2', labels },
+      ...(!isRestored && { status: { node } }),
+    })
   }
 
   /** Fails the requests that patch the Node once it has been drained. */
@@ -163,6 +166,13 @@ const COMMAND_CASES: readonly CommandCase[] = [
     name: 'passes within the limit',
     status: 0,
     output: /announced by n2\nnode n1 undrained\nnode n3: 900 connections, 3 failed, longest gap 40 ms\npassed/,
+    drains: true,
+  },
+  {
+    name: 'ignores a ServiceL2Status that was restored without its status',
+    prepare: (s) => s.announceFrom('former', { isRestored: true }),
+    status: 0,
+    output: /announced by n2\nnode n1 undrained/,
     drains: true,
   },
   { name: 'accepts KIND NAMESPACE/NAME', args: ['service', 'default/web'], status: 0, output: /passed/, drains: true },

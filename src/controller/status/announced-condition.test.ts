@@ -50,6 +50,7 @@ const buildStatus = (name: string, service: string, rest: Partial<KubeObject> = 
     labels: { 'metallb.io/service-name': service, 'metallb.io/service-namespace': 'default', 'metallb.io/node': 'n' },
     annotations: {},
   },
+  status: { node: 'n' },
   ...rest,
 })
 const toAppliedEvent = (object: KubeObject): ObjectWatchEvent => ({ type: 'applied', object })

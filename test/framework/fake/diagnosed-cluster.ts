@@ -69,7 +69,10 @@ export function createDiagnosedCluster(): FakeCommandContext {
   })
   api.put(CONFIGURATION_STATES, inNamespace('speaker-node-1'))
   const labels = { 'metallb.io/service-namespace': 'default', 'metallb.io/service-name': 'web' }
-  api.put(SERVICE_L2_STATUSES, inNamespace('l2-web', { ...labels, 'metallb.io/node': 'node-1' }))
+  api.put(SERVICE_L2_STATUSES, {
+    ...inNamespace('l2-web', { ...labels, 'metallb.io/node': 'node-1' }),
+    status: { node: 'node-1' },
+  })
   api.put(BGP_SESSION_STATES, {
     ...inNamespace('node-1-tor'),
     status: { node: 'node-1', bgpPeer: 'tor', peer: '10.0.0.254', bgpStatus: 'Established', bfdStatus: 'N/A' },

@@ -182,6 +182,7 @@ async function seedL2Status(name: string): Promise<void> {
   const [node = ''] = SPEAKERS
   const labels = { 'metallb.io/node': node, 'metallb.io/service-name': name, 'metallb.io/service-namespace': 'default' }
   await server.client.create({ ...status, metadata: { ...status.metadata, labels } })
+  await server.client.patchStatus(status, { node, serviceName: name, serviceNamespace: 'default' })
 }
 
 /**
