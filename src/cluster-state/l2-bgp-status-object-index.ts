@@ -97,14 +97,13 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     const metadata = { name, namespace: '', labels: NONE, annotations: NONE }
     const node = this.#strings.intern(getNestedString(object, 'metadata', 'labels', 'metallb.io/node'))
     const peers = this.protocol === 'bgp' ? this.#strings.intern(parsePeerNames(object)) : ''
-    const isEmpty = this.protocol === 'bgp' && peers === ''
     return {
       apiVersion: '',
       kind: '',
       metadata,
       node,
       peers,
-      service: isEmpty ? '' : this.#strings.intern(parseServiceKey(object)),
+      service: reportsAnnouncement(this.protocol, object) ? this.#strings.intern(parseServiceKey(object)) : '',
     }
   }
 
@@ -181,6 +180,14 @@ function findGroup(
   groups: ReadonlyMap<string, StatusObjectsWithSamePeers> | undefined,
 ): StatusObjectsWithSamePeers | undefined {
   return groups?.values().find(({ tallies }) => tallies.has(name))
+}
+
+/**
+ * Returns whether a ServiceL2Status or ServiceBGPStatus says that its node announces the Service. Its labels alone do
+ * not, because a restore from a backup brings back the objects of former nodes without their status.
+ */
+export function reportsAnnouncement(protocol: 'layer2' | 'bgp', object: unknown): boolean {
+  return (protocol === 'bgp' ? parsePeerNames(object) : getNestedString(object, 'status', 'node')) !== ''
 }
 
 /** Returns the joined status.peers of a ServiceBGPStatus, or '' if it has no status or no peers. */

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads what the speakers report about their nodes. Only speakers can write these objects, whereas Events can be forged. */
+import { reportsAnnouncement } from '../../cluster-state/l2-bgp-status-object-index.ts'
 import { CONFIGURATION_STATES, NODES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
@@ -63,7 +64,8 @@ export async function listAnnouncements(cluster: Cluster, filter: AnnouncementFi
   ].join()
   const lists = PROTOCOLS.map(async (protocol) => {
     const objects = await listObjects(cluster.api, STATUS_RESOURCES[protocol], { namespace, labelSelector })
-    return objects.map((object) => {
+    return objects.flatMap((object) => {
+      if (!reportsAnnouncement(protocol, object)) return []
       const getLabel = (label: string) => getNestedString(object, 'metadata', 'labels', label)
       return {
         protocol,
