@@ -35,8 +35,15 @@ const CASES: Readonly<{
   warning: RegExp | null
 }>[] = [
   {
-    name: 'a pool is deleted',
+    name: 'the last pool is deleted',
     others: [],
+    old: LAN,
+    updated: null,
+    warning: /^2 Services lose their addresses .*; since no pool is left, that happens 10 s after the next is created$/,
+  },
+  {
+    name: 'a pool is deleted',
+    others: [buildPoolObject('b', ['198.51.100.0/28'])],
     old: LAN,
     updated: null,
     warning: /^2 Services lose their addresses with IPAddressPool lan: shop.db and shop.web$/,
@@ -153,3 +160,12 @@ for (const { name, others, old, updated, warning } of CASES) {
     assert.match(warnings.join(), warning ?? /^$/)
   })
 }
+
+test('the admission webhook warns that a dual-stack Service loses only one address when the IPv6 prefix changes', () => {
+  const [old, updated] = [1, 2].map((net) => buildPoolObject('lan', ['192.0.2.0/28', `2001:db8:${net}::/120`]))
+  assert.ok(old && updated && services[0])
+  const dual = { ...services[0], key: 'shop/web', ingress: [{ ip: '192.0.2.1' }, { ip: '2001:db8:1::1' }] }
+  assert.deepEqual(buildImpactWarnings({ old, updated }, { objects: [old], namespace: NAMESPACE, services: [dual] }), [
+    '1 Service loses its address of one IP family with this change of IPAddressPool lan: shop/web; keep the addresses in use in a pool',
+  ])
+})

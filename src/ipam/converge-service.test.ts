@@ -156,25 +156,25 @@ const RULE_CASES: Readonly<{
     expected: { allocation: 'both 2001:db8::', events: ['IPAllocated'], freed: ['both'] },
   },
   {
-    name: '7: reallocates a Service with two addresses and one cluster IP',
+    name: '7: releases only the address that has no cluster IP of its family',
     pools: [both],
     fields: onBoth,
     others: [],
-    expected: { allocation: 'both 192.0.2.0', events: ['IPAllocated'], freed: ['both'] },
+    expected: { allocation: 'both 192.0.2.2', freed: ['both'] },
   },
   {
-    name: '7: reallocates a PreferDualStack Service with two addresses and one cluster IP',
+    name: '7: keeps one address of a PreferDualStack Service with two addresses and one cluster IP',
     pools: [both],
     fields: { ...onBoth, ipFamilyPolicy: 'PreferDualStack' },
     others: [],
-    expected: { allocation: 'both 192.0.2.0', events: ['IPAllocated'], freed: ['both'] },
+    expected: { allocation: 'both 192.0.2.2', freed: ['both'] },
   },
   {
-    name: '7: reallocates both addresses for RequireDualStack with one address',
+    name: '12: adds the other family for RequireDualStack with one address',
     pools: [both],
     fields: { ...REQUIRE_DUAL_STACK, ...v4 },
     others: [],
-    expected: { allocation: 'both 192.0.2.0 2001:db8::', events: ['IPAllocated'], freed: ['both'] },
+    expected: { allocation: 'both 192.0.2.2 2001:db8::', events: ['IPAllocated'] },
   },
   {
     name: '7: replaces a malformed address',
@@ -637,7 +637,7 @@ test('convergeService keeps an address when its pool is renamed', () => {
   assert.deepEqual(summarizeResult(result), { ...EMPTY_SUMMARY, allocation: 'renamed 192.0.2.0' })
 })
 
-test('convergeService clears both addresses and reallocates when a dual-stack pool loses a family', () => {
+test('convergeService keeps the other address when a dual-stack pool loses a family', () => {
   const table = new AllocationTable([both])
   const given = convergeService(table, buildService('web', PREFER_DUAL_STACK))
   table.setPools([a])
@@ -646,7 +646,7 @@ test('convergeService clears both addresses and reallocates when a dual-stack po
   assert.deepEqual(summarizeResult(result), {
     ...EMPTY_SUMMARY,
     allocation: 'a 192.0.2.0',
-    events: ['ClearAssignment', 'IPAllocated'],
+    events: ['ClearAssignment', 'AdditionalAssignFailed'],
   })
 })
 

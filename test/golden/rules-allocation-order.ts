@@ -18,7 +18,7 @@ export const ORDER_RULES = [
     [
       'sharers-stay-together',
       'Services that share an address and change their sharing key together are not displaced by one that moves',
-      'const others = yield* keepExisting(pass, releasing)',
+      'const others = yield* keepExisting(pass, releasing, { isLastAttempt: true })',
       'const others = releasing',
     ],
     [
@@ -30,7 +30,7 @@ export const ORDER_RULES = [
     [
       'second-address-last',
       'a Service that waits for its first address is served before one that adds a second',
-      'if (found.kept && !awaitsChoice && !needsSecondIpFamilyAddress(request, found.kept)) {',
+      'if (found.kept && !isRetried && !awaitsChoice && !needsSecondIpFamilyAddress(request, found.kept)) {',
       'if (found.kept) {',
     ],
     [
@@ -79,8 +79,8 @@ export const ORDER_RULES = [
     [
       'better-pool-moves-nobody',
       'a Service keeps its address when its pool loses autoAssign or priority',
-      "const isInOtherPool = pool !== '' && !table.poolNameMatches(pool, found.candidate.pool)",
-      "const isInOtherPool = !table.pool(found.candidate.pool)?.autoAssign || (pool !== '' && !table.poolNameMatches(pool, found.candidate.pool))",
+      "valid.find((one) => pool === '' ||",
+      "valid.filter((one) => table.pool(one.pool)?.autoAssign).find((one) => pool === '' ||",
     ],
   ]),
 ]

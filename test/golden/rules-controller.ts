@@ -69,17 +69,19 @@ export const CONTROLLER_RULES = [
       'return loadBalancerClass !== null && loadBalancerClass.startsWith(ANNOTATION_PREFIX)',
     ],
   ]),
+  ...defineRules(`${AREA}-row`, 'src/cli/simulate/allocation.ts', [
+    [
+      '2-no-pools',
+      'a Service keeps its address, with an error, if there are no pools',
+      'return this.#allocator.table.pools.length === 0 && ',
+      'return false && ',
+    ],
+  ]),
   ...defineRules(`${AREA}-row`, 'src/ipam/validate-existing-addresses.ts', [
     [
       '1-other-type',
       'a Service that is no longer of type LoadBalancer releases its address',
       "if (service.type !== 'LoadBalancer') return CLEARED",
-      '',
-    ],
-    [
-      '2-no-pools',
-      'a Service loses its address, with an error, if there are no pools',
-      'if (table.pools.length === 0) return { ...CLEARED, isFinal: false }',
       '',
     ],
     ['5-require-dual', 'RequireDualStack requires two cluster IPs', 'clusterIPs < 2', 'clusterIPs < 1'],
@@ -98,14 +100,14 @@ export const CONTROLLER_RULES = [
     [
       '7-family-changed',
       'an address whose family does not match the cluster IPs is released',
-      'if (familySet !== null && familySet !== currentFamilySet && !allowsOneFamily)',
-      'if (false)',
+      'familySet === null || service.clusterFamilies.includes(family)',
+      'true',
     ],
     [
       '7-prefer-dual-keeps-one',
       'a dual-stack Service with PreferDualStack may keep a single address',
-      ' && !allowsOneFamily) return',
-      ') return',
+      'if (usable.length === 0) return',
+      'if (usable.length < Math.max(1, service.clusterFamilies.length)) return',
     ],
     [
       '7-unreadable-status',
@@ -128,20 +130,26 @@ export const CONTROLLER_RULES = [
     [
       '8-revalidated',
       'a Service keeps its address only while the sharing rules allow it',
-      'const found = validated.ok ? checkAddressConflicts(table, request, validated.candidate) : validated',
-      'const found = validated',
+      'return validated.ok ? checkAddressConflicts(table, request, validated.candidate) : validated',
+      'return validated',
     ],
     [
       '8-event',
       'releasing an address that is no longer allowed causes a ClearAssignment event',
-      "return { kept: null, events: [...events, createNormalEvent('ClearAssignment', message)] }",
-      'return { kept: null, events }',
+      "events.push(createNormalEvent('ClearAssignment', message))",
+      '',
+    ],
+    [
+      '8-other-family-stays',
+      'a Service keeps and announces its address when that of the other family is no longer allowed',
+      'usable.map((ip) => check([ip]))',
+      '[found]',
     ],
     [
       '9-other-pool-asked',
       'a Service that requests another pool leaves its current pool',
-      "const isInOtherPool = pool !== '' && !table.poolNameMatches(pool, found.candidate.pool)",
-      'const isInOtherPool = false',
+      'table.poolNameMatches(pool, one.pool)',
+      'true',
     ],
     [
       '10-invalid-request-keeps',
@@ -159,14 +167,28 @@ export const CONTROLLER_RULES = [
     [
       '11-other-addresses-asked',
       'a Service that requests other addresses releases its current ones',
-      'const stays = kept && requested.ok && satisfiesRequest(request, requested.ips, kept.ips)',
-      'const stays = kept !== null',
+      'isUnaffected(held) || ',
+      'true || ',
     ],
     [
       '11-as-a-set',
       'a Service keeps its addresses if it requests them in a different order',
-      'requested.every((ip) => held.some((other) => isSameIp(ip, other)))',
-      'requested.every((ip, at) => ip.bits === held[at]?.bits)',
+      'requested.some((ip) => isSameIp(ip, held))',
+      'requested[kept.ips.indexOf(held)]?.bits === held.bits',
+    ],
+  ]),
+  ...defineRules(`${AREA}-row`, 'src/ipam/allocate.ts', [
+    [
+      '12-first-stays-first',
+      'the existing address of PreferDualStack stays first when a second one is added',
+      'isAppended ? [...kept.ips, second] : [second, ...kept.ips]',
+      '[second, ...kept.ips]',
+    ],
+    [
+      '12-same-pool',
+      'the second address comes from the same pool as the first',
+      'const first = table.findFirstUsable(kept.pool, family, kept.sharing)',
+      'const first = table.pools.map(({ name }) => table.findFirstUsable(name, family, kept.sharing)).find((ip) => ip) ?? null',
     ],
   ]),
   ...defineRules(`${AREA}-row`, 'src/ipam/converge-service.ts', [
@@ -177,27 +199,15 @@ export const CONTROLLER_RULES = [
       'return false && ',
     ],
     [
-      '12-first-stays-first',
-      'the existing address stays first when a second one is added',
-      'ips: [...ips, second], sharing',
-      'ips: [second, ...ips], sharing',
-    ],
-    [
-      '12-same-pool',
-      'the second address comes from the same pool as the first',
-      'const second = table.findFirstUsable(pool, family, sharing)',
-      'const second = table.pools.map(({ name }) => table.findFirstUsable(name, family, sharing)).find((ip) => ip) ?? null',
-    ],
-    [
       '12-event-added',
       'adding a second address causes an event',
-      '[event, ...buildExcludedAddressWarnings(table, request, [second])]',
+      '[event, ...buildExcludedAddressWarnings(table, request, added)]',
       '[]',
     ],
     [
       '12-event-failed',
       'failing to add a second address causes an event but no allocation error',
-      "events: [createNormalEvent('AdditionalAssignFailed', message)],",
+      "events: [createEvent('AdditionalAssignFailed', message)],",
       'events: [],',
     ],
     [

@@ -268,6 +268,11 @@ const LOSS_CASES: readonly Case[] = [
     expected: /loses its address/,
   },
   {
+    name: 'RequireDualStack with one address',
+    objects: [service({ ipFamilyPolicy: 'RequireDualStack' })],
+    expected: /loses its address, because it has RequireDualStack/,
+  },
+  {
     name: 'the annotation prefix in 0.14.8',
     objects: [service({}, REQUEST)],
     target: { version: '0.14.8' },

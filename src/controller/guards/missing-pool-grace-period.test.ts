@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests the grace periods for Services whose address is in no pool, at the start of a leadership term or during a pool
- * change.
+ * Tests the grace periods for Services whose address is in no pool, at the start of a leadership term, during a restore,
+ * or during a pool change.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -101,6 +101,64 @@ test('Controller releases addresses immediately when the leader observes the del
   assert.equal(await after(0), 'db 198.51.100.1')
   api.delete('IPAddressPool', 'metallb-system', 'b')
   assert.equal(await after(0), 'db 192.0.2.1')
+})
+
+test('the controller keeps the addresses of Services that are restored before their pools', async () => {
+  const { api, after } = await createFixture()
+  await after(60_000)
+  api.apply(buildAssignedService('web', '192.0.2.7'), buildAssignedService('db', '198.51.100.7'))
+  assert.equal(await after(60_000), 'web 192.0.2.7, db 198.51.100.7')
+  api.apply(A)
+  assert.equal(await after(9000), 'web 192.0.2.7, db 198.51.100.7')
+  api.apply(B)
+  assert.equal(await after(60_000), 'web 192.0.2.7, db 198.51.100.7')
+})
+
+test('the controller keeps the address of a Service that is restored within 10 s of the first pool, but not later', async () => {
+  const { api, after } = await createFixture()
+  api.apply(A)
+  await after(0)
+  await after(9000)
+  api.apply(buildAssignedService('db', '198.51.100.7'))
+  assert.equal(await after(0), 'db 198.51.100.7')
+  assert.equal(await after(1000), 'db 192.0.2.1')
+  api.apply(buildAssignedService('late', '198.51.100.8'))
+  assert.equal(await after(0), 'db 192.0.2.1, late 192.0.2.2')
+})
+
+test('the controller releases nothing when the last pool is deleted, until 10 s after the next is created', async () => {
+  const { api, after } = await createFixture(B, buildAssignedService('db', '198.51.100.7'))
+  await after(60_000)
+  api.delete('IPAddressPool', 'metallb-system', 'b')
+  await after(0)
+  assert.equal(await after(60_000), 'db 198.51.100.7')
+  api.apply(A)
+  await after(0)
+  assert.equal(await after(9000), 'db 198.51.100.7')
+  assert.equal(await after(1000), 'db 192.0.2.1')
+})
+
+test('the controller keeps a restored address that is in the first pool while the requested pool is still missing', async () => {
+  const { api, after } = await createFixture(buildAssignedService('web', '192.0.2.7'))
+  api.apply(withPoolAnnotation(api, 'new'), A)
+  await after(0)
+  assert.equal(await after(9000), 'web 192.0.2.7')
+  api.apply(NEW)
+  assert.equal(await after(60_000), 'web 192.0.2.7')
+})
+
+test('the controller does not spin on a Service that waits for its second address when its first leaves the pool', async () => {
+  const buildDualPool = (ipv4: string) => ({ ...A, spec: { addresses: [ipv4, '2001:db8::1/128'] } })
+  const buildDual = (name: string, ip: string) => ({
+    ...buildAssignedService(name, ip),
+    spec: { type: 'LoadBalancer', ipFamilyPolicy: 'PreferDualStack', ipFamilies: ['IPv4', 'IPv6'] },
+  })
+  const services = [buildDual('a', '192.0.2.1'), buildDual('b', '192.0.2.7')]
+  const { api, after } = await createFixture(buildDualPool('192.0.2.1-192.0.2.9'), ...services)
+  assert.equal(await after(0), 'a 192.0.2.1,2001:db8::1, b 192.0.2.7')
+  api.apply(buildDualPool('192.0.2.1-192.0.2.2'))
+  assert.equal(await after(0), 'a 192.0.2.1,2001:db8::1, b 192.0.2.7')
+  assert.equal(await after(3000), 'a 192.0.2.1,2001:db8::1, b 192.0.2.2')
 })
 
 test('the grace period for a missing pool does not delay releasing the address of a Service that is no longer a LoadBalancer', async () => {

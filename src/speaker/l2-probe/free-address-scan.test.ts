@@ -247,7 +247,11 @@ test("memoizeWithExpiry reads the node's routes at most twice a minute", async (
 })
 
 const NAME_SERVER_CASES = [
-  { name: 'probes a name server whose pool has no other address', addresses: '192.0.2.53/32', expected: ['192.0.2.53'] },
+  {
+    name: 'probes a name server whose pool has no other address',
+    addresses: '192.0.2.53/32',
+    expected: ['192.0.2.53'],
+  },
   { name: 'does not probe a name server in an ordinary pool', addresses: '192.0.2.52/31', expected: ['192.0.2.52'] },
 ]
 for (const { name, addresses, expected } of NAME_SERVER_CASES) {

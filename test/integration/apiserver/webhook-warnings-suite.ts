@@ -76,11 +76,11 @@ export function testWebhookWarnings(
       kubectl(server(), [...NAMESPACE_ARGS, 'get', 'ipaddresspools']).stdout,
       /^NAME .* ADDRESSES +IN USE +FREE +RETAINED$/m,
     )
-    const warning = 'Warning: 1 Service loses its address with IPAddressPool used: default/user\n'
-    await eventually(
-      async () =>
-        kubectl(server(), [...NAMESPACE_ARGS, 'delete', 'ipaddresspool', 'used', '--dry-run=server']).stderr ===
+    const warning = 'Warning: 1 Service loses its address with IPAddressPool used: default/user'
+    await eventually(async () =>
+      kubectl(server(), [...NAMESPACE_ARGS, 'delete', 'ipaddresspool', 'used', '--dry-run=server']).stderr.startsWith(
         warning,
+      ),
     )
     await server().client.delete(buildPool('used', '10.88.0.0/30'))
   })
