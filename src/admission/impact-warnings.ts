@@ -42,16 +42,18 @@ export function buildImpactWarnings(
   const others = objects.filter((object) => getObjectKey(object) !== getObjectKey(old))
   const before = loadConfig([...others, old], { namespace }).model
   const after = loadConfig(updated ? [...others, updated] : others, { namespace }).model
-  const isDropped = (service: Service) => {
-    const requestsDeletedPool = updated === null && getAnnotation(service, 'address-pool') === metadata.name
-    return (
-      isPool &&
-      findServicePool(service, before) !== undefined &&
-      (requestsDeletedPool || findServicePool(service, after) === undefined)
-    )
-  }
+  const requestsDeletedPool = (service: Service) =>
+    updated === null && getAnnotation(service, 'address-pool') === metadata.name
+  const isDropped = (service: Service) =>
+    isPool &&
+    findServicePool(service, before) !== undefined &&
+    (requestsDeletedPool(service) || findServicePool(service, after) === undefined)
+  const keepsOneFamily = (service: Service) =>
+    !requestsDeletedPool(service) && service.ingress.some((one) => findServicePool({ ingress: [one] }, after))
   const all = [...services]
-  const dropped = all.filter(isDropped)
+  const { dropped = [], reduced = [] } = Object.groupBy(all.filter(isDropped), (one) =>
+    keepsOneFamily(one) ? 'reduced' : 'dropped',
+  )
   const unadvertised = all.filter((one) => isAdvertised(one, before) && !isAdvertised(one, after) && !isDropped(one))
   const successorPools = new Set(unadvertised.flatMap((service) => findServicePool(service, after)?.name ?? []))
   const advertise = isPool
@@ -61,8 +63,11 @@ export function buildImpactWarnings(
       : 'create another one for the pool'
   const cause = `with ${updated ? 'this change of ' : ''}${kind} ${metadata.name}`
   const addresses = dropped.length === 1 ? 'address' : 'addresses'
+  const delay = after.pools.length === 0 ? '; since no pool is left, that happens 10 s after the next is created' : ''
+  const hint = updated ? '; keep the addresses in use in a pool' : delay
   return [
-    ...formatWarning(dropped, `${addresses} ${cause}`, updated ? '; keep the addresses in use in a pool' : ''),
+    ...formatWarning(dropped, `${addresses} ${cause}`, hint),
+    ...formatWarning(reduced, `address of one IP family ${cause}`, hint),
     ...formatWarning(unadvertised, `last advertisement ${cause}`, `; ${advertise}`),
   ]
 }
@@ -73,7 +78,7 @@ function formatWarning(affected: readonly Service[], what: string, hint: string)
   return keys.length === 0 ? [] : [`${subject} ${what}: ${formatList(keys)}${hint}`]
 }
 
-function findServicePool({ ingress }: Service, { poolIndex }: ConfigModel): Pool | undefined {
+function findServicePool({ ingress }: Pick<Service, 'ingress'>, { poolIndex }: ConfigModel): Pool | undefined {
   return ingress.length === 0 ? undefined : poolIndex.findAll(ingress.flatMap(({ ip }) => parseIp(ip) ?? []))
 }
 

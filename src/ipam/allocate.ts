@@ -1,14 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Selects addresses for a Service that has none. In order of precedence, these are the requested addresses, the
+ * Selects addresses for a Service that has none, or that lacks one of its two IP families. In order of precedence, these are the requested addresses, the
  * Service's previous addresses, the first usable addresses of the requested pool, or those of the first autoAssign pool
  * that has any. All addresses come from one pool. This file does not modify the allocation table.
  */
 
 import { getNames } from '../model/message-format.ts'
 import type { Pool } from '../model/pool.ts'
-import { formatIp, type Ip } from '../net/ip.ts'
-import { type AllocateResult, allocateRequested, createAllocateFailure } from './allocate-requested.ts'
+import { formatIp, type Ip, type IpFamily, parseIp } from '../net/ip.ts'
+import {
+  type AllocateResult,
+  allocateRequested,
+  checkAddressConflicts,
+  createAllocateFailure,
+} from './allocate-requested.ts'
 import {
   createNoPoolsError,
   createPoolExcludesServiceError,
@@ -39,6 +44,53 @@ export function findAllocation(table: AllocationTable, request: AllocationReques
   const now = searchPools(table, request)
   if (now.ok || !table.staleConfig) return now
   return preferStaleConfigError(table, request, { now, pending: searchPools(table.staleConfig.pending, request) })
+}
+
+/** An allocation of one address, and the other IP family. */
+type PartialAllocation = Readonly<{ kept: CandidateAllocation; family: IpFamily }>
+
+/**
+ * Returns the allocation `kept`, completed with an address of `family` from the same pool, or the error that prevents
+ * that. The first address elects the Layer 2 owner, so the order is that of a new Service, with which this one may share
+ * its addresses. Only a PreferDualStack Service that has lost nothing keeps its address first, as in MetalLB.
+ */
+export function findSecondAddress(
+  table: AllocationTable,
+  request: AllocationRequest,
+  { kept, family }: PartialAllocation,
+): AllocateResult {
+  const { service, requested } = request
+  const complete = (second: Ip): AllocateResult => {
+    const isAppended = family === 'ipv6' || (service.ipFamilyPolicy === 'PreferDualStack' && service.ingress.length < 2)
+    return { ok: true, candidate: { ...kept, ips: isAppended ? [...kept.ips, second] : [second, ...kept.ips] } }
+  }
+  if (requested.ok && requested.ips.length > 0) {
+    const found = allocateRequested(table, request, requested.ips)
+    const [only, other] = requested.ips
+    return found.ok && only && !other ? complete(only) : found
+  }
+  const second = chooseSecondAddress(table, request, { kept, family })
+  if (second) return complete(second)
+  return explainNoFreeAddress(table, { ...request, familySet: family }, table.resolvePoolName(kept.pool).slice(0, 1))
+}
+
+/** Prefers an address with which dual-stack Services share both addresses or none, so that each address has one owner. */
+function chooseSecondAddress(
+  table: AllocationTable,
+  request: AllocationRequest,
+  { kept, family }: PartialAllocation,
+): Ip | null {
+  const findPairedAddress = (ip: Ip) => {
+    for (const holder of table.listHolders(formatIp(ip))) {
+      const other = table.getAllocation(holder)?.ips.find((address) => address !== formatIp(ip))
+      if (other) return parseIp(other)
+    }
+    return null
+  }
+  const [paired] = kept.ips.map(findPairedAddress)
+  if (paired && checkAddressConflicts(table, request, { ...kept, ips: [paired] }).ok) return paired
+  const first = table.findFirstUsable(kept.pool, family, kept.sharing)
+  return (first && findPairedAddress(first) && table.findUnclaimed(kept.pool, family)) ?? first
 }
 
 function searchPools(table: AllocationTable, request: AllocationRequest): AllocateResult {

@@ -47,7 +47,7 @@ function narrowToForeignRequest(request: AllocationRequest): AllocationRequest {
  * Returns whether a dual-stack Service gets only the addresses that it requests, even a single one, as in Cilium and
  * kube-vip. This goes on when our annotation is added to theirs, so that copying the request takes no address away.
  */
-export function followsForeignFamilyRule({ service, requested }: AllocationRequest): boolean {
+function followsForeignFamilyRule({ service, requested }: AllocationRequest): boolean {
   const { compatibility, annotations, loadBalancerIp } = service
   if (!compatibility || isAutomaticRequest(requested) || annotations[FLEET_ADDRESS_ANNOTATION]) return false
   return loadBalancerIp !== '' || resolveForeignRequest(service) !== null

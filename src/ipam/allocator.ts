@@ -111,7 +111,7 @@ export class Allocator<One extends AllocatorServiceEntry> {
   #hasInitialState = false
 
   /**
-   * Creates an allocator over a Service cache. `isApiServerDown` is called for each result, and returns whether the Service
+   * Creates an allocator over a Service cache. `isFrozen` is called for each result, and returns whether the Service
    * may only keep its current addresses and must get no others.
    */
   constructor(entries: ServiceEntries<One>, isFrozen: (service: Service) => boolean = () => false) {
@@ -310,6 +310,8 @@ export class Allocator<One extends AllocatorServiceEntry> {
     const { service, lastEvents } = entry
     const { allocation, waitsFor, freed } = result
     if (!entry.readable || this.#isFrozen(service)) {
+      // Otherwise the address that it releases below would wake it again immediately.
+      this.#pending.remove(service.key)
       // An address that the Service cannot keep is not replaced, because the new address would never be published.
       const isUnchanged = allocation?.ips.join() === service.ingress.map(({ ip }) => ip).join()
       this.#pending.onFreed(isUnchanged ? freed : this.table.release(service.key))

@@ -2,9 +2,9 @@
 /**
  * Converges a batch of Services in one pass: all Services after a restart or a pool change, otherwise the changed ones.
  *
- * The order is: Services that may keep all their addresses, Services with a reservation or a previous address, other
- * Services with addresses, Services without an address, and finally Services that want a second address. Ties go to the
- * Service with more addresses, then to the older Service, then by key.
+ * The order is: Services that may keep addresses, Services with a reservation or a previous address, Services that
+ * request their second address, other Services with addresses, Services without an address, and finally Services that
+ * want any second address. Ties go to the Service with more addresses, then to the older Service, then by key.
  *
  * If two Services cannot both keep an address, the one that changed last loses it, because it may have taken a port of
  * the other while no controller was the leader. The result depends on nothing else, so `simulate` can predict it.
@@ -16,7 +16,7 @@ import { resolveForeignRequest } from '../model/compatibility.ts'
 import type { Service } from '../model/service.ts'
 import { formatIp, getOtherFamily, parseIp } from '../net/ip.ts'
 import { findAllocation } from './allocate.ts'
-import { parseAllocationRequest } from './allocation-request.ts'
+import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
 import {
@@ -33,10 +33,10 @@ import { hasIngressIp, validateExistingAddresses, validateStatusAddresses } from
 
 type ConvergePass = Readonly<{
   table: AllocationTable
-  /**
-   * Services that keep an address and want a second one, or that wait for their reservation to be assigned an address.
-   */
+  /** Services that keep an address and want any second one. */
   extending: Service[]
+  /** Services that keep an address and request a second one, or wait for their reservation to be assigned an address. */
+  requesting: Service[]
   /**
    * For each Service key, the address pools in which that Service freed capacity before its allocation result was
    * computed.
@@ -76,9 +76,9 @@ export function* convergeServiceBatchIncrementally(
   services: Iterable<Service>,
   { onLosingAddresses, onExistingRecorded }: ConvergeHooks = {},
 ): Generator<ConvergeStep> {
-  const pass: ConvergePass = { table, extending: [], freedPools: new Map() }
-  const releasing = yield* keepExisting(pass, sortByLastChange(services))
-  // All of these Services give up their addresses. Releasing them first lets each Service take an address that another
+  const pass: ConvergePass = { table, extending: [], requesting: [], freedPools: new Map() }
+  const releasing = yield* keepExisting(pass, sortByLastChange(services), { isLastAttempt: false })
+  // All of these Services give up an address. Releasing them first lets each Service take an address that another
   // one frees.
   for (const { key } of releasing) {
     pass.freedPools.set(key, table.release(key))
@@ -93,14 +93,19 @@ export function* convergeServiceBatchIncrementally(
   }
   // Two Services that share an address and change their sharing key together conflicted in the first attempt. Now both
   // may keep it.
-  const others = yield* keepExisting(pass, releasing)
+  const others = yield* keepExisting(pass, releasing, { isLastAttempt: true })
   yield* claimUntilMoved(table, others)
   onExistingRecorded?.()
   const unallocated = yield* restorePrevious(pass, sortByPrecedence(others))
+  yield* convergeEach(pass, pass.requesting)
   for (const step of allocateNew(table, sortForeignRequestsFirst(unallocated)))
     yield step && withFreedPools(pass, ...step)
-  for (const service of sortByPrecedence(pass.extending))
-    yield withFreedPools(pass, service, convergeService(table, service))
+  yield* convergeEach(pass, pass.extending)
+}
+
+function* convergeEach(pass: ConvergePass, services: readonly Service[]): Generator<ConvergeStep> {
+  for (const service of sortByPrecedence(services))
+    yield withFreedPools(pass, service, convergeService(pass.table, service))
 }
 
 /**
@@ -114,11 +119,16 @@ function isLosingAddresses(table: AllocationTable, service: Service): boolean {
 }
 
 /**
- * Yields the allocation results for Services that keep all their addresses and need no more. Returns the Services that
- * cannot keep their addresses.
+ * Yields the allocation results for Services that keep addresses and need no more. Returns the Services that can keep
+ * none. Until the last attempt, it also returns those that can keep only one of two, because the other one may conflict
+ * with a Service that is about to give it up.
  */
-function* keepExisting(pass: ConvergePass, services: readonly Service[]): Generator<ConvergeStep, Service[]> {
-  const { table, extending, freedPools } = pass
+function* keepExisting(
+  pass: ConvergePass,
+  services: readonly Service[],
+  { isLastAttempt }: Readonly<{ isLastAttempt: boolean }>,
+): Generator<ConvergeStep, Service[]> {
+  const { table, extending, requesting, freedPools } = pass
   const others: Service[] = []
   for (const service of services) {
     if (!hasIngressIp(service)) {
@@ -128,13 +138,16 @@ function* keepExisting(pass: ConvergePass, services: readonly Service[]): Genera
     const request = parseAllocationRequest(service, table)
     const found = validateExistingAddresses(table, request)
     const awaitsChoice = request.reservation?.addresses.length === 0
-    if (found.kept && !awaitsChoice && !needsSecondIpFamilyAddress(request, found.kept)) {
+    const isRetried = !isLastAttempt && found.kept && found.kept.ips.length < countAddresses(service)
+    if (found.kept && !isRetried && !awaitsChoice && !needsSecondIpFamilyAddress(request, found.kept)) {
       yield withFreedPools(pass, service, commitAllocation(table, request, found))
       continue
     }
     if (found.kept) {
       freedPools.set(service.key, [...(freedPools.get(service.key) ?? []), ...table.claim(service.key, found.kept)])
-      extending.push(service)
+      if (isRetried) others.push(service)
+      else if (isAutomaticRequest(request.requested)) extending.push(service)
+      else requesting.push(service)
     } else others.push(service)
     yield null
   }
@@ -167,7 +180,7 @@ function* restorePrevious(pass: ConvergePass, services: readonly Service[]): Gen
     const hasHistory = table.reservations.getRecord(service.key) || findReservation(table, service)
     const request = hasHistory && service.type === 'LoadBalancer' ? parseAllocationRequest(service, table) : null
     const candidate = request && findReusableAddresses(table, request)
-    if (candidate && needsSecondIpFamilyAddress(request, candidate)) {
+    if (candidate?.ips.length === 1 && request && prefersDualStack(request)) {
       table.claim(service.key, candidate)
       extending.push(service)
       yield null

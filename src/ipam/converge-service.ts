@@ -10,18 +10,19 @@
  *    4 Read the addresses from the status.
  *    5 RequireDualStack with fewer than two cluster IPs: clear.
  *    6 The status has no address: clear.
- *    7 The IP families differ from those of the cluster IPs: clear.
- *    8 The addresses are no longer allowed: clear.
+ *    7 An address has none of the IP families of the cluster IPs: release it.
+ *    8 An address is no longer allowed: release it. Of two addresses in different pools, the first stays.
  *    9 Another pool is requested: clear.
  *   10 The request is invalid: report it, and keep the addresses.
- *   11 Other addresses are requested: clear.
- *   12 PreferDualStack with one address: add one of the other family from the same pool.
+ *   11 Other addresses are requested: release those that are not.
+ *   12 A dual-stack Service has one address: add one of the other family from the same pool. If there is none, keep the
+ *      one address, which is an error unless the Service has PreferDualStack and requests no addresses.
  *   13 No address is left: allocate, preferring the previous addresses.
  *
- * Unlike in MetalLB, rule 12 requires cluster IPs of both families and no requested addresses; otherwise the next
- * reconcile would remove the second address again. If the cluster IPs have no valid family (rule 7), the Service keeps
- * only addresses that rule 8 allows. Rule 10 also covers an address of a GlobalService, a reservation or another
- * load balancer's annotation that the Service cannot get.
+ * Unlike in MetalLB, rules 7, 8 and 11 judge each address by itself, and rule 12 requires cluster IPs of both families;
+ * otherwise the next reconcile would remove the second address again. If the cluster IPs have no valid family (rule 7),
+ * the Service keeps only addresses that rule 8 allows. Rule 10 also covers a request for only one of the Service's two
+ * addresses, and an address of a GlobalService, a reservation or another load balancer's annotation that it cannot get.
  */
 
 import { checkCompatibleAnnotations } from '../model/foreign-address-annotations.ts'
@@ -33,8 +34,8 @@ import {
   findUnknownAnnotations,
   isDeprecatedAnnotation,
 } from '../model/service-annotations.ts'
-import { formatIp, getOtherFamily, IP_FAMILY_NAMES, type Ip } from '../net/ip.ts'
-import { findAllocation } from './allocate.ts'
+import { formatIp, getOtherFamily, IP_FAMILY_NAMES, type Ip, isSameIp } from '../net/ip.ts'
+import { findAllocation, findSecondAddress } from './allocate.ts'
 import { type AllocationError, createNotConfiguredError, formatIpList } from './allocation-error.ts'
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
@@ -147,12 +148,12 @@ function allocateMissing(
     : { events: [], error: null, waitsFor: [] }
 }
 
-/**
- * Returns whether a PreferDualStack Service that keeps these addresses should get an address of the other family (rule
- * 12).
- */
-export function needsSecondIpFamilyAddress(request: AllocationRequest, kept: CandidateAllocation): boolean {
-  return kept.ips.length === 1 && prefersDualStack(request)
+/** Returns whether a Service that keeps these addresses should get an address of the other family (rule 12). */
+export function needsSecondIpFamilyAddress(request: AllocationRequest, { ips }: CandidateAllocation): boolean {
+  const { service, familySet, requested } = request
+  if (ips.length > 1 || !requested.ok) return false
+  const isRequired = familySet === 'dual' && service.ipFamilyPolicy === 'RequireDualStack'
+  return isRequired || prefersDualStack(request) || requested.ips.some((ip) => !ips.some((held) => isSameIp(ip, held)))
 }
 
 /** Returns whether the Service wants an automatically chosen address of each IP family but accepts a single address. */
@@ -166,24 +167,26 @@ function addSecondAddress(
   request: AllocationRequest,
   kept: CandidateAllocation,
 ): AllocationStep {
-  const { pool, ips, sharing } = kept
-  const { key } = request.service
+  const { pool, ips } = kept
+  const { key, ingress } = request.service
   const family = getOtherFamily(ips[0]?.family ?? 'ipv4')
-  const second = table.findFirstUsable(pool, family, sharing)
-  if (second) {
-    table.claim(key, { pool, ips: [...ips, second], sharing })
-    const event = createNormalEvent('IPAllocated', `Assigned additional IP "${formatIp(second)}"`)
-    return { events: [event, ...buildExcludedAddressWarnings(table, request, [second])], error: null, waitsFor: [] }
+  const found = findSecondAddress(table, request, { kept, family })
+  const describeFailure = (reason: string) => `Failed to assign an additional IP for ${key}: ${reason}`
+  if (found.ok) {
+    claimAddresses(table, request, found.candidate)
+    const added = found.candidate.ips.filter((ip) => ip.family === family)
+    const event = createNormalEvent('IPAllocated', `Assigned additional IP "${added.map(formatIp).join()}"`)
+    return { events: [event, ...buildExcludedAddressWarnings(table, request, added)], error: null, waitsFor: [] }
   }
+  const { error, waitsFor } = found
+  if (!prefersDualStack(request))
+    return { events: [createWarningEvent('AdditionalAssignFailed', describeFailure(error.message))], error, waitsFor }
   const { assigned, capacity } = table.getUsage(pool, family)
   const reason =
     capacity === 0n ? `it has no ${IP_FAMILY_NAMES[family]} addresses` : `${assigned} of ${capacity} in use`
-  const message = `Failed to assign an additional IP for ${key}: no available IPs in pool "${pool}": ${reason}`
-  return {
-    events: [createNormalEvent('AdditionalAssignFailed', message)],
-    error: null,
-    waitsFor: listSecondAddressPools(table, request, kept),
-  }
+  const createEvent = ingress.length > 1 ? createWarningEvent : createNormalEvent
+  const message = describeFailure(`no available IPs in pool "${pool}": ${reason}`)
+  return { events: [createEvent('AdditionalAssignFailed', message)], error: null, waitsFor }
 }
 
 function allocateNew(table: AllocationTable, request: AllocationRequest): AllocationStep {

@@ -169,7 +169,9 @@ export class PoolAddressUsageTracker {
    */
   #isShareable(bits: bigint): boolean {
     const state = this.#states.get(bits)
-    return !this.#unmanaged.has(bits) && (!state || state.kind === 'hint' || ('isReported' in state && state.isReported))
+    return (
+      !this.#unmanaged.has(bits) && (!state || state.kind === 'hint' || ('isReported' in state && state.isReported))
+    )
   }
 
   /**

@@ -21,7 +21,7 @@ import {
   createUnknownFamilyError,
   formatIpList,
 } from './allocation-error.ts'
-import { followsForeignFamilyRule, isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
+import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
 import { toFamilySet } from './ip-family.ts'
@@ -32,7 +32,7 @@ export type ServiceEvent = Readonly<{ type: 'Normal' | 'Warning'; reason: string
 
 /** Result of validating the addresses in a Service's status. */
 export type ExistingAddressValidationResult = Readonly<{
-  /** Addresses that the Service keeps, or null if all its addresses are cleared. */
+  /** Addresses that the Service keeps, which may be one of two, or null if all its addresses are cleared. */
   kept: CandidateAllocation | null
   events: readonly ServiceEvent[]
   /**
@@ -73,7 +73,8 @@ export function validateExistingAddresses(
     return { kept, events, isFinal: true, error: createUnknownFamilyError(service.headless) } // Rule 7, for invalid cluster IPs.
   }
   const failure = requested.ok
-    ? kept && (checkOutdated(table, request, kept) ?? checkDelegatedRequest(table, request, requested.ips))
+    ? kept &&
+      (checkOutdated(table, request, kept) ?? checkUnmetRequest(table, request, { kept, requested: requested.ips }))
     : createAllocateFailure(requested.error)
   if (failure) {
     const { error, waitsFor } = failure
@@ -84,26 +85,31 @@ export function validateExistingAddresses(
       : createAllocationFailedEvent(service.key, error)
     return { kept, events: [...events, event], isFinal: true, error, waitsFor }
   }
-  const stays = kept && requested.ok && satisfiesRequest(request, requested.ips, kept.ips) // Rule 11.
-  return { kept: stays ? kept : null, events, isFinal: false, error: null }
+  // Rule 11.
+  const ips = requested.ok && kept ? filterByRequest(table, request, { kept, requested: requested.ips }) : []
+  return { kept: kept && ips.length > 0 ? { ...kept, ips } : null, events, isFinal: false, error: null }
 }
 
 type AllocateFailure = AllocateResult & { ok: false }
+type KeptAndRequested = Readonly<{ kept: CandidateAllocation; requested: readonly Ip[] }>
 
 /**
  * Returns why a Service cannot get the address that a GlobalService, an AddressReservation or the annotation of
  * another load balancer requests for it, or null if it can or there is no such request. Clients use the current address,
  * so the Service moves only once the new one is available. If the Service requests an address in MetalLB's way, it
- * releases the old one immediately, as in MetalLB.
+ * releases the old one immediately, as in MetalLB, unless it merely omits one of its two addresses.
  */
-function checkDelegatedRequest(
+function checkUnmetRequest(
   table: AllocationTable,
   request: AllocationRequest,
-  ips: readonly Ip[],
+  { kept, requested }: KeptAndRequested,
 ): AllocateFailure | null {
   const { service, reservation, foreignAnnotation } = request
-  if (service.annotations[FLEET_ADDRESS_ANNOTATION] === undefined && !reservation && !foreignAnnotation) return null
-  const found = allocateRequested(table, request, ips)
+  const isDelegated = service.annotations[FLEET_ADDRESS_ANNOTATION] !== undefined || reservation || foreignAnnotation
+  const isPartial =
+    requested.length < kept.ips.length && requested.some((ip) => kept.ips.some((one) => isSameIp(ip, one)))
+  if (!isDelegated && !isPartial) return null
+  const found = allocateRequested(table, request, requested)
   return found.ok ? null : found
 }
 
@@ -142,10 +148,7 @@ export function validateStatusAddresses(
   table: AllocationTable,
   request: AllocationRequest,
 ): Pick<ExistingAddressValidationResult, 'kept' | 'events'> {
-  const { service, pool } = request
-  // Use the families of the cluster IPs: the request may be narrowed to the family of a reservation that the Service
-  // does not get.
-  const familySet = request.familySet && toFamilySet(service.clusterFamilies)
+  const { service, pool, familySet } = request
   if (!hasIngressIp(service)) return { kept: null, events: [] } // Rule 6.
   const events: ServiceEvent[] = []
   const ips = parseIngressIps(service) // Rule 4.
@@ -162,17 +165,22 @@ export function validateStatusAddresses(
   if (familySet === null)
     events.push(createWarningEvent('noclusterIPsIPFamily', createUnknownFamilyError(service.headless).message))
   if (!ips || !currentFamilySet) return { kept: null, events }
-  const allowsOneFamily =
-    familySet === 'dual' && (service.ipFamilyPolicy === 'PreferDualStack' || followsForeignFamilyRule(request))
-  if (familySet !== null && familySet !== currentFamilySet && !allowsOneFamily) return { kept: null, events } // Rule 7.
-  const validated = validateAgainstPools(table, request, ips)
-  const found = validated.ok ? checkAddressConflicts(table, request, validated.candidate) : validated
+  const check = (some: readonly Ip[]) => {
+    const validated = validateAgainstPools(table, request, some)
+    return validated.ok ? checkAddressConflicts(table, request, validated.candidate) : validated
+  }
+  // Rule 7. It uses the families of the cluster IPs, because the request may be narrowed to the family of a reservation
+  // that the Service does not get.
+  const usable = ips.filter(({ family }) => familySet === null || service.clusterFamilies.includes(family))
+  if (usable.length === 0) return { kept: null, events }
+  const found = check(usable) // Rule 8.
   if (!found.ok) {
     const message = `current IP for ${service.key} not allowed by config, will attempt for new IP assignment: ${found.error.message}`
-    return { kept: null, events: [...events, createNormalEvent('ClearAssignment', message)] } // Rule 8.
+    events.push(createNormalEvent('ClearAssignment', message))
   }
-  const isInOtherPool = pool !== '' && !table.poolNameMatches(pool, found.candidate.pool) // Rule 9.
-  return { kept: isInOtherPool && familySet !== null ? null : found.candidate, events }
+  const valid = (found.ok ? [found] : usable.map((ip) => check([ip]))).flatMap((one) => (one.ok ? one.candidate : []))
+  const kept = valid.find((one) => pool === '' || familySet === null || table.poolNameMatches(pool, one.pool)) // Rule 9.
+  return { kept: kept ?? null, events }
 }
 
 /**
@@ -189,15 +197,17 @@ function parseIngressIps({ ingress }: Service): readonly Ip[] | null {
 }
 
 /**
- * Returns whether the Service's current addresses satisfy its request. A single-family reservation does not affect an
- * address of the other family.
+ * Returns those of the Service's addresses that fit its request. A single-family reservation in the same pool does not
+ * affect an address of the other family.
  */
-function satisfiesRequest({ reservation }: AllocationRequest, requested: readonly Ip[], held: readonly Ip[]): boolean {
-  const allowsExtra = requested.length === 0 || reservation !== undefined
-  return (
-    (allowsExtra || requested.length === held.length) &&
-    requested.every((ip) => held.some((other) => isSameIp(ip, other)))
-  )
+function filterByRequest(
+  table: AllocationTable,
+  { reservation }: AllocationRequest,
+  { kept, requested }: KeptAndRequested,
+): readonly Ip[] {
+  const isUnaffected = ({ family }: Ip) =>
+    requested.every((ip) => reservation && ip.family !== family && table.findPool(ip)?.name === kept.pool)
+  return kept.ips.filter((held) => isUnaffected(held) || requested.some((ip) => isSameIp(ip, held)))
 }
 
 /** Returns the AllocationFailed event for a Service that gets no address. */

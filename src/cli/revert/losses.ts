@@ -110,6 +110,11 @@ function findServiceLosses(services: readonly Service[], model: ConfigModel, tar
       affected: handled.filter(requestsOtherAddress),
       effect: 'loses its address, because it requests another one in loadBalancerIPs or spec.loadBalancerIP',
     },
+    {
+      affected: handled.filter((one) => one.ingress.length === 1 && lacksFamily(one) && !resolveForeignRequest(one)),
+      effect:
+        'loses its address, because it has RequireDualStack and only one IP family; add the other one to its pool',
+    },
     ...findCompatibilityLosses(handled),
     {
       affected: isAtLeast(target, '0.14.9') ? [] : handled.filter(lacksLegacyAnnotation),

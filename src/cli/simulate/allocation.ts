@@ -5,7 +5,7 @@
  */
 
 import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
-import type { AllocationError } from '../../ipam/allocation-error.ts'
+import { type AllocationError, createNoPoolsError } from '../../ipam/allocation-error.ts'
 import { AllocationTable, type PoolCounters } from '../../ipam/allocation-table.ts'
 import { Allocator, type AllocatorServiceEntry } from '../../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION, copyServiceWithAddresses } from '../../ipam/converge-service.ts'
@@ -13,7 +13,7 @@ import { buildExcludedAddresses, type NodeNetwork } from '../../ipam/infrastruct
 import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
 import { ReservationStore } from '../../ipam/reservation-store.ts'
 import { buildUnparsableServicePlaceholder, parseServiceStatus } from '../../ipam/service-status.ts'
-import type { ServiceEvent } from '../../ipam/validate-existing-addresses.ts'
+import { hasIngressIp, type ServiceEvent } from '../../ipam/validate-existing-addresses.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
@@ -59,7 +59,7 @@ export class AllocationSimulator {
   readonly #entries = new Map<string, SimulatedEntry>()
   /** Keys of the LoadBalancer Services with another loadBalancerClass. */
   #foreign: ReadonlySet<string> = new Set()
-  readonly #allocator = new Allocator(this.#entries)
+  readonly #allocator = new Allocator(this.#entries, (service) => this.#awaitsPools(service))
   /** The Services of the simulated cluster after the previous step of `simulate`. */
   #previousServices: ReadonlyMap<string, ExistingService> = new Map()
   readonly #namespace: string
@@ -132,6 +132,8 @@ export class AllocationSimulator {
       const events = Map.groupBy([...entry.events, ...newEvents], ({ reason }) => reason)
       entry.events = [...events.values()].flatMap(([first]) => first ?? [])
     }
+    for (const entry of model ? this.#entries.values() : [])
+      if (entry.readable && this.#awaitsPools(entry.service)) entry.error = createNoPoolsError()
     for (const one of services.values()) one.service = this.#entries.get(one.service.key)?.service ?? one.service
     this.#previousServices = services
     const notices = Map.groupBy(
@@ -144,6 +146,11 @@ export class AllocationSimulator {
         return [key, { ...one, events: [...one.events, ...(notices.get(key) ?? []).map(({ event }) => event)] }]
       }),
     )
+  }
+
+  /** Returns whether the Service keeps its addresses because there is no pool, as it does in a cluster. */
+  #awaitsPools(service: Service): boolean {
+    return this.#allocator.table.pools.length === 0 && service.type === 'LoadBalancer' && hasIngressIp(service)
   }
 
   #syncReservations({ objects }: SimulatedCluster): void {

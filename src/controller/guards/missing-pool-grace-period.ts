@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Grace period for Services whose address is in no pool when a leadership term begins. This controller did not observe
- * why the pool disappeared: it may have been deleted while no controller was running, or together with its CRD and be
- * about to be recreated. Such Services keep their addresses until pools exist and have been stable for a while.
+ * Grace period for Services whose pool may not have arrived yet: when a leadership term begins, while there is no pool,
+ * and shortly after the first ones arrive. The pool may have been deleted together with its CRD, or a restore may create
+ * the Services before their pools. Such Services keep their addresses until pools exist and have been stable for a while.
  */
 
 import type { CrdPresenceChecker } from '../../daemon/crd-presence.ts'
+import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
+import { validateStatusAddresses } from '../../ipam/validate-existing-addresses.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
@@ -14,7 +16,7 @@ import type { Service } from '../../model/service.ts'
 import { parseIp } from '../../net/ip.ts'
 
 /**
- * Time for which the pools must be unchanged before a new leader releases addresses that are in no pool. Pools that are
+ * Time for which the pools must be unchanged before addresses that are in no pool are released. Pools that are
  * applied or restored together arrive one at a time.
  */
 const POOL_STABILIZATION_MS = 10_000
@@ -32,12 +34,15 @@ export type MissingPoolGracePeriodOptions = Readonly<{
   requeue(keys: Iterable<string>): void
 }>
 
-/** Defers the release of addresses whose pool was already missing when this controller became the leader. */
+/** Defers the release of addresses whose pool may not have arrived yet. */
 export class MissingPoolGracePeriod {
   readonly #options: MissingPoolGracePeriodOptions
   readonly #keys = new Set<string>()
   /** Whether the new leader's first reconcile pass over all Services is still in progress. */
   #isFirstPass = true
+  /** When the first pools arrived, on the monotonic clock. It is infinitely late while there is no pool. */
+  #firstPoolsAtMs = Number.NEGATIVE_INFINITY
+  #hasWarned = false
   #timer: Timer | null = null
   /**
    * Incremented on every change of the address pools, so that the response to an API request sent before the change is
@@ -49,26 +54,30 @@ export class MissingPoolGracePeriod {
     this.#options = options
   }
 
-  /** Returns whether the Service keeps its addresses for now although no pool contains them. */
-  shouldDefer({ key, type, ingress }: Service): boolean {
-    if (!this.#isFirstPass && !this.#keys.has(key)) return false
+  /** Returns whether the Service keeps its addresses for now although the pools do not allow them. */
+  shouldDefer(service: Service): boolean {
+    const { table, clock } = this.#options
+    const { key, type, ingress } = service
+    const wasDeferred = this.#keys.delete(key)
+    const arePoolsArriving = clock.monotonicMs() < this.#firstPoolsAtMs + POOL_STABILIZATION_MS
+    if (type !== 'LoadBalancer' || !(wasDeferred || arePoolsArriving || this.#isFirstPass)) return false
     const ips = ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
-    const isOutsidePools = type === 'LoadBalancer' && ips.some((ip) => !this.#options.table.findPool(ip))
-    if (isOutsidePools) this.#keys.add(key)
-    else this.#keys.delete(key)
-    return isOutsidePools
+    // Once a pool has the addresses, the pool that the Service requests or that admits it may still be missing.
+    const isDeferred = wasDeferred
+      ? (validateStatusAddresses(table, parseAllocationRequest(service, table)).kept?.ips.length ?? 0) < ips.length
+      : ips.some((ip) => !table.findPool(ip))
+    if (isDeferred) this.#keys.add(key)
+    return isDeferred
   }
 
-  /**
-   * Marks the end of a reconcile pass over all Services. After the first pass, no further Service is granted the grace
-   * period for an address that is in no pool.
-   */
+  /** Marks the end of a reconcile pass, and logs a warning if the grace period has begun. */
   onPassComplete(): void {
-    if (this.#isFirstPass && this.#keys.size > 0) {
+    if (!this.#hasWarned && this.#keys.size > 0) {
       const message =
         'Services have addresses outside all pools; they keep them until the pools have been stable for 10 s'
       this.#options.log.warn(`${this.#keys.size} ${message}`)
     }
+    this.#hasWarned = this.#keys.size > 0
     this.#isFirstPass = false
   }
 
@@ -78,7 +87,9 @@ export class MissingPoolGracePeriod {
   onPoolsChanged(): void {
     this.close()
     const { table, clock } = this.#options
-    if (table.pools.length === 0) return
+    const isEmpty = table.pools.length === 0
+    this.#firstPoolsAtMs = isEmpty ? Number.POSITIVE_INFINITY : Math.min(this.#firstPoolsAtMs, clock.monotonicMs())
+    if (isEmpty) return
     this.#timer = clock.after(POOL_STABILIZATION_MS, () =>
       runInBackground('checking addresses outside all pools', this.#expire()),
     )
@@ -90,6 +101,7 @@ export class MissingPoolGracePeriod {
   }
 
   async #expire(): Promise<void> {
+    this.#firstPoolsAtMs = Number.NEGATIVE_INFINITY // The timer may be a moment ahead of the clock.
     if (this.#keys.size === 0) return
     const generation = this.#generation
     const getDeletionCause = await this.#options.installation.check([POOL_KIND])
