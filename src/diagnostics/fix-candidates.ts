@@ -7,7 +7,6 @@
 
 import { parseAllocationRequest } from '../ipam/allocation-request.ts'
 import type { AllocationTable } from '../ipam/allocation-table.ts'
-import { describeExcludedAddress, type ExcludedAddress } from '../ipam/infrastructure-addresses.ts'
 import { findClosestMatch } from '../lib/did-you-mean.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
@@ -78,7 +77,6 @@ export function* generateFixCandidates(input: FixCandidateInput): Generator<FixC
   yield* generateServiceFixes(input)
   yield* generateNodeFixes(input)
   yield* generateAdvertisementFixes(input)
-  yield* generateNodeAddressRequests(input)
   yield* generatePoolFixes(input)
   const { object, service } = input
   const caution = 'Pods then see the address of a node instead of the client.'
@@ -208,29 +206,6 @@ function buildAdvertisement(
   // kubectl apply would overwrite an existing object.
   for (let suffix = 2; usedNames.has(name); suffix++) name = `${pool}-${suffix}`
   return buildObject(kind, name, { namespace, spec: { ipAddressPools: [pool], ...restrictions } })
-}
-
-/** Yields a request for each address of a pool that consists of node addresses, as on a rented server with one address. */
-function* generateNodeAddressRequests({ object, model, table }: FixCandidateInput): Generator<FixCandidate> {
-  for (const pool of model.pools) {
-    for (const excluded of listAddressesIfAllOfNodes(pool, table)) {
-      const annotations = { [`${ANNOTATION_PREFIX}loadBalancerIPs`]: formatIp(excluded.ip) }
-      const caution = `${describeExcludedAddress(excluded)}: check that the node does not need the ports of the Service.`
-      yield { object, patch: { metadata: { annotations } }, caution }
-    }
-  }
-}
-
-function listAddressesIfAllOfNodes({ blocks }: Pool, table: AllocationTable): readonly ExcludedAddress[] {
-  const found: ExcludedAddress[] = []
-  for (const { range } of blocks) {
-    for (let bits = range.first; bits <= range.last; bits++) {
-      const excluded = table.getExcluded({ family: range.family, bits })
-      if (excluded?.kind !== 'node') return []
-      found.push(excluded)
-    }
-  }
-  return found.slice(0, MAX_NODE_CANDIDATES)
 }
 
 function buildObject(

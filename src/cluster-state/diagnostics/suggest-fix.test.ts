@@ -241,16 +241,6 @@ END`,
     caution: 'The label excludes the node even with the value false.',
   },
   {
-    name: "the pool consists of a node's address",
-    objects: [
-      FULL,
-      buildL2Advertisement('all'),
-      buildNodeObject('node-1', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.1' }] }),
-      buildService('web'),
-    ],
-    expected: ['kubectl annotate -n shop service web --overwrite metallb.io/loadBalancerIPs=192.0.2.1'],
-  },
-  {
     name: 'a pool of public addresses is full',
     objects: [
       buildPoolObject('wan', ['11.0.0.1/32']),
