@@ -289,12 +289,14 @@ function assertKept({ before, cluster: { table, services } }: Pass): void {
     const held = getIngressIps(before.get(key))
     if (held.every((ip) => getIngressIps(after).includes(ip))) continue
     const alone = { ...after, ingress: held.map((ip) => ({ ip })) }
-    if (!validateExistingAddresses(new AllocationTable(table.pools), parseAllocationRequest(alone)).kept) continue
+    const valid = validateExistingAddresses(new AllocationTable(table.pools), parseAllocationRequest(alone)).kept
+    const lost = valid?.ips.map(formatIp).filter((ip) => !getIngressIps(after).includes(ip)) ?? []
+    if (lost.length === 0) continue
     const stayed = [...services.values()].filter((other) => {
       const kept = getIngressIps(before.get(other.key)).filter((ip) => getIngressIps(other).includes(ip))
-      return other !== after && !mayShare(alone, other) && kept.some((ip) => held.includes(ip))
+      return other !== after && !mayShare(alone, other) && kept.some((ip) => lost.includes(ip))
     })
-    assert.notDeepEqual(stayed, [], `${key} lost ${held.join()}`)
+    assert.notDeepEqual(stayed, [], `${key} lost ${lost.join()}`)
   }
 }
 
