@@ -50,6 +50,7 @@ const CASES: readonly (Setup & Readonly<{ name: string; l2: string; bgp: string 
   { name: 'nodes that are all not ready announce', a: NOT_READY, b: NOT_READY, l2: 'a', bgp: 'ab' },
   { name: 'a node that is not ready serves the only Pod', a: NOT_READY, localPods: ['a'], l2: 'a', bgp: 'a' },
   { name: 'published readiness overrides the Node', a: NOT_READY, fields: publishForA({}), l2: 'a', bgp: 'ab' },
+  { name: 'unpublished readiness keeps only the routes', a: NOT_READY, fields: { readyNode: 'a' }, l2: 'b', bgp: 'ab' },
   { name: 'a labelled control-plane node yields', a: LABELLED, l2: 'b', bgp: 'b' },
   { name: 'labelled control-plane nodes announce alone', a: LABELLED, b: LABELLED, l2: 'a', bgp: 'ab' },
   { name: 'a labelled node serves the only Pod', a: LABELLED, localPods: ['a'], l2: 'a', bgp: 'a' },

@@ -27,7 +27,7 @@ export function deriveLastResortState(node: Node | undefined, flag: boolean | nu
 /** Returns why a node ranks last for all Services, which is all that matters with BGP, or null if it does not. */
 export function findLastResortReason(node: string, clusterState: ClusterState): 'notReady' | 'controlPlane' | null {
   const { isNotReady, hasExcludeLabel } = getState(node, clusterState)
-  if (isNotReady) return 'notReady'
+  if (isNotReady && node !== clusterState.readyNode) return 'notReady'
   return hasExcludeLabel ? 'controlPlane' : null
 }
 

@@ -106,6 +106,11 @@ export type ClusterState = Readonly<{
   mixedHealthChecks?: Pick<SharedIpHealthCheckMismatchIndex, 'has'>
   /** The state that each speaker has published. For a node without an entry, it is derived from the Node. */
   lastResort?: ReadonlyMap<string, LastResortState>
+  /**
+   * The local node, if there is no memberlist and the speaker has seen it ready. It then keeps its BGP routes. Layer 2
+   * cannot use this, because the other speakers do not know it.
+   */
+  readyNode?: string | undefined
   /** Drained nodes, which announce only what no other node can. Defaults to none. */
   drained?: ReadonlySet<string>
   /**

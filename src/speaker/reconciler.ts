@@ -120,6 +120,8 @@ export class Speaker {
   #relisting: Promise<void> = Promise.resolve()
   /** Whether the warning about the missing local Node has been logged. */
   #isNodeMissing = false
+  /** The local node once it has been ready; see `ClusterState.readyNode`. */
+  #readyNode: string | undefined
   #restoreTimer: Timer | undefined
   readonly #configured = Promise.withResolvers<void>()
   readonly #observers: Partial<AnnounceDecisionObserver>[] = []
@@ -397,7 +399,11 @@ export class Speaker {
     const { membership, bgpAnnouncer, ignoreExcludeLabel, permits = new Set<string>() } = this.#options
     const { mixedHealthChecks } = this.#serviceCache
     const local = { model, ignoreExcludeLabel, permits, mixedHealthChecks, draining: bgpAnnouncer?.isDraining ?? false }
-    if (!membership) return { ...local, ...buildStaticMemberView(model, this.#options) }
+    if (!membership) {
+      const { node } = this.#options
+      if (model.nodes.get(node)?.isNotReady === false) this.#readyNode = node
+      return { ...local, ...buildStaticMemberView(model, this.#options), readyNode: this.#readyNode }
+    }
     const view = membership.view()
     this.#memberView = view
     return view && { ...local, ...view }
