@@ -173,10 +173,10 @@ test('a BGP session waits 10 s for an OPEN again after it was up, even if other 
   })
   await sim.clock.advance(55_000)
   assert.ok(near.log.includes('up'))
-  assert.deepEqual(
-    near.log.filter((line) => line.includes('no OPEN')).slice(0, 2),
-    ['failed: no OPEN within 10 s', 'failed: no OPEN within 10 s'],
-  )
+  assert.deepEqual(near.log.filter((line) => line.includes('no OPEN')).slice(0, 2), [
+    'failed: no OPEN within 10 s',
+    'failed: no OPEN within 10 s',
+  ])
 })
 
 test('a BGP session expires the hold timer if the peer sends nothing after its OPEN', async () => {

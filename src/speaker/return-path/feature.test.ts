@@ -68,7 +68,12 @@ function startNode(
       return super.send(attachment, frame)
     }
   }
-  const log = { ...createLog('error'), warn: (message: string) => void warnings.push(message) }
+  const infos: string[] = []
+  const log = {
+    ...createLog('error'),
+    warn: (message: string) => void warnings.push(message),
+    info: (message: string) => void infos.push(message),
+  }
   const common = { node: 'a', links, clock, log, excludeInterfaces: [] }
   const responder = new L2Responder({ ...common, fastPath: new FastPath() })
   const entryTypes = new Map<string, readonly number[]>()
@@ -106,6 +111,7 @@ function startNode(
     probes,
     warnings,
     results,
+    infos,
     configure,
     loseDup: (family: IpFamily) => {
       agent.familiesWithoutDup = [family]
@@ -353,7 +359,7 @@ for (const { name, ads, router = GATEWAY, lacksDup, expected } of ONE_NETWORK_CA
 }
 
 test("ReturnPath replans with policy routing when the agent reports that the gateway's family lacks dup", async () => {
-  const { clock, feature, loseDup } = startNode(ADDRESSED, { eth1: [ROUTER_MAC] })
+  const { clock, feature, loseDup, infos } = startNode(ADDRESSED, { eth1: [ROUTER_MAC] })
   await clock.advance(100)
   let replanCount = 0
   feature.onReplanNeeded(() => replanCount++)
@@ -361,6 +367,7 @@ test("ReturnPath replans with policy routing when the agent reports that the gat
   assert.deepEqual([feature.listGateways()[0]?.method, replanCount], ['Duplicate', 0])
   loseDup('ipv4')
   assert.deepEqual([feature.listGateways()[0]?.method, replanCount], ['PolicyRouting', 1])
+  assert.match(infos.at(-1) ?? '', /; selected policy routing for replies$/, 'it must not claim that the rules exist')
 })
 
 test('ReturnPath passes the result of each gateway in a network of the node to the election', async () => {

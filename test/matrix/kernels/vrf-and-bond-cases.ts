@@ -22,6 +22,7 @@ const ANNOUNCEMENTS_MS = 10_000
 
 const runOnNode = (script: string) => run(['sh', '-ec', script])
 const runOnLan = (script: string) => run(['ip', 'netns', 'exec', 'lan', 'sh', '-ec', script])
+const getsOpen = async () => (await runOnLan('nc -N -w5 10.0.0.11 179 </dev/null | wc -c')).trim() !== '0'
 const createVrf = () => runOnNode('ip link add red up type vrf table 10; ip link set eth0 master red up')
 
 await runOnNode(`echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad
@@ -70,7 +71,6 @@ test('a passive BGP peer can connect after its VRF was recreated', async (t) => 
   await bgp.start()
   const peers = [buildPeer('router', ['a'], { address: mustParseIp('10.0.0.1'), vrf: 'red', passive: true })]
   bgp.applyConfig(buildClusterState({ nodes: [buildNode('a')], peers }).model)
-  const getsOpen = async () => (await runOnLan('nc -N -w5 10.0.0.11 179 </dev/null | wc -c')).trim() !== '0'
   await waitForCondition('the router gets an OPEN', getsOpen)
   await runOnNode('ip link delete red')
   await createVrf()
