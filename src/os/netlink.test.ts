@@ -415,7 +415,7 @@ for (const { title, ports, carrier } of BRIDGE_CASES) {
       linkMessage('0b000000', WITH_CARRIER, `${named('foreign')}${onBridge}${attribute(37, '00000000')}`),
       ...Object.entries(ports).map(([port, flags], at) => linkMessage(`1${at}000000`, flags, named(port) + IN_LINK_9)),
     ]
-    const carriers = decodeLinks(decodeHex(messages.join(' '))).map((link) => link.carrier)
+    const carriers = decodeLinks(decodeHex(messages.join(' '))).map((one) => one.carrier)
     assert.deepEqual(carriers.slice(0, 3), [carrier, carrier, true])
   })
 }

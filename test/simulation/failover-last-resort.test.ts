@@ -13,6 +13,7 @@ const LABELS = {
   'node.kubernetes.io/exclude-from-external-load-balancers': '',
 }
 
+const buildLinks = (carrier: boolean) => ['eth0', { name: 'vmbr0', isBridged: true, carrier, addresses: [] }]
 const listOwners = (cluster: SimSpeakerCluster) => cluster.ips.map((ip) => cluster.listResponders(ip).join())
 const countOwned = (cluster: SimSpeakerCluster, number: number) =>
   cluster.listOwnedAddresses(cluster.getNode(number)).length
@@ -134,7 +135,6 @@ test('a speaker that restarts without reaching the gateway takes no address', as
 })
 
 test('a bridge that loses its carrier twice gets addresses back only when it is stable, or the only one', async () => {
-  const buildLinks = (carrier: boolean) => ['eth0', { name: 'vmbr0', isBridged: true, carrier, addresses: [] }]
   const cluster = await SimSpeakerCluster.startAll({ nodes: 2, interfaces: ['vmbr0'] }, { links: buildLinks(true) })
   const share = countOwned(cluster, 1)
   const setCarrier = async (number: number, carrier: boolean) => {
