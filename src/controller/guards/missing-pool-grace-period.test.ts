@@ -147,12 +147,13 @@ test('the controller keeps a restored address that is in the first pool while th
   assert.equal(await after(60_000), 'web 192.0.2.7')
 })
 
+const buildDualPool = (ipv4: string) => ({ ...A, spec: { addresses: [ipv4, '2001:db8::1/128'] } })
+const buildDual = (name: string, ip: string) => ({
+  ...buildAssignedService(name, ip),
+  spec: { type: 'LoadBalancer', ipFamilyPolicy: 'PreferDualStack', ipFamilies: ['IPv4', 'IPv6'] },
+})
+
 test('the controller does not spin on a Service that waits for its second address when its first leaves the pool', async () => {
-  const buildDualPool = (ipv4: string) => ({ ...A, spec: { addresses: [ipv4, '2001:db8::1/128'] } })
-  const buildDual = (name: string, ip: string) => ({
-    ...buildAssignedService(name, ip),
-    spec: { type: 'LoadBalancer', ipFamilyPolicy: 'PreferDualStack', ipFamilies: ['IPv4', 'IPv6'] },
-  })
   const services = [buildDual('a', '192.0.2.1'), buildDual('b', '192.0.2.7')]
   const { api, after } = await createFixture(buildDualPool('192.0.2.1-192.0.2.9'), ...services)
   assert.equal(await after(0), 'a 192.0.2.1,2001:db8::1, b 192.0.2.7')
