@@ -201,17 +201,7 @@ test('BackendPodProber limits the size of a cached Pod even if every field of th
   assert.ok(JSON.stringify(backends).length < 30_000)
 })
 
-test("BackendPodProber does not let many Services in one namespace displace another namespace's Service from a size-limited query", async () => {
-  const read = createBackendPodProber(
-    createApi(() => streamList([])),
-    new SimClock(),
-  )
-  const found = await read([...createServices('tenant', 1000), buildService('web')])
-  assert.ok(found.has('shop/web'))
-  assert.equal(found.size, MAX_POD_CHECKED_SERVICES_PER_QUERY)
-})
-
-test('BackendPodProber aborts slow Pod list requests in one namespace and does not let them delay another namespace', async () => {
+test('BackendPodProber runs four Pod list requests at once, and aborts a slow one after 5 s', async () => {
   const clock = new SimClock()
   const slow: AbortSignal[] = []
   const api = createApi(async function* ({ path, signal }) {
@@ -223,13 +213,14 @@ test('BackendPodProber aborts slow Pod list requests in one namespace and does n
     yield* streamList([])
   })
   const read = createBackendPodProber(api, clock)
-  const starved = read(createServices('tenant', MAX_POD_CHECKED_SERVICES_PER_QUERY))
-  assert.ok((await read([buildService('web')])).has('shop/web'))
-  assert.equal(slow.length, 2)
-  await clock.advance(5000)
+  const starved = read(createServices('tenant', 5))
+  await clock.advance(1000)
+  assert.equal(slow.length, 4)
+  await clock.advance(4000)
   assert.equal((await starved).size, 0)
   assert.deepEqual(
     slow.map(({ aborted }) => aborted),
-    [true, true, false, false],
+    [true, true, true, true, false],
   )
+  assert.ok((await read([buildService('web')])).has('shop/web'))
 })

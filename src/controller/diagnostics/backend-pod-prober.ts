@@ -18,25 +18,18 @@ import { listFirstPage } from '../../kube/list.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { FairQueue, interleaveByTenant, TenantQuota } from '../../lib/tenant-fair-share.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import { getNestedField, getNestedList, getNestedString, toStringMap } from '../../lib/unstructured.ts'
 
-/**
- * Maximum number of Services whose Pods one diagnostic query checks, shared round-robin between namespaces. It also
- * limits the queued Pod list requests per namespace.
- */
+/** Maximum number of Services whose Pods one diagnostic query checks. It also limits the queued Pod list requests. */
 export const MAX_POD_CHECKED_SERVICES_PER_QUERY = 30
 /** Limits of the diagnostic check of one Service: the number of Pods that are read and probed, and of their ports. */
 const MAX_PODS = 10
 const MAX_PORTS = 4
 /** A Pod without a readiness probe is ready before it listens, which must not make every rollout a finding. */
 const LISTEN_GRACE_MS = 20_000
-/**
- * Maximum number of concurrent Pod lists, in total and per namespace. Very many or very large Pods make a list slow.
- */
+/** Maximum number of concurrent Pod lists. Very many or very large Pods make a list slow. */
 const MAX_LISTS = 4
-const MAX_LISTS_PER_NAMESPACE = 2
 const LIST_TIMEOUT_MS = 5000
 /**
  * Maximum length of a string in a cached Pod summary. It is the length of the longest valid label key, which exceeds
@@ -74,8 +67,8 @@ export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodPr
     return entry && isValid && clock.monotonicMs() - entry.atMs < maxAgeMs ? entry : undefined
   }
   const fetchBackends = async (service: KubeObject) => {
-    const { namespace, resourceVersion: version } = service.metadata
-    const found = await slots.run(namespace, () => readPods(service, { api, clock, slices: slicer }))
+    const { resourceVersion: version } = service.metadata
+    const found = await slots.run(() => readPods(service, { api, clock, slices: slicer }))
     if (!found) return
     const backends = { ...found, ports: await probePodTargetPorts(service.spec, found.pods, clock.wallMs()) }
     cache.set(formatServiceKey(service), { version, atMs: clock.monotonicMs(), backends })
@@ -87,7 +80,7 @@ export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodPr
     return running
   }
   return async (all) => {
-    const services = interleaveByTenant(all, formatServiceKey).slice(0, MAX_POD_CHECKED_SERVICES_PER_QUERY)
+    const services = all.slice(0, MAX_POD_CHECKED_SERVICES_PER_QUERY)
     for (const [key, { atMs }] of cache) if (clock.monotonicMs() - atMs >= CACHE_TTL_MS) cache.delete(key)
     await awaitWithTimeout(
       clock,
@@ -103,40 +96,24 @@ export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodPr
   }
 }
 
-/** Limits the number of concurrent Pod lists and assigns free slots to namespaces round-robin. */
+/** Limits the number of concurrent Pod lists. */
 class ListSlots {
-  readonly #waiting = new FairQueue<() => void>()
-  readonly #quota = new TenantQuota(MAX_LISTS_PER_NAMESPACE)
+  readonly #waiting: (() => void)[] = []
   #running = 0
 
-  /**
-   * Calls `list` to list Pods as soon as the concurrency limit allows it. Returns null immediately if too many list
-   * requests of the namespace are queued.
-   */
-  async run<Result>(namespace: string, list: () => Promise<Result>): Promise<Result | null> {
-    if (this.#waiting.count(namespace) >= MAX_POD_CHECKED_SERVICES_PER_QUERY) return null
-    await new Promise<void>((resolve) => {
-      this.#waiting.add(namespace, () => {
-        this.#charge(namespace, 1)
-        resolve()
-      })
-      this.#startNext()
-    })
+  /** Calls `list` as soon as a slot is free. Returns null immediately if too many requests are queued. */
+  async run<Result>(list: () => Promise<Result>): Promise<Result | null> {
+    if (this.#waiting.length >= MAX_POD_CHECKED_SERVICES_PER_QUERY) return null
+    if (this.#running < MAX_LISTS) this.#running++
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve))
     try {
       return await list()
     } finally {
-      this.#charge(namespace, -1)
-      this.#startNext()
+      // The next request inherits the slot.
+      const startNext = this.#waiting.shift()
+      if (startNext) startNext()
+      else this.#running--
     }
-  }
-
-  #charge(namespace: string, lists: number): void {
-    this.#running += lists
-    this.#quota.charge(namespace, lists)
-  }
-
-  #startNext(): void {
-    if (this.#running < MAX_LISTS) this.#waiting.take((namespace) => this.#quota.allows(namespace))?.()
   }
 }
 

@@ -3,27 +3,23 @@
  * Detects targets whose probes alternate between failure and success, as they do if only some Pods of a Service can be
  * reached. The retries that confirm a complete failure would hide that.
  */
-import { getTenantOfKey } from '../../lib/tenant-fair-share.ts'
 
 /** One outage, however long, is a single recovery. Random packet loss of 1% rarely causes this many in a short series. */
 const RECOVERIES_TO_CONFIRM = 4
 /** Consecutive successes that end the observation. A confirmed failure needs more, so that its report does not flap. */
 const PASSES_TO_DISMISS = 12
 const PASSES_TO_CLEAR = 24
-/** These limits bound the additional probes, and the time that it takes to clear all reports after a repair. */
-const MAX_TARGETS = 16
-const MAX_TARGETS_PER_NAMESPACE = 4
+/** Bounds the additional probes, and the time that it takes to clear all reports after a repair. */
+const MAX_TARGETS = 4
 
-export class FlapDetector<Target extends Readonly<{ service: string }>> {
+export class FlapDetector<Target> {
   /** `recoveries` counts the successes that directly followed a failure, and `passes` those since the last failure. */
   readonly #observed = new Map<Target, { recoveries: number; passes: number }>()
 
   /** Starts to observe a target, unless too many are observed already. */
   observe(target: Target): void {
     if (this.#observed.has(target) || this.#observed.size >= MAX_TARGETS) return
-    const namespace = getTenantOfKey(target.service)
-    const others = [...this.#observed.keys()].filter(({ service }) => getTenantOfKey(service) === namespace)
-    if (others.length < MAX_TARGETS_PER_NAMESPACE) this.#observed.set(target, { recoveries: 0, passes: 0 })
+    this.#observed.set(target, { recoveries: 0, passes: 0 })
   }
 
   delete(target: Target): void {

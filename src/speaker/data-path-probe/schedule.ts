@@ -2,14 +2,14 @@
 /**
  * Decides which target a speaker probes next. Retries come first, then on-demand probes, then changed Services, and then
  * the other Services of a node through which a probe has just failed. Periodic probes get every other remaining slot when
- * they are due, so that neither a tenant's churn nor a large fault can starve them.
+ * they are due, so that neither frequent changes nor a large fault can starve them.
  */
-import { FairQueue, getTenantOfKey, TenantQuota } from '../../lib/tenant-fair-share.ts'
+import { FairQueue } from '../../lib/tenant-fair-share.ts'
 
 export type ScheduledTarget = Readonly<{ service: string; node: string; address: string }>
 
 /** Limits the priority of bulk changes. Further targets wait for their periodic probe. */
-export const MAX_CHANGED_PER_NAMESPACE = 32
+const MAX_CHANGED_TARGETS = 32
 export const MAX_SUSPECT_TARGETS = 64
 /** Up to this number of targets, each is probed once per `roundMs` if the rate limit allows. */
 const MAX_TARGETS_PER_ROUND = 100
@@ -23,15 +23,9 @@ export function formatPathKey({ node, address }: ScheduledTarget): string {
   return address.includes(':') ? `${node}/ipv6` : node
 }
 
-/**
- * Targets that are probed periodically. Each announcing node and IP family is served in turn. The targets of a namespace
- * beyond MAX_TARGETS_PER_ROUND share every other turn, so that they cannot delay those of other namespaces for hours.
- */
+/** Targets that are probed periodically. Each announcing node and IP family is served in turn. */
 class PeriodicQueue<Target extends ScheduledTarget> {
-  readonly #withinQuota = new FairQueue<Target>()
-  readonly #beyondQuota = new FairQueue<Target>()
-  readonly #quota = new TenantQuota(MAX_TARGETS_PER_ROUND)
-  #wasWithinQuota = false
+  readonly #targets = new FairQueue<Target>()
   readonly #roundMs: number
   #size = 0
   #lastMs = Number.NEGATIVE_INFINITY
@@ -48,19 +42,12 @@ class PeriodicQueue<Target extends ScheduledTarget> {
 
   /** Adds a target that is not in the queue. */
   add(target: Target): void {
-    const namespace = getTenantOfKey(target.service)
-    if (this.#quota.allows(namespace)) {
-      this.#quota.charge(namespace, 1)
-      this.#withinQuota.add(formatPathKey(target), target)
-    } else this.#beyondQuota.add(formatPathKey(target), target)
+    this.#targets.add(formatPathKey(target), target)
     this.#size++
   }
 
   delete(target: Target): void {
-    const path = formatPathKey(target)
-    if (this.#withinQuota.delete(path, target)) this.#quota.charge(getTenantOfKey(target.service), -1)
-    else if (!this.#beyondQuota.delete(path, target)) return
-    this.#size--
+    if (this.#targets.delete(formatPathKey(target), target)) this.#size--
   }
 
   takeDue(nowMs: number): Target | undefined {
@@ -70,12 +57,7 @@ class PeriodicQueue<Target extends ScheduledTarget> {
   }
 
   take(path?: string): Target | undefined {
-    const isWanted = (key: string) => path === undefined || key === path
-    const beyond = this.#wasWithinQuota ? this.#beyondQuota.take(isWanted) : undefined
-    const within = beyond ? undefined : this.#withinQuota.take(isWanted)
-    const target = beyond ?? within ?? this.#beyondQuota.take(isWanted)
-    this.#wasWithinQuota = within !== undefined
-    if (within) this.#quota.charge(getTenantOfKey(within.service), -1)
+    const target = this.#targets.take((key) => path === undefined || key === path)
     if (target) this.#size--
     return target
   }
@@ -86,14 +68,14 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
   /** The due time of each retry. There are few, because no other probe starts while one is due. */
   readonly #retries = new Map<Target, number>()
   readonly #onDemand = new Set<Target>()
-  readonly #changed = new FairQueue<Target>()
+  readonly #changed = new Set<Target>()
   readonly #suspect = new Set<Target>()
   readonly #periodic = { failed: new PeriodicQueue<Target>(8000), healthy: new PeriodicQueue<Target>(15_000) }
   #wasPeriodic = false
 
   /** The monotonic time at which the next probe is due, or infinity if there are no targets. */
   get dueMs(): number {
-    if (this.#onDemand.size > 0 || !this.#changed.isEmpty || this.#suspect.size > 0) return Number.NEGATIVE_INFINITY
+    if (this.#onDemand.size > 0 || this.#changed.size > 0 || this.#suspect.size > 0) return Number.NEGATIVE_INFINITY
     return Math.min(this.#periodic.failed.dueMs, this.#periodic.healthy.dueMs, ...this.#retries.values())
   }
 
@@ -108,10 +90,9 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
   }
 
   addChanged(target: Target): void {
-    const namespace = getTenantOfKey(target.service)
-    if (this.#changed.count(namespace) >= MAX_CHANGED_PER_NAMESPACE) return this.addPeriodic(target, 'healthy')
+    if (this.#changed.size >= MAX_CHANGED_TARGETS) return this.addPeriodic(target, 'healthy')
     this.delete(target)
-    this.#changed.add(namespace, target)
+    this.#changed.add(target)
   }
 
   /** Has a target probed again soon, without delaying changed Services or starving the periodic probes. */
@@ -137,7 +118,7 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
   delete(target: Target): void {
     this.#retries.delete(target)
     this.#onDemand.delete(target)
-    this.#changed.delete(getTenantOfKey(target.service), target)
+    this.#changed.delete(target)
     this.#suspect.delete(target)
     this.#periodic.failed.delete(target)
     this.#periodic.healthy.delete(target)
@@ -148,11 +129,11 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
     for (const [target, dueMs] of this.#retries) if (dueMs <= nowMs && this.#retries.delete(target)) return target
     for (const target of this.#onDemand) if (this.#onDemand.delete(target)) return target
     const { failed, healthy } = this.#periodic
-    const mayBePeriodic = !this.#wasPeriodic || (this.#changed.isEmpty && this.#suspect.size === 0)
+    const mayBePeriodic = !this.#wasPeriodic || (this.#changed.size === 0 && this.#suspect.size === 0)
     const periodic = mayBePeriodic ? (failed.dueMs <= healthy.dueMs ? failed : healthy).takeDue(nowMs) : undefined
     this.#wasPeriodic = periodic !== undefined
-    const target = periodic ?? this.#changed.take() ?? this.#suspect.values().next().value
-    if (target) this.#suspect.delete(target)
+    const target = periodic ?? this.#changed.values().next().value ?? this.#suspect.values().next().value
+    if (target) this.delete(target)
     return target
   }
 }

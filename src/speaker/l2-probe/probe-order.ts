@@ -3,7 +3,6 @@
  * Orders the Service addresses that a speaker verifies with ARP/NDP probes: new and moved addresses first, then
  * alternately failed and healthy ones.
  */
-import { FairQueue } from '../../lib/tenant-fair-share.ts'
 
 /**
  * Interval between two ARP/NDP probes of an announced address, depending on the result of the last probe. The rate
@@ -11,8 +10,8 @@ import { FairQueue } from '../../lib/tenant-fair-share.ts'
  */
 const REPROBE_INTERVAL_MS = { failed: 10_000, healthy: 20_000 } as const
 /**
- * Maximum number of consecutive ARP/NDP probes of new Service addresses before a periodic probe runs, so that one
- * tenant's churn cannot starve the periodic probes.
+ * Maximum number of consecutive ARP/NDP probes of new Service addresses before a periodic probe runs, so that frequent
+ * changes cannot starve the periodic probes.
  */
 export const MAX_CONSECUTIVE_NEW_TARGETS = 9
 
@@ -27,19 +26,16 @@ export class NextProbeTargetSelector {
   readonly #lanes = { failed: new Map<string, number>(), healthy: new Map<string, number>() }
   /**
    * Service addresses that are new or have moved to another node, and are therefore due for an ARP/NDP probe
-   * immediately. Their namespaces are served round-robin.
+   * immediately.
    */
-  readonly #newTargets = new FairQueue<string>()
-  /** The Service namespace of each new or moved address that waits for an ARP/NDP probe (`#newTargets`). */
-  readonly #namespaces = new Map<string, string>()
+  readonly #newTargets = new Set<string>()
   #consecutiveNew = 0
   #lastWasFailed = false
 
-  /** Appends a Service address that is new or has moved to another node to the ARP/NDP probe queue of its namespace. */
-  addNew(ip: string, namespace: string): void {
+  /** Appends a Service address that is new or has moved to another node to the ARP/NDP probe queue. */
+  addNew(ip: string): void {
     this.delete(ip)
-    this.#namespaces.set(ip, namespace)
-    this.#newTargets.add(namespace, ip)
+    this.#newTargets.add(ip)
   }
 
   /**
@@ -53,8 +49,7 @@ export class NextProbeTargetSelector {
 
   delete(ip: string): void {
     for (const lane of Object.values(this.#lanes)) lane.delete(ip)
-    this.#newTargets.delete(this.#namespaces.get(ip) ?? '', ip)
-    this.#namespaces.delete(ip)
+    this.#newTargets.delete(ip)
   }
 
   /**
@@ -62,11 +57,11 @@ export class NextProbeTargetSelector {
    * healthy addresses unless `includeHealthy` is set.
    */
   take(nowMs: number, includeHealthy: boolean): string | null {
-    const mayRepeat = this.#newTargets.isEmpty || this.#consecutiveNew >= MAX_CONSECUTIVE_NEW_TARGETS
+    const mayRepeat = this.#newTargets.size === 0 || this.#consecutiveNew >= MAX_CONSECUTIVE_NEW_TARGETS
     const repeated = mayRepeat ? this.#takeDue(nowMs, includeHealthy) : null
-    const ip = repeated ?? this.#newTargets.take() ?? null
+    const ip = repeated ?? this.#newTargets.values().next().value ?? null
     this.#consecutiveNew = ip === repeated ? 0 : this.#consecutiveNew + 1
-    if (ip !== null) this.#namespaces.delete(ip)
+    if (ip !== null) this.#newTargets.delete(ip)
     return ip
   }
 
@@ -83,7 +78,7 @@ export class NextProbeTargetSelector {
 
   /** The time at which the next Service address is due for an ARP/NDP probe; infinity if the probe queue is empty. */
   get dueMs(): number {
-    return this.#newTargets.isEmpty ? Math.min(this.#getDueMs('failed'), this.#getDueMs('healthy')) : 0
+    return this.#newTargets.size === 0 ? Math.min(this.#getDueMs('failed'), this.#getDueMs('healthy')) : 0
   }
 
   #getDueMs(lane: Lane): number {

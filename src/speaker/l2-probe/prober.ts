@@ -9,7 +9,6 @@ import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import { getTenantOfKey } from '../../lib/tenant-fair-share.ts'
 import type { Link } from '../../net/links.ts'
 import type { L2ProbeTarget } from '../../plan/l2-probe-node-assignment.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
@@ -193,7 +192,7 @@ export class L2Prober {
     this.#planned.delete(key)
     const { listTargets } = this.#options
     for (const ip of this.#targets.set(key, uid, listTargets(key))) {
-      if (this.#targets.get(ip)) this.#probeOrder.addNew(ip, getTenantOfKey(key))
+      if (this.#targets.get(ip)) this.#probeOrder.addNew(ip)
       else this.#probeOrder.delete(ip)
       if (this.#lastReport.failures.has(ip)) this.#scheduleReport()
     }
