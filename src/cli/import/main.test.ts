@@ -254,6 +254,12 @@ const CASES: readonly Readonly<{
     report: [/--set 'loadBalancerClass=example.com\/vip\\,none'/, /kube-vip.io\/egress"\]: egress/],
   },
   {
+    name: 'quotes a class that contains shell syntax',
+    input: [kubeVip({ vip_arp: 'true', lb_class_name: "x'$(id)'" }), service('web', '10.1.0.7', 'loadBalancerIP: 10.1.0.7')],
+    specs: { 'IPAddressPool kube-vip-static': 'addresses: [10.1.0.7/32], autoAssign: false' },
+    report: [/--set 'loadBalancerClass=x'\\''\$\(id\)'\\''/],
+  },
+  {
     name: 'keeps the VIP of the API server out of the pools',
     input: [RANGE, kubeVip({ vip_arp: 'true', cp_enable: 'true', address: '10.1.0.10' }), service('web', '10.1.0.10')],
     specs: { 'IPAddressPool kube-vip-global': 'addresses: [10.1.0.11-10.1.0.20]' },

@@ -156,6 +156,25 @@ const UNCHANGED_CASES: readonly UnchangedCase[] = [
     output: /First run "helm uninstall lb -n metallb-system"/,
   },
   {
+    name: "while a tenant's workload has our labels, without repeating its annotations",
+    arrange: (api) => {
+      const annotations = { 'meta.helm.sh/release-name': 'lb$(id)' }
+      api.put(DEPLOYMENTS, { metadata: { namespace: 'shop', name: 'web', labels: OUR_LABELS, annotations } })
+    },
+    status: 2,
+    output: /shop\/web has the labels of metallb-ts, but is not in the namespace metallb-system\.[^$]*$/,
+  },
+  {
+    name: "while the Helm release exists beside a tenant's workload, and quotes the name of the release",
+    arrange: (api) => {
+      const metadata = { name: 'web', labels: OUR_LABELS, annotations: { 'meta.helm.sh/release-name': 'lb;id' } }
+      api.put(DEPLOYMENTS, { metadata: { ...metadata, namespace: 'shop' } })
+      api.put(DAEMON_SETS, { metadata: { ...metadata, namespace } })
+    },
+    status: 2,
+    output: /First run "helm uninstall 'lb;id' -n metallb-system"/,
+  },
+  {
     name: 'while MetalLB is installed under another name in another namespace',
     arrange: (api) =>
       api.put(DEPLOYMENTS, { metadata: { namespace: 'lb', name: 'x', labels: { 'helm.sh/chart': 'metallb-0.15.2' } } }),
