@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Verifies that neither metallb-ts nor MetalLB runs in the cluster. All namespaces count, because they share the CRDs. */
+import { quoteShellArgument } from '../../diagnostics/suggested-object-edit.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { type ApiResource, DAEMON_SETS, DEPLOYMENTS, PODS } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -29,7 +30,7 @@ export async function requireDaemonsStopped(
   cluster: Cluster,
   { namespace, timeoutMs }: Readonly<{ namespace: string; timeoutMs: number }>,
 ): Promise<void> {
-  await requireNoWorkloads(cluster.api)
+  await requireNoWorkloads(cluster.api, namespace)
   let remaining = ''
   const { outcome } = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS }, async () => {
     const pods = (await listLabeled(cluster.api, PODS, SELECTORS.slice(0, 2))).filter(isDaemonPod).map(formatName)
@@ -45,7 +46,7 @@ export async function requireDaemonsStopped(
     )
 }
 
-async function requireNoWorkloads(api: KubeApi): Promise<void> {
+async function requireNoWorkloads(api: KubeApi, namespace: string): Promise<void> {
   const lists = await Promise.all([DEPLOYMENTS, DAEMON_SETS].map((resource) => listLabeled(api, resource, SELECTORS)))
   const workloads = lists.flat().filter((one) => isMetallbWorkload(one) && read(one, 'deletionTimestamp') === '')
   const foreign = workloads.find((one) => !hasOurLabels(one))
@@ -53,13 +54,18 @@ async function requireNoWorkloads(api: KubeApi): Promise<void> {
     throw refuse(
       `${formatName(foreign)} belongs to MetalLB itself, which needs the CRDs and the addresses of the Services`,
     )
-  const [ours] = workloads
-  if (ours === undefined) return
+  if (workloads.length === 0) return
+  // Tenants can imitate our labels and Helm's annotations, so only our namespace may suggest a command.
+  const ours = workloads.find((one) => read(one, 'namespace') === namespace)
+  if (ours === undefined)
+    throw refuse(
+      `${formatName(workloads[0])} has the labels of metallb-ts, but is not in the namespace ${namespace}. If it is an installation, name its namespace with --metallb-namespace. Otherwise remove its labels`,
+    )
   const release = read(ours, 'annotations', 'meta.helm.sh/release-name')
   const advice =
     release === ''
       ? 'First delete the manifests that you applied'
-      : `First run "helm uninstall ${release} -n ${read(ours, 'namespace')}"`
+      : `First run "helm uninstall ${quoteShellArgument(release)} -n ${namespace}"`
   const vip = describeChartVip(workloads)
   throw refuse(`metallb-ts is still installed (${formatName(ours)}). ${advice}${vip ? `. Warning: ${vip}` : ''}`)
 }
