@@ -9,7 +9,7 @@ import { runCommandLine } from '../framework/fake/cli-command-line.ts'
 import { FakeCommandContext } from '../framework/fake/cli-context.ts'
 import { type InputSeries, testAlertRules } from '../framework/netns/promtool.ts'
 
-const VIP = { enabled: true, address: '192.0.2.10', peers: ['192.0.2.11', '192.0.2.12'] }
+const VIP = { enabled: true, address: '192.0.2.10', peers: ['192.0.2.11', '192.0.2.12'], secretName: 'vip-key' }
 
 /** Renders the chart without its CRDs, which take most of the time to parse. */
 function renderObjects(values: object): unknown[] {
@@ -36,6 +36,7 @@ const EQUIVALENT_SETTINGS = [
         peers: ['2001:db8::11'],
         ports: ['8443:6443', 9345],
         migrate: true,
+        secretName: 'vip-key',
         logLevel: 'debug',
         hostPorts: { memberlist: 8000, bfd: 8001, proxy: 8002, metrics: 8004, health: 8005 },
       },
@@ -52,7 +53,7 @@ for (const { name, values, flags } of EQUIVALENT_SETTINGS) {
     const { priority: _priority, ...expected } = asRecord(getNestedField(parse(context.stdout), 'spec'))
     const template = getNestedField(findObject(renderObjects(values), 'DaemonSet'), 'spec', 'template')
     const { nodeSelector: _selector, affinity, tolerations, ...spec } = asRecord(getNestedField(template, 'spec'))
-    const key = { name: 'key', secret: { secretName: 'metallb-memberlist', defaultMode: 0o400 } }
+    const key = { name: 'key', secret: { secretName: 'vip-key', defaultMode: 0o400 } }
     assert.deepEqual(spec, { ...expected, volumes: getNestedList(expected, 'volumes').with(0, key) })
     assert.match(JSON.stringify(affinity), /"node-role\.kubernetes\.io\/control-plane","operator":"Exists"/)
     assert.deepEqual(tolerations, [{ operator: 'Exists' }])
@@ -74,7 +75,9 @@ const REJECTED = [
   { change: { ports: ['6443:70000'] }, error: /"6443:70000" is not a port/ },
   { change: { ports: [6443, 7953] }, error: /hostPorts\.proxy \+ 1 and port 7953 in controlPlane\.ports are both/ },
   { change: { hostPorts: { bfd: 7947 } }, error: /hostPorts\.bfd and speaker\.failureDetector\.port are both 7947/ },
-  { change: {}, others: { controller: { enabled: false } }, error: /controlPlane\.secretName is missing/ },
+  { change: { secretName: '' }, error: /controlPlane\.secretName is missing/ },
+  { change: { secretName: 'metallb-memberlist' }, error: /controlPlane\.secretName names the speakers' Secret/ },
+  { change: {}, others: { speaker: { secretName: 'vip-key' } }, error: /names the speakers' Secret vip-key/ },
 ]
 for (const { change, others, error } of REJECTED) {
   test(`the chart rejects controlPlane with ${JSON.stringify(others ?? change)}`, () => {

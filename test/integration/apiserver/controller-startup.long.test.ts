@@ -130,7 +130,7 @@ function mayCreateSecret(rule: unknown): boolean {
   )
 }
 
-test('the controller becomes ready and leads without permission to create the memberlist Secret or read its owner', async () => {
+test('the controller becomes ready and leads without permission to create the memberlist Secret', async () => {
   const narrowed = rbacObjects.filter(({ kind, metadata }) => kind === 'Role' && metadata.name === 'controller')
   for (const role of narrowed) {
     const rules = getNestedField(role, 'rules')
@@ -138,22 +138,19 @@ test('the controller becomes ready and leads without permission to create the me
     const narrow = (rule: unknown) => (mayCreateSecret(rule) ? { ...Object(rule), verbs: ['list', 'watch'] } : rule)
     await client.apply({ ...role, rules: rules.map(narrow) })
   }
-  const pod = await startControllerPod('--ml-secret-name=memberlist', '--deployment=renamed')
+  const pod = await startControllerPod('--ml-secret-name=memberlist')
   await pod.program.waitForLog('failed to create the memberlist Secret, will be retried')
   await waitForReadyAndRoute(pod)
   await pod.program.waitForLog('leading')
   await applyManifests(client, narrowed)
   const target = { path: SECRETS, name: 'memberlist' }
-  const secret = await waitForObject(
+  await waitForObject(
     client,
     target,
     (it) => it !== undefined,
     'the Secret is created once that is permitted',
   )
-  assert.equal(getNestedField(secret, 'metadata', 'ownerReferences'), undefined)
   await pod.program.waitForLog('created the memberlist Secret')
-  const warnings = pod.program.lines.filter(({ level, msg }) => level === 'warn' && msg.includes('Deployment renamed'))
-  assert.equal(warnings.length, 1)
 })
 
 test('with --webhook-mode=onlywebhook the controller becomes ready but acquires no Lease and assigns no address', async () => {

@@ -72,15 +72,13 @@ test('the controller and speaker are never denied a request and use every RBAC p
   assert.deepEqual([...new Set(getPodListSelectors())], ['app=metallb,component=speaker', 'spec.nodeName=node-1'])
 })
 
-test("the memberlist Secret has the format that MetalLB's speakers also accept, and is owned by the controller Deployment", async () => {
+test("the memberlist Secret has the format that MetalLB's speakers also accept, and no owner whose deletion would change the key", async () => {
   const secret = await client.get('/api/v1/namespaces/metallb-system/secrets/memberlist')
   assert.deepEqual(Object.keys(Object(getNestedField(secret, 'data'))), ['secretkey'])
   const key = Buffer.from(String(getNestedField(secret, 'data', 'secretkey')), 'base64').toString()
   assert.match(key, /^[A-Za-z0-9+/]{22}$/)
   assert.equal(Buffer.from(key, 'base64').length, 16)
-  const { metadata } = await client.get('/apis/apps/v1/namespaces/metallb-system/deployments/controller')
-  const owner = { apiVersion: 'apps/v1', kind: 'Deployment', name: 'controller', uid: metadata.uid }
-  assert.deepEqual(getNestedField(secret, 'metadata', 'ownerReferences'), [owner])
+  assert.equal(getNestedField(secret, 'metadata', 'ownerReferences'), undefined)
 })
 
 /**

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { KubeApi, KubeRequest } from '../../kube/api.ts'
+import { createLog } from '../../lib/log.ts'
+import { getNestedField } from '../../lib/unstructured.ts'
+import { ensureBootstrapSecrets } from './bootstrap.ts'
+
+test("ensureBootstrapSecrets gives the memberlist key no owner, even with MetalLB's --deployment", async () => {
+  const created = Promise.withResolvers<unknown>()
+  const request: KubeApi['request'] = ({ method, body }: KubeRequest) => {
+    if (method === 'POST') created.resolve(body)
+    return Promise.resolve({ items: [], metadata: { uid: 'of-the-deployment' } })
+  }
+  const flags = { 'ml-secret-name': 'memberlist', 'control-secret-name': '', deployment: 'controller' }
+  const deps = { api: { request }, namespace: 'lb', log: createLog('none') }
+  ensureBootstrapSecrets(flags, deps, new AbortController().signal)
+  assert.deepEqual(getNestedField(await created.promise, 'metadata'), { name: 'memberlist', namespace: 'lb' })
+})
