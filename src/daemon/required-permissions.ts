@@ -61,7 +61,6 @@ const listControllerRules = (webhookSecret: string): Rules => ({
     { verbs: 'list watch create', resources: 'secrets' },
     { verbs: 'patch', resources: 'secrets', names: [webhookSecret, 'metallb-bgp-passwords'] },
     { verbs: 'watch', resources: 'pods' },
-    { verbs: 'get', resources: 'deployments.apps', names: [ANY_NAME] },
   ],
 })
 

@@ -150,6 +150,7 @@ export const CONTROLLER_FLAGS = {
     help: 'name of the Deployment that owns the generated Secrets',
     defaultValue: '',
     env: 'METALLB_DEPLOYMENT',
+    noEffectReason: 'the keys have no owner, so that they outlive the Deployment',
   }),
   'retire-frr': defineStringFlag({
     help: 'name of the FRR DaemonSet of MetalLB 0.16 to remove from the nodes; set by the chart during a migration',

@@ -38,7 +38,7 @@ export async function buildPodEnv(
 ): Promise<EnvVars> {
   const common = { METALLB_NAMESPACE: NAMESPACE, METALLB_POD_NAME: name }
   if (component === 'controller') {
-    return { ...common, METALLB_ML_SECRET_NAME: 'memberlist', METALLB_DEPLOYMENT: 'controller' }
+    return { ...common, METALLB_ML_SECRET_NAME: 'memberlist' }
   }
   return {
     ...common,

@@ -28,7 +28,7 @@ import {
 const PROMETHEUS_PORT = 9090
 const CONTROLLER_OPTIONS = {
   args: ['--port=7472', '--health-probe-port=0'],
-  env: { METALLB_ML_SECRET_NAME: 'memberlist', METALLB_DEPLOYMENT: 'controller' },
+  env: { METALLB_ML_SECRET_NAME: 'memberlist' },
 } as const
 /** Host addresses, as in the high-availability guide. */
 const ADDRESSES = {

@@ -109,7 +109,7 @@ export type DashboardFixture = Readonly<{
  * all.
  */
 export async function startDashboardFixture(): Promise<DashboardFixture> {
-  const env = { METALLB_ML_SECRET_NAME: 'memberlist', METALLB_DEPLOYMENT: 'controller' }
+  const env = { METALLB_ML_SECRET_NAME: 'memberlist' }
   const fixture = await RoutersFixture.start({ args: [`--port=${METRICS_PORT}`, '--health-probe-port=0'], env })
   await fixture.assignAddresses(ADDRESSES)
   await applyManifests(fixture.cluster.client, [PROFILE])

@@ -65,10 +65,6 @@ spec:
             - name: METALLB_ML_SECRET_NAME
               value: {{ include "metallb.memberlistSecret" . }}
             {{- end }}
-            {{- if or .Values.speaker.memberlist.enabled (include "metallb.servers" .) }}
-            - name: METALLB_DEPLOYMENT
-              value: {{ $name }}
-            {{- end }}
           ports:
             {{- range $name, $port := include "metallb.metricsPorts" $ | fromYaml }}
             - {name: {{ $name }}, containerPort: {{ $port }}}

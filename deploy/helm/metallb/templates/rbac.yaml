@@ -219,10 +219,6 @@ rules:
     resources: [secrets]
     resourceNames: [metallb-webhook-cert, metallb-bgp-passwords]
     verbs: [patch]
-  - apiGroups: [apps]
-    resources: [deployments]
-    resourceNames: [{{ $controller }}]
-    verbs: [get]
   # The Pods of the value `controlPlane`, whose VIP no Service may get.
   - apiGroups: [""]
     resources: [pods]
