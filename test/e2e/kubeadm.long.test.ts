@@ -334,7 +334,9 @@ test('the Pod removes its nftables table when its manifest is deleted', async ()
 })
 
 test('the DaemonSet of the chart provides the VIP', async () => {
-  const values = `controlPlane.enabled=true,controlPlane.address=${VIP},controlPlane.peers={${PEERS.join(',')}}`
+  const createKey = 'create secret generic vip-key --from-literal=secretkey=only-for-the-control-plane-nodes'
+  await runOnClient(`kubectl --server https://${PEERS.at(-1)}:6443 -n metallb-system ${createKey}`)
+  const values = `controlPlane.enabled=true,controlPlane.address=${VIP},controlPlane.peers={${PEERS.join(',')}},controlPlane.secretName=vip-key`
   const install = `helm install metallb ${CHART_DIRECTORY} -n metallb-system --set '${values}'`
   await runOnClient(`${install} --kube-apiserver https://${PEERS.at(-1)}:6443`)
   await waitForOutput(() => runOnClient('kubectl --request-timeout 2s get --raw /readyz'), /^ok$/)

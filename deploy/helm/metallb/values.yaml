@@ -370,7 +370,7 @@ controlPlane:
   ports: [6443]
   # Waits while keepalived or kube-vip has the VIP, and takes it over when they release it (docs/guides/control-plane-migration.md).
   migrate: false
-  # Secret with the key, in the entry `secretkey`. Default: the speakers' Secret, which the controller creates.
+  # Secret with the key, in the entry `secretkey`. Required with `enabled`. It must not be the speakers' Secret.
   secretName: ""
   # Ports that the Pods open on their nodes.
   hostPorts:

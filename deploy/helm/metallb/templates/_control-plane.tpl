@@ -85,13 +85,14 @@ app.kubernetes.io/component: control-plane
 {{- include "metallb.requireDistinctPorts" (list $tcp $udp) }}
 {{- end }}
 
-{{/* The Secret with the key. The Pods derive their own key from it, so they can share the ordinary speakers' Secret. */}}
+{{/* The Secret with the key. It is never that of the ordinary speakers, which every worker holds and which is rotated without these Pods. */}}
 {{- define "metallb.controlPlaneSecret" -}}
-{{- $isProvided := or .Values.speaker.secretName (and .Values.controller.enabled .Values.speaker.memberlist.enabled) }}
-{{- if not (or .Values.controlPlane.secretName $isProvided) }}
-{{- fail "controlPlane.secretName is missing: the controller creates a key only with controller.enabled and speaker.memberlist.enabled. Create a Secret with at least 16 random bytes in the entry secretkey, and name it there" }}
+{{- $advice := "Create a Secret for the VIP alone, with at least 16 random bytes in the entry secretkey, and name it there (docs/guides/k3s.md)" }}
+{{- $name := required (print "controlPlane.secretName is missing. " $advice) .Values.controlPlane.secretName | toString }}
+{{- if eq $name (include "metallb.memberlistSecret" .) }}
+{{- fail (printf "controlPlane.secretName names the speakers' Secret %s, which every node can read. %s" $name $advice) }}
 {{- end }}
-{{- .Values.controlPlane.secretName | default (include "metallb.memberlistSecret" .) }}
+{{- $name }}
 {{- end }}
 
 {{/* A container with one capability, which Kubernetes gives to no other user than root. Takes the capability. */}}
