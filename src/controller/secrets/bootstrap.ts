@@ -7,7 +7,7 @@
 import { randomBytes } from 'node:crypto'
 import type { ControllerFlags } from '../../flags/daemon-flags.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
-import { buildResourcePath, DEPLOYMENTS, SECRETS } from '../../kube/api-resources.ts'
+import { buildResourcePath, SECRETS } from '../../kube/api-resources.ts'
 import { computeRetryDelayMs } from '../../kube/retry-backoff.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { systemClock as clock, sleep } from '../../lib/clock.ts'
