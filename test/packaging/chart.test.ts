@@ -168,12 +168,11 @@ test('a new chart version, image or fleet values do not restart PowerDNS and HAP
 
 for (const { version, count } of [
   { version: '1.29.0', count: 0 },
-  { version: '1.30.0', count: 3 },
+  { version: '1.30.0', count: 2 },
 ] as const) {
   test(`the chart omits the ValidatingAdmissionPolicies before Kubernetes 1.30: ${version}`, () => {
     const text = renderChart('', '--kube-version', version)
     assert.equal(text.match(/^kind: ValidatingAdmissionPolicy$/gm)?.length ?? 0, count, version)
-    assert.equal(/resources: \[nodes\]\n +verbs: \[patch\]/.test(text), count > 0, 'patch nodes needs its policy')
   })
 }
 

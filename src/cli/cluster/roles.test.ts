@@ -30,7 +30,7 @@ for (const name of ['metallb-viewer', 'metallb-operator']) {
     const listed = ROLE_RULES.filter(({ role }) => role === name || role === 'metallb-viewer').flatMap(
       ({ kind, verbs, resources }) => verbs.flatMap((verb) => resources.map((one) => `${kind} ${verb} ${one}`)),
     )
-    const granted = listChartPermissions(name).filter((permission) => !/ (?:watch|use) /.test(permission))
+    const granted = listChartPermissions(name).filter((permission) => !permission.includes(' watch '))
     assert.deepEqual(listed.toSorted(), granted.toSorted())
   })
 }
@@ -51,7 +51,7 @@ const CASES: readonly Readonly<Pick<KubeRequest, 'method' | 'path'> & { expected
   {
     method: 'PATCH',
     path: '/api/v1/nodes/a',
-    expected: 'patch nodes "a" at the cluster scope (granted by the ClusterRole metallb-operator)',
+    expected: 'patch nodes "a" at the cluster scope (no role of metallb-ts grants it)',
   },
   {
     method: 'GET',

@@ -29,11 +29,13 @@ import {
 import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
 import { runCommandLine } from '../../framework/fake/cli-command-line.ts'
 import { FakeCommandContext } from '../../framework/fake/cli-context.ts'
-import { pollUntil } from '../../framework/netns/poll.ts'
 import { startLeader, waitForAddress } from './controller-fixture.ts'
 
-/** The users in the order of their privileges. The tenant has the role `view` in namespace `default`. */
-export const USERS = ['tenant', 'viewer', 'operator', 'admin'] as const
+/**
+ * The users in the order of their privileges. The tenant has the role `view` in namespace `default`. `on-call` is an
+ * operator who may also patch Nodes and GlobalServices.
+ */
+export const USERS = ['tenant', 'viewer', 'operator', 'on-call', 'admin'] as const
 export type User = (typeof USERS)[number]
 export type CliResult = Readonly<{ status: number; output: string }>
 
@@ -84,7 +86,6 @@ export class CliFixture {
     await waitForObject(client, pending, (one) => JSON.stringify(one).includes('AddressAssigned'), 'it has a condition')
     const report = { path: `/api/v1/namespaces/${NAMESPACE}/configmaps`, name: 'metallb-controller-report' }
     await waitForObject(client, report, (one) => one !== undefined, 'the controller has published its report')
-    await this.#waitForPolicy()
   }
 
   /** Returns the path of a user's kubeconfig, whose context `lab` has the namespace `default`. */
@@ -155,13 +156,6 @@ export class CliFixture {
     }
   }
 
-  /** The API server starts to enforce a new admission policy after about a second. */
-  async #waitForPolicy(): Promise<void> {
-    const request = { path: '/api/v1/nodes/node-1?dryRun=All', body: { spec: { unschedulable: true } } }
-    const isEnforced = async () => ((await this.send('operator', 'PATCH', request)) === 403 ? true : undefined)
-    await pollUntil(isEnforced, () => 'the policy metallb-operator should be enforced', 30_000)
-  }
-
   async #createNodeAndPod(): Promise<void> {
     const { client, caFile, directory } = this.server
     const tls = { cert: readFileSync(caFile), key: readFileSync(join(directory, 'server.key')) }
@@ -218,12 +212,21 @@ export const bind = (user: User, role: Readonly<{ kind: string; name: string }>,
   subjects: [{ kind: 'ServiceAccount', name: user, namespace: 'default' }],
 })
 
+/** Builds the role that docs/guides/cli.md adds for draining, and its binding to a ServiceAccount in `default`. */
+export function grantDrainPermissions(user: string): readonly Manifest[] {
+  const name = 'metallb-drain'
+  const rules = [{ apiGroups: ['', 'fleet.metallb.io'], resources: ['nodes', 'globalservices'], verbs: ['patch'] }]
+  const role = { apiVersion: `${RBAC_GROUP}/v1`, kind: 'ClusterRole', metadata: { name }, rules }
+  return [role, bind(user, { kind: 'ClusterRole', name })]
+}
+
 function buildBindings(): readonly Manifest[] {
   return [
-    ...(['viewer', 'operator'] as const).flatMap((user) => [
-      bind(user, { kind: 'ClusterRole', name: `metallb-${user}` }),
-      bind(user, { kind: 'Role', name: `metallb-${user}` }, NAMESPACE),
+    ...Object.entries({ viewer: 'metallb-viewer', operator: 'metallb-operator', 'on-call': 'metallb-operator' }).flatMap(([user, name]) => [
+      bind(user, { kind: 'ClusterRole', name }),
+      bind(user, { kind: 'Role', name }, NAMESPACE),
     ]),
+    ...grantDrainPermissions('on-call'),
     // No controller manager aggregates `view`, so the tenant gets its parts.
     ...['system:aggregate-to-view', 'metallb-aggregate-to-view'].map((name) =>
       bind('tenant', { kind: 'ClusterRole', name }, 'default'),

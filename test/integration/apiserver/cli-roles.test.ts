@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs every command against a real API server as tenant, viewer, operator and cluster administrator, first with a
- * controller and then without. No speaker and no fleet controller runs, so the commands that need one get only as far
+ * Runs every command against a real API server as tenant, viewer, operator, person on call and cluster administrator,
+ * first with a controller and then without. No speaker and no fleet controller runs, so the commands that need one get only as far
  * as saying so; live-api.long.test.ts and the tests of drain and of the fleet cover the rest. The tests run in order.
  */
 import assert from 'node:assert/strict'
@@ -14,7 +14,7 @@ import { createScratchDirectory } from '../../framework/apiserver/scratch-direct
 import { COMMANDS_WITHOUT_CLUSTER, listUncoveredCommands } from '../../framework/fake/cli-command-line.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { registerConventionTests } from './cli-conventions-suite.ts'
-import { BGP_PASSWORD, bind, CliFixture, OTHER_NAMESPACE, USERS, type User } from './cli-fixture.ts'
+import { BGP_PASSWORD, CliFixture, OTHER_NAMESPACE, USERS, type User } from './cli-fixture.ts'
 
 type Outcome = Readonly<{ status: number; output: RegExp; needs?: User }>
 type CommandCase = Outcome &
@@ -65,17 +65,17 @@ const COMMANDS: readonly CommandCase[] = [
   { line: 'ui -o -', needs: 'viewer', status: 0, output: /^<!doctype html>.*default\/pending/ },
   { line: 'failover-test web --dry-run', needs: 'viewer', status: 2, output: /announce/ },
   { line: 'top services', needs: 'operator', status: 2, output: /traffic is unknown, because no node has a speaker/ },
-  { line: 'drain node-1 --dry-run=server', needs: 'operator', status: 0, output: /would be drained/ },
-  { line: 'undrain node-2 --dry-run=server', needs: 'operator', status: 0, output: /node-2 .*dry run/ },
-  { line: 'failback node-1 --dry-run=server', needs: 'operator', status: 0, output: /node-1 would fail back/ },
+  { line: 'drain node-1 --dry-run=server', needs: 'on-call', status: 0, output: /would be drained/ },
+  { line: 'undrain node-2 --dry-run=server', needs: 'on-call', status: 0, output: /node-2 .*dry run/ },
+  { line: 'failback node-1 --dry-run=server', needs: 'on-call', status: 0, output: /node-1 would fail back/ },
   { line: 'move web next --dry-run=server', needs: 'operator', status: 0, output: /kind: AddressReservation/ },
   { line: 'revert-to-metallb --dry-run', needs: 'viewer', status: 2, output: /replaces its Pods by itself/ },
   { line: 'uninstall --dry-run', needs: 'admin', status: 2, output: /still installed/ },
   { line: 'fleet status', needs: 'viewer', ...NO_FLEET },
   { line: 'fleet dns', needs: 'viewer', ...NO_FLEET },
   { line: `fleet check --contexts lab ${MANIFEST}`, needs: 'viewer', status: 0, output: /no / },
-  { line: 'fleet drain a --dry-run=server', needs: 'operator', status: 0, output: /dry run/ },
-  { line: 'fleet undrain a --dry-run=server', needs: 'operator', status: 0, output: /dry run/ },
+  { line: 'fleet drain a --dry-run=server', needs: 'on-call', status: 0, output: /dry run/ },
+  { line: 'fleet undrain a --dry-run=server', needs: 'on-call', status: 0, output: /dry run/ },
   {
     line: 'fleet switch --back --contexts lab --dry-run',
     needs: 'viewer',
@@ -124,10 +124,10 @@ const OWN = '/api/v1/namespaces/metallb-system'
 const NODE = '/api/v1/nodes/node-1?dryRun=All'
 const GLOBAL_SERVICE = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices/shop?dryRun=All'
 const annotate = (key: string) => ({ metadata: { annotations: { [key]: 'true' } } })
-const requestToken = (account: string, audiences: readonly string[], expirationSeconds = 600) => ({
+const requestToken = (account: string, audiences: readonly string[]) => ({
   method: 'POST' as const,
   path: `${OWN}/serviceaccounts/${account}/token`,
-  body: { spec: { audiences, expirationSeconds } },
+  body: { spec: { audiences, expirationSeconds: 600 } },
 })
 
 const OPERATOR_REQUESTS: readonly Readonly<{
@@ -145,20 +145,9 @@ const OPERATOR_REQUESTS: readonly Readonly<{
   { name: "list a tenant's Pods", path: '/api/v1/namespaces/default/pods' },
   { name: 'proxy to the webhooks', path: `${OWN}/services/https:metallb-webhook-service:443/proxy/` },
   { name: "get the controller's token", ...requestToken('controller', ['metallb.io/controller']) },
-  { name: 'get a token for the API server', ...requestToken('metallb-cli', []) },
-  { name: 'get a long-lived token', ...requestToken('metallb-cli', ['metallb.io/controller'], 86_400) },
   { name: 'get a token for a speaker', ...requestToken('metallb-cli', ['metallb.io/speaker/a']), isAllowed: true },
-  { name: 'label a Node', method: 'PATCH', path: NODE, body: { metadata: { labels: { a: 'b' } } } },
-  { name: 'set any annotation of a Node', method: 'PATCH', path: NODE, body: annotate('example.com/a') },
-  { name: 'drain a Node', method: 'PATCH', path: NODE, body: annotate('metallb.io/drain'), isAllowed: true },
-  { name: 'edit a GlobalService', method: 'PATCH', path: GLOBAL_SERVICE, body: { spec: { address: '203.0.113.11' } } },
-  {
-    name: 'switch a GlobalService',
-    method: 'PATCH',
-    path: GLOBAL_SERVICE,
-    body: annotate('fleet.metallb.io/switched-to'),
-    isAllowed: true,
-  },
+  { name: 'patch a Node', method: 'PATCH', path: NODE, body: annotate('metallb.io/drain') },
+  { name: 'patch a GlobalService', method: 'PATCH', path: GLOBAL_SERVICE, body: annotate('fleet.metallb.io/drain') },
 ]
 for (const { name, method = 'GET', isAllowed = false, ...request } of OPERATOR_REQUESTS) {
   test(`the operator ${isAllowed ? 'may' : 'may not'} ${name}, and the viewer may not`, async () => {
@@ -167,8 +156,8 @@ for (const { name, method = 'GET', isAllowed = false, ...request } of OPERATOR_R
   })
 }
 
-test("the operator's admission policy does not restrict an administrator", async () => {
-  assert.equal(await fixture.send('admin', 'PATCH', { path: NODE, body: { metadata: { labels: { a: 'b' } } } }), 200)
+test('the operator role does not keep a user who may patch Nodes from cordoning one', async () => {
+  assert.equal(await fixture.send('on-call', 'PATCH', { path: NODE, body: { spec: { unschedulable: true } } }), 200)
 })
 
 test("the controller's log, ConfigMaps, Events and ConfigurationStates contain no BGP password", async () => {
@@ -199,35 +188,6 @@ test('move writes nothing without a controller', async () => {
   const { items } = await fixture.server.client.list('/apis/ipam.metallb.io/v1alpha1/addressreservations')
   assert.deepEqual([status, items], [2, []])
 })
-
-type WriteRequest = Readonly<{ method: 'POST' | 'PATCH'; path: string; body: unknown }>
-const ROLE_BINDINGS: readonly Readonly<{
-  kind: string
-  namespace: string
-  allowed: WriteRequest
-  denied: WriteRequest
-}>[] = [
-  {
-    kind: 'Role',
-    namespace: 'metallb-system',
-    allowed: requestToken('metallb-cli', ['metallb.io/controller']),
-    denied: requestToken('metallb-cli', [], 86_400),
-  },
-  {
-    kind: 'ClusterRole',
-    namespace: 'default',
-    allowed: { method: 'PATCH', path: GLOBAL_SERVICE, body: annotate('fleet.metallb.io/switched-to') },
-    denied: { method: 'PATCH', path: GLOBAL_SERVICE, body: { spec: { address: '203.0.113.11' } } },
-  },
-]
-for (const { kind, namespace, allowed, denied } of ROLE_BINDINGS) {
-  test(`the admission policy restricts a user who has the operator's ${kind} only through a RoleBinding`, async () => {
-    await fixture.server.client.create(bind('tenant', { kind, name: 'metallb-operator' }, namespace))
-    const isBound = async () => (await fixture.send('tenant', allowed.method, allowed)) === 200 || undefined
-    await pollUntil(isBound, () => 'the RoleBinding should take effect', 30_000)
-    assert.equal(await fixture.send('tenant', denied.method, denied), 403)
-  })
-}
 
 test('status exits with 2 after helm uninstall, although the Lease and the CRDs remain', async () => {
   const { client } = fixture.server

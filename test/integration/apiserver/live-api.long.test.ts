@@ -76,9 +76,6 @@ before(async () => {
     readInstallManifests().filter(({ kind }) => kind === 'Service'),
   )
   await applyManifests(client, EXAMPLE)
-  // The admission policy of the operator role restricts the TokenRequests.
-  const operatorManifests = readInstallManifests().filter(({ metadata }) => metadata.name === 'metallb-operator')
-  await applyManifests(client, operatorManifests)
   for (const user of USERS) await createUser(user)
   traffic = NODE_NAMES.map((node) => new TrafficMetricsNode(node))
   await Promise.all(
