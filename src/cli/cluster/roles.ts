@@ -83,7 +83,6 @@ export const ROLE_RULES: readonly RoleRule[] = [
       'configmaps=metallb-last-valid',
     ],
   },
-  { role: OPERATOR, kind: 'ClusterRole', verbs: ['patch'], resources: ['nodes', GLOBAL_SERVICES] },
   { role: OPERATOR, kind: 'Role', verbs: ['create', 'patch', 'delete'], resources: [RESERVATIONS] },
   { role: OPERATOR, kind: 'Role', verbs: ['get'], resources: ['services/proxy'] },
   { role: OPERATOR, kind: 'Role', verbs: ['create'], resources: ['serviceaccounts/token=metallb-cli'] },
