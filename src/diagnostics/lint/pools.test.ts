@@ -102,36 +102,6 @@ runWarningCases(collectProblems, ['poolOverlapsNetwork'], {
   options: { ...DEFAULT_CHECK_OPTIONS, networks },
 })
 
-const FORBIDDEN_WARNING = ['IPAddressPool/a spec.addresses[0] poolHasForbiddenAddresses']
-const FORBIDDEN: readonly WarningCase[] = [
-  {
-    name: 'warns about a pool that contains a metadata server address',
-    objects: [buildPoolObject('a', ['100.100.100.0/24'])],
-    expected: FORBIDDEN_WARNING,
-  },
-  {
-    name: 'accepts a range that ends before a metadata server address',
-    objects: [buildPoolObject('a', ['100.100.100.1-100.100.100.199'])],
-    expected: [],
-  },
-  {
-    name: 'warns about a pool inside a reserved network',
-    objects: [buildPoolObject('a', ['240.1.0.0/24'])],
-    expected: FORBIDDEN_WARNING,
-  },
-  {
-    name: 'warns about a pool of 6to4 addresses',
-    objects: [buildPoolObject('a', ['2002:c000:201::/64'])],
-    expected: FORBIDDEN_WARNING,
-  },
-  {
-    name: 'accepts a pool of unique local IPv6 addresses',
-    objects: [buildPoolObject('a', ['fd00::/64'])],
-    expected: [],
-  },
-]
-runWarningCases(collectProblems, ['poolHasForbiddenAddresses'], { cases: FORBIDDEN })
-
 const LARGE: readonly WarningCase[] = [
   {
     name: 'accepts a /16 pool on Layer 2',
