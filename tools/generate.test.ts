@@ -12,7 +12,6 @@ const TYPES = 'src/model/resources.generated.ts'
 const SCHEMAS = 'src/manifests/crd-schemas.generated.ts'
 const VALIDATORS = 'src/manifests/crd-validators.generated.ts'
 const REFERENCE_DOC = 'docs/configuration.md'
-const PATTERN = 'deploy/helm/metallb/files/forbidden-addresses.generated.txt'
 const CHART_VALUES = ['deploy/helm/metallb/values.yaml', 'deploy/helm/metallb/values.schema.json']
 const GENERATED = [
   TYPES,
@@ -22,7 +21,6 @@ const GENERATED = [
   'docs/commands.md',
   'docs/helm-values.md',
   'docs/dev/guides-tested.md',
-  PATTERN,
 ]
 
 function generate(root: string, ...options: string[]): { status: number | null; output: string } {

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The single list of networks to which neither a remote cluster nor a stolen controller token may direct traffic. The
- * fleet controller applies it to health checks, DNS and the balancer (remote-address-allowlist.ts). `make generate` turns it
- * into the pattern of the chart's ValidatingAdmissionPolicy (tools/emit-forbidden-address-pattern.ts).
+ * The networks to which no remote cluster may direct traffic. The fleet controller applies the list to health checks, DNS
+ * and the balancer (remote-address-allowlist.ts).
  */
 
 /**

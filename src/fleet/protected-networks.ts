@@ -18,8 +18,8 @@ import { FORBIDDEN_NETWORKS } from './forbidden-networks.ts'
  */
 export type ProtectedNetwork = Readonly<{ range: IpRange; description: string; isPool?: true }>
 
-/** The parsed address ranges of the special-purpose networks (RFC 6890) that are forbidden as Service addresses. */
-export const FORBIDDEN_RANGES = Object.entries(FORBIDDEN_NETWORKS).flatMap(([text, description]) =>
+/** The parsed address ranges of the special-purpose networks (RFC 6890) that no remote cluster may report. */
+const FORBIDDEN_RANGES = Object.entries(FORBIDDEN_NETWORKS).flatMap(([text, description]) =>
   parseNetwork(text, description),
 )
 

@@ -6,7 +6,6 @@ export const LINT_CODES = [
   'poolOverlapsNode',
   'poolOverlapsNetwork',
   'poolOverlapsCluster',
-  'poolHasForbiddenAddresses',
   'largeL2Pool',
   'unadvertisedPool',
   'advertisesNoPool',

@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lint rules for pools that overlap addresses in use, are too large, or are not advertised. */
-import { FORBIDDEN_RANGES } from '../../fleet/protected-networks.ts'
 import type { Problem } from '../../lib/config-problem.ts'
-import type { KubeObject } from '../../lib/kube-object.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Pool } from '../../model/pool.ts'
-import { formatIp } from '../../net/ip.ts'
-import { doRangesOverlap } from '../../net/prefix.ts'
 import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
 import { getAddressFieldPath, lintPoolOverlaps } from './pool-overlaps.ts'
 
@@ -21,7 +17,6 @@ export function* lintPools(context: LintContext): Generator<Problem> {
     if (!object) continue
     const overlaps = [...lintPoolOverlaps(object, context, pool)]
     yield* overlaps
-    yield* findForbiddenAddresses(pool, object)
     for (const block of context.draft.model.l2ByPool.has(pool.name) ? pool.blocks : []) {
       const size = block.range.last - block.range.first + 1n
       if (block.range.family !== 'ipv4' || size <= MAX_L2_POOL_SIZE) continue
@@ -33,27 +28,6 @@ export function* lintPools(context: LintContext): Generator<Problem> {
       const message = `nothing advertises pool ${pool.name}, so its addresses are unreachable; add an L2Advertisement or a BGPAdvertisement for it`
       yield buildLintWarning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
     }
-  }
-}
-
-/**
- * Yields a warning for each pool entry that contains a forbidden address. The admission policy rejects the controller's
- * write of that address, so a Service that gets it would stay pending.
- */
-function* findForbiddenAddresses(pool: Pool, object: KubeObject): Generator<Problem> {
-  for (const block of pool.blocks) {
-    const forbidden = FORBIDDEN_RANGES.find(({ range }) => doRangesOverlap(range, block.range))
-    if (!forbidden) continue
-    const { family, first, last } = forbidden.range
-    const ip = formatIp({ family, bits: first > block.range.first ? first : block.range.first })
-    const lastIp = formatIp({ family, bits: last < block.range.last ? last : block.range.last })
-    const addresses = ip === lastIp ? ip : `${ip}-${lastIp}`
-    const message = `${quoteUserString(block.text)} contains ${ip}, which is ${forbidden.description}; our ValidatingAdmissionPolicy rejects such addresses, so a Service that is allocated one stays pending; remove ${addresses} from the pool`
-    yield buildLintWarning(object, {
-      field: getAddressFieldPath(block, object),
-      code: 'poolHasForbiddenAddresses',
-      message,
-    })
   }
 }
 

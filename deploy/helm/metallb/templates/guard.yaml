@@ -75,17 +75,11 @@ spec:
         && part[1].all(key, key in part[2] || key in part[0]))
       message: {{ $stolen }}
       reason: Forbidden
-    # Such an address would divert traffic meant for the node itself or for a host on its link to the Service. The pattern is
-    # generated from src/fleet/forbidden-networks.ts. A Service may keep an address that it already has.
     - expression: >-
         oldObject == null || request.kind.kind == 'AddressReservation' || variables.both[0].?status == variables.both[1].?status ||
         request.userInfo.username == {{ $controller }} &&
-        variables.both[0].?status.?loadBalancer.?ingress.orValue([]).all(one, !has(one.hostname) &&
-        (variables.both[1].?status.?loadBalancer.?ingress.orValue([]).exists(old, has(old.ip) && old.ip == one.ip) ||
-        !one.ip.matches('{{ .Files.Get "files/forbidden-addresses.generated.txt" | trim }}')))
-      message: >-
-        only the controller gives a Service addresses, and never a hostname or a loopback, link-local, multicast, reserved or
-        metadata server address; remove such addresses from the IPAddressPool (SECURITY.md)
+        variables.both[0].?status.?loadBalancer.?ingress.orValue([]).all(one, !has(one.hostname))
+      message: only the controller gives a Service addresses, and never a hostname (SECURITY.md)
       reason: Forbidden
     # Kubernetes would fill in a token of any ServiceAccount. With certain labels, Helm would treat a Secret as a release, whose
     # values the next upgrade keeps, and the fleet controller would treat it as the credentials of another cluster.
