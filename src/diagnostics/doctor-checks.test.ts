@@ -192,6 +192,11 @@ const CASES: readonly Case[] = [
     expected: [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443 .* caBundle /]],
   },
   {
+    name: 'an admission policy that does not apply to the controller',
+    fields: { isGuardEnforced: () => false },
+    expected: [['guardPolicyInactive', '', /stolen token/]],
+  },
+  {
     name: 'reports an expiring self-managed webhook certificate',
     objects: HEALTHY,
     fields: { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: 'metallb-webhook-cert' } },

@@ -37,7 +37,7 @@ const STOLEN_TOKEN_CASES = [
     body: { ...POOL, metadata: { name: 'default', labels, annotations: { 'metallb.io/replaces': 'lan' } } },
   },
   { name: 'change another field', body: { spec: { allowExternalIPs: true } } },
-  { name: 'change a label', body: { metadata: { labels: { tier: 'public' } } } },
+  { name: 'set a label of ours', body: { metadata: { labels: { 'metallb.io/tier': 'public' } } } },
 ]
 
 const waitForOutput = (read: () => string, expected: RegExp) =>

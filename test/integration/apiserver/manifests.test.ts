@@ -13,6 +13,7 @@ import { CRD_DIRECTORY } from '../../framework/apiserver/apply-manifests.ts'
 import { createServiceAccountUser } from '../../framework/apiserver/credentials.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import { TENANT_ACCOUNT, testFleetAnnotationPolicy } from './fleet-annotation-policy-suite.ts'
+import { MOVED_ACCOUNTS, testGuardCompatibility } from './guard-compatibility-suite.ts'
 import { testStolenTokens } from './stolen-token-suite.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
@@ -21,7 +22,7 @@ const RENDERED = join(MANIFESTS_DIRECTORY, 'metallb-native.yaml')
 let server: ApiServer
 
 before(async () => {
-  const users = [createServiceAccountUser('controller'), createServiceAccountUser('fleet'), TENANT_ACCOUNT]
+  const users = [createServiceAccountUser('controller'), createServiceAccountUser('fleet'), TENANT_ACCOUNT, ...MOVED_ACCOUNTS]
   // Enable the ServiceAccount admission plugin, which mounts tokens into Pods.
   server = await startApiServer({ users, flags: { 'disable-admission-plugins': '' } })
 })
@@ -104,6 +105,7 @@ test("the publicly reachable PowerDNS and HAProxy Pods have neither a service ac
 
 testStolenTokens(() => server)
 testFleetAnnotationPolicy(() => server)
+testGuardCompatibility(() => server)
 
 test('every Pod of the install manifests uses the RuntimeDefault seccomp profile', () => {
   const workloads = [...parseObjectsByName(readFileSync(RENDERED, 'utf8'))].filter(([, object]) =>
