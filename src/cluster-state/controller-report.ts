@@ -48,6 +48,8 @@ export type ControllerReport = Readonly<{
   webhookError: ReportedLookup<string | null>
   /** The missing permission that keeps the speakers from writing their ConfigurationStates, if any. */
   speakerAccess: ReportedLookup<readonly AccessProblem[]>
+  /** It is absent without --check-guard-policy. */
+  isGuardEnforced?: ReportedLookup<boolean | null>
   certificate: ClusterSnapshot['certificate']
   /** Up to MAX_LIST_ITEMS Services for which speakers have long reported nothing. It is absent if there are none. */
   unconfirmedServices?: readonly string[]
@@ -91,6 +93,9 @@ export function parseControllerReport(report: unknown): ControllerReport | null 
     ),
     webhookError: parseLookup(report, 'webhookError', (value) => (value === null ? null : readText(value))),
     speakerAccess: parseLookup(report, 'speakerAccess', (value) => parseAccessProblems(readList(value))),
+    ...(getNestedField(report, 'isGuardEnforced') !== undefined && {
+      isGuardEnforced: parseLookup(report, 'isGuardEnforced', (value) => (value === null ? null : value === true)),
+    }),
     certificate: parseCertificate(getNestedField(report, 'certificate')),
     ...(unconfirmedServices.length > 0 && { unconfirmedServices }),
     ...(getNestedField(report, 'defaultPoolWarnings') !== undefined && {

@@ -177,6 +177,7 @@ export async function createClusterEnvironment(
       ...deps,
       podSecurityCheck,
       hasWebhooks: flags['webhook-mode'] !== 'disabled',
+      checksGuard: flags['check-guard-policy'],
     }),
     pods: createBackendPodProber(api, clock),
   })

@@ -13,6 +13,7 @@ export const DOCTOR_FINDING_CODES = [
   ...DEFAULT_POOL_CODES,
   'strictArpOff',
   'webhookUnreachable',
+  'guardPolicyInactive',
   'certificateExpires',
   'obsoleteKind',
   'leftoverFinalizer',

@@ -152,6 +152,11 @@ export const CONTROLLER_FLAGS = {
     env: 'METALLB_DEPLOYMENT',
     noEffectReason: 'the keys have no owner, so that they outlive the Deployment',
   }),
+  'check-guard-policy': defineBooleanFlag({
+    help: 'warn if the admission policy against stolen tokens does not apply to the controller',
+    defaultValue: false,
+    env: 'METALLB_CHECK_GUARD_POLICY',
+  }),
   'retire-frr': defineStringFlag({
     help: 'name of the FRR DaemonSet of MetalLB 0.16 to remove from the nodes; set by the chart during a migration',
     defaultValue: '',

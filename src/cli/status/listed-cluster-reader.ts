@@ -107,6 +107,7 @@ async function readInstallation(cluster: Cluster, inputs: ReaderInputs): Promise
     obsoleteKinds: toAccessor(report?.obsoleteKinds ?? unreported),
     webhookError: toAccessor(report?.webhookError ?? unreported),
     speakerAccess: toAccessor(report?.speakerAccess ?? unreported),
+    isGuardEnforced: report?.isGuardEnforced && toAccessor(report.isGuardEnforced),
     accessReports: listAccessReports(objects, inputs.nowMs),
     missingCrds: [...failures.missingCrds.keys()],
     ...(await readFleetController(cluster, inputs)),

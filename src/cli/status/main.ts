@@ -25,6 +25,7 @@ const NOT_LEADER_WARNING = 'this controller is not the leader and does not know 
 /** The findings whose text may come from the published report, and can thus outlast their fix by minutes. */
 const REPORTED_CODES: ReadonlySet<string> = new Set([
   'webhookUnreachable',
+  'guardPolicyInactive',
   'strictArpOff',
   'obsoleteKind',
   'targetPortClosed',

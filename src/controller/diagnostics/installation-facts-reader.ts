@@ -8,8 +8,10 @@ import { ignoreNotFound, type KubeApi, MIN_WRITE_TIMEOUT_MS } from '../../kube/a
 import { buildResourcePath, CONFIG_MAPS } from '../../kube/api-resources.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import type { Log } from '../../lib/log.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { findLegacyConfigMap, findObsoleteCrds } from '../migration/legacy-resources.ts'
+import { probeGuardPolicy } from './guard-probe.ts'
 import { fetchSpeakerAccessProblems } from './speaker-access-lookup.ts'
 import { checkWebhookReachability } from './webhook-probe.ts'
 
@@ -19,6 +21,9 @@ export type InstallationReaderDeps = Readonly<{
   clock: Clock
   podSecurityCheck: Pick<PodSecurityCheck, 'getCreationFailure'>
   hasWebhooks: boolean
+  /** The value of --check-guard-policy. */
+  checksGuard: boolean
+  log: Log
 }>
 
 /**
@@ -49,7 +54,7 @@ export function createInstallationReader(
 
 async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<InstallationState> {
   const { api, clock } = deps
-  const [creationFailure, kubeProxy, obsoleteKinds, uncalled, speakerAccess] = await Promise.all([
+  const [creationFailure, kubeProxy, obsoleteKinds, uncalled, speakerAccess, isGuardEnforced] = await Promise.all([
     runLookup(clock, deps.podSecurityCheck.getCreationFailure()),
     runLookup(clock, fetchKubeProxyConfig(api)),
     runLookup(
@@ -58,8 +63,9 @@ async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<Ins
     ),
     runLookup(clock, deps.hasWebhooks ? checkWebhookReachability(deps) : Promise.resolve(null)),
     runLookup(clock, fetchSpeakerAccessProblems(api, deps.namespace)),
+    deps.checksGuard ? runLookup(clock, probeGuardPolicy(deps)) : undefined,
   ])
-  return { speakerCreationError: creationFailure, kubeProxy, obsoleteKinds, webhookError: uncalled, speakerAccess }
+  return { speakerCreationError: creationFailure, kubeProxy, obsoleteKinds, webhookError: uncalled, speakerAccess, isGuardEnforced }
 }
 
 function toFailedLookup(error: OperationalError<{ code: string }>): FetchedValueOrThrow<never> {

@@ -30,7 +30,7 @@ export type ReportSources = Pick<StatusSources, 'view' | 'cluster' | 'leader' | 
 /** The part of the report that costs API requests and probes. */
 export type ReportLookups = Pick<
   ControllerReport,
-  'at' | 'kubeProxy' | 'obsoleteKinds' | 'webhookError' | 'speakerAccess' | 'unconfirmedServices' | 'backends'
+  'at' | 'kubeProxy' | 'obsoleteKinds' | 'webhookError' | 'speakerAccess' | 'isGuardEnforced' | 'unconfirmedServices' | 'backends'
 >
 
 /** Together these limits keep the report below the 1 MiB that a ConfigMap may hold. */
@@ -62,6 +62,7 @@ export async function runReportLookups(
     obsoleteKinds: toLookup(() => installation?.obsoleteKinds() ?? []),
     webhookError: toLookup(() => installation?.webhookError() ?? null),
     speakerAccess: toLookup(() => installation?.speakerAccess?.() ?? []),
+    ...(installation?.isGuardEnforced && { isGuardEnforced: toLookup(installation.isGuardEnforced) }),
     ...(unconfirmedServices.length > 0 && { unconfirmedServices }),
     backends,
   }

@@ -33,6 +33,8 @@ export type InstallationState = Readonly<{
   webhookError: FetchedValueOrThrow<string | null>
   /** The missing permission that keeps the speakers from writing their ConfigurationStates, as the controller sees it. */
   speakerAccess?: FetchedValueOrThrow<readonly AccessProblem[]>
+  /** Whether the policy against stolen tokens applies; null before Kubernetes 1.30. Absent if none was installed. */
+  isGuardEnforced?: FetchedValueOrThrow<boolean | null> | undefined
   /** The access problems that are known from other sources than the ConfigurationStates. */
   accessReports?: readonly AccessReport[]
   /** The CRDs that the CLI has found to be missing. */

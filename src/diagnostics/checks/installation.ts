@@ -24,6 +24,7 @@ export const INSTALLATION_CHECKS: readonly DoctorCheck[] = [
   { group: 'cluster', subject: 'kube-proxy', inputs: ['ControllerReport'], run: checkKubeProxy },
   { group: 'cluster', subject: 'Webhooks', inputs: ['ControllerReport'], run: checkWebhooks },
   { group: 'cluster', subject: 'Webhook certificate', inputs: ['ControllerReport'], run: checkCertificate },
+  { group: 'cluster', subject: 'Admission policy', inputs: ['ControllerReport'], isInstalled: ({ isGuardEnforced }) => isGuardEnforced !== undefined, run: checkGuardPolicy },
   {
     group: 'cluster',
     subject: 'Obsolete resource kinds',
@@ -63,6 +64,17 @@ function checkWebhooks(snapshot: ClusterSnapshot): CheckOutcome {
     findings: [{ code: 'webhookUnreachable', severity: 'error', message, fix: '' }],
     summary: 'unreachable from the API server',
   }
+}
+
+function checkGuardPolicy({ isGuardEnforced }: ClusterSnapshot): CheckOutcome {
+  const isEnforced = isGuardEnforced?.() ?? null
+  if (isEnforced === null) return { notApplicable: 'Kubernetes before 1.30 has no admission policies' }
+  const message =
+    "the API server accepted a dry run that the guard policy should deny, so only RBAC limits a stolen token of the controller; install the ValidatingAdmissionPolicy, its binding and the controller's ClusterRole again"
+  return summarizeFindings(isEnforced ? [] : [{ code: 'guardPolicyInactive', severity: 'warning', message, fix: '' }], {
+    passed: 'applies to the controller',
+    failed: 'does not apply to the controller',
+  })
 }
 
 function checkCertificate({ certificate, namespace, nowMs }: ClusterSnapshot): CheckOutcome {

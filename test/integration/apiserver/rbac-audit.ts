@@ -50,7 +50,9 @@ export function listGrantedPermissions(
       return one.kind === roleRef.kind && one.metadata.name === roleRef.name && one.metadata.namespace === roleNamespace
     })
     if (!role) throw new Error(`${kind} ${metadata.name} names ${roleRef.kind} ${roleRef.name}, which is not there`)
-    return role.rules.flatMap((rule) => expandRule(rule, bindingNamespace))
+    // The marker for the admission policies permits no request.
+    const rules = role.rules.filter(({ resources }) => !resources.includes('guardedaccounts'))
+    return rules.flatMap((rule) => expandRule(rule, bindingNamespace))
   })
 }
 

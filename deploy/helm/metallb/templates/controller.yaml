@@ -65,6 +65,10 @@ spec:
             - name: METALLB_ML_SECRET_NAME
               value: {{ include "metallb.memberlistSecret" . }}
             {{- end }}
+            {{- if include "metallb.hasGuard" . }}
+            - name: METALLB_CHECK_GUARD_POLICY
+              value: "true"
+            {{- end }}
           ports:
             {{- range $name, $port := include "metallb.metricsPorts" $ | fromYaml }}
             - {name: {{ $name }}, containerPort: {{ $port }}}

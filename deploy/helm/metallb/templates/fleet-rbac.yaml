@@ -18,6 +18,13 @@ rules:
   - apiGroups: [""]
     resources: [services, nodes]
     verbs: [list, watch]
+  {{- if include "metallb.hasGuard" . }}
+  # This grants nothing. The admission policies in guard.yaml recognize the account by it.
+  - apiGroups: [metallb.io]
+    resources: [guardedaccounts]
+    resourceNames: [guard]
+    verbs: [use]
+  {{- end }}
   # To tell the controller and the speakers how to announce a Service.
   - apiGroups: [""]
     resources: [services/status]

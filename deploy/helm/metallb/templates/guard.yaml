@@ -1,9 +1,29 @@
+{{/* `yes` if the policies of this file are installed. */}}
+{{- define "metallb.hasGuard" -}}
+{{- if and .Values.rbac.create (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}yes{{ end }}
+{{- end }}
+
+{{/*
+CEL: whether the changes of labels and annotations may come from a mutating webhook. A webhook adds or changes keys of other
+domains than ours. On a Service, whose keys instruct many programs, the request itself must not have set them: the API server
+records that in managedFields before it calls the webhooks. Takes the keys that the controllers do write, as a CEL list.
+*/}}
+{{- define "metallb.keepsLabelsAndAnnotations" -}}
+['labels', 'annotations'].all(field, [variables.both.map(o, o.metadata[?field].orValue({}))].all(pair,
+pair.all(keys, keys.all(key, pair[0][?key] == pair[1][?key] || key in {{ . }} ||
+key in pair[0] && !key.contains('metallb.') &&
+(request.kind.kind != 'Service' || !variables.both[0].metadata.?managedFields.orValue([]).exists(entry,
+entry.?subresource.orValue('') == 'status' && entry.?fieldsV1[?'f:metadata'][?('f:' + field)][?('f:' + key)].hasValue()))))))
+{{- end }}
+
 {{- include "metallb.defaults" . }}
-{{- if and .Values.rbac.create (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
+{{- if include "metallb.hasGuard" . }}
 {{- $name := include "metallb.clusterObject" (list . "guard") | replace ":" "-" }}
 {{- $user := printf "system:serviceaccount:%s:" .Release.Namespace }}
 {{- $controller := printf "'%s%s'" $user (include "metallb.serviceAccount" (list . "controller")) }}
 {{- $fleet := printf "'%s%s'" $user (include "metallb.serviceAccount" (list . "fleet")) }}
+{{- $marker := "authorizer.group('metallb.io').resource('guardedaccounts')" }}
+{{- $hasMarker := printf "request.userInfo.username.startsWith('system:serviceaccount:') && %[1]s.name('guard').check('use').allowed() && !%[1]s.check('use').allowed()" $marker }}
 {{- $stolen := "metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)" }}
 # RBAC limits which objects the controllers may change. This policy also limits which fields, in case an attacker steals a
 # token. Kubernetes before 1.30 cannot check it (SECURITY.md).
@@ -41,9 +61,13 @@ spec:
         operations: [CREATE, UPDATE, DELETE]
         resources: [addressreservations]
         scope: '*'
+  # kustomize renames accounts in role bindings, but not in CEL. So the controllers' ClusterRoles also have a marker: a
+  # permission for one name of a resource that does not exist. An account with a wildcard has it for all names.
   matchConditions:
     - name: controllers
-      expression: request.userInfo.username in [{{ $controller }}, {{ $fleet }}]
+      expression: >-
+        request.userInfo.username in [{{ $controller }}, {{ $fleet }}] ||
+        {{ $hasMarker }}
   variables:
     - {name: both, expression: '[dyn(object), dyn(oldObject)]'}
     - name: conversions
@@ -57,10 +81,7 @@ spec:
     - name: parts
       expression: >-
         [variables.both + [dyn(['metadata', 'webhooks', 'spec', 'status', 'data'])],
-        variables.both.map(o, o.metadata) + [dyn(['annotations', 'generation', 'managedFields', 'resourceVersion'])],
-        variables.both.map(o, o.metadata.?annotations.orValue({}))
-        + [dyn(['metallb.io/ip-allocated-from-pool', 'fleet.metallb.io/address', 'fleet.metallb.io/rank',
-        'fleet.metallb.io/permits'])],
+        variables.both.map(o, o.metadata) + [dyn(['labels', 'annotations', 'generation', 'managedFields', 'resourceVersion'])],
         variables.both.map(o, o.?spec.orValue({})) + [dyn(['conversion'])],
         variables.both.map(o, o.?spec.?conversion.orValue({})) + [dyn(['webhook'])],
         variables.conversions + [dyn(['clientConfig'])],
@@ -69,6 +90,15 @@ spec:
         + variables.webhooks.map(pair, pair.map(w, w.?clientConfig.orValue({})) + [dyn(['caBundle', 'service'])])
         + variables.webhooks.map(pair, pair.map(w, w.?clientConfig.?service.orValue({})) + [dyn(['path'])])
   validations:
+    # The controller's dry run (src/controller/diagnostics/guard-probe.ts). RBAC never denies with this reason.
+    - expression: request.kind.kind != 'Community' || request.name != 'metallb-guard-probe'
+      message: this is the expected result of the dry run with which the controller checks that this policy applies to it
+      reason: Invalid
+    - expression: >-
+        oldObject == null || object == null ||
+        {{- include "metallb.keepsLabelsAndAnnotations" "['metallb.io/ip-allocated-from-pool', 'fleet.metallb.io/address', 'fleet.metallb.io/rank', 'fleet.metallb.io/permits']" | nindent 8 }}
+      message: {{ $stolen }}
+      reason: Forbidden
     - expression: >-
         oldObject == null || object == null || size(variables.webhooks) == size(variables.both[1].?webhooks.orValue([])) &&
         variables.parts.all(part, part[0].all(key, key in part[2] || key in part[1] && part[0][key] == part[1][key])
@@ -77,17 +107,22 @@ spec:
       reason: Forbidden
     - expression: >-
         oldObject == null || request.kind.kind == 'AddressReservation' || variables.both[0].?status == variables.both[1].?status ||
-        request.userInfo.username == {{ $controller }} &&
+        (request.userInfo.username == {{ $controller }} ||
+        request.userInfo.username != {{ $fleet }} && {{ $marker }}.name('guard').check('allocate').allowed()) &&
         variables.both[0].?status.?loadBalancer.?ingress.orValue([]).all(one, !has(one.hostname))
       message: only the controller gives a Service addresses, and never a hostname (SECURITY.md)
       reason: Forbidden
-    # Kubernetes would fill in a token of any ServiceAccount. With certain labels, Helm would treat a Secret as a release, whose
-    # values the next upgrade keeps, and the fleet controller would treat it as the credentials of another cluster.
+    # Kubernetes would fill in a token of any ServiceAccount. With this label, the fleet controller would treat a Secret as the
+    # credentials of another cluster.
     - expression: >-
         oldObject != null || object.kind == 'AddressReservation' || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
         object.metadata.name in ['{{ include "metallb.memberlistSecret" . }}', 'metallb-webhook-cert', 'metallb-bgp-passwords'
         {{- if include "metallb.servers" . }}, '{{ include "metallb.controlSecret" . }}'{{ end }}] &&
-        !object.metadata.?labels.orValue({}).exists(key, key in ['owner', 'fleet.metallb.io/cluster']))
+        !('fleet.metallb.io/cluster' in object.metadata.?labels.orValue({})))
+      message: {{ $stolen }}
+      reason: Forbidden
+    # Helm would treat such a Secret as a release, whose values the next upgrade keeps.
+    - expression: request.kind.kind != 'Secret' || variables.both[0].metadata.?labels[?'owner'].orValue('') != 'helm'
       message: {{ $stolen }}
       reason: Forbidden
     # Only administrators create and delete reservations. The controller's retention records have no spec.
@@ -130,27 +165,34 @@ spec:
         scope: '*'
   matchConditions:
     - name: controller
-      expression: request.userInfo.username == {{ $controller }}
+      expression: >-
+        request.userInfo.username == {{ $controller }} ||
+        {{ $hasMarker }}
   variables:
+    - {name: both, expression: "[dyn(object), oldObject == null ? dyn({'metadata': {}}) : dyn(oldObject)]"}
     - {name: new, expression: dyn(object)}
     - {name: old, expression: dyn(oldObject)}
     - {name: field, expression: "request.kind.kind == 'IPAddressPool' ? 'addresses' : 'ipAddressPools'"}
   validations:
     - expression: >-
         variables.new.metadata.name == 'default' &&
-        variables.new.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'metallb-controller'
+        [variables.new, variables.old].all(o, o == null || o.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'metallb-controller')
       message: {{ $stolen }}
       reason: Forbidden
-    # Labels and annotations would let a pool replace another one, or be selected by other advertisements.
+    # One of our annotations would let the pool replace another one.
     - expression: >-
-        oldObject != null || size(variables.new.metadata.labels) == 1 && !has(variables.new.metadata.annotations) &&
+        {{- include "metallb.keepsLabelsAndAnnotations" "['app.kubernetes.io/managed-by']" | nindent 8 }}
+      message: {{ $stolen }}
+      reason: Forbidden
+    - expression: >-
+        oldObject != null ||
         variables.new.?spec.orValue({}).all(key, key in [variables.field, 'autoAssign', 'avoidBuggyIPs'])
       message: {{ $stolen }}
       reason: Forbidden
     # Each part is the new value, the old value, and the fields that may change.
     - expression: >-
         oldObject == null ||
-        [[variables.new.metadata, variables.old.metadata, dyn(['generation', 'managedFields', 'resourceVersion'])],
+        [[variables.new.metadata, variables.old.metadata, dyn(['labels', 'annotations', 'generation', 'managedFields', 'resourceVersion'])],
         [variables.new.?spec.orValue({}), variables.old.?spec.orValue({}), dyn([variables.field])]].all(part,
         part[0].all(key, key in part[2] || key in part[1] && part[0][key] == part[1][key])
         && part[1].all(key, key in part[2] || key in part[0]))

@@ -18,6 +18,13 @@ rules:
   - apiGroups: [""]
     resources: [services/status]
     verbs: [patch]
+  {{- if include "metallb.hasGuard" . }}
+  # This grants nothing. The admission policies in guard.yaml recognize the account by it.
+  - apiGroups: [metallb.io]
+    resources: [guardedaccounts]
+    resourceNames: [guard]
+    verbs: [use, allocate]
+  {{- end }}
   # To diagnose why no node announces a Service.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
