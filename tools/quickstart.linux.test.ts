@@ -34,7 +34,7 @@ const HEALTHY: StandIns = {
   // Each call advances the clock by 100 s, so that a wait that cannot succeed ends at once.
   date: '+%s) echo $(($(grep -c "^date" "$STATE/calls") * 100));; *) echo 20260101000000;;',
   curl: `*) printf 'Hello from metallb-ts ${TAG}\\n\\n192.168.1.100';;`,
-  helm: '',
+  helm: '*upgrade*) cat >>"$STATE/calls";;',
   kind: '',
   ping: '',
   kubectl: `*current-context) echo lab;;
@@ -97,6 +97,16 @@ const ERROR_CASES: readonly Case[] = [
   { name: 'a node that is down', overrides: { kubectl: `*'get nodes'*) echo a amd64 Unknown;;` }, output: /not Ready/ },
   { name: 'a user with few permissions', overrides: { kubectl: '*can-i*) exit 1;;' }, output: /not a cluster admin/ },
   { name: 'a release with other values', overrides: { helm: withRelease('null') }, output: /exists with other values/ },
+  {
+    name: 'its own release with other addresses',
+    overrides: { helm: withRelease(OWN_VALUES.replace(RANGE, '192.168.1.230/32')) },
+    output: /exists with other values/,
+  },
+  {
+    name: 'a release whose images it has not built',
+    overrides: { helm: withRelease(OWN_VALUES.replace('quickstart-1', 'v0.1.0')) },
+    output: /exists with other values/,
+  },
   {
     name: 'a second installation next to its own release',
     overrides: {
@@ -235,13 +245,21 @@ test('tools/quickstart builds for all architectures of the nodes, and names the 
   assert.doesNotMatch(calls, /^(?:kubectl (?!--context other )|helm (?!--kube-context other ))/m)
 })
 
+test('tools/quickstart keeps the values that were added to its release, and sets a new tag', () => {
+  const values = OWN_VALUES.replace('"image":{', '"controller":{"replicas":1},"image":{"pullPolicy":"Always",')
+  const { status, output, calls } = runQuickstart(REGISTRY_ARGS, { helm: withRelease(values) })
+  assert.equal(status, 0, output)
+  assert.ok(calls.includes(`image.tag=${TAG}\n${values}\n`), calls)
+  assert.match(calls, /^helm .* upgrade .* --values - /m)
+})
+
 test('tools/quickstart creates a kind cluster, takes the pool from its network, and shows a failover', () => {
   const { status, output, calls } = runQuickstart([])
   assert.equal(status, 0, output)
   assert.match(output, /is untested[^]*failed over from worker to worker2[^]*kind delete cluster/)
   assert.match(calls, /addresses=\{172.18.255.240-172.18.255.250\}/)
   assert.match(calls, /^kind create[^]*--load$[^]*^kind load[^]*^docker run .*--network kind[^]*^docker kill worker$/m)
-  assert.match(calls, /^kind load .*connections\.tar[^]*--set speaker\.ping=true$/m)
+  assert.match(calls, /^kind load .*connections\.tar[^]*^\{"speaker":\{"ping":true\}\}$/m)
   assert.match(calls, /^docker kill worker\ndocker stop[^]*^docker start worker$/m)
 })
 

@@ -56,6 +56,30 @@ for (const depth of [1, 2, 3, 4]) {
   })
 }
 
+test('the chart puts the labels of a component on its workload and its Pods, as strings', () => {
+  const labels = '{labels: {team: network, cost-centre: 47110815, paid: true}}'
+  const shown = ['controller', 'speaker'].flatMap((name) => ['--show-only', `templates/${name}.yaml`])
+  const documents = parseAllDocuments(renderChart(`{controller: ${labels}, speaker: ${labels}}`, ...shown))
+  const metadata = { labels: { team: 'network', 'cost-centre': '47110815', paid: 'true' } }
+  for (const kind of ['Deployment', 'DaemonSet']) {
+    const workload: unknown = documents.find((document) => document.get('kind') === kind)?.toJS()
+    assert.partialDeepStrictEqual(workload, { metadata, spec: { template: { metadata } } })
+  }
+})
+
+const UPGRADE_CASES = [
+  { values: 'image: {tag: quickstart-1}', expected: ['image.tag'] },
+  { values: 'speaker: {image: {tag: v0.0.9}}', expected: ['speaker.image.tag'] },
+  { values: 'image: {tag: v0.1.0-debug}', expected: [] },
+  { values: 'image: {tag: v0.14.9}', expected: [] },
+]
+for (const { values, expected } of UPGRADE_CASES) {
+  test(`an upgrade ${expected.length > 0 ? 'says' : 'does not say'} that a tag overrides the chart's version: ${values}`, () => {
+    const text = renderChart(values, '--is-upgrade', '--show-only', 'templates/controller.yaml')
+    assert.deepEqual([...text.matchAll(/^# (\S+) is \S+, so the Pods run that build/gm)].map(([, key]) => key), expected)
+  })
+}
+
 const PROBE_PATHS = ['healthz', 'readyz'].map((path) => `path: /${path}\n              port: 17480\n`)
 const RENDER_CASES: Readonly<{ values: string; template: string; rendered: string[] }>[] = [
   {
@@ -93,6 +117,26 @@ const RENDER_CASES: Readonly<{ values: string; template: string; rendered: strin
     values: 'speaker: {image: {repository: a.example/metallb-ts-speaker}}',
     template: 'speaker',
     rendered: [' a.example/metallb-ts-speaker:v0.1.0\n'],
+  },
+  {
+    values: 'controller: {image: {repository: a.example/distro/metallb-controller, tag: v2.3.0}}',
+    template: 'controller',
+    rendered: ['localhost/metallb-ts/controller:v0.1.0\n', '# controller.image has no effect: it names MetalLB'],
+  },
+  {
+    values: 'speaker: {image: {repository: a.example/mirrored-metallb-speaker-fips, tag: v2.3.0}}',
+    template: 'speaker',
+    rendered: ['localhost/metallb-ts/speaker:v0.1.0\n'],
+  },
+  {
+    values: 'speaker: {image: {repository: a.example/metallb-ts/metallb-speaker, tag: v2.3.0}}',
+    template: 'speaker',
+    rendered: [' a.example/metallb-ts/metallb-speaker:v2.3.0\n'],
+  },
+  {
+    values: '{speaker: {image: {repository: a.example/lb, tag: v9}}, connections: {image: {repository: a.example/agent, tag: v9}}}',
+    template: 'controller',
+    rendered: ['# speaker.image is a.example/lb:v9, which is assumed', '# connections.image is a.example/agent:v9, which is assumed'],
   },
   {
     values: 'speaker: {image: {tag: v0.14.9}}',
