@@ -113,6 +113,15 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- merge (include "metallb.podLabels" . | fromYaml) (include "metallb.labels" (first .) | fromYaml) | toYaml }}
 {{- end }}
 
+{{/* The user's labels of a component, for its workload and its Pods. As in MetalLB's chart, numbers and booleans become strings. */}}
+{{- define "metallb.userLabels" -}}
+{{- $labels := dict }}
+{{- range $key, $value := (get (first .).Values (last .)).labels }}
+{{- $_ := set $labels $key (kindIs "invalid" $value | ternary "" (toJson $value | trimAll "\"")) }}
+{{- end }}
+{{- toYaml $labels }}
+{{- end }}
+
 {{/* `yes` for a tag of MetalLB, up to v0.16, that is newer than this chart. Takes the context and the tag. */}}
 {{- define "metallb.isForeignTag" -}}
 {{- $version := regexFind "^v?0[.](9|1[0-6])\\b" (last . | toString) | default "0.0" | semver }}
@@ -120,13 +129,14 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- end }}
 
 {{/*
-Whether a component's image is MetalLB's own or a mirror of it, as in values that were made for its chart. A mirror can
-have any name. So a repository is ours only if it has metallb-ts in its name, or a tag or digest beside it.
+Whether a component's image is MetalLB's own, a mirror or a rebuild of it, as in values that were made for its chart. These can
+have any name. So a repository is ours only if it has metallb-ts in its name, or an unfamiliar name and a tag or digest beside it.
 */}}
 {{- define "metallb.isForeignImage" -}}
 {{- $image := (get (first .).Values (last .)).image }}
 {{- $repository := $image.repository | toString }}
-{{- $isOurs := or (empty $repository) (contains "metallb-ts" $repository) $image.tag $image.digest }}
+{{- $isUnfamiliar := not (regexMatch "metallb[/_-](controller|speaker)" $repository) }}
+{{- $isOurs := or (empty $repository) (contains "metallb-ts" $repository) (and $isUnfamiliar (or $image.tag $image.digest)) }}
 {{- $isTheirs := or (include "metallb.isForeignTag" (list (first .) $image.tag)) (regexMatch "(^|/)metallb/(controller|speaker)(@|$)" $repository) }}
 {{- if or $isTheirs (not $isOurs) }}yes{{ end }}
 {{- end }}

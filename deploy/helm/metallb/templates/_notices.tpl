@@ -37,6 +37,32 @@ A failed node is detected after 4 s instead of 0.4 s, so that throttling does no
 {{- end }}
 {{- end }}
 
+{{/* One line for each image that the chart ignores or cannot recognize, and for each tag that keeps an upgrade on another version. */}}
+{{- define "metallb.imageNotices" -}}
+{{- $tags := dict }}
+{{- if include "metallb.isForeignTag" (list . .Values.image.tag) }}
+image.tag has no effect: it names a version of MetalLB.
+{{- else }}
+{{- $_ := set $tags "image.tag" .Values.image.tag }}
+{{- end }}
+{{- range list "controller" "speaker" "connections" }}
+{{- $image := include "metallb.image" (list $ .) }}
+{{- if include "metallb.isForeignImage" (list $ .) }}
+{{ . }}.image has no effect: it names MetalLB's image or a mirror of it. Name your copy of metallb-ts with image.registry, or with a repository that has metallb-ts in its name.
+{{- else }}
+{{- $_ := set $tags (print . ".image.tag") (get $.Values .).image.tag }}
+{{- if not (contains "metallb-ts" $image) }}
+{{ . }}.image is {{ $image }}, which is assumed to contain metallb-ts. If it is a build of MetalLB, remove the value, because that does not start with our flags.
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range $path, $tag := $tags }}
+{{- if and $.Release.IsUpgrade $tag (not (hasPrefix (print $.Chart.AppVersion "-") (print $tag "-"))) }}
+{{ $path }} is {{ $tag }}, so the Pods run that build and not {{ $.Chart.AppVersion }}, the version of this chart. To upgrade them, change or remove the value.
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* One line for each value that has no effect or has moved. */}}
 {{- define "metallb.notices" -}}
 {{- if .Values.configInline }}
@@ -76,13 +102,8 @@ A failed node is detected after 4 s instead of 0.4 s, so that throttling does no
 {{- if include "metallb.lacksOperator" . }}
 serviceMonitor has no effect now: there is no Prometheus operator. Upgrade the release when there is.
 {{- end }}
-{{- if include "metallb.isForeignTag" (list . .Values.image.tag) }}
-image.tag has no effect: it names a version of MetalLB.
-{{- end }}
+{{- include "metallb.imageNotices" . }}
 {{- range $component := list "controller" "speaker" }}
-{{- if include "metallb.isForeignImage" (list $ .) }}
-{{ . }}.image has no effect: it names MetalLB's image or a mirror of it. Name your copy of metallb-ts with image.registry, or with a repository and a tag.
-{{- end }}
 {{- $used := include "metallb.securityContext" (list $ .) | fromYaml }}
 {{- range $key, $_ := (get $.Values .).securityContext }}
 {{- if not (hasKey $used $key) }}

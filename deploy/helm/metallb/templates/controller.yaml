@@ -10,7 +10,7 @@ metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace }}
   labels:
-    {{- include "metallb.componentLabels" $controller | nindent 4 }}
+    {{- merge (include "metallb.componentLabels" $controller | fromYaml) (include "metallb.userLabels" $controller | fromYaml) | toYaml | nindent 4 }}
 spec:
   replicas: {{ (include "metallb.section" .Values.replicaCount | fromYaml).controller | default .Values.controller.replicas }}
   revisionHistoryLimit: 3
@@ -23,7 +23,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (include "metallb.podLabels" $controller | fromYaml) .Values.controller.labels | toYaml | nindent 8 }}
+        {{- merge (include "metallb.podLabels" $controller | fromYaml) (include "metallb.userLabels" $controller | fromYaml) | toYaml | nindent 8 }}
       annotations:
         {{- include "metallb.podAnnotations" $controller | nindent 8 }}
     spec:

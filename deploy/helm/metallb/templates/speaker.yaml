@@ -15,7 +15,7 @@ metadata:
   name: {{ include "metallb.object" $speaker }}
   namespace: {{ $.Release.Namespace }}
   labels:
-    {{- include "metallb.componentLabels" $speaker | nindent 4 }}
+    {{- merge (include "metallb.componentLabels" $speaker | fromYaml) (include "metallb.userLabels" $speaker | fromYaml) | toYaml | nindent 4 }}
 spec:
   selector:
     matchLabels:
@@ -25,7 +25,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (include "metallb.podLabels" $speaker | fromYaml) .labels | toYaml | nindent 8 }}
+        {{- merge (include "metallb.podLabels" $speaker | fromYaml) (include "metallb.userLabels" $speaker | fromYaml) | toYaml | nindent 8 }}
       annotations:
         {{- include "metallb.podAnnotations" $speaker | nindent 8 }}
     spec:
