@@ -192,7 +192,7 @@ const CASES: readonly Case[] = [
     expected: [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443 .* caBundle /]],
   },
   {
-    name: 'an admission policy that does not apply to the controller',
+    name: 'reports an admission policy that does not apply to the controller',
     fields: { isGuardEnforced: () => false },
     expected: [['guardPolicyInactive', '', /stolen token/]],
   },

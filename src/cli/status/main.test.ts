@@ -350,6 +350,13 @@ const CASES: readonly Readonly<{
     expected: /No problems found/,
   },
   {
+    name: 'warns if the report says that the guard policy does not apply',
+    command: 'doctor',
+    arrange: (context) => publishReport(context, { isGuardEnforced: { value: false } }),
+    status: 1,
+    expected: /guardPolicyInactive/,
+  },
+  {
     name: "prefers the leader's fresh report",
     command: 'doctor',
     arrange: (context) => serveLiveApi(context, () => buildReport(context, { webhookError: { value: 'refused' } })),
