@@ -10,14 +10,15 @@ import { CONFIGURATION_STATES } from '../kube/api-resources.ts'
 
 const AS_TENANT: RequestMatcher = ({ namespace }) => namespace !== 'default'
 const AS_VIEWER: RequestMatcher = ({ method, subresource }) => method !== 'GET' || subresource === 'proxy'
+const NEEDS_PATCH = /missing permission to patch nodes .*no role of metallb-ts grants it/
 const NEEDS_OPERATOR = /missing permission to \w+ .*this command needs the ClusterRole and the Role metallb-operator/
 
 const CASES: readonly Readonly<{ line: string; failing: RequestMatcher; code: KubeErrorCode; expected: RegExp }>[] = [
   { line: 'get pools', failing: AS_TENANT, code: 'forbidden', expected: /to list ipaddresspools.*metallb-viewer/ },
   { line: 'get nodes', failing: AS_TENANT, code: 'forbidden', expected: /to list nodes.*metallb-viewer/ },
-  { line: 'drain node-1', failing: AS_TENANT, code: 'forbidden', expected: NEEDS_OPERATOR },
-  { line: 'undrain node-1', failing: AS_TENANT, code: 'forbidden', expected: NEEDS_OPERATOR },
-  { line: 'failback node-1', failing: AS_TENANT, code: 'forbidden', expected: NEEDS_OPERATOR },
+  { line: 'drain node-1', failing: AS_VIEWER, code: 'forbidden', expected: NEEDS_PATCH },
+  { line: 'undrain node-1', failing: AS_TENANT, code: 'forbidden', expected: /to get nodes.*metallb-viewer/ },
+  { line: 'failback node-1', failing: AS_VIEWER, code: 'forbidden', expected: NEEDS_PATCH },
   { line: 'move web next', failing: AS_TENANT, code: 'forbidden', expected: NEEDS_OPERATOR },
   {
     line: 'peers tor',

@@ -76,7 +76,10 @@ const UPGRADE_CASES = [
 for (const { values, expected } of UPGRADE_CASES) {
   test(`an upgrade ${expected.length > 0 ? 'says' : 'does not say'} that a tag overrides the chart's version: ${values}`, () => {
     const text = renderChart(values, '--is-upgrade', '--show-only', 'templates/controller.yaml')
-    assert.deepEqual([...text.matchAll(/^# (\S+) is \S+, so the Pods run that build/gm)].map(([, key]) => key), expected)
+    assert.deepEqual(
+      [...text.matchAll(/^# (\S+) is \S+, so the Pods run that build/gm)].map(([, key]) => key),
+      expected,
+    )
   })
 }
 
@@ -134,9 +137,13 @@ const RENDER_CASES: Readonly<{ values: string; template: string; rendered: strin
     rendered: [' a.example/metallb-ts/metallb-speaker:v2.3.0\n'],
   },
   {
-    values: '{speaker: {image: {repository: a.example/lb, tag: v9}}, connections: {image: {repository: a.example/agent, tag: v9}}}',
+    values:
+      '{speaker: {image: {repository: a.example/lb, tag: v9}}, connections: {image: {repository: a.example/agent, tag: v9}}}',
     template: 'controller',
-    rendered: ['# speaker.image is a.example/lb:v9, which is assumed', '# connections.image is a.example/agent:v9, which is assumed'],
+    rendered: [
+      '# speaker.image is a.example/lb:v9, which is assumed',
+      '# connections.image is a.example/agent:v9, which is assumed',
+    ],
   },
   {
     values: 'speaker: {image: {tag: v0.14.9}}',

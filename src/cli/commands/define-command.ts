@@ -92,7 +92,7 @@ export async function runCommand(command: Command, run: (context: CommandContext
 }
 
 /**
- * Runs a command that changes the cluster. Its first forbidden request is often a read, so the error names the role
+ * Runs a command that needs the operator role. Its first forbidden request is often a read, so the error names the role
  * that the whole command needs, and not the one that grants this request.
  */
 export async function runOperatorCommand(

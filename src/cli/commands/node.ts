@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import type { FailbackOptions } from '../drain/failback.ts'
 import type { DrainOptions } from '../drain/main.ts'
-import { createDryRunOption, createDurationOption, DocumentedCommand, runOperatorCommand } from './define-command.ts'
+import { createDryRunOption, createDurationOption, DocumentedCommand, runCommand } from './define-command.ts'
 
 export function defineNodeCommands(): DocumentedCommand[] {
   return [defineDrainCommand(), defineUndrainCommand(), defineFailbackCommand()]
@@ -36,9 +36,7 @@ function defineDrainCommand(): DocumentedCommand {
     )
     .addOption(createDryRunOption('only list what the node announces'))
     .action((args: string[], options: DrainOptions, command: Command) =>
-      runOperatorCommand(command, async (context) =>
-        (await import('../drain/main.ts')).runDrain(context, args, options),
-      ),
+      runCommand(command, async (context) => (await import('../drain/main.ts')).runDrain(context, args, options)),
     )
 }
 
@@ -55,9 +53,7 @@ function defineUndrainCommand(): DocumentedCommand {
     .usage('[options] <node>')
     .addOption(createDryRunOption('only print whether the node would be undrained'))
     .action((args: string[], options: Pick<DrainOptions, 'dryRun'>, command: Command) =>
-      runOperatorCommand(command, async (context) =>
-        (await import('../drain/main.ts')).runUndrain(context, args, options),
-      ),
+      runCommand(command, async (context) => (await import('../drain/main.ts')).runUndrain(context, args, options)),
     )
 }
 
@@ -79,7 +75,7 @@ function defineFailbackCommand(): DocumentedCommand {
     .addOption(createDurationOption('--timeout <duration>', 'how long to wait for the speakers', '30s'))
     .addOption(createDryRunOption('only list the nodes that would fail back'))
     .action((args: string[], options: FailbackOptions, command: Command) =>
-      runOperatorCommand(command, async (context) =>
+      runCommand(command, async (context) =>
         (await import('../drain/failback.ts')).runFailback(context, args, options),
       ),
     )

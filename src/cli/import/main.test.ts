@@ -255,7 +255,10 @@ const CASES: readonly Readonly<{
   },
   {
     name: 'quotes a class that contains shell syntax',
-    input: [kubeVip({ vip_arp: 'true', lb_class_name: "x'$(id)'" }), service('web', '10.1.0.7', 'loadBalancerIP: 10.1.0.7')],
+    input: [
+      kubeVip({ vip_arp: 'true', lb_class_name: "x'$(id)'" }),
+      service('web', '10.1.0.7', 'loadBalancerIP: 10.1.0.7'),
+    ],
     specs: { 'IPAddressPool kube-vip-static': 'addresses: [10.1.0.7/32], autoAssign: false' },
     report: [/--set 'loadBalancerClass=x'\\''\$\(id\)'\\''/],
   },

@@ -15,13 +15,23 @@ export async function probeGuardPolicy({ api, namespace, log }: GuardProbeDeps):
   const { group, version, kind } = COMMUNITIES
   const body = { apiVersion: `${group}/${version}`, kind, metadata: { name: PROBE_OBJECT_NAME } }
   try {
-    await api.request({ method: 'POST', path: buildResourcePath(COMMUNITIES, { namespace }), query: { dryRun: 'All' }, body })
+    await api.request({
+      method: 'POST',
+      path: buildResourcePath(COMMUNITIES, { namespace }),
+      query: { dryRun: 'All' },
+      body,
+    })
   } catch (error) {
     if (error instanceof KubeError && error.kind.status === 422) return true
     throw error
   }
-  const served = getNestedList(await api.request({ method: 'GET', path: '/apis/admissionregistration.k8s.io/v1' }), 'resources')
+  const served = getNestedList(
+    await api.request({ method: 'GET', path: '/apis/admissionregistration.k8s.io/v1' }),
+    'resources',
+  )
   if (!served.some((resource) => getNestedString(resource, 'kind') === 'ValidatingAdmissionPolicy')) return null
-  log.warn('the admission policy against stolen tokens does not apply to this controller', { code: 'guardPolicyInactive' })
+  log.warn('the admission policy against stolen tokens does not apply to this controller', {
+    code: 'guardPolicyInactive',
+  })
   return false
 }

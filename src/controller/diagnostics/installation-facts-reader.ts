@@ -65,7 +65,14 @@ async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<Ins
     runLookup(clock, fetchSpeakerAccessProblems(api, deps.namespace)),
     deps.checksGuard ? runLookup(clock, probeGuardPolicy(deps)) : undefined,
   ])
-  return { speakerCreationError: creationFailure, kubeProxy, obsoleteKinds, webhookError: uncalled, speakerAccess, isGuardEnforced }
+  return {
+    speakerCreationError: creationFailure,
+    kubeProxy,
+    obsoleteKinds,
+    webhookError: uncalled,
+    speakerAccess,
+    isGuardEnforced,
+  }
 }
 
 function toFailedLookup(error: OperationalError<{ code: string }>): FetchedValueOrThrow<never> {

@@ -30,7 +30,14 @@ export type ReportSources = Pick<StatusSources, 'view' | 'cluster' | 'leader' | 
 /** The part of the report that costs API requests and probes. */
 export type ReportLookups = Pick<
   ControllerReport,
-  'at' | 'kubeProxy' | 'obsoleteKinds' | 'webhookError' | 'speakerAccess' | 'isGuardEnforced' | 'unconfirmedServices' | 'backends'
+  | 'at'
+  | 'kubeProxy'
+  | 'obsoleteKinds'
+  | 'webhookError'
+  | 'speakerAccess'
+  | 'isGuardEnforced'
+  | 'unconfirmedServices'
+  | 'backends'
 >
 
 /** Together these limits keep the report below the 1 MiB that a ConfigMap may hold. */

@@ -47,7 +47,13 @@ export async function publishReports(options: ReportPublisherOptions, signal: Ab
   }
 }
 
-function hasFailedLookup({ kubeProxy, obsoleteKinds, webhookError, speakerAccess, isGuardEnforced }: ReportLookups): boolean {
+function hasFailedLookup({
+  kubeProxy,
+  obsoleteKinds,
+  webhookError,
+  speakerAccess,
+  isGuardEnforced,
+}: ReportLookups): boolean {
   if (isGuardEnforced && ('error' in isGuardEnforced || isGuardEnforced.value === false)) return true
   if ('error' in speakerAccess || speakerAccess.value.length > 0) return true
   return 'error' in kubeProxy || 'error' in obsoleteKinds || 'error' in webhookError || webhookError.value !== null

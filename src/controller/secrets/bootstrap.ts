@@ -32,16 +32,17 @@ const KEY_BYTES = 16
  * Creates the Secrets that the controller's flags name and that other Pods mount. It works in the background and
  * retries until they exist. Startup does not wait for this, because an RBAC permission may be missing.
  */
-export function ensureBootstrapSecrets(flags: Pick<ControllerFlags, 'ml-secret-name' | 'control-secret-name'>, deps: SecretDeps, signal: AbortSignal): void {
+export function ensureBootstrapSecrets(
+  flags: Pick<ControllerFlags, 'ml-secret-name' | 'control-secret-name'>,
+  deps: SecretDeps,
+  signal: AbortSignal,
+): void {
   const secrets = [
     { name: flags['ml-secret-name'], description: 'the memberlist Secret', generate: generateMemberlistKey },
     { name: flags['control-secret-name'], description: 'the control port Secret', generate: generateMtlsKeys },
   ]
   for (const secret of secrets.filter(({ name }) => name !== '')) {
-    runInBackground(
-      `creating ${secret.description}`,
-      ensureSecretWithRetry(secret, deps, signal),
-    )
+    runInBackground(`creating ${secret.description}`, ensureSecretWithRetry(secret, deps, signal))
   }
 }
 

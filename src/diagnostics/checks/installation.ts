@@ -24,7 +24,13 @@ export const INSTALLATION_CHECKS: readonly DoctorCheck[] = [
   { group: 'cluster', subject: 'kube-proxy', inputs: ['ControllerReport'], run: checkKubeProxy },
   { group: 'cluster', subject: 'Webhooks', inputs: ['ControllerReport'], run: checkWebhooks },
   { group: 'cluster', subject: 'Webhook certificate', inputs: ['ControllerReport'], run: checkCertificate },
-  { group: 'cluster', subject: 'Admission policy', inputs: ['ControllerReport'], isInstalled: ({ isGuardEnforced }) => isGuardEnforced !== undefined, run: checkGuardPolicy },
+  {
+    group: 'cluster',
+    subject: 'Admission policy',
+    inputs: ['ControllerReport'],
+    isInstalled: ({ isGuardEnforced }) => isGuardEnforced !== undefined,
+    run: checkGuardPolicy,
+  },
   {
     group: 'cluster',
     subject: 'Obsolete resource kinds',

@@ -222,7 +222,11 @@ export function grantDrainPermissions(user: string): readonly Manifest[] {
 
 function buildBindings(): readonly Manifest[] {
   return [
-    ...Object.entries({ viewer: 'metallb-viewer', operator: 'metallb-operator', 'on-call': 'metallb-operator' }).flatMap(([user, name]) => [
+    ...Object.entries({
+      viewer: 'metallb-viewer',
+      operator: 'metallb-operator',
+      'on-call': 'metallb-operator',
+    }).flatMap(([user, name]) => [
       bind(user, { kind: 'ClusterRole', name }),
       bind(user, { kind: 'Role', name }, NAMESPACE),
     ]),

@@ -144,12 +144,7 @@ test('the controller becomes ready and leads without permission to create the me
   await pod.program.waitForLog('leading')
   await applyManifests(client, narrowed)
   const target = { path: SECRETS, name: 'memberlist' }
-  await waitForObject(
-    client,
-    target,
-    (it) => it !== undefined,
-    'the Secret is created once that is permitted',
-  )
+  await waitForObject(client, target, (it) => it !== undefined, 'the Secret is created once that is permitted')
   await pod.program.waitForLog('created the memberlist Secret')
 })
 

@@ -55,7 +55,10 @@ const buildPool = (name: string) => ({
   spec: { addresses: ['192.0.2.0/28'] },
 })
 const buildStatus = (ip: string) => ({ status: { loadBalancer: { ingress: [{ ip }] } } })
-const TOKEN_REQUEST = { path: `${SECRETS}?dryRun=All`, body: buildSecret(PASSWORDS, 'kubernetes.io/service-account-token') }
+const TOKEN_REQUEST = {
+  path: `${SECRETS}?dryRun=All`,
+  body: buildSecret(PASSWORDS, 'kubernetes.io/service-account-token'),
+}
 const RANK = { metadata: { annotations: { 'fleet.metallb.io/rank': '1' } } }
 
 const ALLOWED: readonly Attempt[] = [
@@ -66,13 +69,21 @@ const ALLOWED: readonly Attempt[] = [
   { name: 'the controller assign another address', path: STATUS, body: buildStatus('192.0.2.2') },
   { name: 'the fleet controller set a rank', account: 'fleet', path: STATUS, body: RANK },
   { name: 'the controller create the default pool', path: POOLS, body: buildPool('default') },
-  { name: 'the controller change the default pool', path: `${POOLS}/default`, body: { spec: { addresses: ['192.0.2.0/27'] } } },
+  {
+    name: 'the controller change the default pool',
+    path: `${POOLS}/default`,
+    body: { spec: { addresses: ['192.0.2.0/27'] } },
+  },
   {
     name: 'the controller create a retention record',
     path: RESERVATIONS,
     body: { apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata: { name: 'service.a.b' } },
   },
-  { name: 'the controller change a retention record', path: `${RESERVATIONS}/service.a.b`, body: { status: { service: 'a/b' } } },
+  {
+    name: 'the controller change a retention record',
+    path: `${RESERVATIONS}/service.a.b`,
+    body: { status: { service: 'a/b' } },
+  },
   { name: 'an account with all permissions create a token Secret', account: 'gitops', ...TOKEN_REQUEST },
 ]
 
@@ -85,14 +96,21 @@ const DENIED: readonly Attempt[] = [
     path: `${POOLS}/default`,
     body: { metadata: { annotations: { 'metallb.io/replaces': 'lan' } } },
   },
-  { name: 'the fleet controller from assigning an address', account: 'fleet', path: STATUS, body: buildStatus('192.0.2.3') },
+  {
+    name: 'the fleet controller from assigning an address',
+    account: 'fleet',
+    path: STATUS,
+    body: buildStatus('192.0.2.3'),
+  },
 ]
 
 /** Starts and registers a webhook that sets the label `owner` and a changing annotation, also on subresources. */
 async function startStampingWebhook({ caFile, directory, client }: ApiServer): Promise<Server> {
   const tls = { cert: readFileSync(caFile), key: readFileSync(join(directory, 'server.key')) }
   const webhook = createServer(tls, (incoming, outgoing) => {
-    void json(incoming).then((review) => outgoing.setHeader('Content-Type', 'application/json').end(stampObject(review)))
+    void json(incoming).then((review) =>
+      outgoing.setHeader('Content-Type', 'application/json').end(stampObject(review)),
+    )
   })
   await once(webhook.listen(0, '127.0.0.1'), 'listening')
   const url = `https://127.0.0.1:${String(getNestedField(webhook.address(), 'port'))}/`
@@ -104,7 +122,14 @@ async function startStampingWebhook({ caFile, directory, client }: ApiServer): P
       {
         name: 'stamp.example.org',
         clientConfig: { url, caBundle: tls.cert.toString('base64') },
-        rules: [{ apiGroups: ['', 'metallb.io', 'ipam.metallb.io'], apiVersions: ['*'], operations: ['CREATE', 'UPDATE'], resources: ['*/*'] }],
+        rules: [
+          {
+            apiGroups: ['', 'metallb.io', 'ipam.metallb.io'],
+            apiVersions: ['*'],
+            operations: ['CREATE', 'UPDATE'],
+            resources: ['*/*'],
+          },
+        ],
         sideEffects: 'None',
         timeoutSeconds: 30,
         admissionReviewVersions: ['v1'],
@@ -116,11 +141,18 @@ async function startStampingWebhook({ caFile, directory, client }: ApiServer): P
 
 function stampObject(review: unknown): string {
   const uid = getNestedString(review, 'request', 'uid')
-  const patch = Object.entries({ labels: { owner: 'platform' }, annotations: { 'example.org/request': uid } }).map(([field, added]) => {
-    const value = { ...asRecord(getNestedField(review, 'request', 'object', 'metadata', field)), ...added }
-    return { op: 'add', path: `/metadata/${field}`, value }
-  })
-  const response = { uid, allowed: true, patchType: 'JSONPatch', patch: Buffer.from(JSON.stringify(patch)).toString('base64') }
+  const patch = Object.entries({ labels: { owner: 'platform' }, annotations: { 'example.org/request': uid } }).map(
+    ([field, added]) => {
+      const value = { ...asRecord(getNestedField(review, 'request', 'object', 'metadata', field)), ...added }
+      return { op: 'add', path: `/metadata/${field}`, value }
+    },
+  )
+  const response = {
+    uid,
+    allowed: true,
+    patchType: 'JSONPatch',
+    patch: Buffer.from(JSON.stringify(patch)).toString('base64'),
+  }
   return JSON.stringify({ apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', response })
 }
 
@@ -191,6 +223,10 @@ export function testGuardCompatibility(server: () => ApiServer): void {
 
   test('probeGuardPolicy notices that the binding of the guard policy is gone', async () => {
     await server().client.request('DELETE', `${ADMISSION}/validatingadmissionpolicybindings/metallb-system-guard`)
-    await pollUntil(async () => (await probe()) === false || undefined, () => 'the dry run is still denied', TIMEOUT_MS)
+    await pollUntil(
+      async () => (await probe()) === false || undefined,
+      () => 'the dry run is still denied',
+      TIMEOUT_MS,
+    )
   })
 }

@@ -22,7 +22,12 @@ const RENDERED = join(MANIFESTS_DIRECTORY, 'metallb-native.yaml')
 let server: ApiServer
 
 before(async () => {
-  const users = [createServiceAccountUser('controller'), createServiceAccountUser('fleet'), TENANT_ACCOUNT, ...MOVED_ACCOUNTS]
+  const users = [
+    createServiceAccountUser('controller'),
+    createServiceAccountUser('fleet'),
+    TENANT_ACCOUNT,
+    ...MOVED_ACCOUNTS,
+  ]
   // Enable the ServiceAccount admission plugin, which mounts tokens into Pods.
   server = await startApiServer({ users, flags: { 'disable-admission-plugins': '' } })
 })
