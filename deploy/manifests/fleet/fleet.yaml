@@ -54,6 +54,11 @@ rules:
   - apiGroups: [""]
     resources: [services, nodes]
     verbs: [list, watch]
+  # This grants nothing. The admission policies in guard.yaml recognize the account by it.
+  - apiGroups: [metallb.io]
+    resources: [guardedaccounts]
+    resourceNames: [guard]
+    verbs: [use]
   # To tell the controller and the speakers how to announce a Service.
   - apiGroups: [""]
     resources: [services/status]

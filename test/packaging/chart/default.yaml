@@ -84,8 +84,8 @@ spec:
               valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.name}}
             - name: METALLB_ML_SECRET_NAME
               value: metallb-memberlist
-            - name: METALLB_DEPLOYMENT
-              value: metallb-controller
+            - name: METALLB_CHECK_GUARD_POLICY
+              value: "true"
           ports:
             - {name: metricshttps, containerPort: 9120}
             - {name: monitoring, containerPort: 7472}
@@ -339,9 +339,13 @@ spec:
         operations: [CREATE, UPDATE, DELETE]
         resources: [addressreservations]
         scope: '*'
+  # kustomize renames accounts in role bindings, but not in CEL. So the controllers' ClusterRoles also have a marker: a
+  # permission for one name of a resource that does not exist. An account with a wildcard has it for all names.
   matchConditions:
     - name: controllers
-      expression: request.userInfo.username in ['system:serviceaccount:metallb-system:metallb-controller', 'system:serviceaccount:metallb-system:metallb-fleet']
+      expression: >-
+        request.userInfo.username in ['system:serviceaccount:metallb-system:metallb-controller', 'system:serviceaccount:metallb-system:metallb-fleet'] ||
+        request.userInfo.username.startsWith('system:serviceaccount:') && authorizer.group('metallb.io').resource('guardedaccounts').name('guard').check('use').allowed() && !authorizer.group('metallb.io').resource('guardedaccounts').check('use').allowed()
   variables:
     - {name: both, expression: '[dyn(object), dyn(oldObject)]'}
     - name: conversions
@@ -355,10 +359,7 @@ spec:
     - name: parts
       expression: >-
         [variables.both + [dyn(['metadata', 'webhooks', 'spec', 'status', 'data'])],
-        variables.both.map(o, o.metadata) + [dyn(['annotations', 'generation', 'managedFields', 'resourceVersion'])],
-        variables.both.map(o, o.metadata.?annotations.orValue({}))
-        + [dyn(['metallb.io/ip-allocated-from-pool', 'fleet.metallb.io/address', 'fleet.metallb.io/rank',
-        'fleet.metallb.io/permits'])],
+        variables.both.map(o, o.metadata) + [dyn(['labels', 'annotations', 'generation', 'managedFields', 'resourceVersion'])],
         variables.both.map(o, o.?spec.orValue({})) + [dyn(['conversion'])],
         variables.both.map(o, o.?spec.?conversion.orValue({})) + [dyn(['webhook'])],
         variables.conversions + [dyn(['clientConfig'])],
@@ -367,30 +368,42 @@ spec:
         + variables.webhooks.map(pair, pair.map(w, w.?clientConfig.orValue({})) + [dyn(['caBundle', 'service'])])
         + variables.webhooks.map(pair, pair.map(w, w.?clientConfig.?service.orValue({})) + [dyn(['path'])])
   validations:
+    # The controller's dry run (src/controller/diagnostics/guard-probe.ts). RBAC never denies with this reason.
+    - expression: request.kind.kind != 'Community' || request.name != 'metallb-guard-probe'
+      message: this is the expected result of the dry run with which the controller checks that this policy applies to it
+      reason: Invalid
+    - expression: >-
+        oldObject == null || object == null ||
+        ['labels', 'annotations'].all(field, [variables.both.map(o, o.metadata[?field].orValue({}))].all(pair,
+        pair.all(keys, keys.all(key, pair[0][?key] == pair[1][?key] || key in ['metallb.io/ip-allocated-from-pool', 'fleet.metallb.io/address', 'fleet.metallb.io/rank', 'fleet.metallb.io/permits'] ||
+        key in pair[0] && !key.contains('metallb.') &&
+        (request.kind.kind != 'Service' || !variables.both[0].metadata.?managedFields.orValue([]).exists(entry,
+        entry.?subresource.orValue('') == 'status' && entry.?fieldsV1[?'f:metadata'][?('f:' + field)][?('f:' + key)].hasValue()))))))
+      message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
+      reason: Forbidden
     - expression: >-
         oldObject == null || object == null || size(variables.webhooks) == size(variables.both[1].?webhooks.orValue([])) &&
         variables.parts.all(part, part[0].all(key, key in part[2] || key in part[1] && part[0][key] == part[1][key])
         && part[1].all(key, key in part[2] || key in part[0]))
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
-    # Such an address would divert traffic meant for the node itself or for a host on its link to the Service. The pattern is
-    # generated from src/fleet/forbidden-networks.ts. A Service may keep an address that it already has.
     - expression: >-
         oldObject == null || request.kind.kind == 'AddressReservation' || variables.both[0].?status == variables.both[1].?status ||
-        request.userInfo.username == 'system:serviceaccount:metallb-system:metallb-controller' &&
-        variables.both[0].?status.?loadBalancer.?ingress.orValue([]).all(one, !has(one.hostname) &&
-        (variables.both[1].?status.?loadBalancer.?ingress.orValue([]).exists(old, has(old.ip) && old.ip == one.ip) ||
-        !one.ip.matches('[^0-9a-f.:]|(^|[.:])0[0-9a-f]|:.*[.]|^(0[.]|127[.]|169[.]254[.]|192[.]0[.]0[.]|2(2[456789]|3[0123456789])[.]|2(4[0123456789]|5[012345])[.]|(0|[123456789abcdef][0123456789abcdef]?)?:|2001:0?:|2002:|fe[89ab][0123456789abcdef]:|ff[0123456789abcdef][0123456789abcdef]:|100[.]100[.]100[.]200$|168[.]63[.]129[.]16$|fd00:ec2:|fd20:ce:(0?:)+254$)')))
-      message: >-
-        only the controller gives a Service addresses, and never a hostname or a loopback, link-local, multicast, reserved or
-        metadata server address; remove such addresses from the IPAddressPool (SECURITY.md)
+        (request.userInfo.username == 'system:serviceaccount:metallb-system:metallb-controller' ||
+        request.userInfo.username != 'system:serviceaccount:metallb-system:metallb-fleet' && authorizer.group('metallb.io').resource('guardedaccounts').name('guard').check('allocate').allowed()) &&
+        variables.both[0].?status.?loadBalancer.?ingress.orValue([]).all(one, !has(one.hostname))
+      message: only the controller gives a Service addresses, and never a hostname (SECURITY.md)
       reason: Forbidden
-    # Kubernetes would fill in a token of any ServiceAccount. With certain labels, Helm would treat a Secret as a release, whose
-    # values the next upgrade keeps, and the fleet controller would treat it as the credentials of another cluster.
+    # Kubernetes would fill in a token of any ServiceAccount. With this label, the fleet controller would treat a Secret as the
+    # credentials of another cluster.
     - expression: >-
         oldObject != null || object.kind == 'AddressReservation' || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
         object.metadata.name in ['metallb-memberlist', 'metallb-webhook-cert', 'metallb-bgp-passwords'] &&
-        !object.metadata.?labels.orValue({}).exists(key, key in ['owner', 'fleet.metallb.io/cluster']))
+        !('fleet.metallb.io/cluster' in object.metadata.?labels.orValue({})))
+      message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
+      reason: Forbidden
+    # Helm would treat such a Secret as a release, whose values the next upgrade keeps.
+    - expression: request.kind.kind != 'Secret' || variables.both[0].metadata.?labels[?'owner'].orValue('') != 'helm'
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
     # Only administrators create and delete reservations. The controller's retention records have no spec.
@@ -544,6 +557,11 @@ rules:
   - apiGroups: [""]
     resources: [services/status]
     verbs: [patch]
+  # This grants nothing. The admission policies in guard.yaml recognize the account by it.
+  - apiGroups: [metallb.io]
+    resources: [guardedaccounts]
+    resourceNames: [guard]
+    verbs: [use, allocate]
   # To diagnose why no node announces a Service.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
@@ -760,10 +778,6 @@ rules:
     resources: [secrets]
     resourceNames: [metallb-webhook-cert, metallb-bgp-passwords]
     verbs: [patch]
-  - apiGroups: [apps]
-    resources: [deployments]
-    resourceNames: [metallb-controller]
-    verbs: [get]
   # The Pods of the value `controlPlane`, whose VIP no Service may get.
   - apiGroups: [""]
     resources: [pods]
@@ -1177,69 +1191,6 @@ spec:
         capabilities: {drop: [ALL]}
 ---
 # Source: metallb/templates/user-rbac.yaml
-# Narrows the writes of the role metallb-operator to what the CLI needs. RBAC cannot limit fields.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: metallb-operator
-  labels:
-    app: metallb
-    app.kubernetes.io/name: metallb
-    app.kubernetes.io/instance: metallb
-    app.kubernetes.io/version: v0.1.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: metallb-0.1.0
-spec:
-  failurePolicy: Fail
-  matchConstraints:
-    matchPolicy: Equivalent
-    namespaceSelector: {}
-    objectSelector: {}
-    resourceRules:
-      - apiGroups: ['', fleet.metallb.io]
-        apiVersions: ['*']
-        operations: [UPDATE]
-        resources: [nodes, globalservices]
-        scope: '*'
-      - apiGroups: ['']
-        apiVersions: ['*']
-        operations: [CREATE]
-        resources: [serviceaccounts/token]
-        resourceNames: [metallb-cli]
-        scope: '*'
-  # The role does not grant update, so a user who has it, such as an administrator or a kubelet, has it from elsewhere.
-  # The second check names the request's namespace, so that it also finds a role that is bound only there.
-  matchConditions:
-    - name: operators
-      expression: >-
-        !authorizer.requestResource.check('update').allowed() &&
-        authorizer.group('metallb.io').resource('operators')
-        .namespace(has(request.namespace) ? request.namespace : '').check('use').allowed()
-  variables:
-    - {name: both, expression: '[dyn(object), dyn(oldObject)]'}
-    # Parts of the object: the new value, the old value, and the fields that may change.
-    - name: parts
-      expression: >-
-        [variables.both + [dyn(['metadata'])],
-        variables.both.map(o, o.metadata) + [dyn(['annotations', 'managedFields', 'resourceVersion'])],
-        variables.both.map(o, o.metadata.?annotations.orValue({}))
-        + [dyn(['metallb.io/drain', 'metallb.io/failback', 'fleet.metallb.io/drain', 'fleet.metallb.io/switched-to'])]]
-  validations:
-    - expression: >-
-        request.operation != 'UPDATE' ||
-        variables.parts.all(part, part[0].all(key, key in part[2] || key in part[1] && part[0][key] == part[1][key])
-        && part[1].all(key, key in part[2] || key in part[0]))
-      message: the role metallb-operator may only change the annotations that kubectl metallb sets
-      reason: Forbidden
-    # A token for the API server would have the permissions of the group system:serviceaccounts.
-    - expression: >-
-        request.operation != 'CREATE' || variables.both[0].spec.expirationSeconds <= 600 &&
-        size(variables.both[0].spec.audiences) > 0 &&
-        variables.both[0].spec.audiences.all(audience, audience.startsWith('metallb.io/'))
-      message: the role metallb-operator may only request tokens for the metallb-ts daemons, for at most 10 minutes
-      reason: Forbidden
----
-# Source: metallb/templates/user-rbac.yaml
 # Pods and their logs can contain credentials, so they are readable only in this namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -1299,10 +1250,6 @@ rules:
     resources: [serviceaccounts/token]
     resourceNames: [metallb-cli]
     verbs: [create]
-  # This resource does not exist. The admission policy recognizes the holders of this role by it.
-  - apiGroups: [metallb.io]
-    resources: [operators]
-    verbs: [use]
 ---
 # Source: metallb/templates/user-rbac.yaml
 # Pods and their logs can contain credentials, so they are readable only in this namespace.
@@ -1396,22 +1343,6 @@ rules:
     verbs: [get]
 ---
 # Source: metallb/templates/user-rbac.yaml
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: metallb-operator
-  labels:
-    app: metallb
-    app.kubernetes.io/name: metallb
-    app.kubernetes.io/instance: metallb
-    app.kubernetes.io/version: v0.1.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: metallb-0.1.0
-spec:
-  policyName: metallb-operator
-  validationActions: [Deny]
----
-# Source: metallb/templates/user-rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -1445,18 +1376,6 @@ rules:
     resources: [customresourcedefinitions]
     resourceNames: [bgppeers.metallb.io]
     verbs: [get]
-  # To set annotations. Whoever can change a Node's labels can attract Pods to it, so these rules exist only together
-  # with the admission policy below.
-  - apiGroups: [""]
-    resources: [nodes]
-    verbs: [patch]
-  - apiGroups: [fleet.metallb.io]
-    resources: [globalservices]
-    verbs: [patch]
-  # This resource does not exist. The admission policy recognizes the holders of this role by it.
-  - apiGroups: [metallb.io]
-    resources: [operators]
-    verbs: [use]
 ---
 # Source: metallb/templates/user-rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
