@@ -193,6 +193,7 @@ const CASES: readonly Case[] = [
   },
   {
     name: 'reports an admission policy that does not apply to the controller',
+    objects: HEALTHY,
     fields: { isGuardEnforced: () => false },
     expected: [['guardPolicyInactive', '', /stolen token/]],
   },

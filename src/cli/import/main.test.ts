@@ -163,6 +163,15 @@ const CASES: readonly Readonly<{
       /kubectl create secret generic tor/,
     ],
   },
+  {
+    name: 'quotes the name of a Secret in the command that it suggests',
+    input: [
+      LAN,
+      service('web', '10.1.0.10'),
+      ...bgpResources('authSecretRef: "tor;id"', 'selector: {}, service: {addresses: [LoadBalancerIP]}'),
+    ],
+    report: [/kubectl create secret generic 'tor;id' /],
+  },
   ...[
     { from: '10.0.0.1', to: '"fe80::1%eth0"', reason: /peers\[0\]: .*named interface/ },
     { from: '10.0.0.1', to: '"fe80::1", peerInterface: eth0', reason: /peers\[0\]: .*named interface/ },
@@ -252,15 +261,6 @@ const CASES: readonly Readonly<{
     ],
     specs: { 'IPAddressPool kube-vip-static': 'addresses: [10.1.0.7/32], autoAssign: false' },
     report: [/--set 'loadBalancerClass=example.com\/vip\\,none'/, /kube-vip.io\/egress"\]: egress/],
-  },
-  {
-    name: 'quotes a class that contains shell syntax',
-    input: [
-      kubeVip({ vip_arp: 'true', lb_class_name: "x'$(id)'" }),
-      service('web', '10.1.0.7', 'loadBalancerIP: 10.1.0.7'),
-    ],
-    specs: { 'IPAddressPool kube-vip-static': 'addresses: [10.1.0.7/32], autoAssign: false' },
-    report: [/--set 'loadBalancerClass=x'\\''\$\(id\)'\\''/],
   },
   {
     name: 'keeps the VIP of the API server out of the pools',

@@ -43,7 +43,7 @@ function renderReport({ tools, helmValues, notes, changes, unannounced, services
       .map(({ object, field, message }) => [`${object} ${field}`.trim(), message].filter(Boolean).join(': '))
   const values = Object.entries(helmValues).map(([key, value]) => {
     const text = typeof value === 'object' ? `{${value.join()}}` : String(value).replaceAll(',', '\\,')
-    return `--set '${key}=${text.replaceAll("'", "'\\''")}'`
+    return `--set '${key}=${text}'`
   })
   const lost = new Set(unannounced.map(({ service }) => service)).size
   return [

@@ -213,7 +213,7 @@ export const bind = (user: User, role: Readonly<{ kind: string; name: string }>,
 })
 
 /** Builds the role that docs/guides/cli.md adds for draining, and its binding to a ServiceAccount in `default`. */
-export function grantDrainPermissions(user: string): readonly Manifest[] {
+export function grantDrainPermissions(user: User): readonly Manifest[] {
   const name = 'metallb-drain'
   const rules = [{ apiGroups: ['', 'fleet.metallb.io'], resources: ['nodes', 'globalservices'], verbs: ['patch'] }]
   const role = { apiVersion: `${RBAC_GROUP}/v1`, kind: 'ClusterRole', metadata: { name }, rules }
@@ -222,14 +222,10 @@ export function grantDrainPermissions(user: string): readonly Manifest[] {
 
 function buildBindings(): readonly Manifest[] {
   return [
-    ...Object.entries({
-      viewer: 'metallb-viewer',
-      operator: 'metallb-operator',
-      'on-call': 'metallb-operator',
-    }).flatMap(([user, name]) => [
-      bind(user, { kind: 'ClusterRole', name }),
-      bind(user, { kind: 'Role', name }, NAMESPACE),
-    ]),
+    ...(['viewer', 'operator', 'on-call'] as const).flatMap((user) => {
+      const name = user === 'viewer' ? 'metallb-viewer' : 'metallb-operator'
+      return [bind(user, { kind: 'ClusterRole', name }), bind(user, { kind: 'Role', name }, NAMESPACE)]
+    }),
     ...grantDrainPermissions('on-call'),
     // No controller manager aggregates `view`, so the tenant gets its parts.
     ...['system:aggregate-to-view', 'metallb-aggregate-to-view'].map((name) =>

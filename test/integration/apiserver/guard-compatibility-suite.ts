@@ -62,6 +62,7 @@ const TOKEN_REQUEST = {
 const RANK = { metadata: { annotations: { 'fleet.metallb.io/rank': '1' } } }
 
 const ALLOWED: readonly Attempt[] = [
+  { name: 'an account with all permissions create a token Secret', account: 'gitops', ...TOKEN_REQUEST },
   { name: 'the controller create the memberlist Secret', path: SECRETS, body: buildSecret('memberlist') },
   { name: 'the controller create the copy of the passwords', path: SECRETS, body: buildSecret(PASSWORDS) },
   { name: 'the controller change a password', path: `${SECRETS}/${PASSWORDS}`, body: { data: { tor: 'eA==' } } },
@@ -84,7 +85,6 @@ const ALLOWED: readonly Attempt[] = [
     path: `${RESERVATIONS}/service.a.b`,
     body: { status: { service: 'a/b' } },
   },
-  { name: 'an account with all permissions create a token Secret', account: 'gitops', ...TOKEN_REQUEST },
 ]
 
 const DENIED: readonly Attempt[] = [
