@@ -163,15 +163,6 @@ const CASES: readonly Readonly<{
       /kubectl create secret generic tor/,
     ],
   },
-  {
-    name: 'quotes the name of a Secret in the command that it suggests',
-    input: [
-      LAN,
-      service('web', '10.1.0.10'),
-      ...bgpResources('authSecretRef: "tor;id"', 'selector: {}, service: {addresses: [LoadBalancerIP]}'),
-    ],
-    report: [/kubectl create secret generic 'tor;id' /],
-  },
   ...[
     { from: '10.0.0.1', to: '"fe80::1%eth0"', reason: /peers\[0\]: .*named interface/ },
     { from: '10.0.0.1', to: '"fe80::1", peerInterface: eth0', reason: /peers\[0\]: .*named interface/ },

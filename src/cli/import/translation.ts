@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Collects the objects and notes into which the other load balancers' configuration is translated. */
-import { quoteShellArgument } from '../../diagnostics/suggested-object-edit.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { matchesAnySelector, type Selector } from '../../model/label-selector.ts'
@@ -84,7 +83,7 @@ export class Translation {
 
   /** Returns the spec.passwordSecret of a BGPPeer, and says how to create that Secret. */
   referToPasswordSecret(field: SourceField, name: string): Readonly<{ name: string }> {
-    const command = `kubectl create secret generic ${quoteShellArgument(name)} -n ${this.input.namespace} --type=kubernetes.io/basic-auth --from-file=password=FILE`
+    const command = `kubectl create secret generic ${name} -n ${this.input.namespace} --type=kubernetes.io/basic-auth --from-file=password=FILE`
     this.review(field, `the BGP password is not copied; write it to a file and run: ${command}`)
     return { name }
   }
