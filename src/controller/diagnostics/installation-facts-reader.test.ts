@@ -5,6 +5,7 @@ import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { createApiError } from '../../../test/framework/fake/scripted-api.ts'
 import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { sleep } from '../../lib/clock.ts'
+import { createLog } from '../../lib/log.ts'
 import { createInstallationReader } from './installation-facts-reader.ts'
 
 const DENIAL = new KubeError({ code: 'invalid', status: 400, retryAfterMs: null }, 'a webhook denied the request')
@@ -24,7 +25,8 @@ async function readFacts(writeMs: number) {
     close: () => {},
   }
   const podSecurityCheck = { getCreationFailure: () => Promise.resolve(null) }
-  const facts = createInstallationReader({ api, namespace: 'own', clock, podSecurityCheck, hasWebhooks: true })(true)
+  const options = { namespace: 'own', hasWebhooks: true, checksGuard: false }
+  const facts = createInstallationReader({ ...options, api, clock, podSecurityCheck, log: createLog('none') })(true)
   await clock.advance(10_000)
   return await facts
 }
