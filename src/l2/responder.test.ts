@@ -353,12 +353,12 @@ test('L2Responder does not re-announce when an unrelated address is added to a l
   assert.deepEqual(sent(), [])
 })
 
-test('L2Responder suspends ARP and NDP replies after a process pause until the speaker confirms that it still owns its addresses', async () => {
+test('L2Responder suspends ARP and NDP replies after a pause in which it was replaced, until the speaker confirms that it still owns its addresses', async () => {
   const { responder, fastPath, sendArpRequest, sendSolicitation, sent, nextTick } = setUp([buildIpv6Link()])
   responder.set('ns/s', [buildClaim(), buildClaim('all', VIP6)])
   await nextTick()
   sent()
-  fastPath.wakeAfter(3000)
+  fastPath.wakeAfter(3000, { isClaimed: true })
   assert.deepEqual([sendArpRequest(1), sendSolicitation(1)], [[], []])
   responder.confirm()
   assert.deepEqual(sent(), [...ROUND, ...ADVERTISED])
@@ -425,14 +425,14 @@ test('L2Responder neither replies nor announces on an excluded interface', async
   assert.deepEqual([sent(), sendArpRequest(2)], [ROUND, []])
 })
 
-test('L2Responder reports a process pause to its listener, stays suspended, and re-announces once its addresses are confirmed', async () => {
+test('L2Responder reports a process pause to its listener, keeps replying, and announces again only once its addresses are confirmed', async () => {
   const { responder, fastPath, suspensions, sendArpRequest, sent, nextTick, clock } = setUp([link(1)])
   responder.set('ns/s', [buildClaim()])
   await nextTick()
   sent()
   fastPath.wakeAfter(3000)
   clock.advance(1100)
-  assert.deepEqual([suspensions, sendArpRequest(1), sent()], [[3000], [], []])
+  assert.deepEqual([suspensions, sent(), sendArpRequest(1)], [[3000], [], ['eth1 reply']])
   responder.confirm()
   assert.deepEqual([sent(), sendArpRequest(1)], [ROUND, ['eth1 reply']])
 })

@@ -354,7 +354,7 @@ test('Speaker resyncs with the memberlist after its process was paused', async (
   await speaker.stop()
 })
 
-test('Speaker waits for a relist before replying again after a long process pause, but not after a brief one', async () => {
+test('Speaker waits for a relist before announcing again after a long process pause, but not after a brief one', async () => {
   const reading = Promise.withResolvers<void>()
   const { speaker, started, fastPath, setMembers, completeJoin } = await createFixture(BASE_OBJECTS, {
     refresh: () => reading.promise,
@@ -371,6 +371,21 @@ test('Speaker waits for a relist before replying again after a long process paus
   assert.equal(isSuspended(), true)
   reading.resolve()
   await flushEventLoop()
+  assert.equal(isSuspended(), false)
+  await speaker.stop()
+})
+
+test('Speaker announces again after a long process pause although the API server never answers', async () => {
+  const { speaker, started, fastPath, setMembers, completeJoin } = await createFixture(BASE_OBJECTS, {
+    refresh: () => new Promise(() => {}),
+  })
+  completeJoin()
+  await started
+  await setMembers('iris1')
+  fastPath.wakeAfter(60_000, { isClaimed: true })
+  const isSuspended = () => fastPath.send({ protocol: 'arp', index: 2 }, new Uint8Array(42)) === 'suspended'
+  assert.equal(isSuspended(), true)
+  for (let polls = 0; polls < 500 && isSuspended(); polls++) await new Promise((resolve) => setTimeout(resolve, 20))
   assert.equal(isSuspended(), false)
   await speaker.stop()
 })

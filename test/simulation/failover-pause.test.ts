@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests suspended processes and sleeping machines in simulated time. A resumed speaker announces nothing until it has
- * resynchronized with its peers.
+ * Tests suspended processes and sleeping machines in simulated time. A resumed speaker that was replaced is silent until
+ * it has resynchronized with its peers.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -54,6 +54,29 @@ test('speakers that are suspended and resumed together declare no peer dead', as
     [cluster.countLogEvents('speakerLost'), cluster.countLogEvents('serviceAnnounced') - announcedBefore],
     [0, 0],
   )
+})
+
+for (const nodes of [1, 2, 3]) {
+  test(`in a cluster of ${nodes}, speakers that stall together again and again reply whenever they run`, async () => {
+    const cluster = await SimSpeakerCluster.startAll({ nodes })
+    for (const stalledMs of [400, 400, 400, 2000, 6000, 400]) {
+      for (const node of cluster.nodes) cluster.stop(node)
+      await cluster.advance(stalledMs)
+      for (const node of cluster.nodes) cluster.resume(node)
+      assert.deepEqual(cluster.findOwnershipViolations(), [])
+      await cluster.advance(50)
+    }
+  })
+}
+
+test('with --l2-failback=manual, a speaker that was replaced while it was suspended never replies again', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, { electionOptions: { failback: 'manual' } })
+  const owner = cluster.getOwner(cluster.ips[0] ?? '')
+  cluster.stop(owner)
+  await cluster.advance(2_000)
+  cluster.resume(owner)
+  assert.deepEqual(cluster.listOwnedAddresses(owner), [])
+  assert.equal(await cluster.runUntil(() => cluster.listOwnedAddresses(owner).length > 0, 5_000), false)
 })
 
 // The pause closed the node's BFD sessions without a failure, so only memberlist's slower failure detector declares the

@@ -49,6 +49,8 @@ export class SimNeighborFastPath implements NeighborFastPath {
   readonly #watchdog: SimWatchdog
   #listener: NeighborFastPathListener | undefined
   #suspended = false
+  /** Whether another host has claimed an address since the suspension began. */
+  #isReplaced = false
 
   /** `clock` is the clock of the process's JavaScript timers. By default, time does not advance. */
   constructor(clock: Pick<Clock, 'monotonicMs'> = new SimClock()) {
@@ -83,11 +85,12 @@ export class SimNeighborFastPath implements NeighborFastPath {
 
   confirm(): void {
     this.#suspended = false
+    this.#isReplaced = false
   }
 
   heartbeat(withinMs: number): void {
     const stalledMs = this.#watchdog.heartbeat(withinMs)
-    if (stalledMs > 0) this.wakeAfter(stalledMs)
+    if (stalledMs > 0) this.wakeAfter(stalledMs, { isClaimed: this.#isReplaced })
   }
 
   counters(): NeighborCounters {
@@ -105,11 +108,12 @@ export class SimNeighborFastPath implements NeighborFastPath {
   }
 
   /**
-   * Simulates the process resuming after a suspension. If the watchdog has already expired, the next heartbeat reports
-   * the suspension instead.
+   * Simulates the process resuming after a suspension. `isClaimed` means that another host's claim of an address is among
+   * the queued frames. If the watchdog has already expired, the next heartbeat reports the suspension instead.
    */
-  wakeAfter(pausedMs: number): void {
-    if (this.#watchdog.overdueMs > 0) return
+  wakeAfter(pausedMs: number, { isClaimed = false } = {}): void {
+    this.#isReplaced ||= isClaimed
+    if (this.#watchdog.overdueMs > 0 || (this.#suspended && !isClaimed)) return
     this.#suspended = true
     this.#listener?.onSuspended(pausedMs)
   }
@@ -136,11 +140,12 @@ export class SimNeighborFastPath implements NeighborFastPath {
   }
 
   #serve<Drop>(link: Link, evaluate: () => FrameResult<Drop>): Drop | 'suspended' | undefined {
-    if (this.#isSuspended) return 'suspended'
+    if (this.#isReplaced || this.#watchdog.overdueMs > 0) return 'suspended'
     const { drop, reply, claimed } = evaluate()
     if (reply) this.sent.push({ index: link.index, frame: reply })
     if (claimed && this.#isAnnouncedOn(claimed.ip, link) && !this.#isLocalMac(claimed.mac)) {
-      this.#listener?.onConflict({ ...claimed, index: link.index })
+      if (this.#suspended) this.#isReplaced = true
+      else this.#listener?.onConflict({ ...claimed, index: link.index })
     }
     return drop
   }

@@ -286,10 +286,12 @@ export class SimSpeakerCluster {
     node.sleep(this.clock.monotonicMs())
   }
 
-  /** Resumes a node after `hang`, `stop` or `sleep`. */
-  resume(node: SimSpeakerNode): void {
+  /** Resumes a node after `hang`, `stop` or `sleep`. It finds the gratuitous ARP of its successors, unless it was lost. */
+  resume(node: SimSpeakerNode, { areFramesLost = false } = {}): void {
+    const isTaken = ({ ip }: Readonly<{ ip: string }>) => this.listResponders(ip).some((name) => name !== node.name)
+    const isClaimed = !areFramesLost && node.neighborFastPath.counters().addresses.some(isTaken)
     this.network.resume(node.address)
-    node.resume(this.clock.monotonicMs())
+    node.resume(this.clock.monotonicMs(), { isClaimed })
   }
 
   /** Partitions the given nodes from all others on the node network. */

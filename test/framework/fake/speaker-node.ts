@@ -165,8 +165,11 @@ export class SimSpeakerNode {
     this.#clocks.machine.sleep()
   }
 
-  /** Resumes after SIGSTOP or system sleep. The ARP fast path detects the suspension before it sends any reply. */
-  resume(nowMs: number): void {
+  /**
+   * Resumes after SIGSTOP or system sleep. The ARP fast path detects the suspension before it sends any reply.
+   * `isClaimed` means that it finds another node's gratuitous ARP in its sockets.
+   */
+  resume(nowMs: number, { isClaimed = false } = {}): void {
     this.#state = 'running'
     this.#clocks.machine.wake()
     this.#bfdFastPath.setBusy(false) // Queued events are older than the overdue timers, so they are delivered first.
@@ -174,7 +177,7 @@ export class SimSpeakerNode {
     this.#clocks.threads.continue()
     const pausedMs = nowMs - (this.#stoppedAtMs ?? nowMs)
     this.#stoppedAtMs = null
-    if (pausedMs > this.#pauseLimitMs) this.neighborFastPath.wakeAfter(pausedMs)
+    if (pausedMs > this.#pauseLimitMs || isClaimed) this.neighborFastPath.wakeAfter(pausedMs, { isClaimed })
   }
 
   #pause(nowMs: number): void {

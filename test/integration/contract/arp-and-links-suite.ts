@@ -235,7 +235,7 @@ export function defineArpAndLinkTests(name: string, createFixture: () => Promise
   })
 
   defineTest(
-    'ARP fast path stops replying when the watchdog expires, until the next heartbeat and confirm()',
+    'ARP fast path stops replying when the watchdog expires, until the next heartbeat',
     async (fixture) => {
       const pausesMs: number[] = []
       fixture.fastPath.listen({ onSuspended: (pausedMs) => pausesMs.push(pausedMs), onConflict: () => undefined })
@@ -250,7 +250,7 @@ export function defineArpAndLinkTests(name: string, createFixture: () => Promise
       await fixture.advance(1500)
       assert.deepEqual([await countReplies(), pausesMs], [0, []])
       fixture.fastPath.heartbeat(0)
-      assert.equal(await countReplies(), 0)
+      assert.ok((await countReplies()) >= 1, 'the request that was queued meanwhile may be answered too')
       assert.ok(pausesMs.length === 1 && (pausesMs[0] ?? 0) >= 2200, `paused for ${pausesMs.join(' and ')} ms`)
       fixture.fastPath.confirm()
       await fixture.advance(1800)

@@ -187,14 +187,17 @@ test('the native ARP/NDP responder thread reports a process pause even when its 
   assert.ok((await tap.waitForFrames(1)).length > 0)
 })
 
-test('a confirmation of address ownership that predates a second process pause does not resume ARP replies', async () => {
+test('a confirmation of address ownership that predates a takeover during a second process pause does not resume ARP replies', async () => {
   const { fastPath } = setUpFastPath(300)
   const tap = await openTap()
   let suspended = 0
   fastPath.listen({ onSuspended: () => suspended++, onConflict: () => undefined })
   suspendProcess()
   await waitUntil(() => suspended === 1, 'the first report')
-  suspendProcess() // A second pause occurs while the first is still being handled.
+  // A second pause occurs while the first is still being handled, and another host claims the address meanwhile.
+  const claim = Buffer.from(encodeArpFrame(buildGratuitousArp('reply', CLAIMED_IP_NUMBER, HOST_MAC))).toString('hex')
+  const sendClaim = `(sleep 0.2; echo ${claim}; sleep 0.4) | ${buildNativeTestTool('test/integration/netns/tap.c')} far`
+  spawnSync('sh', ['-c', `kill -STOP ${process.pid}; ${sendClaim}; kill -CONT ${process.pid}`], { stdio: 'ignore' })
   fastPath.confirm()
   tap.send(REQUEST)
   assert.deepEqual(await tap.drainWhenIdle(), [])

@@ -101,7 +101,24 @@ test('the ARP responder withdraws its address on SIGTERM before it exits', async
   assert.match(responder.lines.at(-1) ?? '', /withdrawn/)
 })
 
-test('after a long SIGSTOP, the ARP responder discards queued requests and sends nothing until the speaker confirms its addresses', async () => {
+test('after each of several long SIGSTOPs, the ARP responder answers the queued requests without a confirmation', async () => {
+  createTemporaryVethPair('near', 'far')
+  const tap = await startTap('far')
+  const responder = await startResponder([VIP])
+  await waitForArpReply(tap)
+  for (let pause = 0; pause < 3; pause++) {
+    await suspendProcess(responder.process.pid ?? 0)
+    await tap.drainWhenIdle()
+    tap.send(encodeArpFrame(REQUEST))
+    await sleep(500)
+    responder.process.kill('SIGCONT')
+    await tap.drainWhen((seen) => filterReplies(seen).length > 0, 'the reply to the queued request')
+  }
+  await waitForArpReply(tap)
+  assert.equal(responder.lines.filter((line) => line.includes('"msg":"suspended"')).length, 1)
+})
+
+test('after a long SIGSTOP in which another host took over, the ARP responder discards queued requests and sends nothing until the speaker confirms its addresses', async () => {
   createTemporaryVethPair('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP])
@@ -109,6 +126,7 @@ test('after a long SIGSTOP, the ARP responder discards queued requests and sends
   await suspendProcess(responder.process.pid ?? 0)
   await tap.drainWhenIdle()
   tap.send(encodeArpFrame(REQUEST))
+  tap.send(encodeArpFrame(buildGratuitousArp('request', VIP_NUMBER, '02:00:00:00:00:fe')))
   await sleep(1000)
   responder.process.kill('SIGCONT')
   const line = await responder.waitForLog('suspended')

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
-import { buildUnsolicitedAdvertisement, decodeNdpFrame, getSolicitedNodeGroup } from '../../../src/l2/ndp.ts'
+import { buildUnsolicitedAdvertisement, decodeNdpFrame, encodeNdpFrame, getSolicitedNodeGroup } from '../../../src/l2/ndp.ts'
 import {
   type EthernetTap,
   enableIpv6,
@@ -133,7 +133,19 @@ test('the NDP responder starts replying on a new interface once its link-local a
   assert.equal(await getsNdpReply(tap), false)
 })
 
-test('after a long SIGSTOP, the NDP responder sends nothing until the speaker confirms its addresses, and it stops on SIGTERM', async () => {
+test('after a long SIGSTOP, the NDP responder replies without a confirmation', async () => {
+  createIpv6Link('near', 'far')
+  const tap = await startTap('far')
+  const responder = await startResponder([VIP])
+  await waitForNdpReply(tap)
+  await suspendProcess(responder.process.pid ?? 0)
+  await sleep(500)
+  responder.process.kill('SIGCONT')
+  await responder.waitForLog('suspended')
+  await waitForNdpReply(tap)
+})
+
+test('after a long SIGSTOP in which another host took over, the NDP responder sends nothing until the speaker confirms its addresses, and it stops on SIGTERM', async () => {
   createIpv6Link('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP])
@@ -141,6 +153,7 @@ test('after a long SIGSTOP, the NDP responder sends nothing until the speaker co
   await suspendProcess(responder.process.pid ?? 0)
   await tap.drainWhenIdle()
   tap.send(buildSolicitation())
+  tap.send(encodeNdpFrame(buildUnsolicitedAdvertisement(VIP, '02:00:00:00:00:fe', 'fe80::fe')))
   await sleep(1000)
   responder.process.kill('SIGCONT')
   await responder.waitForLog('suspended')
