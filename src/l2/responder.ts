@@ -123,8 +123,8 @@ export class L2Responder {
   }
 
   /**
-   * Returns whether ARP/NDP replies and gratuitous announcements are suspended. They stay suspended until `confirm` is
-   * called.
+   * Returns whether gratuitous announcements are suspended until `confirm` is called. Replies are suspended too if
+   * another host has claimed one of the addresses.
    */
   get isSuspended(): boolean {
     return this.#isSuspended
@@ -194,8 +194,7 @@ export class L2Responder {
   }
 
   /**
-   * Resumes replying to ARP and NDP requests after a process pause, and re-announces the addresses that this node still
-   * owns.
+   * Ends the suspension after a process pause, and re-announces the addresses that this node still owns.
    */
   confirm(): void {
     this.#flush() // Update the table first, so that no reply is sent for a stale address.

@@ -72,8 +72,10 @@ export type NeighborAddressConflict = Readonly<{ ip: string; mac: string; index:
 
 export type NeighborFastPathListener = Readonly<{
   /**
-   * Called after the process or its event loop stalled for `pausedMs`. The ARP/NDP responder has stopped replying; the
-   * listener must check which addresses this node still owns and then call `confirm`.
+   * Called after the process or its event loop stalled for `pausedMs`. The listener must check which addresses this node
+   * still owns and then call `confirm`. Until then `send` refuses. Requests are still answered, including those that
+   * were queued, unless another host has claimed one of the addresses. A further stall before `confirm` is reported
+   * only if it brought such a claim.
    */
   onSuspended(pausedMs: number): void
   /**
@@ -105,7 +107,7 @@ export interface NeighborFastPath {
   update(changes: readonly ResponderAddressUpdate[]): void
   /** Sends a complete Ethernet frame on an interface to which the ARP/NDP responder is attached. */
   send(attachment: InterfaceWithNeighborProtocol, frame: Uint8Array): FrameSendResult
-  /** Resumes replying to ARP and NDP requests after a process pause has suspended the responder (`onSuspended`). */
+  /** Ends the suspension that follows a process pause (`onSuspended`). */
   confirm(): void
   /**
    * Resets the watchdog of the native ARP/NDP responder: the caller must call again within `withinMs`. If it is late,

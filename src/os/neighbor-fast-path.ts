@@ -30,7 +30,7 @@ const EVENT_SUSPENDED = 0
 const EVENT_LINK_DOWN = 2
 
 /**
- * Starts the native thread that replies to ARP and NDP. After a process pause longer than `pauseMs`, it stops replying
+ * Starts the native thread that replies to ARP and NDP. A process pause longer than `pauseMs` suspends it
  * until `confirm` is called; 0 disables this. Throws an OperationalError with code `noCapability` or `noAddon`.
  */
 export function startNeighborFastPath({ pauseMs }: { pauseMs: number }): NeighborFastPath {

@@ -36,7 +36,7 @@ type PlannedEvent = Readonly<{
   type: 'planned'
   /** The protocols (Layer 2, BGP) that have not started announcing yet and that have a valid configuration. */
   configuredProtocols: readonly AnnounceProtocol[]
-  /** Whether the ARP/NDP responder has stopped replying because the speaker process was paused. */
+  /** Whether the ARP/NDP responder is suspended because the speaker process was paused. */
   isResponderSuspended: boolean
 }>
 

@@ -13,7 +13,7 @@ import { ConfigStore } from '../daemon/config-store.ts'
 import { KubeError } from '../kube/api.ts'
 import type { L2Responder } from '../l2/responder.ts'
 import { runInBackground } from '../lib/background-task.ts'
-import { type Clock, systemClock, type Timer } from '../lib/clock.ts'
+import { awaitWithTimeout, type Clock, systemClock, type Timer } from '../lib/clock.ts'
 import { CoalescingTaskRunner } from '../lib/coalescing-task-runner.ts'
 import type { ObjectRef, Problem } from '../lib/config-problem.ts'
 import { OperationalError } from '../lib/errors.ts'
@@ -90,9 +90,11 @@ export type SpeakerOptions = Readonly<{
 /**
  * Minimum pause of the speaker process after which it relists its Kubernetes objects. After a shorter pause, the missed
  * watch events are still in the socket buffers, as when the process is busy. A relist would take longer than reading
- * them, and no node would reply to ARP/NDP in the meantime.
+ * them.
  */
 const RELIST_AFTER_PAUSE_MS = 5000
+/** Maximum wait for that relist. Peers hand the addresses back as soon as they hear from this node again. */
+const RELIST_TIMEOUT_MS = 1000
 const RESTORE_RETRY_MS = 30_000
 
 /** Reconciles this node's Layer 2 and BGP announcements with the Services, the configuration and the memberlist. */
@@ -212,19 +214,17 @@ export class Speaker {
   }
 
   /**
-   * Recovers from a pause of the speaker process, during which the native ARP/NDP responder thread stopped replying. It
-   * resyncs the Kubernetes objects and the memberlist, replans all Services, and then resumes that thread. Another
-   * pause restarts the recovery.
+   * Recovers from a pause of the speaker process, which has suspended the responder (see `L2Responder.isSuspended`). It
+   * resyncs the Kubernetes objects and the memberlist, replans all Services, and then ends the suspension.
    */
   async #recoverFromPause(pausedMs: number): Promise<void> {
-    const message =
-      'the process or its main thread was paused; ARP/NDP replies are suspended until address ownership is verified'
-    const { log, source, membership } = this.#options
+    const message = 'the process or its main thread was paused; checking whether other nodes have taken over'
+    const { log, source, membership, clock = systemClock } = this.#options
     log.warn(message, { event: 'paused', details: { pausedMs } })
     this.#dispatch({ type: 'paused' })
     const { pauseCount } = this.#lifecycle
     if (pausedMs >= RELIST_AFTER_PAUSE_MS) this.#relisting = source.refresh()
-    await Promise.all([this.#relisting, membership?.resync(), nextTick()])
+    await Promise.all([awaitWithTimeout(clock, RELIST_TIMEOUT_MS, this.#relisting), membership?.resync(), nextTick()])
     this.#dispatch({ type: 'resynced', pauseCount })
   }
 

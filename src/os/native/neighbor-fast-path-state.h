@@ -11,6 +11,8 @@
 #define FAST_PATH_WAKE UINT64_MAX /* epoll tag of the eventfd; interfaces use fast_path_epoll_tag */
 #define FAST_PATH_REPLY_BYTES 86  /* size of the longest reply */
 
+#define FAST_PATH_QUEUED_REPLIES 512 /* requests that are answered after a pause; clients repeat the others */
+
 /* The operations and sizes that differ between ARP and NDP. */
 struct protocol_ops {
   uint16_t ethertype;
@@ -32,6 +34,13 @@ struct interface {
   struct interface *next;
 };
 
+/* A reply that has not been sent yet. None remains when the lock is released. */
+struct reply {
+  const struct interface *interface;
+  long index; /* of the address in the table */
+  uint8_t bytes[FAST_PATH_REPLY_BYTES];
+};
+
 /* The claimed addresses of a protocol, and their counters. */
 struct claims {
   struct neighbor_table table;
@@ -46,9 +55,10 @@ struct fast_path {
   int wake;
   struct heartbeat heartbeat; /* watchdog of the JavaScript thread */
   bool stopping;
-  bool suspended;
+  bool suspended; /* a pause is not confirmed yet, so fast_path_send refuses */
+  bool replaced;  /* another host has claimed an address while suspended, so nothing is answered either */
   uint64_t pause_ns;
-  uint64_t pauses;      /* number of pauses so far, which also identifies the last one */
+  uint64_t pauses;      /* number of pauses to confirm so far, which also identifies the last one */
   uint64_t paused_ms;   /* duration of the last pause */
   uint64_t reported;    /* number of the last reported pause */
   uint64_t last_run_ns; /* when the thread was last known to run */
@@ -56,6 +66,8 @@ struct fast_path {
   unsigned conflicts;
   struct claims claims[FAST_PATH_PROTOCOLS];
   struct interface *interfaces;
+  struct reply replies[FAST_PATH_QUEUED_REPLIES];
+  size_t replies_len;
   fast_path_report report;
   void *context;
 };

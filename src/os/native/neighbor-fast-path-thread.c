@@ -40,41 +40,8 @@ struct interface *fast_path_find_interface(struct fast_path *fast_path, uint64_t
   return NULL;
 }
 
-/* Discards queued frames, because another node may have taken over our addresses since they arrived. */
-static void drain(struct fast_path *fast_path) {
-  uint8_t unused[1];
-  for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
-    for (int i = 0; i < DRAIN_LIMIT; i++) {
-      if (recv(interface->fd, unused, sizeof unused, MSG_DONTWAIT) >= 0)
-        fast_path->claims[interface->protocol].drops[DROP_SUSPENDED]++;
-      else if (errno == ENETDOWN)
-        interface->went_down = true;
-      else if (errno != EINTR)
-        break;
-    }
-  }
-}
-
-bool fast_path_check_suspended(struct fast_path *fast_path) {
-  uint64_t now = fast_path_now_ns();
-  uint64_t gap = now - fast_path->last_run_ns;
-  if (fast_path->pause_ns > 0 && gap > fast_path->pause_ns) {
-    fast_path->suspended = true;
-    fast_path->last_run_ns = now;
-    fast_path->pauses++;
-    fast_path->paused_ms = gap / 1000000;
-    drain(fast_path);
-  }
-  if (fast_path->reported != fast_path->pauses) {
-    struct fast_path_event event = {.kind = FAST_PATH_SUSPENDED, .paused_ms = fast_path->paused_ms,
-                                    .pause = fast_path->pauses};
-    if (fast_path->report(fast_path->context, &event)) fast_path->reported = fast_path->pauses;
-  }
-  return fast_path->suspended;
-}
-
-static void report_conflict(struct fast_path *fast_path, const struct interface *interface,
-                            const struct neighbor_frame *frame) {
+static void check_conflict(struct fast_path *fast_path, const struct interface *interface,
+                           const struct neighbor_frame *frame) {
   const struct protocol_ops *ops = &PROTOCOL_OPS[interface->protocol];
   const struct neighbor_table *table = &fast_path->claims[interface->protocol].table;
   const uint8_t *mac = NULL;
@@ -82,6 +49,10 @@ static void report_conflict(struct fast_path *fast_path, const struct interface 
   if (index < 0) return;
   for (struct interface *own = fast_path->interfaces; own; own = own->next)
     if (memcmp(own->id.mac, mac, 6) == 0) return;
+  if (fast_path->suspended) {
+    fast_path->replaced = true;
+    return;
+  }
   if (fast_path_now_ns() - fast_path->conflicts_since_ns > SECOND_NS) {
     fast_path->conflicts_since_ns = fast_path_now_ns();
     fast_path->conflicts = 0;
@@ -94,19 +65,77 @@ static void report_conflict(struct fast_path *fast_path, const struct interface 
   fast_path->report(fast_path->context, &event);
 }
 
-static void handle_frame(struct fast_path *fast_path, const struct interface *interface,
-                         const struct neighbor_frame *frame) {
-  const struct protocol_ops *ops = &PROTOCOL_OPS[interface->protocol];
+/* Reads one frame, and queues the reply for `send_replies`. Returns false if the socket is empty. */
+static bool read_frame(struct fast_path *fast_path, struct interface *interface) {
+  uint8_t bytes[FRAME_BYTES];
+  struct sockaddr_ll from = {0};
+  socklen_t from_len = sizeof from;
+  ssize_t len = recvfrom(interface->fd, bytes, sizeof bytes, MSG_DONTWAIT, (struct sockaddr *)&from, &from_len);
+  if (len < 0 && errno == ENETDOWN) interface->went_down = true; /* cleared by the read; the kernel rebinds on link up */
+  if (len < 0) return errno == EINTR;
+  struct neighbor_frame frame = {bytes, (size_t)len, from.sll_pkttype == PACKET_OTHERHOST};
   struct claims *claims = &fast_path->claims[interface->protocol];
-  uint8_t out[FAST_PATH_REPLY_BYTES];
-  long index = ops->build_reply(&claims->table, &interface->id, frame, out);
-  if (index < 0) {
-    claims->drops[-index]++;
-  } else {
-    claims->counts[index].requests++;
-    if (packet_send(interface->fd, out, ops->reply_bytes) == 0) claims->counts[index].replies++;
+  struct reply reply = {.interface = interface};
+  reply.index = PROTOCOL_OPS[interface->protocol].build_reply(&claims->table, &interface->id, &frame, reply.bytes);
+  if (reply.index < 0)
+    claims->drops[-reply.index]++;
+  else if (fast_path->replies_len == FAST_PATH_QUEUED_REPLIES)
+    claims->drops[DROP_SUSPENDED]++;
+  else
+    fast_path->replies[fast_path->replies_len++] = reply;
+  check_conflict(fast_path, interface, &frame);
+  return true;
+}
+
+static void send_replies(struct fast_path *fast_path) {
+  for (size_t i = 0; i < fast_path->replies_len; i++) {
+    const struct reply *reply = &fast_path->replies[i];
+    enum fast_path_protocol protocol = reply->interface->protocol;
+    struct claims *claims = &fast_path->claims[protocol];
+    if (fast_path->replaced) {
+      claims->drops[DROP_SUSPENDED]++;
+      continue;
+    }
+    claims->counts[reply->index].requests++;
+    if (packet_send(reply->interface->fd, reply->bytes, PROTOCOL_OPS[protocol].reply_bytes) == 0)
+      claims->counts[reply->index].replies++;
   }
-  report_conflict(fast_path, interface, frame);
+  fast_path->replies_len = 0;
+}
+
+/*
+ * Reads all frames that arrived during a pause before it answers any: a late reply would take a client back from a
+ * successor, whose gratuitous packets are further back in the queue.
+ */
+static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
+  bool was_suspended = fast_path->suspended;
+  bool was_replaced = fast_path->replaced;
+  fast_path->suspended = true;
+  fast_path->replaced = false;
+  for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next)
+    for (int i = 0; i < DRAIN_LIMIT && read_frame(fast_path, interface); i++) continue;
+  /* If every pause invalidated the pending confirmation, a process that stalls again and again would never get one. */
+  if (!was_suspended || fast_path->replaced) {
+    fast_path->pauses++;
+    fast_path->paused_ms = paused_ns / 1000000;
+  }
+  fast_path->replaced |= was_replaced;
+  send_replies(fast_path);
+}
+
+bool fast_path_check_suspended(struct fast_path *fast_path) {
+  uint64_t now = fast_path_now_ns();
+  uint64_t gap = now - fast_path->last_run_ns;
+  if (fast_path->pause_ns > 0 && gap > fast_path->pause_ns) {
+    fast_path->last_run_ns = now;
+    resume(fast_path, gap);
+  }
+  if (fast_path->reported != fast_path->pauses) {
+    struct fast_path_event event = {.kind = FAST_PATH_SUSPENDED, .paused_ms = fast_path->paused_ms,
+                                    .pause = fast_path->pauses};
+    if (fast_path->report(fast_path->context, &event)) fast_path->reported = fast_path->pauses;
+  }
+  return fast_path->suspended;
 }
 
 /* Reports links that went down. If the event queue is full, the next iteration retries. */
@@ -118,21 +147,10 @@ static void report_links_down(struct fast_path *fast_path) {
 }
 
 static void serve(struct fast_path *fast_path, struct interface *interface) {
-  for (int i = 0; i < BATCH; i++) {
-    uint8_t bytes[FRAME_BYTES];
-    struct sockaddr_ll from = {0};
-    socklen_t from_len = sizeof from;
-    ssize_t len = recvfrom(interface->fd, bytes, sizeof bytes, MSG_DONTWAIT, (struct sockaddr *)&from, &from_len);
-    if (len < 0 && errno == EINTR) continue;
-    if (len < 0 && errno == ENETDOWN) interface->went_down = true;
-    if (len < 0) return; /* EAGAIN: drained. ENETDOWN: cleared by the read; the kernel rebinds on link up */
-    if (fast_path_check_suspended(fast_path)) {
-      fast_path->claims[interface->protocol].drops[DROP_SUSPENDED]++;
-      continue;
-    }
+  for (int i = 0; i < BATCH && read_frame(fast_path, interface); i++) {
+    fast_path_check_suspended(fast_path);
     fast_path->last_run_ns = fast_path_now_ns();
-    struct neighbor_frame frame = {bytes, (size_t)len, from.sll_pkttype == PACKET_OTHERHOST};
-    handle_frame(fast_path, interface, &frame);
+    send_replies(fast_path);
   }
 }
 

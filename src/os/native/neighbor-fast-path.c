@@ -185,7 +185,7 @@ int fast_path_send(struct fast_path *fast_path, enum fast_path_protocol protocol
 void fast_path_confirm(struct fast_path *fast_path, uint64_t pause) {
   pthread_mutex_lock(&fast_path->lock);
   fast_path_check_suspended(fast_path); /* this thread may be the first to resume after another pause */
-  if (pause == fast_path->pauses) fast_path->suspended = false;
+  if (pause == fast_path->pauses) fast_path->suspended = fast_path->replaced = false;
   pthread_mutex_unlock(&fast_path->lock);
 }
 

@@ -71,7 +71,7 @@ size_t fast_path_key_bytes(enum fast_path_protocol protocol);
 int fast_path_send(struct fast_path *fast_path, enum fast_path_protocol protocol, int32_t ifindex, const uint8_t *frame,
                    size_t len);
 
-/* Ends the suspension with this pause number, unless the process has been paused again. */
+/* Ends the suspension with this pause number, unless another host has claimed an address in a later pause. */
 void fast_path_confirm(struct fast_path *fast_path, uint64_t pause);
 
 /* Copies the counters of the first `len` addresses, in the order of the table, and the protocol's drops. Returns the

@@ -18,10 +18,7 @@ export type Layer2ResponderOptions = Readonly<{
   excludeInterfaces: readonly InterfaceNamePattern[]
   /** Interval in seconds at which gratuitous ARP announcements are repeated (--gratuitous-arp-interval). */
   repeatSeconds: number
-  /**
-   * Length of a process pause after which the speaker verifies that it still owns its Layer 2 addresses before it
-   * answers ARP/NDP again.
-   */
+  /** Length of a process pause after which the speaker verifies that it still owns its Layer 2 addresses. */
   pauseMs: number
 }>
 

@@ -315,8 +315,8 @@ async function createSpeakerList(
 }
 
 /**
- * Returns how long the speaker process may be paused before it must verify that it still owns its Layer 2 addresses and
- * may answer ARP/NDP again. Peers may have received its last BFD packet one interval before the pause, and may have
+ * Returns how long the speaker process may be paused before it must verify that it still owns its Layer 2 addresses.
+ * Peers may have received its last BFD packet one interval before the pause, and may have
  * declared it dead by then. Without BFD, that takes them seconds.
  */
 export function getProcessPauseThresholdMs(config: Pick<MemberlistConfig, 'bfd'> | null): number {
@@ -382,7 +382,7 @@ function createBfdMesh(
       random,
       log,
       ...sessionOptions,
-      onPaused: () => {}, // The ARP/NDP fast path also detects the pause, and suspends its replies.
+      onPaused: () => {}, // The ARP/NDP fast path also detects the pause, and reports it.
     })
   } catch (thrown) {
     fastPath.close()

@@ -381,7 +381,7 @@ export class SpeakerList {
 
   /**
    * Runs a push/pull with a peer after a process pause, so that any `dead` message about this node is refuted before it
-   * replies to ARP/NDP again.
+   * announces again.
    */
   async resync(): Promise<void> {
     if (!hasJoined(this.#state) || this.isAlone) return

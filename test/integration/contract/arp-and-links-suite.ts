@@ -234,29 +234,26 @@ export function defineArpAndLinkTests(name: string, createFixture: () => Promise
     assert.deepEqual(conflicts, [conflict, conflict])
   })
 
-  defineTest(
-    'ARP fast path stops replying when the watchdog expires, until the next heartbeat',
-    async (fixture) => {
-      const pausesMs: number[] = []
-      fixture.fastPath.listen({ onSuspended: (pausedMs) => pausesMs.push(pausedMs), onConflict: () => undefined })
-      claimAddress(fixture)
-      const countReplies = async (): Promise<number> => {
-        fixture.inject(buildRequest())
-        return (await fixture.received()).length
-      }
-      fixture.fastPath.heartbeat(1500)
-      await fixture.advance(700)
-      assert.equal(await countReplies(), 1)
-      await fixture.advance(1500)
-      assert.deepEqual([await countReplies(), pausesMs], [0, []])
-      fixture.fastPath.heartbeat(0)
-      assert.ok((await countReplies()) >= 1, 'the request that was queued meanwhile may be answered too')
-      assert.ok(pausesMs.length === 1 && (pausesMs[0] ?? 0) >= 2200, `paused for ${pausesMs.join(' and ')} ms`)
-      fixture.fastPath.confirm()
-      await fixture.advance(1800)
-      assert.equal(await countReplies(), 1)
-    },
-  )
+  defineTest('ARP fast path stops replying when the watchdog expires, until the next heartbeat', async (fixture) => {
+    const pausesMs: number[] = []
+    fixture.fastPath.listen({ onSuspended: (pausedMs) => pausesMs.push(pausedMs), onConflict: () => undefined })
+    claimAddress(fixture)
+    const countReplies = async (): Promise<number> => {
+      fixture.inject(buildRequest())
+      return (await fixture.received()).length
+    }
+    fixture.fastPath.heartbeat(1500)
+    await fixture.advance(700)
+    assert.equal(await countReplies(), 1)
+    await fixture.advance(1500)
+    assert.deepEqual([await countReplies(), pausesMs], [0, []])
+    fixture.fastPath.heartbeat(0)
+    assert.ok((await countReplies()) >= 1, 'the request that was queued meanwhile may be answered too')
+    assert.ok(pausesMs.length === 1 && (pausesMs[0] ?? 0) >= 2200, `paused for ${pausesMs.join(' and ')} ms`)
+    fixture.fastPath.confirm()
+    await fixture.advance(1800)
+    assert.equal(await countReplies(), 1)
+  })
 
   defineTest('interface list has the state of each link and reports every change', async (fixture) => {
     assert.equal(fixture.near().up, true)

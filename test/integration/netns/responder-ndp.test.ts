@@ -5,7 +5,12 @@ import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
-import { buildUnsolicitedAdvertisement, decodeNdpFrame, encodeNdpFrame, getSolicitedNodeGroup } from '../../../src/l2/ndp.ts'
+import {
+  buildUnsolicitedAdvertisement,
+  decodeNdpFrame,
+  encodeNdpFrame,
+  getSolicitedNodeGroup,
+} from '../../../src/l2/ndp.ts'
 import {
   type EthernetTap,
   enableIpv6,
