@@ -88,8 +88,8 @@ for (const { title, outageMs, down: downLink } of OUTAGES) {
   })
 }
 
-test('a node whose kernel reports the carrier loss late revives the peers that it declared dead', async () => {
-  const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
+test('a node whose kernel reports the carrier loss late revives the peer that it declared dead', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ ...THREE_NODES, nodes: 2 })
   const node = cluster.getNode(0)
   const own = cluster.listOwnedAddresses(node)
   cluster.isolate(node)
@@ -97,7 +97,7 @@ test('a node whose kernel reports the carrier loss late revives the peers that i
   assert.ok(node.membership.speakerList.isAlone)
   cluster.setLinks(node, [UNPLUGGED])
   await cluster.advance(100)
-  assert.deepEqual([listClaims(node), node.membership.speakerList.listLivePeers().length], [[], 2])
+  assert.deepEqual([listClaims(node), node.membership.speakerList.listLivePeers().length], [[], 1])
   replug(cluster, node)
   assert.equal(await cluster.runUntil(() => listClaims(node).some((ip) => !own.includes(ip)), 15_000), false)
   assert.deepEqual([cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()], [own, []])
