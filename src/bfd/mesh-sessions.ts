@@ -131,6 +131,13 @@ export class BfdMeshSessions {
     return this.getState(name) === 'Up'
   }
 
+  /** Returns whether the session is Up, and its latest packets were at most half of the detection time apart. */
+  isSteady(name: string): boolean {
+    const runner = this.#peers.get(name)?.runner
+    if (runner?.session.state !== 'Up') return false
+    return this.#options.fastPath.readSilenceMs(runner.id) <= computeDetectionTimeUs(runner.session) / 2000
+  }
+
   /** Returns the state of the BFD session with the named speaker, or undefined if there is no session. */
   getState(name: string): BfdState | undefined {
     return this.#peers.get(name)?.runner?.session.state

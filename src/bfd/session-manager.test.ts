@@ -69,6 +69,9 @@ class FakeBfdFastPath implements BfdFastPath {
   sessionCounters(): BfdSessionCounters {
     return { controlIn: 1, controlOut: 2, echoIn: this.echoIn, echoOut: 4, looped: 5 }
   }
+  readSilenceMs(): number {
+    return 0
+  }
   isDeviceDeleted(session: FastPathId): boolean {
     return this.cutOff.has(session)
   }

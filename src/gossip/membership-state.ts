@@ -32,7 +32,7 @@ export type MembershipEffect =
   /** The fallback path over which the member is reachable has changed. */
   | Readonly<{ type: 'reachability'; member: Member }>
   | Readonly<{ type: 'score'; delta: number }>
-  /** This member was declared dead and has refuted it. */
+  /** This member was declared dead and has refuted it. `from` is empty if it learned that in a push/pull. */
   | Readonly<{ type: 'deathRefuted'; from: string }>
   /** Another node uses the name of a known member or of this member. */
   | Readonly<{ type: 'conflict'; member: Member; alive: AliveMessage }>
@@ -106,6 +106,8 @@ export class SwimMembership {
         return this.#handleAlive({ type: 'alive', incarnation, node, address, port, meta, versions }, nowMs)
       }
       if (state.state === 'left') return this.#handleDead({ type: 'dead', incarnation, node, from: node }, nowMs)
+      if (state.state === 'dead' && node === this.members.self.name)
+        return this.#handleDead({ type: 'dead', incarnation, node, from: '' }, nowMs)
       return this.#handleSuspect({ type: 'suspect', incarnation, node, from: this.members.self.name }, nowMs)
     })
   }

@@ -150,6 +150,11 @@ export interface BfdFastPath {
   /** Returns the packet counters of one BFD session. */
   sessionCounters(session: FastPathId): BfdSessionCounters
   /**
+   * Returns the time since a session's detection timer was last restarted, or the gap before that restart if it is
+   * longer. It returns 0 for a closed session.
+   */
+  readSilenceMs(session: FastPathId): number
+  /**
    * Reports whether the interface to which a BFD session or its socket is bound was deleted. The session then sends and
    * receives nothing, even if a new interface gets the same name, and must be reopened.
    */

@@ -137,6 +137,10 @@ class LinuxBfdFastPath implements BfdFastPath {
     return { controlIn, controlOut, echoIn, echoOut, looped }
   }
 
+  readSilenceMs(session: FastPathId): number {
+    return this.#generations.has(session) ? this.#native.bfdReadSilence(this.#handle, session) : 0
+  }
+
   isDeviceDeleted(session: FastPathId): boolean {
     return this.#generations.has(session) && this.#native.bfdIsInterfaceDeleted(this.#handle, session) === 1
   }

@@ -91,6 +91,7 @@ export type NativeAddon = Readonly<{
   bfdCloseSession(fastPath: NativeHandle, session: number): void
   /** Returns 1 if the interface to which the BFD session is bound was deleted. */
   bfdIsInterfaceDeleted(fastPath: NativeHandle, session: number): number
+  bfdReadSilence(fastPath: NativeHandle, session: number): number
   bfdRead(fastPath: NativeHandle, counts: Uint8Array): void
   bfdReadSession(fastPath: NativeHandle, session: number, counts: Uint8Array): void
   bfdHeartbeat(fastPath: NativeHandle, withinMs: number): void

@@ -99,6 +99,7 @@ static void read_counters(int32_t session) {
   uint64_t of_session[BFD_SESSION_COUNTS];
   bfd_read(fast_path, counts);
   bfd_read_session(fast_path, session, of_session);
+  bfd_read_silence_ns(fast_path, session);
   bfd_is_interface_deleted(fast_path, session);
   for (int fd = bfd_take_unused_fd(fast_path); fd >= 0; fd = bfd_take_unused_fd(fast_path)) close(fd);
 }

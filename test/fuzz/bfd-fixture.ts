@@ -84,6 +84,9 @@ export class RecordingBfdFastPath implements BfdFastPath {
   sessionCounters(): ReturnType<BfdFastPath['sessionCounters']> {
     return { controlIn: this.controlIn, controlOut: 0, echoIn: this.echoIn, echoOut: 0, looped: 0 }
   }
+  readSilenceMs(): number {
+    return 0
+  }
   isDeviceDeleted(): boolean {
     return false
   }

@@ -4,9 +4,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
-/** Runs ten spikes of 600 to 900 ms, and returns the cluster and how often a speaker was declared dead. */
+/**
+ * Runs ten spikes of 600 to 900 ms, and returns the cluster and how often a speaker was declared dead. It has two nodes,
+ * because a speaker that loses several peers at once declares none of them dead.
+ */
 async function runDelaySpikes(heartbeatIntervalMs: number) {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 12 }, { heartbeatIntervalMs })
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 2, services: 12 }, { heartbeatIntervalMs })
   await cluster.advance(5000)
   for (let spike = 0; spike < 10; spike++) {
     cluster.network.setDelayMs('*', '*', [600, 900])

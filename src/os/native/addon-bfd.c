@@ -220,6 +220,14 @@ static napi_value is_interface_deleted(napi_env env, napi_callback_info info) {
   return fast_path ? addon_number(env, bfd_is_interface_deleted(fast_path, addon_int32(env, arguments[1]))) : NULL;
 }
 
+/* bfdReadSilence(handle, session): milliseconds */
+static napi_value read_silence(napi_env env, napi_callback_info info) {
+  napi_value arguments[2];
+  struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 2, arguments);
+  if (!fast_path) return NULL;
+  return addon_number(env, (double)bfd_read_silence_ns(fast_path, addon_int32(env, arguments[1])) / 1e6);
+}
+
 /* bfdRead(handle, counts): fills 64-bit counters in the order of enum bfd_count */
 static napi_value read_counts(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
@@ -257,6 +265,7 @@ void addon_init_bfd(napi_env env, napi_value exports) {
   addon_export(env, exports, "bfdSend", send_packet);
   addon_export(env, exports, "bfdCloseSession", close_session);
   addon_export(env, exports, "bfdIsInterfaceDeleted", is_interface_deleted);
+  addon_export(env, exports, "bfdReadSilence", read_silence);
   addon_export(env, exports, "bfdRead", read_counts);
   addon_export(env, exports, "bfdReadSession", read_session);
   addon_export(env, exports, "bfdHeartbeat", addon_fast_path_heartbeat);

@@ -41,6 +41,7 @@ struct bfd_socket {
 struct bfd_detect_timer {
   uint64_t detect_ns;     /* detection time; 0 disables the timer */
   uint64_t last_rx_ns;    /* time of the last packet, or of the last restart */
+  uint64_t gap_ns;        /* time between the last two of those */
   uint64_t expires_at_ns; /* BFD_NEVER if disarmed */
 };
 

@@ -24,6 +24,7 @@ uint64_t bfd_now_ns(void) {
 }
 
 void bfd_restart_timer(struct bfd_detect_timer *detect, uint64_t now_ns) {
+  detect->gap_ns = now_ns - detect->last_rx_ns;
   detect->last_rx_ns = now_ns;
   detect->expires_at_ns = detect->detect_ns ? now_ns + detect->detect_ns : BFD_NEVER;
 }

@@ -65,6 +65,9 @@ struct bfd_origin {
 int bfd_open_session(struct bfd_fast_path *fast_path, const struct bfd_peer *peer, const struct bfd_origin *origin);
 void bfd_close_session(struct bfd_fast_path *fast_path, int32_t session);
 
+/* Returns the time since the session's last packet, or the gap before that packet if it is longer. */
+uint64_t bfd_read_silence_ns(struct bfd_fast_path *fast_path, int32_t session);
+
 /* Returns whether the interface of the session or its socket was deleted. A new one with the same name is not used. */
 bool bfd_is_interface_deleted(struct bfd_fast_path *fast_path, int32_t session);
 

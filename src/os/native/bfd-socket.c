@@ -131,6 +131,15 @@ static bool has_lost_device(int fd) {
   return getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) != 0 && errno == ENODEV;
 }
 
+uint64_t bfd_read_silence_ns(struct bfd_fast_path *fast_path, int32_t id) {
+  pthread_mutex_lock(&fast_path->lock);
+  const struct bfd_session *session = bfd_find_session(fast_path, id);
+  uint64_t silence_ns = session ? bfd_now_ns() - session->detect.last_rx_ns : 0;
+  if (session && session->detect.gap_ns > silence_ns) silence_ns = session->detect.gap_ns;
+  pthread_mutex_unlock(&fast_path->lock);
+  return silence_ns;
+}
+
 bool bfd_is_interface_deleted(struct bfd_fast_path *fast_path, int32_t id) {
   pthread_mutex_lock(&fast_path->lock);
   const struct bfd_session *session = bfd_find_session(fast_path, id);

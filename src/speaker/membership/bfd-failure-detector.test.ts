@@ -32,7 +32,8 @@ function createFixture(meta: Uint8Array, { answers = false } = {}) {
     createSessions(hooks) {
       state.hooks.push(hooks)
       const set = (peers: readonly { name: string }[]) => void (state.meshPeers = peers.map(({ name }) => name))
-      return { set, isUp: (name) => state.up.has(name), poll: () => false, getState: () => undefined, close() {} }
+      const isUp = (name: string) => state.up.has(name)
+      return { set, isUp, isSteady: isUp, poll: () => false, getState: () => undefined, close() {} }
     },
     getGossip: () => ({
       members: () => NAMES.map(buildMember),
@@ -41,6 +42,7 @@ function createFixture(meta: Uint8Array, { answers = false } = {}) {
       declareDead: (name) => void dead.push(name),
     }),
     onLost() {},
+    onReconnected() {},
     clock,
     log: createLog('none'),
   })
@@ -55,10 +57,9 @@ function createFixture(meta: Uint8Array, { answers = false } = {}) {
   update()
   bringSessionsUp()
   const lose = (count: number): void => {
-    for (const name of state.meshPeers.slice(0, count)) {
-      state.up.delete(name)
-      state.hooks[0]?.onLost(name)
-    }
+    const lost = state.meshPeers.slice(0, count)
+    for (const name of lost) state.up.delete(name)
+    for (const name of lost) state.hooks[0]?.onLost(name)
     update()
   }
   return { clock, dead, state, lose, bringSessionsUp }
@@ -93,11 +94,6 @@ const FAILURE_CASES: Readonly<{
     scenario: { lost: 2 },
     expected: 2,
   },
-  {
-    name: 'BfdFailureDetector declares no more members dead after losing all six neighbors, since it may be isolated',
-    scenario: { lost: 6 },
-    expected: 6,
-  },
 ]
 for (const {
   name,
@@ -115,3 +111,10 @@ for (const {
     assert.equal(dead.length, expected)
   })
 }
+
+test('BfdFailureDetector declares no member dead after losing all six neighbors at once, since it may be cut off', async () => {
+  const { clock, dead, lose } = createFixture(METADATA)
+  lose(6)
+  await clock.advance(2000)
+  assert.deepEqual(dead, [])
+})

@@ -11,6 +11,9 @@
  * In a large memberlist, a member may fail together with all of its BFD peers. Its new neighbors never establish a
  * session with it, and a session that was never up proves nothing. A speaker that has lost several neighbors at once
  * therefore also pings the new ones.
+ *
+ * A speaker that loses two or more neighbors and hears no other is *cut off*: its own link is the likely cause. It
+ * leaves their death to the memberlist's timeout, because it would otherwise claim the addresses of healthy nodes.
  */
 import type { BfdMeshSessions, MeshPeer } from '../../bfd/mesh-sessions.ts'
 import type { Memberlist, MemberView } from '../../gossip/memberlist.ts'
@@ -33,7 +36,7 @@ const CORRELATED_FAILURE_WINDOW_MS = 3000
 const NEIGHBOR_TIMEOUT_MS = 1200
 
 /** The operations that the failure detector performs on the BFD sessions between speakers. */
-export type BfdMeshSessionOperations = Pick<BfdMeshSessions, 'set' | 'isUp' | 'poll' | 'getState' | 'close'>
+export type BfdMeshSessionOperations = Pick<BfdMeshSessions, 'set' | 'isUp' | 'isSteady' | 'poll' | 'getState' | 'close'>
 
 export type BfdMeshCallbacks = Readonly<Record<'onUp' | 'onLost' | 'onEnded', (name: string) => void>>
 
@@ -44,6 +47,8 @@ export type BfdFailureDetectorOptions = Readonly<{
   getGossip(): Pick<Memberlist, 'members' | 'join' | 'pingOverTcp' | 'declareDead'>
   /** Called when BFD detects that a member is dead, just before it is declared dead in the memberlist. */
   onLost(name: string): void
+  /** Called when a session comes up after this node was cut off. Its peers have probably declared it dead. */
+  onReconnected(): void
   /**
    * Returns the monitor of the network link that carries the memberlist. Without it, the local link is assumed to be
    * always up.
@@ -58,6 +63,8 @@ export class BfdFailureDetector {
   readonly lost = new PossiblyPartitionedMemberTracker()
   /** The BFD sessions with other speakers that detect node failures, or null if BFD is disabled. */
   readonly sessions: BfdMeshSessionOperations | null
+  /** Whether this node was cut off. The listener of `onReconnected` resets it. */
+  isCutOff = false
   readonly #options: BfdFailureDetectorOptions
   /** The other live speakers in the memberlist that run BFD for failure detection, by name. */
   readonly #live = new Map<string, MemberView>()
@@ -92,10 +99,11 @@ export class BfdFailureDetector {
     this.sessions = options.createSessions({
       onUp: (name) => {
         this.#everUp.add(name)
+        if (this.isCutOff) options.onReconnected()
         options.log.debug?.('BFD session with a peer speaker is up', { event: 'speakerBfdUp', node: name })
         runInBackground('rejoining a lost speaker', this.#rejoin(name))
       },
-      onLost: (name) => this.#declareDead(name),
+      onLost: (name) => this.#onSessionLost(name),
       onEnded: (name) => {
         if (this.#listBfdOnlyMembers().includes(name)) this.#declareDead(name)
       },
@@ -216,6 +224,13 @@ export class BfdFailureDetector {
     if (!address || this.#isClosed || !this.isUp(name)) return
     if ((await this.#options.getGossip().join([address])) > 0) return
     this.#options.clock.after(REJOIN_RETRY_MS, () => runInBackground('rejoining a lost speaker', this.#rejoin(name)))
+  }
+
+  #onSessionLost(name: string): void {
+    // Sessions expire up to one interval apart, so the others may still be Up.
+    const others = this.#neighbors.filter((other) => other.name !== name && this.#everUp.has(other.name))
+    if (others.length === 0 || others.some((other) => this.sessions?.isSteady(other.name))) this.#declareDead(name)
+    else this.isCutOff = true
   }
 
   #declareDead(name: string): void {

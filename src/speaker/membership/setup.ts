@@ -166,12 +166,10 @@ async function createFailureDetection(
   const { config, node, responder } = options
   const { clock } = deps
   const fastPath = config.bfd && deps.openBfdFastPath()
-  const onRefuted = () => {
-    failback?.onRefuted()
-    responder.reannounce()
-  }
+  const onRefuted = () => responder.reannounce()
+  const onDeclaredDead = (isCutOff: boolean) => (isCutOff ? failback?.returnAfterOutage() : failback?.onRefuted())
   const portConflicts: string[] = []
-  const hooks = { onRefuted, onPortConflict: (message: string) => portConflicts.push(message) }
+  const hooks = { onRefuted, onDeclaredDead, onPortConflict: (message: string) => portConflicts.push(message) }
   const lazyDeps = { nodes: () => nodes.byName, hosts: () => nodes.addresses, linkMonitor: () => linkMonitor }
   const { speakerList, getGossip } = await createSpeakerList(options, {
     ...deps,
@@ -280,6 +278,7 @@ type SpeakerListDeps = SpeakerMembershipDeps &
     hosts(): ReadonlySet<string>
     linkMonitor(): MemberlistLinkMonitor
     onRefuted(): void
+    onDeclaredDead(isCutOff: boolean): void
     onPortConflict(message: string): void
   }>
 
@@ -292,7 +291,7 @@ async function createSpeakerList(
   deps: SpeakerListDeps,
 ): Promise<{ speakerList: SpeakerList; getGossip: () => Memberlist }> {
   const { config, node, discover, log } = options
-  const { network, clock, random, nodes, hosts, linkMonitor, onRefuted } = deps
+  const { network, clock, random, nodes, hosts, linkMonitor, onRefuted, onDeclaredDead } = deps
   const { gossip, bind, key, bfd } = config
   const instanceId = generateInstanceId(random)
   const common = { clock, random, log }
@@ -310,6 +309,7 @@ async function createSpeakerList(
     lookUpMac: lookUpNeighborMac,
     linkMonitor,
     onRefuted,
+    onDeclaredDead,
   })
   return { speakerList, getGossip: () => session }
 }

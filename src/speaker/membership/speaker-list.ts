@@ -68,6 +68,8 @@ export type SpeakerListOptions = Readonly<{
   log: Log
   /** Called when peers have declared this node dead and may have announced its addresses. */
   onRefuted(): void
+  /** Called as soon as this node learns that it was declared dead. `isCutOff` is that of `BfdFailureDetector`. */
+  onDeclaredDead?(isCutOff: boolean): void
 }>
 
 /** Maintains the set of live speakers from memberlist gossip and BFD, and publishes this node's metadata to them. */
@@ -114,7 +116,8 @@ export class SpeakerList {
     this.#metadata = metadata
     this.#published = encodeSpeakerMetadata(metadata)
     const onLost = (name: string) => this.#eventLog.logLost(name)
-    this.#detector = new BfdFailureDetector({ ...options, getGossip: () => this.#gossip, onLost })
+    const onReconnected = () => this.#reannounceLater()
+    this.#detector = new BfdFailureDetector({ ...options, getGossip: () => this.#gossip, onLost, onReconnected })
     if (!this.#detector.sessions) this.updateMetadata({ bfdPort: 0 })
   }
 
@@ -416,9 +419,12 @@ export class SpeakerList {
 
   /**
    * Called after refuting a `dead` message about this node. It triggers a re-announcement, because neighbor caches may
-   * point to the node that took over.
+   * point to the node that took over. A push/pull (`from` is empty) triggers none: after a partition, this node still
+   * has the addresses of the other side.
    */
   #onDeathRefuted(from: string): void {
+    if (!this.#state.isLeaving) this.#options.onDeclaredDead?.(this.#detector.isCutOff)
+    if (from === '') return
     this.#eventLog.logRefutation(from)
     if (!this.#state.isLeaving) this.#options.onRefuted()
   }
@@ -438,8 +444,14 @@ export class SpeakerList {
     // announced nothing.
     const isPartitionHealed =
       state === 'alive' && this.#dead.delete(name) && decodeSpeakerMetadata(meta)?.announces !== false
-    if (isPartitionHealed)
-      this.#options.clock.after(REANNOUNCE_DELAY_MS, () => this.#state.isLeaving || this.#options.onRefuted())
+    if (isPartitionHealed) this.#reannounceLater()
+  }
+
+  #reannounceLater(): void {
+    this.#options.clock.after(REANNOUNCE_DELAY_MS, () => {
+      this.#detector.isCutOff = false
+      if (!this.#state.isLeaving) this.#options.onRefuted()
+    })
   }
 
   #indexPeer(member: MemberView): void {

@@ -24,10 +24,11 @@ export function tryAcquireRateLimit(window: RateLimitWindow, limit: number, nowM
 }
 
 /** BFD detection timer. Its deadline is extended after the process was suspended. */
-export type DetectionTimer = { detectMs: number; lastReceivedMs: number; expiresAtMs: number }
+export type DetectionTimer = { detectMs: number; lastReceivedMs: number; gapMs?: number; expiresAtMs: number }
 
 /** Restarts the detection timer from now, after a received packet or a configuration change. */
 export function resetDetectionTimer(timer: DetectionTimer, nowMs: number): void {
+  timer.gapMs = nowMs - timer.lastReceivedMs
   timer.lastReceivedMs = nowMs
   timer.expiresAtMs = timer.detectMs > 0 ? nowMs + timer.detectMs : Number.POSITIVE_INFINITY
 }

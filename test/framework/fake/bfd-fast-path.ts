@@ -208,6 +208,11 @@ export class SimBfdFastPath implements BfdFastPath {
     return counts ? { ...counts } : { controlIn: 0, controlOut: 0, echoIn: 0, echoOut: 0, looped: 0 }
   }
 
+  readSilenceMs(id: FastPathId): number {
+    const timer = this.#sessions.get(id)?.timer
+    return timer ? Math.max(timer.gapMs ?? 0, this.#options.clock.monotonicMs() - timer.lastReceivedMs) : 0
+  }
+
   /** Always returns false, because simulated interfaces never disappear. */
   isDeviceDeleted(): boolean {
     return false
