@@ -26,13 +26,17 @@ const OUTAGE: CarrierLossRestrictions = {
 const ISOLATED = { peers: 'unreachable', intactLinks: 'all' } as const
 const LOST_PEER = [buildNode('a'), buildNode('b', { isUnreachable: true })]
 
-/** Node `a` is the only speaker in its memberlist, so it wins each election. */
+/** Node `a` wins each election, because `b` is drained or is no member. */
 type OutageCase = Readonly<{
   title: string
   outage?: Partial<CarrierLossRestrictions>
   nodes?: readonly Node[]
   interfaces?: readonly string[]
   isDrained?: boolean
+  /** Whether `b` was dead before the outage. */
+  isAlone?: boolean
+  /** Whether no other host answers for the address. */
+  isUnanswered?: boolean
   isLocal?: boolean
   ip?: string
 }>
@@ -42,6 +46,8 @@ function buildPlanContext({
   nodes = NAMES.map((name) => buildNode(name)),
   interfaces = [],
   isDrained,
+  isAlone = (outage?.peers ?? 'listed') !== 'listed',
+  isUnanswered = false,
 }: OutageCase): PlanContext {
   const spec = {
     nodes,
@@ -49,7 +55,11 @@ function buildPlanContext({
     bgp: [buildBgpAdvertisement(NAMES)],
     peers: [buildPeer('router', NAMES)],
   }
-  const fields = { speakers: new Set(['a']), drained: new Set(isDrained ? ['a'] : []) }
+  const fields = {
+    speakers: new Set(isAlone ? ['a'] : nodes.map(({ name }) => name)),
+    drained: new Set([...(isDrained ? ['a'] : []), ...(isAlone ? [] : ['b'])]),
+    unanswered: { has: () => isUnanswered },
+  }
   return { node: 'a', clusterState: buildClusterState(spec, { ...fields, linkOutage: { ...OUTAGE, ...outage } }) }
 }
 
@@ -81,7 +91,28 @@ const L2_CASES: readonly (OutageCase & Readonly<{ answersOn: readonly string[] |
     title: 'keeps an address that no peer can announce',
     outage: { peers: 'announcing' },
     isLocal: true,
+    answersOn: 'all',
+  },
+  { title: 'does not wait for a peer that was dead', outage: { intactLinks: [] }, isAlone: true, answersOn: 'all' },
+  { title: 'does not wait for a peer without endpoints', outage: { intactLinks: [] }, isLocal: true, answersOn: 'all' },
+  {
+    title: 'takes an address for which nobody answers, on the links that work',
+    outage: { peers: 'announcing', intactLinks: ['eth1'], restoredLinks: ['eth2'] },
+    isUnanswered: true,
     answersOn: ['eth1', 'eth2'],
+  },
+  {
+    title: 'takes no address of the lost network, although nobody answers',
+    outage: { lostNetworks: listNetworks('10.0.0.0/24') },
+    isUnanswered: true,
+    answersOn: null,
+  },
+  {
+    title: 'lets a drained node take an address for which nobody answers',
+    outage: ISOLATED,
+    isDrained: true,
+    isUnanswered: true,
+    answersOn: 'all',
   },
   { title: 'announces after the rejoin has timed out', outage: ISOLATED, answersOn: 'all' },
   { title: 'keeps a drained node drained after the timeout', outage: ISOLATED, isDrained: true, answersOn: null },
@@ -110,6 +141,8 @@ const BGP_CASES: readonly (OutageCase & Readonly<{ announces: boolean }>)[] = [
   { title: 'keeps the routes of a session that survives', announces: true },
   { title: 'keeps the routes after a takeover on Layer 2', outage: { peers: 'announcing' }, announces: true },
   { title: 'withholds routes until the rejoin', outage: { withholdsRoutes: true }, announces: false },
+  { title: 'does not wait for a peer that was dead', outage: { withholdsRoutes: true }, isAlone: true, announces: true },
+  { title: 'does not wait for a peer without endpoints', outage: { withholdsRoutes: true }, isLocal: true, announces: true },
   { title: 'announces after the rejoin has timed out', outage: ISOLATED, announces: true },
   { title: 'keeps a drained node drained after the timeout', outage: ISOLATED, isDrained: true, announces: false },
   {

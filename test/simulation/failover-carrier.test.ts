@@ -273,6 +273,35 @@ test("with a direct cable for memberlist traffic, the survivor takes over once i
   )
 })
 
+test('with a direct cable for memberlist traffic, the survivor takes over within 6 s without the API server', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 2 }, { links: TWO_NICS })
+  const node = cluster.getNode(0)
+  const own = cluster.listOwnedAddresses(node)
+  cluster.crash(cluster.getNode(1))
+  cluster.setLinks(node, [UNPLUGGED, CLIENT_LINK])
+  await advanceAndPlan(cluster, 6000)
+  const record = cluster.startRecording(cluster.ips, 50)
+  assert.deepEqual(cluster.listOwnedAddresses(node), cluster.ips)
+  cluster.setLinks(node, TWO_NICS)
+  await cluster.advance(15_000)
+  assert.equal(record.stop().changeCount, 0, 'the addresses stay while the peer boots')
+  await cluster.restart(1, { links: TWO_NICS })
+  await cluster.advance(2000)
+  assert.deepEqual([cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()], [own, []])
+})
+
+test('a node whose only peer was dead before a link flap announces as soon as its carrier returns', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 2 })
+  const node = cluster.getNode(0)
+  cluster.crash(cluster.getNode(1))
+  await cluster.advance(5000)
+  cluster.setLinks(node, [UNPLUGGED])
+  await cluster.advance(1000)
+  cluster.setLinks(node, ['eth0'])
+  await advanceAndPlan(cluster, 10)
+  assert.deepEqual(cluster.listOwnedAddresses(node), cluster.ips)
+})
+
 /** Starts three nodes with two NICs each, and powers off the switch that carries their memberlist traffic. */
 async function startWithoutSwitch(
   failbackSettings: SpeakerNodeSettings['electionOptions'] = {},
@@ -283,6 +312,54 @@ async function startWithoutSwitch(
   await cluster.advance(500)
   return cluster
 }
+
+const FAILURES_WITHOUT_SWITCH: readonly Readonly<{ title: string; fail(cluster: SimSpeakerCluster): Promise<void> }>[] = [
+  { title: 'a node dies', fail: async (cluster) => cluster.crash(cluster.getNode(0)) },
+  {
+    title: 'two nodes die',
+    async fail(cluster) {
+      for (const node of cluster.nodes.slice(1)) cluster.crash(node)
+    },
+  },
+  {
+    title: 'a speaker restarts',
+    async fail(cluster) {
+      cluster.crash(cluster.getNode(0))
+      const node = await cluster.addSpeaker(0, { links: [UNPLUGGED, CLIENT_LINK] })
+      cluster.isolate(node)
+      runInBackground('a start', node.speaker.start())
+    },
+  },
+  {
+    title: 'the client links of all nodes flap',
+    async fail(cluster) {
+      for (const node of cluster.nodes) cluster.setLinks(node, [UNPLUGGED, { ...CLIENT_LINK, carrier: false }])
+      await cluster.advance(1000)
+      for (const node of cluster.nodes) cluster.setLinks(node, [UNPLUGGED, CLIENT_LINK])
+    },
+  },
+]
+for (const testCase of FAILURES_WITHOUT_SWITCH) {
+  test(`while the switch that carries memberlist traffic is down and ${testCase.title}, one node takes each address within 10 s`, async () => {
+    const cluster = await startWithoutSwitch()
+    await testCase.fail(cluster)
+    const record = cluster.startRecording(cluster.ips, 50)
+    await advanceAndPlan(cluster, 10_000)
+    assert.deepEqual([cluster.findOwnershipViolations(), record.stop().maxDuplicateMs], [[], 0])
+  })
+}
+
+test('while the switch that carries memberlist traffic is down, a node releases an address whose owner answers again', async () => {
+  const cluster = await startWithoutSwitch()
+  const owner = cluster.getOwner(cluster.ips[0] ?? '')
+  const own = cluster.listOwnedAddresses(owner)
+  cluster.stop(owner)
+  await advanceAndPlan(cluster, 7000)
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
+  cluster.resume(owner)
+  await advanceAndPlan(cluster, 5000)
+  assert.deepEqual([cluster.listOwnedAddresses(owner), cluster.findOwnershipViolations()], [own, []])
+})
 
 test('while the switch that carries memberlist traffic is down, a node keeps an address that a peer announced only briefly', async () => {
   const cluster = await startWithoutSwitch()
