@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Restricts what a node announces from the moment its memberlist link goes down until it has rejoined. The restrictions
- * cannot be gossiped and need not be: the peers have either marked the node dead or lost their links as well.
+ * cannot be gossiped and need not be: the peers have either marked the node dead or lost their links as well. They
+ * apply only to addresses that another node could have taken, and on Layer 2 only while somebody answers for them.
  */
 
+import type { AddressClaim } from '../l2/claimed-address-table.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { isIpInCidrPrefix } from '../net/prefix.ts'
 import { type BgpPlan, planBgp } from './bgp.ts'
-import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
+import { type L2Plan, planL2, planL2ForAllNodes, runL2Election } from './l2.ts'
 import type { CarrierLossRestrictions, ClusterState, PlanContext } from './planner-input.ts'
 import { buildSkippedPlan } from './skip-reason.ts'
 
@@ -41,30 +43,40 @@ export function planL2DuringLinkOutage(
   endpoints: readonly Endpoint[],
   context: PlanContext,
 ): L2Plan {
-  const { clusterState, node } = context
-  const plan = planL2(service, endpoints, { ...context, clusterState: restorePublishedState(clusterState) })
+  const { node } = context
+  const clusterState = restorePublishedState(context.clusterState)
+  const plan = planL2(service, endpoints, { ...context, clusterState })
   const outage = clusterState.linkOutage
-  if (!outage || !plan.announce || isOnlyNode(context)) return plan
-  const canOthersAnnounce = () =>
-    planL2ForAllNodes(service, endpoints, { ...clusterState, speakers: listOtherNodes(context) }).announcer !== null
-  const yields = outage.peers === 'announcing' || (outage.peers === 'unreachable' && clusterState.drained?.has(node))
-  if (yields && canOthersAnnounce()) {
-    return buildSkippedPlan(
-      'notOwner',
-      `node ${node} cannot reach the memberlist, and leaves ${service.key} to other nodes`,
-    )
-  }
-  const { intactLinks, restoredLinks = [] } = outage
-  if (intactLinks === 'all') return plan
-  // The node cannot have missed a takeover of an address that no other node can announce.
-  const usesRestored = restoredLinks.length > 0 && !canOthersAnnounce()
-  const links = usesRestored ? [...intactLinks, ...restoredLinks] : intactLinks
-  const claims = plan.claims.flatMap(({ ip, interfaces }) => {
-    if (interfaces === 'all' && !usesRestored && isOnLostNetwork(ip, outage)) return []
+  if (!outage) return plan
+  const rivals = listRivals(context)
+  const elect = (speakers: ReadonlySet<string>) =>
+    planL2ForAllNodes(service, endpoints, { ...clusterState, speakers }).announcer
+  if (plan.announce && elect(rivals) === null) return plan
+  const kept = plan.announce && !mustYield(context) ? restrictClaims(plan.claims, outage, []) : []
+  if (kept.length > 0) return { announce: true, claims: kept }
+
+  const skipped = plan.announce ? buildSkippedPlan('notOwner', describeOutage(node, outage)) : plan
+  const self = clusterState.speakers.intersection(new Set([node]))
+  const claims = restrictClaims(elect(self)?.claims ?? [], outage, outage.restoredLinks ?? [])
+  if (!claims[0]) return skipped
+  const { order } = runL2Election(service, endpoints, { ...clusterState, speakers: rivals.union(self) })
+  const standby = { ip: claims[0].ip, rank: order.includes(node) ? order.indexOf(node) : order.length }
+  return clusterState.unanswered?.has(service.key) ? { announce: true, claims, standby } : { ...skipped, standby }
+}
+
+/** Restricts claims to the intact links and `moreLinks`. */
+function restrictClaims(
+  claims: readonly AddressClaim[],
+  outage: CarrierLossRestrictions,
+  moreLinks: readonly string[],
+): readonly AddressClaim[] {
+  if (outage.intactLinks === 'all') return claims
+  const links = [...outage.intactLinks, ...moreLinks]
+  return claims.flatMap(({ ip, interfaces }) => {
+    if (interfaces === 'all' && moreLinks.length === 0 && isOnLostNetwork(ip, outage)) return []
     const usable = links.filter((name) => interfaces === 'all' || interfaces.includes(name))
     return usable.length > 0 ? { ip, interfaces: usable } : []
   })
-  return claims.length > 0 ? { announce: true, claims } : buildSkippedPlan('notOwner', describeOutage(node, outage))
 }
 
 /**
@@ -78,25 +90,32 @@ export function planBgpDuringLinkOutage(
 ): BgpPlan {
   const { clusterState, node } = context
   const outage = clusterState.linkOutage
-  if (!outage || isOnlyNode(context)) return planBgp(service, endpoints, context)
+  if (!outage) return planBgp(service, endpoints, context)
   // A drained node announces again if no other speaker can, and an incomplete memberlist is no evidence of that.
-  const speakers =
-    outage.peers === 'listed' ? clusterState.speakers : clusterState.speakers.union(listOtherNodes(context))
-  const plan = planBgp(service, endpoints, { ...context, clusterState: { ...clusterState, speakers } })
-  return plan.announce && outage.withholdsRoutes ? buildSkippedPlan('noPeer', describeOutage(node, outage)) : plan
+  const rivals = listRivals(context)
+  const assumed = { ...clusterState, speakers: clusterState.speakers.union(rivals) }
+  const plan = planBgp(service, endpoints, { ...context, clusterState: assumed })
+  const announces = (rival: string) =>
+    planBgp(service, endpoints, { node: rival, clusterState: { ...assumed, speakers: rivals } }).announce
+  const waits = plan.announce && outage.withholdsRoutes && rivals.values().some(announces)
+  return waits ? buildSkippedPlan('noPeer', describeOutage(node, outage)) : plan
 }
 
-/** Returns the other Nodes that may have a live speaker: all except those whose Ready condition is Unknown. */
-function listOtherNodes({ clusterState, node }: PlanContext): ReadonlySet<string> {
-  return new Set(
-    clusterState.model.nodes
-      .values()
-      .flatMap(({ name, isUnreachable }) => (name === node || isUnreachable ? [] : [name])),
-  )
+/** Returns whether the node leaves its addresses to other nodes, although its memberlist may have none. */
+function mustYield({ clusterState: { linkOutage, drained }, node }: PlanContext): boolean {
+  return linkOutage?.peers === 'announcing' || (linkOutage?.peers === 'unreachable' && drained?.has(node) === true)
 }
 
-function isOnlyNode({ clusterState }: PlanContext): boolean {
-  return clusterState.model.nodes.size <= 1
+/**
+ * Returns the other nodes that could have taken over: the speakers that were alive before the outage. For a node that
+ * must yield, they are all Nodes except those whose Ready condition is Unknown.
+ */
+function listRivals(context: PlanContext): ReadonlySet<string> {
+  const { speakers, model } = context.clusterState
+  const names = mustYield(context)
+    ? model.nodes.values().flatMap(({ name, isUnreachable }) => (isUnreachable ? [] : [name]))
+    : speakers.values()
+  return new Set(names.filter((name) => name !== context.node))
 }
 
 function isOnLostNetwork(address: string, { lostNetworks }: CarrierLossRestrictions): boolean {
@@ -105,5 +124,5 @@ function isOnLostNetwork(address: string, { lostNetworks }: CarrierLossRestricti
 }
 
 function describeOutage(node: string, { link }: CarrierLossRestrictions): string {
-  return `node ${node} lost the carrier on ${link}, and announces there again when it has rejoined the memberlist`
+  return `node ${node} lost the carrier on ${link}, and leaves the address to other nodes until it has rejoined the memberlist`
 }

@@ -11,6 +11,7 @@ import type { HealthCheckSetup } from '../health-checks/setup.ts'
 import type { Layer2DrainSequencer } from '../layer2/drain.ts'
 import type { FailbackController } from '../layer2/failback.ts'
 import type { SplitBrainGuard } from '../layer2/split-brain-guard.ts'
+import type { StandbyProber } from '../layer2/standby-prober.ts'
 import type { MemberlistConfig } from './config.ts'
 import type { LastResortTracker } from './last-resort-tracker.ts'
 import type { MembershipView } from './member-view.ts'
@@ -32,6 +33,7 @@ export type MembershipCoordinatorOptions = Readonly<{
   lastResort: LastResortTracker
   portConflicts: readonly string[]
   claims: SplitBrainGuard
+  standby: StandbyProber
   watchdog: Timer
   health: HealthCheckSetup
   linkMetadata: Readonly<{ configure(model: ConfigModel): void }>
@@ -64,6 +66,7 @@ export class MembershipCoordinator implements SpeakerMembership {
   onChange(listener: () => void): void {
     this.speakerList.onChange(listener)
     this.linkMonitor.onChange(listener)
+    this.#options.standby.onChange(listener)
   }
 
   onEvent(listener: (event: EventWrite) => void): void {
@@ -77,17 +80,19 @@ export class MembershipCoordinator implements SpeakerMembership {
   onPlanned(planned: PlannedService): void {
     this.#options.health.checks.onPlanned(planned)
     this.failback?.onPlanned(planned)
+    this.#options.standby.onPlanned(planned)
   }
 
   view(): MembershipView | null {
     const view = this.speakerList.view()
     this.#options.health.checks.updateClusterResults(this.speakerList.healthChecks)
     const { outage } = this.linkMonitor
-    return view && outage ? { ...view, linkOutage: outage } : view
+    return view && outage ? { ...view, linkOutage: outage, unanswered: this.#options.standby } : view
   }
 
   takeAffectedServices(): readonly string[] {
-    return [...this.#options.health.checks.takeAffectedServices(), ...this.claims.listServicesToReplan()]
+    const { health, standby } = this.#options
+    return [health.checks.takeAffectedServices(), standby.takeAffectedServices(), this.claims.listServicesToReplan()].flat()
   }
 
   async join(): Promise<void> {
@@ -135,6 +140,7 @@ export class MembershipCoordinator implements SpeakerMembership {
     this.lastResort.close()
     watchdog.cancel()
     this.claims.close()
+    this.#options.standby.close()
     health.checks.close()
     this.speakerList.close()
   }

@@ -29,6 +29,7 @@ export type MembershipView = Required<
     noBgpSession: NonNullable<ClusterState['noBgpSession']>
     failback: ClusterState['failback']
     linkOutage?: ClusterState['linkOutage']
+    unanswered?: NonNullable<ClusterState['unanswered']>
     /**
      * Looks up the speakers whose nodes currently fail a health check. It works for any health check, because a Service
      * may request one that is new to this node.

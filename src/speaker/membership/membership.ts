@@ -20,7 +20,8 @@ export interface SpeakerMembership {
   view(): MembershipView | null
   /**
    * Returns the Services that must be replanned whichever members have changed: those whose health check results have
-   * changed since the last call, and those that the split-brain guard no longer probes.
+   * changed since the last call, those that the split-brain guard no longer probes, and those with a new result of the
+   * standby prober.
    */
   takeAffectedServices(): readonly string[]
   /** Joins the memberlist. Resolves promptly even if no peer is found. */

@@ -30,6 +30,7 @@ import { Layer2DrainSequencer } from '../layer2/drain.ts'
 import { createFailbackController, type FailbackController, type FailbackDelay } from '../layer2/failback.ts'
 import type { ProbeSenderAddressPolicy } from '../layer2/probe-sender-policy.ts'
 import { SplitBrainGuard, type SplitBrainGuardOptions } from '../layer2/split-brain-guard.ts'
+import { StandbyProber } from '../layer2/standby-prober.ts'
 import { UnusableInterfaceTracker } from '../layer2/unusable-interfaces.ts'
 import { AddressTakeoverDetector } from './address-takeover-detector.ts'
 import type { BfdMeshCallbacks } from './bfd-failure-detector.ts'
@@ -130,7 +131,7 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
   const { fastPath, ...detection } = await createFailureDetection(options, deps, nodes)
   const { speakerList } = detection
   log.info('memberlist is configured', { event: 'memberlistConfig', details: formatMemberlistSettings(config) })
-  const claims = createSplitBrainGuard(options, speakerList, deps)
+  const { claims, standby } = createProbers(options, speakerList, deps)
   const watchdog = startEventLoopWatchdog(speakerList, clock, (timeoutMs) => {
     responder.heartbeat(timeoutMs)
     fastPath?.heartbeat(timeoutMs)
@@ -147,7 +148,7 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
     if (!step.drained) responder.reannounce()
   })
   const lastResort = new LastResortTracker({ ...options, speakerList, clock })
-  const parts = { ...detection, lastResort, nodes, claims, watchdog, health, linkMetadata, drain }
+  const parts = { ...detection, lastResort, nodes, claims, standby, watchdog, health, linkMetadata, drain }
   return new MembershipCoordinator({ ...parts, node, config, drainOnCordon })
 }
 
@@ -221,26 +222,27 @@ function createLinkMonitor(
   return linkMonitor
 }
 
-/**
- * Creates the split-brain guard. While this speaker reaches no other speaker, the guard probes each Layer 2 address
- * with ARP/NDP before it is announced.
- */
-function createSplitBrainGuard(
+/** Creates the two components that probe Layer 2 addresses while this speaker cannot reach other speakers. */
+function createProbers(
   options: SpeakerMembershipOptions,
   speakerList: SpeakerList,
   deps: SpeakerMembershipDeps,
-): SplitBrainGuard {
+): Pick<MembershipCoordinatorOptions, 'claims' | 'standby'> {
   const { responder, links, excludeInterfaces, log } = options
-  return new SplitBrainGuard({
-    responder,
-    listUnreachable: () => speakerList.listUnreachable(),
-    mayBeNode: (ip, mac) => mayBeNode(speakerList, ip, mac),
+  const probing = {
     links: () => filterExcludedLinks(links.list(), excludeInterfaces).values(),
     selectSource: options.probeSources.select,
     openSocket: deps.openReplySocket,
     clock: deps.clock,
     log,
+  }
+  const claims = new SplitBrainGuard({
+    ...probing,
+    responder,
+    listUnreachable: () => speakerList.listUnreachable(),
+    mayBeNode: (ip, mac) => mayBeNode(speakerList, ip, mac),
   })
+  return { claims, standby: new StandbyProber(probing) }
 }
 
 /** Publishes the state of this node's interfaces in its memberlist metadata, now and after each change. */
