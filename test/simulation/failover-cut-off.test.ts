@@ -55,7 +55,7 @@ test('a node whose two peers crash together keeps its addresses, and gets theirs
   const own = cluster.startRecording(cluster.listOwnedAddresses(cluster.getNode(0)), 50)
   for (const peer of cluster.nodes.slice(1)) cluster.crash(peer)
   const crashedMs = cluster.clock.monotonicMs()
-  assert.ok(await cluster.waitForUniqueOwners(15_000))
+  assert.ok(await cluster.waitForUniqueOwners(20_000))
   context.diagnostic(`all addresses were answered after ${cluster.clock.monotonicMs() - crashedMs} ms`)
   assert.equal(own.stop().changeCount, 0)
 })

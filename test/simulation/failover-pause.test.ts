@@ -63,6 +63,8 @@ for (const nodes of [1, 2, 3]) {
       for (const node of cluster.nodes) cluster.stop(node)
       await cluster.advance(stalledMs)
       for (const node of cluster.nodes) cluster.resume(node)
+      // After a long stall, the watchdog needs the overdue heartbeat first.
+      if (stalledMs >= 2000) await cluster.advance(0)
       assert.deepEqual(cluster.findOwnershipViolations(), [])
       await cluster.advance(50)
     }
