@@ -141,8 +141,18 @@ const BGP_CASES: readonly (OutageCase & Readonly<{ announces: boolean }>)[] = [
   { title: 'keeps the routes of a session that survives', announces: true },
   { title: 'keeps the routes after a takeover on Layer 2', outage: { peers: 'announcing' }, announces: true },
   { title: 'withholds routes until the rejoin', outage: { withholdsRoutes: true }, announces: false },
-  { title: 'does not wait for a peer that was dead', outage: { withholdsRoutes: true }, isAlone: true, announces: true },
-  { title: 'does not wait for a peer without endpoints', outage: { withholdsRoutes: true }, isLocal: true, announces: true },
+  {
+    title: 'does not wait for a peer that was dead',
+    outage: { withholdsRoutes: true },
+    isAlone: true,
+    announces: true,
+  },
+  {
+    title: 'does not wait for a peer without endpoints',
+    outage: { withholdsRoutes: true },
+    isLocal: true,
+    announces: true,
+  },
   { title: 'announces after the rejoin has timed out', outage: ISOLATED, announces: true },
   { title: 'keeps a drained node drained after the timeout', outage: ISOLATED, isDrained: true, announces: false },
   {

@@ -313,7 +313,11 @@ async function startWithoutSwitch(
   return cluster
 }
 
-const FAILURES_WITHOUT_SWITCH: readonly Readonly<{ title: string; maxDuplicateMs?: number; fail(cluster: SimSpeakerCluster): Promise<void> }>[] = [
+const FAILURES_WITHOUT_SWITCH: readonly Readonly<{
+  title: string
+  maxDuplicateMs?: number
+  fail(cluster: SimSpeakerCluster): Promise<void>
+}>[] = [
   { title: 'a node dies', fail: async (cluster) => cluster.crash(cluster.getNode(0)) },
   {
     title: 'two nodes die',

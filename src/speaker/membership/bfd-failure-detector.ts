@@ -36,7 +36,10 @@ const CORRELATED_FAILURE_WINDOW_MS = 3000
 const NEIGHBOR_TIMEOUT_MS = 1200
 
 /** The operations that the failure detector performs on the BFD sessions between speakers. */
-export type BfdMeshSessionOperations = Pick<BfdMeshSessions, 'set' | 'isUp' | 'isSteady' | 'poll' | 'getState' | 'close'>
+export type BfdMeshSessionOperations = Pick<
+  BfdMeshSessions,
+  'set' | 'isUp' | 'isSteady' | 'poll' | 'getState' | 'close'
+>
 
 export type BfdMeshCallbacks = Readonly<Record<'onUp' | 'onLost' | 'onEnded', (name: string) => void>>
 

@@ -92,7 +92,11 @@ export class MembershipCoordinator implements SpeakerMembership {
 
   takeAffectedServices(): readonly string[] {
     const { health, standby } = this.#options
-    return [health.checks.takeAffectedServices(), standby.takeAffectedServices(), this.claims.listServicesToReplan()].flat()
+    return [
+      health.checks.takeAffectedServices(),
+      standby.takeAffectedServices(),
+      this.claims.listServicesToReplan(),
+    ].flat()
   }
 
   async join(): Promise<void> {
