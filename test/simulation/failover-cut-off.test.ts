@@ -43,6 +43,18 @@ test('a node that was cut off sends gratuitous ARP for its own addresses, which 
   assert.ok(node.countGratuitous(ip) > before)
 })
 
+test("one of two nodes that was cut off for 700 ms sends no gratuitous ARP for its peer's addresses afterwards", async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 2 }, { probes: false })
+  const node = cluster.getNode(0)
+  const [ip = ''] = cluster.listOwnedAddresses(cluster.getNode(1))
+  cluster.isolate(node)
+  await cluster.advance(700)
+  const lost = node.countGratuitous(ip)
+  cluster.network.heal()
+  assert.equal(await cluster.runUntil(() => node.countGratuitous(ip) > lost, 3000), false)
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
+})
+
 test('with --l2-failback=manual, a node that was cut off leaves its addresses to its successors', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, { electionOptions: { failback: 'manual' } })
   const node = cluster.getOwner(cluster.ips[0] ?? '')
