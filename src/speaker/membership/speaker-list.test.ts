@@ -372,9 +372,13 @@ for (const { name, others } of NO_SUCCESSOR_CASES) {
   })
 }
 
-test('SpeakerList triggers a re-announcement after refuting a dead message, unless it is leaving', async () => {
-  const { speakerList, takeCalls, hooks, lines } = await createFixture()
+test('SpeakerList triggers a re-announcement after refuting a dead message, unless it is alone or leaving', async () => {
+  const { speakerList, takeCalls, hooks, lines, setMembers } = await createFixture()
   await speakerList.join()
+  takeCalls()
+  hooks.gossip?.onDeathRefuted?.('b')
+  assert.deepEqual(takeCalls(), [])
+  setMembers(buildMember('b', 2))
   takeCalls()
   hooks.gossip?.onDeathRefuted?.('b')
   assert.deepEqual(takeCalls(), ['0 refuted'])

@@ -419,14 +419,14 @@ export class SpeakerList {
 
   /**
    * Called after refuting a `dead` message about this node. It triggers a re-announcement, because neighbor caches may
-   * point to the node that took over. A push/pull (`from` is empty) triggers none: after a partition, this node still
-   * has the addresses of the other side.
+   * point to the node that took over. A node that is alone, or that learns of it in a push/pull (`from` is empty), may
+   * still have the addresses of the other side of a partition. It re-announces when that has healed.
    */
   #onDeathRefuted(from: string): void {
     if (!this.#state.isLeaving) this.#options.onDeclaredDead?.(this.#detector.isCutOff)
     if (from === '') return
     this.#eventLog.logRefutation(from)
-    if (!this.#state.isLeaving) this.#options.onRefuted()
+    if (!this.#state.isLeaving && !this.isAlone) this.#options.onRefuted()
   }
 
   /** Handles a gossip update about another speaker in the memberlist. */
