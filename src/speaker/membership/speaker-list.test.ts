@@ -91,6 +91,7 @@ async function createFixture({ watched = true } = {}) {
   const sessions = {
     set: (peers: readonly MeshPeer[]) => void (state.meshPeers = peers),
     isUp: (name: string) => up.has(name),
+    isSteady: () => true,
     poll: () => false,
     getState: () => undefined,
     close: () => void record('close watch'),
@@ -383,7 +384,7 @@ test('SpeakerList triggers a re-announcement after refuting a dead message, unle
   hooks.gossip?.onDeathRefuted?.('b')
   assert.deepEqual(takeCalls(), ['0 refuted'])
   assert.match(lines.join(), /the speaker of node b declared this speaker dead/)
-  await speakerList.leave(0)
+  void speakerList.leave(0)
   takeCalls()
   hooks.gossip?.onDeathRefuted?.('b')
   assert.deepEqual(takeCalls(), [])
