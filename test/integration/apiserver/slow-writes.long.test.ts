@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests controllers with their default flags against a real API server on which every write takes 4 s, because a
- * fail-open admission webhook never responds.
+ * fail-open admission webhook never responds. That no renewal fails depends on the machine's speed here, so
+ * src/kube/leader-election.test.ts checks it in simulated time.
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -69,15 +70,11 @@ async function start(expectedLog: string): Promise<MetallbProcess> {
   return controller
 }
 
-test('with writes of 4 s, a controller acquires the Lease, keeps it and allocates, and a standby succeeds it', async () => {
+test('with writes of 4 s, a controller acquires the Lease and allocates, and a standby succeeds it', async () => {
   const leader = await start('leading')
   const standby = await start('ready')
   await server.client.create(buildService('first'))
   assert.equal(await waitForAddress(server, 'first'), '192.0.2.1')
-  assert.deepEqual(
-    leader.lines.filter(({ msg }) => msg === 'following' || msg.includes('will be retried')),
-    [],
-  )
   assert.equal(await leader.stop(), 0)
   await standby.waitForLog('leading')
   await server.client.create(buildService('second'))
