@@ -30,6 +30,8 @@ export type BrokenConnection = Readonly<{
   reason: string
   /** Unix time in milliseconds. */
   openedMs: number
+  /** When the unanswered request was sent, or 0 if there was none. */
+  requestSentMs: number
   brokenMs: number
 }>
 
@@ -49,9 +51,10 @@ const REQUEST_INTERVAL_MS = 500
 /** Timeout for the first response. A new connection may have gone to a Pod that has just died. */
 const CONNECT_TIMEOUT_MS = 1500
 /**
- * Timeout for later responses. It exceeds the time that routers need to detect a dead node, plus a TCP retransmission.
+ * Timeout for later responses. Once the other nodes have given up on a dead node, TCP's backoff leaves retransmissions at
+ * about 6, 13 and 25 s. The first two can be lost to the node's boot and to the disruptions that follow it.
  */
-const RESPONSE_TIMEOUT_MS = 20_000
+const RESPONSE_TIMEOUT_MS = 30_000
 /**
  * Probability per interval that a connection is replaced. Constant churn gives every announcing node some connections.
  */
@@ -96,9 +99,9 @@ function openConnection(ip: string): void {
 
 /** Closes a connection. If `reason` is given, an established connection is recorded as broken. */
 function closeConnection(connection: Connection, reason?: string): void {
-  const { ip, node, sourceAddress, openedMs, socket } = connection
+  const { ip, node, sourceAddress, openedMs, requestSentMs, socket } = connection
   if (connections.delete(connection) && reason && node !== '')
-    stats.broken.push({ ip, node, sourceAddress, reason, openedMs, brokenMs: Date.now() })
+    stats.broken.push({ ip, node, sourceAddress, reason, openedMs, requestSentMs, brokenMs: Date.now() })
   socket.destroy()
 }
 

@@ -51,8 +51,9 @@ async function collectBrokenConnections(
 }
 
 function assertNoneBroken(broken: readonly BrokenConnection[], eventLog: readonly string[] = []): void {
-  const kinds = Map.groupBy(broken, ({ brokenMs, ip, node, sourceAddress, reason }) => {
-    return `${new Date(brokenMs).toISOString().slice(11, 19)}.999 BROKEN: to ${ip} on ${node}, seen as ${sourceAddress}: ${reason}`
+  const kinds = Map.groupBy(broken, ({ requestSentMs, brokenMs, ip, node, sourceAddress, reason }) => {
+    // The cause of a timeout is among the events at its start.
+    return `${new Date(requestSentMs || brokenMs).toISOString().slice(11, 19)}.999 BROKEN: to ${ip} on ${node}, seen as ${sourceAddress}: ${reason}`
   })
   const lines = [...kinds].map(([kind, all]) => `${kind} (${all.length})`)
   assert.equal(broken.length, 0, [...eventLog, ...lines].toSorted().join('\n'))
