@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Builds three machines that are ready for `kubeadm init` and `kubeadm join`, and a client, on the network of the e2e
- * cluster. Nothing can be pulled in the sandbox, so the images of the control plane are packed from the locked binaries.
+ * cluster. Nothing can be pulled in the sandbox, so the images of the control plane are packed from the local binaries.
  */
+import assert from 'node:assert/strict'
 import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, delimiter, dirname, join } from 'node:path'
 import { ensureHelmBinary } from '../../../tools/render-chart.ts'
@@ -33,9 +34,12 @@ export async function buildKubeadmMachines(directory: string): Promise<KubeadmMa
   const version = (await run([kubeadm, 'version', '--output=short'])).trim()
   const images = (await run([kubeadm, 'config', 'images', 'list', `--kubernetes-version=${version}`])).split('\n')
   const findImage = (name: string) => images.find((image) => image.includes(`/${name}:`)) ?? name
+  // The programs of conda-forge are position-independent, so they need the dynamic loader, although they use no library.
+  const loader = /\/\S*\/ld-linux\S+/.exec(await run(['ldd', process.execPath]))?.[0]
+  assert(loader, `ldd names no dynamic loader for ${process.execPath}`)
   const archives = [
     ...(await prepareImageArchives(directory, '')),
-    ...STATIC_PODS.map((name) => packComponent(directory, join(components, name), findImage(name))),
+    ...STATIC_PODS.map((name) => packComponent(directory, { binary: join(components, name), loader }, findImage(name))),
   ]
   const snapshotter = await detectSnapshotter(directory)
   const tools = {
@@ -56,11 +60,17 @@ export async function buildKubeadmMachines(directory: string): Promise<KubeadmMa
   return { nodes, client, searchPath: [commands, components, dirname(ensureHelmBinary()), SEARCH_PATH].join(delimiter) }
 }
 
-function packComponent(directory: string, binary: string, tag: string): string {
+function packComponent(
+  directory: string,
+  { binary, loader }: Readonly<{ binary: string; loader: string }>,
+  tag: string,
+): string {
   const name = basename(binary)
   const files = join(directory, `image-${name}`)
   mkdirSync(join(files, 'usr/bin'), { recursive: true })
   copyFileSync(binary, join(files, 'usr/bin', name))
+  mkdirSync(join(files, dirname(loader)), { recursive: true })
+  copyFileSync(loader, join(files, loader))
   return packImage(files, tag, `/usr/bin/${name}`)
 }
 
