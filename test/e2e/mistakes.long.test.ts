@@ -16,11 +16,9 @@ import { FIREWALL_ROUND, KUBE_PROXY_ROUND } from './mistake-scenarios/data-path.
 import { MISSING_CRD_ROUND, MISSING_IMAGE_ROUND } from './mistake-scenarios/installation.ts'
 import { INTENDED_SETUPS_ROUND } from './mistake-scenarios/intended-setups.ts'
 import { LAYER2_ROUND } from './mistake-scenarios/layer2.ts'
-import { runRound } from './mistake-scenarios/run-round.ts'
+import { MAX_DIAGNOSIS_MS, runRound } from './mistake-scenarios/run-round.ts'
 import { AdminShellFixture } from './mistakes-fixture.ts'
 
-/** Time limit from making a mistake to the command that diagnoses it. Scenarios have their own limit. */
-const MAX_DIAGNOSIS_MS = 15_000
 const RUNS_ALL_SCENARIOS = process.env['METALLB_MISTAKES'] === 'all'
 /**
  * The rounds that disturb the cluster most come late. The one that restarts all Pods is not the last, because the grace

@@ -12,7 +12,7 @@ import { type AdminShellFixture, formatShellResult, type ShellResult } from '../
 import type { ExpectedCommand, ExpectedFinding, ExpectedText, MistakeScenario, ScenarioRound } from './scenario.ts'
 
 /** Time limit from making a mistake to the start of the command that diagnoses it. */
-const MAX_DIAGNOSIS_MS = 30_000
+export const MAX_DIAGNOSIS_MS = 30_000
 /** Additional time to wait for a finding, so that a failure distinguishes a late diagnosis from a missing one. */
 const LATE_DIAGNOSIS_MS = 10_000
 const RECOVERY_TIMEOUT_MS = 60_000
