@@ -19,7 +19,7 @@ import type { TestStage } from './test-stages.ts'
 const ROOT = join(import.meta.dirname, '..')
 const LOGS = join(ROOT, 'build/test')
 /** Timeout of a command. Node's test timeout ends a test, but not a file with open handles. */
-const COMMAND_TIMEOUT_MS = 2_400_000
+const COMMAND_TIMEOUT_MS = 4_500_000
 const KILL_GRACE_PERIOD_MS = 10_000
 /**
  * V8's compile cache. Tests start thousands of processes, and each would otherwise spend half of its startup time
