@@ -7,13 +7,7 @@ import { NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader
 import { collectNonServiceAddresses } from '../cluster-state/diagnostics/non-service-addresses.ts'
 import { buildImpactAnalysisInput } from '../cluster-state/service-cache.ts'
 import { registerK8sClientMetrics } from '../daemon/k8s-client-metrics.ts'
-import {
-  type DaemonContext,
-  DEFAULT_NAMESPACE,
-  initializeDaemon,
-  runUntilStopped,
-  SHUTDOWN_TIMEOUT_MS,
-} from '../daemon/lifecycle.ts'
+import { type DaemonContext, DEFAULT_NAMESPACE, initializeDaemon, runUntilStopped } from '../daemon/lifecycle.ts'
 import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
 import type { ControllerFlags } from '../flags/daemon-flags.ts'
 import { readLeaderElectionTiming } from '../flags/leader-election-flags.ts'
@@ -34,6 +28,8 @@ import { validateReservation } from './webhooks/validate-reservation.ts'
 
 /** Time for which webhooks keep serving at shutdown, until API servers learn that this replica is stopping. */
 const WEBHOOK_DRAIN_MS = 2000
+/** Covers a write of 4 s in flight and then the release of the Lease, within the Pod's grace period of 10 s. */
+const SHUTDOWN_TIMEOUT_MS = 9000
 
 /**
  * Runs the controller until SIGTERM or SIGINT, then releases the Lease. Throws OperationalError for an invalid flag or

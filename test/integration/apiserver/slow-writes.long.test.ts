@@ -76,7 +76,7 @@ test('with writes of 4 s, a controller acquires the Lease and allocates, and a s
   await server.client.create(buildService('first'))
   assert.equal(await waitForAddress(server, 'first'), '192.0.2.1')
   assert.equal(await leader.stop(), 0)
-  await standby.waitForLog('leading')
+  await standby.waitForLog('leading', 60_000)
   await server.client.create(buildService('second'))
   assert.equal(await waitForAddress(server, 'second'), '192.0.2.2')
 })
