@@ -9,7 +9,13 @@ import { test } from 'node:test'
 import { SHUTDOWN_TIMEOUT_MS } from '../../../src/daemon/lifecycle.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { sleep, suspendProcess } from '../../framework/netns/network-namespace.ts'
-import { assertSoleOwner, measureLongestReplyGapMs, startSpeakerCluster } from './failover-setup.ts'
+import {
+  assertSoleOwner,
+  createFailoverFixture,
+  measureLongestReplyGapMs,
+  startArpProber,
+  startSpeakerCluster,
+} from './failover-setup.ts'
 
 /** Twice the benchmark's threshold of 1 s, because the machine may be loaded. */
 const MAX_FAILOVER_MS = 2000
@@ -44,6 +50,23 @@ test('other nodes take over from a suspended speaker, which is the sole owner ag
   await sleep(MAX_DUAL_OWNER_MS + 1000)
   await assertSoleOwner(prober, resumedMs, MAX_DUAL_OWNER_MS)
   await prober.waitForSoleOwner(owner)
+})
+
+test('with --l2-failback=manual, a speaker that was replaced while it was suspended sends nothing for its addresses', async () => {
+  const fixture = await createFailoverFixture()
+  const flags = ['--l2-failback=manual']
+  // The speaker that starts first has all addresses.
+  for (const node of fixture.nodes) await fixture.start(node, { flags })
+  const prober = await startArpProber(fixture, fixture.addresses.slice(0, 3))
+  const owner = fixture.getMac('node-1')
+  await prober.waitForSoleOwner(owner)
+  await suspendProcess(fixture.speaker('node-1').pid)
+  await prober.waitForTakeover(owner, monotonicMs())
+  const fromMs = monotonicMs()
+  fixture.speaker('node-1').signal('SIGCONT')
+  await sleep(3000)
+  await prober.flush()
+  for (const ip of prober.ips) assert.ok(!prober.record.listClaims(ip, fromMs).some(({ mac }) => mac === owner), ip)
 })
 
 test('suspending a speaker for 150 ms causes no failover', async () => {
