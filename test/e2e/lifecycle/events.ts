@@ -19,7 +19,6 @@ import {
   buildWebService,
   getAlternativeAddress,
   type LifecycleFixture,
-  POLICIES,
   POOLS,
   retry,
   retryKubectl,
@@ -154,7 +153,7 @@ async function editPool(fixture: LifecycleFixture, { variant }: LifecycleEvent):
 /** Returns when the Service has its addresses or is overdue, which the oracle reports. */
 async function createService(fixture: LifecycleFixture, { id, variant }: LifecycleEvent): Promise<void> {
   const name = `new-${id}`
-  await applyObjects(fixture, buildWebService(name, POOLS[variant], POLICIES[id % 2 === 0 ? 0 : 1]))
+  await applyObjects(fixture, buildWebService(name, POOLS[variant], id % 2 === 0 ? 'Cluster' : 'Local'))
   const overdueMs = performance.now() + RECOVERY_MS + 1000
   while (!fixture.observer.hasAddresses(name) && performance.now() < overdueMs) await sleep(100)
 }

@@ -7,6 +7,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { electL2OwnerNode } from '../../../src/plan/l2-election.ts'
 import { CHART_DIRECTORY } from '../../../tools/render-chart.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { buildMetallbObject, buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
@@ -36,7 +37,6 @@ export type LifecycleFixture = E2eFixture &
 
 /** `lan` is announced on Layer 2, and `routed` with BGP. */
 export const POOLS = ['lan', 'routed'] as const
-export const POLICIES = ['Cluster', 'Local'] as const
 /** The arguments with which kubectl finds each workload. */
 export const WORKLOADS = {
   speaker: ['daemonset/metallb-speaker', '--namespace=metallb-system'],
@@ -52,6 +52,26 @@ const NODE_GRACE_PERIOD_SECONDS = 50
 const RETRY_INTERVAL_MS = 500
 const RETRY_TIMEOUT_MS = 180_000
 
+/**
+ * The first IPv4 addresses of each pool, which the initial Services get. On Layer 2, each machine wins the election for
+ * one, so that every event on a node matters. The spare node's is the first, whose Service has the policy Cluster.
+ */
+const FIRST_ADDRESSES = {
+  lan: findAddressesWonBy(['node-4', 'node-1', 'node-2', 'node-3']),
+  routed: ['198.51.100.1', '198.51.100.2'],
+}
+
+/** Returns an address for each node, in ascending order. */
+function findAddressesWonBy(candidates: readonly string[]): string[] {
+  let host = 101
+  return candidates.map((node) => {
+    for (;;) {
+      const ip = `192.168.1.${host++}`
+      if (electL2OwnerNode({ candidates, ads: [], ip }) === node) return ip
+    }
+  })
+}
+
 /** Each revision of a pool has a larger IPv4 range than the last, and another IPv6 prefix. */
 export class AddressPools {
   readonly #revisions = { lan: 1, routed: 1 }
@@ -59,7 +79,8 @@ export class AddressPools {
   /** Returns the IPAddressPool in its current revision. */
   build(pool: PoolName): Manifest {
     const [ipv4, ipv6] = [pool === 'lan' ? '192.168.1.' : '198.51.100.', this.#getIpv6Prefix(pool)]
-    return buildPool(pool, `${ipv4}200-${ipv4}${220 + this.#revisions[pool]}`, `${ipv6}1-${ipv6}ff`)
+    const first = FIRST_ADDRESSES[pool].map((ip) => `${ip}/32`)
+    return buildPool(pool, ...first, `${ipv4}200-${ipv4}${220 + this.#revisions[pool]}`, `${ipv6}1-${ipv6}ff`)
   }
 
   revise(pool: PoolName): void {
@@ -115,8 +136,10 @@ export async function createLifecycleFixture(hasSpareNode: boolean): Promise<Lif
   await applyObjects(cluster, WEB_DEPLOYMENT)
   await runHelm(fixture, 'install', 'metallb', CHART_DIRECTORY, '--create-namespace', '--wait')
   await applyObjects(cluster, ...POOLS.map((pool) => pools.build(pool)), ...ADVERTISEMENTS)
-  for (const pool of POOLS)
-    await applyObjects(cluster, ...POLICIES.map((policy, index) => buildWebService(`${pool}-${index}`, pool, policy)))
+  for (const pool of POOLS) {
+    for (const index of FIRST_ADDRESSES[pool].keys())
+      await applyObjects(cluster, buildWebService(`${pool}-${index}`, pool, index % 2 === 0 ? 'Cluster' : 'Local'))
+  }
   return fixture
 }
 
@@ -135,7 +158,7 @@ function buildNeighbor(address: string, family: RouterAddressFamily): RouterNeig
   return { address, localAddress: ROUTER_ADDRESSES[family], remoteAs: CLUSTER_ASN, families: [family], isPassive: true }
 }
 
-export function buildWebService(name: string, pool: PoolName, externalTrafficPolicy: string): Manifest {
+export function buildWebService(name: string, pool: PoolName, externalTrafficPolicy: 'Cluster' | 'Local'): Manifest {
   const spec = { selector: { app: 'web' }, ipFamilyPolicy: 'RequireDualStack', externalTrafficPolicy }
   return buildService(name, spec, { annotations: { 'metallb.io/address-pool': pool } })
 }

@@ -31,13 +31,13 @@ const CASES: readonly Readonly<{ name: string; round: Partial<RoundRecord>; expe
   },
   {
     name: 'reports a longer interruption during a harmless event',
-    round: { events: [ADD_NODE], failures: buildFailures(112, 114.1) },
-    expected: ['11 requests to web at 192.0.2.1 failed from 112.0 s to 114.2 s: timeout'],
+    round: { events: [ADD_NODE], failures: buildFailures(112, 114.5) },
+    expected: ['25 requests to web at 192.0.2.1 failed from 112.0 s to 114.5 s: timeout'],
   },
   {
-    name: 'reports that one request in four fails, as with a next hop that drops packets',
+    name: 'reports that one request in eight fails, as with a next hop that drops packets',
     round: { events: [ADD_NODE], failures: buildFailures(112, 116, { stepMs: 800 }) },
-    expected: ['5 requests to web at 192.0.2.1 failed from 112.0 s to 115.4 s: timeout'],
+    expected: ['5 requests to web at 192.0.2.1 failed from 112.0 s to 115.3 s: timeout'],
   },
   {
     name: 'does not add up separate interruptions, or those of different addresses',
@@ -55,12 +55,12 @@ const CASES: readonly Readonly<{ name: string; round: Partial<RoundRecord>; expe
   {
     name: 'reports an interruption that lasts longer, even while a harmless event continues',
     round: { events: [REBOOT, buildEvent('upgrade-chart', 110, 160)], failures: buildFailures(110, 151) },
-    expected: ['205 requests to web at 192.0.2.1 failed from 110.0 s to 151.0 s: timeout'],
+    expected: ['410 requests to web at 192.0.2.1 failed from 110.0 s to 151.0 s: timeout'],
   },
   {
     name: 'reports an interruption that precedes the event',
     round: { events: [REBOOT], failures: buildFailures(105, 115) },
-    expected: ['50 requests to web at 192.0.2.1 failed from 105.0 s to 115.0 s: timeout'],
+    expected: ['100 requests to web at 192.0.2.1 failed from 105.0 s to 115.0 s: timeout'],
   },
   {
     name: 'counts the 30 s from the return of the API server',
@@ -70,7 +70,7 @@ const CASES: readonly Readonly<{ name: string; round: Partial<RoundRecord>; expe
   {
     name: 'reports an interruption while only the API server is stopped',
     round: { events: [buildEvent('stop-api-server', 115, 130)], failures: buildFailures(120, 125) },
-    expected: ['25 requests to web at 192.0.2.1 failed from 120.0 s to 125.0 s: timeout'],
+    expected: ['50 requests to web at 192.0.2.1 failed from 120.0 s to 125.0 s: timeout'],
   },
   {
     name: 'gives a new address, and no other, 30 s to answer',
@@ -78,7 +78,7 @@ const CASES: readonly Readonly<{ name: string; round: Partial<RoundRecord>; expe
       samples: [buildSample(110, [OTHER], 'new')],
       failures: [...buildFailures(110, 140, { ip: OTHER }), ...buildFailures(110, 115)],
     },
-    expected: ['25 requests to web at 192.0.2.1 failed from 110.0 s to 115.0 s: timeout'],
+    expected: ['50 requests to web at 192.0.2.1 failed from 110.0 s to 115.0 s: timeout'],
   },
   {
     name: 'reports an address that is released, even if it returns',

@@ -20,7 +20,7 @@ export type RoundRecord = TimeSpan &
   }>
 
 /** The client sends a request to each address at this interval. */
-export const REQUEST_INTERVAL_MS = 200
+export const REQUEST_INTERVAL_MS = 100
 /** Time in which Services must answer after an event that is not harmless, and a new one must get its address. */
 export const RECOVERY_MS = 30_000
 const MAX_INTERRUPTION_MS = 2000

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the lifecycle test for one seed (docs/dev/testing.md#the-lifecycle-test). */
-import assert from 'node:assert/strict'
 import { cpSync, globSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,20 +8,25 @@ import {
   createLifecycleFixture,
   isOnLink,
   type LifecycleFixture,
-  retry,
   WORKLOADS,
   waitForRollout,
   waitForSpeakerProcess,
 } from './fixture.ts'
-import { REQUEST_TIMEOUT_MS } from './observer.ts'
+import { REQUEST_TIMEOUT_MS, type ServiceObserver } from './observer.ts'
 import { type EventRecord, findViolations, formatTime, RECOVERY_MS } from './oracle.ts'
-import { drawSchedule, formatEvent, type Round } from './schedule.ts'
+import { drawSchedule, formatEvent, isHarmless, type Round } from './schedule.ts'
 
 type Log = (message: string) => void
 
 const LOG_DIRECTORY = join(import.meta.dirname, '../../../build/test')
-/** Time without a failed request after which the cluster counts as settled. */
-const QUIET_MS = 3000
+/**
+ * Time without a problem after which the cluster has settled. A split brain can come and go: a speaker that receives no
+ * gossip is declared dead, and refutes that, about every 10 s.
+ */
+const STABLE_MS = { afterHarmlessEvents: 3000, afterOtherEvents: 15_000 }
+const CHECK_INTERVAL_MS = 500
+/** A failed request that was sent at most this long ago is a current problem. */
+const RECENT_MS = REQUEST_TIMEOUT_MS + 2000
 
 /**
  * Builds a cluster and takes it through the first `roundCount` rounds of the seed. After the first round with a
@@ -37,7 +41,7 @@ export async function runLifecycle(seed: number, roundCount: number): Promise<vo
     process.stdout.write(`${lines.at(-1)}\n`)
   }
   try {
-    await waitUntilSettled(fixture, log)
+    await waitUntilSettled(fixture, STABLE_MS.afterHarmlessEvents, log)
     for (const round of rounds) await runRound(fixture, round, log)
   } catch (error) {
     const report = [
@@ -61,7 +65,8 @@ async function runRound(fixture: LifecycleFixture, round: Round, log: Log): Prom
       return { kind: event.kind, fromMs: startMs, toMs: performance.now() }
     }),
   )
-  const unsettled = await waitUntilSettled(fixture, log).then(
+  const stableMs = STABLE_MS[round.every(({ kind }) => isHarmless(kind)) ? 'afterHarmlessEvents' : 'afterOtherEvents']
+  const unsettled = await waitUntilSettled(fixture, stableMs, log).then(
     () => [],
     (error: unknown) => [`the cluster did not settle: ${formatError(error)}`],
   )
@@ -71,28 +76,32 @@ async function runRound(fixture: LifecycleFixture, round: Round, log: Log): Prom
   if (violations.length > 0) throw new Error(violations.join('\n'))
 }
 
-/** Waits until all Pods are ready, every Service answers, and exactly one node replies for each Layer 2 address. */
-async function waitUntilSettled(fixture: LifecycleFixture, log: Log): Promise<void> {
-  const { members, observer } = fixture
+/** Waits until all Pods are ready, and `findProblem` has then found nothing for `stableMs`. */
+async function waitUntilSettled(fixture: LifecycleFixture, stableMs: number, log: Log): Promise<void> {
   // The status of a workload lags behind a crash or a reboot.
-  for (const node of members.values()) await waitForSpeakerProcess(node)
+  for (const node of fixture.members.values()) await waitForSpeakerProcess(node)
   for (const workload of Object.values(WORKLOADS)) await waitForRollout(fixture, workload)
-  const readyMs = performance.now()
-  await retry(
-    async () => {
-      for (const { name } of observer.samples) assert(observer.hasAddresses(name), `${name} lacks an address`)
-      const quietSinceMs = performance.now() - REQUEST_TIMEOUT_MS - QUIET_MS
-      const failure = observer.failures.findLast(({ atMs }) => atMs > quietSinceMs)
-      assert(!failure, `requests to ${failure?.ip} fail: ${failure?.reason}`)
-      assert(quietSinceMs > readyMs, 'the Pods have only just become ready')
-      // This comes last, because the replies would repair the client's neighbor cache.
-      const ips = observer.listAddresses().filter(isOnLink)
-      for (const [index, macs] of (await Promise.all(ips.map((ip) => observer.listResponders(ip)))).entries())
-        assert(macs.length === 1, `${macs.length} nodes answer for ${ips[index]}: ${macs.join(', ')}`)
-    },
-    RECOVERY_MS + REQUEST_TIMEOUT_MS + QUIET_MS,
-  )
+  const deadlineMs = performance.now() + RECOVERY_MS + RECENT_MS
+  for (let sinceMs = performance.now(); performance.now() - sinceMs < stableMs; await sleep(CHECK_INTERVAL_MS)) {
+    const problem = await findProblem(fixture.observer)
+    if (problem === undefined) continue
+    sinceMs = performance.now()
+    if (sinceMs > deadlineMs) throw new Error(problem)
+  }
   log('the cluster has settled')
+}
+
+/** Checks that every Service has its addresses and answers, and that exactly one node replies for each Layer 2 address. */
+async function findProblem(observer: ServiceObserver): Promise<string | undefined> {
+  const pending = observer.samples.find(({ name }) => !observer.hasAddresses(name))
+  if (pending) return `${pending.name} lacks an address`
+  const failure = observer.failures.findLast(({ atMs }) => atMs > performance.now() - RECENT_MS)
+  if (failure) return `requests to ${failure.ip} fail: ${failure.reason}`
+  // This comes last, because the replies would repair the client's neighbor cache.
+  const ips = observer.listAddresses().filter(isOnLink)
+  const responders = await Promise.all(ips.map(async (ip) => ({ ip, macs: await observer.listResponders(ip) })))
+  const wrong = responders.find(({ macs }) => macs.length !== 1)
+  return wrong && `${wrong.macs.length} nodes answer for ${wrong.ip}: ${wrong.macs.join(', ')}`
 }
 
 /** Copies the logs of all Pods and daemons out of the sandbox, and returns their directory. */

@@ -155,13 +155,16 @@ export class ClusterNode {
   /** Simulates a power failure: takes the link down and kills all processes, including those of Pods. */
   async powerOff(): Promise<void> {
     await run(['ip', 'link', 'set', this.name, 'down'])
-    const podPids = listCgroupPids(this.config.cgroup)
-    if (podPids.length === 0) throw createExpectationError(`no Pod is running in the cgroup of ${this.name}`)
+    const listPodPids = () => listCgroupPids(this.config.cgroup)
+    if (listPodPids().length === 0) throw createExpectationError(`no Pod is running in the cgroup of ${this.name}`)
     await Promise.all(this.#running.map((child) => child.terminate('SIGKILL')))
-    for (const pid of podPids) killQuietly(pid)
     await pollUntil(
-      async () => listCgroupPids(this.config.cgroup).length === 0 || undefined,
-      () => `processes of ${this.name} survived the power-off: ${listCgroupPids(this.config.cgroup).join(', ')}`,
+      () => {
+        const pids = listPodPids() // A container that is just starting may have added processes.
+        for (const pid of pids) killQuietly(pid)
+        return pids.length === 0 || undefined
+      },
+      () => `processes of ${this.name} survived the power-off: ${listPodPids().join(', ')}`,
       KILL_TIMEOUT_MS,
     )
   }
