@@ -189,8 +189,13 @@ function buildStandInEndpoints({ service }: SourceService, nodes: readonly KubeO
   return buildObject('discovery.k8s.io/v1', 'EndpointSlice', metadata, { addressType: 'IPv4', endpoints })
 }
 
-function keepsAddresses({ addresses }: SourceService, { ips }: SimulatedService): boolean {
-  return addresses.length > 0 && addresses.every((ip) => ips.includes(formatIp(ip)))
+/** Without any pool, a Service keeps its addresses only until the first one is created. */
+function listLastingAddresses({ ips, error }: SimulatedService): readonly string[] {
+  return error?.code === 'noPools' ? [] : ips
+}
+
+function keepsAddresses({ addresses }: SourceService, after: SimulatedService): boolean {
+  return addresses.length > 0 && addresses.every((ip) => listLastingAddresses(after).includes(formatIp(ip)))
 }
 
 function listProtocols(after: SimulatedService, { announcements }: StepSnapshot): readonly Protocol[] {
@@ -240,7 +245,12 @@ function compareAddresses(
   }
   const from = before.addresses.map(formatIp)
   if (from.length > 0 && !keepsAddresses(before, after))
-    return { service: service.key, from, to: after.ips, reason: explainChange(translation, before, after) }
+    return {
+      service: service.key,
+      from,
+      to: listLastingAddresses(after),
+      reason: explainChange(translation, before, after),
+    }
   if (after.error) {
     const outcome = from.length > 0 ? 'keeps its address, but with an error' : 'has no address, and would get none'
     translation.review(root, `${outcome}: ${after.error.message}`)
