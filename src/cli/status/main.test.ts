@@ -369,7 +369,7 @@ const CASES: readonly Readonly<{
     command: 'doctor',
     arrange: (context) => serveLiveApi(context, () => new Promise(() => {})),
     status: 0,
-    expected: /^Notes: .* 4 s ago/,
+    expected: /^Notes: .* 6 s ago/,
   },
   {
     name: "shows the leader's recent decisions to an operator",

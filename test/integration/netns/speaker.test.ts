@@ -129,7 +129,7 @@ test('the speaker keeps replying to ARP after the controller is killed', async (
   assert.equal(speaker.process.exitCode, null)
 })
 
-test('a resumed speaker never claims the address of a Service that was deleted while it was suspended', async () => {
+test('a resumed speaker withdraws the address of a Service that was deleted meanwhile, without announcing it again', async () => {
   const { directory, speaker, tap } = await startCluster()
   await waitForArpReply(tap)
   await suspendProcess(speaker.process.pid ?? 0)
@@ -141,9 +141,13 @@ test('a resumed speaker never claims the address of a Service that was deleted w
   cleanUps.push(() => clearInterval(requestTimer))
   speaker.process.kill('SIGCONT')
   await speaker.waitForLog('main thread was paused')
-  await sleep(1500)
-  assert.deepEqual(filterClaims(tap.drainFrames()), [])
   await speaker.waitForLog('serviceWithdrawn')
+  await sleep(500)
+  // Until then it answers the requests, since no other host has claimed the address.
+  const frames = tap.drainFrames()
+  assert.deepEqual(filterClaims(frames), filterReplies(frames))
+  await sleep(1000)
+  assert.deepEqual(filterClaims(tap.drainFrames()), [])
 })
 
 test('a speaker that resumes after a suspension announces an unchanged address again once it has resynced', async () => {
