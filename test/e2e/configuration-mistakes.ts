@@ -38,6 +38,8 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       verify: async (admin) => assert.deepEqual(await admin.waitForAddresses('web'), ['192.168.1.1']),
       async fix(admin) {
         await admin.apply(buildPool('lan', formatLanRange(220, 250), true), buildL2Advertisement('lan'))
+        // Shortly after the first pool has arrived, the controller waits 10 s before it releases an address.
+        await admin.waitForOutput('kubectl get service web', / 192\.168\.1\.220 /)
         await admin.waitForOutput(STATUS_COMMAND, /SERVICES 1 Announced/)
         assert.match(await admin.mustRun('kubectl metallb explain pool lan'), /next free .*192\.168\.1\.221/)
       },

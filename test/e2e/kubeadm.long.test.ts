@@ -326,7 +326,7 @@ test('helm uninstall removes the RBAC objects, and leaves the static Pods and th
 })
 
 test('the Pod removes its nftables table when its manifest is deleted', async () => {
-  // The kubelet of the owner needs the VIP, so it cannot start the controller that creates the key of the DaemonSet.
+  // The kubelet of the owner needs the VIP, so the next test's controllers must run on the other nodes.
   await runOnClient(`kubectl cordon ${(await findOwner()).name}`)
   for (const node of machines.nodes) await runOnNode(node, `rm ${MANIFEST}`)
   for (const node of machines.nodes) {

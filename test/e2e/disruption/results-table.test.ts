@@ -60,6 +60,14 @@ for (const { name, observed, maxMs, tolerance, isAccepted } of CASES) {
   })
 }
 
+test('isWithinLimit applies a separate ARP limit only to the ARP replies', () => {
+  const limit = { guide: '', maxMs: 1000, maxArpMs: 5000 }
+  const outcomes = [{ arpMs: 4000 }, { arpMs: 6000 }, { maxGapMs: 4000 }].map((observed) =>
+    isWithinLimit({ ...NO_IMPACT, ...observed }, limit),
+  )
+  assert.deepEqual(outcomes, [true, false, false])
+})
+
 test('replaceResultsTable replaces only the table and keeps the rest of the document', () => {
   const doc = 'before\n<!-- measured: begin -->\nold\n<!-- measured: end -->\nafter\n'
   const next = replaceResultsTable(doc, 'Today.', ['| new |'])

@@ -31,12 +31,12 @@ function buildRows(scenarios: readonly FailureScenario[], measurements: readonly
 /** Reports whether the measured client impact is within a limit, scaled by `tolerance`. */
 export function isWithinLimit(
   { lost, maxGapMs, lossMs, arpMs }: TrafficImpact,
-  { maxMs }: ImpactLimit,
+  { maxMs, maxArpMs }: ImpactLimit,
   tolerance = 1,
 ): boolean {
   if (maxMs === null) return true
   if (maxMs === 0) return lost === 0 && (arpMs ?? 0) <= ARP_RETRY_MS
-  return Math.max(maxGapMs, lossMs, arpMs ?? 0) <= maxMs * tolerance
+  return Math.max(maxGapMs, lossMs) <= maxMs * tolerance && (arpMs ?? 0) <= (maxArpMs ?? maxMs) * tolerance
 }
 
 /** Returns one message for each measurement that exceeds its documented limit. */
@@ -47,7 +47,11 @@ export function findLimitViolations(
 ): string[] {
   return buildRows(scenarios, measurements)
     .filter(({ observed, limit }) => !isWithinLimit(observed, limit, tolerance))
-    .map((row) => `${formatCells(row).join(', ')}; the limit is ${row.limit.maxMs} ms: ${row.observed.reason}`)
+    .map((row) => `${formatCells(row).join(', ')}; the limit is ${formatLimit(row.limit)}: ${row.observed.reason}`)
+}
+
+function formatLimit({ maxMs, maxArpMs }: ImpactLimit): string {
+  return maxArpMs === undefined ? `${maxMs} ms` : `${maxMs} ms, ARP ${maxArpMs} ms`
 }
 
 function formatLosses({ sent, lost, lossMs }: TrafficImpact): string {

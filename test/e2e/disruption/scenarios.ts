@@ -20,6 +20,7 @@ import {
 import {
   crashSpeaker,
   crashTwoSpeakers,
+  MEMBERLIST_FAILOVER_MS,
   restartSpeaker,
   suspendSpeaker,
   throttleSpeaker,
@@ -35,6 +36,8 @@ export type ImpactLimit = Readonly<{
    * the impact lasts until an operator intervenes.
    */
   maxMs: number | null
+  /** Maximum time in milliseconds without an ARP reply, if it differs from a positive `maxMs`. */
+  maxArpMs?: number
 }>
 
 type ScenarioFunction = (fixture: FailureFixture) => Promise<void>
@@ -76,7 +79,7 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   {
     title: 'Two of three speakers crash',
     help: formatRunbookLink('MetalLBSpeakerDown'),
-    limits: QUORUM,
+    limits: { ...QUORUM, 'Layer 2': { ...QUORUM['Layer 2'], maxArpMs: MEMBERLIST_FAILOVER_MS } },
     run: crashTwoSpeakers,
   },
   {

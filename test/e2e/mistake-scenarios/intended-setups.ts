@@ -13,7 +13,6 @@ import { waitForCommand } from './run-round.ts'
 import {
   buildBgpService,
   buildL2Service,
-  expectExplain,
   formatRoutedIp,
   routeClientViaRouter,
   type ScenarioRound,
@@ -21,6 +20,7 @@ import {
 } from './scenario.ts'
 
 const NODE_1_IP = '192.168.1.11'
+const EXPLAIN_OWN = { line: 'kubectl metallb explain service own', status: 0, contains: [/announced by node-1/] }
 const IMPORT_POLICY = /import policy/
 
 export const INTENDED_SETUPS_ROUND: ScenarioRound = {
@@ -47,13 +47,14 @@ export const INTENDED_SETUPS_ROUND: ScenarioRound = {
       commands: [{ line: 'kubectl metallb explain service web', status: 0, contains: [/announced by/], lacks: /✗/ }],
     },
     {
-      name: "status exits with 0 for a Service that requests its node's own address, as explain suggests",
+      name: "status exits with 0 for a Service that gets its node's own address from a dedicated pool, and then requests it",
       async prepare(admin) {
         await admin.apply(...buildL2Service('own', `${NODE_1_IP}/32`, { advertisement: selectNode('node-1') }))
-        await waitForCommand(admin, expectExplain('service own', /metallb\.io\/loadBalancerIPs=192\.168\.1\.11/))
+        assert.deepEqual(await admin.waitForAddresses('own'), [NODE_1_IP])
+        await waitForCommand(admin, EXPLAIN_OWN)
       },
       inject: (admin) => admin.apply(buildService('own', { [POOL_ANNOTATION]: 'own', [IPS_ANNOTATION]: NODE_1_IP })),
-      commands: [{ line: 'kubectl metallb explain service own', status: 0, contains: [/announced by node-1/] }],
+      commands: [EXPLAIN_OWN],
       verify: (admin) => admin.waitForClient(NODE_1_IP, 'succeeds'),
     },
     {
