@@ -11,6 +11,7 @@ import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.
 import { Controller } from '../../controller/controller.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildConflictAnnotations } from '../../diagnostics/address-conflict-event.ts'
+import { buildServiceFinding } from '../../diagnostics/status-findings.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
@@ -236,5 +237,25 @@ for (const { name, statusFields, announcers, state } of STATE_CASES) {
     }
     const all = announcers && new Map([['default/web', announcers]])
     assert.equal(buildServiceRow(entry, all).state, state)
+  })
+}
+
+const DUAL_STACK = ['ipv4', 'ipv6'] as const
+for (const { clusterFamilies, ips, reason, expected } of [
+  { clusterFamilies: DUAL_STACK, ips: ['192.0.2.1'], reason: 'poolExhausted', expected: 'warning' },
+  { clusterFamilies: DUAL_STACK, ips: ['2001:db8::1'], reason: 'addressNotInPool', expected: 'warning' },
+  { clusterFamilies: DUAL_STACK, ips: [], reason: 'poolExhausted', expected: 'error' },
+  { clusterFamilies: DUAL_STACK, ips: ['192.0.2.1', '2001:db8::1'], reason: 'addressNotInPool', expected: 'error' },
+  { clusterFamilies: DUAL_STACK, ips: ['192.0.2.1'], reason: 'invalidRequest', expected: 'error' },
+  { clusterFamilies: DUAL_STACK, ips: ['192.0.2.1'], reason: 'otherLoadBalancer', expected: 'error' },
+  { clusterFamilies: ['ipv4'], ips: ['192.0.2.1'], reason: 'addressNotInPool', expected: 'error' },
+] as const) {
+  test(`metallb status rates ${reason} as ${expected} for a Service with ${ips.length} of ${clusterFamilies.length} addresses`, () => {
+    const entry = {
+      service: { key: 'default/web', clusterFamilies },
+      current: { ...WITH_ADDRESS, ips, condition: { ...REJECTED, reason } },
+      object: buildService('web'),
+    }
+    assert.equal(buildServiceFinding(buildServiceRow(entry, null)).severity, expected)
   })
 }
