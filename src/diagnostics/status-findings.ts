@@ -13,8 +13,10 @@ import {
 } from './status-response.ts'
 
 /** Builds the finding for an unhealthy Service. The code and message are those of the Service's condition. */
-export function buildServiceFinding({ service, code, message, remediation }: ServiceStatusRow): Finding {
-  const base = { code: code ?? 'noIPAllocated', severity: 'error', concerns: [`Service ${service}`] } as const
+export function buildServiceFinding(row: ServiceStatusRow): Finding {
+  const { service, code, message, remediation } = row
+  const severity = row.state === 'RequestRejected' && row.lacksSecondAddress ? 'warning' : 'error'
+  const base = { code: code ?? 'noIPAllocated', severity, concerns: [`Service ${service}`] } as const
   return {
     ...base,
     message: message || 'the leading controller has not given it an address yet',

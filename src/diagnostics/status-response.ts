@@ -388,6 +388,8 @@ export type ServiceStatusRow = Readonly<{
    * command.
    */
   remediation?: Remediation
+  /** Present if a dual-stack Service keeps one address, and cannot get that of the other IP family. */
+  lacksSecondAddress?: true
   /** Time at which the Service entered its current state, if its conditions record it. */
   since: string | null
   /**

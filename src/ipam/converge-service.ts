@@ -16,7 +16,7 @@
  *   10 The request is invalid: report it, and keep the addresses.
  *   11 Other addresses are requested: release those that are not.
  *   12 A dual-stack Service has one address: add one of the other family from the same pool. If there is none, keep the
- *      one address, which is an error unless the Service has PreferDualStack and requests no addresses.
+ *      one address, and report the cause in the condition unless the Service has PreferDualStack and requests none.
  *   13 No address is left: allocate, preferring the previous addresses.
  *
  * Unlike in MetalLB, rules 7, 8 and 11 judge each address by itself, and rule 12 requires cluster IPs of both families;

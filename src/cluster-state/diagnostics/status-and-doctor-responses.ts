@@ -398,9 +398,20 @@ function buildCheckedServiceRow(
     : row
 }
 
+/** Reasons of the AddressAssigned condition that concern the whole Service, and not one of its addresses. */
+const WHOLE_SERVICE_REASONS = new Set([
+  'invalidRequest',
+  'conflictingRequest',
+  'objectTooLarge',
+  OTHER_LOAD_BALANCER_REASON,
+])
+
+type ServiceRowInput = Pick<CachedService, 'current' | 'object'> &
+  Readonly<{ service: Pick<Service, 'key'> & Partial<Pick<Service, 'clusterFamilies'>> }>
+
 /** Builds a Service's row of the `metallb status` response from its conditions and announcing nodes. */
 export function buildServiceRow(
-  { service, current, object }: Pick<CachedService, 'current' | 'object'> & Readonly<{ service: Pick<Service, 'key'> }>,
+  { service, current, object }: ServiceRowInput,
   announcers: AnnouncersByService,
 ): ServiceStatusRow {
   const announcements = announcers && (announcers.get(service.key) ?? [])
@@ -428,9 +439,11 @@ export function buildServiceRow(
     }
   }
   if (failure) {
+    const lacksFamily = current.ips.length < (service.clusterFamilies?.length ?? 0)
     return {
       ...common,
       state: 'RequestRejected',
+      ...(lacksFamily && !WHOLE_SERVICE_REASONS.has(failure.reason) && { lacksSecondAddress: true }),
       code: failure.reason,
       message: failure.message,
       since: getTransitionTime(ADDRESS_ASSIGNED_CONDITION),

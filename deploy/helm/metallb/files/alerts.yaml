@@ -142,7 +142,7 @@
   for: 5m
   summary: "Services wait for an address{{ with $labels.pool }} of pool {{ . }}{{ end }}: {{ $labels.reason }}"
   description: >-
-    These Services are unreachable from outside the cluster.
+    These Services lack an address that they request. Those that keep another address still use it.
     Run: kubectl metallb status --metallb-namespace $NAMESPACE
 
 # A Service without a ready endpoint is intentionally not announced.
