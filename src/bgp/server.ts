@@ -177,8 +177,8 @@ export class BgpServer {
   }
 
   /**
-   * Replaces the sockets that are bound to a deleted device. The kernel binds by interface index, so they would not work
-   * with a new device of the same name.
+   * Replaces the sockets that are bound to a deleted device. The kernel binds by interface index, so they would not
+   * work with a new device of the same name.
    */
   deviceDeleted(device: string): void {
     this.#listener.reopen(device)

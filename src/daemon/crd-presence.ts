@@ -70,8 +70,8 @@ export class CrdPresenceChecker {
   readonly #options: CrdPresenceOptions
   readonly #namespaceDependency: Dependency
   /**
-   * The CRDs and the namespace that this daemon has not had permission to read so far. A denial for one of them does not
-   * indicate an uninstallation.
+   * The CRDs and the namespace that this daemon has not had permission to read so far. A denial for one of them does
+   * not indicate an uninstallation.
    */
   #forbidden: Promise<Set<Dependency>> | null = null
 

@@ -88,7 +88,10 @@ export function explainServiceReturnPath(row: ServiceStatusRow, status: StatusRe
 
 const RETURN_PATH_STEP_TITLE = 'Return path'
 
-/** Returns the step of `metallb explain` about the gateways of a pool, if it has any. `ads` are the pool's advertisements. */
+/**
+ * Returns the step of `metallb explain` about the gateways of a pool, if it has any. `ads` are the pool's
+ * advertisements.
+ */
 export function explainPoolReturnPath(
   pool: Pool,
   status: StatusResponse,

@@ -261,7 +261,9 @@ export type NodeStatusRow = Readonly<{
   maintenance?: 'restarting' | 'down' | 'undrained'
   /** Whether the node has the exclude-from-external-load-balancers label, and therefore announces nothing. */
   excluded: boolean
-  /** Present if the node announces only what no other node can, because it is not ready yet or because of that label. */
+  /**
+   * Present if the node announces only what no other node can, because it is not ready yet or because of that label.
+   */
   lastResort?: 'notReady' | 'controlPlane' | undefined
   /** Set if the node is being deleted or shut down, in which case its routes are drained. */
   leaving: 'deleted' | 'shuttingDown' | null

@@ -26,8 +26,8 @@ export const LEADER_ELECTION_FLAGS = {
 }
 
 /**
- * Returns the values of the --leader-elect-* flags. Throws an OperationalError with code `badFlag` for a combination that
- * client-go's NewLeaderElector also rejects.
+ * Returns the values of the --leader-elect-* flags. Throws an OperationalError with code `badFlag` for a combination
+ * that client-go's NewLeaderElector also rejects.
  */
 export function readLeaderElectionTiming(flags: FlagValues<typeof LEADER_ELECTION_FLAGS>): LeaderElectionTiming {
   const leaseDurationMs = flags['leader-elect-lease-duration']

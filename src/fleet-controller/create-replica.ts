@@ -60,8 +60,8 @@ import { GlobalServiceStatusWriter } from './status-writer.ts'
  */
 const FLUSH_TIMEOUT_MS = 300
 /**
- * Shorter than the controller's, because a new leader must renew the Leases of strict GlobalServices before they expire,
- * and this Lease before other clusters consider this one down.
+ * Shorter than the controller's, because a new leader must renew the Leases of strict GlobalServices before they
+ * expire, and this Lease before other clusters consider this one down.
  */
 const LEADER_ELECTION_TIMING = { leaseDurationMs: 4000, renewDeadlineMs: 3000, retryPeriodMs: 1000 }
 

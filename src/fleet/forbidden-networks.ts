@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The networks to which no remote cluster may direct traffic. The fleet controller applies the list to health checks, DNS
- * and the balancer (remote-address-allowlist.ts).
+ * The networks to which no remote cluster may direct traffic. The fleet controller applies the list to health checks,
+ * DNS and the balancer (remote-address-allowlist.ts).
  */
 
 /**

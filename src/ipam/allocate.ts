@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Selects addresses for a Service that has none, or that lacks one of its two IP families. In order of precedence, these are the requested addresses, the
- * Service's previous addresses, the first usable addresses of the requested pool, or those of the first autoAssign pool
- * that has any. All addresses come from one pool. This file does not modify the allocation table.
+ * Selects addresses for a Service that has none, or that lacks one of its two IP families. In order of precedence,
+ * these are the requested addresses, the Service's previous addresses, the first usable addresses of the requested
+ * pool, or those of the first autoAssign pool that has any. All addresses come from one pool. This file does not modify
+ * the allocation table.
  */
 
 import { getNames } from '../model/message-format.ts'
@@ -51,8 +52,8 @@ type PartialAllocation = Readonly<{ kept: CandidateAllocation; family: IpFamily 
 
 /**
  * Returns the allocation `kept`, completed with an address of `family` from the same pool, or the error that prevents
- * that. The first address elects the Layer 2 owner, so the order is that of a new Service, with which this one may share
- * its addresses. Only a PreferDualStack Service that has lost nothing keeps its address first, as in MetalLB.
+ * that. The first address elects the Layer 2 owner, so the order is that of a new Service, with which this one may
+ * share its addresses. Only a PreferDualStack Service that has lost nothing keeps its address first, as in MetalLB.
  */
 export function findSecondAddress(
   table: AllocationTable,
@@ -74,7 +75,9 @@ export function findSecondAddress(
   return explainNoFreeAddress(table, { ...request, familySet: family }, table.resolvePoolName(kept.pool).slice(0, 1))
 }
 
-/** Prefers an address with which dual-stack Services share both addresses or none, so that each address has one owner. */
+/**
+ * Prefers an address with which dual-stack Services share both addresses or none, so that each address has one owner.
+ */
 function chooseSecondAddress(
   table: AllocationTable,
   request: AllocationRequest,

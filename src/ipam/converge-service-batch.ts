@@ -35,7 +35,9 @@ type ConvergePass = Readonly<{
   table: AllocationTable
   /** Services that keep an address and want any second one. */
   extending: Service[]
-  /** Services that keep an address and request a second one, or wait for their reservation to be assigned an address. */
+  /**
+   * Services that keep an address and request a second one, or wait for their reservation to be assigned an address.
+   */
   requesting: Service[]
   /**
    * For each Service key, the address pools in which that Service freed capacity before its allocation result was

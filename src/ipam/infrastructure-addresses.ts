@@ -10,8 +10,8 @@
  *   that of a BGPPeer                             only on request                      likewise, unless it has the peer's port
  *   on a node interface, or replied to a probe    after all free addresses of the pool keeps it
  *
- * An address that a Service gets only on request, or never, is withheld. It counts as used, so the search for an address
- * goes on in the next pool.
+ * An address that a Service gets only on request, or never, is withheld. It counts as used, so the search for an
+ * address goes on in the next pool.
  *
  * A pool whose addresses of one IP family are all withheld is dedicated: it was made for these addresses, so they are
  * assigned like those of the last row. That does not apply to the VIP, a gateway, a BGPPeer, or an address for which a

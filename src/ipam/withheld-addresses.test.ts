@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests that an address of the infrastructure keeps no Service pending that has another choice, or a pool made for it. */
+/**
+ * Tests that an address of the infrastructure keeps no Service pending that has another choice, or a pool made for it.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { AllocatorFixture } from '../../test/framework/builders/ipam/allocator-fixture.ts'

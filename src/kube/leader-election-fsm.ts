@@ -24,7 +24,9 @@ const MAX_DURATION_MS = 60_000
 export type LeaderElectionTiming = Readonly<{
   /** Time that followers wait after a renewal before they acquire the Lease. It is at most MAX_DURATION_MS. */
   leaseDurationMs: number
-  /** Time for which the leader relies on a renewal. The rest of the lease duration is a margin for in-flight requests. */
+  /**
+   * Time for which the leader relies on a renewal. The rest of the lease duration is a margin for in-flight requests.
+   */
   renewDeadlineMs: number
   /** Interval between the leader's renewals. */
   retryPeriodMs: number

@@ -130,8 +130,8 @@ export class LeaderElection {
   }
 
   /**
-   * Stops renewing the Lease at once. If this replica holds it, releases it when `writesFinished` has resolved. A leader
-   * must not start further writes.
+   * Stops renewing the Lease at once. If this replica holds it, releases it when `writesFinished` has resolved. A
+   * leader must not start further writes.
    */
   async stop(writesFinished?: Promise<void>): Promise<void> {
     this.#writesFinished = writesFinished

@@ -48,7 +48,8 @@ export class ResponderInterfaceSet {
 
   /**
    * Attaches the ARP or NDP responder to exactly those network interfaces in `links` that support its protocol, and
-   * detaches it from all others. After a bond failover, all are fresh, because VLANs and bridges may be stacked on the bond.
+   * detaches it from all others. After a bond failover, all are fresh, because VLANs and bridges may be stacked on the
+   * bond.
    */
   rescan(links: ReadonlyMap<string, Link>, hasBondFailedOver: boolean): InterfaceRescanResult {
     const fresh: ResponderInterface[] = []

@@ -319,7 +319,8 @@ export class L2Responder {
     if (this.#closed) return
     const { links, clock, excludeInterfaces } = this.#options
     const local = filterExcludedLinks(links.list(), excludeInterfaces)
-    // The kernel announces only its own addresses after a bond failover. On a VLAN without any, switches keep the old port.
+    // The kernel announces only its own addresses after a bond failover. On a VLAN without any, switches keep the old
+    // port.
     const activeSlaves = new Set(links.list().flatMap(({ activeSlave }) => activeSlave ?? []))
     const hasBondFailedOver = !activeSlaves.isSubsetOf(this.#activeSlaves)
     this.#activeSlaves = activeSlaves

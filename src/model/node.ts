@@ -143,9 +143,9 @@ function getLeavingReason(
 export const CONTROL_PLANE_LABELS = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master']
 
 /**
- * Returns what the exclude-from-external-load-balancers label does to a node, or null if it is absent or ignored. `flag`
- * is --ignore-exclude-lb, or null if that is unset. kubeadm and Talos label every control-plane node, even the only node
- * of a cluster, so such a node then still announces what no other node can.
+ * Returns what the exclude-from-external-load-balancers label does to a node, or null if it is absent or ignored.
+ * `flag` is --ignore-exclude-lb, or null if that is unset. kubeadm and Talos label every control-plane node, even the
+ * only node of a cluster, so such a node then still announces what no other node can.
  */
 export function getExcludeLabelEffect(node: Node | undefined, flag: boolean | null): 'excluded' | 'lastResort' | null {
   if (!node?.excluded || flag) return null

@@ -72,10 +72,10 @@ export type NeighborAddressConflict = Readonly<{ ip: string; mac: string; index:
 
 export type NeighborFastPathListener = Readonly<{
   /**
-   * Called after the process or its event loop stalled for `pausedMs`. The listener must check which addresses this node
-   * still owns and then call `confirm`. Until then `send` refuses. Requests are still answered, including those that
-   * were queued, unless another host has claimed one of the addresses. A further stall before `confirm` is reported
-   * only if it brought such a claim.
+   * Called after the process or its event loop stalled for `pausedMs`. The listener must check which addresses this
+   * node still owns and then call `confirm`. Until then `send` refuses. Requests are still answered, including those
+   * that were queued, unless another host has claimed one of the addresses. A further stall before `confirm` is
+   * reported only if it brought such a claim.
    */
   onSuspended(pausedMs: number): void
   /**

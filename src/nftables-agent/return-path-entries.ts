@@ -61,8 +61,8 @@ export function listGatewayEntries(route: GatewayRoute): TableEntry[] {
 }
 
 /**
- * Returns the entries that send the replies of one load balancer address to a gateway of the same IP family. If only BGP
- * announces the address, even the clients on the gateway's link usually send through the gateway.
+ * Returns the entries that send the replies of one load balancer address to a gateway of the same IP family. If only
+ * BGP announces the address, even the clients on the gateway's link usually send through the gateway.
  */
 export function listAddressEntries(ip: Ip, route: GatewayRoute, { isBgpOnly = false } = {}): TableEntry[] {
   const entries: TableEntry[] = [{ type: TYPES.interface, ip, match: Buffer.from(route.interfaceName, 'latin1') }]

@@ -101,8 +101,8 @@ type DecodedLink = Link & Readonly<{ kind: string; parent: number | null }>
 const GUEST_PORT_PATTERN = /^(?:tap|vnet|veth|fw)/
 
 /**
- * Takes the carrier from each bridge whose uplinks all have none, and from the VLANs and macvlans on it. For the kernel,
- * a bridge has a carrier as long as any port has one, even that of a guest.
+ * Takes the carrier from each bridge whose uplinks all have none, and from the VLANs and macvlans on it. For the
+ * kernel, a bridge has a carrier as long as any port has one, even that of a guest.
  */
 function applyUplinkCarriers(links: readonly DecodedLink[]): Link[] {
   const uplinks = Map.groupBy(

@@ -128,16 +128,16 @@ function checkNodeEligible({ clusterState, node }: PlanContext): SkippedPlan | n
 }
 
 /**
- * Penalties for ranking last. A node that is not ready cannot forward at all. A control-plane node can, so it ranks above
- * a failing node.
+ * Penalties for ranking last. A node that is not ready cannot forward at all. A control-plane node can, so it ranks
+ * above a failing node.
  */
 const LAST_RESORT_PENALTIES = { notReady: 16, controlPlane: 2, none: 0 } as const
 
 /**
  * Returns the reason why a node does not announce a Service over BGP if the node is degraded and a better node can
  * announce it, so that the last route is never withdrawn. A node is degraded if it has only terminating endpoints,
- * fails the health check, is a last resort, or is leaving. A leaving node still serves, so it ranks above a failing one.
- * Terminating endpoints outweigh the health check, which detects them only seconds later.
+ * fails the health check, is a last resort, or is leaving. A leaving node still serves, so it ranks above a failing
+ * one. Terminating endpoints outweigh the health check, which detects them only seconds later.
  */
 function checkBetterAnnouncer(
   service: SpeakerCachedService,

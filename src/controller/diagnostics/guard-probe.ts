@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks with a dry-run request whether the chart's admission policy against stolen tokens applies to this controller. */
+/**
+ * Checks with a dry-run request whether the chart's admission policy against stolen tokens applies to this controller.
+ */
 import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { buildResourcePath, COMMUNITIES } from '../../kube/api-resources.ts'
 import type { Log } from '../../lib/log.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests the grace periods for Services whose address is in no pool, at the start of a leadership term, during a restore,
- * or during a pool change.
+ * Tests the grace periods for Services whose address is in no pool, at the start of a leadership term, during a
+ * restore, or during a pool change.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

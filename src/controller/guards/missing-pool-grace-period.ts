@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Grace period for Services whose pool may not have arrived yet: when a leadership term begins, while there is no pool,
- * and shortly after the first ones arrive. The pool may have been deleted together with its CRD, or a restore may create
- * the Services before their pools. Such Services keep their addresses until pools exist and have been stable for a while.
+ * and shortly after the first ones arrive. The pool may have been deleted together with its CRD, or a restore may
+ * create the Services before their pools. Such Services keep their addresses until pools exist and have been stable for
+ * a while.
  */
 
 import type { CrdPresenceChecker } from '../../daemon/crd-presence.ts'

@@ -26,7 +26,9 @@ import {
   listSkippedProbes,
 } from './speaker-reports.ts'
 
-/** Time that the controller gets to allocate an address to a new Service: the default lease duration, and slow writes. */
+/**
+ * Time that the controller gets to allocate an address to a new Service: the default lease duration, and slow writes.
+ */
 const ALLOCATION_GRACE_MS = 30_000
 
 const UNCONFIRMED_CAUSES = [...ACCESS_PROBLEM_CODES, 'speakerConfigInvalid'].map((code) => ({ code }))

@@ -9,11 +9,11 @@
  *   108: nop
  *   109: fwmark 0x3 nop
  *
- * The second rule 107 routes the replies. With `src_valid_mark`, it also answers the reverse-path check of a request, for
- * which the kernel uses the request's output interface as `iif`. Rule 105 leaves the request itself to the node's other
- * rules. If its endpoint is behind eth1 too, both lookups have the same `iif`. Such a request has a mark without a slot,
- * and rule 106 tells the lookups apart: the endpoint has a specific route and the client has none. Replies must not match
- * rule 106, which would send them directly to a client on the link.
+ * The second rule 107 routes the replies. With `src_valid_mark`, it also answers the reverse-path check of a request,
+ * for which the kernel uses the request's output interface as `iif`. Rule 105 leaves the request itself to the node's
+ * other rules. If its endpoint is behind eth1 too, both lookups have the same `iif`. Such a request has a mark without
+ * a slot, and rule 106 tells the lookups apart: the endpoint has a specific route and the client has none. Replies must
+ * not match rule 106, which would send them directly to a client on the link.
  *
  * Rule 109 has no effect. It records that `src_valid_mark` was 0, so that a later agent can restore that value. Its
  * mark is the index of the interface, because the name may change, or pass to another interface.

@@ -179,7 +179,8 @@ static void record_direct_requests(const struct family *family, const struct mar
 /*
  * A request needs the packet mark only to pass the reverse-path filter. If the node's own route to the client uses the
  * gateway's interface, the client may be on that link, and neither direction gets a packet mark. The conntrack mark
- * records that for the replies, unless `record_direct_requests` has decided. policy-routing.c explains the packet marks.
+ * records that for the replies, unless `record_direct_requests` has decided. policy-routing.c explains the packet
+ * marks.
  */
 static void mark_requests(const struct family *family, const struct marks *marks) {
   for (int is_checked = 1; is_checked >= 0; is_checked--) {
@@ -289,8 +290,8 @@ static void if_next_hop_is_not_gateway(const struct family *family) {
 }
 
 /*
- * Leaves replies to clients on the gateway's link alone, unless the TTL shows that they send through the gateway. Such a
- * client is its own next hop. nftables cannot compare two fields, so the next hop is added to a set in which the
+ * Leaves replies to clients on the gateway's link alone, unless the TTL shows that they send through the gateway. Such
+ * a client is its own next hop. nftables cannot compare two fields, so the next hop is added to a set in which the
  * destination is then looked up.
  */
 static void accept_on_link_replies(const struct family *family, const struct marks *marks, const char *chain) {

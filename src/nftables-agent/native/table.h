@@ -45,7 +45,10 @@ bool table_elements_were_changed(struct table *table, int64_t now_ms);
 
 int table_remove(struct table *table);
 
-/* Returns whether the kernel has no `dup` expression for a family, even after trying to load its module. Changes no table. */
+/*
+ * Returns whether the kernel has no `dup` expression for a family, even after trying to load its module. Changes no
+ * table.
+ */
 bool kernel_lacks_dup(const struct family *family);
 
 #endif

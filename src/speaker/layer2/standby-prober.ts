@@ -88,7 +88,9 @@ export class StandbyProber {
     this.#isRunning = false
   }
 
-  /** Probes each target once. Resolves after the interval to the MAC address of another host that replied, by address. */
+  /**
+   * Probes each target once. Resolves after the interval to the MAC address of another host that replied, by address.
+   */
   async #probe(targets: readonly Target[]): Promise<ReadonlyMap<string, string>> {
     const { clock } = this.#options
     const links = [...this.#options.links()].filter(({ carrier }) => carrier)
