@@ -267,8 +267,9 @@ spec:
             severity: warning
         - alert: MetalLBAllocationFailure
           annotations:
-            description: 'These Services are unreachable from outside the cluster. Run: kubectl
-              metallb status --metallb-namespace metallb-system'
+            description: 'These Services lack an address that they request. Those that keep
+              another address still use it. Run: kubectl metallb status --metallb-namespace
+              metallb-system'
             runbook_url: docs/runbooks/MetalLBAllocationFailure.md
             summary: 'Services wait for an address{{ with $labels.pool }} of pool {{ . }}{{
               end }}: {{ $labels.reason }}'

@@ -243,12 +243,12 @@ for (const { name, statusFields, announcers, state } of STATE_CASES) {
 const DUAL_STACK = ['ipv4', 'ipv6'] as const
 for (const { clusterFamilies, ips, reason, expected } of [
   { clusterFamilies: DUAL_STACK, ips: ['192.0.2.1'], reason: 'poolExhausted', expected: 'warning' },
-  { clusterFamilies: DUAL_STACK, ips: ['2001:db8::1'], reason: 'addressNotInPool', expected: 'warning' },
+  { clusterFamilies: DUAL_STACK, ips: ['2001:db8::1'], reason: 'addressInNoPool', expected: 'warning' },
   { clusterFamilies: DUAL_STACK, ips: [], reason: 'poolExhausted', expected: 'error' },
-  { clusterFamilies: DUAL_STACK, ips: ['192.0.2.1', '2001:db8::1'], reason: 'addressNotInPool', expected: 'error' },
+  { clusterFamilies: DUAL_STACK, ips: ['192.0.2.1', '2001:db8::1'], reason: 'addressInNoPool', expected: 'error' },
   { clusterFamilies: DUAL_STACK, ips: ['192.0.2.1'], reason: 'invalidRequest', expected: 'error' },
   { clusterFamilies: DUAL_STACK, ips: ['192.0.2.1'], reason: 'otherLoadBalancer', expected: 'error' },
-  { clusterFamilies: ['ipv4'], ips: ['192.0.2.1'], reason: 'addressNotInPool', expected: 'error' },
+  { clusterFamilies: ['ipv4'], ips: ['192.0.2.1'], reason: 'addressInNoPool', expected: 'error' },
 ] as const) {
   test(`metallb status rates ${reason} as ${expected} for a Service with ${ips.length} of ${clusterFamilies.length} addresses`, () => {
     const entry = {
