@@ -307,7 +307,8 @@ speaker:
       - ^nodelocaldns.*
       - ^lxc.*
       - ^nerdctl.*
-  # Also announce from nodes that are excluded from external load balancers.
+  # Also announce from nodes that are excluded from external load balancers. By default, control-plane nodes with that
+  # label rank last. To exclude them too, add `--ignore-exclude-lb=false` to `extraArgs`.
   ignoreExcludeLB: false
   # With externalTrafficPolicy Local, move an address away from a node as soon as its Pods terminate. `false` is MetalLB's
   # rule, which keeps their open connections but lets them refuse new ones (docs/guides/rolling-updates.md).
