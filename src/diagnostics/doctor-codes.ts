@@ -50,3 +50,11 @@ export const DOCTOR_FINDING_CODES = [
 
 /** Condition reason for a Service whose address another load balancer controller keeps overwriting. */
 export const OTHER_LOAD_BALANCER_REASON = 'otherLoadBalancer'
+
+/** Reasons of the AddressAssigned condition that concern the whole Service, and not one of its addresses. */
+export const WHOLE_SERVICE_REASONS: ReadonlySet<string> = new Set([
+  'invalidRequest',
+  'conflictingRequest',
+  'objectTooLarge',
+  OTHER_LOAD_BALANCER_REASON,
+])

@@ -8,7 +8,7 @@ import type { ClusterSnapshot } from '../../diagnostics/checks/check.ts'
 import { summarizeConnectionForwarding } from '../../diagnostics/conn-forwarding-status.ts'
 import { formatControlPlaneBackends, formatControlPlaneHeadline } from '../../diagnostics/control-plane-summary.ts'
 import type { OnDemandDataPathProbes } from '../../diagnostics/data-path-results.ts'
-import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/doctor-codes.ts'
+import { OTHER_LOAD_BALANCER_REASON, WHOLE_SERVICE_REASONS } from '../../diagnostics/doctor-codes.ts'
 import { formatRemediation } from '../../diagnostics/finding.ts'
 import {
   createProbeResultMerger,
@@ -397,14 +397,6 @@ function buildCheckedServiceRow(
       }
     : row
 }
-
-/** Reasons of the AddressAssigned condition that concern the whole Service, and not one of its addresses. */
-const WHOLE_SERVICE_REASONS = new Set([
-  'invalidRequest',
-  'conflictingRequest',
-  'objectTooLarge',
-  OTHER_LOAD_BALANCER_REASON,
-])
 
 type ServiceRowInput = Pick<CachedService, 'current' | 'object'> &
   Readonly<{ service: Pick<Service, 'key'> & Partial<Pick<Service, 'clusterFamilies'>> }>
