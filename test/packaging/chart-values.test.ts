@@ -67,6 +67,19 @@ test('the chart puts the labels of a component on its workload and its Pods, as 
   }
 })
 
+test('the speakers do not tolerate not-ready:NoSchedule, so a new node gets its speaker when it is ready', () => {
+  const documents = parseAllDocuments(renderChart('', '--show-only', 'templates/speaker.yaml'))
+  const daemonSet: unknown = documents.find((document) => document.get('kind') === 'DaemonSet')?.toJS()
+  const keys = getNestedList(daemonSet, 'spec', 'template', 'spec', 'tolerations').map((toleration) =>
+    getNestedString(toleration, 'key'),
+  )
+  // A toleration without a key matches every taint.
+  assert.deepEqual(
+    keys.filter((key) => key === '' || key.startsWith('node.kubernetes.io/')),
+    ['node.kubernetes.io/unreachable'],
+  )
+})
+
 const UPGRADE_CASES = [
   { values: 'image: {tag: quickstart-1}', expected: ['image.tag'] },
   { values: 'speaker: {image: {tag: v0.0.9}}', expected: ['speaker.image.tag'] },
