@@ -7,6 +7,7 @@ import { suite, test } from 'node:test'
 import { systemClock as clock } from '../../../src/lib/clock.ts'
 import { CONTROL_PLANE_PORTS } from '../../../src/model/control-plane.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
+import { sleep } from '../../framework/netns/network-namespace.ts'
 import { AGENT_BINARY } from './conn-forwarding-fixture.ts'
 import { FAMILIES, type Host, Subnet, startPair, TABLE } from './control-plane-fixture.ts'
 
@@ -80,6 +81,24 @@ suite('a running control-plane speaker', { concurrency: 8 }, () => {
     const elected = await subnet.waitForOwner([owner, other])
     await subnet.waitFor('only the owner answers', async () => (await client.listVipHolders()).join() === elected.mac)
     await client.waitForAnswer(elected)
+  })
+
+  test('answers ARP requests for the VIP whenever it runs, if all speakers are suspended again and again', async (t) => {
+    const subnet = new Subnet(t)
+    const { owner, other, client } = await startPair(subnet)
+    const speakers = [owner, other].map((node) => node.getProcess('speaker'))
+    for (let pause = 1; pause <= 5; pause++) {
+      for (const speaker of speakers) speaker.signal('SIGSTOP')
+      // The only request arrives during the pause, so a speaker that resumes in silence never answers it.
+      const command = ['stdbuf', '-oL', 'arping', '-c1', '-C1', '-W10', '-i', 'eth0', subnet.vip]
+      const arping = client.start(`arping-${pause}`, command)
+      await arping.waitForLog('ARPING', 20_000)
+      await sleep(500)
+      assert.equal(arping.hasExited, false, arping.describe())
+      for (const speaker of speakers) speaker.signal('SIGCONT')
+      await subnet.waitFor('arping exits', () => arping.hasExited)
+      assert.match(arping.log, new RegExp(`from ${owner.mac}`), `no reply after pause ${pause}`)
+    }
   })
 
   test('restores its rules, and shares the node with the ordinary nftables agent', async (t) => {
