@@ -17,11 +17,13 @@ import { planBgp } from './bgp.ts'
 import { PlanDependencyIndex } from './dependency-index.ts'
 import { groupEquivalentBgpNodes } from './equivalent-bgp-nodes.ts'
 import { planL2 } from './l2.ts'
+import { MAX_SPEAKERS_FOR_FULL_ELECTION } from './plan-node-dependencies.ts'
 import type { ClusterState, LastResortState } from './planner-input.ts'
 
 const NODES = ['a', 'b']
 const NOT_READY = { isNotReady: true }
 const LABELLED = { excluded: true, labels: { 'node-role.kubernetes.io/control-plane': '' } }
+const A_DRAINED = { drained: new Set(['a']) }
 const GATEWAYS = { ipv4: mustParseIp('10.0.0.254'), ipv6: mustParseIp('2001:db8::fe') }
 
 const publishForA = (state: Partial<LastResortState>) => ({
@@ -69,6 +71,22 @@ const CASES: readonly (Setup & Readonly<{ name: string; l2: string; bgp: string 
     l2: 'b',
     bgp: 'ab',
   },
+  { name: 'a labelled node replaces a drained worker', b: LABELLED, fields: A_DRAINED, l2: 'b', bgp: 'b' },
+  {
+    name: 'a labelled node gets the routes of a leaving worker',
+    a: { leaving: 'deleted' },
+    b: LABELLED,
+    l2: 'a',
+    bgp: 'b',
+  },
+  {
+    name: 'a drained worker outranks a drained labelled node',
+    a: LABELLED,
+    fields: { drained: new Set(NODES) },
+    l2: 'b',
+    bgp: 'b',
+  },
+  { name: 'a drained node outranks one that is not ready', b: NOT_READY, fields: A_DRAINED, l2: 'a', bgp: 'a' },
   {
     name: '--ignore-exclude-lb ignores the label',
     a: LABELLED,
@@ -122,6 +140,27 @@ for (const { name, l2, bgp, ...setup } of CASES) {
     assert.deepEqual(announcers, [l2, bgp])
   })
 }
+
+test('planL2 does not hand the address of a drained worker to a labelled MetalLB member', () => {
+  const fields = { ...A_DRAINED, hasLegacySpeaker: true, legacySpeakers: new Set(['b']) }
+  const clusterState = buildCluster({ a: {}, b: LABELLED, fields })
+  assert.ok(planL2(buildService(), [buildReadyEndpoint('b')], { clusterState, node: 'a' }).announce)
+})
+
+test('planL2 elects a labelled node in a large cluster whose workers are all drained', () => {
+  const workers = Array.from({ length: 2 * MAX_SPEAKERS_FOR_FULL_ELECTION }, (_, index) => `worker-${index}`)
+  const names = ['a', ...workers]
+  const clusterState = buildClusterState(
+    {
+      nodes: [buildNode('a', LABELLED), ...workers.map((name) => buildNode(name))],
+      pools: [buildPool('lan', '10.0.0.0/25')],
+      l2: [buildL2Advertisement(names)],
+    },
+    { ignoreExcludeLabel: null, drained: new Set(workers) },
+  )
+  const announces = (node: string) => planL2(buildService(), [buildReadyEndpoint('a')], { clusterState, node }).announce
+  assert.deepEqual(names.filter(announces), ['a'])
+})
 
 test('planL2 and planBgp say why a node ranks last', () => {
   const context = { clusterState: buildCluster({ a: NOT_READY }), node: 'a' }

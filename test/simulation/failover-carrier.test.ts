@@ -313,6 +313,22 @@ async function startWithoutSwitch(
   return cluster
 }
 
+const BARE_LINK = { name: 'eth1', addresses: [] }
+for (const { title, links, probes = true } of [
+  { title: 'has no address', links: [BARE_LINK] },
+  { title: 'is not probed because of --l2-probes=false', links: [CLIENT_LINK], probes: false },
+]) {
+  test(`while the switch that carries memberlist traffic is down, no address moves if the client link ${title}`, async () => {
+    const spec = { ...THREE_NODES, interfaces: ['eth1'] }
+    const cluster = await SimSpeakerCluster.startAll(spec, { links: ['eth0', ...links], probes })
+    const claims = cluster.nodes.map(listClaims)
+    assert.equal(claims.flat().length, THREE_NODES.services)
+    for (const node of cluster.nodes) unplug(cluster, node, [UNPLUGGED, ...links])
+    await advanceAndPlan(cluster, 12_000)
+    assert.deepEqual(cluster.nodes.map(listClaims), claims)
+  })
+}
+
 const FAILURES_WITHOUT_SWITCH: readonly Readonly<{
   title: string
   maxDuplicateMs?: number

@@ -15,8 +15,17 @@ const link = (name: string, ...addresses: readonly string[]) =>
 const STORAGE = link('eth1', '198.51.100.1')
 const FLOATING = buildLink({ addresses: [{ address: NEW, prefixBits: 32, mayFloat: true }] })
 
-/** `steps` are the node's links, 2 s apart. The last ones stay for a minute. */
-const CASES: readonly Readonly<{ name: string; bound?: string; steps: readonly Link[][]; isChanged: boolean }>[] = [
+/**
+ * `steps` are the node's links, 2 s apart. The last ones stay for a minute. The Node lists the memberlist's address for
+ * `listedMs`, by default for ever.
+ */
+const CASES: readonly Readonly<{
+  name: string
+  bound?: string
+  steps: readonly Link[][]
+  listedMs?: number
+  isChanged: boolean
+}>[] = [
   {
     name: 'is removed, and another is added',
     steps: [[link('eth0', OLD)], [link('eth0')], [link('eth0', NEW)]],
@@ -24,8 +33,24 @@ const CASES: readonly Readonly<{ name: string; bound?: string; steps: readonly L
   },
   {
     name: 'is removed after another was added',
-    steps: [[link('eth0', OLD, NEW)], [link('eth0', NEW)]],
+    steps: [[link('eth0', OLD)], [link('eth0', OLD, NEW)], [link('eth0', NEW)]],
     isChanged: true,
+  },
+  {
+    name: 'is missing, and its link keeps a second address',
+    steps: [[link('eth0', OLD, NEW)], [link('eth0', NEW)]],
+    isChanged: false,
+  },
+  {
+    name: 'is removed from a link with a second address, and later from the Node',
+    steps: [[link('eth0', OLD, NEW)], [link('eth0', NEW)]],
+    listedMs: 20_000,
+    isChanged: true,
+  },
+  {
+    name: 'is missing, and its link falls back to a link-local address',
+    steps: [[link('eth0', OLD)], [link('eth0', '169.254.7.7')]],
+    isChanged: false,
   },
   {
     name: 'is replaced on a new bond',
@@ -42,6 +67,7 @@ const CASES: readonly Readonly<{ name: string; bound?: string; steps: readonly L
   {
     name: 'is missing for 2 s',
     steps: [[link('eth0', OLD, NEW)], [link('eth0', NEW)], [link('eth0', OLD, NEW)]],
+    listedMs: 0,
     isChanged: false,
   },
   {
@@ -50,6 +76,7 @@ const CASES: readonly Readonly<{ name: string; bound?: string; steps: readonly L
       [link('eth0', OLD), STORAGE],
       [link('eth0'), STORAGE],
     ],
+    listedMs: 0,
     isChanged: false,
   },
   {
@@ -65,6 +92,7 @@ const CASES: readonly Readonly<{ name: string; bound?: string; steps: readonly L
   {
     name: 'is removed with the carrier',
     steps: [[link('eth0', OLD, NEW)], [{ ...link('eth0', NEW), carrier: false }]],
+    listedMs: 0,
     isChanged: false,
   },
   {
@@ -74,11 +102,13 @@ const CASES: readonly Readonly<{ name: string; bound?: string; steps: readonly L
     isChanged: false,
   },
 ]
-for (const { name, bound = OLD, steps, isChanged } of CASES) {
+for (const { name, bound = OLD, steps, listedMs = Infinity, isChanged } of CASES) {
   test(`waitForAddressChange ${isChanged ? 'resolves' : 'keeps waiting'} if the memberlist's address ${name}`, async () => {
     const clock = new SimClock()
     const links = new SimLinks(steps[0] ?? [])
-    const changed = waitForAddressChange(bound, { links, clock, log: createLog('none') })
+    const endMs = clock.monotonicMs() + listedMs
+    const isListed = () => clock.monotonicMs() < endMs
+    const changed = waitForAddressChange(bound, { links, isListed, clock, log: createLog('none') })
     for (const step of steps) {
       links.replace(step)
       await clock.advance(2000)

@@ -48,6 +48,11 @@ test('the membership view excludes a starting member and includes a member witho
   assert.deepEqual([...speakers], ['a', 'c'])
 })
 
+test('the membership view lists a drained member without a BGP session, so that no node withdraws in its favor', () => {
+  const { drained, noBgpSession } = buildView([buildMember('a', { drained: true, noBgpSession: true })])
+  assert.deepEqual([[...drained], [...noBgpSession]], [['a'], ['a']])
+})
+
 test('the membership view marks only the interfaces that a member reports as missing', () => {
   const { interfaces } = buildView([
     buildMember('a', { missingInterfaces: new Set(['eth1']) }),
