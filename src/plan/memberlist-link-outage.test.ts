@@ -35,8 +35,8 @@ type OutageCase = Readonly<{
   isDrained?: boolean
   /** Whether `b` was dead before the outage. */
   isAlone?: boolean
-  /** Whether no other host answers for the address. */
-  isUnanswered?: boolean
+  /** The links on which the address is probed, and no other host answers. */
+  silentLinks?: readonly string[]
   isLocal?: boolean
   ip?: string
 }>
@@ -47,7 +47,7 @@ function buildPlanContext({
   interfaces = [],
   isDrained,
   isAlone = (outage?.peers ?? 'listed') !== 'listed',
-  isUnanswered = false,
+  silentLinks = [],
 }: OutageCase): PlanContext {
   const spec = {
     nodes,
@@ -58,7 +58,7 @@ function buildPlanContext({
   const fields = {
     speakers: new Set(isAlone ? ['a'] : nodes.map(({ name }) => name)),
     drained: new Set([...(isDrained ? ['a'] : []), ...(isAlone ? [] : ['b'])]),
-    unanswered: { has: () => isUnanswered },
+    unanswered: { get: () => silentLinks },
   }
   return { node: 'a', clusterState: buildClusterState(spec, { ...fields, linkOutage: { ...OUTAGE, ...outage } }) }
 }
@@ -98,21 +98,34 @@ const L2_CASES: readonly (OutageCase & Readonly<{ answersOn: readonly string[] |
   {
     title: 'takes an address for which nobody answers, on the links that work',
     outage: { peers: 'announcing', intactLinks: ['eth1'], restoredLinks: ['eth2'] },
-    isUnanswered: true,
+    silentLinks: ['eth0', 'eth1', 'eth2'],
     answersOn: ['eth1', 'eth2'],
+  },
+  {
+    title: 'takes an address only on the links on which it was probed',
+    outage: { peers: 'announcing' },
+    silentLinks: ['eth2'],
+    answersOn: ['eth2'],
+  },
+  {
+    title: 'takes no address that was probed only on a link that is not advertised',
+    outage: { peers: 'announcing' },
+    interfaces: ['eth1'],
+    silentLinks: ['eth2'],
+    answersOn: null,
   },
   {
     title: 'takes no address of the lost network, although nobody answers',
     outage: { lostNetworks: listNetworks('10.0.0.0/24') },
-    isUnanswered: true,
+    silentLinks: ['eth1'],
     answersOn: null,
   },
   {
     title: 'lets a drained node take an address for which nobody answers',
     outage: ISOLATED,
     isDrained: true,
-    isUnanswered: true,
-    answersOn: 'all',
+    silentLinks: ['eth1'],
+    answersOn: ['eth1'],
   },
   { title: 'announces after the rejoin has timed out', outage: ISOLATED, answersOn: 'all' },
   { title: 'keeps a drained node drained after the timeout', outage: ISOLATED, isDrained: true, answersOn: null },

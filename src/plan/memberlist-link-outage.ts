@@ -61,7 +61,10 @@ export function planL2DuringLinkOutage(
   if (!claims[0]) return skipped
   const { order } = runL2Election(service, endpoints, { ...clusterState, speakers: rivals.union(self) })
   const standby = { ip: claims[0].ip, rank: order.includes(node) ? order.indexOf(node) : order.length }
-  return clusterState.unanswered?.has(service.key) ? { announce: true, claims, standby } : { ...skipped, standby }
+  // Silence says nothing about a link on which no probe could be sent.
+  const silentLinks = clusterState.unanswered?.get(service.key) ?? []
+  const taken = claims.flatMap((claim) => restrictToLinks(claim, silentLinks))
+  return taken.length > 0 ? { announce: true, claims: taken, standby } : { ...skipped, standby }
 }
 
 /** Restricts claims to the intact links and `moreLinks`. */
@@ -72,11 +75,15 @@ function restrictClaims(
 ): readonly AddressClaim[] {
   if (outage.intactLinks === 'all') return claims
   const links = [...outage.intactLinks, ...moreLinks]
-  return claims.flatMap(({ ip, interfaces }) => {
-    if (interfaces === 'all' && moreLinks.length === 0 && isOnLostNetwork(ip, outage)) return []
-    const usable = links.filter((name) => interfaces === 'all' || interfaces.includes(name))
-    return usable.length > 0 ? { ip, interfaces: usable } : []
+  return claims.flatMap((claim) => {
+    if (claim.interfaces === 'all' && moreLinks.length === 0 && isOnLostNetwork(claim.ip, outage)) return []
+    return restrictToLinks(claim, links)
   })
+}
+
+function restrictToLinks({ ip, interfaces }: AddressClaim, links: readonly string[]): readonly AddressClaim[] {
+  const usable = links.filter((name) => interfaces === 'all' || interfaces.includes(name))
+  return usable.length > 0 ? [{ ip, interfaces: usable }] : []
 }
 
 /**

@@ -132,8 +132,11 @@ export type ClusterState = Readonly<{
   permits?: Pick<ReadonlySet<string>, 'has'>
   /** The restrictions on the local node's announcements, which are set while its memberlist interface has an outage. */
   linkOutage?: CarrierLossRestrictions | undefined
-  /** The Services for whose address no other host answers during that outage, by `namespace/name`. Defaults to none. */
-  unanswered?: Pick<ReadonlySet<string>, 'has'>
+  /**
+   * The links on which the address of a Service is probed during that outage without any other host answering, by
+   * `namespace/name`. Defaults to none.
+   */
+  unanswered?: Pick<ReadonlyMap<string, readonly string[]>, 'get'>
   /** Value of --ignore-exclude-lb, or null if it is unset; see `getExcludeLabelEffect`. */
   ignoreExcludeLabel: boolean | null
   /**

@@ -14,8 +14,10 @@ import type { PlannedService } from '../announce-decision-observer.ts'
 export type StandbyProberOptions = Omit<AddressProbeOptions, 'links'> &
   Readonly<{ links(): Iterable<Link>; clock: Clock }>
 
-/** `mac` is the host that answered the last probe. */
-type Target = { standby: L2Standby; misses: number; mac: string | null; isUnanswered: boolean }
+/** `mac` is the host that answered the last probe. `silentLinks` is the result of `StandbyProber.get`. */
+type Target = { standby: L2Standby; misses: number; mac: string | null; silentLinks: readonly string[] }
+/** The result of probing one address: the links on which a probe was sent, and another host that replied. */
+type ProbeResult = { links: readonly string[]; mac: string | null }
 
 const INTERVAL_MS = 1000
 /**
@@ -41,9 +43,9 @@ export class StandbyProber {
     this.#options = options
   }
 
-  /** Returns whether no other host answers for the address of this Service. */
-  has(service: string): boolean {
-    return this.#targets.get(service)?.isUnanswered ?? false
+  /** Returns the links on which the address of this Service is probed if no other host answers, and otherwise none. */
+  get(service: string): readonly string[] {
+    return this.#targets.get(service)?.silentLinks ?? []
   }
 
   /** Registers a listener that is called when `takeAffectedServices` has something to return. */
@@ -51,7 +53,7 @@ export class StandbyProber {
     this.#listeners.push(listener)
   }
 
-  /** Returns the Services for which the result of `has` has changed since the last call. */
+  /** Returns the Services for which the result of `get` has changed since the last call. */
   takeAffectedServices(): readonly string[] {
     return this.#affected.splice(0)
   }
@@ -61,7 +63,7 @@ export class StandbyProber {
     const known = this.#targets.get(key)
     if (!standby) this.#targets.delete(key)
     else if (known?.standby.ip === standby.ip) known.standby = standby
-    else this.#targets.set(key, { standby, misses: 0, mac: null, isUnanswered: false })
+    else this.#targets.set(key, { standby, misses: 0, mac: null, silentLinks: [] })
     if (standby && !this.#isRunning) runInBackground('probing for unanswered addresses', this.#run())
   }
 
@@ -74,13 +76,15 @@ export class StandbyProber {
     await sleep(this.#options.clock, BATCH_INTERVAL_MS) // The other Services are planned meanwhile.
     while (this.#targets.size > 0) {
       const targets = [...this.#targets]
-      const replies = await this.#probe(targets.map(([, target]) => target))
+      const results = await this.#probe(targets.map(([, target]) => target))
       for (const [key, target] of targets) {
-        target.mac = replies.get(target.standby.ip) ?? null
-        target.misses = target.mac ? 0 : target.misses + 1
+        const { links = [], mac = null } = results.get(target.standby.ip) ?? {}
+        target.mac = mac
+        target.misses = mac || links.length === 0 ? 0 : target.misses + 1
         const isDue = target.misses >= Math.min(MIN_MISSES + MISSES_PER_RANK * target.standby.rank, MAX_MISSES)
-        if (target.isUnanswered ? target.mac === null : !isDue) continue
-        target.isUnanswered = !target.isUnanswered
+        const silentLinks = (target.silentLinks.length > 0 ? mac === null : isDue) ? links : []
+        if (silentLinks.join() === target.silentLinks.join()) continue
+        target.silentLinks = silentLinks
         this.#affected.push(key)
       }
       if (this.#affected.length > 0) for (const listener of this.#listeners) listener()
@@ -88,25 +92,27 @@ export class StandbyProber {
     this.#isRunning = false
   }
 
-  /**
-   * Probes each target once. Resolves after the interval to the MAC address of another host that replied, by address.
-   */
-  async #probe(targets: readonly Target[]): Promise<ReadonlyMap<string, string>> {
+  /** Probes each target once. Resolves after the interval to the results by address. */
+  async #probe(targets: readonly Target[]): Promise<ReadonlyMap<string, ProbeResult>> {
     const { clock } = this.#options
     const links = [...this.#options.links()].filter(({ carrier }) => carrier)
-    const prober = new AddressProbe({ ...this.#options, links })
-    const replies = new Map<string, string>()
+    const probers = links.map((link) => ({ link, prober: new AddressProbe({ ...this.#options, links: [link] }) }))
+    const results = new Map<string, ProbeResult>()
     const collect = async (waitMs: number) => {
       await sleep(clock, Math.max(waitMs, BATCH_INTERVAL_MS))
-      for (const { ip, mac } of prober.readReplies()) if (!links.some((link) => link.mac === mac)) replies.set(ip, mac)
+      for (const { ip, mac } of probers.flatMap(({ prober }) => [...prober.readReplies()])) {
+        const result = results.get(ip)
+        if (result && !links.some((link) => link.mac === mac)) result.mac = mac
+      }
     }
     const endMs = clock.monotonicMs() + INTERVAL_MS
     for (const [index, { standby, mac }] of targets.entries()) {
-      prober.sendProbe({ ip: standby.ip, to: mac })
+      const sent = probers.filter(({ prober }) => prober.sendProbe({ ip: standby.ip, to: mac }))
+      results.set(standby.ip, { links: sent.map(({ link }) => link.name), mac: results.get(standby.ip)?.mac ?? null })
       if ((index + 1) % BATCH_SIZE === 0) await collect(0)
     }
     await collect(endMs - clock.monotonicMs())
-    prober.close()
-    return replies
+    for (const { prober } of probers) prober.close()
+    return results
   }
 }
