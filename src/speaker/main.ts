@@ -16,6 +16,7 @@ import { runInBackground } from '../lib/background-task.ts'
 import { systemClock as clock, getTimeSinceBootMs } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
+import { formatIp } from '../net/ip.ts'
 import type { Link } from '../net/links.ts'
 import { readCpuLimitMillicores } from '../os/cpu-limit.ts'
 import { lookUpNeighborMac } from '../os/procfs.ts'
@@ -75,11 +76,21 @@ export async function main(flags: SpeakerFlags, warnings: readonly string[]): Pr
     const reporter = environment.createReporter?.(components)
     registerObservability(components, environment, daemon)
     const stops = [daemon.stopped]
-    if (settings.config) stops.push(waitForAddressChange(settings.config.bind.address, { ...components, clock, log }))
+    if (settings.config) stops.push(waitForNewAddress(settings.config.bind.address, components, log))
     await runUntilStopped({ ...daemon, stopped: Promise.race(stops) }, createAnnouncer(components, reporter, daemon))
   }
   environment?.api?.close()
   await daemon.close()
+}
+
+/** Resolves when the memberlist's address `bound` has been replaced. */
+function waitForNewAddress(bound: string, { speaker, links }: SpeakerComponents, log: Log): Promise<void> {
+  const isListed = () => {
+    const { configuration, node } = speaker.view
+    if (!configuration.model) return true
+    return configuration.model.nodes.get(node)?.addresses.some((ip) => formatIp(ip) === bound) ?? false
+  }
+  return waitForAddressChange(bound, { links, isListed, clock, log })
 }
 
 /** Registers the readiness conditions, metrics and admin API endpoints of the speaker's components. */

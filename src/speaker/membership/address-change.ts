@@ -7,30 +7,43 @@ import type { Link, LinkMonitor } from '../../net/links.ts'
 /** Time for which the address must be missing. Network managers remove and add addresses one by one. */
 const SETTLE_MS = 3000
 
+const LINK_LOCAL = /^(169\.254\.|fe80:)/
+
+type AddressChangeOptions = Readonly<{
+  links: Pick<LinkMonitor, 'list' | 'onChange'>
+  /** Returns whether the Node still lists the memberlist's address, or is not known yet. */
+  isListed(): boolean
+  clock: Clock
+  log: Log
+}>
+
 /**
  * Resolves when the memberlist's address `bound` has been replaced: no link has it, and a link with a carrier has an
  * address of its family that is new, or that was on the same link. An address that is merely missing may return, and a
- * restarted speaker could not bind it.
+ * restarted speaker could not bind it. An address that the link had from the start therefore counts only once the Node
+ * no longer lists `bound`.
  */
 export function waitForAddressChange(
   bound: string,
-  { links, clock, log }: Readonly<{ links: Pick<LinkMonitor, 'list' | 'onChange'>; clock: Clock; log: Log }>,
+  { links, isListed, clock, log }: AddressChangeOptions,
 ): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   const hasBound = ({ addresses }: Link) => addresses.some(({ address }) => address === bound)
   // The addresses of the other links when `bound` was last seen. It may never be on a link, like 127.0.0.2.
   let unrelated: ReadonlySet<string> | undefined
+  const initial = new Set(links.list().flatMap(({ addresses }) => addresses.map(({ address }) => address)))
   let timer: Timer | undefined
+  let recheck: Timer | undefined
   const check = () => {
     const all = links.list()
     if (all.some(hasBound))
       unrelated = new Set(all.flatMap((link) => (hasBound(link) ? [] : link.addresses.map(({ address }) => address))))
     const successor = all
       .flatMap(({ carrier, addresses }) => (carrier ? addresses : []))
-      .find(
-        ({ address, mayFloat }) =>
-          !mayFloat && address.includes(':') === bound.includes(':') && unrelated?.has(address) === false,
-      )
+      .filter(({ address, mayFloat }) => !mayFloat && !LINK_LOCAL.test(address) && unrelated?.has(address) === false)
+      .find(({ address }) => address.includes(':') === bound.includes(':') && !(initial.has(address) && isListed()))
+    recheck?.cancel()
+    if (unrelated && !successor && !all.some(hasBound)) recheck = clock.after(SETTLE_MS, check) // The Node may change.
     if (successor && !all.some(hasBound)) {
       timer ??= clock.after(SETTLE_MS, () => {
         const change = `from ${bound} to ${successor.address}`
