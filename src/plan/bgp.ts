@@ -129,9 +129,9 @@ function checkNodeEligible({ clusterState, node }: PlanContext): SkippedPlan | n
 
 /**
  * Penalties for ranking last. A node that is not ready cannot forward at all. A control-plane node can, so it ranks
- * above a failing node.
+ * above a failing or leaving node.
  */
-const LAST_RESORT_PENALTIES = { notReady: 16, controlPlane: 2, none: 0 } as const
+const LAST_RESORT_PENALTIES = { notReady: 16, controlPlane: 1, none: 0 } as const
 
 /**
  * Returns the reason why a node does not announce a Service over BGP if the node is degraded and a better node can
@@ -159,7 +159,7 @@ function checkBetterAnnouncer(
     LAST_RESORT_PENALTIES[findLastResortReason(name, clusterState) ?? 'none'] +
     (terminating.has(name) ? 8 : 0) +
     (healthCheck && failsHealthCheck(name, healthCheck, clusterState) ? 4 : 0) +
-    (getLeavingReason(name) ? 1 : 0)
+    (getLeavingReason(name) ? 2 : 0)
   const penalty = getPenalty(node)
   if (penalty === 0) return null
   const ads = poolAds.filter(({ serviceSelectors }) => matchesAnySelector(serviceSelectors, service.labels))

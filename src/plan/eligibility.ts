@@ -181,7 +181,25 @@ export function findL2Candidates(input: EligibilityInput): string[] {
     if (penalty < minPenalty) [minPenalty, best] = [penalty, []]
     best.push(node)
   }
-  return applyFailbackHoldDown(best, input.clusterState)
+  return applyFailbackHoldDown([...best, ...findSuccessorsOfDrained(best, minPenalty, input)], input.clusterState)
+}
+
+/**
+ * Returns the labelled control-plane nodes that have no other disadvantage against the `best` nodes, if those are all
+ * drained. MetalLB's speakers expect a drained node to answer, so they neither interfere nor take over.
+ */
+function findSuccessorsOfDrained(best: readonly string[], penalty: number, input: EligibilityInput): string[] {
+  const { speakers, drained, legacySpeakers } = input.clusterState
+  if (!best.every((node) => drained?.has(node))) return []
+  const getPenalty = createL2ElectionPenaltyFunction(input)
+  return [...(input.serving ?? speakers)].filter(
+    (node) =>
+      findL2LastResortReason(node, input) === 'controlPlane' &&
+      getPenalty(node) === penalty + LAST_RESORT_PENALTIES.controlPlane &&
+      !drained?.has(node) &&
+      !legacySpeakers?.has(node) &&
+      getIneligibleReason(node, { ...input, healthCheck: null }) === null,
+  )
 }
 
 /**
@@ -202,7 +220,7 @@ function applyFailbackHoldDown(nodes: string[], { failback, drained }: ClusterSt
  * Penalties for ranking last. A node that cannot forward is worse than any other. One that can is still better than a
  * node with one of the defects that `createL2ElectionPenaltyFunction` lists.
  */
-const LAST_RESORT_PENALTIES = { notReady: 128, gateway: 64, flapping: 2, controlPlane: 1, none: 0 } as const
+export const LAST_RESORT_PENALTIES = { notReady: 128, gateway: 64, flapping: 2, controlPlane: 1, none: 0 } as const
 
 /**
  * Returns a function that computes a node's penalty in the Layer 2 election. In descending weight, a node is penalized

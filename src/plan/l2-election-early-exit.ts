@@ -5,7 +5,12 @@
  * nodes), and only the owner runs the full election. Nothing is cached, so the first plan is as fast as later ones.
  */
 
-import { createL2ElectionPenaltyFunction, type EligibilityInput, getIneligibleReason } from './eligibility.ts'
+import {
+  createL2ElectionPenaltyFunction,
+  type EligibilityInput,
+  getIneligibleReason,
+  LAST_RESORT_PENALTIES,
+} from './eligibility.ts'
 import { createOutranksPredicate } from './l2-election.ts'
 import { MAX_SPEAKERS_FOR_FULL_ELECTION, sampleMatchingNodes } from './plan-node-dependencies.ts'
 
@@ -25,7 +30,9 @@ export function findHigherRankedNode(node: string, input: EligibilityInput & Rea
   const localFailback = failback?.get(node)
   const ranksHigher = (other: string) => {
     const otherPenalty = getPenalty(other)
-    if (otherPenalty !== localPenalty) return otherPenalty < localPenalty
+    // A drained node may hand over to a labelled control-plane node.
+    const margin = drained?.has(other) ? LAST_RESORT_PENALTIES.controlPlane : 0
+    if (otherPenalty !== localPenalty) return otherPenalty + margin < localPenalty
     // Whether a drained node, or a node without drain support, announces depends on third nodes.
     if (drained?.size && (drained.has(other) || legacySpeakers?.has(other))) return false
     const { epoch = 0, holdDown = false } = failback?.get(other) ?? {}

@@ -93,9 +93,8 @@ export class LiveMemberMetadataIndex {
     if (failback) announcing.failback.set(name, failback)
     if (metadata.lastResort) announcing.lastResort.set(name, metadata.lastResort)
     if (metadata.l2Disabled) announcing.l2Disabled.add(name)
-    // A drained node has closed its BGP sessions deliberately, and reopens them if necessary.
     if (metadata.drained) announcing.drained.add(name)
-    else if (metadata.noBgpSession) announcing.noBgpSession.add(name)
+    if (metadata.noBgpSession) announcing.noBgpSession.add(name)
   }
 
   /** Removes a speaker that is dead or has left the memberlist from the index of live members. */
