@@ -269,8 +269,11 @@ async function restartRouter(fixture: LifecycleFixture): Promise<void> {
   await fixture.router.start(buildRouterConfig(fixture))
 }
 
-/** Deletes all Services and pools, and restores them in Velero's order: each Service and its status, and then the pools. */
-async function restoreBackup(fixture: LifecycleFixture): Promise<void> {
+/**
+ * Deletes all Services and pools, and restores them in one of the two orders of docs/guides/backup.md: the pools first
+ * while the controllers are stopped, or the Services first while they run, as Velero does.
+ */
+async function restoreBackup(fixture: LifecycleFixture, { variant }: LifecycleEvent): Promise<void> {
   const { client } = fixture.server
   const { items } = await client.list(`${SERVICES}?fieldSelector=spec.type=LoadBalancer`)
   const services = items.map(({ metadata: { name, annotations = {} }, spec, status }) => {
@@ -287,7 +290,28 @@ async function restoreBackup(fixture: LifecycleFixture): Promise<void> {
   const pools = POOLS.map((pool) => fixture.pools.build(pool))
   for (const object of [...services.map((service) => service.object), ...pools]) await client.delete(object)
   await sleep(HOLD_MS)
-  for (const { object, status } of services) await client.patchStatus(await client.create(object), status)
-  await sleep(HOLD_MS)
-  await applyObjects(fixture, ...pools)
+  const restoreServices = async () => {
+    for (const { object, status } of services) await client.patchStatus(await client.create(object), status)
+  }
+  if (variant === 0) {
+    await runWithoutControllers(fixture, async () => {
+      await applyObjects(fixture, ...pools)
+      await restoreServices()
+    })
+  } else {
+    await restoreServices()
+    await sleep(HOLD_MS)
+    await applyObjects(fixture, ...pools)
+  }
+}
+
+/** Excludes an upgrade, which would start the controllers again. */
+async function runWithoutControllers(fixture: LifecycleFixture, work: () => Promise<void>): Promise<void> {
+  const pods = ['pod', '--namespace=metallb-system', '--selector=app.kubernetes.io/component=controller']
+  await runExclusively(async () => {
+    await retryKubectl(fixture, 'scale', ...WORKLOADS.controller, '--replicas=0')
+    await retryKubectl(fixture, 'wait', '--for=delete', ...pods)
+    await work()
+    await retryKubectl(fixture, 'scale', ...WORKLOADS.controller, '--replicas=2')
+  })
 }

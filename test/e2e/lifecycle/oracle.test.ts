@@ -63,9 +63,9 @@ const CASES: readonly Readonly<{ name: string; round: Partial<RoundRecord>; expe
     expected: ['100 requests to web at 192.0.2.1 failed from 105.0 s to 115.0 s: timeout'],
   },
   {
-    name: 'counts the 30 s from the return of the API server',
-    round: { events: [REBOOT, buildEvent('stop-api-server', 115, 130)], failures: buildFailures(110, 160) },
-    expected: [],
+    name: 'does not extend the 30 s by an outage of the API server',
+    round: { events: [REBOOT, buildEvent('stop-api-server', 115, 130)], failures: buildFailures(110, 151) },
+    expected: ['410 requests to web at 192.0.2.1 failed from 110.0 s to 151.0 s: timeout'],
   },
   {
     name: 'reports an interruption while only the API server is stopped',

@@ -53,7 +53,7 @@ function findLateAllocations({ samples, events, fromMs, toMs }: RoundRecord): st
     const [created] = versions
     if (!created || created.atMs < fromMs) return []
     const pendingUntilMs = versions.find(({ ips }) => ips.length > 0)?.atMs ?? toMs
-    if (pendingUntilMs <= computeDeadlineMs(created.atMs, events)) return []
+    if (pendingUntilMs <= computeAllocationDeadlineMs(created.atMs, events)) return []
     return [`${created.name} had no address from ${formatTime(created.atMs)} to ${formatTime(pendingUntilMs)}`]
   })
 }
@@ -67,9 +67,7 @@ function findForbiddenInterruptions(round: RoundRecord): string[] {
     if (sample && sample.atMs >= round.fromMs) causes.push({ fromMs: sample.atMs, toMs: sample.atMs })
     // A tolerable interruption may directly precede the event, and would merge with the one that the event causes.
     const isExcused = ({ atMs }: FailedRequest) =>
-      causes.some(
-        ({ fromMs, toMs }) => atMs >= fromMs - MAX_INTERRUPTION_MS && atMs <= computeDeadlineMs(toMs, round.events),
-      )
+      causes.some(({ fromMs, toMs }) => atMs >= fromMs - MAX_INTERRUPTION_MS && atMs <= toMs + RECOVERY_MS)
     return groupIntoInterruptions(requests).flatMap((failed) => {
       const [fromMs, toMs] = [failed[0]?.atMs ?? 0, (failed.at(-1)?.atMs ?? 0) + REQUEST_INTERVAL_MS]
       if (toMs - fromMs <= MAX_INTERRUPTION_MS || failed.every(isExcused)) return []
@@ -90,11 +88,8 @@ function groupIntoInterruptions(requests: readonly FailedRequest[]): FailedReque
   return interruptions
 }
 
-/**
- * Returns the end of the recovery time that begins at `startMs`. It begins again after an outage of the API server,
- * without which neither addresses nor endpoints can change.
- */
-function computeDeadlineMs(startMs: number, events: readonly EventRecord[]): number {
+/** Returns when a Service created at `startMs` is overdue. Its time begins again after an outage of the API server. */
+function computeAllocationDeadlineMs(startMs: number, events: readonly EventRecord[]): number {
   const outages = events.filter(({ kind, fromMs }) => kind === 'stop-api-server' && fromMs < startMs + RECOVERY_MS)
   return Math.max(startMs, ...outages.map(({ toMs }) => toMs)) + RECOVERY_MS
 }

@@ -29,8 +29,8 @@ const CHECK_INTERVAL_MS = 500
 const RECENT_MS = REQUEST_TIMEOUT_MS + 2000
 
 /**
- * Builds a cluster and takes it through the first `roundCount` rounds of the seed. After the first round with a
- * violation, it throws an error with the seed and the events so far. It can be called only once in a sandbox.
+ * Builds a cluster and takes it through the first `roundCount` rounds of the seed, or until it does not settle. Throws
+ * an error with the seed, the violations and the events. It can be called only once in a sandbox.
  */
 export async function runLifecycle(seed: number, roundCount: number): Promise<void> {
   const rounds = drawSchedule(seed, roundCount)
@@ -40,20 +40,25 @@ export async function runLifecycle(seed: number, roundCount: number): Promise<vo
     lines.push(`${new Date().toISOString().slice(11, 21)} ${formatTime(performance.now()).padStart(7)}  ${message}`)
     process.stdout.write(`${lines.at(-1)}\n`)
   }
+  const violations: string[] = []
+  const report: Log = (violation) => {
+    violations.push(violation)
+    log(`violation: ${violation}`)
+  }
   try {
     await waitUntilSettled(fixture, STABLE_MS.afterHarmlessEvents, log)
-    for (const round of rounds) await runRound(fixture, round, log)
+    for (const round of rounds) await runRound(fixture, round, log, report)
   } catch (error) {
-    const report = [
-      `seed ${seed} failed: ${formatError(error)}`,
-      ...lines,
-      `The logs are in ${saveLogs(fixture, seed)}.`,
-    ]
-    throw new Error(report.join('\n'), { cause: error })
+    report(formatError(error))
   }
+  if (violations.length > 0)
+    throw new Error(
+      [`seed ${seed} failed: ${violations[0]}`, ...lines, `The logs are in ${saveLogs(fixture, seed)}.`].join('\n'),
+    )
 }
 
-async function runRound(fixture: LifecycleFixture, round: Round, log: Log): Promise<void> {
+/** Reports the round's violations, and throws if the cluster does not settle. */
+async function runRound(fixture: LifecycleFixture, round: Round, log: Log, report: Log): Promise<void> {
   const fromMs = performance.now()
   const events = await Promise.all(
     round.map(async (event): Promise<EventRecord> => {
@@ -66,14 +71,15 @@ async function runRound(fixture: LifecycleFixture, round: Round, log: Log): Prom
     }),
   )
   const stableMs = STABLE_MS[round.every(({ kind }) => isHarmless(kind)) ? 'afterHarmlessEvents' : 'afterOtherEvents']
-  const unsettled = await waitUntilSettled(fixture, stableMs, log).then(
-    () => [],
-    (error: unknown) => [`the cluster did not settle: ${formatError(error)}`],
-  )
-  const { samples, failures } = fixture.observer
-  const record = { fromMs, toMs: performance.now(), events, samples, failures, isValid: fixture.pools.isValid }
-  const violations = [...findViolations(record), ...unsettled]
-  if (violations.length > 0) throw new Error(violations.join('\n'))
+  try {
+    await waitUntilSettled(fixture, stableMs, log)
+  } finally {
+    const { samples, failures } = fixture.observer
+    const record = { fromMs, toMs: performance.now(), events, samples, failures, isValid: fixture.pools.isValid }
+    for (const violation of findViolations(record)) report(violation)
+    const failed = failures.filter(({ atMs }) => atMs >= fromMs).map(({ atMs }) => atMs)
+    if (failed.length > 0) log(`${failed.length} requests failed, the last at ${formatTime(Math.max(...failed))}`)
+  }
 }
 
 /** Waits until all Pods are ready, and `findProblem` has then found nothing for `stableMs`. */
@@ -86,7 +92,7 @@ async function waitUntilSettled(fixture: LifecycleFixture, stableMs: number, log
     const problem = await findProblem(fixture.observer)
     if (problem === undefined) continue
     sinceMs = performance.now()
-    if (sinceMs > deadlineMs) throw new Error(problem)
+    if (sinceMs > deadlineMs) throw new Error(`the cluster did not settle: ${problem}`)
   }
   log('the cluster has settled')
 }
