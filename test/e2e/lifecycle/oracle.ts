@@ -35,6 +35,18 @@ export function findViolations(round: RoundRecord): string[] {
   return [...findLostAddresses(round), ...findLateAllocations(round), ...findForbiddenInterruptions(round)]
 }
 
+/** Returns a line for each address with failed requests, allowed or not. They show how close a round came to its bounds. */
+export function summarizeFailures({ failures, fromMs }: RoundRecord): string[] {
+  const recent = failures.filter(({ atMs }) => atMs >= fromMs)
+  return [...Map.groupBy(recent, ({ ip }) => ip)].map(([ip, requests]) => {
+    const interruptions = groupIntoInterruptions(requests).map(
+      (failed) =>
+        `${failed.length} from ${formatTime(failed[0]?.atMs ?? 0)} to ${formatTime(failed.at(-1)?.atMs ?? 0)}`,
+    )
+    return `failed requests to ${ip}: ${interruptions.join(', ')}`
+  })
+}
+
 function findLostAddresses({ samples, isValid }: RoundRecord): string[] {
   const previous = new Map<string, ServiceSample>()
   return samples.flatMap((sample) => {

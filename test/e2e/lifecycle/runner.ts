@@ -13,7 +13,7 @@ import {
   waitForSpeakerProcess,
 } from './fixture.ts'
 import { REQUEST_TIMEOUT_MS, type ServiceObserver } from './observer.ts'
-import { type EventRecord, findViolations, formatTime, RECOVERY_MS } from './oracle.ts'
+import { type EventRecord, findViolations, formatTime, RECOVERY_MS, summarizeFailures } from './oracle.ts'
 import { drawSchedule, formatEvent, isHarmless, type Round } from './schedule.ts'
 
 type Log = (message: string) => void
@@ -51,10 +51,8 @@ export async function runLifecycle(seed: number, roundCount: number): Promise<vo
   } catch (error) {
     report(formatError(error))
   }
-  if (violations.length > 0)
-    throw new Error(
-      [`seed ${seed} failed: ${violations[0]}`, ...lines, `The logs are in ${saveLogs(fixture, seed)}.`].join('\n'),
-    )
+  log(`the logs are in ${saveLogs(fixture, seed)}`)
+  if (violations.length > 0) throw new Error([`seed ${seed} failed: ${violations[0]}`, ...lines].join('\n'))
 }
 
 /** Reports the round's violations, and throws if the cluster does not settle. */
@@ -77,8 +75,7 @@ async function runRound(fixture: LifecycleFixture, round: Round, log: Log, repor
     const { samples, failures } = fixture.observer
     const record = { fromMs, toMs: performance.now(), events, samples, failures, isValid: fixture.pools.isValid }
     for (const violation of findViolations(record)) report(violation)
-    const failed = failures.filter(({ atMs }) => atMs >= fromMs).map(({ atMs }) => atMs)
-    if (failed.length > 0) log(`${failed.length} requests failed, the last at ${formatTime(Math.max(...failed))}`)
+    for (const summary of summarizeFailures(record)) log(summary)
   }
 }
 
