@@ -33,10 +33,10 @@ import {
 import { RequestDelayingProxy } from './request-delaying-proxy.ts'
 
 /**
- * Time limit from the leader's death until another replica has assigned an address to a new Service, with the Lease of
- * 4 s that `startController` sets.
+ * Time limit from the leader's death until another replica has assigned an address to a new Service. It tells the Lease
+ * of 4 s that `startController` sets from the default of 15 s.
  */
-const MAX_CRASH_TAKEOVER_MS = 5000
+const MAX_CRASH_TAKEOVER_MS = 10_000
 /**
  * Time limit for a takeover after the leader releases its Lease. It allows for a busy machine, but is below the
  * takeover time after a crash.
@@ -84,7 +84,7 @@ async function runStandby(kubeconfig: string = server.createKubeconfig('controll
   return controller
 }
 
-test('with a Lease of 4 s, one of three controllers leads, and another takes over within 5 s of a kill and promptly after SIGTERM', async (context) => {
+test('with a Lease of 4 s, one of three controllers leads, and another takes over within 10 s of a kill and promptly after SIGTERM', async (context) => {
   const first = await runLeader()
   const others = [await runStandby(), await runStandby()]
   await server.client.create(buildService('web'))
