@@ -20,7 +20,7 @@ async function startSingleNode(subnet: Subnet): Promise<Readonly<{ node: Host; c
   return { node, client }
 }
 
-suite('a running control-plane speaker', { concurrency: 8 }, () => {
+suite('a running control-plane speaker', { concurrency: 4 }, () => {
   test('hands the VIP over when its agent dies, and loses it and its rules when it dies itself', async (t) => {
     const subnet = new Subnet(t)
     const { owner, other, client } = await startPair(subnet)
