@@ -9,17 +9,24 @@ import { type FailedRequest, REQUEST_INTERVAL_MS, type ServiceSample } from './o
 const SERVICES = '/api/v1/namespaces/default/services?fieldSelector=spec.type=LoadBalancer'
 export const REQUEST_TIMEOUT_MS = 1000
 const RELIST_DELAY_MS = 250
+/**
+ * The client uses these source ports in turn. The kernel would reuse a port while the nodes still have the conntrack
+ * entry of a request that failed (120 s), and the new request would then fail too.
+ */
+const SOURCE_PORTS = { first: 1024, count: 64_000 }
 
 export class ServiceObserver {
   readonly samples: ServiceSample[] = []
   readonly failures: FailedRequest[] = []
   readonly #client: NetnsHost
   readonly #isValid: (ip: string) => boolean
+  #requestCount = 0
 
   /** Starts observing, until the process exits. `isValid` reports whether an address is still in a pool. */
   constructor(api: ApiClient, client: NetnsHost, isValid: (ip: string) => boolean) {
     this.#client = client
     this.#isValid = isValid
+    client.prioritizeAgent()
     void this.#watchServices(api)
     setInterval(() => {
       for (const ip of this.listAddresses()) void this.#sendRequest(ip)
@@ -45,7 +52,8 @@ export class ServiceObserver {
 
   async #sendRequest(ip: string): Promise<void> {
     const atMs = performance.now()
-    const response = await this.#client.fetch(`http://${ip.includes(':') ? `[${ip}]` : ip}/`, REQUEST_TIMEOUT_MS)
+    const port = SOURCE_PORTS.first + (this.#requestCount++ % SOURCE_PORTS.count)
+    const response = await this.#client.fetch(`http://${ip.includes(':') ? `[${ip}]` : ip}/`, REQUEST_TIMEOUT_MS, port)
     if (!response.ok) this.failures.push({ ip, atMs, reason: response.reason })
   }
 

@@ -17,7 +17,7 @@ export type AgentResponse =
   | { ok: true; body: string }
   | { ok: false; reason: string; interruption?: 'reset' | 'stalled' }
 export type AgentRequest =
-  | { id: number; type: 'fetch'; url: string; timeoutMs: number }
+  | { id: number; type: 'fetch'; url: string; timeoutMs: number; localPort: number }
   /**
    * Starts the download if it is not running, and responds with the total byte count once `moreBytes` more have
    * arrived.
@@ -42,11 +42,11 @@ const lookup: LookupFunction = (name, _options, callback) => {
   })
 }
 
-function fetchOnce(url: string, timeoutMs: number): Promise<AgentResponse> {
+function fetchOnce(url: string, timeoutMs: number, localPort: number): Promise<AgentResponse> {
   const { promise, resolve } = Promise.withResolvers<AgentResponse>()
   const fail = ({ code, message: reason }: NodeJS.ErrnoException) =>
     resolve({ ok: false, reason, ...(RESET_CODES.has(code) && { interruption: 'reset' }) })
-  const request = http.get(url, { agent: false, timeout: timeoutMs, lookup }, (response) => {
+  const request = http.get(url, { agent: false, timeout: timeoutMs, lookup, localPort }, (response) => {
     let body = ''
     response.on('error', fail)
     response.setEncoding('utf8').on('data', (text: string) => (body += text))
@@ -100,7 +100,8 @@ function triggerNeighborLookup(ip: string): Promise<AgentResponse> {
 
 function handleRequest(request: AgentRequest): Promise<AgentResponse> {
   if (request.type === 'download') return download(request.url, request.moreBytes)
-  return request.type === 'fetch' ? fetchOnce(request.url, request.timeoutMs) : triggerNeighborLookup(request.ip)
+  if (request.type === 'fetch') return fetchOnce(request.url, request.timeoutMs, request.localPort)
+  return triggerNeighborLookup(request.ip)
 }
 
 process.on('message', (request: AgentRequest) => {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A host on the test network, implemented as a named network namespace (`ip netns`). */
 import { type ChildProcess, spawn } from 'node:child_process'
+import { constants, setPriority } from 'node:os'
 import { join } from 'node:path'
 import type { AgentRequest, AgentResponse } from './host-agent.ts'
 import { run } from './run-command.ts'
@@ -49,9 +50,9 @@ export class NetnsHost {
     return spawn('ip', ['netns', 'exec', this.name, ...command], { stdio: ['ignore', output, output] })
   }
 
-  /** Sends an HTTP GET request from this host over a new connection. */
-  async fetch(url: string, timeoutMs = 250): Promise<AgentResponse> {
-    return await this.#sendToAgent({ type: 'fetch', url, timeoutMs })
+  /** Sends an HTTP GET request from this host over a new connection. By default, the kernel picks its source port. */
+  async fetch(url: string, timeoutMs = 250, localPort = 0): Promise<AgentResponse> {
+    return await this.#sendToAgent({ type: 'fetch', url, timeoutMs, localPort })
   }
 
   /**
@@ -64,6 +65,12 @@ export class NetnsHost {
   /** Makes the host's kernel send an ARP request for an on-link address. */
   async triggerNeighborLookup(ip: string): Promise<AgentResponse> {
     return await this.#sendToAgent({ type: 'resolveNeighbor', ip })
+  }
+
+  /** Schedules the agent before the sandbox's other processes, so that their load does not time its requests out. */
+  prioritizeAgent(): void {
+    this.#agent ??= this.#startAgent()
+    if (this.#agent.pid !== undefined) setPriority(this.#agent.pid, constants.priority.PRIORITY_HIGHEST)
   }
 
   /**
