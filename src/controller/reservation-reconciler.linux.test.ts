@@ -166,7 +166,8 @@ test("ReservationReconciler records in a reservation's status which Service uses
   assert.ok(Date.parse(String(since)) <= clock.wallMs())
   await run(api.createClient(), () => api.delete('IPAddressPool', namespace, 'p'))
   const events = api.eventWrites.filter(({ reason }) => reason === 'reservationRejected').map(({ message }) => message)
-  assert.deepEqual(events, ['there is no pool "p"; create the pool, or change spec.pool'])
+  // The Event is repeated if a pass runs between the status write and its watch event.
+  assert.deepEqual([...new Set(events)], ['there is no pool "p"; create the pool, or change spec.pool'])
 })
 
 test('ReservationReconciler persists retention records and reserved addresses across restarts in a manifest directory', async () => {
