@@ -58,8 +58,11 @@ export function startController(
 }
 
 /** Starts a controller and resolves when it has become the leader. */
-export async function startLeader(kubeconfig: string): Promise<MetallbProcess> {
-  const controller = startController(kubeconfig)
+export async function startLeader(
+  kubeconfig: string,
+  extraArgs: readonly string[] = NAMESPACE_FLAGS,
+): Promise<MetallbProcess> {
+  const controller = startController(kubeconfig, extraArgs)
   try {
     await controller.waitForLog('leading')
   } catch (error) {

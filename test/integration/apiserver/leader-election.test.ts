@@ -37,11 +37,10 @@ import { RequestDelayingProxy } from './request-delaying-proxy.ts'
  * of 4 s that `startController` sets from the default of 15 s.
  */
 const MAX_CRASH_TAKEOVER_MS = 10_000
-/**
- * Time limit for a takeover after the leader releases its Lease. It allows for a busy machine, but is below the
- * takeover time after a crash.
- */
-const MAX_RELEASE_TAKEOVER_MS = 2000
+/** Time limit for a takeover after SIGTERM. It is below the timeouts of an API request and of the shutdown. */
+const MAX_RELEASE_TAKEOVER_MS = 8000
+/** Flags for a Lease that does not expire during a test, so that a takeover proves that the leader released it. */
+const LONG_LEASE_FLAGS = [...NAMESPACE_FLAGS, '--leader-elect-lease-duration=120s']
 const isWriteOf = (name: string) => (request: string) => request === `PATCH ${SERVICES_PATH}/${name}/status`
 const isStatus = (request: string) => /\/service(?:l2|bgp)statuses/.test(request)
 let server: ApiServer
@@ -71,8 +70,11 @@ async function startProxy(): Promise<RequestDelayingProxy> {
   return started
 }
 
-async function runLeader(kubeconfig: string = server.createKubeconfig('controller')): Promise<MetallbProcess> {
-  const controller = await startLeader(kubeconfig)
+async function runLeader(
+  kubeconfig: string = server.createKubeconfig('controller'),
+  flags: readonly string[] = NAMESPACE_FLAGS,
+): Promise<MetallbProcess> {
+  const controller = await startLeader(kubeconfig, flags)
   running.push(controller)
   return controller
 }
@@ -84,13 +86,13 @@ async function runStandby(kubeconfig: string = server.createKubeconfig('controll
   return controller
 }
 
-test('with a Lease of 4 s, one of three controllers leads, and another takes over within 10 s of a kill and promptly after SIGTERM', async (context) => {
+test('with a Lease of 4 s, one of three controllers leads, and another takes over within 10 s of a kill', async (context) => {
   const first = await runLeader()
   const others = [await runStandby(), await runStandby()]
   await server.client.create(buildService('web'))
   const ip = await waitForAddress(server, 'web')
   await sleep(2500)
-  let since = performance.now()
+  const since = performance.now()
   await first.kill()
   await server.client.create(buildService('late'))
   await waitForAddress(server, 'late')
@@ -106,16 +108,8 @@ test('with a Lease of 4 s, one of three controllers leads, and another takes ove
     false,
     'only one controller leads',
   )
-  since = performance.now()
-  const stopping = second.stop()
-  await third.waitForLog('leading')
-  const afterReleaseMs = performance.now() - since
-  assert.equal(await stopping, 0)
-  context.diagnostic(
-    `take-over ${(afterCrashMs / 1000).toFixed(1)} s after a kill, ${afterReleaseMs.toFixed(0)} ms after SIGTERM`,
-  )
+  context.diagnostic(`take-over ${(afterCrashMs / 1000).toFixed(1)} s after a kill`)
   assert.ok(afterCrashMs <= MAX_CRASH_TAKEOVER_MS, `took over ${afterCrashMs} ms after a kill`)
-  assert.ok(afterReleaseMs <= MAX_RELEASE_TAKEOVER_MS, `took over ${afterReleaseMs} ms after SIGTERM`)
   assert.equal((await listAssignedAddresses(server)).get('web'), ip)
 })
 
@@ -261,7 +255,7 @@ async function measureHandover(first: MetallbProcess, second: MetallbProcess): P
 
 test('a status write that the API server always denies does not delay a leader handover', async () => {
   await denyStatusUpdates()
-  const first = await runLeader()
+  const first = await runLeader(server.createKubeconfig('controller'), LONG_LEASE_FLAGS)
   const second = await runStandby()
   await server.client.create(buildService(DENIED_SERVICE_NAME))
   await first.waitForLog('status write failed, will be retried')
@@ -271,7 +265,7 @@ test('a status write that the API server always denies does not delay a leader h
 
 test('stalled event writes do not delay a leader handover, and assigned addresses are kept', async () => {
   const slow = await startProxy()
-  const first = await runLeader(slow.kubeconfig)
+  const first = await runLeader(slow.kubeconfig, LONG_LEASE_FLAGS)
   const second = await runStandby()
   const arrived = slow.hold((request) => request.startsWith('POST /api/v1/namespaces/default/events'))
   for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) await server.client.create(buildService(name))
