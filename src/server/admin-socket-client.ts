@@ -17,7 +17,8 @@ export type LocalClientErrorDetails = Readonly<{ code: 'noDaemon' | 'refused' }>
 export type LocalDaemonAddress = Readonly<{ component: string; runDirectory: string }>
 type AdminRequest = Readonly<{ method: string; path: string }>
 
-const TIMEOUT_MS = 5000
+/** Longer than the 5.5 s that the controller may need to find that its webhooks are unreachable. */
+const TIMEOUT_MS = 10_000
 
 /**
  * Fetches an admin API endpoint from a local daemon and returns the JSON text. `query` holds the URL parameters. Any
