@@ -211,3 +211,18 @@ test('Allocator keeps both addresses of a Service that changes its sharing key t
   cluster.apply(...build('new'))
   assert.deepEqual([summarize(cluster, 'a'), summarize(cluster, 'b')], ['192.0.2.15 2001:db8:1::15', '192.0.2.15'])
 })
+
+test("Allocator does not give a Service its sharer's IPv6 address while that is retained for a Service with the same port", () => {
+  const [v4, v6] = ['192.0.2.15', '2001:db8:1::15']
+  const cluster = new AllocatorFixture(
+    [buildPool('lan', `${V4} ${OLD_V6}`, { retainMs: 3_600_000 })],
+    [
+      buildSharer('a', 80, [v4, v6]),
+      { ...buildSharer('gone', 443, [v6]), ...IPV6_ONLY },
+      buildSharer('web', 443, [v4]),
+    ],
+  )
+  cluster.delete('default/gone')
+  cluster.apply({ ...buildSharer('web', 443, [v4]), ...REQUIRE_DUAL_STACK })
+  assert.equal(summarize(cluster), '192.0.2.15 2001:db8:1::')
+})
