@@ -35,6 +35,7 @@ import { getPrimaryFamily, listFamilies } from './ip-family.ts'
 import { checkNamespaceLabelsSize } from './oversized-objects.ts'
 import { checkServiceAllocation, listAutoAssignPoolGroups } from './pool-selection.ts'
 import { reusePreviousAddresses } from './previous-address.ts'
+import { canShareWithRetainedService } from './reservation-policy.ts'
 
 /**
  * Returns the addresses that a Service without an allocation may claim now, or the allocation error that is most
@@ -91,7 +92,13 @@ function chooseSecondAddress(
     return null
   }
   const [paired] = kept.ips.map(findPairedAddress)
-  if (paired && checkAddressConflicts(table, request, { ...kept, ips: [paired] }).ok) return paired
+  // `checkAddressConflicts` lets a request override a retention in its namespace, but nobody requested this address.
+  const isRetainedForOther = (ip: Ip) =>
+    table.reservations
+      .listRetainedRecords(formatIp(ip))
+      .some((record) => record.service !== request.service.key && !canShareWithRetainedService(record, kept.sharing))
+  if (paired && !isRetainedForOther(paired) && checkAddressConflicts(table, request, { ...kept, ips: [paired] }).ok)
+    return paired
   const first = table.findFirstUsable(kept.pool, family, kept.sharing)
   return (first && findPairedAddress(first) && table.findUnclaimed(kept.pool, family)) ?? first
 }
