@@ -18,7 +18,7 @@ async function occupyPort(subnet: Subnet, node: Host, protocol: 'tcp' | 'udp', p
   await subnet.waitFor('the port is in use', async () => (await node.run(`ss -Hln --${protocol} sport ${port}`)) !== '')
 }
 
-suite('a starting control-plane speaker', { concurrency: 8 }, () => {
+suite('a starting control-plane speaker', { concurrency: 4 }, () => {
   test('with the wrong key takes nothing from the owner, and joins once it has the right one', async (t) => {
     const subnet = new Subnet(t)
     const [owner, node, client] = await Promise.all([subnet.addNode(1), subnet.addNode(2), subnet.addClient()])
