@@ -29,7 +29,7 @@ import { validateReservation } from './webhooks/validate-reservation.ts'
 /** Time for which webhooks keep serving at shutdown, until API servers learn that this replica is stopping. */
 const WEBHOOK_DRAIN_MS = 2000
 /** Covers a write of 4 s in flight and then the release of the Lease, within the Pod's grace period of 10 s. */
-const SHUTDOWN_TIMEOUT_MS = 9000
+const HANDOVER_TIMEOUT_MS = 9000
 
 /**
  * Runs the controller until SIGTERM or SIGINT, then releases the Lease. Throws OperationalError for an invalid flag or
@@ -54,7 +54,7 @@ export async function main(flags: ControllerFlags, warnings: readonly string[]):
         markStarted()
       },
       stop: async () => {
-        await awaitWithTimeout(clock, SHUTDOWN_TIMEOUT_MS, Promise.all([replica.stop(), drainWebhooks(webhooks)]))
+        await awaitWithTimeout(clock, HANDOVER_TIMEOUT_MS, Promise.all([replica.stop(), drainWebhooks(webhooks)]))
         await webhooks?.close()
         environment.api?.close()
       },

@@ -97,7 +97,7 @@ function validatePreviousAddress(table: AllocationTable, request: AllocationRequ
   const { service, sharing } = request
   const isRetained = table.reservations.getRecord(service.key)?.state === 'Retained'
   const excluded = table.getExcluded(ip)
-  // The report of a single speaker is no proof either.
+  // One speaker's report must not take away a retained or shared address.
   const mayIgnore = excluded?.isReported && isRetainedOrShared(table, request, ip)
   if (excluded && isWithheld(excluded) && !mayIgnore && !isServiceThePeerOrNameServer(excluded, service))
     return createAllocateFailure({ code: 'addressInUse', message: describeExcludedAddress(excluded) })

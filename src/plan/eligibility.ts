@@ -225,8 +225,8 @@ export const LAST_RESORT_PENALTIES = { notReady: 128, gateway: 64, flapping: 2, 
 /**
  * Returns a function that computes a node's penalty in the Layer 2 election. In descending weight, a node is penalized
  * for being outside the subnet, having only terminating endpoints, not supporting one address family, and failing the
- * health check. The health check weighs least because it lags: for some seconds it still passes for a terminating Pod,
- * and still fails for a new one.
+ * health check. Of these, the health check weighs least because it lags: for some seconds it still passes for a
+ * terminating Pod, and still fails for a new one.
  */
 export function createL2ElectionPenaltyFunction(input: EligibilityInput): (node: string) => number {
   const { healthCheck, clusterState, isInNetwork, terminating } = input

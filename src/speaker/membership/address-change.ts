@@ -36,15 +36,16 @@ export function waitForAddressChange(
   let recheck: Timer | undefined
   const check = () => {
     const all = links.list()
-    if (all.some(hasBound))
+    const isBound = all.some(hasBound)
+    if (isBound)
       unrelated = new Set(all.flatMap((link) => (hasBound(link) ? [] : link.addresses.map(({ address }) => address))))
     const successor = all
       .flatMap(({ carrier, addresses }) => (carrier ? addresses : []))
       .filter(({ address, mayFloat }) => !mayFloat && !LINK_LOCAL.test(address) && unrelated?.has(address) === false)
       .find(({ address }) => address.includes(':') === bound.includes(':') && !(initial.has(address) && isListed()))
     recheck?.cancel()
-    if (unrelated && !successor && !all.some(hasBound)) recheck = clock.after(SETTLE_MS, check) // The Node may change.
-    if (successor && !all.some(hasBound)) {
+    if (unrelated && !successor && !isBound) recheck = clock.after(SETTLE_MS, check) // The Node may change.
+    if (successor && !isBound) {
       timer ??= clock.after(SETTLE_MS, () => {
         const change = `from ${bound} to ${successor.address}`
         log.warn(`the address of this node has changed ${change}; exiting, so that the kubelet restarts this container`)
