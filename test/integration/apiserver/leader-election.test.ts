@@ -40,7 +40,7 @@ const MAX_CRASH_TAKEOVER_MS = 10_000
 /** Time limit for a takeover after SIGTERM. It is below the timeouts of an API request and of the shutdown. */
 const MAX_RELEASE_TAKEOVER_MS = 8000
 /** Flags for a Lease that does not expire during a test, so that a takeover proves that the leader released it. */
-const LONG_LEASE_FLAGS = [...NAMESPACE_FLAGS, '--leader-elect-lease-duration=120s']
+const LONG_LEASE_FLAGS = [...NAMESPACE_FLAGS, '--leader-elect-lease-duration=1m']
 const isWriteOf = (name: string) => (request: string) => request === `PATCH ${SERVICES_PATH}/${name}/status`
 const isStatus = (request: string) => /\/service(?:l2|bgp)statuses/.test(request)
 let server: ApiServer
