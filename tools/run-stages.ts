@@ -44,9 +44,9 @@ export async function runStages(stages: readonly TestStage[]): Promise<number> {
     const { output, outcome } = await runStage(stage, interrupt.signal)
     const seconds = (performance.now() - startMs) / 1000
     await writeFile(join(LOGS, `${stage.name}.log`), output)
-    if (interrupt.signal.aborted) return 130
-    if (outcome.counts.failed > 0) process.stdout.write(`${stripPassedTests(output)}\n`)
+    if (outcome.counts.failed > 0 || interrupt.signal.aborted) process.stdout.write(`${stripPassedTests(output)}\n`)
     else if (stage.counting === 'benchmarks') process.stdout.write(output)
+    if (interrupt.signal.aborted) return 130
     for (const problem of outcome.problems) process.stdout.write(`${stage.name}: ${problem}\n`)
     reports.push({ stage: stage.name, outcome, seconds, reasons: extractTestFailures(output) })
     if (stage.tier === 'check' && outcome.counts.failed > 0) break

@@ -45,7 +45,7 @@ const SELECTIONS = [
     name: 'names a missing file',
     args: [FILE, 'typo.test.ts'],
     status: 2,
-    output: /no such file .*: typo\.test\.ts\n/,
+    output: /no such stage, file or directory: typo\.test\.ts\n/,
   },
   {
     name: 'prints its usage for an unknown option',
@@ -53,10 +53,31 @@ const SELECTIONS = [
     status: 2,
     output: /--grep.*\nusage: npm test/,
   },
+  {
+    name: 'rejects a pattern that is no regular expression',
+    args: [FILE, '--test-name-pattern=('],
+    status: 2,
+    output: /Unterminated group\nusage: npm test/,
+  },
+  {
+    name: 'rejects a pattern that npm took for its own option',
+    args: [FILE],
+    env: { npm_config_test_name_pattern: 'passes' },
+    status: 2,
+    output: /write -- before it\nusage: npm test/,
+  },
+  {
+    name: 'finds a file relative to the directory in which npm was called',
+    args: ['sample.test.ts', '--test-name-pattern=passes'],
+    env: { INIT_CWD: scratch },
+    status: 0,
+    output: /✔ passes/,
+  },
 ]
-for (const { name, args, status, output } of SELECTIONS) {
+for (const { name, args, env: npmEnv, status, output } of SELECTIONS) {
   test(`run-tests ${name}`, () => {
-    const { NODE_TEST_CONTEXT: _, ...env } = process.env
+    const { NODE_TEST_CONTEXT: _, ...inherited } = process.env
+    const env = { ...inherited, ...npmEnv }
     const result = spawnSync(process.execPath, [join(ROOT, 'tools/run-tests.ts'), ...args], { env, encoding: 'utf8' })
     assert.match(result.stdout + result.stderr, output)
     assert.equal(result.status, status)

@@ -4,12 +4,20 @@
  * (tools/test-stages.ts), or test files and directories. Without any, it runs the portable unit tests.
  */
 import { spawnSync } from 'node:child_process'
-import { statSync } from 'node:fs'
-import { delimiter, dirname, join } from 'node:path'
+import { existsSync, globSync, statSync } from 'node:fs'
+import { delimiter, dirname, join, relative, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { prepareTests } from './prepare-tests.ts'
 import { runStages } from './run-stages.ts'
-import { buildTestCommand, PORTABLE_UNIT_TESTS, TEST_STAGES, type TestStage, type TestTier } from './test-stages.ts'
+import {
+  buildTestCommand,
+  canShareProcess,
+  PORTABLE_UNIT_TESTS,
+  SHARED_PROCESS_FLAGS,
+  TEST_STAGES,
+  type TestStage,
+  type TestTier,
+} from './test-stages.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const USAGE = 'usage: npm test -- [--test-name-pattern=REGEX] [FILE|DIRECTORY]...'
@@ -28,13 +36,16 @@ function findStages(name: string): readonly TestStage[] {
 /** Runs test files one at a time with live output, and returns the exit status. */
 function runFiles(paths: readonly string[], namePatterns: readonly string[]): number {
   const globs = paths.map((path) => (statSync(path).isDirectory() ? join(path, '**/*.test.ts') : path))
+  const files = paths.length > 0 ? globSync(globs) : PORTABLE_UNIT_TESTS
+  const needsAddon = process.platform === 'linux' && files.some((file) => file.endsWith('.linux.test.ts'))
+  if (needsAddon && spawnSync('tools/build-native', { stdio: 'inherit' }).status !== 0) return 1
   const [executable = '', ...args] = buildTestCommand([
     '--test-reporter-destination=stdout',
     `--test-reporter=${import.meta.resolve('./empty-run-reporter.ts')}`,
     '--test-reporter-destination=stderr',
     '--test-concurrency=1',
     ...namePatterns.map((pattern) => `--test-name-pattern=${pattern}`),
-    ...(paths.length > 0 ? globs : ['--test-isolation=none', ...PORTABLE_UNIT_TESTS]),
+    ...(paths.length === 0 || canShareProcess(files) ? [...SHARED_PROCESS_FLAGS, ...files] : globs),
   ])
   return spawnSync(executable, args, { stdio: 'inherit' }).status ?? 1
 }
@@ -45,12 +56,25 @@ function reportUsageError(problem: string): number {
   return 2
 }
 
-function parseCommandLine() {
+function parseCommandLine(): Readonly<{ names: readonly string[]; namePatterns: readonly string[] }> {
   try {
-    return parseArgs({ options: { 'test-name-pattern': { type: 'string', multiple: true } }, allowPositionals: true })
+    if (process.env['npm_config_test_name_pattern']) throw new Error('npm kept --test-name-pattern; write -- before it')
+    const { positionals, values } = parseArgs({
+      options: { 'test-name-pattern': { type: 'string', multiple: true } },
+      allowPositionals: true,
+    })
+    const namePatterns = values['test-name-pattern'] ?? []
+    for (const pattern of namePatterns) RegExp(pattern) // Node would report a syntax error with a stack trace.
+    return { names: positionals, namePatterns }
   } catch (error) {
     return process.exit(reportUsageError(error instanceof Error ? error.message : String(error)))
   }
+}
+
+/** Returns the path relative to the root for one that is relative to the caller's directory, or else to the root. */
+function resolvePath(name: string): string {
+  const fromCaller = resolve(process.env['INIT_CWD'] ?? ROOT, name)
+  return relative(ROOT, existsSync(fromCaller) ? fromCaller : name) || '.'
 }
 
 async function main(names: readonly string[], namePatterns: readonly string[]): Promise<number> {
@@ -60,9 +84,9 @@ async function main(names: readonly string[], namePatterns: readonly string[]): 
     const stages = TEST_STAGES.filter((stage) => selected.has(stage))
     return prepareTests(new Set(stages.map(({ tier }) => tier))) ? await runStages(stages) : 1
   }
-  const missing = names.filter((name) => statSync(name, { throwIfNoEntry: false }) === undefined)
-  if (missing.length > 0) return reportUsageError(`no such file or directory in ${ROOT}: ${missing.join(' ')}`)
-  return runFiles(names, namePatterns)
+  const missing = names.filter((name) => !existsSync(resolvePath(name)))
+  if (missing.length > 0) return reportUsageError(`no such stage, file or directory: ${missing.join(' ')}`)
+  return runFiles(names.map(resolvePath), namePatterns)
 }
 
 process.chdir(ROOT)
@@ -75,5 +99,5 @@ const searchPath = [
   '/sbin',
 ]
 process.env['PATH'] = searchPath.join(delimiter)
-const { positionals, values } = parseCommandLine()
-process.exitCode = await main(positionals, values['test-name-pattern'] ?? [])
+const { names, namePatterns } = parseCommandLine()
+process.exitCode = await main(names, namePatterns)

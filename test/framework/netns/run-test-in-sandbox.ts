@@ -12,14 +12,22 @@ import { RUN_DIRECTORY_PREFIX } from './run-directory.ts'
 import { runInSandbox } from './sandbox.ts'
 import { findSandboxRequirements } from './sandbox-requirements.ts'
 
-const [testFile = '', ...flags] = process.argv.slice(2)
-const requirements = findSandboxRequirements(testFile)
-buildNativePrograms()
-for (const { prepare } of requirements) await prepare?.()
+async function runTestFile(testFile: string, flags: readonly string[]): Promise<number> {
+  const requirements = findSandboxRequirements(testFile)
+  buildNativePrograms()
+  for (const { prepare } of requirements) await prepare?.()
 
-const runId = `${RUN_DIRECTORY_PREFIX}${process.pid}`
-removeCgroupsAfterExit(runId)
-runAfterExit('rm -rf "$1"', join(tmpdir(), runId))
-const wrapper = requirements.flatMap((requirement) => requirement.wrapper ?? [])
-// The processes of a fixture run until the sandbox ends, so they would keep the test process alive.
-process.exitCode = await runInSandbox(['--test-force-exit', ...flags, testFile], wrapper)
+  const runId = `${RUN_DIRECTORY_PREFIX}${process.pid}`
+  removeCgroupsAfterExit(runId)
+  runAfterExit('rm -rf "$1"', join(tmpdir(), runId))
+  const wrapper = requirements.flatMap((requirement) => requirement.wrapper ?? [])
+  // The processes of a fixture run until the sandbox ends, so they would keep the test process alive.
+  return await runInSandbox(['--test-force-exit', ...flags, testFile], wrapper)
+}
+
+try {
+  process.exitCode = await runTestFile(process.argv[2] ?? '', process.argv.slice(3))
+} catch (error) {
+  process.stderr.write(`cannot start the test: ${error instanceof Error ? error.message : String(error)}\n`)
+  process.exitCode = 1
+}

@@ -47,7 +47,12 @@ export function findSandboxRequirements(testFile: string): readonly SandboxRequi
   return REQUIREMENTS.filter(({ files }) => matchesGlob(relative(join(ROOT, 'test'), testFile), files))
 }
 
-/** Runs a shell command in the project root and returns its trimmed stdout. Throws with its output if it fails. */
+/** Runs a shell command in the project root and returns its trimmed stdout. Its progress and errors go to stderr. */
 function build(command: string): string {
-  return execFileSync('sh', ['-c', command], { cwd: ROOT, encoding: 'utf8', stdio: 'pipe', maxBuffer: 1 << 26 }).trim()
+  return execFileSync('sh', ['-c', command], {
+    cwd: ROOT,
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'inherit'],
+    maxBuffer: 1 << 26,
+  }).trim()
 }
