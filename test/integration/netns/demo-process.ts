@@ -72,7 +72,9 @@ const NAMESPACES_BEFORE = listNetworkNamespaces()
 
 /** Lists the named network namespaces that could be a demo's hosts. Other programs may create theirs at any time. */
 function listNetworkNamespaces(): string[] {
-  return existsSync('/run/netns') ? readdirSync('/run/netns').filter((name) => /client|node|router/.test(name)) : []
+  return existsSync('/run/netns')
+    ? readdirSync('/run/netns').filter((name) => /^(?:client|node|router)/.test(name))
+    : []
 }
 
 /** Returns a file's content, or an empty string on error, because a process may exit while /proc is being read. */
