@@ -95,8 +95,8 @@ export function buildTestCommand(args: readonly string[]): readonly string[] {
 
 /** Returns whether `files`, relative to the repository's root, are unit tests of one source directory. */
 export function canShareProcess(files: readonly string[]): boolean {
-  const isUnitTest = (file: string) => matchesGlob(file, `${UNIT_TEST_DIRECTORIES}/**`)
-  return files.every(isUnitTest) && new Set(files.map(getTestGroup)).size === 1
+  const areUnitTests = files.every((file) => matchesGlob(file, `${UNIT_TEST_DIRECTORIES}/**`))
+  return areUnitTests && new Set(files.map(getTestGroup)).size === 1
 }
 
 function findFiles(glob: string): readonly string[] {
