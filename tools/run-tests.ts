@@ -9,15 +9,7 @@ import { delimiter, dirname, join, relative, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { prepareTests } from './prepare-tests.ts'
 import { runStages } from './run-stages.ts'
-import {
-  buildTestCommand,
-  canShareProcess,
-  PORTABLE_UNIT_TESTS,
-  SHARED_PROCESS_FLAGS,
-  TEST_STAGES,
-  type TestStage,
-  type TestTier,
-} from './test-stages.ts'
+import { buildTestCommand, PORTABLE_UNIT_TESTS, TEST_STAGES, type TestStage, type TestTier } from './test-stages.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const USAGE = 'usage: npm test -- [--test-name-pattern=REGEX] [FILE|DIRECTORY]...'
@@ -36,8 +28,7 @@ function findStages(name: string): readonly TestStage[] {
 /** Runs test files one at a time with live output, and returns the exit status. */
 function runFiles(paths: readonly string[], namePatterns: readonly string[]): number {
   const globs = paths.map((path) => (statSync(path).isDirectory() ? join(path, '**/*.test.ts') : path))
-  const files = paths.length > 0 ? globSync(globs) : PORTABLE_UNIT_TESTS
-  const needsAddon = process.platform === 'linux' && files.some((file) => file.endsWith('.linux.test.ts'))
+  const needsAddon = process.platform === 'linux' && globSync(globs).some((file) => file.endsWith('.linux.test.ts'))
   if (needsAddon && spawnSync('tools/build-native', { stdio: 'inherit' }).status !== 0) return 1
   const [executable = '', ...args] = buildTestCommand([
     '--test-reporter-destination=stdout',
@@ -45,7 +36,7 @@ function runFiles(paths: readonly string[], namePatterns: readonly string[]): nu
     '--test-reporter-destination=stderr',
     '--test-concurrency=1',
     ...namePatterns.map((pattern) => `--test-name-pattern=${pattern}`),
-    ...(paths.length === 0 || canShareProcess(files) ? [...SHARED_PROCESS_FLAGS, ...files] : globs),
+    ...(paths.length > 0 ? globs : ['--test-isolation=none', ...PORTABLE_UNIT_TESTS]),
   ])
   return spawnSync(executable, args, { stdio: 'inherit' }).status ?? 1
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the stages of the test tiers in the order in which they run. docs/dev/testing.md describes the tiers. */
 import { globSync } from 'node:fs'
-import { dirname, join, matchesGlob } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { CountingMode } from './stage-results.ts'
 
 /** The first Make target that runs a stage: `make check`, `make test`, `make test-integration` or `make test-all`. */
@@ -26,12 +26,6 @@ const SERIAL_TESTS = {
   contract: 'arp-ndp-kernel|bfd-fast-path|bfd-mesh|bfd-router-kernel|unauthenticated-flood',
   netns: 'multi-cluster-bgp',
 }
-
-/**
- * Flags that run unit test files in one process, and end it even if a failed test has left a socket open. With a
- * process for each file, --test-force-exit would lose the tests that follow a top-level await.
- */
-export const SHARED_PROCESS_FLAGS = ['--test-isolation=none', '--test-force-exit']
 
 /** The unit tests that need neither Linux nor the native addon, relative to the repository's root. */
 export const PORTABLE_UNIT_TESTS = findFiles(`${UNIT_TEST_DIRECTORIES}/**/!(*.linux).test.ts`)
@@ -93,12 +87,6 @@ export function buildTestCommand(args: readonly string[]): readonly string[] {
   return [process.execPath, '--test', '--test-reporter=spec', `--test-timeout=${TEST_TIMEOUT_MS}`, ...args]
 }
 
-/** Returns whether `files`, relative to the repository's root, are unit tests of one source directory. */
-export function canShareProcess(files: readonly string[]): boolean {
-  const areUnitTests = files.every((file) => matchesGlob(file, `${UNIT_TEST_DIRECTORIES}/**`))
-  return areUnitTests && new Set(files.map(getTestGroup)).size === 1
-}
-
 function findFiles(glob: string): readonly string[] {
   return globSync(glob, { cwd: ROOT }).toSorted()
 }
@@ -125,7 +113,7 @@ function defineUnitStage(name: string, files: readonly string[]): StageWithoutTi
   return {
     name,
     counting: 'tests',
-    commands: groups.map((group) => buildTestCommand([...SHARED_PROCESS_FLAGS, ...group])),
+    commands: groups.map((group) => buildTestCommand(['--test-isolation=none', ...group])),
   }
 }
 
