@@ -12,14 +12,11 @@ import {
 
 export type AdmissionRule = Readonly<{
   resource: ApiResource
-  /** The other Kubernetes resources against which the admission webhook validates an object of this kind. */
+  /** The other resources against which an object is validated. */
   related?: readonly ApiResource[]
-  /**
-   * Codes of the conflicts that arise only if two objects select the same node. The admission webhook lists the Nodes
-   * before denying an object for one of them.
-   */
+  /** Codes of conflicts that require a shared node. Nodes are listed before denying an object for one of them. */
   perNodeCodes?: readonly string[]
-  /** Whether the admission webhook's log messages refer to an object of this kind as a `bgp object`. */
+  /** Whether log messages refer to the object as a `bgp object`. */
   isBgp?: true
 }>
 

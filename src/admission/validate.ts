@@ -29,8 +29,8 @@ import type { AdmissionRule } from './rules.ts'
 
 type AdmissionDeps = Readonly<{
   /**
-   * The admission webhook's API client, or null if the caller is unauthenticated. Such a caller must learn nothing
-   * about other objects, not even from response timing.
+   * The API client, or null for an unauthenticated caller, who must learn nothing about other objects, not even from
+   * response timing.
    */
   api: KubeApi | null
   namespace: string
@@ -38,8 +38,7 @@ type AdmissionDeps = Readonly<{
 }>
 
 /**
- * Maximum number of causes and of warnings in an admission response. Users read them, and the API server rejects long
- * responses.
+ * Maximum number of causes and of warnings in a response. Users read them, and the API server rejects long responses.
  */
 const MAX_LISTED_PROBLEMS = 20
 
@@ -109,8 +108,8 @@ async function validateWithLiveObjects(
 }
 
 /**
- * Returns whether the object under admission replaces or is replaced by another one through the annotation
- * metallb.io/replaces. Only then must all speakers support that annotation.
+ * Returns whether the object replaces or is replaced by another one. Only then must all speakers support the annotation
+ * metallb.io/replaces.
  */
 function replacesOrIsReplaced(object: KubeObject, existing: readonly KubeObject[]): boolean {
   const { kind, metadata } = object
@@ -122,10 +121,7 @@ function replacesOrIsReplaced(object: KubeObject, existing: readonly KubeObject[
   })
 }
 
-/**
- * The Kubernetes resources that a configuration object may reference before they exist, keyed by the code of the
- * problem that reports the missing reference.
- */
+/** The resources that an object may reference before they exist, keyed by problem code. */
 const REFERENCED_RESOURCES: ReadonlyMap<string, ApiResource> = new Map([
   ['unknownBfdProfile', BFD_PROFILES],
   ['unknownSecret', SECRETS],
@@ -140,8 +136,8 @@ type ValidationInput = Readonly<{
 }>
 
 /**
- * Lists the objects of the kinds that the object under admission references, and returns the problems with its
- * references. Returns none if listing fails, because a warning is no reason to deny the object.
+ * Lists the kinds that the object references and returns the problems with its references. Returns none if listing
+ * fails, because a warning is no reason to deny the object.
  */
 async function checkReferences(
   unknown: readonly Problem[],
@@ -222,12 +218,9 @@ export function formatAdmissionProblem(problem: Problem): string {
   return `${formatProblem(problem)} (${problem.code})`
 }
 
-/**
- * Page size for the admission webhook's list requests. It keeps responses small, even for Nodes with hundreds of images
- * each.
- */
+/** Page size for lists. It keeps responses small, even for Nodes with hundreds of images each. */
 const LIST_PAGE_SIZE = 100
-/** Timeout for one request of the admission webhook to the API server. */
+/** Timeout for one API request. */
 const REQUEST_TIMEOUT_MS = 4_000
 /**
  * Timeout for all API requests of one admission review. The API server waits 10 s, and a timely error is better than no
@@ -268,14 +261,11 @@ export async function listFromApiServer(
 }
 
 type ObjectValidation = Readonly<{
-  /** Errors for which the admission webhook denies the object; it is admitted if there are none. */
+  /** Errors for which the object is denied; it is admitted if there are none. */
   errors: readonly Problem[]
-  /** Warnings about the object that the admission webhook validated. */
+  /** Warnings about the validated object. */
   warnings: readonly Problem[]
-  /**
-   * Problems that the admission webhook found with references to objects that are not among the existing objects it
-   * validated against.
-   */
+  /** Problems about references to objects that are not among the existing ones. */
   missing: readonly Problem[]
 }>
 
@@ -312,8 +302,8 @@ export function validateWithExistingObjects(
 }
 
 /**
- * Returns an existing configuration object as the API server would store it today, or nothing if it is invalid. An
- * older API server may have accepted invalid fields.
+ * Returns the object as the API server would store it today, or nothing if it is invalid. An older API server may have
+ * accepted invalid fields.
  */
 function normalizeStoredObject(object: KubeObject): readonly KubeObject[] {
   const structure = validateAgainstCrdSchema(object)

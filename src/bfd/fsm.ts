@@ -27,8 +27,8 @@ export type BfdEvent =
   | Readonly<{ type: 'configure'; timers: BfdTimers; role?: BfdRole }>
 
 /**
- * BFD state transitions of RFC 5880 §6.8.6, indexed by local state and then by received state. A missing entry leaves
- * the state unchanged.
+ * State transitions of RFC 5880 §6.8.6, indexed by local state and then by received state. A missing entry leaves the
+ * state unchanged.
  */
 const TRANSITIONS: Readonly<Record<BfdState, Partial<Record<BfdState, BfdState>>>> = {
   AdminDown: {},

@@ -25,43 +25,36 @@ import { computeDetectionTimeUs, computeTxIntervalUs } from './timing.ts'
 export type MeshPeer = Readonly<{ name: string; address: string; port: number; start: string }>
 
 export type MeshSessionsOptions = Readonly<{
-  /**
-   * The native thread that sends and receives BFD packets. The BFD mesh between speakers owns it: the mesh subscribes
-   * to its events and closes it.
-   */
+  /** BFD fast path. The mesh owns it: it subscribes to its events and closes it. */
   fastPath: BfdFastPath
   local: SocketAddress
-  /** Random instance ID of this speaker process, which all other speakers in the BFD mesh know. */
+  /** Random instance ID of this process, which all mesh peers know. */
   instanceId: string
-  /**
-   * Desired interval between BFD packets to other speakers in milliseconds. The longer interval of the two sides
-   * applies.
-   */
+  /** Desired interval between packets in milliseconds. The longer interval of the two sides applies. */
   intervalMs: number
-  /** Number of intervals without a packet after which a BFD session between speakers goes down (BFD Detect Mult). */
+  /** Number of intervals without a packet after which a session goes down (BFD Detect Mult). */
   multiplier: number
   /**
-   * The memberlist encryption key, or null if there is none. If set, BFD packets between speakers are rejected unless
-   * the sender has the key.
+   * The memberlist encryption key, or null if there is none. If set, packets from senders without the key are rejected.
    */
   key: Uint8Array | null
-  /** Source of randomness for the BFD sessions between speakers. Returns a number in [0, 1). */
+  /** Returns a random number in [0, 1). */
   random: () => number
   log: Log
   onUp(name: string): void
   /**
-   * Called once per outage when the detection time expires for a BFD session with another speaker that was Up. The
-   * session keeps trying to come Up again.
+   * Called when the detection time of a session that was Up expires, once per outage. The session keeps trying to come
+   * Up again.
    */
   onLost(name: string): void
   /**
-   * Called when another speaker takes down a BFD session with this one that was Up, because it is leaving, no longer
-   * receives our packets, or has removed us from its BFD peers.
+   * Called when the other speaker takes down a session that was Up, because it is leaving, no longer receives our
+   * packets, or has removed us from its mesh peers.
    */
   onEnded?(name: string): void
   /**
-   * Called after this speaker process was stalled for `pausedMs` milliseconds. BFD declares no other speaker dead
-   * because of the stall.
+   * Called after this process was stalled for `pausedMs` milliseconds. No speaker is declared dead because of the
+   * stall.
    */
   onPaused(pausedMs: number): void
 }>
@@ -70,16 +63,13 @@ export type MeshSessionStatus = Readonly<{
   name: string
   state: BfdState
   diag: BfdDiagnostic
-  /** Current transmit interval of the BFD session with another speaker in milliseconds, before jitter. */
+  /** Current transmit interval in milliseconds, before jitter. */
   intervalMs: number
-  /**
-   * Current detection time of the BFD session with another speaker in milliseconds, or 0 while no packets are received
-   * from that speaker.
-   */
+  /** Current detection time in milliseconds, or 0 while no packets are received from the speaker. */
   detectMs: number
 }>
 
-/** Minimum TTL that disables the TTL check for BFD sessions between speakers, which may be any number of hops apart. */
+/** Minimum TTL that disables the TTL check, because speakers may be any number of hops apart. */
 const ANY_TTL = 0
 const SEND_TTL = 255
 /** Domain separation label for deriving the BFD mesh authentication keys. */
@@ -90,17 +80,14 @@ const KEY_BYTES = 16
 export class BfdMeshSessions {
   readonly #options: MeshSessionsOptions
   readonly #socket: FastPathId
-  /**
-   * The other speakers in the BFD mesh, by node name. `runner` is null if the local socket cannot reach the speaker's
-   * address.
-   */
+  /** Mesh peers by node name. `runner` is null if the local socket cannot reach the peer's address. */
   readonly #peers = new Map<string, Readonly<{ peer: MeshPeer; runner: BfdSessionRunner | null }>>()
   readonly #names = new Map<FastPathId, string>()
   #closed = false
 
   /**
-   * Binds the socket for the BFD sessions between speakers. Throws an OperationalError on network errors, in which case
-   * the caller must close the native BFD thread.
+   * Binds the BFD mesh socket. Throws an OperationalError on network errors, in which case the caller must close the
+   * fast path.
    */
   constructor(options: MeshSessionsOptions) {
     this.#options = options
@@ -161,17 +148,14 @@ export class BfdMeshSessions {
     }
   }
 
-  /**
-   * Returns the counters of the BFD packets between speakers that the native BFD thread has kept since startup. They
-   * remain available after `close`.
-   */
+  /** Returns the fast path's packet counters since startup. They remain available after `close`. */
   counters(): BfdFastPathCounters {
     return this.#options.fastPath.counters()
   }
 
   /**
-   * Ends all BFD sessions with other speakers with AdminDown, so that none of them declares this speaker dead, and
-   * closes the native BFD thread. Idempotent.
+   * Ends all mesh sessions with AdminDown, so that no speaker declares this one dead, and closes the fast path.
+   * Idempotent.
    */
   close(): void {
     if (this.#closed) return

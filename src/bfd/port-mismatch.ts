@@ -14,8 +14,8 @@ import type { SharedBfdSession } from './shared-session.ts'
 import { type BfdSocketPool, getBfdPort, getOtherBfdPort } from './socket-pool.ts'
 
 /**
- * Time for which it is remembered that a BFD peer sent to the wrong port (single-hop instead of multihop, or vice
- * versa). A peer in state Down sends about once per second (RFC 5880 §6.8.3), and FRR every two seconds.
+ * Time after which an observed port mismatch expires. A peer in state Down sends about once per second (RFC 5880
+ * §6.8.3), and FRR every two seconds.
  */
 const EXPIRY_MS = 10_000
 
@@ -27,10 +27,7 @@ export class BfdPortMismatchDetector {
   readonly #sockets: BfdSocketPool
   readonly #clock: Clock
   readonly #log: Log
-  /**
-   * Monotonic time in milliseconds at which each BFD session's peer last sent to the wrong port (single-hop instead of
-   * multihop, or vice versa).
-   */
+  /** Monotonic time in milliseconds at which each session's peer last sent to the other BFD port. */
   readonly #lastMismatchMs = new WeakMap<SharedBfdSession, number>()
   #monitored: ReadonlySet<SharedBfdSession> = new Set()
 
@@ -40,10 +37,7 @@ export class BfdPortMismatchDetector {
     this.#log = log
   }
 
-  /**
-   * Starts listening on the unused BFD port (single-hop or multihop) for each of the given sessions that has no
-   * response from its peer, in order to detect a peer that sends to the wrong port.
-   */
+  /** Starts listening on the other BFD port for each of the given sessions that has no response from its peer. */
   listen(peers: readonly SharedBfdSession[]): void {
     this.#monitored = new Set(peers.filter(isUnanswered))
     for (const config of this.listMonitored(peers)) {
@@ -56,17 +50,14 @@ export class BfdPortMismatchDetector {
     }
   }
 
-  /**
-   * Returns the configs of the given BFD sessions for which the unused BFD port (single-hop or multihop) must stay
-   * open, in order to detect a peer that sends to it.
-   */
+  /** Returns the configs of the given sessions for which the other BFD port must stay open. */
   listMonitored(peers: readonly SharedBfdSession[]): readonly BfdSessionConfig[] {
     return peers.filter((peer) => this.#monitored.has(peer)).map(({ shared }) => shared.config)
   }
 
   /**
-   * Records a well-formed BFD control packet that matches no session. Logs a warning the first time such a packet
-   * reveals that a peer uses the wrong port (single-hop instead of multihop, or vice versa).
+   * Records a well-formed control packet that matches no session, and logs a warning the first time it reveals a port
+   * mismatch for a session.
    */
   record({ socket, from }: BfdReceivedPacket, peers: Iterable<SharedBfdSession>): void {
     const [sender] = from.address.split('%', 1)
@@ -80,8 +71,8 @@ export class BfdPortMismatchDetector {
   }
 
   /**
-   * Returns a description and a suggested fix if the BFD peer has recently sent only to the wrong port (single-hop
-   * instead of multihop, or vice versa). Returns null otherwise.
+   * Returns a description of the port mismatch and its remediation, or null unless the peer has recently sent only to
+   * the other BFD port.
    */
   describe(peer: SharedBfdSession): string | null {
     const ageMs = this.#clock.monotonicMs() - (this.#lastMismatchMs.get(peer) ?? Number.NEGATIVE_INFINITY)

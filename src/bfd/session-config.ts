@@ -9,26 +9,24 @@ export type BfdProfileTimers = Readonly<{
   transmitMs: number
   receiveMs: number
   detectMult: number
-  /**
-   * Interval in milliseconds between sent BFD echo packets, and between accepted ones. Null disables the echo function.
-   */
+  /** Interval in milliseconds between sent echo packets, and between accepted ones. Null disables the echo function. */
   echoMs: number | null
   passive: boolean
-  /** Minimum TTL of received packets in a multihop BFD session. */
+  /** Minimum TTL of received packets in a multihop session. */
   minTtl: number
 }>
 
 /** BFD session parameters that one BGPPeer requests on this node. */
 export type BfdSessionConfig = Readonly<{
-  /** Name of the BGPPeer that requests the BFD session. */
+  /** Name of the BGPPeer that requests the session. */
   name: string
-  /** IP address of the BFD peer in canonical form, without a zone ID. */
+  /** IP address of the peer in canonical form, without a zone ID. */
   address: string
-  /** Local IP address of the BFD session. */
+  /** Local IP address of the session. */
   local: string
-  /** Interface of a single-hop BFD session (RFC 5881), or null for a multihop session (RFC 5883). */
+  /** Interface of a single-hop session (RFC 5881), or null for a multihop session (RFC 5883). */
   link: string | null
-  /** Name of the VRF device of the BFD session, or null for the default VRF. */
+  /** VRF device name, or null for the default VRF. */
   device: string | null
   /** Name of the BFDProfile, used only for display. */
   profile: string

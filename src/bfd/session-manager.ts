@@ -35,20 +35,16 @@ export type { BfdProfileTimers, BfdSessionConfig } from './session-config.ts'
 export type { BfdSessionStatus } from './session-status.ts'
 
 export type BfdSessionManagerOptions = Readonly<{
-  /**
-   * The native thread that sends and receives BFD packets. The BFD session manager owns it: the manager subscribes to
-   * its events and closes it.
-   */
+  /** BFD fast path. The manager owns it: it subscribes to its events and closes it. */
   fastPath: BfdFastPath
   clock: Clock
-  /** Returns an unpredictable number in [0, 1), used to generate BFD session discriminators. */
+  /** Returns an unpredictable number in [0, 1), used to generate session discriminators. */
   random: () => number
   log: Log
   onUp(names: readonly string[]): void
   /**
-   * Called once each time a BFD session leaves Up, unless the peer disabled BFD or no BGPPeer needs the session any
-   * longer. `peerIndependent` is true if the peer's forwarding continues when its BFD and BGP daemon stops (RFC 5882
-   * §4.3).
+   * Called once each time a session leaves Up, unless the peer disabled BFD or no BGPPeer needs the session any longer.
+   * `peerIndependent` is true if the peer's forwarding continues when its BFD and BGP daemon stops (RFC 5882 §4.3).
    */
   onDown(
     names: readonly string[],
@@ -56,8 +52,8 @@ export type BfdSessionManagerOptions = Readonly<{
     how: Readonly<{ diag: BfdDiagnostic; peerIndependent: boolean }>,
   ): void
   /**
-   * Called when a BFD session went down but the peer may only have restarted BFD. The callee invokes `onBroken` if it
-   * finds by other means that the path has failed.
+   * Called when a session went down but the peer may only have restarted BFD. The callee invokes `onBroken` if it finds
+   * by other means that the path has failed.
    */
   onPeerRestart?(name: string, onBroken: () => void): void
 }>
@@ -74,7 +70,7 @@ const RETRY_MS = 5000
  * 5880 §6.8.3), so a working path is Up again after two packets from each side.
  */
 const RESTART_GRACE_MS = 3000
-/** Minimum interval between log messages about stalls of the speaker process. Stalls in between are aggregated. */
+/** Minimum interval between log messages about process stalls. Stalls in between are aggregated. */
 const STALL_LOG_INTERVAL_MS = 60_000
 /**
  * Time for which a removed BFD session keeps sending AdminDown (RFC 5880 §6.8.16). It allows at least three packets at
@@ -90,19 +86,16 @@ export class BfdSessionManager {
   readonly #sessionsByKey = new Map<string, SharedBfdSession>()
   readonly #sessionsByPeerName = new Map<string, SharedBfdSession>()
   readonly #drops = new Map<BfdDropReason, number>()
-  /** Removed BFD sessions that are still sending AdminDown, each with the timer that closes it. */
+  /** Removed sessions that are still sending AdminDown, each with the timer that closes it. */
   readonly #closing = new Map<SharedBfdSession, Timer>()
   /**
-   * BGPPeers whose router restarted BFD and is still within the grace period for recovering. Keyed by BGPPeer name,
-   * because the BFD session may change meanwhile.
+   * BGPPeers whose router restarted BFD and is within the grace period. Keyed by name because the session may change
+   * meanwhile.
    */
   readonly #pendingRestarts = new Map<string, Readonly<{ timer: Timer; config: BfdSessionConfig }>>()
   #retry: Timer | null = null
   #closed = false
-  /**
-   * Duration of the speaker's process stalls that has not been logged yet, and the earliest monotonic time for the next
-   * log message.
-   */
+  /** Stall time not yet logged, and the earliest monotonic time for the next log message. */
   #unreportedStallMs = 0
   #nextStallLogMs = Number.NEGATIVE_INFINITY
 
@@ -169,20 +162,14 @@ export class BfdSessionManager {
     for (const peer of this.#sessionsByKey.values()) yield buildBfdSessionStatus(peer, this.#mismatches.describe(peer))
   }
 
-  /**
-   * Returns the number of dropped BFD packets since startup by reason, including those dropped by the native BFD
-   * thread.
-   */
+  /** Returns the number of dropped BFD packets since startup by reason, including those dropped by the fast path. */
   getDropCounts(): Readonly<Record<string, number>> {
     const reasons: readonly BfdDropReason[] = [...MALFORMED_PACKET_REASONS, 'unknownSession', 'authFailed']
     const counts = Object.fromEntries(reasons.map((drop) => [drop, this.#drops.get(drop) ?? 0]))
     return { ...counts, ...this.#options.fastPath.counters().dropped }
   }
 
-  /**
-   * Ends all BFD sessions with AdminDown, so that no peer detects a failure, and closes the native BFD thread.
-   * Idempotent.
-   */
+  /** Ends all BFD sessions with AdminDown, so that no peer detects a failure, and closes the fast path. Idempotent. */
   close(): void {
     if (this.#closed) return
     this.#closed = true
@@ -225,7 +212,7 @@ export class BfdSessionManager {
     }
   }
 
-  /** Opens the BFD sessions that are not open yet, and reopens those whose interface has disappeared. */
+  /** Opens the sessions that are not open yet, and reopens those whose interface has disappeared. */
   #openMissing(): void {
     this.#retry?.cancel()
     this.#retry = null
@@ -244,8 +231,8 @@ export class BfdSessionManager {
   }
 
   /**
-   * Closes the BFD sessions whose interface has disappeared, and their sockets unless other sessions use them. Sessions
-   * that are Up are not passed here because they detect the loss by timeout.
+   * Closes sessions whose interface has disappeared, and their sockets unless other sessions use them. Sessions that
+   * are Up are not passed here because they detect the loss by timeout.
    */
   #closeOnLostInterface(peers: readonly SharedBfdSession[]): void {
     if (peers.length === 0) return
@@ -322,9 +309,9 @@ export class BfdSessionManager {
   }
 
   /**
-   * Returns the BFD session to which a received packet belongs. With two sessions to one peer from different local
-   * addresses, a packet without our discriminator is ambiguous, and the native BFD thread matches it to either. Prefers
-   * the session that knows the sender's discriminator, then one that has no remote discriminator yet.
+   * Returns the session to which a received packet belongs. With two sessions to one peer from different local
+   * addresses, a packet without our discriminator is ambiguous, and the fast path matches it to either. Prefers the
+   * session that knows the sender's discriminator, then one that has no remote discriminator yet.
    */
   #resolveSession(matched: SharedBfdSession, packet: BfdControlPacket): SharedBfdSession {
     if (packet.yourId !== 0 || matched.session.remoteId === packet.myId) return matched
@@ -376,8 +363,8 @@ export class BfdSessionManager {
   }
 
   /**
-   * Returns whether the grace period for a router that restarted BFD still applies after reconfiguration. It does if
-   * the BGPPeer has a BFD session to the same router and that session is not Up.
+   * Returns whether a restart grace period still applies after reconfiguration. It does if the BGPPeer has a session to
+   * the same router and that session is not Up.
    */
   #isRestartGraceValid(name: string): boolean {
     const [before, now] = [this.#pendingRestarts.get(name)?.config, this.#sessionsByPeerName.get(name)]
@@ -394,8 +381,8 @@ export class BfdSessionManager {
   }
 
   /**
-   * Calls `callback` with the BFD session that has the given ID in the native BFD thread. Removed sessions that are
-   * still sending AdminDown are skipped.
+   * Calls `callback` with the session that has the given fast path ID. Removed sessions that are still sending
+   * AdminDown are skipped.
    */
   #withSession(id: FastPathId, callback: (peer: SharedBfdSession) => void): void {
     const peer = this.#findSession(id)
@@ -407,17 +394,14 @@ export class BfdSessionManager {
   }
 
   /**
-   * Returns whether the ID belongs to a removed BFD session that is still sending AdminDown. Its peer may not have
-   * received that yet, or may send AdminDown too.
+   * Returns whether the ID belongs to a removed session that is still sending AdminDown. Its peer may not have received
+   * that yet, or may send AdminDown too.
    */
   #isClosing(id: FastPathId | null): boolean {
     return this.#closing.keys().some((peer) => id !== null && peer.id === id)
   }
 
-  /**
-   * Logs that the speaker process was stalled. The log is rate-limited, because a CPU-throttled node can stall ten
-   * times per second.
-   */
+  /** Logs process stalls with a rate limit, because a CPU-throttled node can stall ten times per second. */
   #onPaused(pausedMs: number): void {
     const { clock, log } = this.#options
     this.#unreportedStallMs += pausedMs

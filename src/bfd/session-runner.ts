@@ -21,10 +21,10 @@ import { computeDetectionTimeUs, computeEchoTimers, computeTxIntervalUs, mayTran
 type RunnerOptions = Readonly<{
   fastPath: BfdFastPath
   socket: FastPathId
-  /** Remote endpoint of the BFD session. Its `discriminator` is the session's `localId`. */
+  /** Remote endpoint of the session. Its `discriminator` is the session's `localId`. */
   peer: BfdFastPathPeer
   initial: BfdStateVariables
-  /** Called when the BFD echo function cannot be started. The session runs without it until it next comes Up. */
+  /** Called when the echo function cannot be started. The session runs without it until it next comes Up. */
   onEchoUnavailable?(reason: string): void
 }>
 
@@ -49,7 +49,7 @@ export class BfdSessionRunner {
   #id: FastPathId
   #session: BfdStateVariables
   #lastSent: Uint8Array = NO_BYTES
-  /** Most recent BFD control packet received from the peer. */
+  /** Most recent control packet received from the peer. */
   #lastReceived: Uint8Array = NO_BYTES
   #echo: BfdEchoConfig | null = null
   #awaitsFinal = false
@@ -65,7 +65,7 @@ export class BfdSessionRunner {
     this.#syncFastPath()
   }
 
-  /** ID of this session in the native thread that sends and receives BFD packets. */
+  /** Session ID in the fast path. */
   get id(): FastPathId {
     return this.#id
   }
@@ -74,7 +74,7 @@ export class BfdSessionRunner {
     return this.#session
   }
 
-  /** Handles a control packet received for this BFD session, given in both decoded and wire form. */
+  /** Handles a control packet received for this session, given in both decoded and wire form. */
   receive(packet: BfdControlPacket, bytes: Uint8Array): void {
     this.#lastReceived = bytes
     if (packet.final) this.#awaitsFinal = false
@@ -96,8 +96,8 @@ export class BfdSessionRunner {
   }
 
   /**
-   * Reopens the BFD session with a new minimum TTL or other socket settings, transparently to the peer. This changes
-   * `id`. Throws an OperationalError on network errors, in which case the session continues unchanged.
+   * Reopens the session with a new minimum TTL or other socket settings, transparently to the peer. This changes `id`.
+   * Throws an OperationalError on network errors, in which case the session continues unchanged.
    */
   reopen(peer: BfdFastPathPeer): void {
     const { fastPath, socket } = this.#options
@@ -115,7 +115,7 @@ export class BfdSessionRunner {
   }
 
   /**
-   * Signals AdminDown, so that the peer does not detect a failure, and closes the BFD session. The packet is sent three
+   * Signals AdminDown, so that the peer does not detect a failure, and closes the session. The packet is sent three
    * times because it is not acknowledged.
    */
   shutdown(): void {
@@ -130,10 +130,7 @@ export class BfdSessionRunner {
     this.#options.fastPath.closeSession(this.#id)
   }
 
-  /**
-   * Applies an event to the BFD state machine and passes the result to the native thread that sends the packets. Use
-   * `receive` for received packets.
-   */
+  /** Applies an event to the BFD state machine and updates the fast path. Use `receive` for packets. */
   dispatch(event: BfdEvent): void {
     const [next, isPolled] = stepBfdSession(this.#session, event)
     this.#session = next
@@ -146,8 +143,8 @@ export class BfdSessionRunner {
   }
 
   /**
-   * Passes the BFD session state to the native thread that sends the periodic packets. A changed packet is sent
-   * immediately, as RFC 5880 §6.8.7 permits.
+   * Pushes the session state to the fast path, which sends the periodic packets. A changed packet is sent immediately,
+   * as RFC 5880 §6.8.7 permits.
    */
   #syncFastPath(): void {
     const packet = mayTransmit(this.#session) ? encodeControlPacket(buildControlPacket(this.#session)) : NO_BYTES
@@ -165,8 +162,8 @@ export class BfdSessionRunner {
   }
 
   /**
-   * Passes the echo settings to the native BFD thread only if they changed, because each update restarts the echo
-   * detection timer.
+   * Pushes the echo settings to the fast path only if they changed, because each update restarts the echo detection
+   * timer.
    */
   #syncEcho(echo: BfdEchoConfig | null): void {
     if (echo?.intervalUs === this.#echo?.intervalUs && echo?.detectUs === this.#echo?.detectUs) return
@@ -182,9 +179,8 @@ export class BfdSessionRunner {
   }
 
   /**
-   * Returns the BFD packet that the native BFD thread may receive without reporting it to the state machine. A repeated
-   * packet has no effect only while both sides are Up. Every Poll needs a response, so the expected packet has the Poll
-   * bit cleared.
+   * Returns the received packet that the fast path may absorb without reporting it. A repeated packet has no effect
+   * only while both sides are Up. Every Poll needs a response, so the expected packet has the Poll bit cleared.
    */
   #getExpectedPacket(): Uint8Array {
     const { state, remoteState, remote } = this.#session

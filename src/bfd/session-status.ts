@@ -18,33 +18,30 @@ export type BfdSessionStatus = Readonly<BfdSessionHistory> &
     state: BfdState
     diag: BfdDiagnostic
     remoteState: BfdState
-    /** Diagnostic code last received from the BFD peer, or `none` while no packets are received. */
+    /** Diagnostic code last received from the peer, or `none` while no packets are received. */
     remoteDiag: BfdDiagnostic
-    /** Current BFD transmit interval in milliseconds, before jitter. 0 means that no periodic packets are sent. */
+    /** Current transmit interval in milliseconds, before jitter. 0 means that no periodic packets are sent. */
     intervalMs: number
-    /** Current BFD detection time in milliseconds, or 0 while no packets are received from the peer. */
+    /** Current detection time in milliseconds, or 0 while no packets are received from the peer. */
     detectMs: number
     localDiscriminator: number
-    /** The BFD peer's discriminator, or 0 if unknown. */
+    /** The peer's discriminator, or 0 if unknown. */
     remoteDiscriminator: number
     /** Timers as configured in the BFDProfile. */
     timers: BfdProfileTimers
     /**
-     * Timers that the BFD peer advertises, or null while no packets are received. An `echoMs` of 0 means that it does
-     * not loop echo packets back.
+     * Timers that the peer advertises, or null while no packets are received. An `echoMs` of 0 means that it does not
+     * loop echo packets back.
      */
     remoteTimers: Readonly<{ transmitMs: number; receiveMs: number; detectMult: number; echoMs: number }> | null
     remoteControlPlaneIndependent: boolean
-    /** True if the BFD peer is in Demand mode and wants no packets except responses to its polls. */
+    /** True if the peer is in Demand mode and wants no packets except responses to its polls. */
     remoteDemand: boolean
-    /** Interval and detection time of the local BFD echo function, or null if it is inactive. */
+    /** Interval and detection time of the local echo function, or null if it is inactive. */
     echo: Readonly<{ intervalMs: number; detectMs: number }> | null
-    /** Error that prevented opening or reconfiguring the BFD session, or null. */
+    /** Error that prevented opening or reconfiguring the session, or null. */
     error: string | null
-    /**
-     * Description and suggested fix if the BFD peer uses the single-hop port for a multihop session or vice versa, or
-     * null otherwise.
-     */
+    /** Description and remediation of a single-hop/multihop port mismatch with the peer, or null if there is none. */
     portMismatch: string | null
     counters: BfdSessionCounters
   }>

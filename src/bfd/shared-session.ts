@@ -34,15 +34,15 @@ export type BfdSessionTransition =
 
 /** Transition history of a BFD session, reported in status output together with its state variables. */
 export type BfdSessionHistory = {
-  /** Time at which the BFD session entered its current state, in milliseconds since the Unix epoch. */
+  /** Time at which the current state was entered, in milliseconds since the Unix epoch. */
   sinceMs: number
   /**
-   * Number of transitions of the BFD session to Up. `downEvents` counts transitions out of Up, including those caused
-   * by the peer's AdminDown.
+   * Number of transitions to Up. `downEvents` counts transitions out of Up, including those caused by the peer's
+   * AdminDown.
    */
   upEvents: number
   downEvents: number
-  /** Reason and time of the BFD session's most recent transition out of Up, or null if there was none. */
+  /** Reason and time of the most recent transition out of Up, or null if there was none. */
   lastDown: Readonly<{ reason: string; atMs: number }> | null
 }
 
@@ -52,8 +52,7 @@ type SharedSessionOptions = Readonly<{
   localId: number
   shared: SharedBfdConfig
   /**
-   * Called when the BFD echo function is configured but does not work, so that detection relies on control packets
-   * only.
+   * Called when the echo function is configured but does not work, so that detection relies on control packets only.
    */
   onEchoUnavailable(reason: string): void
 }>
@@ -67,17 +66,14 @@ export class SharedBfdSession {
   readonly #options: SharedSessionOptions
   #shared: SharedBfdConfig
   #running: BfdSessionRunner | null = null
-  /** Minimum TTL that the native BFD thread currently requires of the packets received for this session. */
+  /** Minimum TTL currently configured in the fast path. */
   #minTtl = 0
   readonly history: BfdSessionHistory
-  /** Number of BFD echo packets that had been received when the session came Up. */
+  /** Value of the received echo counter when the session came Up. */
   #echoesAtUp = 0
-  /**
-   * Number of BFD control packets that had been received when another source, such as BGP coming up, last indicated
-   * that the peer is alive.
-   */
+  /** Value of the received control packet counter at the last independent hint that the peer is alive. */
   #packetsAtLivenessHint = -1
-  /** Last reported error from opening or reconfiguring the BFD session, or null. */
+  /** Last reported error from opening or reconfiguring the session, or null. */
   lastError: string | null = null
 
   constructor(options: SharedSessionOptions) {
@@ -95,17 +91,14 @@ export class SharedBfdSession {
     return this.#running?.session.state === 'Up'
   }
 
-  /**
-   * ID of this session in the native thread that sends and receives BFD packets, or null if the session is not open
-   * yet.
-   */
+  /** Session ID in the fast path, or null if the session is not open yet. */
   get id(): FastPathId | null {
     return this.#running?.id ?? null
   }
 
   /**
-   * True if the BFD session is down and cannot recover because its interface is gone (see `BfdFastPath.isCutOff`). A
-   * session that is Up detects the loss by timeout.
+   * True if the session is down and cannot recover because its interface is gone (see `BfdFastPath.isCutOff`). A session
+   * that is Up detects the loss by timeout.
    */
   get hasLostInterface(): boolean {
     return this.#running !== null && !this.isUp && this.#options.fastPath.isDeviceDeleted(this.#running.id)
@@ -152,8 +145,8 @@ export class SharedBfdSession {
   }
 
   /**
-   * Records a hint that the BFD peer is alive: BGP came up, or a packet arrived that may belong to a new BFD session of
-   * the peer. If the existing session then receives nothing more, or only a Down, the peer has probably replaced it.
+   * Records a hint that the peer is alive: BGP came up, or a packet arrived that may belong to a new BFD session of the
+   * peer. If this session then receives nothing more, or only a Down, the peer has probably replaced it.
    */
   onLivenessHint(): void {
     this.#packetsAtLivenessHint = this.counters.controlIn
@@ -164,8 +157,8 @@ export class SharedBfdSession {
   }
 
   /**
-   * Handles a timeout of the BFD echo function. If no echo packet has ever returned, the peer advertises echo support
-   * without looping packets back, which is not a path failure.
+   * Handles an echo timeout. If no echo packet has ever returned, the peer advertises echo support without looping
+   * packets back, which is not a path failure.
    */
   onEchoTimeout(): BfdSessionTransition | null {
     const neverReturned = this.counters.echoIn === this.#echoesAtUp
@@ -173,7 +166,7 @@ export class SharedBfdSession {
     return this.#applyAndDetectTransition((running) => running.dispatch({ type: 'echoExpired', neverReturned }))
   }
 
-  /** Signals AdminDown to the BFD peer, immediately and in the periodic packets until the session is closed. */
+  /** Signals AdminDown to the peer, immediately and in the periodic packets until the session is closed. */
   signalAdminDown(): void {
     this.#running?.dispatch({ type: 'admin', enabled: false })
   }

@@ -34,16 +34,15 @@ export class BfdSocketPool {
   }
 
   /**
-   * Returns whether `socket` listens on the BFD port (single-hop or multihop) that the session does not use, in the
-   * session's IP family and VRF.
+   * Returns whether `socket` listens on the BFD port that the session does not use, in the session's IP family and VRF.
    */
   isOtherPort(config: BfdSessionConfig, socket: FastPathId): boolean {
     return this.#sockets.get(formatSocketKey(config, getOtherBfdPort(config))) === socket
   }
 
   /**
-   * Closes the BFD sockets that none of the given sessions uses. Sessions in `onBothPorts` keep both the single-hop and
-   * the multihop port open.
+   * Closes the sockets that none of the given sessions uses. Sessions in `onBothPorts` also keep the other BFD port
+   * open.
    */
   closeUnused(configs: readonly BfdSessionConfig[], onBothPorts: readonly BfdSessionConfig[] = []): void {
     const others = onBothPorts.map((config) => formatSocketKey(config, getOtherBfdPort(config)))

@@ -21,26 +21,18 @@ export type BfdStateVariables = Readonly<{
   state: BfdState
   diag: BfdDiagnostic
   localId: number
-  /** The BFD discriminator of the peer (bfd.RemoteDiscr); 0 if it is unknown. */
+  /** The discriminator of the peer (bfd.RemoteDiscr); 0 if it is unknown. */
   remoteId: number
   remoteState: BfdState
-  /**
-   * State from the BFD peer's last control packet. Null if no packet has been received from the peer, or none within
-   * the Detection Time.
-   */
+  /** Null if no packet has been received from the peer, or none within the Detection Time. */
   remote: BfdRemoteParameters | null
-  /** The configured BFD timers, which apply while the session is Up. */
+  /** The configured timers, which apply while the session is Up. */
   timers: BfdTimers
   role: BfdRole
-  /**
-   * Whether the BFD peer accepts Echo packets but loops none back. No more are sent until the session comes Up again.
-   */
+  /** Whether the peer accepts Echo packets but loops none back. No more are sent until the session comes Up again. */
   echoUnsupported: boolean
-  /** Whether a BFD Poll Sequence is in progress (RFC 5880 §6.5). */
+  /** Whether a Poll Sequence is in progress (§6.5). */
   polling: boolean
-  /**
-   * The BFD timers advertised before the Poll Sequence, which stay in effect until it ends (RFC 5880 §6.8.3); null if
-   * unchanged.
-   */
+  /** The timers advertised before the Poll Sequence, which stay in effect until it ends (§6.8.3); null if unchanged. */
   previousTimers: BfdTimers | null
 }>

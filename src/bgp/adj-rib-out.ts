@@ -28,9 +28,7 @@ export type PendingUpdatePrefixes = Readonly<{
 
 export class AdjRibOut {
   #egress: OutboundSessionParams
-  /**
-   * Cache of the BGP attributes that the peer receives for each originated path. An entry lasts as long as its path.
-   */
+  /** Cache of the outbound attributes for each path. An entry lasts as long as its path. */
   #attributeCache = newCache()
   readonly #sent = new Map<OriginatedPrefix, OutboundAttributes>()
   readonly #interner = new RefCountedInterner<OutboundAttributes>()
@@ -62,10 +60,7 @@ export class AdjRibOut {
     this.#isAllDirty = true
   }
 
-  /**
-   * Marks a prefix for re-evaluation in a BGP peer's Adj-RIB-Out, because the paths that Services originate for it have
-   * changed.
-   */
+  /** Marks a prefix for re-evaluation because its originated paths have changed. */
   markDirty(entry: OriginatedPrefix): void {
     this.#dirty.add(entry)
   }
@@ -82,10 +77,7 @@ export class AdjRibOut {
     return this.#pendingEndOfRib.size > 0
   }
 
-  /**
-   * Returns the prefixes to evaluate for the next round of BGP UPDATEs and clears the set of changed prefixes. Later
-   * changes belong to the following round.
-   */
+  /** Returns the prefixes to evaluate now and clears the dirty set. Later changes belong to the next round. */
   beginRound(): PendingUpdatePrefixes {
     const round = { all: this.#isAllDirty, dirty: this.#dirty, refreshed: this.#refreshed }
     this.#isAllDirty = false
@@ -101,10 +93,7 @@ export class AdjRibOut {
     return pending
   }
 
-  /**
-   * Returns the BGP path attributes to advertise to the peer for a route, or the reason why the route is not
-   * advertised. The result is cached.
-   */
+  /** Returns the attributes to advertise for a path, or the reason why it is suppressed. The result is cached. */
   getOutboundAttributes(path: BgpPath, family: AddressFamily): OutboundAttributes | RouteSuppressionReason {
     const cached = this.#attributeCache[family].get(path)
     if (cached !== undefined) return cached
@@ -140,7 +129,7 @@ export class AdjRibOut {
     return this.#interner.size
   }
 
-  /** Routes currently advertised to the BGP peer, by prefix. */
+  /** Routes currently advertised to the peer, by prefix. */
   get sent(): ReadonlyMap<OriginatedPrefix, OutboundAttributes> {
     return this.#sent
   }

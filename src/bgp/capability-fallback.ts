@@ -24,7 +24,7 @@ const CAPABILITY_NAMES = {
 export type CapabilityName = (typeof CAPABILITY_NAMES)[keyof typeof CAPABILITY_NAMES]
 
 const NONESSENTIAL_CAPABILITIES: readonly CapabilityName[] = ['hostname', 'extended message', 'graceful restart']
-/** Capabilities that our BGP OPEN omits at each successive step while a peer keeps rejecting it. */
+/** Capabilities omitted at each fallback step. */
 const FALLBACK_STEPS = [
   [],
   NONESSENTIAL_CAPABILITIES,
@@ -39,53 +39,41 @@ const [BASIC_STEP, NO_CAPABILITIES_STEP] = [2, 3]
 export const NO_CAPABILITIES_FALLBACK_DELAY_MS = 60_000
 /** Time for which new BGP sessions keep omitting capabilities after the peer has accepted an OPEN without them. */
 export const CAPABILITY_FALLBACK_TTL_MS = 86_400_000
-/**
- * Maximum backoff before sending a BGP OPEN whose capabilities differ from those of the OPEN that the peer rejected.
- */
+/** Maximum backoff before sending an OPEN that differs from the rejected one. */
 const MAX_CHANGED_OPEN_DELAY_MS = 2000
 /**
- * Maximum number of consecutive unrelated connection failures between two rejections of our BGP OPEN. More failures
- * mean that the peer was unavailable, and end the series of rejections.
+ * Maximum number of consecutive unrelated failures within a series of OPEN rejections. More than that mean that the
+ * peer was unavailable, and end the series.
  */
 const MAX_UNRELATED_FAILURES = 2
 
 /** A series of consecutive OPEN rejections by one peer. Times are monotonic, in milliseconds. */
 type RejectionSeries = Readonly<{
   sinceMs: number
-  /** The BGP session's count of failed connection attempts when the peer most recently rejected our OPEN. */
+  /** The session's count of failed attempts at the most recent rejection. */
   attempts: number
   /**
    * True if the BGP peer appears to close connections for reasons unrelated to our OPEN. Closed connections then do not
    * cause more capabilities to be omitted until NO_CAPABILITIES_FALLBACK_DELAY_MS has elapsed.
    */
   ignoresCloses: boolean
-  /** True if the peer's most recent rejection of our BGP OPEN changed the set of capabilities that the OPEN omits. */
+  /** True if the most recent rejection changed the set of omitted capabilities. */
   changedOpen: boolean
 }>
 
 /** Per-peer state that determines which capabilities our BGP OPEN omits after the peer has rejected earlier OPENs. */
 export type CapabilityFallback = Readonly<{
-  /**
-   * Current index into FALLBACK_STEPS, which determines the capabilities that our BGP OPEN omits after rejections by
-   * the peer.
-   */
+  /** Current index into FALLBACK_STEPS. */
   step: number
-  /** BGP capabilities that the peer rejected explicitly in a NOTIFICATION. */
+  /** Capabilities that the peer rejected explicitly in a NOTIFICATION. */
   rejectedByPeer: readonly CapabilityName[]
-  /**
-   * BGP capabilities that the BGPPeer requests and the peer's OPEN advertises. If the peer keeps rejecting our OPEN,
-   * they are omitted only as the last resort.
-   */
+  /** Capabilities that the BGPPeer requests and the peer's OPEN advertises. Only the last fallback step omits them. */
   advertisedByPeer: readonly CapabilityName[]
   /**
-   * True if the BGP peer has accepted an OPEN with the capabilities that it advertises itself (`advertisedByPeer`), so
-   * those are not the cause of its rejections.
+   * True if the peer has accepted an OPEN containing `advertisedByPeer`, so those are not the cause of its rejections.
    */
   isAdvertisedAccepted: boolean
-  /**
-   * Monotonic time at which an OPEN with the current set of capabilities first led to a BGP session, or null if it has
-   * not.
-   */
+  /** Monotonic time at which this set of capabilities first led to a session, or null if it has not. */
   firstSuccessMs: number | null
   series: RejectionSeries | null
 }>
@@ -150,17 +138,11 @@ export function mayBeCapabilityRejection({ code, subcode }: NotificationMessage)
 }
 
 export type RejectedOpen = Readonly<{
-  /** All capabilities that our BGP OPEN contains when none is omitted because of earlier rejections by the peer. */
+  /** All capabilities of the local OPEN when nothing is omitted. */
   localCapabilities: readonly CapabilityName[]
-  /**
-   * The NOTIFICATION with which the BGP peer rejected our OPEN, or null if it closed the connection before sending its
-   * own OPEN.
-   */
+  /** The peer's NOTIFICATION, or null if it closed the connection before sending its OPEN. */
   response: NotificationMessage | null
-  /**
-   * Number of consecutive failed attempts to establish the BGP session, including the one whose OPEN the peer has just
-   * rejected.
-   */
+  /** Number of consecutive failed attempts, including this one. */
   attempts: number
   nowMs: number
 }>

@@ -23,26 +23,24 @@ import { OPEN_ERROR_SUBCODES } from './codec/open.ts'
 import { computeKeepaliveMs, negotiateHoldTimeMs } from './timers.ts'
 
 export type BgpSessionConfig = Readonly<{
-  /** Local AS number as seen by the BGP peer. */
+  /** Local AS number as seen by the peer. */
   localAsn: number
   /** Expected AS number of the peer. `internal` accepts only the local AS, and `external` any other. */
   remoteAs: number | 'internal' | 'external'
   /** BGP identifier: an IPv4 address as a non-zero number (RFC 6286). */
   routerId: number
-  /** BGP hold time to propose in milliseconds: at least 3,000, or 0 to disable the hold timer. */
+  /** Hold time to propose in milliseconds: at least 3,000, or 0 to disable the hold timer. */
   holdMs: number
   /** Interval between KEEPALIVEs in milliseconds. Null or 0 selects a third of the hold time. */
   keepaliveMs: number | null
-  /**
-   * Interval between attempts to connect to the BGP peer, in milliseconds. Null selects exponential backoff from 1 s.
-   */
+  /** Interval between connection attempts in milliseconds. Null selects exponential backoff from 1 s. */
   connectMs: number | null
-  /** If true, the BGP session never dials and only accepts connections from the peer. */
+  /** If true, the session never dials and only accepts connections from the peer. */
   passive: boolean
   families: readonly AddressFamily[]
   /**
-   * Set if the BGP peer's address families were not configured explicitly, so that a session with only one of them is
-   * not reported as incomplete.
+   * Set if the address families were not configured explicitly, so that a session with only one of them is not reported
+   * as incomplete.
    */
   isAnyFamilyEnough?: true
   /** If true, IPv4 prefixes may be sent and received with an IPv6 next hop (RFC 8950). */
@@ -52,7 +50,7 @@ export type BgpSessionConfig = Readonly<{
    * restarts. Null selects helper mode, which supports only the peer's restarts.
    */
   gracefulRestart: Readonly<{ restartSeconds: number }> | null
-  /** Hostname to advertise in the BGP OPEN for the peer's operators, or null to send none. */
+  /** Hostname to advertise for the peer's operators, or null to send none. */
   hostname: string | null
 }>
 
@@ -60,7 +58,7 @@ export type BgpSessionConfig = Readonly<{
 export type LocalOpenState = Readonly<{
   /** True if this speaker has restarted and the session is not re-established yet (Restart bit, RFC 4724). */
   restarting: boolean
-  /** Determines which capabilities our BGP OPEN omits for a peer that rejects them. */
+  /** Determines which capabilities are omitted for a peer that rejects them. */
   fallback: CapabilityFallback
 }>
 
@@ -70,7 +68,7 @@ export type NegotiatedSession = Readonly<{
   peerAsn: number
   peerRouterId: number
   internal: boolean
-  /** Negotiated BGP hold time in milliseconds, or 0 if the hold timer is disabled. */
+  /** Negotiated hold time in milliseconds, or 0 if the hold timer is disabled. */
   holdMs: number
   /** Interval between KEEPALIVEs in milliseconds, or 0 if none are sent. */
   keepaliveMs: number
@@ -81,7 +79,7 @@ export type NegotiatedSession = Readonly<{
    * End-of-RIB (RFC 4724 §2).
    */
   peerRestart: GracefulRestartCapability | null
-  /** True if both BGP speakers retain routes after a NOTIFICATION other than a Hard Reset (N bit, RFC 8538). */
+  /** True if both sides retain routes after a NOTIFICATION other than a Hard Reset (N bit, RFC 8538). */
   notificationRestart: boolean
   sent: OpenMessage
   received: OpenMessage

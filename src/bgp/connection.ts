@@ -16,15 +16,15 @@ import type { BgpSessionCounters } from './session-counters.ts'
 /** Time allowed for a final NOTIFICATION to be sent and for the peer to close its side of the connection. */
 const LINGER_MS = 2000
 /**
- * Timeout for the TCP acknowledgment of a KEEPALIVE that is sent to test a BGP connection. It exceeds the maximum
- * delayed ACK (RFC 1122 §4.2.3.2) and allows a lost segment to be retransmitted.
+ * Timeout for the TCP acknowledgment of a probe. It exceeds the maximum delayed ACK (RFC 1122 §4.2.3.2) and allows a
+ * lost segment to be retransmitted.
  */
 const PROBE_TIMEOUT_MS = 600
 
 type ConnectionDeps = Readonly<{
   clock: Clock
   counters: BgpSessionCounters
-  /** Receives the events of a BGP connection. No event follows a `closed` event or a local call to `close`. */
+  /** Receives connection events. No event follows a `closed` event or a local call to `close`. */
   dispatch(event: BgpFsmEvent): void
 }>
 
@@ -32,7 +32,7 @@ class BgpConnection {
   readonly id: number
   readonly local: SocketAddress | null
   readonly remote: SocketAddress
-  /** Encoding and decoding options negotiated in the BGP OPEN messages, which apply to all subsequent messages. */
+  /** Negotiated codec options, which apply to all subsequent messages. */
   codecOptions: CodecOptions = INITIAL_CODEC_OPTIONS
   readonly #stream: BgpStream
   readonly #deps: ConnectionDeps
@@ -58,12 +58,12 @@ class BgpConnection {
     })
   }
 
-  /** Promise that resolves when the socket of the BGP connection is closed. */
+  /** Promise that resolves when the socket is closed. */
   get socketClosed(): Promise<void> {
     return this.#socketClosed.promise
   }
 
-  /** True once either side has closed the BGP connection. The final message may still be in flight. */
+  /** True once either side has closed the connection. The final message may still be in flight. */
   get isClosed(): boolean {
     return this.#isClosed
   }
@@ -76,7 +76,7 @@ class BgpConnection {
     this.sendBytes(encodeBgpMessage(message, this.codecOptions))
   }
 
-  /** Sends one complete encoded BGP message. Returns false if the send buffer is full or the connection is closed. */
+  /** Sends one complete encoded message. Returns false if the send buffer is full or the connection is closed. */
   sendBytes(bytes: Uint8Array): boolean {
     if (this.#isClosed) return false
     this.#writtenBytes += bytes.length
@@ -96,7 +96,7 @@ class BgpConnection {
     this.#stream.keepSource?.()
   }
 
-  /** Returns whether the BGP peer's TCP stack has accepted data since the last call, or no data is queued. */
+  /** Returns whether the peer's TCP stack has accepted data since the last call, or no data is queued. */
   hasMadeSendProgress(): boolean {
     const { bufferedBytes } = this.#stream
     const before = this.#flushedBytes
@@ -104,7 +104,7 @@ class BgpConnection {
     return bufferedBytes === 0 || this.#flushedBytes > before
   }
 
-  /** Closes the BGP connection. Unless `abort` is set, queued data is still sent for up to LINGER_MS. */
+  /** Closes the connection. Unless `abort` is set, queued data is still sent for up to LINGER_MS. */
   close(abort: boolean): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -141,12 +141,12 @@ class BgpConnection {
 }
 
 /**
- * Maximum number of TCP connections per BGP peer: two in use and a few that are closing. It prevents a peer that
- * reconnects endlessly from exhausting sockets.
+ * Maximum number of connections per peer: two in use and a few that are closing. It prevents a peer that reconnects
+ * endlessly from exhausting sockets.
  */
 const MAX_CONNECTIONS_PER_PEER = 8
 
-/** ID given to rejected BGP connections. IDs assigned by the state machine start at 1. */
+/** ID given to rejected connections. IDs assigned by the state machine start at 1. */
 const REJECTED_CONNECTION_ID = 0
 
 /** Tracks the TCP connections of one BGP session, both open and closing. */
@@ -158,7 +158,7 @@ export class BgpConnectionSet {
     this.#deps = deps
   }
 
-  /** True if the BGP peer has reached its limit of TCP connections. */
+  /** True if the peer has reached its connection limit. */
   get isFull(): boolean {
     return this.#connections.size >= MAX_CONNECTIONS_PER_PEER
   }
@@ -167,7 +167,7 @@ export class BgpConnectionSet {
     if (stream !== undefined) this.#open(id, stream)
   }
 
-  /** Rejects an inbound BGP connection by sending a final message and closing it. */
+  /** Rejects an inbound connection by sending a final message and closing it. */
   reject(stream: BgpStream | undefined, message: BgpMessage): void {
     if (stream === undefined) return
     const connection = this.#open(REJECTED_CONNECTION_ID, stream)
@@ -175,7 +175,7 @@ export class BgpConnectionSet {
     connection.close(false)
   }
 
-  /** Applies the options negotiated in the OPEN messages, which affect encoding and decoding, to a BGP connection. */
+  /** Applies the negotiated codec options to a connection. */
   applyCodecOptions(ref: BgpConnectionRef | null, negotiated: NegotiatedSession | null): void {
     const connection = this.get(ref)
     if (connection !== undefined && negotiated !== null) connection.codecOptions = negotiated.codecOptions

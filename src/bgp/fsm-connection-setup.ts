@@ -146,9 +146,9 @@ function onOpen(session: BgpFsmState, connection: BgpConnectionRef, open: OpenMe
 }
 
 /**
- * Aborts the attempt to open a BGP session if it would lack a capability that our OPEN omitted but the peer's OPEN
- * contains. That capability cannot have caused the earlier rejection, so the next OPEN includes it. Returns null if the
- * attempt can continue.
+ * Aborts the attempt if the session would lack a capability that our OPEN omitted but the peer's OPEN contains. That
+ * capability cannot have caused the earlier rejection, so the next OPEN includes it. Returns null if the attempt can
+ * continue.
  */
 function retryWithMoreCapabilities(session: BgpFsmState, negotiated: NegotiatedSession): BgpFsmStep | null {
   const { config } = session
@@ -275,8 +275,8 @@ function establish(session: BgpFsmState, connection: BgpConnectionRef): BgpFsmSt
 }
 
 /**
- * Returns the address families with stale routes for which the BGP peer preserved forwarding state during its graceful
- * restart. Only their routes stay in use (RFC 4724 §4.2).
+ * Returns the stale families for which the peer preserved forwarding state. Only their routes stay in use (RFC 4724
+ * §4.2).
  */
 function filterPreservedFamilies({ stale }: BgpFsmState, { peerRestart }: NegotiatedSession): BgpFsmState['stale'] {
   const preserved = peerRestart?.families.filter((entry) => entry.preserved).map(({ family }) => family) ?? []

@@ -23,41 +23,32 @@ export type BgpConnectionRef = Readonly<{ id: number; initiator: 'local' | 'peer
 export type BgpFsmState = Readonly<{
   config: BgpSessionConfig
   state: BgpState
-  /** If false, the BGP session stays in Idle until it is started. */
+  /** If false, the session stays in Idle until it is started. */
   enabled: boolean
-  /**
-   * The BGP session's primary TCP connection, as opposed to a colliding one. `state` describes this connection. Null
-   * before OpenSent.
-   */
+  /** Primary connection, which `state` describes. Null before OpenSent. */
   primary: BgpConnectionRef | null
-  /** Negotiated parameters of the BGP session. Null before OpenConfirm. */
+  /** Negotiated session parameters. Null before OpenConfirm. */
   negotiated: NegotiatedSession | null
   /** Colliding connection on which the peer has not answered our OPEN yet (RFC 4271 §6.8), or null. */
   colliding: BgpConnectionRef | null
   /**
-   * ID of the pending outbound connection attempt to the BGP peer, or null. It is set in state Connect, and while an
-   * inbound connection is being opened.
+   * ID of the pending outbound connection attempt, or null. Set in Connect, and while an inbound connection is being
+   * opened.
    */
   dialling: number | null
-  /** ID to assign to the next TCP connection of the BGP session. */
+  /** ID to assign to the next connection. */
   nextId: number
   /** True if this speaker has restarted and the session has not been Established since (RFC 4724). */
   restarting: boolean
-  /**
-   * Determines which capabilities our BGP OPEN omits after rejections by the peer. It does not change while a
-   * connection waits for the peer's OPEN.
-   */
+  /** Determines which capabilities our OPEN omits. It does not change while a connection waits for the peer's OPEN. */
   fallback: CapabilityFallback
-  /**
-   * Monotonic time in milliseconds of the event that the BGP state machine is handling. The caller of `stepBgpSession`
-   * sets it.
-   */
+  /** Monotonic time of the current event in milliseconds. The caller of `stepBgpSession` sets it. */
   nowMs: number
-  /** Number of consecutive failed attempts to connect to the BGP peer. */
+  /** Number of consecutive failed connection attempts. */
   attempts: number
   /** Number of connections that got no OPEN in time since the session was last Established. */
   openTimeouts: number
-  /** Number of times the BGP session was Established and went down before it was considered stable. */
+  /** Number of times the session was Established and went down before it was considered stable. */
   flaps: number
   /** Address families whose routes a restarting peer has not re-advertised yet. */
   stale: readonly AddressFamily[]

@@ -44,21 +44,19 @@ import {
   MAX_OPEN_TIMEOUT_MS,
 } from './timers.ts'
 
-/**
- * BGP timers that stop when the session's connections close. The graceful restart timer for stale routes keeps running.
- */
+/** Timers that stop when the connections close. The `stale` timer keeps running. */
 const CONNECTION_TIMERS = BGP_TIMER_NAMES.filter((timer) => timer !== 'stale')
 
 /** Describes why and how a BGP session is closed. */
 export type CloseReason = Readonly<{
   reason: string
-  /** NOTIFICATION to send before closing the BGP connection, or null to send none. */
+  /** NOTIFICATION to send before closing, or null to send none. */
   notification: NotificationMessage | null
-  /** If true, unsent data is discarded when the BGP connection is closed. */
+  /** If true, unsent data is discarded. */
   abort?: boolean
-  /** If true, the BGP peer may be restarting, so its routes are retained as stale for a while (RFC 4724). */
+  /** If true, the peer may be restarting, so its routes are retained as stale for a while (RFC 4724). */
   keepsRoutes?: boolean
-  /** If true, the BGP session is not expected to be re-established. */
+  /** If true, the session is not expected to be re-established. */
   isFinal?: boolean
 }>
 
@@ -305,8 +303,8 @@ export function handleReceivedNotification(session: BgpFsmState, message: Notifi
 }
 
 /**
- * Updates which capabilities the next BGP OPEN omits, after the peer rejected ours with the NOTIFICATION `response` or,
- * if that is null, closed the connection.
+ * Updates the capability fallback after the peer rejected our OPEN with `response`, or closed the connection if that is
+ * null.
  */
 function recordOpenRejection(session: BgpFsmState, response: NotificationMessage | null): BgpFsmState {
   const { config, fallback, attempts, nowMs } = session

@@ -155,8 +155,7 @@ function deliver(message: Extract<BgpFsmAction, { type: 'deliver' }>['message'])
 }
 
 /**
- * Returns the action that restarts the BGP hold timer, if there is one. Any received message shows that the peer is
- * alive.
+ * Returns the action that restarts the hold timer, if there is one. Any received message shows that the peer is alive.
  */
 function armHold({ negotiated }: BgpFsmState): BgpFsmAction[] {
   return negotiated === null || negotiated.holdMs === 0 ? [] : [buildStartTimerAction('hold', negotiated.holdMs)]
@@ -268,8 +267,8 @@ function onConfigure(session: BgpFsmState, intervals: BgpRuntimeSettings): BgpFs
 }
 
 /**
- * Handles a change of a BGP session's passive mode. A session that becomes active dials immediately, and one that
- * becomes passive cancels its pending dial.
+ * Handles a change of passive mode. A session that becomes active dials immediately, and one that becomes passive
+ * cancels its pending dial.
  */
 function onPassiveChanged(session: BgpFsmState): BgpFsmStep {
   const { state, config, dialling } = session

@@ -12,20 +12,20 @@ type ListenerOptions = Readonly<{
   sockets: BgpSockets
   clock: Clock
   /**
-   * Called for each accepted BGP connection. `device` is the VRF device of the listening socket, or empty for the
-   * default socket.
+   * Called for each accepted connection. `device` is the VRF device of the listening socket, or empty for the default
+   * socket.
    */
   onStream(stream: BgpStream, device: string): void
   onError(error: Error): void
 }>
 
-/** Interval between attempts to listen for BGP connections on a network device, which may not exist yet. */
+/** Interval between attempts to listen on a device, which may not exist yet. */
 const RETRY_MS = 5000
 
 /** Maximum length of a TCP MD5 password (RFC 2385) on Linux, in UTF-8 bytes. */
 const MAX_PASSWORD_BYTES = 80
 
-/** Device name of the default BGP listening socket, which is not bound to a device. */
+/** Device name of the default socket, which is not bound to a device. */
 const DEFAULT_DEVICE = ''
 
 type AccessList = ReadonlyMap<string, BgpPeerSecurity>
@@ -53,7 +53,7 @@ export class BgpListener {
   #desired = new Map<string, Map<string, BgpPeerSecurity>>()
   readonly #open = new Map<string, BgpListenSocket>()
   readonly #opening = new Set<string>()
-  /** The error message that the BGP listener last reported for each device or peer, used to suppress repeats. */
+  /** Last reported error message for each device or peer, used to suppress repeats. */
   readonly #lastErrors = new Map<string, string>()
   #retry: Timer | null = null
   #isClosed = false
@@ -73,8 +73,8 @@ export class BgpListener {
   }
 
   /**
-   * Sets the BGP peers that may connect to the listener. If several peers share an address, the highest minimum TTL and
-   * the first password apply.
+   * Sets the peers that may connect. If several peers share an address, the highest minimum TTL and the first password
+   * apply.
    */
   setPeers(peers: Iterable<BgpPeerConfig>): void {
     const desired = new Map<string, Map<string, BgpPeerSecurity>>()
@@ -96,7 +96,7 @@ export class BgpListener {
   }
 
   /**
-   * Returns whether the BGP listener enforces this peer's password and minimum TTL for its address, which may be shared
+   * Returns whether the listener enforces this peer's password and minimum TTL for its address, which may be shared
    * with another peer.
    */
   enforcesAccess(dial: BgpDialOptions): boolean {
@@ -117,7 +117,7 @@ export class BgpListener {
     this.#open.clear()
   }
 
-  /** Opens the missing listening sockets for BGP connections and closes those that are no longer needed. */
+  /** Opens missing listening sockets and closes those that are no longer needed. */
   #reconcile(): void {
     const local = this.#local
     if (local === null || this.#isClosed || !this.#open.has(DEFAULT_DEVICE)) return
@@ -171,8 +171,8 @@ export class BgpListener {
   }
 
   /**
-   * Returns whether a BGP peer's TCP MD5 password is usable, and reports an error if not. One unusable password would
-   * make the kernel reject the listening socket's whole access list, so that no peer could connect.
+   * Returns whether the peer's TCP MD5 password is usable, and reports an error if not. One unusable password would
+   * make the kernel reject the whole access list, so that no peer could connect.
    */
   #validatePassword(peer: string, { md5 = '' }: BgpDialOptions): boolean {
     const bytes = Buffer.byteLength(md5)
@@ -187,8 +187,8 @@ export class BgpListener {
   }
 
   /**
-   * Runs an update of the BGP listening socket's access list, and reports an OperationalError instead of throwing it.
-   * The old list stays in effect on failure.
+   * Runs an access list update and reports an OperationalError instead of throwing it. The old list stays in effect on
+   * failure.
    */
   #runReportingErrors(device: string, action: () => void): void {
     try {
@@ -199,7 +199,7 @@ export class BgpListener {
     }
   }
 
-  /** Reports an error of the BGP listener unless it repeats the last one for the same device or peer. */
+  /** Reports an error unless it repeats the last one for the same subject. */
   #reportOnce(subject: string, error: Error): void {
     if (error.message === this.#lastErrors.get(subject)) return
     this.#lastErrors.set(subject, error.message)

@@ -10,7 +10,7 @@ import { areRoutesEqual, type BgpPath, type BgpRoute, formatPathKey, mergePaths 
 /** A BGP route and the name of the peer to which it is advertised. */
 export type PeerRoute = Readonly<{ peer: string; route: BgpRoute }>
 
-/** A set of BGP path attributes and the peers to which it is advertised. */
+/** A set of path attributes and the peers to which it is advertised. */
 type PathGroup = Readonly<{ key: string; peers: ReadonlySet<string>; path: BgpPath }>
 
 /**
@@ -32,8 +32,8 @@ export class OriginatedRouteTable {
   readonly #pathGroups = new RefCountedInterner<PathGroup>()
 
   /**
-   * Replaces the BGP routes that a Service originates. Returns the prefixes and path attributes that it contributed
-   * before and contributes now, or an empty list if nothing changed.
+   * Replaces the routes that a Service originates. Returns its old and new contributions, or an empty list if nothing
+   * changed.
    */
   set(service: string, routes: readonly PeerRoute[]): readonly ServicePrefixPath[] {
     const before = this.#services.get(service) ?? []
@@ -48,10 +48,7 @@ export class OriginatedRouteTable {
     return areContributionsEqual(before, after) ? [] : [...before, ...after]
   }
 
-  /**
-   * Returns all BGP prefixes that this node originates. The iterator may include prefixes that are added during
-   * iteration.
-   */
+  /** Returns all originated prefixes. The iterator may include prefixes that are added during iteration. */
   entries(): Iterable<OriginatedPrefix> {
     return this.#entries.values()
   }
@@ -60,12 +57,12 @@ export class OriginatedRouteTable {
     return this.#entries.size
   }
 
-  /** True if this node originates a BGP route for any Service. */
+  /** True if any Service originates a route. */
   get hasRoutes(): boolean {
     return this.#services.size > 0
   }
 
-  /** Removes a prefix from the RIB once no Service originates it and it is not advertised to any BGP peer. */
+  /** Removes a prefix that no Service originates and that is not advertised to any peer. */
   removePrefix(entry: OriginatedPrefix): void {
     // A new entry may have replaced this one.
     if (this.#entries.get(entry.key) === entry) this.#entries.delete(entry.key)
@@ -89,12 +86,12 @@ export class OriginatedRouteTable {
   }
 }
 
-/** Equal BGP routes and the peers to which they are advertised. `prefix` and `path` are string keys. */
+/** Equal routes and the peers to which they are advertised. `prefix` and `path` are string keys. */
 type RouteGroup = Readonly<{ index: number; route: BgpRoute; prefix: string; path: string; peers: string[] }>
 
 /**
- * Groups the equal BGP routes that a Service sends to different peers. A Service usually sends the same routes to every
- * peer in the same order, so the group after the previous match is tried first, which avoids building lookup keys.
+ * Groups equal routes across peers. A Service usually sends the same routes to every peer in the same order, so the
+ * group after the previous match is tried first, which avoids building keys.
  */
 function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
   const groups: RouteGroup[] = []
@@ -135,8 +132,8 @@ function createPathGroup(key: string, peers: readonly string[], route: BgpRoute)
 }
 
 /**
- * Adjusts the reference count of a set of BGP path attributes on an originated prefix. A linear search suffices,
- * because a prefix has one set per distinct advertisement rather than per Service.
+ * Adjusts the reference count of a path on its prefix. A linear search suffices, because a prefix has one path per
+ * distinct advertisement rather than per Service.
  */
 function adjustRefCount({ entry: { pathGroups }, pathGroup }: ServicePrefixPath, delta: 1 | -1): void {
   const at = pathGroups.findIndex((one) => one.pathGroup === pathGroup)

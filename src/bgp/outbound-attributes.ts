@@ -12,10 +12,10 @@ import type { BgpPath } from './route.ts'
 export type OutboundSessionParams = Readonly<{
   /** Local AS number as seen by the peer: the BGPPeer's localASN if set, otherwise myASN. */
   asn: number
-  /** Address family of the BGP session's TCP connection. */
+  /** Address family of the session's TCP connection. */
   transport: AddressFamily
   localAddresses: NextHopAddresses
-  /** Encoding options negotiated for the BGP session. They also indicate whether the peer is in the local AS (iBGP). */
+  /** Negotiated codec options. They also indicate whether the peer is in the local AS (iBGP). */
   codecOptions: CodecOptions
   /** True while this node is being drained, so that peers should prefer other routes (graceful shutdown, RFC 8326). */
   draining: boolean
@@ -28,9 +28,7 @@ export type OutboundSessionParams = Readonly<{
 export type NextHopAddresses = Readonly<{
   ipv4: Ip | null
   ipv6: Ip | null
-  /**
-   * IPv6 link-local address to advertise as a BGP next hop, or null unless the peer is on the same link (RFC 2545 §3).
-   */
+  /** IPv6 link-local address, or null unless the peer is on the same link (RFC 2545 §3). */
   linkLocal: Ip | null
 }>
 

@@ -20,10 +20,7 @@ export type BgpNotDialingReason = Readonly<{
   message: string
 }>
 
-/**
- * Reasons why a BGP peer cannot be dialed that persist until an administrator changes the node. All other reasons may
- * clear at any moment.
- */
+/** Dial blockers that persist until an administrator changes the node. The others may clear at any moment. */
 const PERSISTENT_BLOCKERS: ReadonlySet<BgpNotDialingReason['reason']> = new Set([
   'notListening',
   'sourceAddressMissing',
@@ -59,7 +56,7 @@ export type BgpPeerConfig = Readonly<{ name: string; config: BgpSessionConfig; t
  */
 export type BgpPeerStatus = Readonly<{
   name: string
-  /** Socket address of the BGP peer, or null if unknown. */
+  /** Socket address of the peer, or null if unknown. */
   to: SocketAddress | null
   dialBlocker: BgpNotDialingReason | null
   session: BgpSessionStatus

@@ -7,8 +7,8 @@ import type { PeerRoute } from './originated-routes.ts'
 
 export class BgpPeerRenameTracker {
   /**
-   * The key of each renamed BGPPeer in the RIB, by BGPPeer name. A BGPPeer without an entry uses its name as the key,
-   * unless a renamed BGPPeer still has that key.
+   * RIB keys by BGPPeer name. A BGPPeer without an entry uses its name as the key, unless a renamed BGPPeer still holds
+   * that key.
    */
   readonly #renamed = new Map<string, string>()
 
@@ -25,7 +25,7 @@ export class BgpPeerRenameTracker {
     return key + session.slice(name.length)
   }
 
-  /** Returns the BGP routes with each peer name replaced by that peer's key in the RIB. */
+  /** Returns the routes with each peer name replaced by its RIB key. */
   mapRoutes(routes: readonly PeerRoute[]): readonly PeerRoute[] {
     return this.#renamed.size === 0 ? routes : routes.map(({ peer, route }) => ({ peer: this.getKey(peer), route }))
   }
@@ -35,10 +35,7 @@ export class BgpPeerRenameTracker {
     this.#renamed.delete(from)
   }
 
-  /**
-   * Removes the name-to-RIB-key mappings of BGPPeers that have none of the given sessions, and the mappings whose key
-   * equals the name.
-   */
+  /** Removes the entries of BGPPeers that have none of the given sessions, and entries whose key equals the name. */
   retainOnly(sessions: Iterable<string>): void {
     const names = new Set(Array.from(sessions, getBgpPeerNameOfSession))
     for (const [name, key] of this.#renamed) if (name === key || !names.has(name)) this.#renamed.delete(name)

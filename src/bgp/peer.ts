@@ -27,22 +27,19 @@ export type BgpPeerDeps = Readonly<{
   rib: Rib
   resolveNextHops: NextHopResolver
   onEvent(event: BgpPeerEvent): void
-  /** Schedules sending because a BGP session has pending UPDATEs. */
+  /** Schedules sending because a session has pending UPDATEs. */
   triggerSend(): void
   isDraining(): boolean
   /**
-   * Returns whether a BGP session that is opened now with the given restart time may resume a session of the previous
-   * speaker process (graceful restart).
+   * Returns whether a session opened now with the given restart time may resume a session of the previous process
+   * (graceful restart).
    */
   isRestarting(restartSeconds: number): boolean
-  /**
-   * Resolves to whether the BGP peer has a session with another speaker that sent an OPEN without capabilities. Never
-   * rejects.
-   */
+  /** Resolves to whether the peer has a session with another speaker whose OPEN had no capabilities. Never rejects. */
   acceptedOpenWithoutCapabilities?: ((peer: string) => Promise<boolean>) | undefined
   /** Returns a clause for the failure of a connection from this source address, or '' if it is the expected one. */
   describeSource?: ((address: string) => string) | undefined
-  /** Optional observer that is called with every message exchanged with any BGP peer. */
+  /** Optional observer that is called with every message of every peer. */
   onMessage?: (peer: string, ...message: Parameters<BgpMessageObserver>) => void
 }>
 
@@ -55,28 +52,21 @@ type EstablishedState = Readonly<{ updateSender: UpdateSender; local: SocketAddr
 
 /** Runs the BGP session with one peer, applies configuration changes to it and connects it to the RIB. */
 export class BgpPeerRunner {
-  /** Key of this BGP peer in the RIB. It does not change when the BGPPeer is renamed. */
+  /** Key of this peer in the RIB. It does not change when the peer is renamed. */
   readonly key: string
   readonly #deps: BgpPeerDeps
   #peerConfig: BgpPeerConfig
-  /**
-   * Last known address and socket options for dialing the BGP peer. A session that uses them continues even if the peer
-   * can no longer be dialed.
-   */
+  /** Last known dial options. A session that uses them continues even if the peer can no longer be dialed. */
   #dial: BgpDialOptions | null
   #session: BgpSession
   #established: EstablishedState | null = null
   #wasUp = false
-  /**
-   * True if the last BGP connection ended because this node lost its local address, and no session has come up since.
-   */
+  /** True if the last connection ended because this node lost its address, and no session has come up since. */
   #needsAddress = false
   #received = { announced: 0, withdrawn: 0 }
-  /**
-   * True once the previous BGP session with the peer has closed. The peer must never see two sessions from this node.
-   */
+  /** True once the previous session has closed. The peer must never see two sessions from this node. */
   #isReady = false
-  /** Resolves when all previous sessions with the BGP peer have closed. */
+  /** Resolves when all previous sessions with the peer have closed. */
   #previousSessionsClosed: Promise<unknown> | null = null
   #isStopped = false
   #hasQueriedSpeakers = false
@@ -147,8 +137,8 @@ export class BgpPeerRunner {
   }
 
   /**
-   * Handles a change of this node's addresses. Closes the BGP connection if it uses one of the `lost` addresses, and
-   * otherwise re-advertises the routes if the next hops have changed.
+   * Handles a change of this node's addresses. Closes a connection that uses one of the `lost` addresses, and otherwise
+   * re-advertises the routes if the next hops have changed.
    */
   onAddressesChanged(lost: ReadonlySet<string>): void {
     if (this.#session.onAddressesLost(lost)) this.#needsAddress = true
@@ -233,7 +223,7 @@ export class BgpPeerRunner {
     this.#startAfter(Promise.all([this.#previousSessionsClosed, old.waitForClose()]))
   }
 
-  /** Starts or stops dialing the BGP peer according to its configuration. An established session is kept. */
+  /** Starts or stops dialing according to the peer configuration. An established session is kept. */
   #syncDialing(): void {
     if (!this.#isReady || this.#isStopped) return
     if (this.#peerConfig.transport.dial !== null) return this.#session.start()
@@ -287,8 +277,8 @@ export class BgpPeerRunner {
   }
 
   /**
-   * Checks whether the BGP peer accepted an OPEN without capabilities from another speaker. Only a speaker that has had
-   * no session with the peer needs this; afterwards it knows what the peer accepts.
+   * Checks whether the peer accepted an OPEN without capabilities from another speaker. Only a speaker that has had no
+   * session with the peer needs this; afterwards it knows what the peer accepts.
    */
   async #queryOtherSpeakers(): Promise<void> {
     this.#hasQueriedSpeakers = true
@@ -299,7 +289,7 @@ export class BgpPeerRunner {
     return local === null ? NO_ADDRESSES : this.#deps.resolveNextHops(this.name, local)
   }
 
-  /** Counts the prefixes of a received BGP UPDATE. Received routes are never used. */
+  /** Counts the prefixes of a received UPDATE. The routes are not used. */
   #countReceived({ reach, unreach }: UpdateMessage): void {
     for (const { prefixes } of reach) this.#received.announced += prefixes.length
     for (const { prefixes } of unreach) this.#received.withdrawn += prefixes.length

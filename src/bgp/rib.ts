@@ -26,8 +26,8 @@ export type SuppressedRoute = Readonly<{ prefix: Cidr; reason: RouteSuppressionR
 export type PeerRouteCounts = Readonly<{ sent: number; pending: number; attributeSets: number }>
 
 /**
- * Number of RIB prefixes that are evaluated before control may return to the event loop. That many take well under a
- * millisecond, and yielding costs almost nothing.
+ * Number of prefixes evaluated between two yields. A slice takes well under a millisecond, and yielding costs almost
+ * nothing.
  */
 const PREFIXES_PER_YIELD = 256
 
@@ -38,11 +38,10 @@ export class Rib {
   readonly #originated = new OriginatedRouteTable()
   readonly #adjRibsOut = new Map<string, AdjRibOut>()
   readonly #busy = new Set<AdjRibOut>()
-  /** Number of scans that are currently iterating over the prefixes of the RIB to build BGP UPDATEs. */
+  /** Number of rounds that are currently iterating over the prefixes. */
   #activeScans = 0
   /**
-   * Prefixes to remove from the RIB once no scan over it is running. A scan would visit a prefix twice if it were
-   * removed and added again.
+   * Prefixes to remove once no scan is running. A scan would visit a prefix twice if it were removed and added again.
    */
   readonly #pendingRemoval = new Set<OriginatedPrefix>()
   readonly #slicePrefixes: number
@@ -52,7 +51,7 @@ export class Rib {
     this.#slicePrefixes = slicePrefixes
   }
 
-  /** Replaces the BGP routes that a Service originates in the RIB. An empty list removes the Service. */
+  /** Replaces the routes that a Service originates. An empty list removes the Service. */
   set(service: string, routes: readonly PeerRoute[]): void {
     const changed = this.#originated.set(service, routes)
     for (const { entry, pathGroup } of changed) {
@@ -62,14 +61,14 @@ export class Rib {
     for (const { entry } of changed) this.#removeIfUnused(entry)
   }
 
-  /** True if the RIB has a BGP route that any Service originates. */
+  /** True if any Service originates a route. */
   get hasRoutes(): boolean {
     return this.#originated.hasRoutes
   }
 
   /**
-   * Records that the BGP routes of all Services have been computed once. From then on, End-of-RIB is sent after the
-   * pending routes (RFC 4724 §4.1).
+   * Records that all Services have been planned once. From then on, End-of-RIB is sent after the pending routes (RFC
+   * 4724 §4.1).
    */
   setPlanned(): void {
     this.#planned = true
@@ -82,8 +81,7 @@ export class Rib {
   }
 
   /**
-   * Updates the next hop addresses of an established BGP session, or whether this node is being drained. Does nothing
-   * if the peer has no session.
+   * Updates the next hop addresses or drain state of an established session. Does nothing if the peer has no session.
    */
   updateEgress(peer: string, egress: Partial<Pick<OutboundSessionParams, 'localAddresses' | 'draining'>>): void {
     const out = this.#adjRibsOut.get(peer)
@@ -105,7 +103,7 @@ export class Rib {
     for (const entry of out.sent.keys()) this.#removeIfUnused(entry)
   }
 
-  /** Returns whether the RIB may have UPDATEs for the BGP peer, which `generateUpdates` would yield. */
+  /** Returns whether `generateUpdates` may have messages for the peer. */
   isPending(peer: string): boolean {
     const out = this.#adjRibsOut.get(peer)
     return out !== undefined && (out.isAllDirty || out.dirtyCount > 0 || (this.#planned && out.hasPendingEndOfRib))
@@ -132,7 +130,7 @@ export class Rib {
     }
   }
 
-  /** Returns the route counts of a BGP peer's session. All are 0 if there is no session. */
+  /** Returns the route counts of a peer's session. All are 0 if there is no session. */
   getCounts(peer: string): PeerRouteCounts {
     const out = this.#adjRibsOut.get(peer)
     if (!out) return { sent: 0, pending: 0, attributeSets: 0 }
@@ -140,14 +138,14 @@ export class Rib {
     return { sent: out.sent.size, pending, attributeSets: out.attributeSets }
   }
 
-  /** Yields the routes that are currently advertised to the BGP peer. */
+  /** Yields the routes that are currently advertised to the peer. */
   *sent(peer: string): Generator<AdvertisedRoute> {
     for (const [{ prefix }, outgoing] of this.#adjRibsOut.get(peer)?.sent ?? []) yield { prefix, outgoing }
   }
 
   /**
-   * Yields the routes that are intended for the BGP peer but cannot be advertised, excluding those with a pending
-   * change. Scans all prefixes.
+   * Yields the routes that are intended for the peer but cannot be advertised, excluding pending ones. Scans all
+   * prefixes.
    */
   *listSuppressed(peer: string): Generator<SuppressedRoute> {
     const [out, bgpPeer] = [this.#adjRibsOut.get(peer), getBgpPeerNameOfSession(peer)]
@@ -187,10 +185,7 @@ export class Rib {
     return batch
   }
 
-  /**
-   * Removes a prefix from the RIB once no Service originates it, it is not advertised to any BGP peer, and no scan over
-   * the RIB is running.
-   */
+  /** Removes a prefix once no Service originates it, no peer has it advertised, and no scan is running. */
   #removeIfUnused(entry: OriginatedPrefix): void {
     if (entry.pathGroups.length > 0) return
     for (const out of this.#adjRibsOut.values()) if (out.sent.has(entry)) return
@@ -210,10 +205,7 @@ export class Rib {
  * attributes share messages. Each prefix occurs at most once.
  */
 export class UpdateBatch {
-  /**
-   * Prefixes to announce in BGP UPDATEs, grouped by the `key` of their path attributes, because equal attributes may be
-   * different objects.
-   */
+  /** Announcements grouped by attribute `key`, because equal attributes may be different objects. */
   readonly #announced = new Map<string, { readonly outgoing: OutboundAttributes; readonly prefixes: Cidr[] }>()
   readonly #withdrawn: Readonly<Record<AddressFamily, Cidr[]>> = { ipv4: [], ipv6: [] }
   readonly #endOfRibFamilies: AddressFamily[] = []

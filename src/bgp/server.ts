@@ -41,7 +41,7 @@ import { type AdvertisedRoute, Rib, type SuppressedRoute } from './rib.ts'
 export type BgpServerOptions = Readonly<{
   sockets: BgpSockets
   clock: Clock
-  /** Returns a random number in [0, 1), used for the jitter of BGP timers. */
+  /** Returns a random number in [0, 1), used for timer jitter. */
   random: () => number
   /** True if this process has restarted and its predecessor may have advertised routes (Restart bit, RFC 4724). */
   restarting: boolean
@@ -51,7 +51,7 @@ export type BgpServerOptions = Readonly<{
   onError(error: Error): void
   acceptedOpenWithoutCapabilities?: BgpPeerDeps['acceptedOpenWithoutCapabilities']
   describeSource?: BgpPeerDeps['describeSource']
-  /** Optional observer that is called with every message exchanged with any BGP peer. */
+  /** Optional observer that is called with every message of every peer. */
   onMessage?: BgpPeerDeps['onMessage']
 }>
 
@@ -62,7 +62,7 @@ export class BgpServer {
   readonly #rib = new Rib()
   readonly #peers = new Map<string, BgpPeerRunner>()
   readonly #keys = new BgpPeerRenameTracker()
-  /** Promises that resolve when the session of a removed BGP peer is closed, by the peer's key in the RIB. */
+  /** Promises that resolve when the session of a removed peer is closed, by RIB key. */
   readonly #closing = new Map<string, Promise<void>>()
   readonly #listener: BgpListener
   readonly #deps: BgpPeerDeps
@@ -113,8 +113,8 @@ export class BgpServer {
   }
 
   /**
-   * Moves the BGP sessions of the BGPPeer `from` to the BGPPeer `to`, which must have none. The sessions stay up, and
-   * keep advertising the routes that were set for `from` until those routes are set again.
+   * Moves the sessions of the BGPPeer `from` to the BGPPeer `to`, which must have none. The sessions continue, and keep
+   * the routes set for `from` until those are set again.
    */
   rename(from: string, to: string): void {
     this.#keys.rename(from, to)
@@ -134,7 +134,7 @@ export class BgpServer {
   }
 
   /**
-   * Replaces the BGP routes that a Service originates; an empty list removes the Service. Changes within one event loop
+   * Replaces the routes that a Service originates; an empty list removes the Service. Changes within one event loop
    * iteration are sent together.
    */
   set(service: string, routes: readonly PeerRoute[]): void {
@@ -142,12 +142,12 @@ export class BgpServer {
     this.#loop.trigger()
   }
 
-  /** True if this node originates a BGP route for any Service, whether or not a session is established. */
+  /** True if any Service originates a route, whether or not a session is established. */
   get hasRoutes(): boolean {
     return this.#rib.hasRoutes
   }
 
-  /** Records that the BGP routes of all Services have been computed once, which allows End-of-RIB to be sent. */
+  /** Records that all Services have been planned once, which allows End-of-RIB to be sent. */
   markPlanned(): void {
     this.#rib.setPlanned()
     this.#loop.trigger()
@@ -193,7 +193,7 @@ export class BgpServer {
     this.#peers.get(name)?.peerDown(reason, independent)
   }
 
-  /** Handles BFD reporting that a BGP peer is reachable. A BGP session that is waiting in backoff dials immediately. */
+  /** Handles BFD reporting a peer as reachable: a session in backoff dials immediately. */
   peerUp(name: string): void {
     this.#peers.get(name)?.peerUp()
   }
@@ -211,12 +211,12 @@ export class BgpServer {
     for (const peer of this.#peers.values()) yield peer.getStatus()
   }
 
-  /** Returns the routes that are currently advertised to the named BGP peer. */
+  /** Returns the routes that are currently advertised to the named peer. */
   sent(name: string): Iterable<AdvertisedRoute> {
     return this.#rib.sent(this.#keys.getKey(name))
   }
 
-  /** Returns the routes that are intended for the named BGP peer but cannot be advertised. */
+  /** Returns the routes that are intended for the named peer but cannot be advertised. */
   listSuppressed(name: string): Iterable<SuppressedRoute> {
     return this.#rib.listSuppressed(this.#keys.getKey(name))
   }

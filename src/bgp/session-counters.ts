@@ -35,7 +35,7 @@ export class BgpSessionCounters {
   }
 
   lastError: TimestampedError | null = null
-  /** Most recent error that ended an Established BGP session. */
+  /** Most recent error that ended an Established session. */
   lastDown: TimestampedError | null = null
   readonly #onMessage: BgpMessageObserver | null
   #wasLastMessageNotification = false
@@ -69,7 +69,7 @@ export class BgpSessionCounters {
     this.#onMessage?.('received', message)
   }
 
-  /** Counts one complete encoded BGP message as sent. */
+  /** Counts one complete encoded message as sent. */
   sent(bytes: Uint8Array): void {
     const type = MESSAGE_TYPES_BY_CODE[(bytes[18] ?? 0) - 1]
     if (type !== undefined) this.counters.sent[type]++

@@ -13,14 +13,14 @@ export type BgpMessageCounts = Record<BgpMessage['type'], number>
 export type BgpSessionCounts = Readonly<{
   sent: BgpMessageCounts
   received: BgpMessageCounts
-  /** Number of times the BGP session became Established. `downs` counts how often it ended after that. */
+  /** Number of times the session became Established. `downs` counts how often it ended after that. */
   ups: number
   downs: number
-  /** Number of failed attempts to connect to the BGP peer. */
+  /** Number of failed connection attempts. */
   failures: number
   /**
-   * Number of received BGP messages that could not be decoded. `updateErrors` counts UPDATEs with an error that does
-   * not reset the session (RFC 7606).
+   * Number of messages that could not be decoded. The next field counts UPDATEs with an error that does not reset the
+   * session (RFC 7606).
    */
   malformed: number
   updateErrors: number
@@ -34,39 +34,36 @@ export type TimestampedError = Readonly<{ reason: string; atMs: number; source?:
 
 export type BgpSessionStatus = Readonly<{
   state: BgpState
-  /** Time at which the BGP session entered its current state, in milliseconds since the Unix epoch. */
+  /** Time at which the current state was entered, in milliseconds since the Unix epoch. */
   sinceMs: number
-  /** False if the BGP session has not been started or has been stopped. */
+  /** False if the session has not been started or has been stopped. */
   enabled: boolean
-  /** Local socket address of the BGP session, or null if there is no connection or the address is unknown. */
+  /** Local socket address, or null if there is no connection or the address is unknown. */
   local: SocketAddress | null
   remote: SocketAddress | null
-  /** True if the BGP peer initiated the TCP connection. */
+  /** True if the peer initiated the connection. */
   isAccepted: boolean
   /** The local OPEN as it was or will be sent. `received` is the peer's OPEN, or null until it arrives. */
   sent: OpenMessage
   received: OpenMessage | null
-  /** Capabilities that our BGP OPEN (`sent`) omits because the peer rejected an earlier OPEN. */
+  /** Capabilities omitted from `sent` because the peer rejected an earlier OPEN. */
   omittedCapabilities: readonly CapabilityName[]
-  /** Capabilities that the configuration requests but the BGP session did not negotiate. */
+  /** Capabilities that the configuration requests but the session did not negotiate. */
   missingCapabilities: readonly CapabilityName[]
   peerAsn: number | null
   families: readonly AddressFamily[]
   /** Negotiated hold time and keepalive interval in milliseconds. 0 disables the respective timer. */
   holdMs: number | null
   keepaliveMs: number | null
-  /** Remaining time in milliseconds of each running timer of the BGP session. */
+  /** Remaining time in milliseconds of each running timer. */
   timersMs: Partial<Record<BgpTimerName, number>>
-  /** Number of bytes queued on the BGP connection that the peer has not accepted yet. */
+  /** Number of queued bytes that the peer has not accepted yet. */
   waitingBytes: number
   counters: BgpSessionCounts
   lastError: TimestampedError | null
-  /** Reason why the last Established BGP session ended. Later failed attempts do not overwrite it. */
+  /** Reason why the last Established session ended. Later failed attempts do not overwrite it. */
   lastDown: TimestampedError | null
-  /**
-   * Number of consecutive failed attempts to connect to the BGP peer. `flaps` is the number of consecutive short-lived
-   * sessions.
-   */
+  /** Number of consecutive failed attempts. `flaps` is the number of consecutive short-lived sessions. */
   attempts: number
   flaps: number
   /** Address families whose routes a restarting peer has not re-advertised yet (RFC 4724). */

@@ -33,30 +33,25 @@ export type BgpSessionOptions = Readonly<{
   config: BgpSessionConfig
   /** True if this speaker has restarted, so that the peer may have retained its routes (RFC 4724). */
   restarting: boolean
-  /**
-   * Record of which capabilities our BGP OPEN omits because the peer rejected them, inherited from an earlier session
-   * with the same peer.
-   */
+  /** Capability fallback state inherited from an earlier session with the same peer. */
   fallback?: CapabilityFallback | undefined
-  /** Opens a TCP connection to the BGP peer. Rejects with an OperationalError on failure. */
+  /** Opens a TCP connection to the peer. Rejects with an OperationalError on failure. */
   connect(): Promise<BgpStream>
   clock: Clock
-  /** Returns a random number in [0, 1), used for the jitter of BGP timers. */
+  /** Returns a random number in [0, 1), used for timer jitter. */
   random: () => number
-  /**
-   * Called when the BGP session becomes Established. `local` is the local end of the connection, or null if unknown.
-   */
+  /** Called when the session becomes Established. `local` is the local end of the connection, or null if unknown. */
   onEstablished(negotiated: NegotiatedSession, send: SendMessageFn, local: SocketAddress | null): void
-  /** Called when an Established BGP session ends. */
+  /** Called when an Established session ends. */
   onDown(reason: string): void
-  /** Called when an attempt to connect to the BGP peer fails. The session retries automatically. */
+  /** Called when a connection attempt fails. The session retries automatically. */
   onFailed(reason: string): void
   /** Returns a clause that is appended to the reason if the peer sent no OPEN on a connection from this address. */
   describeSource?: ((address: string) => string) | undefined
   onUpdate(update: UpdateMessage): void
   /** Called when the peer requests all routes of a family again with a ROUTE-REFRESH. */
   onRefresh(family: AddressFamily): void
-  /** Optional observer that is called with every message that the BGP session sends or receives. */
+  /** Optional observer that is called with every sent and received message. */
   onMessage?: BgpMessageObserver
 }>
 
@@ -66,7 +61,7 @@ export class BgpSession {
   readonly #timers: SessionTimers
   readonly #counters: BgpSessionCounters
   readonly #connections: BgpConnectionSet
-  /** Inbound TCP connections that the BGP state machine has not adopted or rejected yet. */
+  /** Inbound connections that the state machine has not adopted or rejected yet. */
   readonly #pendingInbound: BgpStream[] = []
   readonly #events: BgpFsmEvent[] = []
   #isBusy = false
@@ -107,16 +102,13 @@ export class BgpSession {
     this.#dispatch({ type: 'peerDown', reason, independent })
   }
 
-  /**
-   * Handles BFD reporting that the BGP peer is reachable. A BGP session that is waiting in backoff dials immediately.
-   */
+  /** Handles BFD reporting the peer as reachable: a session in backoff dials immediately. */
   peerUp(): void {
     this.#dispatch({ type: 'peerUp' })
   }
 
   /**
-   * Closes the BGP connection if its local address is among the addresses that this node has lost. Returns whether it
-   * did.
+   * Closes the connection if its local address is among the addresses that this node has lost. Returns whether it did.
    */
   onAddressesLost(lost: ReadonlySet<string>): boolean {
     const connection = this.#connections.get(this.#machine.primary)
@@ -134,33 +126,30 @@ export class BgpSession {
     if (this.#machine.primary) this.#dispatch({ type: 'addressLost', reason: `the device ${device} was deleted` })
   }
 
-  /**
-   * Sends a KEEPALIVE to test the TCP connection of an Established BGP session, and calls `onUnanswered` if the peer
-   * does not acknowledge it.
-   */
+  /** Probes the TCP connection of an Established session, and calls `onUnanswered` if the probe is not acknowledged. */
   probe(onUnanswered: () => void): void {
     if (this.#machine.state === 'Established') this.#connections.get(this.#machine.primary)?.probe(onUnanswered)
   }
 
-  /** Makes a BGP session that is waiting in backoff dial its peer immediately. */
+  /** Makes a session in backoff dial immediately. */
   retry(): void {
     this.#dispatch({ type: 'retry' })
   }
 
   /**
-   * Records that the BGP peer accepted another speaker's OPEN only when it had no capabilities, so that this session
-   * can try such an OPEN without waiting.
+   * Records that the peer accepted only an OPEN without capabilities from another speaker, so that this session can try
+   * one without waiting.
    */
   confirmFallback(): void {
     this.#dispatch({ type: 'fallbackConfirmed' })
   }
 
-  /** Applies new runtime settings to the BGP session without closing any connection. */
+  /** Applies new runtime settings without closing any connection. */
   configure(intervals: BgpRuntimeSettings): void {
     this.#dispatch({ type: 'configure', intervals })
   }
 
-  /** Handles an inbound TCP connection from the BGP peer. The session takes ownership of the stream. */
+  /** Handles an inbound connection from the peer. The session takes ownership of the stream. */
   accept(stream: BgpStream): void {
     if (this.#connections.isFull) return stream.destroy()
     this.#pendingInbound.push(stream)
@@ -181,17 +170,12 @@ export class BgpSession {
     })
   }
 
-  /**
-   * Waits until all current TCP connections of the BGP session are closed, which is at most 2 s after they were ended.
-   */
+  /** Waits until all current connections are closed, which is at most 2 s after they were ended. */
   waitForClose(): Promise<void> {
     return this.#connections.waitForClose()
   }
 
-  /**
-   * Queues an event for the BGP state machine and processes the queue in order, including events that are raised while
-   * its actions execute.
-   */
+  /** Queues an event and processes the queue in order, including events that are raised while actions execute. */
   #dispatch(event: BgpFsmEvent): void {
     this.#events.push(event)
     if (this.#isBusy) return
@@ -289,7 +273,7 @@ class SessionTimers {
     this.#options = options
   }
 
-  /** Starts a BGP session timer with jitter, or restarts it if it is running. */
+  /** Starts a timer with jitter, or restarts it if it is running. */
   arm(name: BgpTimerName, ms: number): void {
     const { clock, random, onExpired } = this.#options
     this.#armed.get(name)?.timer.cancel()
@@ -310,7 +294,7 @@ class SessionTimers {
     this.#armed.delete(name)
   }
 
-  /** Returns the remaining time in milliseconds of each running timer of the BGP session. */
+  /** Returns the remaining time in milliseconds of each running timer. */
   leftMs(): Partial<Record<BgpTimerName, number>> {
     const nowMs = this.#options.clock.monotonicMs()
     return Object.fromEntries([...this.#armed].map(([name, { atMs }]) => [name, Math.max(0, atMs - nowMs)]))

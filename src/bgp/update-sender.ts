@@ -7,22 +7,16 @@ export type UpdateSenderOptions = Readonly<{
   rib: Rib
   peer: string
   clock: Clock
-  /** Sends one complete BGP message. Returns false if the send buffer is full. */
+  /** Sends one complete message. Returns false if the send buffer is full. */
   send(bytes: Uint8Array): boolean
   waitingBytes(): number
-  /**
-   * Called when the send buffer of the BGP connection has drained. The caller must then invoke `run` to send more
-   * UPDATEs.
-   */
+  /** Called when the send buffer has drained. The owner must then call `run`. */
   onReady(): void
 }>
 
-/** Size of a BGP connection's send buffer below which sending UPDATEs resumes: half of a socket's high-water mark. */
+/** Send buffer size below which sending resumes: half of a socket's high-water mark. */
 const LOW_WATER_MARK_BYTES = 32 * 1024
-/**
- * Initial interval for checking whether the send buffer of a BGP connection has drained. It doubles up to the maximum
- * while the peer is not reading.
- */
+/** Initial interval for polling the send buffer. It doubles up to the maximum while the peer is not reading. */
 const INITIAL_POLL_INTERVAL_MS = 5
 const MAX_POLL_INTERVAL_MS = 50
 
@@ -49,7 +43,7 @@ export class UpdateSender {
     return new Promise((resolve) => this.#flushWaiters.push(resolve))
   }
 
-  /** Sends all pending BGP UPDATEs, yielding after each one. Stops early if the send buffer fills up. */
+  /** Sends all pending UPDATEs, yielding after each one. Stops early if the send buffer fills up. */
   *run(): Generator<void> {
     const { send } = this.#options
     while (!this.#isClosed && this.#pollTimer === null) {
@@ -62,7 +56,7 @@ export class UpdateSender {
     }
   }
 
-  /** Stops sending UPDATEs because the BGP session has ended, and releases callers of `waitForFlush`. */
+  /** Stops sending because the session has ended, and releases callers of `waitForFlush`. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true

@@ -30,8 +30,8 @@ export type TerminalFinding = Readonly<{
 }>
 
 /**
- * Maximum number of problems that the CLI lists per `status` section or `doctor` check. If 2,000 objects fail, the
- * first few are enough to show the cause.
+ * Maximum number of problems listed per section or check. If 2,000 objects fail, the first few are enough to show the
+ * cause.
  */
 const MAX_ITEMS = 8
 const INDENT_COLUMNS = 6

@@ -4,7 +4,7 @@ import { styleText } from 'node:util'
 import { escapeForTerminal } from '../lib/terminal-escape.ts'
 
 export type TerminalLayout = Readonly<{
-  /** Line width of the terminal output in characters. */
+  /** Line width in characters. */
   width: number
   /**
    * Applies a text style. Returns the text unchanged if color is disabled, so color must never be the only carrier of

@@ -33,9 +33,7 @@ export type AnnouncementIndexHooks = Readonly<{
 /** The configured BGP sessions that are not established, and their effect on one Service. */
 export type DownBgpSessions = Readonly<{
   all: readonly DownBgpSession[]
-  /**
-   * Whether speakers have written status objects for the Service, but none of them counts as an active announcement.
-   */
+  /** Whether the Service has speaker status objects and all of them are inactive. */
   hasOnlyInactiveStatuses: boolean
 }>
 
@@ -45,7 +43,7 @@ export type SpeakerStatusWatch = Pick<
   'isAnnounced' | 'getDownSessions' | 'getSessionCounts' | 'all' | 'setLostNodes'
 > &
   Readonly<{
-    /** Resolves when the initial list of the speakers' status objects has been read. */
+    /** Resolves when the initial list of status objects has been read. */
     ready: Promise<unknown>
     stop(): void
   }>
@@ -130,8 +128,8 @@ export class AnnouncementIndex {
   }
 
   /**
-   * Returns the BGP sessions of reachable nodes that are down, and whether none of the Service's status objects counts
-   * as an active announcement although it has some.
+   * Returns the BGP sessions of reachable nodes that are down, and whether the Service has only inactive status
+   * objects.
    */
   getDownSessions(service: string): DownBgpSessions {
     const all = [...this.#sessions.listDown()].filter(({ node }) => !this.#lostNodes.has(node))
@@ -143,10 +141,7 @@ export class AnnouncementIndex {
     return this.#sessions.countByPeer(this.#lostNodes)
   }
 
-  /**
-   * Sets the unreachable nodes. The status objects of their speakers do not count as announcements until the nodes
-   * leave this set.
-   */
+  /** Sets the unreachable nodes. The status objects of their speakers are inactive until they leave this set. */
   setLostNodes(nodes: ReadonlySet<string>): void {
     const changed = this.#lostNodes.symmetricDifference(nodes)
     this.#lostNodes = nodes
@@ -154,8 +149,8 @@ export class AnnouncementIndex {
   }
 
   /**
-   * Creates the reflector store for either ServiceL2Status or ServiceBGPStatus objects. The store updates the index of
-   * announced Services and emits no events.
+   * Creates the reflector store for the status objects of one protocol. The store updates this index and emits no
+   * events.
    */
   createStatusStore(protocol: 'layer2' | 'bgp'): ObjectStore {
     const store = new L2BgpStatusObjectIndex(protocol, {
@@ -185,10 +180,7 @@ export class AnnouncementIndex {
     if (isActive) this.#adjustCount(tally, -1)
   }
 
-  /**
-   * Re-evaluates which of a node's ServiceL2Status and ServiceBGPStatus objects count as active announcements, and
-   * updates the counts of their Services.
-   */
+  /** Re-evaluates which status groups of the node are active, and updates the counts of their Services. */
   #recount(node: string): void {
     for (const group of this.#statuses.flatMap((store) => [...store.listGroups(node)])) {
       const isActive = this.#isActive(node, group.peers)

@@ -18,15 +18,15 @@ type Session = DownBgpSession & Readonly<{ isDown: boolean }>
 export type BgpSessionIndexHooks = Readonly<{
   /** Called when a BGP session of the node goes down or comes up. */
   onChange(node: string): void
-  /** Called when the number of established or configured BGP sessions of a BGPPeer may have changed. */
+  /** Called when the session counts may have changed. */
   onCountsChanged(): void
 }>
 
 /** Reflector store that tracks which BGP sessions are established, by node and BGPPeer. */
 export class BgpSessionIndex implements ObjectStore {
-  /** All BGP sessions that speakers report, keyed by BGPSessionState name. There is only one per BGPPeer and node. */
+  /** All sessions, keyed by BGPSessionState name. There is only one per BGPPeer and node. */
   readonly #all = new Map<string, Session>()
-  /** The BGP sessions that are not established, keyed by BGPSessionState name. */
+  /** The sessions that are not established, keyed by BGPSessionState name. */
   readonly #down = new Map<string, DownBgpSession>()
   readonly #hooks: BgpSessionIndexHooks
 
@@ -87,9 +87,7 @@ export class BgpSessionIndex implements ObjectStore {
     return this.#set(object.metadata.name, null)
   }
 
-  /**
-   * Does nothing, because this store of BGPSessionStates does not compare resource versions: the last watch event wins.
-   */
+  /** Does nothing, because this store does not compare resource versions: the last event wins. */
   resetVersions(): void {}
 
   #set(name: string, session: Session | null): null {

@@ -13,15 +13,12 @@ export class ConfigObjectStatusCache {
   readonly #stored = new Map<string, UnstructuredObject>()
   readonly #pending = new Map<string, UnstructuredObject>()
 
-  /** Creates an empty cache of object statuses that ignores objects outside `namespace`. */
+  /** Creates an empty cache that ignores objects outside `namespace`. */
   constructor(namespace: string) {
     this.#namespace = namespace
   }
 
-  /**
-   * Applies a watch event to the cache of object statuses. Returns true if the event concerns an object whose status is
-   * cached.
-   */
+  /** Applies a watch event. Returns true if it concerns an object whose status is cached. */
   onEvent({ type, object: { kind, metadata, status } }: ObjectWatchEvent): boolean {
     if (!KINDS.has(kind) || metadata.namespace !== this.#namespace) return false
     // The controller never writes the speakers' ConfigurationStates, and a compromised speaker could create many.
@@ -41,20 +38,17 @@ export class ConfigObjectStatusCache {
     return this.#pending.get(key) ?? this.#stored.get(key)
   }
 
-  /** Caches an object's new status while writing it to the API server is pending. */
+  /** Records a status whose write is pending. */
   set(kind: string, name: string, status: UnstructuredObject): void {
     this.#pending.set(buildObjectKey(kind, this.#namespace, name), status)
   }
 
-  /** Removes an object's pending status from the cache after writing it to the API server has failed. */
+  /** Discards a pending status whose write has failed. */
   unset(kind: string, name: string): void {
     this.#pending.delete(buildObjectKey(kind, this.#namespace, name))
   }
 
-  /**
-   * Discards all statuses whose write is pending and may have failed, and reverts the cache to the statuses stored in
-   * the API server.
-   */
+  /** Discards all pending statuses, whose writes may have failed, and reverts to the stored ones. */
   discardPendingWrites(): void {
     this.#pending.clear()
   }

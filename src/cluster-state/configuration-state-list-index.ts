@@ -17,26 +17,23 @@ export const MAX_CACHED_SPEAKER_REPORT_CHARS = 2_000_000
 
 type Options<Value> = Readonly<{
   namespace: string
-  /** Path below `status` of the list that speakers report in their ConfigurationState. */
+  /** Path of the list below `status` in a ConfigurationState. */
   path: readonly string[]
-  /** Parses the untrusted list that a speaker reports in its ConfigurationState status into values keyed by name. */
+  /** Parses the untrusted list into values keyed by name. */
   parse(groups: readonly unknown[]): ReadonlyMap<string, Value>
   /**
-   * Returns whether the node's speaker is alive. What a dead speaker reported in its ConfigurationState is ignored,
-   * because it can no longer retract it.
+   * Returns whether the node's speaker is alive. Reports of dead speakers are ignored, because they cannot be
+   * retracted.
    */
   isLive(node: string): boolean
-  /** Called when a speaker changes or removes the entry about `name` in its ConfigurationState status. */
+  /** Called when a speaker changes or removes its report about `name`. */
   onChange?(name: string): void
 }>
 
 /** Merges a list that every speaker reports in its ConfigurationState status, and indexes its entries by name. */
 export class ConfigurationStateListIndex<Value> {
   readonly #options: Options<Value>
-  /**
-   * The non-empty lists that speakers report in their ConfigurationState status, keyed by node and ordered from least
-   * to most recently written.
-   */
+  /** Non-empty reports keyed by node, ordered from least to most recently written. */
   readonly #reports = new Map<string, Readonly<{ text: string; values: ReadonlyMap<string, Value> }>>()
   #totalChars = 0
 
@@ -44,10 +41,7 @@ export class ConfigurationStateListIndex<Value> {
     this.#options = options
   }
 
-  /**
-   * Updates the index of the lists that speakers report from a watch event. Ignores all objects except the
-   * ConfigurationStates of speakers.
-   */
+  /** Handles a watch event. Ignores all objects except the ConfigurationStates of speakers. */
   onEvent({ type, object }: ObjectWatchEvent): void {
     const { namespace, path, parse, onChange } = this.#options
     if (object.kind !== 'ConfigurationState' || object.metadata.namespace !== namespace) return
@@ -68,10 +62,7 @@ export class ConfigurationStateListIndex<Value> {
     }
   }
 
-  /**
-   * Returns the most recent entry about `name` in the ConfigurationState of a live speaker whose node satisfies
-   * `isRunning`.
-   */
+  /** Returns the most recent report about `name` from a live speaker whose node satisfies `isRunning`. */
   get(name: string, isRunning: (node: string) => boolean = () => true): Value | undefined {
     let found: Value | undefined
     for (const [node, { values }] of this.#reports) {
@@ -80,7 +71,7 @@ export class ConfigurationStateListIndex<Value> {
     return found
   }
 
-  /** Returns, for every name that live speakers report on in their ConfigurationStates, the most recent entry. */
+  /** Returns the most recent report from a live speaker for every name. */
   all(): ReadonlyMap<string, Value> {
     return new Map([...this.#reports].flatMap(([node, { values }]) => (this.#options.isLive(node) ? [...values] : [])))
   }

@@ -23,21 +23,15 @@ export type L2BgpStatusObjectCount = {
  * active announcements or none does.
  */
 export type StatusObjectsWithSamePeers = {
-  /** Names of the BGPPeers that the status objects of this group list; empty for ServiceL2Status objects. */
+  /** Names of the BGPPeers; empty for Layer 2. */
   readonly peers: readonly string[]
   isActive: boolean
-  /**
-   * For each speaker status object in this group, by name, the counter of how many status objects report its Service as
-   * announced.
-   */
+  /** The counter of the announced Service, keyed by status object name. */
   readonly tallies: Map<string, L2BgpStatusObjectCount>
 }
 
 type StatusIndexHooks = Readonly<{
-  /**
-   * Returns whether the status objects of this node that list these BGPPeers count as active announcements. Called when
-   * the first of them appears.
-   */
+  /** Returns whether a new group with this node and these BGPPeers is active. */
   isActive(node: string, peers: StatusObjectsWithSamePeers['peers']): boolean
   onAdded(service: string, group: StatusObjectsWithSamePeers): L2BgpStatusObjectCount
   onRemoved(tally: L2BgpStatusObjectCount, group: StatusObjectsWithSamePeers): void
@@ -54,15 +48,9 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
   readonly protocol: 'layer2' | 'bgp'
   readonly #hooks: StatusIndexHooks
   readonly #strings = new StringInterner()
-  /**
-   * The ServiceL2Status or ServiceBGPStatus objects, grouped by node and then by the joined names of the BGPPeers that
-   * they list.
-   */
+  /** Status groups keyed by node, then by the joined BGPPeer names. */
   #groups = new Map<string, Map<string, StatusObjectsWithSamePeers>>()
-  /**
-   * The groups of speaker status objects from before the relist that is in progress. Their objects still count as
-   * announcements until they are removed.
-   */
+  /** The groups from before a relist that is in progress. Their objects stay counted until they are removed. */
   #previousGroups = new Map<string, Map<string, StatusObjectsWithSamePeers>>()
 
   constructor(protocol: 'layer2' | 'bgp', hooks: StatusIndexHooks) {
@@ -70,15 +58,12 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     this.#hooks = hooks
   }
 
-  /** Yields the ServiceL2Status or ServiceBGPStatus objects of one node, grouped by the BGPPeers that they list. */
+  /** Yields the status groups of one node. */
   *listGroups(node: string): Generator<StatusObjectsWithSamePeers> {
     for (const groups of [this.#groups, this.#previousGroups]) yield* groups.get(node)?.values() ?? []
   }
 
-  /**
-   * Yields a Service and its announcing node for each ServiceL2Status or ServiceBGPStatus that counts as an active
-   * announcement.
-   */
+  /** Yields a pair of Service and node for each active status object. */
   *listAnnounced(): Generator<readonly [service: string, node: string]> {
     for (const [node, groups] of this.#groups) {
       for (const { isActive, tallies } of groups.values()) {
@@ -88,8 +73,8 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
   }
 
   /**
-   * Reduces a ServiceL2Status or ServiceBGPStatus to its name and the fields `node`, `peers` and `service`. `service`
-   * is '' if the object announces nothing.
+   * Reduces a status object to its name and the fields `node`, `peers` and `service`. `service` is '' if the object
+   * announces nothing.
    */
   trim(object: unknown): KubeObject | null {
     const name = getNestedString(object, 'metadata', 'name')
@@ -126,10 +111,7 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     return this.#set(object, getNestedString(object, 'service'))
   }
 
-  /**
-   * Removes a ServiceL2Status or ServiceBGPStatus from the index. All nodes are searched if its labels were removed
-   * before the deletion.
-   */
+  /** Removes a status object. All nodes are searched if its labels were removed before the deletion. */
   delete(object: KubeObject): null {
     const { name } = object.metadata
     const isOnNode = (node: string) => findGroup(name, this.#groups.get(node)) !== undefined
@@ -138,10 +120,7 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     return this.#set({ ...object, node }, '')
   }
 
-  /**
-   * Does nothing, because this store of speaker status objects does not compare resource versions: the last watch event
-   * wins.
-   */
+  /** Does nothing, because this store does not compare resource versions: the last event wins. */
   resetVersions(): void {}
 
   #set(object: KubeObject, service: string): null {
@@ -172,8 +151,8 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
 }
 
 /**
- * Returns the group of a node's speaker status objects that contains the named one. A linear search suffices, because a
- * node has only one group per distinct list of BGPPeers.
+ * Returns the group that contains the named status object. A linear search suffices, because a node has only one group
+ * per distinct list of BGPPeers.
  */
 function findGroup(
   name: string,

@@ -41,7 +41,7 @@ export const MAX_CACHED_SPEAKER_NETWORK_REPORTS = 256
 export const MAX_TOTAL_INTERFACE_ADDRESSES = 20_000
 const SPEAKER_PREFIX = 'speaker-'
 
-/** Information about a node network, as reported by the one speaker that is elected to report on that network. */
+/** The report of the speaker that is elected to report a network. */
 type NetworkReport = Omit<NodeNetworkInfo, 'interfaceAddresses'>
 
 /**
@@ -57,30 +57,21 @@ const EMPTY_REPORT: NetworkReport = { networks: [], externalHosts: [], probedNet
 /** Caches the networks, gateways, external hosts and interface addresses that speakers report. */
 export class NodeNetworkIndex {
   readonly #options: Options
-  /**
-   * The networks that each speaker reports for its node, keyed by ConfigurationState name. Empty reports are not
-   * stored.
-   */
+  /** Non-empty network reports, keyed by ConfigurationState name. */
   readonly #reports = new Map<string, NetworkReport>()
   /** Networks that a speaker has recently stopped reporting, keyed by ConfigurationState name. */
   readonly #retained = new Map<string, Readonly<{ networks: readonly ReportedNetwork[]; timer: Timer }>>()
-  /** The interface addresses that speakers report, by node name. Nodes that report none have no entry. */
+  /** Interface addresses by node name, for the nodes that report any. */
   readonly #interfaces = new Map<string, readonly InterfaceAddress[]>()
   #interfaceAddressCount = 0
   #cached: Readonly<{ model: NodesAndBgpPeers | null; vips: unknown; excluded: ExcludedAddresses }> | null = null
 
-  /**
-   * Creates an empty index of the node networks that speakers report. `onChange` is called when the addresses excluded
-   * from allocation change without a watch event.
-   */
+  /** Creates an empty index. `onChange` is called when the excluded addresses change without a watch event. */
   constructor(options: Options) {
     this.#options = options
   }
 
-  /**
-   * Updates the cache of the node networks that speakers report from a watch event. Ignores all objects except
-   * ConfigurationStates.
-   */
+  /** Handles a watch event. Ignores all objects except ConfigurationStates. */
   onEvent({ type, object: { kind, metadata, status } }: ObjectWatchEvent): void {
     const { name, namespace } = metadata
     if (kind !== 'ConfigurationState' || namespace !== this.#options.namespace) return
@@ -129,7 +120,7 @@ export class NodeNetworkIndex {
     return [...new Set(prefixes)].flatMap((prefix) => parseCidr(prefix) ?? [])
   }
 
-  /** Returns the progress of each speaker that probes the addresses of new pools with ARP or NDP. */
+  /** Returns the probe progress of each speaker that probes new pools. */
   listProbeProgress(): readonly NewPoolProbeProgress[] {
     return [...this.#reports].flatMap(([name, { probedNetworks, probedPools }]) =>
       probedNetworks.length === 0 ? [] : { node: name.slice(SPEAKER_PREFIX.length), probedNetworks, probedPools },

@@ -16,15 +16,9 @@ import type { Log } from '../lib/log.ts'
 import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 
-/**
- * Time for which the reason why speaker Pods cannot be created is cached, because thousands of Services can become
- * unannounced at once.
- */
+/** Time for which the result is cached, because thousands of Services can become unannounced at once. */
 const CACHE_TTL_MS = 10_000
-/**
- * Interval between checks for why speaker Pods cannot be created, while no speaker Pod exists. A replica without the
- * Lease sends no requests.
- */
+/** Interval between checks while no speaker Pod exists. A replica without the Lease sends no requests. */
 const POLL_INTERVAL_MS = 30_000
 const FOLLOWER_POLL_INTERVAL_MS = 1000
 
@@ -60,8 +54,8 @@ export class PodSecurityCheck {
   }
 
   /**
-   * Logs why speaker Pods cannot be created and records an event on the DaemonSet, while this replica is the leader.
-   * Resolves when a speaker Pod exists or `signal` aborts.
+   * Logs the Pod creation failure and records an event on the DaemonSet while this replica is the leader. Resolves when
+   * a speaker Pod exists or `signal` aborts.
    */
   async report({ mayWrite, writeEvent }: EventReporter, signal: AbortSignal): Promise<void> {
     const { namespace, clock, log } = this.#options

@@ -29,18 +29,15 @@ export type CachedService = AllocatorServiceEntry & {
   object: KubeObject
   /** The Service status as stored in the API server. */
   current: ServiceStatusFields
-  /** The Service status whose write is pending. Address allocation already treats it as the Service's status. */
+  /** The status whose write is pending. Allocation already treats it as the Service's status. */
   pending: ServiceStatusFields | null
-  /**
-   * The version of the Service object on which the pending status write is based. It is null after a write conflict,
-   * until a newer version arrives.
-   */
+  /** The object version on which the pending write is based; null after a conflict, until a newer version arrives. */
   base: KubeObject | null
-  /** The Service status that was pending before the current write. The watch may still deliver it. */
+  /** The previous pending status, which the watch may still deliver. */
   previousPending: ServiceStatusFields | null
   /** The new metallb.io/Announced condition to write, or null to leave it unchanged. */
   pendingAnnounced: ServiceCondition | null
-  /** Whether the addresses in the Service's stored status come from this controller's last accepted write. */
+  /** Whether the stored addresses come from this controller's last accepted write. */
   isWritten: boolean
 }
 
@@ -104,10 +101,7 @@ export class ServiceCache {
     return [...this.#problems.values()].flat()
   }
 
-  /**
-   * Applies a watch event to the controller's Service cache. Returns the resulting change, or null if the cache is
-   * unaffected.
-   */
+  /** Applies a watch event. Returns the resulting change, or null if the cache is unaffected. */
   onEvent({ type, object }: ObjectWatchEvent): ServiceCacheChange | null {
     if (object.kind !== 'Service') return null
     const key = `${object.metadata.namespace}/${object.metadata.name}`
@@ -120,10 +114,7 @@ export class ServiceCache {
     return isHandled ? this.#store(object, parsed.service, true) : this.#storeForeign(object, parsed.service)
   }
 
-  /**
-   * Discards all pending Service status writes and reverts the cache to the statuses stored in the API server. Called
-   * when leadership is lost.
-   */
+  /** Discards all pending writes and reverts to the stored statuses. Called when leadership is lost. */
   discardPendingWrites(): void {
     for (const entry of this.#entries.values()) {
       Object.assign(entry, {
@@ -191,7 +182,7 @@ export class ServiceCache {
     }
   }
 
-  /** Returns the cached entry of a Service, or undefined if the Service was recreated with a new UID. */
+  /** Returns the cached entry, or undefined if the Service was recreated with a new UID. */
   #findSameObject(key: string, { metadata }: KubeObject): CachedService | undefined {
     const cached = this.#entries.get(key)
     return cached?.object.metadata.uid === metadata.uid ? cached : undefined

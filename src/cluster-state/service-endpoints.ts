@@ -20,8 +20,7 @@ export async function fetchServiceEndpoints(
 }
 
 /**
- * Parses the endpoints of an EndpointSlice. Its metadata is ignored, because the list request already selected it by
- * label.
+ * Parses the endpoints of an EndpointSlice. Its metadata is ignored, because the request already selected it by label.
  */
 function parseSliceEndpoints(
   slice: unknown,

@@ -13,7 +13,7 @@ import type { Clock } from '../lib/clock.ts'
 import type { Service } from '../model/service.ts'
 import { getAnnotation } from '../model/service-annotations.ts'
 
-/** Interval at which a persistent address allocation failure is counted again in the metrics. */
+/** Interval at which a persistent allocation failure is counted again. */
 const FAILURE_RECOUNT_INTERVAL_MS = 60_000
 
 /**
@@ -37,8 +37,8 @@ export class AllocationCounters {
   }
 
   /**
-   * Updates the address allocation metrics with the result of reconciling one Service. `service` is the Service before
-   * the reconcile, including its previous addresses.
+   * Updates the counters with the result of reconciling one Service. `service` is the state before that, including its
+   * previous addresses.
    */
   recordResult(service: Service, { allocation, error }: ConvergeResult, table: Pick<AllocationTable, 'pool'>): void {
     const before = new Set(service.ingress.map(({ ip }) => ip))
@@ -53,10 +53,7 @@ export class AllocationCounters {
     if (error) this.#ongoingFailures.set(service.key, { pool, reason: error.code, sinceMs: this.#clock.monotonicMs() })
   }
 
-  /**
-   * Stops counting the ongoing address allocation failure of a Service that was deleted or is no longer handled by this
-   * controller.
-   */
+  /** Ends the ongoing allocation failure of a Service that was deleted or is no longer handled by this controller. */
   onServiceRemoved(key: string): void {
     const failure = this.#ongoingFailures.get(key)
     if (!failure) return
@@ -65,10 +62,7 @@ export class AllocationCounters {
     this.#endedFailureCounts.set(cause, (this.#endedFailureCounts.get(cause) ?? 0) + this.#countOccurrences(failure))
   }
 
-  /**
-   * Stops counting the ongoing address allocation failures in the metrics when this controller loses leadership. The
-   * next leader counts those that persist.
-   */
+  /** Ends all ongoing allocation failures when leadership ends. The next leader counts those that persist. */
   onTermEnd(): void {
     for (const key of this.#ongoingFailures.keys()) this.onServiceRemoved(key)
   }
@@ -95,10 +89,7 @@ export class AllocationCounters {
   }
 }
 
-/**
- * Returns the map key for the pool and reason of an allocation failure. The separator is safe because a pool name
- * cannot contain a slash.
- */
+/** Returns the map key of a failure cause. The separator is safe because a pool name cannot contain a slash. */
 function formatCauseKey({ pool, reason }: FailureCause): string {
   return `${pool}/${reason}`
 }

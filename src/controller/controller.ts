@@ -78,24 +78,16 @@ export class Controller {
   #pendingEvents: ObjectWatchEvent[] = []
   /** The Service reconciler of the current leadership term; null on a follower. */
   #reconciler: ServiceReconciler | null = null
-  /**
-   * Defers allocation from new pools until speakers have probed their addresses with ARP or NDP; null on a follower.
-   */
+  /** Defers allocation from new pools until they are probed; null on a follower. */
   #probeWaiter: NewPoolProbeWaiter | null = null
-  /**
-   * Whether the controller becomes the leader in its next reconcile pass, after it has processed all pending watch
-   * events.
-   */
+  /** Whether the next sync starts a leadership term, after it has processed all pending events. */
   #shouldStartTerm: boolean
   /**
-   * Resolves when the controller has listed all watched objects and, if any is invalid, has loaded the last known good
-   * configuration.
+   * Resolves when all objects have been listed and, if any is invalid, the last known good configuration has been
+   * loaded.
    */
   readonly #synced = Promise.withResolvers<void>()
-  /**
-   * Incremented whenever the controller becomes leader or follower, so that a newer change cancels a `startLeading`
-   * call that is still waiting.
-   */
+  /** Incremented on every role change, so that a newer change cancels a `startLeading` call that is still waiting. */
   #roleGeneration = 0
 
   constructor(options: ControllerOptions) {
@@ -132,8 +124,8 @@ export class Controller {
   }
 
   /**
-   * Starts the controller. Resolves when all objects have been listed and, unless it waits for leader election, all
-   * Services have been reconciled and their statuses written.
+   * Starts the controller. Resolves when all objects have been listed and, unless on standby, all Services are
+   * reconciled and written.
    */
   async start(): Promise<void> {
     await this.#options.source.start({
@@ -216,7 +208,7 @@ export class Controller {
     return this.#networks.listNetworks()
   }
 
-  /** Read-only view of the controller's current state, for its metrics and its admin API. */
+  /** Live read-only view for metrics and the admin API. */
   get view(): ControllerView {
     return {
       isLeader: () => this.isLeader,

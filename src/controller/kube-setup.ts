@@ -51,10 +51,7 @@ import { findNotAnnouncedReason } from './status/not-announced-reason.ts'
 import { ScaledToZeroDetector } from './status/scaled-to-zero-detector.ts'
 
 const LEASE_NAME = 'metallb-controller'
-/**
- * Time that the controller allows at shutdown for flushing pending writes to the API server. The next leader reconciles
- * whatever remains.
- */
+/** Time allowed at shutdown for flushing pending writes. The next leader reconciles whatever remains. */
 const SHUTDOWN_FLUSH_TIMEOUT_MS = 300
 
 /** A task that runs until `signal` aborts at the end of the leadership term. */
@@ -66,7 +63,7 @@ export type ControllerEnvironment = Pick<
   'namespace' | 'source' | 'sink' | 'lastGoodWriter' | 'approver' | 'installation' | 'announcements' | 'findWriter'
 > &
   Readonly<{
-    /** The Kubernetes API client, or null if the controller runs on a manifest directory instead of a cluster. */
+    /** The Kubernetes API client; null with a manifest directory. */
     api: KubeApi | null
     /** Returns the identity of the current leader, or null if it is unknown or there is no leader election. */
     leader(): string | null

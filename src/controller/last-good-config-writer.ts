@@ -18,16 +18,11 @@ import type { LastGoodConfig } from '../model/merge-last-good.ts'
 export type LastGoodConfigWriterOptions = KubeApiWithNamespace &
   Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
 
-/**
- * Minimum interval between two writes of the last known good configuration, because objects that are applied together
- * arrive one at a time.
- */
+/** Minimum interval between two writes, because objects that are applied together arrive one at a time. */
 const MIN_WRITE_INTERVAL_MS = 1000
 const QUEUE_KEY = 'configuration'
 
-/**
- * API error codes for which a request for the ConfigMap with the last known good configuration is not worth retrying.
- */
+/** API error codes that are not worth retrying. */
 const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set(['unauthorized', 'forbidden', 'invalid'])
 
 /**
@@ -40,8 +35,8 @@ export class LastGoodConfigWriter {
   readonly #closing = new AbortController()
   #config: LastGoodConfig | null = null
   /**
-   * The serialized last known good configuration as stored in its ConfigMap; null if unknown, because another replica
-   * may have been the leader.
+   * The serialized configuration stored in the cluster; null if unknown, because another replica may have been the
+   * leader.
    */
   #written: string | null = null
 
@@ -60,8 +55,8 @@ export class LastGoodConfigWriter {
   }
 
   /**
-   * Loads the last known good configuration from its ConfigMap, or returns null if it is missing or unreadable. Retries
-   * transient errors with backoff until `close` is called.
+   * Loads the stored configuration, or null if it is missing or unreadable. Retries transient errors with backoff until
+   * `close` is called.
    */
   async load(): Promise<string | null> {
     const { clock, log } = this.#options
@@ -79,28 +74,22 @@ export class LastGoodConfigWriter {
     return null
   }
 
-  /**
-   * Schedules a write of a valid configuration to the ConfigMap that stores the last known good configuration, if it
-   * has changed.
-   */
+  /** Schedules a write of the given valid configuration if it has changed. */
   save(config: LastGoodConfig): void {
     if (config === this.#config) return
     this.#config = config
     this.#queue.add(QUEUE_KEY)
   }
 
-  /**
-   * Discards the pending write of the last known good configuration and the cached content of its ConfigMap. Called
-   * when leadership is lost.
-   */
+  /** Discards the pending write and the cached ConfigMap content. Called when leadership is lost. */
   reset(): void {
     this.#config = null
     this.#written = null
   }
 
   /**
-   * Writes the last known good configuration without further delay or backoff. Resolves when the latest valid
-   * configuration is written or `reset` was called.
+   * Cancels the write delay and any backoff. Resolves when the latest valid configuration is written or `reset` was
+   * called.
    */
   async close(): Promise<void> {
     this.#closing.abort()
@@ -119,10 +108,7 @@ export class LastGoodConfigWriter {
     await sleep(clock, MIN_WRITE_INTERVAL_MS, this.#closing.signal)
   }
 
-  /**
-   * Returns the last known good configuration that the previous leader stored, or null if it is unreadable and must be
-   * rewritten.
-   */
+  /** Returns the configuration that the previous leader stored, or null if it is unreadable and must be rewritten. */
   async #readStored(): Promise<string | null> {
     try {
       return await readLastGoodConfigMap(this.#options)

@@ -23,10 +23,7 @@ const TOTAL: PoolStat = (pool) => IPV4_TOTAL(pool) + IPV6_TOTAL(pool)
 const IN_USE_HELP = 'Number of addresses of the pool that are in use; a shared address is counted once.'
 const TOTAL_HELP = 'Number of usable addresses in the pool.'
 
-/**
- * Name, help text and value of each Prometheus gauge of an address pool. The last three gauges are aliases that
- * third-party guides use.
- */
+/** Name, help text and value of each pool gauge. The last three are aliases that third-party guides use. */
 const GAUGES: readonly (readonly [string, string, PoolStat])[] = [
   ['metallb_allocator_addresses_in_use_total', IN_USE_HELP, IN_USE],
   ['metallb_allocator_addresses_total', TOTAL_HELP, TOTAL],
@@ -49,8 +46,8 @@ const GAUGES: readonly (readonly [string, string, PoolStat])[] = [
 
 const ADDRESS_UNRESPONSIVE = 'addressUnresponsive'
 /**
- * Values of the `reason` label in the metric of unhealthy Services: the metallb.io/Announced reasons that indicate a
- * problem, plus the reason for an address that fails an ARP or NDP probe.
+ * Values of the `reason` label: the metallb.io/Announced reasons that indicate a problem, plus the one for a failed L2
+ * probe.
  */
 const UNHEALTHY_REASONS = [...SKIP_REASONS, ...NOT_ANNOUNCED_REASONS, ADDRESS_UNRESPONSIVE].filter(
   (reason) => !isIntentionallyNotAnnounced(reason),
@@ -88,8 +85,8 @@ export function registerServiceMetrics(
 type UnhealthyServiceLabels = Readonly<Record<'service' | 'condition' | 'reason', string>>
 
 /**
- * Yields the metric labels of each Service condition that is unexpectedly False. A Service whose address does not
- * respond to the speakers' ARP or NDP probes is reported as unannounced regardless of its condition.
+ * Yields the metric labels of each unexpectedly False Service condition. A Service whose address fails the L2 probe is
+ * reported as unannounced regardless of its condition.
  */
 function* listUnhealthyServices({
   services,

@@ -21,7 +21,7 @@ export const MAX_NEW_POOL_PROBE_WAIT_MS = 900
 export type NewPoolProbeWaiterOptions = Readonly<{
   clock: Clock
   listProbeProgress(): readonly NewPoolProbeProgress[]
-  /** Called when the wait for the ARP or NDP probes of a new pool times out, which changes the result of `update`. */
+  /** Called when the wait for a pool times out, which changes the result of `update`. */
   onTimeout(): void
 }>
 
@@ -33,20 +33,11 @@ type Candidate = Readonly<{ pool: Pool; id: string; isAdvertised: boolean }>
  */
 export class NewPoolProbeWaiter {
   readonly #options: NewPoolProbeWaiterOptions
-  /**
-   * The MetalLB configuration passed to the last `update`, against which new or changed pools are detected. Undefined
-   * before the first call.
-   */
+  /** The configuration passed to the last `update`; undefined before the first call. */
   #model: ConfigModel | null | undefined
-  /**
-   * The pools that are announced on Layer 2 or may be shortly, and whose addresses speakers may therefore probe before
-   * allocation. Keyed by name.
-   */
+  /** The pools that are announced on Layer 2 or may be shortly, keyed by name. */
   #candidates: ReadonlyMap<string, Candidate> = new Map()
-  /**
-   * Timers that limit how long allocation from a new or changed pool waits for ARP or NDP probes, keyed by pool name. A
-   * further change does not extend the wait.
-   */
+  /** Wait timers of new or changed pools, keyed by name. A further change does not extend the wait. */
   readonly #timers = new Map<string, Timer>()
 
   constructor(options: NewPoolProbeWaiterOptions) {
@@ -54,8 +45,8 @@ export class NewPoolProbeWaiter {
   }
 
   /**
-   * Sets the configuration in use and returns the names of the new pools whose allocation must wait for ARP or NDP
-   * probes. Pools in the first call are not treated as new, so neither a restart nor a leader change delays allocation.
+   * Sets the configuration in use and returns the names of the pools to wait for. Pools in the first call are not
+   * treated as new, so neither a restart nor a leader change delays allocation.
    */
   update(model: ConfigModel | null): ReadonlySet<string> {
     if (model !== this.#model) this.#configure(model)
@@ -101,10 +92,7 @@ function listCandidates({ pools, l2ByPool, bgpByPool }: ConfigModel): readonly C
   })
 }
 
-/**
- * Returns whether the pool is in a network that speakers probe with ARP or NDP, and no speaker has finished probing the
- * pool's addresses there yet.
- */
+/** Returns whether the pool is in a probed network in which no speaker has finished probing it yet. */
 function isProbeExpected(candidate: Candidate | undefined, speakers: readonly NewPoolProbeProgress[]): boolean {
   if (!candidate) return false
   const pending = new Set(speakers.flatMap(({ probedNetworks }) => probedNetworks))

@@ -37,8 +37,8 @@ export type ControllerOptions = Readonly<{
   /** Persists the last valid configuration across restarts. */
   lastGoodWriter?: Pick<LastGoodConfigWriter, 'load' | 'save' | 'reset'>
   /**
-   * Decides which addresses of Services with other load balancer classes the speakers may announce. Not needed with a
-   * manifest directory, where speakers read the AddressReservations themselves.
+   * Approves the addresses of other load balancer classes that speakers may announce. Not needed with a manifest
+   * directory, where speakers read the AddressReservations themselves.
    */
   approver?: OtherClassAddressApprover
   /** Reports what speakers announce. If absent, the condition metallb.io/Announced is not maintained. */

@@ -36,8 +36,8 @@ type Pools = Pick<ConfigModel, 'pools' | 'poolIndex'>
  */
 export const MAX_APPROVED_ADDRESSES_PER_NAMESPACE = 1000
 /**
- * Minimum interval between writes of the ConfigMap that lists the addresses that speakers may announce for other load
- * balancer classes. Writes are rate-limited because every speaker receives the whole list each time.
+ * Minimum interval between ConfigMap writes. Writes are rate-limited because every speaker receives the whole list each
+ * time.
  */
 const WRITE_INTERVAL_MS = 1000
 
@@ -57,10 +57,7 @@ export class OtherClassAddressApprover {
   readonly #addresses = new ServiceAddressIndex()
   /** The address pools in use; null while there is no valid configuration. */
   #pools: Pools | null = null
-  /**
-   * The ConfigMap of the addresses that speakers may announce for Services of other load balancer classes, as last
-   * delivered by the watch.
-   */
+  /** The approved-addresses ConfigMap as last delivered by the watch. */
   #stored: KubeObject | null = null
   #vips: readonly ControlPlaneAddress[] = []
   #isStale = true
@@ -83,10 +80,7 @@ export class OtherClassAddressApprover {
     })
   }
 
-  /**
-   * Applies a watch event that may affect which addresses speakers may announce for other load balancer classes.
-   * Ignores all objects except AddressReservations and the ConfigMap that lists those addresses.
-   */
+  /** Applies a watch event. Ignores all objects except AddressReservations and the approved-addresses ConfigMap. */
   apply(event: ObjectWatchEvent): void {
     const { type, object } = event
     if (object.metadata.namespace !== this.#options.namespace) return
@@ -100,8 +94,8 @@ export class OtherClassAddressApprover {
   }
 
   /**
-   * Updates the tracked Service `key` (`namespace/name`), which has another load balancer class. Pass undefined if it
-   * was deleted or has a class that this controller handles.
+   * Updates the tracked Service `key` (`namespace/name`). Pass undefined if it was deleted or has a class that this
+   * controller handles.
    */
   setService(key: string, service: ForeignService | undefined): void {
     const before = [this.#classes.get(key), ...this.#addresses.get(key)].join()
@@ -111,10 +105,7 @@ export class OtherClassAddressApprover {
     this.#isStale ||= before !== [this.#classes.get(key), ...this.#addresses.get(key)].join()
   }
 
-  /**
-   * Sets the address pools in use, and marks as stale the list of addresses that speakers may announce for other load
-   * balancer classes.
-   */
+  /** Sets the address pools in use and marks the approval list as stale. */
   setPools(pools: Pools): void {
     this.#pools = pools
     this.#reservations.reindex()
@@ -128,8 +119,8 @@ export class OtherClassAddressApprover {
   }
 
   /**
-   * Schedules a write of the ConfigMap that lists the addresses that speakers may announce for Services of other load
-   * balancer classes, if it has changed. Only the leader calls this, after applying all pending events.
+   * Schedules a write of the approval list if it has changed. Only the leader calls this, after applying all pending
+   * events.
    */
   publish(): void {
     if (this.#isLeading && !this.#isStale) return
@@ -138,10 +129,7 @@ export class OtherClassAddressApprover {
     this.#queue.add(APPROVED_ADDRESSES_CONFIG_MAP)
   }
 
-  /**
-   * Suspends writes of the ConfigMap that lists the addresses that speakers may announce for other load balancer
-   * classes, until the next call of `publish`.
-   */
+  /** Suspends ConfigMap writes until the next call of `publish`. */
   stopLeading(): void {
     this.#isLeading = false
   }
@@ -158,9 +146,8 @@ export class OtherClassAddressApprover {
   }
 
   /**
-   * Returns the addresses that speakers may announce for Services of other load balancer classes, truncated to the
-   * per-namespace and total limits. Addresses that are already published take precedence, so that a full list never
-   * withdraws an address.
+   * Returns the valid approvals, truncated to the per-namespace and total limits. Already published approvals take
+   * precedence, so that a full list never withdraws an address.
    */
   #selectApprovals(stored: ReadonlySet<string>): ReadonlySet<string> {
     const valid = [...this.#classes].flatMap(([service, className]) =>

@@ -30,7 +30,7 @@ export type ReservationReconcilerOptions = Readonly<{
   log: Log
   clock: Clock
   namespace: string
-  /** Schedules the controller's next reconcile pass. */
+  /** Schedules a sync of the controller. */
   trigger(): void
 }>
 
@@ -41,10 +41,7 @@ export type ReservationReconcilerOptions = Readonly<{
 const EXPIRY_CHECK_INTERVAL_MS = { min: 1000, max: 3_600_000 }
 /** Smallest jump of the wall clock, relative to the monotonic clock, that is logged. */
 const MIN_CLOCK_JUMP_MS = 60_000
-/**
- * Interval at which the controller retries storing the retained address of one deleted Service while the
- * AddressReservation CRD is missing.
- */
+/** Interval at which one retention record is retried while the AddressReservation CRD is missing. */
 const MISSING_CRD_RETRY_MS = 10_000
 
 /**
@@ -59,16 +56,13 @@ export class ReservationReconciler {
   /** Statuses whose write is pending, keyed by AddressReservation name. */
   readonly #pending = new Map<string, UnstructuredObject>()
   /**
-   * Deleted Services whose retained-address record this leader is deleting. Any other deletion of such a record is a
-   * user's request to release the address.
+   * Services whose retention record this leader is deleting. Any other deletion is a user's request to release the
+   * address.
    */
   readonly #deleting = new Set<string>()
-  /** Deleted Services whose retained address could not be recorded, because the AddressReservation CRD is missing. */
+  /** Services whose retention record could not be stored because the CRD is missing. */
   readonly #unstored = new Set<string>()
-  /**
-   * The wall clock minus the monotonic clock when they were last read. A change of this offset reveals a jump of the
-   * wall clock.
-   */
+  /** The wall clock minus the monotonic clock at the last reading. */
   #clockOffsetMs: number
   #retry: Timer | null = null
   #timer: Timer | null = null
@@ -89,9 +83,7 @@ export class ReservationReconciler {
     for (const service of reservationStore.retentionRecords.keys()) allocator.retention.changed.add(service)
   }
 
-  /**
-   * Handles a change of an AddressReservation, including one that records the retained address of a deleted Service.
-   */
+  /** Handles a change of an AddressReservation or retention record. */
   onChange(change: ReservationChange): void {
     const { reservationStore, services } = this.#options
     const { retention, reservations, table } = this.#allocator
@@ -111,10 +103,7 @@ export class ReservationReconciler {
     retention.changed.add(service)
   }
 
-  /**
-   * Handles a successful status write of a Service, which may complete the move of an address from one Service to
-   * another.
-   */
+  /** Handles a successful status write of a Service, which may complete an address move. */
   onServiceWritten(key: string): void {
     const { reservations } = this.#allocator
     reservations.onServiceStored(key)
@@ -134,10 +123,7 @@ export class ReservationReconciler {
     this.#allocator.retention.advance(wallMs, monotonicMs)
   }
 
-  /**
-   * Writes the changed AddressReservation statuses and the changed records of addresses retained for deleted Services.
-   * The generator may be interrupted at each `yield`.
-   */
+  /** Writes the changed retention records and reservation statuses. May be interrupted at each yield. */
   *write(): Generator<void> {
     const { retention, reservations } = this.#allocator
     for (const service of retention.changed) {
@@ -154,7 +140,7 @@ export class ReservationReconciler {
     this.#scheduleRetry()
   }
 
-  /** Resolves when all pending writes of AddressReservations have completed. */
+  /** Resolves when all pending writes have completed. */
   flushed(): Promise<void> {
     return this.#writer.waitForFlush()
   }
@@ -238,10 +224,7 @@ export class ReservationReconciler {
     log.warn('retained addresses will be lost on restart: apply the CRD addressreservations.ipam.metallb.io')
   }
 
-  /**
-   * Schedules another attempt to store one of the retained-address records that could not be stored. If it succeeds,
-   * all others are retried.
-   */
+  /** Schedules a retry of one unstored retention record. If it succeeds, all others are retried. */
   #scheduleRetry(): void {
     if (this.#unstored.size === 0) return
     this.#retry ??= this.#options.clock.after(MISSING_CRD_RETRY_MS, () => {

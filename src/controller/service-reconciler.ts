@@ -59,13 +59,13 @@ export type ServiceReconcilerOptions = Pick<
     services: ServiceCache
     statuses: ConfigObjectStatusCache
     reservationStore: ReservationStore
-    /** Metric counters that record the result of every attempt to allocate addresses to a Service. */
+    /** Metric counters that record every allocation result. */
     allocations: AllocationCounters
     /** Returns the desired BGPPeer statuses, or none while the session counts are unknown. */
     listPeerStatuses(): Iterable<DesiredPoolOrPeerStatus>
     /** Returns the UID of a configuration object, or undefined if it is not stored in the API server. */
     getUid(object: ObjectRef): string | undefined
-    /** Schedules the controller's next reconcile pass. */
+    /** Schedules a sync of the controller. */
     trigger(): void
   }>
 
@@ -139,7 +139,7 @@ export class ServiceReconciler {
     return table.pool(pool) ? table.listFree(pool, family) : []
   }
 
-  /** Notifies the Service reconciler that a Service in the controller's cache has changed. */
+  /** Handles a change of a cached Service. */
   onServiceChange({ key, type, isOverwritten }: ServiceCacheChange, object: KubeObject): void {
     if (isOverwritten) this.#competingControllerGuard?.onOverwritten(key, object)
     if (type === 'changed') this.#allocator.onServiceChanged(key)
@@ -150,7 +150,7 @@ export class ServiceReconciler {
     else if (type === 'foreign') this.#allocator.onServiceDeleted(key)
   }
 
-  /** Notifies the Service reconciler that an AddressReservation has changed. */
+  /** Handles a change of an AddressReservation. */
   onReservationChange(change: ReservationChange): void {
     this.#reservationReconciler.onChange(change)
   }
@@ -165,10 +165,7 @@ export class ServiceReconciler {
     this.#writer.forget(toObjectRef(object))
   }
 
-  /**
-   * Schedules a write of the Service's new metallb.io/Announced condition, and records an event if the condition is
-   * False.
-   */
+  /** Schedules a write of the Service's new metallb.io/Announced condition, and records an event if it is False. */
   setAnnouncedCondition(key: string, condition: ServiceCondition): void {
     const entry = this.#options.services.get(key)
     if (!entry) return
@@ -204,18 +201,14 @@ export class ServiceReconciler {
   }
 
   /**
-   * Sets the addresses that are excluded from allocation, and the pools whose free addresses speakers are still probing
-   * with ARP or NDP.
+   * Sets the addresses that are excluded from allocation, and the pools whose free addresses are still being probed.
    */
   setExcludedAddresses(excluded: ExcludedAddresses, probingPools: ReadonlySet<string>): void {
     this.#allocator.setExcludedAddresses(excluded)
     this.#allocator.setProbingPools(probingPools)
   }
 
-  /**
-   * Reports the configuration error to the Services that are waiting for an address, while there is no valid
-   * configuration.
-   */
+  /** Reports the blocking error to the pending Services while there is no valid configuration. */
   *reportBlocked(blockingError: string): Generator<void> {
     yield* this.#applyAll(this.#allocator.reportNotConfigured(blockingError))
     this.#counterWriter.trigger()
@@ -234,7 +227,7 @@ export class ServiceReconciler {
     this.#configErrorEvents.report(problems)
   }
 
-  /** Reconciles all queued Services and AddressReservations. The generator may be interrupted at each `yield`. */
+  /** Reconciles all queued Services and reservations. May be interrupted at each yield. */
   *reconcile(): Generator<void> {
     this.#reservationReconciler.advanceClock()
     yield* this.#applyAll(this.#allocator.reconcile())
@@ -248,7 +241,7 @@ export class ServiceReconciler {
     this.#counterWriter.trigger()
   }
 
-  /** Resolves when all pending writes of the Service reconciler to the API server have completed. */
+  /** Resolves when all pending writes have completed. */
   async flushed(): Promise<void> {
     await Promise.all([this.#writer.waitForFlush(), this.#reservationReconciler.flushed()])
   }
@@ -321,8 +314,8 @@ export class ServiceReconciler {
   }
 
   /**
-   * Writes the condition that explains why this controller has left the Service to a competing load balancer
-   * controller. Does not change the Service's addresses.
+   * Writes the condition that explains why the Service is yielded to a competing controller, without changing its
+   * addresses.
    */
   #writeYieldedCondition(key: string, condition: ServiceCondition): void {
     const entry = this.#options.services.get(key)

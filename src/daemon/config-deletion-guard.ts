@@ -33,15 +33,9 @@ export class ConfigDeletionGuard implements ObjectSource {
   readonly #options: ConfigDeletionGuardOptions
   /** The creationTimestamp of each configuration object, by key. */
   readonly #createdAt = new Map<string, string>()
-  /**
-   * Delete events of configuration objects for which it has not been checked yet whether their CRD and namespace still
-   * exist.
-   */
+  /** Delete events whose CRD and namespace have not been checked yet. */
   readonly #pendingDeletions = new Map<string, ObjectWatchEvent>()
-  /**
-   * Delete events of configuration objects that are ignored because the deletion of their CRD or namespace caused them.
-   * These objects stay in use.
-   */
+  /** Delete events caused by the deletion of a CRD or the namespace. Their objects stay in use. */
   readonly #suppressedDeletions = new Map<string, ObjectWatchEvent>()
   #isChecking = false
   #timer: Timer | null = null
@@ -84,8 +78,8 @@ export class ConfigDeletionGuard implements ObjectSource {
   }
 
   /**
-   * Records a watch event and returns whether it can be passed to the daemon immediately. The deletion of a
-   * configuration object is deferred until it is known whether its CRD and namespace still exist.
+   * Records a watch event and returns whether it can be forwarded immediately. Deletions of configuration objects are
+   * deferred until they are checked.
    */
   #shouldForward(event: ObjectWatchEvent): boolean {
     const { type, object } = event

@@ -23,14 +23,13 @@ export class ConfigProblemLogger {
     this.#locate = locate
   }
 
-  /** The cumulative number of configuration errors that the daemon has seen appear. */
+  /** The cumulative number of errors that have appeared. */
   get errors(): number {
     return this.#errors
   }
 
   /**
-   * Logs the configuration problems that appeared or were resolved since the last call. `problems` must be the complete
-   * current list.
+   * Logs the problems that appeared or were resolved since the last call. `problems` must be the complete current list.
    */
   report(problems: readonly Problem[]): void {
     const current = new Map(problems.map((problem) => [computeFingerprint(problem), problem]))

@@ -40,25 +40,19 @@ export class ConfigStore {
   #needsReload = true
   #merged: ConfigWithLastGoodFallback = EMPTY_MERGED_CONFIG
   #problems: readonly Problem[] = []
-  /**
-   * The cached configuration problems that `listReportedProblems` returns for the ConfigurationState. A daemon calls it
-   * on every reconcile pass.
-   */
+  /** The cached result of `listReportedProblems`, which a daemon calls on every sync. */
   #cachedProblems: Readonly<{ node: string | null; problems: readonly Problem[] }> | null = null
   #updates = 0
 
   /**
-   * Creates an empty store of configuration objects. Only metallb.io objects in `namespace`, usually metallb-system,
-   * take effect. `options` are the remaining options for loading the configuration.
+   * Creates an empty store. Only metallb.io objects in `namespace`, usually metallb-system, take effect. `options` are
+   * the remaining options for loading the configuration.
    */
   constructor(namespace: string, options: Omit<LoadConfigOptions, 'namespace'> = {}) {
     this.#loadOptions = { namespace, ...options }
   }
 
-  /**
-   * Applies a watch event to the store of configuration objects. Returns false if the object is not part of the
-   * configuration.
-   */
+  /** Applies a watch event to the store. Returns false if the object is not part of the configuration. */
   apply({ type, object }: ObjectWatchEvent): boolean {
     this.#updates++
     if (!isConfigObject(object, this.#loadOptions.namespace)) return false
@@ -77,9 +71,7 @@ export class ConfigStore {
     return this.#updates
   }
 
-  /**
-   * Whether a field that affects the configuration has changed in any object since the configuration was last loaded.
-   */
+  /** Whether a field that the model reads has changed since the last reload. */
   get needsReload(): boolean {
     return this.#needsReload
   }
@@ -90,8 +82,8 @@ export class ConfigStore {
   }
 
   /**
-   * The validation problems of the current configuration objects, plus a warning for each part of the configuration
-   * that is stale because of them.
+   * The problems of the current objects, plus a warning for each part of the configuration that is stale because of
+   * them.
    */
   get problems(): readonly Problem[] {
     return this.#problems
@@ -126,10 +118,7 @@ export class ConfigStore {
     )
   }
 
-  /**
-   * Returns the current version of a configuration object or, if it failed schema validation, the parts of it that
-   * could be read.
-   */
+  /** Returns the current object, or its readable remainder if it failed schema validation. */
   #findObject({ kind, namespace, name }: ObjectRef): KubeObject | undefined {
     const result = this.#objects.get(buildObjectKey(kind, namespace, name))
     return result && (result.ok ? result.object : result.rest)
@@ -151,9 +140,9 @@ export class ConfigStore {
   }
 
   /**
-   * Returns the message of the first error that leaves one of the configuration `parts` (pools, Layer 2 or BGP) without
-   * any usable version on `node`, or on any node if `node` is null. Returns '' before the first load. Returns null if
-   * every part has a usable version, which may be its last valid one.
+   * Returns the error that leaves one of `parts` without any usable configuration on `node` (null: on any node). The
+   * result is the message of the first error, or '' before the first load. Returns null if every part has a usable
+   * version, which may be its last valid one.
    */
   getBlockingError(node: string | null, parts: readonly ConfigPart[] = CONFIG_FALLBACK_PARTS): string | null {
     const unavailable = this.#merged.staleParts.find(({ part, nodes, hasFallback }) => {
@@ -205,7 +194,7 @@ export class ConfigStore {
     this.#needsReload = true
   }
 
-  /** Rebuilds the configuration model from all current configuration objects and returns the model in use. */
+  /** Rebuilds the model from all current objects and returns the model in use. */
   reload(): ConfigModel | null {
     const results = [...this.#objects.values()]
     this.#merged = this.previewMerge([])
@@ -221,8 +210,8 @@ export class ConfigStore {
   }
 
   /**
-   * Validates a configuration object against its schema. Ignores the status, which the daemons write, and the errors of
-   * objects in the wrong namespace.
+   * Validates an object against its schema. Ignores the status, which the daemons write, and the errors of objects in
+   * the wrong namespace.
    */
   #validate(object: KubeObject): SchemaValidationResult {
     if (!object.apiVersion.startsWith('metallb.io/')) return { ok: true, object, problems: [] }
@@ -243,9 +232,8 @@ function attachUid(
 }
 
 /**
- * Extracts the fields of an object that affect the configuration. Every pool counter that the controller writes and
- * every kubelet heartbeat comes back as a watch event, and those events must not make a daemon reconcile all Services
- * again.
+ * Extracts the fields of an object that the model reads. Every pool counter that the controller writes and every
+ * kubelet heartbeat comes back as a watch event, and those events must not make a daemon reconcile all Services again.
  */
 function extractRelevantFields(result: SchemaValidationResult): unknown {
   if (!result.ok) return [result.problems, result.rest]

@@ -23,7 +23,7 @@ type ConfigStatusInput = Readonly<{
   otherConditions?: readonly Condition[]
   /** The daemon's missing CRDs and permissions and its failing informers. They make the result `Invalid`. */
   access?: AccessReport
-  /** Additional fields for the status of the ConfigurationState. Null, undefined and empty lists are omitted. */
+  /** Additional status fields. Null, undefined and empty lists are omitted. */
   fields?: UnstructuredObject
   currentStatus: UnstructuredObject | null
   wallMs: number

@@ -21,7 +21,7 @@ export type CrdPresenceOptions = Readonly<{
   api: KubeApi
   namespace: string
   clock: Clock
-  /** Aborts all API requests that check whether a CRD or the namespace still exists. */
+  /** Aborts all requests. */
   signal: AbortSignal
 }>
 
@@ -43,14 +43,14 @@ const CRDS_BY_KIND: ReadonlyMap<string, Dependency> = new Map(
   [...CONFIG_RESOURCES, GLOBAL_SERVICES].map((resource) => [resource.kind, buildCrdDependency(resource)]),
 )
 /**
- * Number of consecutive requests that the API server must deny before an RBAC permission is considered missing. An API
- * server that has just started denies all requests for a second or two.
+ * Number of consecutive denials after which a permission is considered missing. An API server that has just started
+ * denies all requests for a second or two.
  */
 const MAX_TRANSIENT_DENIALS = 5
 const DENIAL_RETRY_MS = 1000
 /**
- * Tolerated clock skew between API servers in milliseconds, when comparing the creation times of an object and its CRD.
- * Objects that were created under a previous CRD are usually older than the current CRD by more than this.
+ * Tolerated clock skew between API servers in milliseconds. Objects that were created under a previous CRD are usually
+ * older than that.
  */
 const MAX_CLOCK_SKEW_MS = 60_000
 const FORBIDDEN_REASON = 'can no longer be read (access denied)'
@@ -90,8 +90,8 @@ export class CrdPresenceChecker {
   }
 
   /**
-   * Reads the namespace and the CRDs of the given kinds once. Returns a function that determines from that snapshot
-   * whether an object's deletion was caused by theirs. Retries while the API server is unavailable.
+   * Reads the namespace and the CRDs of the given kinds once, and returns a function that classifies deletions based on
+   * that snapshot. Retries while the API server is unavailable.
    */
   async check(kinds: Iterable<string>): Promise<CascadingDeletionCauseLookup> {
     const forbidden = await (this.#forbidden ??= this.#findForbidden())

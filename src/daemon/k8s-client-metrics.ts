@@ -7,15 +7,12 @@ import type { MetricRegistry } from '../lib/metric-registry.ts'
 import type { ConfigStore } from './config-store.ts'
 
 export type K8sClientMetricsSource = Readonly<{
-  /**
-   * Returns the cumulative number of errors in the Kubernetes objects that the daemon has received. Each error is
-   * counted when it first appears.
-   */
+  /** Returns the cumulative number of errors in the received objects. Each error is counted when it first appears. */
   getErrorCount(): number
   configuration: Pick<ConfigStore, 'model' | 'problems' | 'listReportedProblems' | 'updates'>
   /**
-   * The node name if the daemon is a speaker, whose metrics cover only the errors in its own ConfigurationState. The
-   * controller omits the name and reports all configuration errors, so that the alert covers them.
+   * The node name, for a speaker, which reports only the errors of its ConfigurationState. The controller omits it and
+   * reports all errors, so that the alert covers them.
    */
   node?: string
 }>

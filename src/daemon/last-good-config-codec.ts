@@ -102,8 +102,7 @@ export function parseLastGoodConfig(
 }
 
 /**
- * Parses the list of objects under `key` in the saved last known good configuration. Returns null if the list is
- * missing or any of its objects is invalid.
+ * Parses the list of saved objects under `key`. Returns null if the list is missing or any of its objects is invalid.
  */
 function parseObjectList(from: unknown, key: string): Objects | null {
   const values = asRecord(from)[key]
@@ -153,8 +152,8 @@ function restorePassword(object: KubeObject, currentObjects: Objects): Objects {
 }
 
 /**
- * Removes the objects that have become invalid from the saved last known good BGP configuration, because their password
- * is gone or they conflict on the current Nodes.
+ * Removes the objects of a saved BGP snapshot that have become invalid, because their password is gone or they conflict
+ * on the current Nodes.
  */
 function dropInvalidObjects(snapshot: BgpConfigSnapshot, options: { namespace: string }): BgpConfigSnapshot {
   const { objects, clusterObjects } = snapshot

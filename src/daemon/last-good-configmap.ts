@@ -18,8 +18,8 @@ export type UnreadableConfigErrorDetails = Readonly<{ code: 'unreadableConfigura
 export const LAST_GOOD_CONFIG_MAP = 'metallb-last-valid'
 const DATA_KEY = 'configuration.json.gz'
 /**
- * Maximum size in bytes of the last known good configuration after decompression. A user who can write its ConfigMap
- * must not be able to exhaust the daemon's memory.
+ * Maximum size of the decompressed configuration in bytes. A user who can write the ConfigMap must not be able to
+ * exhaust the daemon's memory.
  */
 const MAX_DECOMPRESSED_BYTES = 64 * 1024 * 1024
 

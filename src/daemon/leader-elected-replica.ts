@@ -37,7 +37,7 @@ export type LeaderElectedReplicaOptions = DaemonKubeClient &
     lease: string
     timing: LeaderElectionTiming
     flags: Pick<CommonFlags, 'pod-name' | 'kubeconfig'>
-    /** The Kubernetes resources that every replica watches through `source`, whether or not it is the leader. */
+    /** The resources that `source` watches. */
     resources: readonly WatchedResource[]
     clock: Clock
     log: Log
@@ -60,10 +60,7 @@ export class LeaderElectedReplica {
   #owner: OwnerReference | null = null
   #isResigning = false
 
-  /**
-   * Creates a controller replica that takes part in leader election. No API request is sent until `joinElection` is
-   * called and the watches are started.
-   */
+  /** Creates the replica. No request is sent until `joinElection` is called and the source is started. */
   constructor(options: LeaderElectedReplicaOptions) {
     const { component, lease, resources, clock, log } = options
     this.#options = options
@@ -140,10 +137,7 @@ export class LeaderElectedReplica {
     })
   }
 
-  /**
-   * Begins the shutdown of this replica by aborting the operations that are waiting for the API server. Writes are
-   * still sent.
-   */
+  /** Aborts the operations that are waiting for the API server. Writes are still sent. */
   beginShutdown(): void {
     this.#stopping.abort()
   }

@@ -48,10 +48,7 @@ const WARM_UP_MS: Readonly<Record<ProgramName, number>> = {
 /** The shared infrastructure of a daemon: logging, metrics, readiness and HTTP servers. */
 export type DaemonContext = Readonly<{
   clock: Clock
-  /**
-   * The daemon's logger. Its entries are also written to the flight recorder, which keeps recent log entries for
-   * diagnostics.
-   */
+  /** The logger. Its entries are also written to the flight recorder. */
   log: Log
   flightRecorder: RecentLogBuffer
   metrics: MetricRegistry
@@ -59,7 +56,7 @@ export type DaemonContext = Readonly<{
   directory: RunDirectory
   /** False if the daemon reads a directory of manifests instead of an API server. */
   isInCluster: boolean
-  /** The daemon components that its HTTP servers read from. Each is null until the daemon has created it. */
+  /** The objects that the HTTP servers use. Each is null until the daemon has created it. */
   exposed: {
     adminHandlers: AdminApiHandlers | null
     adminCommands: AdminCommands | null

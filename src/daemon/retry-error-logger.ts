@@ -22,7 +22,7 @@ export class RetryErrorLogger {
     logAtLevel?.(this.#message, { ...fields, error: error.message })
   }
 
-  /** Records that the retried operation succeeded, so that its next error is logged as a warning again. */
+  /** Records that the operation succeeded, so that the next error is logged as a warning again. */
   reset(): void {
     this.#lastReason = ''
   }

@@ -24,19 +24,19 @@ export type SelfPodOptions = Readonly<{
    */
   podName: string
   /**
-   * How the daemon finds its own Pod if the Pod's name is unknown: it takes the only Pod on `node` that matches the
-   * label selector, or the only speaker Pod if `labels` is ''.
+   * Used if the name is unknown: finds the only Pod on `node` that matches the label selector, or the only speaker Pod
+   * if `labels` is ''.
    */
   search?: Readonly<{ node: string; labels: string }>
   clock: Clock
   log: Log
 }>
 
-/** API error codes for which a retry of the daemon's lookup of its own Pod would fail in the same way. */
+/** API error codes for which a retry would fail in the same way. */
 const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set(['forbidden', 'notFound', 'invalid'])
 /**
- * Number of failed lookups of the daemon's own Pod at which the retry backoff stops growing. The backoff stays below 2
- * s, because controller startup waits for this lookup.
+ * The failure count at which the retry backoff stops growing. It stays below 2 s, because controller startup waits for
+ * this lookup.
  */
 const MAX_BACKOFF_STEP = 4
 

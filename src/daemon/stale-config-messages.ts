@@ -5,16 +5,13 @@ import { type ConfigPart, getConfigPart, type StaleConfigPart } from '../model/c
 import { formatList } from '../model/message-format.ts'
 import { formatFirstConfigError, STALE_CONFIG_CODE } from './config-problem-logger.ts'
 
-/**
- * Messages for each part of the configuration (pools, Layer 2 or BGP) whose last valid version stays in use.
- * `nodeSuffix` is, for example, ` on node-1`, or '' for all nodes.
- */
+/** Messages for a part whose last valid version stays in use. `nodeSuffix` is ` on node-1`, or '' for all nodes. */
 const LAST_GOOD_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => string>> = {
   pools: () => 'the last valid pools stay in use',
   layer2: () => 'the last valid Layer 2 configuration stays in use',
   bgp: (nodeSuffix) => `the last valid BGP configuration${nodeSuffix} stays in use`,
 }
-/** Messages for each part of the configuration (pools, Layer 2 or BGP) that has never had a valid version. */
+/** Messages for a part that has never had a valid version. */
 const UNAVAILABLE_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => string>> = {
   pools: () => 'no pools are in use',
   layer2: () => 'nothing is announced on Layer 2',

@@ -29,8 +29,8 @@ const STATUS_WORKERS = 16
  */
 const EVENT_WORKERS = 4
 /**
- * Minimum interval in milliseconds between warnings about failed writes to the API server. While it is unavailable,
- * every write fails repeatedly.
+ * Minimum interval in milliseconds between warnings about failed writes. While the API server is unavailable, every
+ * write fails repeatedly.
  */
 const WARNING_INTERVAL_MS = 60_000
 /**
@@ -50,7 +50,7 @@ type PendingWrites = { status: StatusWrite | null; events: EventWrite[]; onOutco
 export class StatusWriteQueue {
   readonly #sink: StatusAndEventSink
   readonly #pending = new Map<string, PendingWrites>()
-  /** Maps each load balancer address to the keys of the Services whose pending status write removes it. */
+  /** Maps each address to the keys of the objects whose pending status releases it. */
   readonly #releasing = new Map<string, Set<string>>()
   readonly #statusQueue: WorkQueue
   readonly #eventQueue: WorkQueue
@@ -80,12 +80,9 @@ export class StatusWriteQueue {
   }
 
   /**
-   * Queues a write of an object's status, replacing any pending status of the same object. `onOutcome` is called only
-   * if this write is sent.
-   *
-   * Namespaces are served round-robin. If this write gives a Service an address that another Service still shows, the
-   * write that removes the address there is expedited. Otherwise both Services would show it until the backlog of the
-   * other namespace is written.
+   * Queues a status write, replacing any pending status of the same object. `onOutcome` is called only if this write is
+   * sent. Namespaces are served round-robin, so the write that releases an acquired address is expedited. Otherwise two
+   * Services would show the address until the backlog of the previous holder's namespace is written.
    */
   enqueueStatus(write: StatusWrite, onOutcome: OnOutcome = () => {}, addresses?: AddressChange): void {
     const key = getObjectRefKey(write.object)
@@ -128,10 +125,7 @@ export class StatusWriteQueue {
     await this.#eventQueue.idle()
   }
 
-  /**
-   * Drops all queued status writes that have not been sent to the API server yet. In-flight writes still report their
-   * outcome.
-   */
+  /** Drops all writes that have not been sent yet. In-flight writes still report their outcome. */
   dropPending(): void {
     for (const pending of this.#pending.values()) {
       pending.status = null
@@ -141,7 +135,7 @@ export class StatusWriteQueue {
     this.#releasing.clear()
   }
 
-  /** Drops all queued status writes that have not been sent to the API server yet, and ignores any further ones. */
+  /** Drops all writes that have not been sent yet and ignores any further ones. */
   close(): void {
     this.#closed = true
     this.dropPending()
@@ -196,10 +190,7 @@ export class StatusWriteQueue {
     released?.clear()
   }
 
-  /**
-   * Queues the Events that remain to be written for an object, or removes the object from the status write queue if
-   * everything has been written.
-   */
+  /** Queues the remaining Events of an object, or removes its entry if everything has been written. */
   #queueEvents(key: string, pending: PendingWrites): void {
     if (pending.status || this.#pending.get(key) !== pending) return
     if (pending.events.length > 0) this.#eventQueue.add(key)

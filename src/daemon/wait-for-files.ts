@@ -8,15 +8,12 @@ import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 
 /**
- * Interval in milliseconds between attempts to read the files that a daemon needs in order to start. The kubelet itself
- * needs up to a minute to update a mounted file.
+ * Interval in milliseconds between attempts to read the files. The kubelet itself needs up to a minute to update a
+ * mounted file.
  */
 const RETRY_INTERVAL_MS = 2000
 const READINESS_CONDITION = 'files'
-/**
- * Codes of the startup errors that changing a file can fix, so that the daemon waits for that change. Any other error
- * terminates the daemon.
- */
+/** Codes of the errors that changing a file can fix. Any other error terminates the daemon. */
 const FILE_ERROR_CODES: ReadonlySet<string> = new Set(['badKubeConfig', 'badExcludeFile', 'badMemberlistFile'])
 
 export type WaitForFilesOptions = Readonly<{
@@ -24,12 +21,9 @@ export type WaitForFilesOptions = Readonly<{
   log: Log
   /** The readiness state of the daemon. */
   readiness: Readonly<{ markNotReady(condition: string, reason: string): void; markReady(condition: string): void }>
-  /** Resolves when the daemon is stopped, which ends its wait for the files that it needs in order to start. */
+  /** Resolves when the daemon is stopped, which ends the wait. */
   stopped: Promise<void>
-  /**
-   * Called with each new error message about a file that the daemon needs in order to start, so that it can be reported
-   * outside the log.
-   */
+  /** Called with each new error message, so that it can be reported outside the log. */
   onNotReady?: ((reason: string) => void) | undefined
 }>
 

@@ -114,8 +114,8 @@ function getNodeSelectors({ spec }: KubeObject): readonly LabelSelector[] {
 }
 
 /**
- * Merges the expressions of node selectors that only exclude nodes into every other selector of the list. Selectors in
- * a list are ORed, so an exclusion works only if each of them contains it.
+ * Merges the expressions of exclusion-only selectors into every other selector. Selectors in a list are ORed, so an
+ * exclusion works only if each of them contains it.
  */
 function mergeExclusions(selectors: readonly LabelSelector[]): readonly LabelSelector[] {
   const excluding = selectors.filter(isExclusionOnly)

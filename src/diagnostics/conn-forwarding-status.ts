@@ -139,8 +139,8 @@ function formatPorts(ports: readonly ServicePort[]): string {
 }
 
 /**
- * Describes, for `metallb explain`, to which nodes a node forwards the packets of connections that it does not know.
- * `routes` is the number of nodes that may announce the Service over BGP, or null for Layer 2 only.
+ * Describes where packets of unknown connections are forwarded. `routes` is the number of nodes that may announce the
+ * Service over BGP, or null for Layer 2 only.
  */
 function describeForwarding(routes: number | null): ExplainFact {
   if (routes !== null && routes > MAX_NODES_PER_FORWARDED_PACKET) {

@@ -17,23 +17,23 @@ export type ExplainResponse = Readonly<{
   /** Version of the controller that served the request. */
   version: string
   kind: ExplainedKind
-  /** Name of the object to explain, as given in the query; `namespace/name` for a Service. */
+  /** Name of the object as given in the query; `namespace/name` for a Service. */
   name: string
-  /** Whether the object to explain exists. If it does not, `summary` suggests a similar name. */
+  /** Whether the object exists. If it does not, `summary` suggests a similar name. */
   found: boolean
-  /** One-line summary of the output of `metallb explain`. */
+  /** One-line summary of the explanation. */
   summary: string
   /** The summary without the cause. It is set if `findings` contains the cause. */
   headline?: string
   /** Whether one of `findings` is an error or an unacknowledged warning. */
   isUnhealthy: boolean
-  /** The diagnostic findings from the cluster status that apply to the object that is being explained. */
+  /** The findings of the status response that apply to the object. */
   findings: readonly Finding[]
   /** Error code (see docs/errors.md), or null if the object is healthy. */
   code: string | null
-  /** Time at which the explained object entered its current state (ISO 8601), or null if unknown. */
+  /** Time at which the object entered this state (ISO 8601), or null if unknown. */
   since: string | null
-  /** The decision steps that led to the current state of the explained object, in evaluation order. */
+  /** The decision steps that led to this state, in evaluation order. */
   steps: readonly ExplainStep[]
   /** The controller's recent decisions about the object, oldest first. The controller keeps only a limited history. */
   history: readonly Readonly<{ at: string; message: string }>[]
@@ -49,15 +49,9 @@ export type ExplainStep = Readonly<{ title: string; facts: readonly ExplainFact[
 
 /** One line of a `metallb explain` section, marked as good, bad or neutral. */
 export type ExplainFact = Readonly<{
-  /**
-   * Rates one fact in the output of `explain`: true if it is as expected or favorable, false if it is a problem, and
-   * null if it is neutral.
-   */
+  /** True if the fact is as expected or favorable, false if it is a problem, and null if it is neutral. */
   ok: boolean | null
-  /**
-   * What this line of `metallb explain` output is about, such as a pool name or node names, or '' for the queried
-   * object itself.
-   */
+  /** Subject of the fact, such as a pool name or node names, or '' for the queried object itself. */
   subject: string
   text: string
   /** The code of the finding that this fact restates, if any. The CLI then prints only the finding. */

@@ -55,13 +55,13 @@ export type Finding = Diagnostic &
     acknowledgeCommand?: string
     /** The affected objects, each as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
     concerns?: readonly string[]
-    /** Group of the `doctor` check that produced the finding. It selects the section in the CLI output. */
+    /** Group of the check that produced the finding. It selects the section in the CLI output. */
     group?: string
-    /** The IPAddressPools that this finding reports as not matching the node's networks. */
+    /** The IPAddressPools that do not match the node's networks. */
     pools?: readonly string[]
     /** The other speakers that the finding refers to, by node name, or by IP address if no Node has that address. */
     peerNodes?: readonly string[]
-    /** Why the other speakers that this finding names in `peerNodes` are unreachable. */
+    /** Why the speakers in `peerNodes` are unreachable. */
     cause?: (typeof SPEAKER_UNREACHABLE_CAUSES)[number]
   }>
 
@@ -117,10 +117,7 @@ function formatNameList(names: readonly string[]): string {
   return names.slice(0, MAX_LISTED_NAMES).join(', ') + (remaining > 0 ? ` and ${remaining} more` : '')
 }
 
-/**
- * The text that separates a diagnostic message from its fix command. The command is appended so that Events, conditions
- * and logs include it.
- */
+/** Separates a message from its fix command. The command is appended so that Events, conditions and logs include it. */
 const COMMAND_SEPARATOR = ': run '
 
 /** Formats a remediation as a single message that ends with the fix command, if there is one. */

@@ -38,11 +38,11 @@ export type FixCandidate = ObjectEdit & Readonly<{ caution?: string }>
 export type FixCandidateInput = Readonly<{
   service: Service
   model: ConfigModel
-  /** The IP allocations of all Services other than the one for which a fix is sought. */
+  /** The allocations of all other Services. */
   table: AllocationTable
   /** The Service object as stored in the API server. */
   object: KubeObject
-  /** The MetalLB configuration objects, followed by the namespace that contains them. */
+  /** The configuration objects, followed by their namespace. */
   objects: readonly KubeObject[]
   namespace: string
   endpoints: readonly Endpoint[]

@@ -27,15 +27,14 @@ export type L2ProbeCounts = Readonly<Record<'ok' | 'failed' | 'pending' | 'unver
 
 export type L2ProbeReport = Readonly<{
   progress: L2ProbeCounts
-  /** The ARP/NDP probes of Service addresses that failed, keyed by IP address. */
+  /** Failed probes, keyed by IP address. */
   failures: ReadonlyMap<string, L2ProbeFailure>
-  /** Results of the ARP/NDP probes of Service addresses that did not fail, keyed by IP address. */
+  /** Results of the probes that did not fail, keyed by IP address. */
   checked: ReadonlyMap<string, L2ProbeResult>
   /** Message about hosts that reply for many addresses (proxy ARP), or '' if there are none. */
   proxyArpMessage: string
   /**
-   * Reason why the speaker sent no ARP/NDP probe for some addresses; absent if it probed all of them. The skipped
-   * addresses are included in the `unverified` count.
+   * Reason why some addresses were not probed; absent if all were. These addresses are included in the `unverified` count.
    */
   skipped?: string
 }>
@@ -48,10 +47,7 @@ export type L2ProbeResult = Readonly<{ result: 'OK' | 'Unverified'; node: string
 
 /** Code of the condition that a speaker sets while it skips the ARP/NDP probes for some of its Layer 2 addresses. */
 export const L2_PROBES_SKIPPED_CODE = 'probesSkipped'
-/**
- * Size limits, per failure code, of the list of failed ARP/NDP probes that a speaker reports in
- * `status.l2Probe.failures`.
- */
+/** Size limits of `status.l2Probe.failures`, per failure code. */
 const MAX_FAILED_ADDRESSES = 500
 const MAX_FAILURE_GROUPS = 20
 const MAX_MESSAGE_LENGTH = 500

@@ -11,14 +11,11 @@ import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/no
 import { SKIP_REASONS } from '../plan/skip-reason.ts'
 
 /**
- * The reasons that a speaker may report for not announcing a Service. Only the leading controller may report
- * `speakersForbidden`, because the command suggested as its fix makes a namespace privileged.
+ * The reasons that a speaker may report. Only the leading controller may report `speakersForbidden`, because its fix
+ * command makes a namespace privileged.
  */
 const SPEAKER_REASONS = [...SKIP_REASONS, 'noSpeakerOnEligibleNodes'] as const
-/**
- * Pattern for node names in a speaker's report. The name becomes an argument of a suggested command, so it must not be
- * a flag or contain shell syntax.
- */
+/** The node name becomes an argument of a suggested command, so it must not be a flag or contain shell syntax. */
 const NODE_NAME = /^\w[\w.-]{0,252}$/
 
 type ServiceIdentity = Pick<SpeakerCachedService, 'key' | 'ingress'>

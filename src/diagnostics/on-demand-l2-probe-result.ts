@@ -9,20 +9,16 @@ import type { ServiceStatusRow } from './status-response.ts'
 
 export type OnDemandL2ProbeResult = Readonly<{
   /**
-   * The node that sent the ARP/NDP probe, and its interface. `link` is '' if the node has no interface in the address's
-   * subnet.
+   * The node that sent the probe, and its interface. `link` is '' if the node has no interface in the address's subnet.
    */
   node: string
   link: string
   /** Whether the probing node announces the address itself. It does not receive its own reply. */
   isOwner: boolean
-  /**
-   * True if no ARP/NDP probe was sent for the address, because probes are turned off or the interface has no permanent
-   * address.
-   */
+  /** No probe was sent: probes are turned off, or the interface has no permanent address. */
   isSkipped?: boolean
   nodes: readonly string[]
-  /** MAC addresses of the hosts that replied to the ARP/NDP probe and are not cluster nodes. */
+  /** MAC addresses of responders that are not cluster nodes. */
   externalHosts: readonly string[]
 }>
 

@@ -36,10 +36,7 @@ const HINTS: Readonly<Record<NotAnnouncedStatus['reason'], string>> = {
   scaledToZero: '',
 }
 
-/**
- * For each reason why a Service is not announced, a function that builds the command to fix it. The argument is the
- * first node that the reason applies to.
- */
+/** Builders of the fix command for each reason. The argument is the first node that the reason applies to. */
 const FIX_COMMANDS: Readonly<Partial<Record<NotAnnouncedStatus['reason'], (node: string) => string>>> = {
   nodeLabeledExcludeBalancers: (node) => `kubectl label node ${node} ${EXCLUDE_FROM_LB_LABEL}-`,
   nodeLeaving: (node) => `kubectl metallb undrain ${node}`,

@@ -13,7 +13,7 @@ import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingC
 /** Size limits of `status.findings` in the ConfigurationState CRD. */
 export const MAX_OBJECT_NAMES_PER_FINDING = 256
 const MAX_COMMAND_LENGTH = 1000
-/** Maximum number of affected Services that a speaker names in the message about a problem that it reports. */
+/** Maximum number of Services that a speaker names in the message of a finding. */
 const MAX_AFFECTED_SERVICES = 3
 
 /**

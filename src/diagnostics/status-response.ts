@@ -17,12 +17,9 @@ import type { ContainerFailure } from './rollout.ts'
 
 export type StatusResponse = ClusterOverview &
   Readonly<{
-    /**
-     * All problems found in the cluster, deduplicated by root cause. The `doctor` and `explain` commands show the same
-     * findings.
-     */
+    /** All problems, deduplicated by root cause. `doctor` and `explain` show the same findings. */
     findings: readonly Finding[]
-    /** Reasons why some diagnostic checks of the cluster could not run. */
+    /** Reasons why some checks could not run. */
     unchecked: readonly string[]
     /** What cannot be verified by design. It does not affect the exit status. */
     notChecked?: readonly string[]
@@ -30,7 +27,7 @@ export type StatusResponse = ClusterOverview &
 
 /** The state of the cluster's nodes, pools, Services and BGP sessions, before diagnostic checks are run on it. */
 export type ClusterOverview = Readonly<{
-  /** Time at which the cluster status response was generated. */
+  /** Time at which the response was generated. */
   at: string
   /** Version of the controller that served the request. */
   version: string
@@ -50,29 +47,23 @@ export type ClusterOverview = Readonly<{
   configured: boolean
   /** Configuration sections for which the last valid version stays in use because of an error. */
   staleConfig: readonly StaleConfigSection[]
-  /**
-   * Configuration warnings, and those configuration errors that do not cause a section to fall back to its last valid
-   * version.
-   */
+  /** Configuration warnings, and errors that do not make a section stale. */
   warnings: readonly Problem[]
   nodes: readonly NodeStatusRow[]
   pools: readonly PoolStatusRow[]
-  /**
-   * Status rows for the reserved addresses, followed by those for addresses retained for deleted Services. Absent if
-   * there are none.
-   */
+  /** Reserved addresses followed by retained addresses; absent if there are none. */
   reservations?: readonly ReservationStatusRow[]
   /** All Services of type LoadBalancer that this load balancer handles. */
   services: readonly ServiceStatusRow[]
   /** BGP sessions, as the speakers report them. */
   sessions: readonly BgpSessionStatusRow[] | null
-  /** Service addresses that a host outside the cluster has also claimed via ARP or NDP in the last few minutes. */
+  /** Addresses that a host outside the cluster has also claimed in the last few minutes. */
   conflicts: readonly AddressConflictRow[] | null
   /** Results of the speakers' ARP/NDP probes; absent if no address is announced on Layer 2. */
   l2Probe?: L2ProbeSummary
   /** Results of the speakers' TCP probes of Services; absent if no speaker has reported any. */
   dataPath?: DataPathSummary
-  /** Status of the feature that forwards established connections between nodes. Absent if the feature is disabled. */
+  /** Connection forwarding status; absent if the feature is disabled. */
   connectionForwarding?: ConnectionForwardingSummary
   /** What the speakers report about the gateways of the pools. Absent if there is no gateway or no report. */
   gateways?: readonly GatewayStatusRow[]
@@ -131,16 +122,12 @@ export function findUnreadableReason(
  * old, but failures are reported immediately.
  */
 export type L2ProbeSummary = Readonly<{
-  /**
-   * Number of Layer 2 addresses for which another node's ARP/NDP probe got a reply from the announcing node and from no
-   * other host.
-   */
+  /** Addresses for which another node received a reply from the owner and from no other host. */
   ok: number
   failed: number
   pending: number
   /**
-   * Number of Layer 2 addresses that could not be verified, because no other speaker receives ARP/NDP replies from the
-   * announcing node. For these, the probe only checked for external hosts.
+   * Addresses whose owner's node no other speaker receives replies from, so the probe only checked for external hosts.
    */
   unverified: number
   /** Messages about hosts that reply for many addresses (proxy ARP). */
@@ -203,18 +190,15 @@ export type PingSummary = Readonly<{
 
 export type ConnectionForwardingSummary = Readonly<{
   /**
-   * Number of established connections that were forwarded to another node since the nodes installed their forwarding
-   * rules. The count may be up to ten seconds old.
+   * Number of connections forwarded to another node since the nodes installed their rules. It may be up to ten seconds
+   * old.
    */
   forwarded: number
-  /** Number of nodes that forward the packets of established connections to the node that has their state. */
+  /** Number of nodes with connection forwarding enabled. */
   enabledNodes: number
-  /** Nodes that run a speaker but do not forward the packets of established connections to other nodes. */
+  /** Nodes that run a speaker but do not forward connections. */
   disabledNodes: readonly string[]
-  /**
-   * The nodes that do not forward established connections to other nodes because their speaker is not configured for
-   * it. A subset of `disabledNodes`.
-   */
+  /** The subset of `disabledNodes` whose speaker is not configured for connection forwarding. */
   unconfiguredNodes: readonly string[]
 }>
 
@@ -232,13 +216,11 @@ export function formatForwardingSummary({
 
 export type StaleConfigSection = Readonly<{
   part: ConfigPart
-  /** The nodes on which this section of the configuration still uses its last valid version, or null for all nodes. */
+  /** The nodes on which the section is stale, or null for all nodes. */
   nodes: readonly string[] | null
-  /**
-   * Human-readable summary of which section of the configuration still uses its last valid version because of an error.
-   */
+  /** Human-readable summary of which section is stale because of an error. */
   message: string
-  /** The errors that prevent this section of the configuration from being applied. */
+  /** The errors that prevent the section from being applied. */
   errors: readonly Problem[]
 }>
 
@@ -288,16 +270,14 @@ export type PoolStatusRow = Readonly<{
   addresses: readonly string[]
   /** Whether Services that request no pool can get addresses from this pool. */
   autoAssign: boolean
-  /** Whether the pool never assigns IPv4 addresses that end with .0 or .255. */
+  /** IPv4 addresses that end with .0 and .255 are never assigned. */
   avoidBuggyIps: boolean
   /** The addresses in spec.gateways. Absent if there are none. */
   gateways?: readonly string[]
   /** Utilization of the pool's IPv4 addresses, or null if it has none. */
   ipv4: PoolUtilization | null
   ipv6: PoolUtilization | null
-  /**
-   * The next addresses that the pool will allocate, up to three per IP family. Only the leading controller knows them.
-   */
+  /** The next addresses to be allocated, up to three per family. Only the leader knows them. */
   next?: readonly string[]
 }>
 
@@ -318,14 +298,14 @@ export type ReservationStatusRow = Readonly<{
   /** Name of the AddressReservation. */
   name: string
   addresses: readonly string[]
-  /** Human-readable description of which Service the reserved or retained addresses are held for, and until when. */
+  /** Describes which Service the addresses are held for, and until when. */
   description: string
-  /** Why the AddressReservation cannot be used, or '' if it is valid. */
+  /** Why the reservation cannot be used, or '' if it is valid. */
   error: string
 }>
 
 export type PoolUtilization = Readonly<{
-  /** Number of the pool's addresses that are in use. A shared address is counted once. */
+  /** Number of addresses in use. A shared address is counted once. */
   used: number
   /** Number of addresses in the pool, or null if there are more than can ever be used. */
   total: number | null
@@ -381,27 +361,19 @@ export type ServiceStatusRow = Readonly<{
   pool: string | null
   /** Error code (see docs/errors.md), or null if the Service is healthy. */
   code: string | null
-  /** The message for the Service's error code, as in its conditions, or '' if the Service is healthy. */
+  /** The message for `code`, as in the Service's conditions, or '' if the Service is healthy. */
   message: string
-  /** The Service's problem message without the suggested fix. Present if a speaker reported the problem. */
+  /** `message` without the remediation hint. Present if a speaker reported the problem. */
   cause?: string
-  /**
-   * The Service's problem message, split into explanatory text and a fix command. Absent if the message contains no
-   * command.
-   */
+  /** `message` split into text and fix command; absent if it contains no command. */
   remediation?: Remediation
   /** Present if a dual-stack Service keeps one address, and cannot get that of the other IP family. */
   lacksSecondAddress?: true
-  /** Time at which the Service entered its current state, if its conditions record it. */
+  /** Time at which the Service entered this state, if its conditions record it. */
   since: string | null
-  /**
-   * Informational notes about settings of the Service that block clients but may be intentional; absent if there are
-   * none.
-   */
+  /** Informational notes about settings that block clients but may be intentional; absent if there are none. */
   remarks?: readonly string[]
-  /**
-   * Result of the ARP/NDP probe that verifies who answers for a Layer 2 Service's address. Absent if the probe failed.
-   */
+  /** L2 probe result of a Layer 2 Service (see L2ProbeSummary); absent if the probe failed. */
   check?: 'ok' | 'pending' | 'unverified'
   /** The first results of the TCP probes of the Service, failures first. Absent if no speaker lists one. */
   dataPath?: readonly ObservedDataPathResult[]
@@ -442,16 +414,13 @@ export function isServiceUnhealthy({ state }: Pick<ServiceStatusRow, 'state'>): 
 export type GlobalServiceStatusRow = Readonly<{
   /** The GlobalService's `namespace/name`. */
   service: string
-  /** The address that the member clusters of the GlobalService share, or '' if each cluster has a separate one. */
+  /** The address that the clusters share, or '' if each cluster has a separate one. */
   address: string
   /**
    * Comma-separated names of the clusters that receive traffic, or '' if none does or no fleet controller reports it.
    */
   traffic: string
-  /**
-   * Explains why the serving clusters receive the traffic of the GlobalService, or '' if no fleet controller reports
-   * it.
-   */
+  /** Explains why these clusters receive the traffic, or '' if no fleet controller reports it. */
   message: string
 }>
 
@@ -473,8 +442,8 @@ export type BgpSessionStatusRow = Readonly<{
   /** Time at which the speaker reported that BFD is down while BGP is established, if that is so and known. */
   bfdDownSince?: string
   /**
-   * Why the BGP session is down, as far as the speaker knows. For an established session, it describes anything omitted
-   * or missing, or is ''.
+   * Why the session is down, as far as the speaker knows. For an established session, it describes anything omitted or
+   * missing, or is ''.
    */
   message: string
 }>
@@ -482,12 +451,9 @@ export type BgpSessionStatusRow = Readonly<{
 export type AddressConflictRow = Readonly<{
   /** `namespace/name` of the Service that owns the address. */
   service: string
-  /** The Service address that another host also claims via ARP or NDP. */
+  /** The address that another host claims. */
   address: string
-  /**
-   * Human-readable description of an address conflict: which host claims which address, and the node and interface that
-   * observed it.
-   */
+  /** Describes which host claims which address, and the node and interface that observed it. */
   message: string
   since: string | null
   lastSeen: string | null
@@ -497,10 +463,7 @@ export type AddressConflictRow = Readonly<{
 export type AnnouncerChangesResponse = Readonly<{
   at: string
   version: string
-  /**
-   * The moves of Service addresses between nodes within the API server's Event retention period, which is one hour by
-   * default.
-   */
+  /** The moves within the API server's Event retention period, which is one hour by default. */
   moves: readonly AnnouncerChangeRow[] | null
 }>
 

@@ -6,7 +6,7 @@ import type { Flag } from './flag-types.ts'
 import { type FlagSet, type ParsedArguments, parseFlags } from './parse.ts'
 
 export type DaemonCommand = Readonly<{
-  /** A one-line description of the command for `--help`. */
+  /** A one-line description for `--help`. */
   description: string
   /** Runs the command. `name` is the command name as the user typed it, and `args` are the arguments after it. */
   start(name: string, args: readonly string[]): Promise<void>

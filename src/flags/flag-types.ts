@@ -6,10 +6,10 @@ import { type Ip, parseIp } from '../net/ip.ts'
 import { type Cidr, parseCidr } from '../net/prefix.ts'
 
 export type Flag<T> = Readonly<{
-  /** The flag's description in --help. It starts in lower case and has no final period. */
+  /** The description in --help. It starts in lower case and has no final period. */
   help: string
   defaultValue: T
-  /** The flag's default value as a user would write it, if that differs from the stored value. */
+  /** The default value as a user would write it, if that differs from the stored value. */
   defaultText?: string
   /** The environment variable that is read if the flag is not given. */
   env?: string
@@ -45,10 +45,7 @@ export function defineIntegerFlag(options: FlagOptions<number> & Readonly<{ min:
   return { ...rest, parse, expected: `an integer from ${min} to ${max}`, isBoolean: false }
 }
 
-/**
- * Maximum failback delay in milliseconds (7 days), which is how long traffic may wait before it returns after a
- * recovery. A timer cannot wait longer than 24 days.
- */
+/** Maximum failback delay in milliseconds (7 days). A timer cannot wait longer than 24 days. */
 const MAX_FAILBACK_MS = 7 * 24 * 3_600_000
 
 /**
@@ -244,7 +241,7 @@ function parseDomainList(value: string): readonly string[] | undefined {
   return domains.every((domain) => DOMAIN_PATTERN.test(domain)) ? domains : undefined
 }
 
-/** A command-line flag value with a name, parsed from `NAME=VALUE`. */
+/** A value with a name, parsed from `NAME=VALUE`. */
 type Named<T> = Readonly<{ name: string; value: T }>
 export type NameIpPair = Named<Ip>
 export type NameCidrPair = Named<Cidr>

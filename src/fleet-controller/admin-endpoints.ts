@@ -26,10 +26,10 @@ export type FleetAdminSources = Readonly<{
   self: string
   startedMs: number
   isLeader(): boolean
-  /** Returns the identity of the leading fleet controller replica. */
+  /** Returns the identity of the leading replica. */
   leader(): string
   witness: WitnessProbe | null
-  /** Address of the witness, a host outside all clusters that is probed to detect isolation, or '' if there is none. */
+  /** Address of the witness, or '' if there is none. */
   witnessAddress: string
   local: LocalClusterCache
   remotes: RemoteClusterManager

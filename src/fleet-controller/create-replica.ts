@@ -54,10 +54,7 @@ import { RemoteClusterManager } from './remote/remote-cluster-manager.ts'
 import { publishFleetReports } from './report-publisher.ts'
 import { GlobalServiceStatusWriter } from './status-writer.ts'
 
-/**
- * Time that the fleet controller allows at shutdown for flushing pending API writes. The next leader recomputes
- * whatever remains.
- */
+/** Time allowed at shutdown for flushing pending writes. The next leader recomputes whatever remains. */
 const FLUSH_TIMEOUT_MS = 300
 /**
  * Shorter than the controller's, because a new leader must renew the Leases of strict GlobalServices before they
@@ -165,8 +162,8 @@ type ComponentDeps = Omit<ReplicaDeps, 'metrics' | 'flightRecorder'> &
   Readonly<{ writer: StatusWriteQueue; isLeader(): boolean; wasLastLeader(): boolean }>
 
 /**
- * Creates the fleet controller's components that watch, probe and evaluate. They notify the reconciler of changes, and
- * it updates the remaining components.
+ * Creates the components that watch, probe and evaluate. They notify the reconciler of changes, and it updates the
+ * other components.
  */
 function createComponents(flags: FleetFlags, baseDeps: ComponentDeps) {
   const { clock, log } = baseDeps

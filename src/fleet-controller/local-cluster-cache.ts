@@ -27,17 +27,11 @@ export type LocalClusterCacheOptions = Readonly<{
   api: KubeApi
   clock: Clock
   log: Log
-  /**
-   * Called when the local objects on which the GlobalService `namespace/name` depends have changed, or with null if all
-   * GlobalServices may be affected.
-   */
+  /** Called when the inputs of the GlobalService `namespace/name` change, or with null if all may be affected. */
   onChange(service: string | null): void
 }>
 
-/**
- * Maximum number of addresses from remote clusters for which the fleet controller caches whether they lie in a local or
- * forbidden network.
- */
+/** Maximum number of remote addresses for which the lookup of protected networks is cached. */
 const MAX_CACHED_LOOKUPS = 10_000
 
 /**
@@ -58,12 +52,9 @@ export class LocalClusterCache {
   /** Endpoints, keyed by Service and then by EndpointSlice. */
   readonly #endpoints = new Map<string, Map<string, readonly Endpoint[]>>()
   readonly #nodes = new Map<string, Ip>()
-  /** IP networks of the local cluster, keyed by the Kubernetes object that defines them. */
+  /** Local networks, keyed by the object that defines them. */
   readonly #networks = new Map<string, readonly ProtectedNetwork[]>()
-  /**
-   * Caches, for each IP address, the local or forbidden networks that contain it and that remote clusters must not
-   * point to. The lookup is expensive with thousands of Nodes.
-   */
+  /** Cache of the protected networks that contain each address. The lookup is expensive with thousands of Nodes. */
   readonly #networksByIp = new Map<string, readonly ProtectedNetwork[]>()
   readonly #sessions = new BgpSessionTimerCache()
   readonly #queue: WorkQueue
@@ -96,10 +87,7 @@ export class LocalClusterCache {
     return [...this.#services.keys()].filter((key) => !this.globalServices.has(key))
   }
 
-  /**
-   * Returns the networks that contain an IP address and that remote clusters must not point to: those of the local
-   * cluster and the forbidden ones.
-   */
+  /** Returns the local and forbidden networks that contain an IP address. */
   findProtectedNetworks(ip: Ip): readonly ProtectedNetwork[] {
     const key = formatIp(ip)
     const value = this.#networksByIp.get(key) ?? findProtectedNetworks(ip, [...this.#networks.values()].flat())
@@ -118,8 +106,8 @@ export class LocalClusterCache {
   }
 
   /**
-   * Returns why BGP routers may keep the routes of the single-active Service `namespace/name` for too long. Returns
-   * null if they drop the routes in time or the Service is missing.
+   * Returns why routers may retain the routes of the strict Service `namespace/name` for too long, or null if they do
+   * not or the Service is missing.
    */
   findWithdrawalProblem(key: string): MemberProblem | null {
     const service = this.getService(key)

@@ -16,7 +16,7 @@ export type FleetMetricSources = Readonly<{
   fleet: Readonly<{ evaluations: ReadonlyMap<string, GlobalServiceEvaluation> }>
   /** Connectivity of the remote clusters. */
   states: Readonly<{ all: ReadonlyMap<string, Readonly<{ isReachable: boolean }>> }>
-  /** Problems of the local cluster's IPAddressPools, such as overlaps with the pools of other clusters. */
+  /** Problems of the local pools. */
   pools: Readonly<{ problems: readonly Problem[] }>
   publishers: readonly Pick<TrafficTargetPublisher, 'getProblem'>[]
 }>

@@ -16,7 +16,7 @@ export type PoolOverlapCheckerOptions = Readonly<{
   self: string
   namespace: string
   writer: Readonly<{ enqueueStatus(write: StatusWrite): void }>
-  /** Returns whether this fleet controller replica is the leader and may write the status about pool overlaps. */
+  /** Returns whether this replica is the leader and may write. */
   isLeader(): boolean
   clock: Clock
   log: Log
@@ -31,14 +31,11 @@ export class PoolOverlapChecker {
   readonly #options: PoolOverlapCheckerOptions
   readonly #log: ConfigProblemLogger
   #problems: readonly Problem[] = []
-  /** The overlap-relevant fields of the IPAddressPools that were last compared across clusters. */
+  /** The fields that determine overlaps, from the pools that were compared last. */
   #compared: readonly unknown[] = []
   /** Status of the ConfigurationState in the API server, or null if it does not exist. */
   #storedStatus: UnstructuredObject | null = null
-  /**
-   * The latest status about pool overlaps between clusters: the one stored in the API server, or the one queued for
-   * writing since then.
-   */
+  /** The stored status, or the status queued for writing since then. */
   #latestStatus: UnstructuredObject | null = null
 
   constructor(options: PoolOverlapCheckerOptions) {
@@ -56,10 +53,7 @@ export class PoolOverlapChecker {
     this.#storedStatus = this.#latestStatus = status
   }
 
-  /**
-   * Discards the queued status about pool overlaps between clusters, which may never have been written. Call it when
-   * this replica becomes the leader.
-   */
+  /** Discards the queued status, which may never have been sent. Call it when this replica becomes the leader. */
   onStartedLeading(): void {
     this.#latestStatus = this.#storedStatus
   }
@@ -101,8 +95,8 @@ function extractComparedFields({ metadata: { name, annotations }, spec }: KubeOb
 }
 
 /**
- * Returns all IPAddressPool overlaps that involve the last cluster in the list. An overlap is attributed to the later
- * of its two clusters, so none is missed.
+ * Returns all overlaps that involve the last cluster in the list. An overlap is attributed to the later of its
+ * clusters, so none is missed.
  */
 function findLastClusterOverlaps(clusters: readonly ClusterPools[]): readonly Problem[] {
   return findCrossClusterPoolProblems(clusters).flatMap(({ cluster, problem }) => {

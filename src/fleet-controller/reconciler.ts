@@ -57,15 +57,12 @@ export type GlobalServiceReconcilerOptions = Readonly<{
   connectivity: ClusterConnectivityTracker
   poolChecker: PoolOverlapChecker
   prober: Pick<MemberHealthProber, 'set' | 'getHistory'>
-  /**
-   * The probe of the witness, an address outside all clusters that is used to detect isolation. Null if no witness is
-   * configured.
-   */
+  /** The witness probe, or null if no witness is configured. */
   witness: Readonly<{ isReachable: boolean }> | null
   singleActive: Pick<SingleActiveCoordinator, 'getQuorumState' | 'setIntent' | 'forget'>
   statusWriter: GlobalServiceStatusWriter
   publishers: readonly TrafficTargetPublisher[]
-  /** Returns whether this fleet controller replica is the leader and may write to the API server. */
+  /** Returns whether this replica is the leader and may write. */
   isLeader(): boolean
   clock: Clock
   log: Log
@@ -75,16 +72,16 @@ export type GlobalServiceReconcilerOptions = Readonly<{
 type Entry = {
   /** Whether the GlobalService exists in the local cluster. If not, it is tracked only for its hostnames. */
   isLocal: boolean
-  /** Hash of the GlobalService's raw spec. `fingerprints` has the hashes of its parsed fields. */
+  /** Hash of the raw spec. `fingerprints` has the hashes of its parsed fields. */
   fingerprint: string
   fingerprints: SpecFingerprints
-  /** The last valid version of the GlobalService's spec. */
+  /** The last valid version of the spec. */
   service: GlobalService
-  /** Validation errors of the current version of the GlobalService. */
+  /** Validation errors of the current version. */
   problems: readonly Problem[]
   evaluation: GlobalServiceEvaluation | null
   observedHealth: ReadonlyMap<string, ObservedHealth>
-  /** Last known Service addresses of each member cluster, keyed by cluster name. */
+  /** Last known addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
 }
 
@@ -101,7 +98,7 @@ const TICK_MS = 1000
 export class GlobalServiceReconciler {
   readonly #options: GlobalServiceReconcilerOptions
   readonly #entries = new Map<string, Entry>()
-  /** The member clusters that are health-checked, keyed by GlobalService and then by cluster. */
+  /** Probed members, keyed by GlobalService and then by cluster. */
   readonly #probed = new Map<string, ReadonlyMap<string, ProbedMember>>()
   readonly #unreachableBackends: UnreachableHaproxyBackendTracker
   #dirty = new Set<string>()
@@ -128,8 +125,8 @@ export class GlobalServiceReconciler {
   }
 
   /**
-   * Starts reconciling GlobalServices. Existing routes and statuses are left unchanged until every remote cluster has
-   * been read or found unreadable.
+   * Starts reconciling. Existing routes and statuses are left unchanged until every remote cluster has been read or
+   * found unreadable.
    */
   start(): void {
     this.#isStarted = true
@@ -142,8 +139,8 @@ export class GlobalServiceReconciler {
   }
 
   /**
-   * Discards the GlobalService evaluations that were never written, so that the state stored on the Services takes
-   * precedence. Call it when this replica becomes the leader.
+   * Discards evaluations that were never written, so that the state stored on the Services takes precedence. Call it
+   * when this replica becomes the leader.
    */
   onStartedLeading(): void {
     this.#options.statusWriter.onStartedLeading()
@@ -196,7 +193,7 @@ export class GlobalServiceReconciler {
     if (isProbingChanged) prober.set(this.#listAllProbed())
   }
 
-  /** Reconciles one GlobalService. Returns whether the set of member clusters to health-check has changed. */
+  /** Reconciles one GlobalService. Returns whether the set of probed members has changed. */
   #reconcile(key: string): boolean {
     const { local, remotes, publishers } = this.#options
     const copies = listRemoteGlobalServiceCopies(remotes, key)
@@ -210,9 +207,7 @@ export class GlobalServiceReconciler {
     return isProbingChanged
   }
 
-  /**
-   * Cleans up after a deleted GlobalService. Returns whether the set of member clusters to health-check has changed.
-   */
+  /** Cleans up after a deleted GlobalService. Returns whether the set of probed members has changed. */
   #reconcileDeleted(key: string): boolean {
     this.#entries.delete(key)
     this.#options.singleActive.forget(key)
@@ -222,8 +217,8 @@ export class GlobalServiceReconciler {
   }
 
   /**
-   * Evaluates a GlobalService, then publishes and writes the result. Returns whether the set of member clusters to
-   * health-check has changed.
+   * Evaluates a GlobalService, then publishes and writes the result. Returns whether the set of probed members has
+   * changed.
    */
   #reconcileExisting(key: string, object: KubeObject): boolean {
     const { statusWriter, local, isLeader } = this.#options
@@ -355,10 +350,7 @@ export class GlobalServiceReconciler {
     return { input, probed }
   }
 
-  /**
-   * Returns the observed health of a member cluster. A non-empty `reason` marks the cluster as down regardless of its
-   * health probes.
-   */
+  /** Returns the observed health of a member. A non-empty `reason` marks it as down regardless of the probes. */
   #observeHealth(
     member: string,
     {
@@ -378,17 +370,14 @@ export class GlobalServiceReconciler {
     })
   }
 
-  /** Returns whether a member cluster's API server responds or the cluster's last health probe succeeded. */
+  /** Returns whether a member's API server responds or its last probe succeeded. */
   #isReachable(key: string, cluster: string): boolean {
     const { remotes, prober } = this.#options
     if (remotes.get(cluster)?.isResponding) return true
     return (prober.getHistory(formatMemberKey(key, cluster))?.streak ?? 0) > 0
   }
 
-  /**
-   * Replaces the member clusters that are health-checked for a GlobalService, keyed by cluster. Returns whether they
-   * have changed.
-   */
+  /** Replaces the probed members of a GlobalService, keyed by cluster. Returns whether they have changed. */
   #setProbed(key: string, probed: ReadonlyMap<string, ProbedMember>): boolean {
     if (isDeepStrictEqual(this.#probed.get(key) ?? new Map(), probed)) return false
     if (probed.size > 0) this.#probed.set(key, probed)
@@ -396,7 +385,7 @@ export class GlobalServiceReconciler {
     return true
   }
 
-  /** Returns the member clusters to health-check for all GlobalServices, under the keys that the health prober uses. */
+  /** Returns the probed members of all GlobalServices, keyed as the prober expects. */
   #listAllProbed(): ReadonlyMap<string, ProbedMember> {
     const all = new Map<string, ProbedMember>()
     for (const [key, members] of this.#probed) {
@@ -419,14 +408,14 @@ export class GlobalServiceReconciler {
   }
 }
 
-/** Returns the key under which the health prober tracks one member cluster of a GlobalService. */
+/** Returns the prober's key for one member of a GlobalService. */
 function formatMemberKey(service: string, cluster: string): string {
   return `${service}/${cluster}`
 }
 
 /**
- * Returns the member clusters to health-check for a GlobalService, keyed by cluster. Probe concurrency is shared per
- * combination of namespace and cluster, because either can make a probe hang.
+ * Returns the members to probe, keyed by cluster. The tenant combines the namespace and the cluster, because either can
+ * make a probe hang.
  */
 function buildProbedMembers(
   { healthCheck: check }: GlobalService,
@@ -439,9 +428,8 @@ function buildProbedMembers(
 }
 
 /**
- * Restores the route of a GlobalService as a previous fleet controller process or another replica decided it. With a
- * shared address it is read from the Service annotations, which the speakers act on, and otherwise from the
- * GlobalService status.
+ * Restores the route that a previous process or another replica decided. With a shared address it is read from the
+ * Service annotations, which the speakers act on, and otherwise from the status.
  */
 function restoreRouteState(
   { address }: GlobalService,

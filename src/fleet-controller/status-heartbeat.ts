@@ -10,26 +10,20 @@ import type { Clock, Timer } from '../lib/clock.ts'
 export class StatusHeartbeat {
   readonly #clock: Clock
   readonly #onDue: (key: string) => void
-  /**
-   * Monotonic time at which each GlobalService status was last written or became due for a heartbeat, keyed by
-   * `namespace/name`, oldest first.
-   */
+  /** Monotonic time at which each status was last written or became due, keyed by `namespace/name`, oldest first. */
   readonly #writtenMs = new Map<string, number>()
   readonly #due = new Set<string>()
   #timer: Timer | null = null
 
-  /**
-   * Creates the scheduler of heartbeat writes for GlobalService statuses. `onDue` requests a reconcile of the
-   * GlobalService `namespace/name`.
-   */
+  /** `onDue` requests a reconcile of the GlobalService `namespace/name`. */
   constructor(clock: Clock, onDue: (key: string) => void) {
     this.#clock = clock
     this.#onDue = onDue
   }
 
   /**
-   * Returns whether an unchanged GlobalService status must be written to refresh its `lastHeartbeatTime`. The first
-   * call for a GlobalService starts its schedule.
+   * Returns whether a status must be written for its heartbeat although it has not changed. The first call for a key
+   * starts its schedule.
    */
   isDue(key: string): boolean {
     if (!this.#writtenMs.has(key)) this.#schedule(key)

@@ -29,7 +29,7 @@ import { StatusHeartbeat } from './status-heartbeat.ts'
 
 export type GlobalServiceStatusWriterOptions = Readonly<{
   writer: Readonly<{ enqueueStatus(write: StatusWrite): void }>
-  /** Returns whether this fleet controller replica is the leader and may write GlobalService statuses. */
+  /** Returns whether this replica is the leader and may write. */
   isLeader(): boolean
   clock: Clock
   /** Requests another reconcile of the GlobalService `namespace/name`, because a write is pending. */
@@ -43,11 +43,11 @@ export type GlobalServiceReconcileResult = Readonly<{
   service: KubeObject | null
   /** Validation errors of the GlobalService. */
   problems: readonly Problem[]
-  /** Problems that keep the GlobalService from being published through DNS or HAProxy. */
+  /** Problems that keep DNS or the balancer from publishing the result. */
   publishProblems: readonly GlobalServiceProblem[]
   /**
-   * Whether this fleet controller process has itself determined the local cluster's health for the GlobalService,
-   * instead of repeating what a previous process wrote.
+   * Whether this process has determined the local member's health itself, instead of repeating what a previous process
+   * wrote.
    */
   isConfirmed?: boolean
 }>
@@ -88,20 +88,14 @@ export class GlobalServiceStatusWriter {
     this.#heartbeat.close()
   }
 
-  /**
-   * Forgets the queued writes of GlobalService statuses and Service annotations, which may never have been sent. Call
-   * it when this replica becomes the leader.
-   */
+  /** Forgets the queued writes, which may never have been sent. Call it when this replica becomes the leader. */
   onStartedLeading(): void {
     this.#statuses.clear()
     this.#annotations.clear()
     this.#leaderSince = ''
   }
 
-  /**
-   * Records the `acquireTime` of this fleet controller's leader Lease, which subsequent GlobalService statuses carry in
-   * their `leaderSince` field.
-   */
+  /** Sets the `leaderSince` field of subsequent statuses to the `acquireTime` of this leader's Lease. */
   confirmLeadership(leaderSince: string): void {
     this.#leaderSince = leaderSince
   }
@@ -262,10 +256,7 @@ function formatTimestamp(wallMs: number): string {
   return `${new Date(wallMs).toISOString().slice(0, 19)}Z`
 }
 
-/**
- * Returns the given status fields without those whose value is null, because writing null removes a field from the
- * object.
- */
+/** Returns the fields without the null values, which a write removes. */
 function omitNullFields(fields: UnstructuredObject): UnstructuredObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null))
 }

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Clock } from '../lib/clock.ts'
 
-/**
- * Maximum pause between two runs of a throttled task. The pause grows with the duration of the run, and is capped
- * because a run also appears long if the process was suspended during it.
- */
+/** Maximum pause after a run. It is capped because a run also appears long if the process was suspended during it. */
 const MAX_PAUSE_MS = 1000
 
 /**
@@ -24,8 +21,8 @@ export class ThrottledTask {
   }
 
   /**
-   * Requests a run of the throttled task. Requests made before the run begins are coalesced, and a request during a run
-   * causes another run.
+   * Requests a run of the task. Requests made before it begins are coalesced, and a request during a run causes another
+   * run.
    */
   schedule(): void {
     if (this.#isScheduled) return

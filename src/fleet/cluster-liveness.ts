@@ -13,25 +13,22 @@ export type RemoteLeaderLeaseReadResult =
   | Readonly<{ ok: false; isDenied: boolean; reason: string }>
 
 export type ClusterLiveness = Readonly<{
-  /** Number of consecutive failed reads of the remote cluster's Lease. */
+  /** Number of consecutive failed reads. */
   failures: number
   isDenied: boolean
   reason: string
-  /** Whether the remote cluster's Lease has ever been read successfully. */
+  /** Whether a read has ever succeeded. */
   hasResponded: boolean
   renewTime: string
-  /** Monotonic time at which the remote cluster was last seen to renew its Lease, or null if it never was. */
+  /** Monotonic time at which a renewal was last observed, or null if none has been. */
   renewedMs: number | null
-  /** Monotonic time at which the current period of observing the remote cluster's Lease began. */
+  /** Monotonic time at which the current observation began. */
   sinceMs: number
-  /** Clock of the remote cluster minus the local clock, in ms. */
+  /** Remote clock minus local clock, in ms. */
   clockSkewMs: number
 }>
 
-/**
- * Maximum number of consecutive failed reads of a remote cluster's Lease that is tolerated. A single failure may be a
- * lost packet.
- */
+/** Maximum number of consecutive failed reads that is tolerated. A single failure may be a lost packet. */
 const MAX_FAILURES = 1
 /**
  * Time without a Lease renewal after which a remote fleet controller is considered dead. A standby replica takes over

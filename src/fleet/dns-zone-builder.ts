@@ -18,8 +18,8 @@ import { type FleetDnsConfig, formatNameServerHostname } from './name-servers.ts
 import { MAX_REMOTE_TTL_SECONDS, type RemoteHostnames } from './untrusted-remote-spec.ts'
 
 /**
- * The target addresses and TTL of the DNS records for a GlobalService's hostnames. `betterInformed` lists the clusters
- * whose DNS servers know better than the local one where clients should go.
+ * The targets and TTL of a GlobalService's hostnames. `betterInformed` lists the clusters whose DNS servers know better
+ * than the local one where clients should go.
  */
 type HostnameRouting = HostnameTargets & Readonly<{ betterInformed: readonly string[] }>
 
@@ -36,10 +36,7 @@ export const MAX_REMOTE_HOSTNAME_DNS_LABELS = 10_000
 
 /** Collects the hostnames of local and remote GlobalServices and builds the desired record sets of each DNS zone. */
 export class DnsZoneBuilder {
-  /**
-   * The hostnames that local and remote GlobalServices ask for, both keyed by the `namespace/name` of the
-   * GlobalService.
-   */
+  /** Local and remote claims, both keyed by the `namespace/name` of the GlobalService. */
   readonly #local = new Map<string, Claim<HostnameClaim>>()
   readonly #remote = new Map<string, Claim<RemoteHostnames>>()
 
@@ -53,8 +50,8 @@ export class DnsZoneBuilder {
   }
 
   /**
-   * Stores the hostnames that a GlobalService has in remote clusters. They are answered with SERVFAIL if the local
-   * cluster has not evaluated that GlobalService. Returns whether the DNS zones may have changed.
+   * Stores the hostnames of a GlobalService's remote copies, which get SERVFAIL if there is no evaluation. Returns
+   * whether the zones may have changed.
    */
   setRemote(key: string, remote: RemoteHostnames, evaluation: GlobalServiceEvaluation | null): boolean {
     if (remote.hostnames.length === 0 && remote.isComplete) return this.#remote.delete(key)
@@ -69,10 +66,7 @@ export class DnsZoneBuilder {
     return this.#local.get(key)?.source.hostnames ?? []
   }
 
-  /**
-   * Returns the content of each DNS zone, together with the GlobalService that owns each local hostname and any
-   * problems with those hostnames.
-   */
+  /** Returns the content of each DNS zone, and the owners and problems of the local hostnames. */
   build(
     config: FleetDnsConfig,
     isEveryClusterRead: boolean,
@@ -96,10 +90,7 @@ export class DnsZoneBuilder {
     return { ...hostnames, zones }
   }
 
-  /**
-   * Adds the hostnames that remote clusters define to a DNS zone. Returns whether all of them are known and within the
-   * size limit.
-   */
+  /** Adds the remote hostnames of a zone. Returns whether all of them are known and within the limit. */
   #addRemoteNames(
     { names, servfailNames }: ZoneNames,
     { zone, config, owners }: Readonly<{ zone: string; config: FleetDnsConfig; owners: ReadonlyMap<string, string> }>,
@@ -137,8 +128,8 @@ function extractRouting(evaluation: GlobalServiceEvaluation | null): HostnameRou
 }
 
 /**
- * Returns whether the local DNS server should answer a hostname with SERVFAIL, so that resolvers try the server of a
- * cluster with better information. If no such cluster has a DNS server, the local guess is better than no answer.
+ * Returns whether to respond with SERVFAIL, which makes resolvers try the next server. If no better informed cluster
+ * has a DNS server, the local guess is better than no answer.
  */
 function shouldDefer({ betterInformed }: HostnameRouting, { nameServers }: FleetDnsConfig): boolean {
   return betterInformed.some((name) => nameServers.some(({ cluster }) => cluster === name))

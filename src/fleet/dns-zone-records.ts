@@ -14,12 +14,12 @@ import type { TrafficTarget } from './traffic-targets.ts'
 
 /** All DNS records of one name and type (an RRset), as the PowerDNS API represents them. */
 export type DnsRecordSet = Readonly<{
-  /** Fully qualified owner name of the DNS record set, with a trailing dot. */
+  /** Fully qualified owner name, with a trailing dot. */
   name: string
   /** Record type. A `LUA` record is a script that PowerDNS runs to produce the answer, such as A or AAAA records. */
   type: string
   ttlSeconds: number
-  /** Data of each record in the DNS record set. An empty list means that the record set does not exist. */
+  /** Data of each record. An empty list means that the record set does not exist. */
   contents: readonly string[]
 }>
 
@@ -28,15 +28,9 @@ export type HostnameTargets = Readonly<{ ttlSeconds: number; targets: readonly T
 
 export type DnsZoneContent = Readonly<{
   sets: readonly DnsRecordSet[]
-  /**
-   * Fully qualified DNS names whose target addresses are unknown. The DNS server's existing records for them are
-   * preserved.
-   */
+  /** Fully qualified names whose targets are unknown. The server's existing records for them are preserved. */
   preservedNames: ReadonlySet<string>
-  /**
-   * SERVFAIL records for the DNS names whose targets are unknown. Each is written only if the server has no records for
-   * its name.
-   */
+  /** SERVFAIL records for preserved names. Each is written only if the server has no records for its name. */
   placeholders?: readonly DnsRecordSet[]
 }>
 
@@ -51,9 +45,7 @@ type ZoneInput = Readonly<{
   names: ReadonlyMap<string, readonly DnsRecordSet[]>
   /** The hostnames in `names` that get SERVFAIL, so that resolvers try another server. */
   servfailNames?: ReadonlySet<string>
-  /**
-   * Whether the DNS zone's `names` include all hostnames that any cluster may have. If not, unknown names get SERVFAIL.
-   */
+  /** Whether `names` includes all hostnames that any cluster may have. If not, unknown names get SERVFAIL. */
   isComplete: boolean
 }>
 
@@ -202,16 +194,12 @@ export function buildHostnameRecords(
   return scripts.length === 0 ? plain : [...plain, { name, type: 'LUA', ttlSeconds, contents: scripts }]
 }
 
-/**
- * Lua statement that makes PowerDNS answer SERVFAIL for a single-active GlobalService while no cluster is known to hold
- * its Leases.
- */
+/** Lua statement that causes SERVFAIL for a strict GlobalService without a known Lease holder. */
 const NO_HOLDER_SCRIPT = `error('no cluster is known to hold the Leases of this name')`
 
 /**
- * Returns the PowerDNS Lua records of a single-active GlobalService. They cause SERVFAIL once the local cluster's time
- * to serve has run out, or if no cluster holds the Leases. Returns null if no deadline is needed, because another
- * cluster serves or the GlobalService is not single-active.
+ * Returns the Lua records of a strict GlobalService, which cause SERVFAIL after the local deadline or without a Lease
+ * holder. Returns null if no deadline is needed, because another cluster serves or the GlobalService is not strict.
  */
 function buildStrictScripts(targets: readonly TrafficTarget[]): readonly string[] | null {
   const serving = targets.find(({ isServing }) => isServing)
@@ -227,8 +215,8 @@ function buildStrictScripts(targets: readonly TrafficTarget[]): readonly string[
 }
 
 /**
- * Returns the total traffic weight of the serving clusters for each DNS target address of one IP family. Clusters that
- * share an address form one entry.
+ * Returns the total weight of the serving targets for each address of one IP family. Clusters that share an address
+ * form one entry.
  */
 function sumWeightsByAddress(family: Ip['family'], targets: readonly TrafficTarget[]): ReadonlyMap<string, number> {
   const weights = new Map<string, number>()

@@ -122,9 +122,8 @@ export function evaluateGlobalService(input: GlobalServiceEvaluationInput): Glob
 }
 
 /**
- * Infers the state of a GlobalService's unreadable member clusters when the local cluster is not a member itself, and
- * so stores neither route ranks nor drains. Whether an unreadable cluster serves is taken from `status.traffic` of the
- * readable ones.
+ * Infers the state of unreadable members in a non-member cluster, which stores neither ranks nor drains. Whether an
+ * unreadable member serves is taken from `status.traffic` of the readable members.
  */
 function inferUnreadableMembers(
   candidates: readonly RankedMemberCluster[],
@@ -142,8 +141,8 @@ function listReportedServing(remoteStatuses: GlobalServiceEvaluationInput['remot
 }
 
 /**
- * Returns whether the clusters to which the local cluster sends a GlobalService's clients are only a guess. They are
- * never a guess with a shared address, where routers decide, or with `strict`, where the Leases decide.
+ * Returns whether the local targets are only a guess. They never are with a shared address, where routers decide, or
+ * with `strict`, where the Leases decide.
  */
 function areTargetsGuessed(
   { service, self, remoteStatuses }: GlobalServiceEvaluationInput,
@@ -167,8 +166,8 @@ function areTargetsGuessed(
 }
 
 /**
- * Computes the local route and the traffic targets of a GlobalService that is not single-active. With a shared address,
- * routers decide which cluster serves. Otherwise DNS and HAProxy do.
+ * Computes the route and targets of a non-strict GlobalService. With a shared address, routers decide which cluster
+ * serves. Otherwise DNS and the balancer do.
  */
 function routeByRanks(
   input: GlobalServiceEvaluationInput,
@@ -201,9 +200,8 @@ function routeByRanks(
 }
 
 /**
- * Predicts the clusters to which routers send a GlobalService's traffic: those whose BGP routes have the lowest rank,
- * including a cluster that overrides the others with rank 0. Returns none if those clusters are failing and the state
- * of another cluster is unknown, because its route may win.
+ * Returns the clusters to which routers send traffic: those with the lowest rank, including an override with rank 0.
+ * Returns none if those clusters fail and the state of another is unknown, because its route may win.
  */
 function predictRoutedClusters(
   candidates: readonly RankedMemberCluster[],
@@ -229,8 +227,8 @@ function extractReports(
 }
 
 /**
- * Clamps the preference rank that a remote cluster reports for its BGP routes, so that it is never better than the
- * cluster's position in `spec.clusters` allows.
+ * Clamps the rank that a remote cluster reports, so that it is never better than its position in `spec.clusters`
+ * allows.
  */
 function clampReportedRank(
   report: MemberClusterReport,

@@ -21,16 +21,16 @@ export type DnsEndpointSummary = Readonly<{
   namespace: string
   name: string
   /**
-   * `namespace/name` of the GlobalService for which this DNSEndpoint was created, or null if the fleet controller does
-   * not manage the DNSEndpoint.
+   * `namespace/name` of the GlobalService for which it was created, or null if it is not managed by the fleet
+   * controller.
    */
   owner: string | null
   records: readonly unknown[]
-  /** Whether ExternalDNS has processed the current generation of the DNSEndpoint (`status.observedGeneration`). */
+  /** Whether ExternalDNS has processed this generation (`status.observedGeneration`). */
   isObserved: boolean
 }>
 
-/** The two annotation prefixes of ExternalDNS: the one used since version 0.22, and the one used before it. */
+/** Annotation prefixes of ExternalDNS: since version 0.22, and before it. */
 const ANNOTATION_PREFIXES = ['external-dns.kubernetes.io/', 'external-dns.alpha.kubernetes.io/'] as const
 
 /**

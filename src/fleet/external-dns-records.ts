@@ -44,9 +44,8 @@ export function buildDnsEndpointRecords(
 }
 
 /**
- * Returns whether the local cluster is the one that writes a GlobalService's DNS records through ExternalDNS. An
- * isolated cluster does not write. With two clusters and no witness address to probe, a cluster cannot tell whether it
- * is isolated, so it still writes.
+ * Returns whether the local cluster writes the DNS records. With two clusters and no witness, a cluster cannot tell
+ * whether it is isolated, so it writes.
  */
 function isWriter({ members, reports, status: { report } }: RecordInput, hasWitness: boolean): boolean {
   const isIsolated = !report.isConnected && (hasWitness || members.length > 2)

@@ -18,29 +18,23 @@ export type GlobalServiceEvaluationInput = Readonly<{
   members: readonly string[]
   local: Readonly<{ member: LocalServiceSummary | null; endpoints: number; isDrained: boolean }>
   /**
-   * The GlobalService statuses that the other member clusters report, by cluster name. Includes only clusters whose
-   * reports are currently trusted.
+   * The statuses that the other members report, by cluster name. Includes only members whose reports are currently
+   * trusted.
    */
   remoteStatuses: ReadonlyMap<string, MemberClusterStatus>
-  /** The last GlobalService statuses of member clusters that became unreachable and have not reported since. */
+  /** The last statuses of members that became unreachable and have not reported since. */
   unconfirmed?: GlobalServiceEvaluationInput['remoteStatuses']
   /** The problems of the remote member clusters, by cluster name. */
   problems: ReadonlyMap<string, MemberProblem>
-  /** The health of each member cluster, as probed from the local cluster. */
+  /** The health of each member, as probed from the local cluster. */
   observedHealth: MemberClusterReport['observedHealth']
-  /** The last known Service addresses of each member cluster, by cluster name. */
+  /** The last known addresses of each member, by cluster name. */
   addresses: ReadonlyMap<string, readonly Ip[]>
   isConnected: boolean
   hasWitness: boolean
-  /**
-   * The state of the Leases that decide which cluster may serve. Set only for a single-active GlobalService of the
-   * local cluster.
-   */
+  /** The state of the Leases. Set only for a strict GlobalService of the local cluster. */
   leases?: LeaseQuorumState
-  /**
-   * Why BGP routers may keep the local cluster's routes for too long after a failure. Set only for a single-active
-   * GlobalService, together with `leases`.
-   */
+  /** Why routers may retain the routes of the local cluster for too long. Set only together with `leases`. */
   withdrawal?: MemberProblem | null
   previous: RouteRankState | null
   /** The current time on a monotonic clock, in milliseconds. */
@@ -51,25 +45,22 @@ export type GlobalServiceEvaluationInput = Readonly<{
 export type GlobalServiceEvaluation = Readonly<{
   service: GlobalService
   members: readonly string[]
-  /**
-   * The state to carry over to the next evaluation of the GlobalService; null if the local cluster is not one of its
-   * member clusters.
-   */
+  /** The state to carry over to the next evaluation; null if the local cluster is not a member. */
   decision: RouteRankDecision | null
   /**
-   * Whether the local Service gets the annotations that the fleet controller sets for its GlobalService. If the local
-   * cluster was removed from the member clusters, the Service keeps them as long as it has the address.
+   * Whether the local Service gets the fleet annotations. If the local cluster was removed from the members, the
+   * Service keeps them as long as it has the address.
    */
   hasService: boolean
   route: FleetRoutePreference
   status: MemberClusterStatus
   /** `status.message` as it would be without the errors of failed health probes, which may differ for each probe. */
   messageWithoutProbeErrors: string
-  /** Whether the clients of the GlobalService reach a cluster that is known to be serving. */
+  /** Whether clients reach a cluster that is known to be serving. */
   isServed: boolean
   /** The clusters that receive no traffic but could take over, in order of preference. */
   standby: readonly string[]
-  /** Warnings about a GlobalService configuration that works now but may fail later. */
+  /** Warnings about a configuration that works now but may fail later. */
   warnings: readonly GlobalServiceProblem[]
   /** All member clusters as candidates for traffic, in order of preference. */
   candidates: readonly RankedMemberCluster[]
@@ -80,7 +71,7 @@ export type GlobalServiceEvaluation = Readonly<{
    * servers of the members are more reliable.
    */
   areTargetsGuessed: boolean
-  /** The state that each cluster, including the local one, reports for the GlobalService, by cluster name. */
+  /** The report of each cluster, including the local one, by cluster name. */
   reports: ReadonlyMap<string, MemberClusterReport>
 }>
 
@@ -92,14 +83,9 @@ export type TrafficRouting = Pick<GlobalServiceEvaluation, 'route' | 'targets'> 
 
 /** The observed state of the Leases of a strict GlobalService. */
 export type LeaseQuorumState = Readonly<{
-  /**
-   * The cluster that holds the most Leases of the single-active GlobalService; null if no cluster is known to hold one.
-   */
+  /** The cluster that holds the most Leases; null if no cluster is known to hold one. */
   leadingHolder: string | null
-  /**
-   * Until when the local cluster may serve the single-active GlobalService, in milliseconds since the Unix epoch; null
-   * if it may not serve.
-   */
+  /** Until when the local cluster may serve, in milliseconds since the Unix epoch; null if it may not serve. */
   validUntilWallMs: number | null
   problem: MemberProblem | null
 }>

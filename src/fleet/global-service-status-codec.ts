@@ -15,45 +15,36 @@ export type MemberClusterReport = Readonly<{
   endpoints: number
   /** Whether an operator has drained this cluster with the annotation fleet.metallb.io/drain. */
   isDrained: boolean
-  /**
-   * Preference rank of the cluster's BGP routes for the GlobalService. It is 0 if all clusters announce equally, and
-   * null if the cluster has withdrawn its routes.
-   */
+  /** Rank of the cluster's routes: 0 if all clusters announce equally, or null if it has withdrawn them. */
   rank: number | null
-  /**
-   * Whether the cluster can reach another member cluster, a remote API server or the witness (a reference address
-   * outside all clusters).
-   */
+  /** Whether the cluster reaches another member, a remote API server or the witness. */
   isConnected: boolean
-  /** Health of each member cluster as the reporting cluster observes it, keyed by cluster name. */
+  /** Health of each member as this cluster observes it, keyed by cluster. */
   observedHealth: ReadonlyMap<string, Pick<HealthProbeHistory, 'health' | 'sinceMs' | 'reason'>>
 }>
 
 /** The status of a GlobalService in one cluster, without its conditions. */
 export type MemberClusterStatus = Readonly<{
   report: MemberClusterReport
-  /** Member clusters that currently receive the client traffic of the GlobalService. */
+  /** Clusters that currently receive client traffic. */
   serving: readonly string[]
-  /** Human-readable summary of which clusters serve the GlobalService and why the others do not. */
+  /** Human-readable summary of which clusters serve and why the others do not. */
   message: string
-  /** Addresses at which other clusters health-check this cluster, as `ip:port` with IPv6 in brackets. */
+  /** Addresses at which other clusters probe this one, as `ip:port` with IPv6 in brackets. */
   probeAt: readonly string[]
   /** Last known Service addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
-  /** The problem of each member cluster, keyed by cluster name. */
+  /** Problem of each member, keyed by cluster. */
   problems: ReadonlyMap<string, MemberProblem>
 }>
 
 /**
- * Maximum number of member clusters that are read from a GlobalService status. It exceeds the size of any real fleet
- * and keeps a hostile cluster from exhausting memory.
+ * Maximum number of members read from a status. It exceeds any real fleet and keeps a hostile cluster from exhausting
+ * memory.
  */
 const MAX_MEMBERS = 100
 export const MAX_HEALTH_CHECK_ADDRESSES = 3
-/**
- * Maximum number of addresses that are read for each member cluster from a GlobalService status: one for each IP
- * family, with some headroom.
- */
+/** Maximum number of addresses read per member: one for each IP family, with some headroom. */
 const MAX_ADDRESSES = 4
 const MAX_NAME_LENGTH = 63
 const MAX_TEXT_LENGTH = 400
@@ -169,8 +160,7 @@ function readCount(value: unknown, key: string): number | undefined {
 }
 
 /**
- * Returns a string field of a remote cluster's GlobalService status, truncated and without control characters, because
- * it is copied into the local log and status.
+ * Returns a string field truncated and without control characters, because it is copied into the local log and status.
  */
 function readSanitizedText(value: unknown, key: string): string {
   return truncate(getNestedString(value, key), MAX_TEXT_LENGTH).replace(/\p{Cc}+/gu, ' ')

@@ -8,12 +8,12 @@ import type { MemberProblemCode } from './member-problems.ts'
 export type MemberSummary = Readonly<{
   cluster: string
   impairment: MemberImpairment
-  /** Why the member cluster's last health probe failed, or '' if it succeeded or the cluster is not probed. */
+  /** Why the member's last probe failed, or '' if it succeeded or the member is not probed. */
   reason: string
   code: MemberProblemCode | null
 }>
 
-/** A fragment of a GlobalService's status message, in its singular and plural forms. */
+/** A message fragment in its singular and plural forms. */
 type Clause = readonly [one: string, several: string]
 
 const PROBLEM_CLAUSES: Readonly<Partial<Record<MemberProblemCode, Clause>>> = {
@@ -83,10 +83,7 @@ export function formatServingMessage(
 
 const UNREACHABLE_CLAUSE: Clause = ['cannot be reached', 'cannot be reached']
 
-/**
- * Extends the part of a GlobalService's status message that describes a non-serving cluster, to state that the cluster
- * still receives traffic or may receive it.
- */
+/** Extends the clause of a non-serving cluster to state that it still receives traffic, or may. */
 function addTrafficQualifier(
   clause: Clause,
   isReachable: boolean,
@@ -100,8 +97,8 @@ function addTrafficQualifier(
 }
 
 /**
- * Returns the part of a GlobalService's status message that explains why a member cluster does not serve. `failbackMs`
- * is 0 unless that cluster is preferred to the serving cluster.
+ * Returns the clause that explains why a member does not serve. `failbackMs` is 0 unless the member is preferred to the
+ * serving cluster.
  */
 function buildClause({ impairment, reason, code }: MemberSummary, failbackMs: GlobalService['failbackMs']): Clause {
   const known = code && PROBLEM_CLAUSES[code]

@@ -14,9 +14,9 @@ export type HealthCheckConfig = Readonly<{
   probe: HealthProbeConfig
   intervalMs: number
   timeoutMs: number
-  /** Number of consecutive successful health probes after which a member cluster is considered up. */
+  /** Number of consecutive successful probes after which a member is up. */
   successThreshold: number
-  /** Number of consecutive failed health probes after which a member cluster is considered down. */
+  /** Number of consecutive failed probes after which a member is down. */
   failureThreshold: number
 }>
 
@@ -40,16 +40,13 @@ export type GlobalService = Readonly<{
   policy: 'all' | 'failover' | 'weighted'
   /** Traffic weight by cluster; the default is 1. A cluster with weight 0 serves only when no other cluster can. */
   weights: ReadonlyMap<string, number>
-  /** The GlobalService's active health check, or null if a member cluster is up whenever it has ready endpoints. */
+  /** Active health check, or null if a member is up whenever it has ready endpoints. */
   healthCheck: HealthCheckConfig | null
   /**
    * Time in ms for which a preferred cluster must be up before traffic returns to it, or 'manual' if only an operator
    * moves it back.
    */
   failbackMs: number | 'manual'
-  /**
-   * Whether at most one cluster may serve the GlobalService at any time (single-active.ts). Requires the policy
-   * `failover`.
-   */
+  /** Whether at most one cluster may serve (single-active.ts). Requires the policy `failover`. */
   isStrict: boolean
 }>

@@ -6,7 +6,7 @@ import { type FleetDnsConfig, formatNameServerHostname } from './name-servers.ts
 
 export type HostnameClaim = Readonly<{ createdMs: number; hostnames: readonly string[] }>
 export type HostnameOwnership = Readonly<{
-  /** `namespace/name` of the GlobalService that owns each hostname, keyed by DNS zone and then by hostname. */
+  /** `namespace/name` of the owning GlobalService, keyed by zone and then by hostname. */
   owners: ReadonlyMap<string, ReadonlyMap<string, string>>
   /** The first problem that prevents one of a GlobalService's hostnames from being served, keyed by GlobalService. */
   problems: ReadonlyMap<string, GlobalServiceProblem>

@@ -10,32 +10,29 @@ export type MemberHealth = 'up' | 'down' | 'unknown'
 
 export type HealthProbeHistory = Readonly<{
   health: MemberHealth
-  /** Time at which the member cluster's health last changed, on the wall clock of the observing cluster. */
+  /** Time at which `health` last changed, on the wall clock of the observing cluster. */
   sinceMs: number
-  /** Why the last health probe of the member cluster failed, or '' if it succeeded. */
+  /** Why the last probe failed, or '' if it succeeded. */
   reason: string
   /**
-   * Whether the member cluster gave no response at all to the last health probe, or to the last failed probe while it
-   * is down. The network may then be partitioned while the cluster is healthy.
+   * Whether the last probe, or the last failed probe while the member is down, got no response at all. The network may
+   * then be partitioned while the member is healthy.
    */
   isUnresponsive: boolean
-  /**
-   * Number of consecutive health probes of the member cluster with the same result as the latest one: positive for
-   * successes, negative for failures.
-   */
+  /** Number of consecutive probes with the latest result: positive for successes, negative for failures. */
   streak: number
-  /** Times at which the member cluster's health check went down within the flap damping window (FLAP_WINDOW_MS). */
+  /** Times at which the member went down within the last FLAP_WINDOW_MS. */
   downTimesMs: readonly number[]
 }>
 
 /**
- * Flap damping window for the health of a member cluster. Each additional transition to down within the window doubles
- * the number of successful probes needed to be up again.
+ * Flap damping window. Each additional transition to down within it doubles the number of successful probes needed to
+ * be up again.
  */
 const FLAP_WINDOW_MS = 10 * 60_000
 /**
- * Maximum number of times that flap damping doubles the number of successful probes that a member cluster needs (a
- * factor of 32). A recovered cluster is then not excluded for longer than it was unstable.
+ * Maximum number of doublings of the success threshold (a factor of 32), so that a recovered member is not excluded for
+ * longer than it was unstable.
  */
 const MAX_DOUBLINGS = 5
 
@@ -79,13 +76,13 @@ export function recordProbeResult(
 export type ObservedHealth = Pick<HealthProbeHistory, 'health' | 'sinceMs' | 'reason'>
 
 export type HealthObservationInput = Readonly<{
-  /** Whether the member cluster whose health is observed is the local cluster. */
+  /** Whether the member is the local cluster. */
   isLocal: boolean
-  /** The history of the member cluster's health probes, or undefined if it is not probed. */
+  /** The member's probe history, or undefined if it is not probed. */
   probeHistory: HealthProbeHistory | undefined
-  /** The state that the member cluster reports for the GlobalService, or undefined if it cannot be read. */
+  /** The member cluster's report, or undefined if it cannot be read. */
   report: Readonly<{ endpoints: number }> | undefined
-  /** The health of the member cluster as it was previously observed. */
+  /** The previously observed health. */
   previous: ObservedHealth | undefined
   /** Current time on the wall clock. */
   nowMs: number

@@ -25,15 +25,9 @@ export type MemberClusterObservations = Readonly<{
   self: string
   /** All member clusters, in order of preference. */
   members: readonly string[]
-  /**
-   * The states that the local cluster and the reachable remote clusters currently report for a GlobalService, keyed by
-   * cluster.
-   */
+  /** Current reports of the local cluster and of the reachable remote clusters, keyed by cluster. */
   reports: ReadonlyMap<string, MemberClusterReport>
-  /**
-   * The state that each member cluster last reported for the GlobalService, including clusters that are no longer
-   * reachable.
-   */
+  /** Last report of each cluster, including clusters that are no longer reachable. */
   lastReports: ReadonlyMap<string, LastReportedRankAndDrainState>
   /** Whether the fleet has a witness: an address outside all clusters that is probed to detect isolation. */
   hasWitness: boolean

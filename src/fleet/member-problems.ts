@@ -48,16 +48,16 @@ export type LocalServiceSummary = Readonly<{
 
 /** The state of a remote member cluster from which its problem is derived. */
 export type RemoteMember = Readonly<{
-  /** Why the remote cluster's API server cannot be read, or null if it can. */
+  /** Why the cluster cannot be read, or null if it can. */
   accessProblem: MemberProblem | null
-  /** The problem that the remote member cluster reports about itself. */
+  /** The problem that the cluster reports about itself. */
   reportedProblem: MemberProblem | null
   /**
    * Spec fields that differ from the local GlobalService, such as `spec.policy`. Null if the cluster does not have the
    * GlobalService.
    */
   differences: readonly string[] | null
-  /** Clock of the remote cluster minus the local clock, in ms. */
+  /** Remote clock minus local clock, in ms. */
   clockSkewMs: number
 }>
 
@@ -123,8 +123,8 @@ export function checkLocalMember(
 }
 
 /**
- * Returns a problem if a GlobalService's health check port is not a port of its Service. Nothing is probed then,
- * whether or not the clusters share an address.
+ * Returns a problem if the health check port is not a port of the Service. Nothing is probed then, whether or not the
+ * clusters share an address.
  */
 function findPortProblem(
   { namespace, name, healthCheck }: GlobalService,

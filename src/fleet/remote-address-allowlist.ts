@@ -11,40 +11,31 @@ import type { MemberProblem } from './member-problems.ts'
 import { type ProtectedNetwork, rangeContainsIp } from './protected-networks.ts'
 
 export type RemoteClusterReportedAddresses = Readonly<{
-  /** Addresses at which the remote cluster is health-checked, as `ip:port` with IPv6 in brackets. */
+  /** Addresses at which the cluster is probed, as `ip:port` with IPv6 in brackets. */
   probeAddresses: readonly string[]
   /** Load balancer addresses of the cluster's Service. */
   addresses: readonly Ip[]
 }>
 
-/** A network in which the administrator allows the named member cluster to have addresses. */
+/** A network that the administrator has configured for the cluster with this name. */
 type ClusterNetwork = Readonly<{ name: string; value: Cidr }>
 
 export type RemoteAddressAllowlist = Readonly<{
   /**
-   * Networks in which each remote cluster may have Service addresses. A cluster without an entry may use any address
-   * outside the local cluster's networks and the forbidden ones.
+   * Networks that may contain Service addresses. A cluster without an entry may use any address outside the protected
+   * networks.
    */
   services: readonly ClusterNetwork[]
-  /**
-   * Networks of the member clusters' nodes. Health checks of a remote cluster may be sent to these networks as well as
-   * to its Service networks.
-   */
+  /** Networks of the clusters' nodes. Health checks may also be sent there. */
   nodes: readonly ClusterNetwork[]
-  /**
-   * Returns the networks that contain an address and that remote clusters must not point to: those of the local cluster
-   * and the forbidden ones.
-   */
+  /** Returns the local and forbidden networks that contain an address. */
   findProtectedNetworks(ip: Ip): readonly ProtectedNetwork[]
 }>
 
 type AllowlistInput = RemoteClusterReportedAddresses &
   Readonly<{
     cluster: string
-    /**
-     * Addresses that a remote cluster may share with the local Service. They are never taken from a remote
-     * GlobalService spec.
-     */
+    /** Addresses that the cluster may share with the local Service. They never come from a remote spec. */
     shared: readonly Ip[]
   }>
 

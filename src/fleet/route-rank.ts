@@ -26,23 +26,20 @@ import {
 } from './member-impairment.ts'
 
 /**
- * Time that a cluster waits before it trusts a change in its view of the other clusters. It exceeds the time that a
- * returning cluster needs to read the other clusters, and the time that a cluster needs to notice that it is isolated.
+ * Time to wait before trusting a changed view. It exceeds what a returning cluster needs to read the other clusters,
+ * and what a cluster needs to notice that it is isolated.
  */
 const STABILIZATION_MS = 5000
 
 export type RouteRankState = Readonly<{
   route: FleetRoutePreference
-  /** Monotonic time since which each member cluster has been healthy and not drained, keyed by cluster name. */
+  /** Monotonic time since which each member has been unimpaired, keyed by cluster. */
   healthySinceMs: ReadonlyMap<string, number>
-  /** The route rank and drain state that each member cluster last reported, with the time on the monotonic clock. */
+  /** Last report of each member, with its time on the monotonic clock. */
   lastReports?: MemberClusterObservations['lastReports']
-  /** Monotonic time at which the local cluster was last cut off from the other clusters, or null if it never was. */
+  /** Monotonic time at which the local cluster was last isolated, or null if it never was. */
   isolatedMs?: number | null
-  /**
-   * Set if the local cluster's route for the GlobalService was restored from the state that a previous fleet controller
-   * process left behind.
-   */
+  /** Set if `route` was restored from the state that a previous process left behind. */
   isRestored?: true
 }>
 
@@ -62,11 +59,11 @@ export type RouteRankInput = Omit<MemberClusterObservations, 'lastReports'> &
   Readonly<{
     service: Pick<GlobalService, 'policy' | 'failbackMs'>
     /**
-     * The GlobalService states that clusters reported before they became unreachable and have not confirmed since.
-     * Their BGP routes may still match these reports.
+     * Reports that clusters wrote before they became unreachable and have not confirmed since. Their routes may still
+     * match these reports.
      */
     unconfirmed?: MemberClusterObservations['reports']
-    /** State from the previous decision on the rank of the local cluster's BGP routes, or null if there was none. */
+    /** State from the previous decision, or null if there was none. */
     previous: RouteRankState | null
     /** Current time on the monotonic clock. */
     nowMs: number
@@ -74,10 +71,7 @@ export type RouteRankInput = Omit<MemberClusterObservations, 'lastReports'> &
 
 type RankingView = MemberClusterObservations & Pick<RouteRankInput, 'service'>
 
-/**
- * The input for ranking the local cluster's BGP routes against those of the other clusters, together with the values
- * derived from it.
- */
+/** The ranking input together with the values derived from it that determine the local rank. */
 type RankContext = RouteRankInput &
   MemberClusterObservations &
   Readonly<{ otherMembers: readonly RankedMemberCluster[]; healthySinceMs: ReadonlyMap<string, number> }>
@@ -133,10 +127,7 @@ export function listRankedMemberClusters(view: RankingView): readonly RankedMemb
   }))
 }
 
-/**
- * Tiers of the ranks that order the clusters' BGP routes for a GlobalService, best first. Each tier has one rank for
- * each position in `spec.clusters`.
- */
+/** Tiers of route ranks, best first. Each tier has one rank for each position in `spec.clusters`. */
 const RANK_TIERS = { holding: 0, waiting: 1, drained: 2, failing: 3 } as const
 
 function computeTierRank(
@@ -156,10 +147,7 @@ export function computeWorstRouteRank(members: readonly string[]): number {
   return 1 + Object.keys(RANK_TIERS).length * members.length
 }
 
-/**
- * Returns the preference rank of the local cluster's BGP routes for a GlobalService, or null if the cluster announces
- * without a rank, like all other clusters.
- */
+/** Returns the route rank of the local cluster, or null if it announces without a rank, like all other clusters. */
 function computeLocalRank(impairment: MemberImpairment, context: RankContext): number | null {
   const { service, self } = context
   const isDemoted = impairment === 'failing' || (impairment === 'drained' && !isHandingOver(context))
@@ -175,21 +163,17 @@ function isPairWithoutWitness({ members, hasWitness }: RankContext): boolean {
 }
 
 /**
- * Returns the BGP route rank with which the preferred one of two clusters serves only if the other cluster is gone. It
- * equals the rank that the cluster has when drained: worse than that of a healthy cluster, and better than that of the
- * other cluster when drained or failing.
+ * Returns the rank with which the preferred cluster of a pair serves only if its peer is gone. It equals its rank when
+ * drained: worse than that of a healthy peer, and better than that of a drained or failing peer.
  */
 function computeBackupRank(context: RankContext): number {
   return computeTierRank('drained', context.members[0] ?? '', context)
 }
 
 /**
- * Returns whether the local cluster announces its BGP routes only as a backup. That is the case if it is the preferred
- * one of two clusters without a witness address, and has lost contact with the other cluster, which may still be
- * active.
- *
- * `shouldBeActive` is true if the regular rules would make the local cluster active now. The backup rank stays until
- * the other cluster is readable again, so that it sees the rank after a restart and leaves the traffic here.
+ * Returns whether the local cluster is the preferred one of a pair without a witness and has lost contact with a peer
+ * that may still be active. `shouldBeActive` is true if the regular rules would make it active now. The backup rank
+ * stays until the peer is readable again, so that a restarting peer sees it and leaves the traffic here.
  */
 function isBackingUp(shouldBeActive: boolean, context: RankContext): boolean {
   const { service, self, members, reports, otherMembers, previous, healthySinceMs, nowMs } = context
@@ -203,8 +187,8 @@ function isBackingUp(shouldBeActive: boolean, context: RankContext): boolean {
 }
 
 /**
- * Returns whether a drained cluster must keep serving a GlobalService until another cluster has taken over. Otherwise a
- * very short drain would end with the traffic in the same cluster.
+ * Returns whether a drained cluster must stay active until another cluster has taken over. Otherwise a very short drain
+ * would end with the traffic in the same cluster.
  */
 function isHandingOver(context: RankContext): boolean {
   const { service, members, previous, otherMembers } = context
@@ -219,9 +203,9 @@ function isHandingOver(context: RankContext): boolean {
 }
 
 /**
- * Returns whether the local cluster must announce the most preferred BGP route (rank 0), because a better route leads
- * to a failing cluster that cannot change its own route. The best remaining cluster that is able to act takes over, and
- * keeps rank 0 until the failing cluster is observed to serve again.
+ * Returns whether the local cluster must take rank 0 because a better route leads to a failing cluster that cannot
+ * update its rank. The best remaining cluster that can act takes over, and keeps rank 0 until the failing cluster is
+ * observed to serve again.
  */
 function shouldOverrideStuckRoute(rank: number, context: RankContext): boolean {
   const { service, self, reports, otherMembers, lastReports, previous } = context
@@ -247,8 +231,8 @@ function shouldOverrideStuckRoute(rank: number, context: RankContext): boolean {
 }
 
 /**
- * Returns the last known preference rank of a member cluster's BGP routes, or null if it has none or it is unknown. An
- * unreachable cluster keeps its routes as long as it is running.
+ * Returns the last known route rank of a member, or null if it has none or it is unknown. An unreachable cluster keeps
+ * its routes as long as it is running.
  */
 function getKnownRank(member: string, view: RankingView): number | null {
   const report = view.reports.get(member)
@@ -260,9 +244,8 @@ function getKnownRank(member: string, view: RankingView): number | null {
 }
 
 /**
- * Returns whether the local cluster's view of the fleet is stable: within STABILIZATION_MS, it has neither lost contact
- * with the active cluster nor been isolated. During a partition, the loss of contact, the failed probes and the
- * isolation are detected in any order.
+ * Returns whether neither the active cluster was lost nor the local cluster was isolated within STABILIZATION_MS.
+ * During a partition, the loss of contact, the failed probes and the isolation are detected in any order.
  */
 function isViewStable({ members, reports, lastReports, nowMs, ...view }: RankContext): boolean {
   const isRecent = (atMs: number | null) => atMs !== null && nowMs - atMs < STABILIZATION_MS
@@ -281,8 +264,8 @@ function isActiveRank(rank: number | null, members: readonly string[]): boolean 
 }
 
 /**
- * Returns whether the local cluster should become or stay the active cluster of a GlobalService. It must be healthy and
- * not drained, and only one cluster is active at a time.
+ * Returns whether the local cluster should become or stay the active cluster. It must be unimpaired, and only one
+ * cluster is active at a time.
  */
 function shouldHoldTraffic(context: RankContext): boolean {
   const { service, self, members, previous, nowMs, otherMembers, healthySinceMs } = context

@@ -17,8 +17,8 @@ import type { MemberProblem } from './member-problems.ts'
 import { LEASE_DURATION_MS, LEASE_RENEW_DEADLINE_MS } from './single-active-lease-election.ts'
 
 /**
- * Interval at which a speaker checks whether its permissions to announce single-active addresses have expired. It may
- * freeze this long after an expiry, with its routes still announced.
+ * Interval at which a speaker checks its permits. It may freeze this long after a permit has expired, with its routes
+ * still announced.
  */
 const PERMIT_CHECK_MS = 1000
 /** Maximum time for which a router may retain the routes of an unresponsive speaker of a strict Service, in ms. */
@@ -128,7 +128,7 @@ export type RouteWithdrawalCheckInput = Readonly<{
   advertisements: readonly BgpAdvertisementScope[]
   /** IPAddressPools, keyed by name. */
   pools: ReadonlyMap<string, Pick<KubeObject, 'metadata'>>
-  /** For each BGPPeer, the session that is worst at dropping a failed speaker's routes in time. */
+  /** The worst session of each BGPPeer, from `findSlowestWithdrawingSessions`. */
   sessions: ReadonlyMap<string, SessionWithdrawalCheck>
 }>
 

@@ -30,10 +30,7 @@ export type SingleActiveLeaseRecord = Readonly<{
   holder: string
   uid: string
   version: string
-  /**
-   * Comma-separated names of the three API servers that store a single-active GlobalService's Leases, as configured in
-   * the cluster that holds this Lease.
-   */
+  /** Comma-separated names of the three API servers, as configured in the holder. */
   apiServers: string
 }>
 
@@ -42,7 +39,7 @@ export type LeaseWithWriteTimeBounds = SingleActiveLeaseRecord &
   Readonly<{
     notBeforeMs: number
     notAfterMs: number
-    /** Time at which the last request that returned this version of the Lease was sent. */
+    /** Time at which the last request that returned this version was sent. */
     requestedMs: number
   }>
 
@@ -103,7 +100,7 @@ export function computeLeaseQuorumExpiryMs(cluster: string, leases: readonly Lea
 export type LeaseElectionInput = Readonly<{
   /** Member clusters, in order of preference. */
   members: readonly string[]
-  /** The Leases of a single-active GlobalService, from the API servers that responded in the latest polling round. */
+  /** Leases from the API servers that responded in the latest round. */
   leases: readonly LeaseWithWriteTimeBounds[]
   nowMs: number
 }>

@@ -19,10 +19,7 @@ import {
   type SingleActiveLeaseRecord,
 } from './single-active-lease-election.ts'
 
-/**
- * Codes of the problems that would keep a cluster from serving a single-active GlobalService even if it acquired the
- * Leases.
- */
+/** Problems with which a cluster could not serve even if it acquired the Leases. */
 const DISQUALIFYING_CODES: ReadonlySet<MemberProblemCode | undefined> = new Set<MemberProblemCode>([
   'noQuorum',
   'permitNotRequested',
@@ -96,9 +93,8 @@ export function computeRoutingFromLeaseHolder(
 }
 
 /**
- * Returns the cluster that is believed to hold the Leases of a single-active GlobalService, or null. During a
- * partition, a single Lease of another cluster may be all that is visible. If no Lease is visible, the statuses of the
- * member clusters are used.
+ * Returns the cluster that is believed to hold the Leases, or null. During a partition, a single Lease of another
+ * cluster may be all that is visible. If none is visible, the members' statuses are used.
  */
 function findServingHolder({
   self,
@@ -111,19 +107,13 @@ function findServingHolder({
 }
 
 type LeaseServerFindings = Readonly<{
-  /** Names of the API servers for the Leases of single-active GlobalServices for which kubeconfig Secrets exist. */
+  /** Names of the API servers for which Secrets exist. */
   names: readonly string[]
-  /** The API servers for a single-active GlobalService's Leases that do not respond or that reject requests. */
+  /** API servers that do not respond or that reject requests. */
   failures: readonly Readonly<{ name: string; reason: string }>[]
-  /**
-   * Leases of a single-active GlobalService whose holder is configured with a different set of API servers for the
-   * Lease quorum.
-   */
+  /** Leases whose holder uses a different set of API servers. */
   foreignLeases: readonly SingleActiveLeaseRecord[]
-  /**
-   * Whether two of a single-active GlobalService's Leases are the same object, which means that two Secrets point to
-   * one API server.
-   */
+  /** Whether two of the Leases are the same object, so that two Secrets point to one API server. */
   hasDuplicateServer: boolean
 }>
 

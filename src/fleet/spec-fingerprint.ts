@@ -15,8 +15,8 @@ import { parseGlobalService } from './parse-global-service.ts'
 export type SpecFingerprints = Readonly<Record<string, unknown>>
 
 /**
- * Maximum length of a GlobalService spec as JSON, in characters. It fits 100 hostnames and 100 clusters of maximum
- * length. A longer spec is untrusted input and is not parsed.
+ * Maximum length of a spec as JSON, in characters. It fits 100 hostnames and 100 clusters of maximum length. A longer
+ * spec is untrusted input and is not parsed.
  */
 const MAX_SPEC_LENGTH = 40_000
 

@@ -8,10 +8,7 @@ import type { MemberProblemCode } from './member-problems.ts'
 export type FleetStatusResponse = Readonly<{
   /** Name of the local cluster. */
   cluster: string
-  /**
-   * Address and reachability of the witness, a host outside all clusters that is probed to detect isolation. Null if
-   * none is configured.
-   */
+  /** Address and reachability of the witness, or null if there is none. */
   witness: Readonly<{ address: string; isReachable: boolean }> | null
   clusters: readonly FleetClusterSummary[]
   services: readonly GlobalServiceSummary[]
@@ -23,7 +20,7 @@ export type DnsZoneSummary = Readonly<{
   zone: string
   /** NS and glue records for the zone file of the parent zone. */
   delegation: readonly string[]
-  /** CoreDNS server block that forwards this DNS zone to the fleet's name servers. */
+  /** CoreDNS server block that forwards the zone. */
   forward: string
 }>
 
@@ -31,7 +28,7 @@ export type FleetClusterSummary = Readonly<{
   name: string
   isReachable: boolean
   sinceMs: number
-  /** Why the remote cluster cannot be read, or '' if it has no problem. */
+  /** Why the cluster is unreadable, or '' if it has no problem. */
   problem: string
   /** Ranges of the cluster's pools, such as `lan: 192.168.1.0/24`. */
   pools: readonly string[]
@@ -40,22 +37,19 @@ export type FleetClusterSummary = Readonly<{
 export type GlobalServiceSummary = Readonly<{
   namespace: string
   name: string
-  /** The address that the GlobalService's clusters share, or '' if each cluster has a separate address. */
+  /** The shared address, or '' if each cluster has a separate address. */
   address: string
   hostnames: readonly string[]
   policy: string
-  /** Whether at most one cluster may serve the GlobalService at any time. */
+  /** Whether at most one cluster may serve. */
   isStrict?: boolean
-  /** Member clusters that currently receive the client traffic of the GlobalService. */
+  /** Clusters that currently receive client traffic. */
   serving: readonly string[]
   /** Human-readable summary of which clusters serve and why the others do not. */
   message: string
-  /** Warnings about risks in a GlobalService configuration that currently works. */
+  /** Risks in a configuration that currently works. */
   warnings?: readonly string[]
-  /**
-   * The `lastHeartbeatTime` of the GlobalService's status in the local API server. Present only if the next heartbeat
-   * is overdue.
-   */
+  /** The `lastHeartbeatTime` of the status in the local API server, present only if it is overdue. */
   staleSinceMs?: number
   members: readonly FleetMemberSummary[]
 }>
@@ -66,12 +60,12 @@ export type FleetMemberSummary = Readonly<{
   sinceMs: number
   impairment: MemberImpairment
   announces: boolean
-  /** The member cluster's addresses for the GlobalService. Empty if all clusters share one address. */
+  /** The member's addresses. Empty if all clusters share one address. */
   addresses: readonly string[]
-  /** Number of the member cluster's endpoints that can serve traffic, or null if the cluster is unreachable. */
+  /** Number of endpoints that can serve, or null if the cluster is unreachable. */
   endpoints: number | null
-  /** Code of the member cluster's problem, if it has one. */
+  /** Code of the member's problem, if it has one. */
   code?: MemberProblemCode | undefined
-  /** The member cluster's problem or the reason why its last health probe failed, or '' if there is neither. */
+  /** The member's problem or the reason for its last probe failure, or '' if there is neither. */
   problem: string
 }>

@@ -5,8 +5,8 @@ import type { GlobalServiceSummary } from './status-response.ts'
 
 export const HEARTBEAT_PERIOD_MS = 30_000
 /**
- * Minimum time between two heartbeat writes of GlobalService statuses, across all GlobalServices. With more than 30
- * GlobalServices, the heartbeat period grows instead of the API load.
+ * Minimum time between heartbeats across all GlobalServices. With more than 30 of them, the period grows instead of the
+ * load.
  */
 export const MIN_HEARTBEAT_GAP_MS = 1000
 

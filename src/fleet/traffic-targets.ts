@@ -11,25 +11,23 @@ import type { RankedMemberCluster } from './route-rank.ts'
 export type TrafficTarget = Readonly<{
   cluster: string
   ips: readonly Ip[]
-  /**
-   * The cluster's relative share of the GlobalService's traffic. It is at least 1, even for a cluster with weight 0.
-   */
+  /** Relative share of the traffic. It is at least 1, even for a cluster with weight 0. */
   weight: number
   /** Whether clients are sent to this cluster. The other targets are backups, in list order. */
   isServing: boolean
   /**
-   * Deadline in Unix seconds after which no client is sent to this cluster. Set only for the local cluster of a
-   * single-active GlobalService. The DNS server and HAProxy enforce it themselves, because the fleet controller may be
-   * dead by then.
+   * Deadline in Unix seconds after which no client is sent here. Set only for the local cluster of a strict
+   * GlobalService. The DNS server and the balancer enforce it themselves, because the fleet controller may be dead by
+   * then.
    */
   untilSeconds?: number
 }>
 
 export type TrafficTargetInput = Readonly<{
   service: Pick<GlobalService, 'policy' | 'weights'>
-  /** All member clusters of the GlobalService, in order of preference. */
+  /** All member clusters, in order of preference. */
   candidates: readonly RankedMemberCluster[]
-  /** Last known Service addresses of each member cluster, keyed by cluster name. */
+  /** Last known addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
 }>
 

@@ -16,21 +16,17 @@ import type { GlobalServiceEvaluation } from './global-service-evaluation-types.
 export class UnreachableHaproxyBackendTracker {
   /** `namespace/name` of the GlobalServices whose best target is a cluster of unknown health. */
   readonly #unknown = new Set<string>()
-  /** `namespace/name` of the GlobalServices that expose an HAProxy load balancer. */
+  /** `namespace/name` of the GlobalServices that expose a balancer. */
   readonly #balancers = new Set<string>()
-  /**
-   * Keys of the GlobalServices that have been evaluated, so that the HAProxy load balancers in front of them are
-   * reconciled again when one appears or is deleted.
-   */
+  /** Keys of the evaluated GlobalServices, so that balancers are reconciled again when one appears or is deleted. */
   readonly #evaluated = new Set<string>()
 
   readonly #namespace: string
   readonly #existsLocally: (key: string) => boolean
 
   /**
-   * Creates a tracker of the GlobalServices whose best target cluster has unknown health. `namespace` is the fleet
-   * controller's namespace. Only an HAProxy load balancer in it may depend on GlobalServices of other namespaces,
-   * because the balancer's status reveals their state.
+   * `namespace` is the fleet controller's namespace. Only a balancer in it may depend on GlobalServices of other
+   * namespaces, because its status reveals their state.
    */
   constructor(namespace: string, existsLocally: (key: string) => boolean) {
     this.#existsLocally = existsLocally
@@ -38,8 +34,8 @@ export class UnreachableHaproxyBackendTracker {
   }
 
   /**
-   * Records the evaluation of a GlobalService, or its deletion if null. Returns the GlobalServices that expose an
-   * HAProxy load balancer and must be reconciled again as a result.
+   * Records the evaluation of a GlobalService, or its deletion if null. Returns the balancers that must be reconciled
+   * again.
    */
   update(key: string, evaluation: Pick<GlobalServiceEvaluation, 'candidates' | 'targets'> | null): readonly string[] {
     if (!evaluation) this.#balancers.delete(key)

@@ -11,26 +11,18 @@ import { computeFingerprint, type SpecFingerprints } from './spec-fingerprint.ts
 
 /** The copy of a GlobalService in one remote cluster. */
 export type RemoteGlobalServiceCopy = Readonly<{
-  /** Whether the remote cluster is currently readable. If not, this is the last known copy of its GlobalService. */
+  /** Whether the cluster is currently readable. If not, this is its last known copy. */
   isAlive: boolean
   fingerprints: SpecFingerprints
-  /**
-   * The remote cluster's GlobalService object including its spec, or null if it has no hostnames or exceeds the storage
-   * limits.
-   */
+  /** The object with its spec, or null if it has no hostnames or exceeds the storage limits. */
   storedObject: KubeObject | null
 }>
 
 /** The hostnames found in the remote copies of one GlobalService. */
 export type RemoteHostnames = Readonly<{
-  /**
-   * The valid hostnames that the GlobalService has in remote clusters, in lower case, sorted and without duplicates.
-   */
+  /** Valid lower-case hostnames, sorted and without duplicates. */
   hostnames: readonly string[]
-  /**
-   * False if a remote cluster's copy of the GlobalService is invalid or was not stored, so that the cluster may serve
-   * hostnames that are not listed here.
-   */
+  /** False if a copy is invalid or was not stored, so that its cluster may serve further hostnames. */
   isComplete: boolean
 }>
 
@@ -111,10 +103,7 @@ export function sanitizeRemoteSpec(
   }
 }
 
-/**
- * Returns whether a remote cluster's copy of a GlobalService has a valid spec. An invalid spec has no per-field
- * fingerprints.
- */
+/** Returns whether a remote copy has a valid spec. An invalid spec has no per-field fingerprints. */
 function isValid({ fingerprints }: RemoteGlobalServiceCopy): boolean {
   return HOSTNAMES_FIELD in fingerprints
 }

@@ -7,10 +7,7 @@ export class LocalHealthAwareness {
   readonly #maxMultiplier: number
   #score = 0
 
-  /**
-   * Creates the local health score of a memberlist member (Lifeguard), which starts at 0 and stays below the given
-   * multiplier.
-   */
+  /** Creates a health score that starts at 0 and stays below the given multiplier. */
   constructor(maxMultiplier: number) {
     this.#maxMultiplier = maxMultiplier
   }

@@ -8,8 +8,8 @@
 type QueuedBroadcast = { readonly memberName: string; readonly bytes: Uint8Array; transmits: number; stale: boolean }
 
 /**
- * Maximum number of queued gossip broadcasts that are skipped because they do not fit in the packet, before broadcasts
- * that have been transmitted more often are tried.
+ * Maximum number of messages skipped because they do not fit in the packet, before messages with more transmissions are
+ * tried.
  */
 const MAX_SKIPPED_MESSAGES = 32
 
@@ -21,7 +21,7 @@ export function computeRetransmitLimit(retransmitMult: number, members: number):
 /** Queues membership updates until each has been gossiped the required number of times. */
 export class BroadcastQueue {
   readonly #byName = new Map<string, QueuedBroadcast>()
-  /** Queued gossip broadcasts, grouped by how often they have been transmitted. The newest is last in each group. */
+  /** Queued messages, indexed by their number of transmissions. The newest is last in each tier. */
   readonly #tiers: QueuedBroadcast[][] = []
 
   get size(): number {
@@ -47,8 +47,8 @@ export class BroadcastQueue {
   }
 
   /**
-   * Returns the queued gossip broadcasts for the next packet, within the budget's limits on count and total bytes,
-   * where each message costs an extra `overheadBytes`. A message is dropped from the queue after `limit` transmissions.
+   * Returns the messages for the next packet, within the budget's limits on count and total bytes, where each message
+   * costs an extra `overheadBytes`. A message is dropped from the queue after `limit` transmissions.
    */
   takeBatch(
     budget: Readonly<{ budgetBytes: number; overheadBytes: number; maxMessages: number }>,

@@ -183,10 +183,7 @@ export function encodeGossipMessage(message: GossipMessage): Uint8Array {
   }
 }
 
-/**
- * Returns the number of non-empty source fields, which identify the sender of a memberlist ping. Empty fields are
- * omitted from the encoding, as with Go's `omitempty`.
- */
+/** Returns the number of non-empty source fields. Empty fields are omitted, as with Go's `omitempty`. */
 function countSourceFields(message: PingMessage | IndirectPingMessage): number {
   return Number(message.sourceAddress.length > 0) + Number(message.sourceNode !== '') + Number(message.sourcePort > 0)
 }
@@ -243,12 +240,9 @@ function writeError(packer: MsgpackWriter, message: ErrorResponse): MsgpackWrite
   return packer.map(1).text('Error').text(message.message)
 }
 
-/** Default value of a byte field that is missing from a memberlist message. */
+/** Default value of a missing byte field. */
 const EMPTY = new Uint8Array(0)
-/**
- * Number of version bytes in a memberlist message: minimum, maximum and current version, for both the protocol and the
- * delegate.
- */
+/** Number of version bytes: minimum, maximum and current version, for both the protocol and the delegate. */
 const VERSION_COUNT = 6
 const UTF8_DECODER = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 

@@ -5,7 +5,7 @@
  */
 
 export type GossipConfig = Readonly<{
-  /** Timeout for establishing a memberlist TCP connection and exchanging its messages. */
+  /** Timeout for establishing a TCP connection and exchanging its messages. */
   tcpTimeoutMs: number
   /** Number of members asked to send an indirect ping when a direct ping fails. */
   indirectChecks: number
@@ -38,12 +38,10 @@ export type GossipConfig = Readonly<{
   gossipVerifyIncoming: boolean
   gossipVerifyOutgoing: boolean
   enableCompression: boolean
-  /** Maximum number of received memberlist messages waiting to be processed. Further messages are dropped. */
+  /** Maximum number of received messages waiting to be processed. Further messages are dropped. */
   handoffQueueDepth: number
   udpBufferSize: number
-  /**
-   * Interval at which the length of the memberlist broadcast queue is measured. The measurement is informational only.
-   */
+  /** Interval at which the length of the broadcast queue is measured. The measurement is informational only. */
   queueCheckIntervalMs: number
 }>
 

@@ -30,10 +30,7 @@ export const ENCRYPTION_OVERHEAD_BYTES = CIPHERTEXT_OFFSET + TAG_BYTES
 /** The AES-GCM key and the additional authenticated data (AAD). */
 export type AeadParams = Readonly<{ key: Uint8Array; additional: Uint8Array }>
 
-/**
- * Caches the crypto key objects for memberlist encryption, because creating one takes longer than decrypting a datagram
- * with it.
- */
+/** Caches key objects, because creating one takes longer than decrypting a datagram with it. */
 const keyObjectCache = new WeakMap<Uint8Array, KeyObject>()
 
 function getKeyObject(key: Uint8Array): KeyObject {

@@ -11,34 +11,25 @@
  */
 export type DirectPingRetry = Readonly<{ name: string; by: string; sequence: number; pingsLeft: number }>
 
-/**
- * Number of direct pings that are sent to check the UDP path to a memberlist member that acked only indirectly. At 20 %
- * packet loss, all of them fail in one of 27,000 checks.
- */
+/** Number of direct pings per check. At 20 % packet loss, all of them fail in one of 27,000 checks. */
 const PINGS_PER_CHECK = 10
 
 export class DirectPingRetryTracker {
-  /**
-   * Running checks of the direct UDP path to memberlist members, by member name. Each probe adds at most one, and each
-   * ends within seconds.
-   */
+  /** Running checks by member name. Each probe adds at most one, and each ends within seconds. */
   readonly #checks = new Map<string, DirectPingRetry>()
 
   get size(): number {
     return this.#checks.size
   }
 
-  /**
-   * Starts to check whether a memberlist member is reachable directly over UDP, unless such a check is already running
-   * for it.
-   */
+  /** Starts a direct path check, unless one is already running for the member. */
   start(check: Omit<DirectPingRetry, 'pingsLeft'>): void {
     if (!this.#checks.has(check.name)) this.#checks.set(check.name, { ...check, pingsLeft: PINGS_PER_CHECK })
   }
 
   /**
-   * Returns the checks of direct UDP paths to memberlist members for the next round of pings. Each check is returned
-   * one last time with no pings left, and then remains until it is removed.
+   * Returns the checks for the next round of pings. Each check is returned one last time with no pings left, and then
+   * remains until it is removed.
    */
   takeRound(): DirectPingRetry[] {
     const due = [...this.#checks.values()].filter(({ pingsLeft }) => pingsLeft >= 0)
@@ -46,10 +37,7 @@ export class DirectPingRetryTracker {
     return due
   }
 
-  /**
-   * Ends the check of a direct UDP path whose ping was acked with the given sequence number. Returns the memberlist
-   * member's name, or undefined if no check matches.
-   */
+  /** Ends the check with the given sequence number. Returns the member's name, or undefined if no check matches. */
   ack(sequence: number): string | undefined {
     const name = this.#checks.values().find((check) => check.sequence === sequence)?.name
     if (name !== undefined) this.remove(name)

@@ -32,10 +32,7 @@ import { decodeGossipPacket, type GossipWireConfig } from './udp-packet-codec.ts
 const MAX_UPDATES_PER_TICK = 256
 const SUSPICION_EXTENSION_MS = 1000
 const WARNING_INTERVAL_MS = 60_000
-/**
- * A list of member states received in a push/pull is always rebroadcast if it has at most this many entries, because it
- * then fits in a few packets.
- */
+/** A received state list up to this length is always rebroadcast, because it fits in a few packets. */
 const MAX_ALWAYS_REBROADCAST_STATES = 32
 
 const NO_HOSTS: ReadonlySet<string> = new Set()
@@ -151,8 +148,7 @@ export class GossipDispatcher {
   }
 
   /**
-   * Executes the actions that the memberlist state machine requests, such as broadcasts. Returns the number of live
-   * members to which the last urgent membership update was sent directly.
+   * Executes membership effects. Returns the number of live members to which the last urgent update was sent directly.
    */
   applyEffects(effects: readonly MembershipEffect[]): number {
     const nowMs = this.#options.clock.monotonicMs()
@@ -198,9 +194,9 @@ export class GossipDispatcher {
   }
 
   /**
-   * Merges the member states received in a memberlist push/pull. The first list that a member receives after a restart
-   * is already known to the cluster, so a long one is not rebroadcast. A list without this member's name is always
-   * rebroadcast, because that is how members that start together discover each other.
+   * Merges the states of a push/pull. The first list that a member receives after a restart is already known to the
+   * cluster, so a long one is not rebroadcast. A list without this member's name is always rebroadcast, because that is
+   * how members that start together discover each other.
    */
   #merge(states: readonly PushPullMemberState[]): void {
     const { size, self } = this.members
@@ -280,8 +276,8 @@ export class GossipDispatcher {
   }
 
   /**
-   * Expires overdue memberlist suspicions. While this node's link is down no refutation can arrive, so the deadlines
-   * are extended instead.
+   * Expires overdue suspicions. While this node's link is down no refutation can arrive, so the deadlines are extended
+   * instead.
    */
   readonly #expireSuspicions = (nowMs: number): void => {
     const isSuspended = this.#options.isDetectionSuspended?.()
@@ -290,8 +286,8 @@ export class GossipDispatcher {
   }
 
   /**
-   * Handles a pause of this process in memberlist failure detection. Timeouts that expired during the pause do not
-   * indicate that other members failed, so the current probe is abandoned and suspicions are extended.
+   * Handles a pause of this process. Timeouts that expired during the pause do not indicate remote failures, so the
+   * current probe is abandoned and suspicions are extended.
    */
   #onPause(pausedMs: number, nowMs: number): void {
     this.#probeRunner.abandon(nowMs)
@@ -319,10 +315,7 @@ export class ReceivedUpdateQueue {
   readonly #alive: MemberUpdate[] = []
   readonly #others: MemberUpdate[] = []
 
-  /**
-   * Creates a queue for received memberlist messages that holds up to `depth` alive messages and up to `depth` other
-   * updates.
-   */
+  /** Creates a queue that holds up to `depth` alive messages and up to `depth` other updates. */
   constructor(depth: number) {
     this.#depth = depth
   }
@@ -331,7 +324,7 @@ export class ReceivedUpdateQueue {
     return this.#alive.length + this.#others.length
   }
 
-  /** Queues a received membership update. Returns false if the queue is full and the update was dropped. */
+  /** Adds an update. Returns false if the queue is full and the update was dropped. */
   enqueue(update: MemberUpdate): boolean {
     const queue = update.type === 'alive' ? this.#alive : this.#others
     if (queue.length >= this.#depth) return false

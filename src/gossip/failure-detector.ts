@@ -34,7 +34,7 @@ export type SwimProberDeps = Readonly<{
   members: MemberTable
   awareness: LocalHealthAwareness
   random: RandomSource
-  /** Returns the name of the suspected memberlist member that is closest to being declared dead. */
+  /** Returns the name of the suspect that is closest to being declared dead. */
   findMostUrgentSuspect: () => string | undefined
 }>
 
@@ -72,7 +72,7 @@ export class SwimFailureDetector {
     this.#nextStartMs = nowMs + deps.random() * config.probeIntervalMs
   }
 
-  /** Returns when the memberlist failure detector must next be run by calling `advance`, in monotonic milliseconds. */
+  /** Returns when `advance` must be called next, in monotonic milliseconds. */
   get nextMs(): number {
     const running = this.#running
     if (!running) return this.#nextStartMs
@@ -100,8 +100,8 @@ export class SwimFailureDetector {
   }
 
   /**
-   * Handles the ack of a memberlist ping. Returns the name of the probed member, or undefined if the sequence number
-   * does not match the current probe.
+   * Handles an ack. Returns the name of the probed member, or undefined if the sequence number does not match the
+   * current probe.
    */
   ack(sequence: number): string | undefined {
     const running = this.#running
@@ -116,16 +116,13 @@ export class SwimFailureDetector {
   }
 
   /**
-   * Records that the probed memberlist member acked over TCP. The ack takes effect only at the end of the probe
-   * interval, because a UDP ack is preferred.
+   * Records an ack received over TCP. It takes effect only at the end of the interval, because a UDP ack is preferred.
    */
   tcpAck(sequence: number): void {
     if (this.#running?.ping.sequence === sequence) this.#running.isAckedOverTcp = true
   }
 
-  /**
-   * Ends the current memberlist probe without a result, because this process was paused and may have missed the ack.
-   */
+  /** Ends the current probe without a result, because this process was paused and may have missed the ack. */
   abandon(nowMs: number): void {
     if (!this.#running) return
     this.#running = undefined
@@ -152,8 +149,8 @@ export class SwimFailureDetector {
   }
 
   /**
-   * Returns, on every second call, the suspected member that is closest to being declared dead. Probing it delivers the
-   * suspect message and may show that it is alive.
+   * Returns the most urgent suspect on every second call. Probing it delivers the suspect message and may show that it
+   * is alive.
    */
   #pickSuspect(): Member | undefined {
     const name = this.#isRoundRobinNext ? undefined : this.#deps.findMostUrgentSuspect()

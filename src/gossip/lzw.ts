@@ -15,11 +15,11 @@ const MAX_WIDTH = 12
 const TABLE_SIZE = 1 << MAX_WIDTH
 const INITIAL_BUFFER_BYTES = 1024
 
-/** The LZW encoder's dictionary as a trie: each entry's first child, next sibling, and last byte. */
+/** The encoder's table as a trie: each entry's first child, next sibling, and last byte. */
 const firstChild = new Uint16Array(TABLE_SIZE)
 const nextSibling = new Uint16Array(TABLE_SIZE)
 const lastByte = new Uint8Array(TABLE_SIZE)
-/** The LZW decoder's dictionary: each entry's offset in the output, and its length. */
+/** The decoder's table: each entry's offset in the output, and its length. */
 const entryStart = new Uint32Array(TABLE_SIZE)
 const entryLength = new Uint32Array(TABLE_SIZE)
 
@@ -50,7 +50,7 @@ class CodeWriter {
   }
 }
 
-/** Returns the LZW dictionary entry for the string `code` followed by `byte`, or 0 if there is none. */
+/** Returns the table entry for the string `code` followed by `byte`, or 0 if there is none. */
 function findExtension(code: number, byte: number): number {
   let entry = firstChild[code] ?? 0
   while (entry !== 0 && lastByte[entry] !== byte) entry = nextSibling[entry] ?? 0
@@ -67,8 +67,8 @@ export function compressLzw(bytes: Uint8Array): Uint8Array {
     firstChild.fill(0)
   }
   /**
-   * Adds an entry to the LZW dictionary and stores its code in `newest`. Returns false if the dictionary was full and
-   * has been cleared instead.
+   * Adds a table entry and stores its code in `newest`. Returns false if the table was full and has been cleared
+   * instead.
    */
   const addEntry = (): boolean => {
     newest++
@@ -113,10 +113,7 @@ class BoundedBuffer {
     this.bytes = new Uint8Array(Math.min(INITIAL_BUFFER_BYTES, maxBytes))
   }
 
-  /**
-   * Ensures that the LZW output buffer has capacity for `count` more bytes. Returns false if that would exceed its size
-   * limit.
-   */
+  /** Ensures capacity for `count` more bytes. Returns false if that would exceed the limit. */
   ensureCapacity(count: number): boolean {
     const needed = this.length + count
     if (needed > this.#maxBytes) return false
@@ -140,7 +137,7 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
   let bitCount = 0
   let width = MIN_WIDTH
   let next = END
-  /** Offset at which the output of the previous LZW code starts, or -1 if the next code adds no dictionary entry. */
+  /** Offset at which the output of the previous code starts, or -1 if the next code adds no entry. */
   let lastStart = -1
   for (;;) {
     for (; bitCount < width; bitCount += 8) {
@@ -179,10 +176,7 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
   }
 }
 
-/**
- * Appends the byte string that an LZW code stands for to the output. The string's last byte may be the first byte
- * appended by this call.
- */
+/** Appends the string of a code to the output. The string's last byte may be the first byte appended by this call. */
 function expand(code: number, out: BoundedBuffer): MalformedGossip | null {
   const length = code < CLEAR ? 1 : (entryLength[code] ?? 0)
   if (!out.ensureCapacity(length)) return { malformed: 'tooLarge' }

@@ -9,21 +9,18 @@ export type MemberState = PushPullMemberState['state']
 
 export type Member = {
   readonly name: string
-  /** IP address of the memberlist member in 4 or 16 bytes, as the member sent it. */
+  /** IP address in 4 or 16 bytes, as the member sent it. */
   address: Uint8Array
   port: number
   meta: Uint8Array
   versions: Uint8Array
   state: MemberState
   incarnation: number
-  /** When the memberlist member entered its current state, in monotonic milliseconds. */
+  /** When the member entered its current state, in monotonic milliseconds. */
   sinceMs: number
   /** When the member last acked a probe over any path, in monotonic milliseconds. */
   lastAckMs?: number | undefined
-  /**
-   * The fallback path, such as TCP or a relay, over which the memberlist member is reachable. Unset while it acks
-   * direct UDP pings.
-   */
+  /** The fallback path over which the member is reachable. Unset while it acks direct UDP pings. */
   reachableVia?: IndirectReachabilityPath | undefined
 }
 
@@ -53,10 +50,7 @@ export const MEMBERLIST_VERSIONS = Uint8Array.of(1, 5, 2, 0, 0, 0)
 
 const UNSPECIFIED_ADDRESS = /^(?:0\.0\.0\.0|::)$/
 
-/**
- * Caches the formatted IP addresses of memberlist members, because every change to one member causes all members to be
- * listed.
- */
+/** Caches formatted addresses, because every change to one member causes all members to be listed. */
 const addressTextCache = new WeakMap<Uint8Array, string>()
 
 export function toMemberView(member: Member): MemberView {

@@ -22,27 +22,27 @@ export type MemberlistOptions = Readonly<{
   key: Uint8Array | null
   /** The memberlist label that separates clusters, or '' for none. */
   label: string
-  /** Metadata of the local memberlist member, at most 512 bytes. */
+  /** Node metadata of at most 512 bytes. */
   meta: Uint8Array
   network: SocketFactory
   clock: Clock
   random: () => number
   log: Log
   /**
-   * Whether to start by only observing the memberlist. Until `appear` is called, this member only learns the
-   * membership: it omits itself from push/pulls, acks no pings and sends no packets.
+   * Whether to start in observer mode. Until `appear` is called, this member only learns the membership: it omits
+   * itself from push/pulls, acks no pings and sends no packets.
    */
   isHidden?: boolean
   /**
-   * Returns whether memberlist failure detection is suspended because this node's link is down. Meanwhile no member is
-   * probed and no suspicion expires.
+   * Returns whether failure detection is suspended because this node's link is down. Meanwhile no member is probed and
+   * no suspicion expires.
    */
   isDetectionSuspended?: () => boolean
-  /** Memberlist members that are treated as alive at startup, without being broadcast. */
+  /** Members that are treated as alive at startup, without being broadcast. */
   known?: readonly Omit<Member, 'state' | 'sinceMs'>[]
   /**
-   * Returns the IP addresses at which memberlist members may run. Connections from other clients cannot evict the TCP
-   * streams from these addresses. The number of addresses also determines the maximum message size.
+   * Returns the addresses at which members may run. Connections from other clients cannot evict their streams. The
+   * number of addresses also determines the maximum message size.
    */
   hosts?: () => ReadonlySet<string>
   /**
@@ -63,16 +63,14 @@ export type MemberlistEventDelegate = Readonly<{
    * exit some member has missed.
    */
   onNameConflict?(conflictingNode: DuplicateNameNode): void
-  /**
-   * Called when the fallback path, such as TCP or a relay, over which a live memberlist member is reachable changes.
-   */
+  /** Called when the fallback path over which a live member is reachable changes. */
   onReachabilityChange?(member: MemberView): void
   /** Called when a malformed message arrives over TCP. Any unauthenticated client can trigger this. */
   onMalformedStream?(): void
   hasProofOfLife(name: string): boolean
   /**
-   * Returns whether BFD has recently received a packet from a suspected memberlist member. Called when its suspicion
-   * expires, and then every 3 s while the result is true.
+   * Returns whether BFD has recently received a packet from a suspect. Called when its suspicion expires, and then
+   * every 3 s while the result is true.
    */
   hasFreshProof?(member: MemberView): boolean
 }>
@@ -87,40 +85,36 @@ export type MemberlistCounters = Readonly<{
 
 /** The local member of a gossip cluster that is compatible with hashicorp/memberlist. */
 export type Memberlist = Readonly<{
-  /** The local address to which memberlist's UDP and TCP sockets are bound. */
+  /** The local address to which the UDP and TCP sockets are bound. */
   local: SocketAddress
   listen(listener: MemberlistEventDelegate): void
-  /** Whether this node still only observes the memberlist and is invisible to the other members. */
+  /** Whether this member is still in observer mode and invisible to the other members. */
   isHidden: boolean
   /**
-   * While this node only observes the memberlist, the metadata of a previous member with the same name that the other
-   * members still consider alive. Otherwise null.
+   * In observer mode, the metadata of a previous member with the same name that the others still consider alive;
+   * otherwise null.
    */
   predecessor: Uint8Array | null
-  /**
-   * Makes this node visible in the memberlist, which it has only observed so far, and immediately sends an alive
-   * message to the known members.
-   */
+  /** Leaves observer mode and immediately sends an alive message to the known members. */
   broadcastAlive(): void
   /**
    * Performs a push/pull with the given peers concurrently. Resolves to the number that responded, and never rejects.
    */
   join(peers: readonly SocketAddress[]): Promise<number>
   /**
-   * Checks for a memberlist name conflict. Resolves to whether a node with this member's name and encryption key acks a
-   * TCP ping at the given address within `timeoutMs`.
+   * Resolves to whether a node with this member's name and key acks a TCP ping at the given address within `timeoutMs`.
    */
   probeNameConflict(address: SocketAddress, timeoutMs: number): Promise<boolean>
   /** Resolves to whether the named member acks a TCP ping within `timeoutMs`. */
   pingOverTcp(name: string, timeoutMs: number): Promise<boolean>
   /**
-   * Reclaims this member's memberlist name after another node that used the same name has gone. Broadcasts a leave for
-   * that node and an alive message with the local address.
+   * Reclaims this member's name after the conflicting node has gone, by broadcasting a leave for that node and an alive
+   * message with the local address.
    */
   reclaimName(conflictingNode: DuplicateNameNode): void
-  /** Returns all known memberlist members, including the local one and dead members that have not been reaped. */
+  /** Returns all known members, including the local one and dead members that have not been reaped. */
   members(): readonly MemberView[]
-  /** Updates the local member's memberlist metadata and broadcasts it immediately with a new incarnation number. */
+  /** Updates the local metadata and broadcasts it immediately with a new incarnation number. */
   setMeta(meta: Uint8Array): void
   /**
    * Marks a member dead and broadcasts that immediately. Called when a faster failure detector (BFD) has lost the
@@ -128,20 +122,19 @@ export type Memberlist = Readonly<{
    */
   declareDead(name: string): void
   /**
-   * Marks the memberlist members that were declared dead within the last `withinMs` as alive again. Called when the
-   * cause turned out to be a failure of this node's own link.
+   * Marks the members that died within the last `withinMs` alive again. Called when the cause was this node's own link.
    */
   revokeRecentDeaths(withinMs: number): void
   /** Performs a push/pull with up to three live members. Resolves to false if none of them responded. */
   resync(): Promise<boolean>
   /**
-   * Broadcasts that this member is leaving the memberlist gracefully. Resolves when the message has been sent, or after
-   * `timeoutMs`. This member keeps responding until `close`.
+   * Broadcasts a graceful leave. Resolves when it has been sent, or after `timeoutMs`. This member keeps responding
+   * until `close`.
    */
   leave(timeoutMs: number): Promise<void>
   /**
-   * Closes the memberlist sockets without notifying other members. Unless `leave` was called, they will detect this
-   * member as failed.
+   * Closes the sockets without notifying other members. Unless `leave` was called, they will detect this member as
+   * failed.
    */
   close(): void
   counters(): MemberlistCounters

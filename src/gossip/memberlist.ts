@@ -44,7 +44,7 @@ export type {
 /** Number of concurrent push/pulls in one `join`, and in one `resync`, which succeeds with the first response. */
 const MAX_CONCURRENT_JOINS = 8
 const RESYNC_PEER_COUNT = 3
-/** Time allowed for the kernel to accept the memberlist packets that were sent. */
+/** Time allowed for the kernel to accept the packets that were sent. */
 const FLUSH_MS = 5
 
 class SwimMemberlist implements Memberlist {
@@ -201,7 +201,7 @@ export async function startMemberlist(options: MemberlistOptions): Promise<Membe
 }
 
 type Sockets = Readonly<{ datagrams: DatagramSocket; streams: StreamServer }>
-/** Holds the dispatcher that handles incoming memberlist traffic. It is null until the dispatcher has been created. */
+/** Holds the dispatcher for incoming data, which is null until it has been created. */
 type DispatcherRef = { dispatcher: GossipDispatcher | null }
 
 /** Maximum number of bind attempts with port 0. The port that the kernel selects for UDP may be in use for TCP. */

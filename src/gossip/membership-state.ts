@@ -43,13 +43,13 @@ type MembershipConfig = Readonly<{
   probeIntervalMs: number
   random: RandomSource
   /**
-   * Returns whether BFD, which detects failures faster than memberlist, considers a member alive. If so, the member
-   * gets 3 s to refute before memberlist declares it dead.
+   * Returns whether a faster failure detector (BFD) considers the member alive. If so, the member gets 3 s to refute
+   * before it is declared dead.
    */
   hasProofOfLife: (name: string) => boolean
   /**
-   * Returns whether BFD has recently received a packet from a suspected memberlist member. As long as it has, the
-   * suspicion is extended by 3 s at a time.
+   * Returns whether BFD has recently received a packet from the member. As long as it has, the suspicion is extended by
+   * 3 s at a time.
    */
   hasFreshProof: (member: Member) => boolean
 }>
@@ -59,10 +59,7 @@ export class SwimMembership {
   readonly members: MemberTable
   readonly #config: MembershipConfig
   readonly #suspicions = new Map<string, SuspicionTimer>()
-  /**
-   * For memberlist members that BFD considers alive, the highest incarnation for which a dead message has been
-   * forwarded.
-   */
+  /** For members that BFD considers alive, the highest incarnation for which a dead message has been forwarded. */
   readonly #forwardedDeaths = new Map<string, number>()
   #leaving = false
 
@@ -71,10 +68,7 @@ export class SwimMembership {
     this.#config = config
   }
 
-  /**
-   * Returns whether a membership update about another member duplicates one that was already applied, as most gossiped
-   * updates do.
-   */
+  /** Returns whether an update about another member duplicates one that was already applied, as most updates do. */
   isKnown(update: MemberUpdate): boolean {
     const known = this.members.get(update.node)
     if (!known || known === this.members.self || update.incarnation > known.incarnation) return false
@@ -125,9 +119,8 @@ export class SwimMembership {
   }
 
   /**
-   * Marks the memberlist members that were declared dead since `sinceMs` as alive again. Their `alive` messages
-   * displace the queued `dead` messages. The incarnation numbers stay the same, so a member that has itself detected
-   * such a failure ignores these messages.
+   * Makes the members that have died since `sinceMs` alive again. Their `alive` messages displace the queued `dead`
+   * messages. The incarnations stay, so a member that has seen such a death for itself ignores them.
    */
   revokeDeaths(sinceMs: number, nowMs: number): MembershipEffect[] {
     const dead = this.members.all().filter((member) => member.state === 'dead' && member.sinceMs >= sinceMs)
@@ -143,9 +136,9 @@ export class SwimMembership {
   }
 
   /**
-   * Reclaims this member's memberlist name from a dead node that some members still associate with it: a previous
-   * process at another address, or a departed member. Broadcasts a leave for that node, followed by an alive message
-   * with the local address.
+   * Reclaims this member's name from a dead node that some members still associate with it: a previous process at
+   * another address, or a departed member. Broadcasts a leave for that node, followed by an alive message with the
+   * local address.
    */
   reclaimName(incarnation: number): MembershipEffect[] {
     const { name } = this.members.self
@@ -169,8 +162,8 @@ export class SwimMembership {
   }
 
   /**
-   * Declares suspected memberlist members dead once their suspicion deadline has passed. A suspect that has shown a
-   * sign of life gets another suspect message and more time instead.
+   * Declares suspects dead whose deadline has passed. A suspect that has shown a sign of life gets another suspect
+   * message and more time instead.
    */
   expireSuspicions(nowMs: number): MembershipEffect[] {
     const effects: MembershipEffect[] = []
@@ -190,18 +183,15 @@ export class SwimMembership {
   }
 
   /**
-   * Records that a suspected memberlist member acked a probe. Only the suspect's own alive message clears the
-   * suspicion, but the ack keeps the local member from declaring it dead.
+   * Records that a suspect acked a probe. Only its own alive message clears the suspicion, but the ack keeps this
+   * member from declaring it dead.
    */
   recordAck(name: string): void {
     const suspicion = this.#suspicions.get(name)
     if (suspicion) suspicion.hasAcked = true
   }
 
-  /**
-   * Records the path over which a memberlist member acked a ping, such as TCP or a relay. Undefined means the direct
-   * UDP path.
-   */
+  /** Records the path over which a member acked. Undefined means the direct UDP path. */
   setReachableVia(member: Member, reachableVia: IndirectReachabilityPath | undefined): MembershipEffect[] {
     if (member.reachableVia?.way === reachableVia?.way) return []
     member.reachableVia = reachableVia
@@ -255,8 +245,8 @@ export class SwimMembership {
   }
 
   /**
-   * Handles a memberlist alive message about the local member. A message with an older incarnation is only an echo of
-   * this member's own. So is one with an equal incarnation, unless it carries the metadata of a previous process.
+   * Handles an alive message about the local member. An older incarnation is an echo. So is an equal one, unless it
+   * carries the metadata of a previous process.
    */
   #handleLocalAlive(alive: AliveMessage): MembershipEffect[] {
     const { self } = this.members
@@ -330,10 +320,7 @@ export class SwimMembership {
     return { ...toBroadcast(toAliveMessage(self)), urgent: true }
   }
 
-  /**
-   * Restarts the suspicion of a memberlist member with the minimum timeout, because the member has already had a long
-   * one.
-   */
+  /** Restarts a suspicion with the minimum timeout, because the member has already had a long one. */
   #restartSuspicion(member: Member, nowMs: number): MembershipEffect {
     const times = { ...computeSuspicionTimeouts(this.#config, this.members.size), expectedConfirmations: 0 }
     this.#suspicions.set(member.name, new SuspicionTimer(this.members.self.name, times, nowMs))
@@ -376,9 +363,7 @@ function toBroadcast(update: MemberUpdate): BroadcastEffect {
   return { type: 'broadcast', memberName: update.node, update, urgent: false }
 }
 
-/**
- * Creates the record of a memberlist member from an alive message. Its state is `dead` until the message is applied.
- */
+/** Creates a member record from an alive message. Its state is `dead` until the message is applied. */
 function createMember(
   { node, address, port, meta, versions }: AliveMessage,
   incarnation: number,

@@ -40,8 +40,7 @@ export type AliveMessage = Readonly<{
   port: number
   meta: Uint8Array
   /**
-   * Minimum, maximum and current version of the memberlist protocol and of the delegate: six numbers, or none from an
-   * old member.
+   * Minimum, maximum and current version of the protocol and of the delegate: six numbers, or none from an old member.
    */
   versions: Uint8Array
 }>

@@ -18,16 +18,10 @@
  */
 export type MsgpackScalar = number | boolean | null | Uint8Array | undefined
 
-/**
- * Maximum number of fields in a msgpack map, to prevent memory exhaustion. The largest real memberlist message has
- * eight.
- */
+/** Maximum number of fields in a map, to prevent memory exhaustion. The largest real message has eight. */
 const MAX_FIELDS = 64
 
-/**
- * Two tables of sizes in bytes, indexed by msgpack tag minus 0xc0. One has the size of the length or count that follows
- * the tag, and the other the size of a fixed-size body.
- */
+/** Sizes in bytes, indexed by tag minus 0xc0: of the length or count that follows the tag, and of a fixed-size body. */
 const LENGTH_BYTES = [0, 0, 0, 0, 1, 2, 4, 1, 2, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 4, 2, 4, 2, 4]
 const FIXED_BYTES = [0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 4, 8, 1, 2, 4, 8, 1, 2, 4, 8, 2, 3, 5, 9, 17, 0, 0, 0, 0, 0, 0, 0]
 
@@ -47,8 +41,8 @@ class ValueHeader {
   children = 0
 
   /**
-   * Parses the header of the msgpack value at offset `at`. Returns 'more' if the header is incomplete. After 'read',
-   * the body may still be incomplete.
+   * Parses the header at offset `at`. Returns 'more' if the header is incomplete. After 'read', the body may still be
+   * incomplete.
    */
   read(bytes: Uint8Array, at: number): 'read' | 'more' | 'bad' {
     const tag = bytes[at]
@@ -77,7 +71,7 @@ class ValueHeader {
     return 'read'
   }
 
-  /** Decodes this msgpack value as a scalar. A raw byte string shares memory with `bytes`. */
+  /** Decodes the value as a scalar. A raw value shares memory with `bytes`. */
   decodeScalar(bytes: Uint8Array): MsgpackScalar {
     const { tag, bodyAt, bodyBytes } = this
     if (tag < 0x80) return tag
@@ -96,10 +90,10 @@ export class MsgpackScanner {
   readonly #header = new ValueHeader()
   readonly #limit: number
   #remaining: number
-  /** Offset of the next msgpack value, which may lie beyond the bytes received so far. */
+  /** Offset of the next value, which may lie beyond the bytes received so far. */
   at: number
 
-  /** Creates a scanner for `values` msgpack values that start at offset `at` and must end within `limit` bytes. */
+  /** Creates a scanner for `values` values that start at offset `at` and must end within `limit` bytes. */
   constructor(at: number, values: number, limit: number) {
     this.at = at
     this.#remaining = values
@@ -107,8 +101,8 @@ export class MsgpackScanner {
   }
 
   /**
-   * Scans the msgpack bytes received so far, which must begin with the bytes of the previous call. Returns 'done' once
-   * all values are complete; `at` is then their end offset.
+   * Scans the bytes received so far, which must extend those of the previous call. Returns 'done' once all values are
+   * complete; `at` is then their end offset.
    */
   advance(bytes: Uint8Array): 'done' | 'more' | 'bad' | 'tooLarge' {
     while (this.#remaining > 0) {
@@ -182,12 +176,12 @@ export class MsgpackWriter {
     return this
   }
 
-  /** Appends one byte to the msgpack output without a type tag, such as a memberlist message type. */
+  /** Writes one untagged byte, such as a message type. */
   byte(value: number): this {
     return this.#put(value, 0, 0)
   }
 
-  /** Appends bytes to the msgpack output as they are, without a type tag. */
+  /** Writes untagged bytes. */
   bytes(bytes: Uint8Array): this {
     this.#ensureCapacity(bytes.length)
     this.#bytes.set(bytes, this.#length)
@@ -199,17 +193,14 @@ export class MsgpackWriter {
     return this.byte(0x80 | fieldCount)
   }
 
-  /** Writes an integer from 0 to 2³² − 1 in msgpack as Go encodes an unsigned field. */
+  /** Writes an integer from 0 to 2³² − 1 as Go encodes an unsigned field. */
   unsigned(value: number): this {
     if (value < 0x80) return this.byte(value)
     if (value < 0x100) return this.#put(0xcc, value, 1)
     return value < 0x1_0000 ? this.#put(0xcd, value, 2) : this.#put(0xce, value, 4)
   }
 
-  /**
-   * Writes an integer from 0 to 2³¹ − 1 in msgpack as Go encodes a signed field: with the tags for signed integers, but
-   * never as int 8.
-   */
+  /** Writes an integer from 0 to 2³¹ − 1 as Go encodes a signed field: with signed tags, but never int 8. */
   signed(value: number): this {
     if (value < 0x80) return this.byte(value)
     return value < 0x8000 ? this.#put(0xd1, value, 2) : this.#put(0xd2, value, 4)
@@ -230,12 +221,12 @@ export class MsgpackWriter {
     return this.bytes(value)
   }
 
-  /** Writes a msgpack raw byte string, or nil if it is empty, as Go encodes a nil slice. */
+  /** Writes a raw value, or nil if it is empty, as Go encodes a nil slice. */
   rawOrNil(value: Uint8Array): this {
     return value.length === 0 ? this.byte(0xc0) : this.raw(value)
   }
 
-  /** Returns all bytes of the msgpack output written so far. */
+  /** Returns all written bytes. */
   finish(): Uint8Array {
     return this.#bytes.subarray(0, this.#length)
   }

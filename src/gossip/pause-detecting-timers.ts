@@ -12,14 +12,14 @@ export class GossipTimers {
   readonly #clock: Clock
   readonly #lateMs: number
   readonly #onPause: (pausedMs: number, nowMs: number) => void
-  /** When any memberlist timer last fired, in monotonic milliseconds. */
+  /** When a timer last fired, in monotonic milliseconds. */
   #lastMs: number
   readonly #armed = new Map<TimerName, Timer>()
   #isClosed = false
 
   /**
-   * Creates the set of memberlist timers. A timer that fires more than `lateMs` late indicates that the process was
-   * paused, and `onPause` is called with an upper bound of the pause's duration.
+   * Creates the timer set. A timer that fires more than `lateMs` late indicates a pause, and `onPause` is called with
+   * an upper bound of its duration.
    */
   constructor(clock: Clock, lateMs: number, onPause: (pausedMs: number, nowMs: number) => void) {
     this.#clock = clock

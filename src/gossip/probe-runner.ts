@@ -36,8 +36,7 @@ type ProbeRunnerDeps = Readonly<{
   random: RandomSource
   applyEffects: (effects: readonly MembershipEffect[]) => unknown
   /**
-   * Returns whether this node's link is down, in which case a failed memberlist probe would not indicate a failure of
-   * its target.
+   * Returns whether this node's link is down, in which case a failed probe would not indicate a failure of its target.
    */
   isSuspended: () => boolean
 }>
@@ -58,17 +57,14 @@ export class SwimProbeRunner {
     this.#relays = new IndirectPingTable(config.probeTimeoutMs)
   }
 
-  /**
-   * Starts the periodic memberlist probes. With an interval of 0 no member is probed, but incoming pings are still
-   * acked.
-   */
+  /** Starts periodic probing. With an interval of 0 no member is probed, but incoming pings are still acked. */
   start(): void {
     if (this.#config.probeIntervalMs > 0) this.#armProbe()
   }
 
   /**
-   * Discards all pending memberlist probes, indirect pings and checks of the direct UDP path, because this process was
-   * paused and may have missed acks.
+   * Discards all pending probes, indirect pings and path checks, because this process was paused and may have missed
+   * acks.
    */
   abandon(nowMs: number): void {
     this.#detector.abandon(nowMs)
@@ -163,8 +159,8 @@ export class SwimProbeRunner {
   }
 
   /**
-   * Finishes a check of the direct path to a memberlist member in which no UDP ping was acked. A TCP ping decides
-   * whether the member is reachable over TCP or only through another member that relays pings.
+   * Finishes a direct path check in which no UDP ping was acked. A TCP ping decides whether the member is reachable
+   * over TCP or only through the relay.
    */
   async #finishDirectPathCheck(member: Member, check: DirectPingRetry): Promise<void> {
     const { transport, membership, applyEffects } = this.#deps
@@ -180,10 +176,7 @@ export class SwimProbeRunner {
     this.#deps.sender.sendToAddress(to, message)
   }
 
-  /**
-   * Sends a memberlist message over UDP. Queued membership updates are piggybacked on it only if the destination is a
-   * member at its known address.
-   */
+  /** Sends a message, and piggybacks queued updates only if the destination is a member at its known address. */
   #send(name: string, to: SocketAddress, message: GossipMessage): void {
     const member = this.#findMemberAtAddress(name, to)
     if (member) this.#deps.sender.sendToMember(member, message)
@@ -269,10 +262,7 @@ const NACK_TIMEOUT_FRACTION = 0.8
  */
 export class IndirectPingTable {
   readonly #timeoutMs: number
-  /**
-   * Pending indirect ping requests from other members, by local sequence number. All have the same timeout, so
-   * insertion order is expiry order.
-   */
+  /** Pending requests by local sequence number. All have the same timeout, so insertion order is expiry order. */
   readonly #waiting = new Map<number, PendingIndirectPing>()
 
   constructor(timeoutMs: number) {
@@ -280,8 +270,7 @@ export class IndirectPingTable {
   }
 
   /**
-   * Registers another member's indirect ping request under the sequence number of the ping that this member sends for
-   * it. Returns false if too many requests are pending.
+   * Registers a request under the sequence number of the local ping. Returns false if too many requests are pending.
    */
   add(localSequence: number, relay: IndirectPingRequest, nowMs: number): boolean {
     if (this.#waiting.size >= MAX_PENDING_INDIRECT_PINGS) return false
@@ -290,17 +279,14 @@ export class IndirectPingTable {
     return true
   }
 
-  /**
-   * Removes and returns the indirect ping request whose target has acked the ping that this member sent on the
-   * requester's behalf. Returns undefined if there is none.
-   */
+  /** Removes and returns the request whose local ping was acked, or returns undefined if there is none. */
   ack(localSequence: number): IndirectPingRequest | undefined {
     const relay = this.#waiting.get(localSequence)
     this.#waiting.delete(localSequence)
     return relay
   }
 
-  /** Returns the relayed indirect ping requests for which a nack is now due, and removes those that have timed out. */
+  /** Returns the requests for which a nack is now due, and removes those that have timed out. */
   expire(nowMs: number): IndirectPingRequest[] {
     const nacks: IndirectPingRequest[] = []
     for (const [localSequence, waiting] of this.#waiting) {
@@ -312,9 +298,7 @@ export class IndirectPingTable {
     return nacks
   }
 
-  /**
-   * Returns when the next relayed indirect ping times out and `expire` must be called, or undefined if none is pending.
-   */
+  /** Returns when `expire` must be called next, or undefined if no request is pending. */
   nextMs(): number | undefined {
     let next: number | undefined
     for (const { nackAtMs, endMs, isNacked } of this.#waiting.values()) {
@@ -324,10 +308,7 @@ export class IndirectPingTable {
     return next
   }
 
-  /**
-   * Drops all pending indirect ping requests without sending nacks, because this process was paused and may have missed
-   * the acks.
-   */
+  /** Drops all pending requests without sending nacks, because this process was paused and may have missed the acks. */
   clear(): void {
     this.#waiting.clear()
   }

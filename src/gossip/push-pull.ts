@@ -15,7 +15,7 @@ import type { GossipWireConfig } from './udp-packet-codec.ts'
 
 /** Maximum number of incoming push/pull requests served concurrently, as in memberlist. */
 const MAX_CONCURRENT_PUSH_PULLS = 128
-/** Time allowed for a new memberlist TCP connection to send its first bytes. Real members send immediately. */
+/** Time allowed for a new connection to send its first bytes. Real members send immediately. */
 const FIRST_BYTE_TIMEOUT_MS = 3000
 
 export type PushPullTransportOptions = GossipStreamLimiterOptions &
@@ -25,12 +25,9 @@ export type PushPullTransportOptions = GossipStreamLimiterOptions &
     clock: Clock
     envelope: GossipWireConfig
     timeoutMs: number
-    /**
-     * Returns whether this node only observes the memberlist without being visible in it. In that mode it does not ack
-     * pings.
-     */
+    /** Returns whether this member is in observer mode, in which it does not ack pings. */
     isHidden?: () => boolean
-    /** Returns the states of all known memberlist members, to be sent in a push/pull. */
+    /** Returns the states of all known members. */
     states: () => readonly PushPullMemberState[]
     onStates: (states: readonly PushPullMemberState[]) => void
     onDrop: (reason: GossipDropReason) => void
@@ -38,7 +35,7 @@ export type PushPullTransportOptions = GossipStreamLimiterOptions &
 
 type ReceiveOptions = Readonly<{
   timeoutMs: number
-  /** Whether this member opened the memberlist TCP connection and is waiting for the response. */
+  /** Whether this member opened the connection and is waiting for the response. */
   isResponse: boolean
   onClosed: () => void
 }>
@@ -70,7 +67,7 @@ export class PushPullTransport {
     return response?.type === 'ack' && response.sequence === ping.sequence
   }
 
-  /** Handles an incoming memberlist TCP connection. */
+  /** Handles an incoming TCP connection. */
   serve(stream: ByteStream): void {
     if (this.#isClosed) return stream.destroy()
     let release: (() => void) | undefined
@@ -105,8 +102,8 @@ export class PushPullTransport {
   }
 
   /**
-   * Returns whether a memberlist TCP ping is addressed to this member. One of this member's own pings that is reflected
-   * back is not acked, because the sender could pass the ack off as its own.
+   * Returns whether a ping is addressed to this member. A reflected ping is not acked, because the sender could pass
+   * the ack off as its own.
    */
   #shouldAck({ node, sourceNode, sourceAddress }: PingMessage): boolean {
     const { name, address } = this.#options.self
@@ -115,8 +112,8 @@ export class PushPullTransport {
   }
 
   /**
-   * Sends a memberlist request over a new TCP connection and resolves to the response, or to null on failure. The
-   * message is built after connecting, which may take seconds, so that it is not stale.
+   * Sends a request over a new connection and resolves to the response, or to null on failure. The message is built
+   * after connecting, which may take seconds, so that it is not stale.
    */
   async #request(to: SocketAddress, message: () => GossipMessage, timeoutMs: number): Promise<GossipMessage | null> {
     const startMs = this.#options.clock.monotonicMs()
@@ -144,8 +141,8 @@ export class PushPullTransport {
   }
 
   /**
-   * Reads the single memberlist message of a TCP stream and passes it to `onMessage`, or passes null if it is
-   * malformed. `onClosed` is always called last.
+   * Reads the single message of a stream and passes it to `onMessage`, or null if it is malformed. `onClosed` is always
+   * called last.
    */
   #receive(stream: ByteStream, { timeoutMs, isResponse, onClosed }: ReceiveOptions, onMessage: MessageHandler): void {
     const { clock, envelope, getMaxMessageBytes, onDrop } = this.#options

@@ -21,24 +21,21 @@ import {
 } from './udp-packet-codec.ts'
 
 /**
- * Maximum number of memberlist members to which an urgent membership update is sent directly. In larger clusters, the
- * update reaches the remaining members by gossip.
+ * Maximum number of members to which an urgent update is sent directly. In larger clusters, gossip reaches the rest.
  */
 const MAX_URGENT_FANOUT = 64
 /**
- * Number of times that an urgent membership update, which is sent directly instead of by gossip, is repeated. Even at
- * one third packet loss, three transmissions reach nearly all members.
+ * Number of times an urgent update is repeated. Even at one third packet loss, three transmissions reach nearly all
+ * members.
  */
 const URGENT_REPEATS = 2
 /**
- * Token bucket rate limit for the packets that send membership updates immediately instead of by gossip. It keeps a
- * sender that forces repeated refutations from causing a flood.
+ * Token bucket rate limit for urgent packets, so that a sender that forces repeated refutations cannot cause a flood.
  */
 const BURST_PACKETS = 2048
 const PACKETS_PER_SECOND = 512
 /**
- * Memberlist packets shorter than this many bytes are not compressed. They rarely shrink, and the attempt costs as much
- * as their encryption.
+ * Packets shorter than this are not compressed. They rarely shrink, and the attempt costs as much as their encryption.
  */
 const MIN_COMPRESS_BYTES = 256
 /** The lowest memberlist protocol version that supports checksums. */
@@ -50,10 +47,7 @@ export type GossipSenderOptions = Readonly<{
   members: MemberTable
   random: RandomSource
   config: GossipConfig
-  /**
-   * Returns whether this node only observes the memberlist without being visible in it. In that mode no gossip is sent
-   * to other members.
-   */
+  /** Returns whether this member is in observer mode, in which nothing is sent to other members. */
   isHidden?: () => boolean
 }>
 
@@ -81,7 +75,7 @@ export class GossipSender {
     return this.#broadcasts.size
   }
 
-  /** Returns whether a memberlist gossip round would have any updates to send. */
+  /** Returns whether a gossip round would send anything. */
   get hasPendingUpdates(): boolean {
     return this.#broadcasts.size > 0 || this.#urgent.size > 0
   }
@@ -96,8 +90,8 @@ export class GossipSender {
   }
 
   /**
-   * Queues a membership update for gossip and also sends it directly to all members, subject to the fan-out and rate
-   * limits. Returns the number of live members to which it was sent.
+   * Queues an update and also sends it directly to all members, subject to the fan-out and rate limits. Returns the
+   * number of live members to which it was sent.
    */
   broadcastUrgent(memberName: string, update: MemberUpdate, nowMs: number): number {
     const bytes = encodeGossipMessage(update)
@@ -106,15 +100,14 @@ export class GossipSender {
     return this.#sendToAll(memberName, bytes, nowMs)
   }
 
-  /** Sends memberlist messages to a member and piggybacks queued membership updates on the same packet. */
+  /** Sends messages to a member and piggybacks queued updates on the same packet. */
   sendToMember(to: Member, ...messages: readonly GossipMessage[]): void {
     const encoded = messages.map(encodeGossipMessage)
     this.#sendPacket(to, [...encoded, ...this.#takePiggybacked(encoded)])
   }
 
   /**
-   * Sends one memberlist message to an arbitrary address. No updates are piggybacked, so that a forged request cannot
-   * amplify traffic.
+   * Sends one message to an arbitrary address. Nothing is piggybacked, so that a forged request cannot amplify traffic.
    */
   sendToAddress(to: Readonly<{ address: string; port: number }>, message: GossipMessage): void {
     this.sent++

@@ -7,22 +7,22 @@
 import { ConnectionLimiter, getClientRateLimitKey } from '../lib/connection-limiter.ts'
 import type { ByteStream } from '../net/socket-interfaces.ts'
 
-/** Bytes that a memberlist TCP stream without buffered data counts against the memory budget. */
+/** Memory charged for a stream that has no buffered data, in bytes. */
 const IDLE_STREAM_COST_BYTES = 8 * 1024
-/** Minimum memory budget for memberlist TCP streams, in bytes: enough for 256 idle streams or a few large messages. */
+/** Minimum memory budget in bytes: enough for 256 idle streams or a few large messages. */
 const MIN_BUDGET_BYTES = 256 * IDLE_STREAM_COST_BYTES
 const MAX_FULL_SIZE_MESSAGES = 4
 
-/** Trust levels of a memberlist TCP stream. When memory runs short, streams with a lower level are evicted first. */
+/** Trust levels of a stream. Streams with a lower level are evicted first. */
 const TRUST_NONE = 0
 const TRUST_KNOWN_HOST = 1
 const TRUST_AUTHENTICATED = 2
 
 export type GossipStreamLimiterOptions = Readonly<{
   hosts: () => ReadonlySet<string>
-  /** Returns the current maximum size of a memberlist TCP message in bytes. */
+  /** Returns the current maximum size of a message in bytes. */
   getMaxMessageBytes: () => number
-  /** Called when a memberlist TCP stream from the given address is closed to stay within the memory budget. */
+  /** Called when a stream from this address is closed to stay within the memory budget. */
   onEviction: (address: string) => void
 }>
 
@@ -35,8 +35,8 @@ export class GossipStreamLimiter {
   }
 
   /**
-   * Registers a new memberlist TCP stream, and evicts other streams if necessary to stay within the limits. An outgoing
-   * stream was opened by this member to a known address and is fully trusted.
+   * Registers a new stream and evicts others if necessary. An outgoing stream was opened by this member to a known
+   * address and is fully trusted.
    */
   admit(stream: ByteStream, isOutgoing: boolean): void {
     const { hosts, getMaxMessageBytes } = this.#options
@@ -49,16 +49,13 @@ export class GossipStreamLimiter {
     this.#evict(this.#limiter.admit(stream, { source, size: IDLE_STREAM_COST_BYTES, trustLevel }))
   }
 
-  /**
-   * Updates the number of bytes buffered for a memberlist TCP stream. Returns false if the stream was evicted as a
-   * result.
-   */
+  /** Updates the number of bytes buffered for a stream. Returns false if the stream was evicted as a result. */
   setBufferedBytes(stream: ByteStream, bytes: number): boolean {
     this.#evict(this.#limiter.update(stream, { size: IDLE_STREAM_COST_BYTES + bytes }))
     return this.#limiter.has(stream)
   }
 
-  /** Raises the trust level of a memberlist TCP stream that has delivered a valid message. */
+  /** Raises the trust level of a stream that has delivered a valid message. */
   markAuthenticated(stream: ByteStream): void {
     this.#limiter.update(stream, { trustLevel: TRUST_AUTHENTICATED })
   }

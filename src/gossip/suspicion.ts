@@ -4,10 +4,7 @@
  * `minMs` with the logarithm of the number of independent confirmations.
  */
 export type SuspicionTimeouts = Readonly<{
-  /**
-   * Number of confirmations from other members at which the memberlist suspicion timeout reaches `minMs`. With 0,
-   * `minMs` applies from the start.
-   */
+  /** Number of confirmations at which the timeout reaches `minMs`. With 0, `minMs` applies from the start. */
   expectedConfirmations: number
   minMs: number
   maxMs: number
@@ -29,21 +26,18 @@ export function computeSuspicionTimeouts(config: SuspicionConfig, members: numbe
 }
 
 /**
- * Grace period for a suspected memberlist member that BFD considers alive. A live member refutes the suspicion within a
- * second; if it does not, it needs fresh proof of life after this period.
+ * Grace period for a suspect that BFD considers alive. A live member refutes within a second; if it does not, it needs
+ * fresh proof of life after this period.
  */
 const GRACE_PERIOD_MS = 3000
 
 export class SuspicionTimer {
   #times: SuspicionTimeouts
-  /**
-   * The memberlist members that have reported this suspicion. The first of them started it and does not count as a
-   * confirmation.
-   */
+  /** The members that suspect this one. The first of them is not a confirmation. */
   readonly #suspectedBy: Set<string>
   /**
-   * Whether the suspected memberlist member has acked a probe since it was suspected. If so, it is reachable and only
-   * its refutation is outstanding.
+   * Whether the suspect has acked a probe since it was suspected. If so, it is reachable and only its refutation is
+   * outstanding.
    */
   hasAcked = false
   #hasUsedGrace = false
@@ -60,8 +54,8 @@ export class SuspicionTimer {
   }
 
   /**
-   * Records that another member has confirmed a memberlist suspicion. Returns true if the confirmation is new and
-   * should be rebroadcast. Confirmations beyond the expected number are ignored.
+   * Records a confirmation. Returns true if it is new and should be rebroadcast. Confirmations beyond the expected
+   * number are ignored.
    */
   confirm(from: string): boolean {
     if (this.confirmations >= this.#times.expectedConfirmations || this.#suspectedBy.has(from)) return false
@@ -70,8 +64,8 @@ export class SuspicionTimer {
   }
 
   /**
-   * Grants a 3 s grace period to a suspected memberlist member that BFD considers alive. Returns false if the grace
-   * period was already used.
+   * Grants a 3 s grace period to a suspect that BFD considers alive. Returns false if the grace period was already
+   * used.
    */
   grantGraceOnce(nowMs: number): boolean {
     if (this.#hasUsedGrace) return false
@@ -80,13 +74,13 @@ export class SuspicionTimer {
     return true
   }
 
-  /** Resets the deadline at which a suspected memberlist member is declared dead to 3 s from now. */
+  /** Sets the suspicion deadline to 3 s from now. */
   restartGrace(nowMs: number): void {
     this.#times = { expectedConfirmations: 0, minMs: GRACE_PERIOD_MS, maxMs: GRACE_PERIOD_MS }
     this.#startMs = nowMs
   }
 
-  /** Returns when the suspected memberlist member will be declared dead, in monotonic milliseconds. */
+  /** Returns when the suspect is declared dead, in monotonic milliseconds. */
   get deadlineMs(): number {
     const { expectedConfirmations, minMs, maxMs } = this.#times
     if (expectedConfirmations < 1) return this.#startMs + minMs
@@ -94,10 +88,7 @@ export class SuspicionTimer {
     return this.#startMs + Math.max(minMs, Math.floor(maxMs - fraction * (maxMs - minMs)))
   }
 
-  /**
-   * Extends a memberlist suspicion's deadline by the time for which this process was paused and may have missed the
-   * refutation.
-   */
+  /** Extends the deadline by the time for which this process was paused and may have missed the refutation. */
   extend(byMs: number): void {
     this.#startMs += byMs
   }

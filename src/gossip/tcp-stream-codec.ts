@@ -17,23 +17,20 @@ import { encodeLabelHeader, type GossipWireConfig, unwrapCompressed, wrapCompres
 /** Maximum size of a gossip stream in bytes, both as received and after decompression, as in memberlist. */
 export const MAX_GOSSIP_STREAM_BYTES = 20 * 1024 * 1024
 /**
- * Lower bound of the size limit for a memberlist TCP stream, in bytes. It fits the state of a thousand typical members,
- * because a new member may not know the cluster size yet.
+ * Lower bound of the stream size limit in bytes. It fits the state of a thousand typical members, because a new member
+ * may not know the cluster size yet.
  */
 const MIN_STREAM_LIMIT_BYTES = 256 * 1024
 /**
  * Maximum size of one push/pull entry in bytes: the longest name and metadata, an IPv6 address, and all field names.
  */
 const MAX_MEMBER_ENTRY_BYTES = 1024
-/**
- * Safety factor on the size limit of a memberlist TCP message. It allows for as many unknown members as known ones, or
- * for data that grows when compressed.
- */
+/** Headroom for as many unknown members as known ones, or for data that grows when compressed. */
 const HEADROOM_FACTOR = 2
 
 const FRAME_HEADER_BYTES = 5
 const INITIAL_BUFFER_BYTES = 1024
-/** Types of memberlist TCP messages that consist of a single msgpack map after the type byte. */
+/** Message types that consist of a single map after the type byte. */
 const PLAIN_CODES: ReadonlySet<number> = new Set([
   MESSAGE_TYPE_CODES.ping,
   MESSAGE_TYPE_CODES.ack,
@@ -82,15 +79,12 @@ function addUserHeader(message: Uint8Array): Uint8Array {
   return packer.bytes(message.subarray(1)).finish()
 }
 
-/**
- * Incrementally finds the end of an unencrypted memberlist TCP message while its bytes arrive, without rescanning
- * earlier bytes.
- */
+/** Incrementally finds the end of an unencrypted message while its bytes arrive, without rescanning earlier bytes. */
 class MessageEndScanner {
   readonly #limit: number
   #scanner: MsgpackScanner
   #stage: 'head' | 'nodes' = 'head'
-  /** Number of payload bytes of a memberlist user message that follow its last msgpack map. */
+  /** Number of user payload bytes that follow the last map. */
   #restBytes = 0
 
   constructor(limit: number) {
@@ -99,8 +93,8 @@ class MessageEndScanner {
   }
 
   /**
-   * Returns the offset at which a memberlist message in a TCP stream ends, or null if more bytes are needed. `bytes`
-   * must begin with the bytes passed to the previous call.
+   * Returns the offset at which the message ends, or null if more bytes are needed. `bytes` must extend those of the
+   * previous call.
    */
   findEnd(bytes: Uint8Array): number | MalformedGossip | null {
     const status = this.#scanner.advance(bytes)
@@ -116,9 +110,7 @@ class MessageEndScanner {
     return end > bytes.length ? null : end
   }
 
-  /**
-   * Reads the first msgpack map of a memberlist TCP message, which declares how many nodes and payload bytes follow.
-   */
+  /** Reads the first map, which declares how many nodes and payload bytes follow. */
   #readHeader(bytes: Uint8Array): MalformedGossip | null {
     let nodeCount = 0
     if (bytes[0] === MESSAGE_TYPE_CODES.pushPull) {
@@ -144,9 +136,7 @@ class MessageEndScanner {
 export class GossipStreamReader {
   readonly #envelope: GossipWireConfig
   readonly #maxBytes: number
-  /**
-   * The bytes received on the memberlist TCP stream. The label header is checked and removed as soon as it is complete.
-   */
+  /** The received bytes. The label is checked and removed as soon as it is complete. */
   #buffer = new Uint8Array(0)
   #length = 0
   #overflowed = false
@@ -154,10 +144,7 @@ export class GossipStreamReader {
   #endScanner: MessageEndScanner | null = null
   #done = false
 
-  /**
-   * Creates a reader for a memberlist TCP stream. Set `isResponse` if this member opened the connection, in which case
-   * no label is expected.
-   */
+  /** Creates a reader. Set `isResponse` if this member opened the connection, in which case no label is expected. */
   constructor(envelope: GossipWireConfig, options: Readonly<{ maxBytes?: number; isResponse?: boolean }> = {}) {
     this.#envelope = envelope
     this.#maxBytes = options.maxBytes ?? MAX_GOSSIP_STREAM_BYTES
@@ -165,8 +152,8 @@ export class GossipStreamReader {
   }
 
   /**
-   * Consumes a chunk of a memberlist TCP stream and returns the message once it is complete. Returns null if more bytes
-   * are needed or the message was already returned.
+   * Consumes a chunk and returns the message once it is complete. Returns null if more bytes are needed or the message
+   * was already returned.
    */
   push(bytes: Uint8Array): GossipMessage | MalformedGossip | null {
     if (this.#done) return null
@@ -213,10 +200,7 @@ export class GossipStreamReader {
     return this.#decode(bytes.subarray(0, end))
   }
 
-  /**
-   * Checks and removes the label header of a memberlist TCP stream. Reports a mismatch even before the whole label has
-   * arrived.
-   */
+  /** Checks and removes the label header. Reports a mismatch even before the whole label has arrived. */
   #readLabel(): MalformedGossip | null {
     const expected = encodeLabelHeader(this.#envelope.label)
     if (expected.length === 0) {
@@ -245,7 +229,7 @@ export class GossipStreamReader {
     return plain ? this.#decode(plain) : { malformed: 'notDecrypted' }
   }
 
-  /** Decodes a complete message from a memberlist TCP stream, decompressing it if necessary. */
+  /** Decodes a complete message, decompressing it if necessary. */
   #decode(bytes: Uint8Array): GossipMessage | MalformedGossip {
     if (bytes[0] !== MESSAGE_TYPE_CODES.compress) return decodeStreamMessage(bytes)
     const inner = unwrapCompressed(bytes, this.#maxBytes)

@@ -48,11 +48,11 @@ const LZW_ALGORITHM = 0
 /** Maximum total decompressed size of one packet in bytes. It equals what a sender could send uncompressed. */
 const MAX_DECOMPRESSED_BYTES = 65_536
 /**
- * Maximum nesting depth of compound and compressed memberlist messages. Real members use two levels, a compressed
- * compound message. The additional levels are a safety margin.
+ * Maximum nesting of compound and compressed messages. Real members use two levels, a compressed compound message; the
+ * rest is margin.
  */
 const MAX_NESTING_DEPTH = 4
-/** Memberlist message types that are valid only in TCP streams. */
+/** Message types that are valid only in TCP streams. */
 const STREAM_CODES: ReadonlySet<number> = new Set([MESSAGE_TYPE_CODES.pushPull, MESSAGE_TYPE_CODES.error])
 
 /** Encodes the header that carries the cluster's memberlist label. Returns no bytes for an empty label. */
@@ -152,8 +152,8 @@ function stripLabel(bytes: Uint8Array, label: string): Uint8Array | MalformedGos
 }
 
 /**
- * Decrypts a memberlist packet if a key is configured. Accepts plaintext while `verifyIncoming` is off, so that
- * encryption can be rolled out gradually.
+ * Decrypts a packet if a key is configured. Accepts plaintext while `verifyIncoming` is off, so that encryption can be
+ * rolled out gradually.
  */
 function decryptPacket(bytes: Uint8Array, envelope: GossipWireConfig): Uint8Array | MalformedGossip {
   if (!envelope.key) return bytes
@@ -172,7 +172,7 @@ function stripChecksum(bytes: Uint8Array): Uint8Array | MalformedGossip {
   return crc32(rest) === expected ? rest : { malformed: 'badChecksum' }
 }
 
-/** Decodes one memberlist UDP packet, applying a shared size limit to all of its compressed parts. */
+/** Decodes one packet, applying a shared size limit to all of its compressed parts. */
 class PacketDecoder {
   readonly messages: GossipMessage[] = []
   readonly #onDrop: (reason: GossipDropReason) => void
@@ -183,8 +183,8 @@ class PacketDecoder {
   }
 
   /**
-   * Decodes the memberlist packet `bytes` and appends its messages to `messages`. Returns an error if the input as a
-   * whole is malformed, otherwise null.
+   * Decodes `bytes` and appends the result to `messages`. Returns an error if the input as a whole is malformed,
+   * otherwise null.
    */
   decode(bytes: Uint8Array, depthLeft: number): MalformedGossip | null {
     const code = bytes[0]

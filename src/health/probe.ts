@@ -10,19 +10,19 @@ export type HttpProbeOptions = Readonly<{
 }>
 
 export type HealthProbeRequestConfig = Readonly<{
-  /** IP address of the server to health-check. Host names are not resolved. */
+  /** IP address of the server. Host names are not resolved. */
   host: string
   port: number
   /**
-   * Path of the health check's HTTP request. If null, no request is sent and the probe succeeds when the server accepts
-   * the connection.
+   * Path of the HTTP request. If null, no request is sent and the probe succeeds when the server accepts the
+   * connection.
    */
   path: string | null
   /** Name for the `Host` header and for SNI. By default, the `Host` header contains the address and port. */
   serverName?: string | null
-  /** Whether to send the health check request over TLS. */
+  /** Whether to send the request over TLS. */
   isHttps?: boolean
-  /** Timeout of a health probe, from the start of the connection attempt to the end of the response. */
+  /** Timeout from the start of the connection attempt to the end of the response. */
   timeoutMs: number
 }>
 
@@ -30,7 +30,7 @@ export type HealthProbeRequestConfig = Readonly<{
 export const HEALTH_PROBE_TIMEOUT_MS = 1000
 /** Maximum number of response bytes that a health probe reads. */
 export const MAX_PROBE_RESPONSE_BYTES = 64 * 1024
-/** Read buffer shared by all health probes. Response data is parsed on arrival and not retained. */
+/** Read buffer shared by all probes. Response data is parsed on arrival and not retained. */
 const READ_BUFFER = Buffer.alloc(16 * 1024)
 
 /**
@@ -95,7 +95,7 @@ export function sendHealthProbe(
   })
 }
 
-/** TLS context shared by all HTTPS health probes. It contains no certificate authorities. */
+/** TLS context shared by all probes. It contains no certificate authorities. */
 let tlsContext: SecureContext | undefined
 
 /**
@@ -132,7 +132,7 @@ const REASONS: Readonly<Record<string, string>> = {
 }
 
 const NOT_TLS_REASON = 'the response is not TLS'
-/** Failure messages for HTTPS health probes, keyed by OpenSSL reason string. */
+/** Failure messages by OpenSSL reason string. */
 const TLS_REASONS: Readonly<Record<string, string>> = {
   'wrong version number': NOT_TLS_REASON,
   'packet length too long': NOT_TLS_REASON,
@@ -175,8 +175,8 @@ export class HttpStatusParser {
   #lineBytes = 0
 
   /**
-   * Parses the next chunk of a health probe's HTTP response. Returns the final status code once the headers are
-   * complete, an error code for invalid input, or null if more bytes are needed.
+   * Consumes a chunk. Returns the final status code once the headers are complete, an error code for invalid input, or
+   * null if more bytes are needed.
    */
   read(bytes: Uint8Array): number | HttpHeaderError | null {
     for (const byte of bytes) {

@@ -26,8 +26,8 @@ export type DesiredHealthCheck = HealthCheckTarget & Readonly<{ tenants: readonl
 
 export type HealthCheckSchedulerOptions = Readonly<{
   /**
-   * Sends one health probe. The function must not reject and should finish within a second. A probe that does not
-   * finish is treated as failed.
+   * Sends one probe. It must not reject and should finish within a second. A probe that does not finish is treated as
+   * failed.
    */
   probe(target: HealthCheckTarget): Promise<HealthProbeResult>
   clock: Clock
@@ -43,9 +43,7 @@ export const HEALTH_CHECK_INTERVAL_MS = 2000
 /** Maximum number of concurrent health probes per tenant (namespace). */
 export const MAX_CONCURRENT_PROBES_PER_TENANT = 50
 const PHASE_COUNT = 100
-/**
- * Time after which a health probe is considered hung. It is then treated as failed and its concurrency slot is reused.
- */
+/** Time after which a probe is considered hung. It is then treated as failed and its slot is reused. */
 const HUNG_PROBE_TIMEOUT_MS = 1500
 
 type ScheduledCheck = {
@@ -53,13 +51,13 @@ type ScheduledCheck = {
   readonly atMs: number
   session: HealthCheckState
   timer: Timer | null
-  /** The running or waiting probe of this health check, or null if there is none. */
+  /** The running or waiting probe, or null if there is none. */
   attempt: ProbeAttempt | null
 }
 
 /**
- * One probe of a health check. `begun` is null while the probe waits for a concurrency slot, and afterwards names the
- * namespace whose slot it uses.
+ * One probe of a health check. `begun` is null while it waits for a slot, and afterwards names the tenant whose slot it
+ * uses.
  */
 type ProbeAttempt = { started: Readonly<{ sinceMs: number; tenant: string }> | null }
 
@@ -69,7 +67,7 @@ export class HealthCheckScheduler {
   readonly #phases = new IntervalOffsetAllocator({ intervalMs: HEALTH_CHECK_INTERVAL_MS, phaseCount: PHASE_COUNT })
   readonly #checks = new Map<string, ScheduledCheck>()
   readonly #waiting = new Set<ScheduledCheck>()
-  /** Number of running health probes that count against the concurrency limit, by namespace. */
+  /** Number of probe slots in use, by tenant. */
   readonly #slotsInUse = new Map<string, number>()
 
   constructor(options: HealthCheckSchedulerOptions) {
@@ -141,10 +139,7 @@ export class HealthCheckScheduler {
     return started !== null && this.#options.clock.monotonicMs() - started.sinceMs >= HUNG_PROBE_TIMEOUT_MS
   }
 
-  /**
-   * Starts waiting health probes in first-in, first-out order, as long as their namespaces are below their limit of
-   * concurrent probes.
-   */
+  /** Starts waiting probes in first-in, first-out order, as far as their tenants have free slots. */
   #startWaitingProbes(): void {
     for (const check of this.#waiting) {
       const tenant = check.target.tenants.find((each) => this.#countSlotsInUse(each) < MAX_CONCURRENT_PROBES_PER_TENANT)
@@ -197,7 +192,7 @@ function formatTargetKey({ port, path }: HealthCheckTarget): string {
  */
 export class IntervalOffsetAllocator {
   readonly #stepMs: number
-  /** Number of periodic events assigned to each time slot of the interval. */
+  /** Number of events assigned to each phase. */
   readonly #eventsPerPhase: number[]
 
   constructor({ intervalMs, phaseCount }: Readonly<{ intervalMs: number; phaseCount: number }>) {
@@ -206,8 +201,8 @@ export class IntervalOffsetAllocator {
   }
 
   /**
-   * Assigns a periodic event to the first least-used time slot at or after `phaseMs`, and returns the slot's offset
-   * within the interval in milliseconds.
+   * Allocates the first least-used phase at or after `phaseMs`, and returns its offset within the interval in
+   * milliseconds.
    */
   allocate(phaseMs: number): number {
     const count = this.#eventsPerPhase.length
@@ -218,7 +213,7 @@ export class IntervalOffsetAllocator {
     return phase * this.#stepMs
   }
 
-  /** Releases a time slot within the interval that was allocated to a periodic event earlier. */
+  /** Releases a phase that was allocated earlier. */
   release(atMs: number): void {
     const phase = Math.round(atMs / this.#stepMs)
     this.#eventsPerPhase[phase] = (this.#eventsPerPhase[phase] ?? 0) - 1

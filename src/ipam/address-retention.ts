@@ -40,20 +40,20 @@ import { createWarningEvent, type ServiceEvent } from './validate-existing-addre
  */
 export const MAX_RETAINED_DELETED_SERVICES = { perNamespace: 250, total: 5000 } as const
 /**
- * Cluster-wide number of Services with retained addresses above which a smaller per-namespace limit applies, so that a
- * few namespaces cannot use up the quota of all others.
+ * Above this total of retained Services, a namespace can grow only to the smaller limit, so that a few namespaces
+ * cannot use up the quota of all others.
  */
 const HIGH_WATERMARK = { total: 4000, perNamespace: 10 } as const
 /**
- * Maximum length in characters of the sharing key and ports that are recorded with a retained address. Further ports
- * are not recorded. With a longer key, the address is retained as unshared.
+ * Maximum length in characters of the sharing key and ports in a retention record. Further ports are not recorded. With
+ * a longer key, the address is retained as unshared.
  */
 const MAX_SHARING_CHARS = 1000
 const UNSHARED = { sharingKey: '', backendKey: '', ports: [] } as const
 
 /**
- * Records how long an address has been retained for its former Service. `startMs` is when this leader began to retain
- * it, on its monotonic clock; `ageMs` is the time that had elapsed before that.
+ * Timing of one retention. `startMs` is when this leader began to retain the address, on its monotonic clock; `ageMs`
+ * is the time that had elapsed before that.
  */
 type Retention = Readonly<{ startMs: number; ageMs: number }>
 
@@ -67,10 +67,7 @@ export class AddressRetentionTracker {
    * the retention.
    */
   onRelease: (service: string, addresses: readonly string[], reason: string) => void = () => {}
-  /**
-   * Keys of the Services whose record of retained addresses has changed. The component that persists the records clears
-   * this set.
-   */
+  /** Keys of the Services whose retention record changed. The component that persists the records clears this set. */
   readonly changed = new Set<string>()
   readonly #table: AllocationTable
   readonly #onFreed: (pools: readonly string[]) => void
@@ -83,8 +80,8 @@ export class AddressRetentionTracker {
   #nextExpiryMs = Number.POSITIVE_INFINITY
 
   /**
-   * Creates the tracker of addresses that are retained for former Services. `onFreed` is called with the pools in which
-   * capacity was freed, and `getService` returns the current version of a Service.
+   * Creates a tracker. `onFreed` is called with the pools in which capacity was freed, and `getService` returns the
+   * current version of a Service.
    */
   constructor(
     table: AllocationTable,
@@ -118,9 +115,8 @@ export class AddressRetentionTracker {
   }
 
   /**
-   * Returns the monotonic time at which a retained address is released. That is when this leader has itself measured
-   * the pool's whole retainFor period, or earlier if the wall clock and the monotonic clock agree that the period is
-   * over.
+   * Returns the monotonic time at which a retention expires: when this leader has measured the whole retainFor period
+   * itself, or earlier if both clocks agree that it is over.
    */
   #computeExpiryMs({ service, sinceMs, retainMs }: RetentionRecord): number {
     const { startMs = this.#monotonicMs, ageMs = 0 } = this.#retained.get(service) ?? {}
@@ -170,14 +166,12 @@ export class AddressRetentionTracker {
     if (this.#table.reservations.getRecord(key)?.state === 'Remembered') this.forget(key)
   }
 
-  /** Removes the record of which addresses are retained for a Service. */
+  /** Removes the retention record of a Service. */
   forget(key: string): void {
     this.#set(key, null)
   }
 
-  /**
-   * Ends the retention of a Service's former addresses: removes its record and reports the addresses to `onRelease`.
-   */
+  /** Removes the retention record of a Service, and reports its retained addresses to `onRelease`. */
   release(key: string, reason: string): void {
     const record = this.#table.reservations.getRecord(key)
     if (record?.state === 'Retained') this.onRelease(key, record.addresses, reason)
@@ -185,8 +179,8 @@ export class AddressRetentionTracker {
   }
 
   /**
-   * Updates the record of a Service's retained addresses after the Service was reconciled; `service` still has its
-   * previous addresses. Returns an Event if the new allocation ends the retention of an address.
+   * Updates the retention record after a Service was converged; `service` still has its previous addresses. Returns an
+   * event if the new allocation ends the retention of an address.
    */
   onServiceConverged(service: Service, allocation: Allocation | null): readonly ServiceEvent[] {
     const { key } = service
@@ -261,9 +255,8 @@ export class AddressRetentionTracker {
   }
 
   /**
-   * Starts to retain the addresses that a Service has lost, or only records them if the pool has no retainFor. The
-   * Service was their last user, so its retention record replaces those of earlier Services that could not share the
-   * addresses with it.
+   * Starts the retention of addresses that a Service has lost, or only remembers them if the pool has no retainFor. The
+   * Service was their last user, so it supersedes older records that cannot share with it.
    */
   startRetention(key: string): void {
     const record = this.#table.reservations.getRecord(key)
@@ -277,8 +270,8 @@ export class AddressRetentionTracker {
   }
 
   /**
-   * Enforces the limits on retained addresses by evicting the oldest entry of the namespace that just added one, which
-   * may be the new entry. Other namespaces are never affected.
+   * Enforces the retention limits by evicting the oldest entry of the namespace that just added one, which may be the
+   * new entry. Other namespaces are never affected.
    */
   #enforceLimits(namespace: string): void {
     const namespaceKeys = this.#retainedByNamespace.get(namespace) ?? new Set()
@@ -298,8 +291,8 @@ export class AddressRetentionTracker {
   }
 
   /**
-   * Returns how long the addresses of a former Service are retained, in milliseconds. A missing pool may be recreated,
-   * so its last known period still applies.
+   * Returns the retention period of a record in milliseconds. A missing pool may be recreated, so its last known period
+   * still applies.
    */
   #getRetainMs(record: RetentionRecord): number {
     const [pool] = parseReservationIps(record).flatMap((ip) => this.#table.findPool(ip) ?? [])

@@ -185,7 +185,7 @@ function chooseFromPools(
 }
 
 /**
- * Chooses which retained address to reassign when two pools are exhausted, using the same order that applies within one
+ * Chooses between the retained addresses of two exhausted pools, by the reassignment order that applies within one
  * pool. `earlier` wins a tie.
  */
 function pickLeastDisruptive(

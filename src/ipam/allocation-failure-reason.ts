@@ -145,8 +145,8 @@ export function preferStaleConfigError(
 }
 
 /**
- * Returns whether a pool change that a configuration error blocks would provide more addresses than are in use now. The
- * comparison is needed because `pending`, the table of the changed pools, has no allocations.
+ * Returns whether the blocked change would provide more addresses than are in use now. The comparison is needed because
+ * the `pending` table has no allocations.
  */
 function addsCapacity(
   table: AllocationTable,

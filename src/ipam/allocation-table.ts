@@ -21,10 +21,7 @@ export type PoolCounters = Readonly<{
   assignedIPv4: bigint
   availableIPv4: bigint
   assignedIPv6: bigint
-  /**
-   * Number of available IPv6 addresses in the pool. For a pool that is too large to count, this is 9223372036854775807
-   * minus the number of assigned addresses.
-   */
+  /** For an unbounded pool, this is 9223372036854775807 minus the number of assigned addresses. */
   availableIPv6: bigint
 }>
 
@@ -43,14 +40,11 @@ type AllocationEntry = Readonly<{ allocation: Allocation; ips: readonly Ip[]; sh
 export class AllocationTable {
   #pools: readonly Pool[] = []
   /**
-   * Set while the configuration error `error` blocks pool changes. `pending` is an empty allocation table for the
-   * latest specs of the affected pools.
+   * Set while the configuration error `error` blocks pool changes. `pending` is an empty table over the latest specs of
+   * the affected pools.
    */
   staleConfig: Readonly<{ pending: AllocationTable; error: string }> | null = null
-  /**
-   * Names of the pools whose first free addresses are being probed with ARP or NDP for use by other hosts. No address
-   * is chosen from these pools in the meantime.
-   */
+  /** Names of the pools whose first free addresses are being probed. No address is chosen from them in the meantime. */
   probingPools: ReadonlySet<string> = new Set()
   #index = new PoolIndex([])
   #usages: ReadonlyMap<string, DualStackUsage> = new Map()
@@ -61,16 +55,12 @@ export class AllocationTable {
    */
   readonly #unmanaged = new ServiceAddressIndex()
   /**
-   * Addresses that another controller wrote into a Service status. These are all addresses of Services with another
-   * loadBalancerClass, and those that appeared while this controller was allocating. They give the Service no right to
-   * a reserved or retained address.
+   * Addresses that another controller wrote into a Service status: all addresses of foreign-class Services, and those
+   * that appeared while this table was authoritative. They give no right to a reserved or retained address.
    */
   readonly externallyWritten = new ServiceAddressIndex()
   #excluded: ExcludedAddresses = new Map()
-  /**
-   * The AddressReservations and the records of addresses retained for former Services, including those of addresses
-   * outside all pools.
-   */
+  /** Reservations and retention records, including those of addresses outside all pools. */
   readonly reservations = new ReservationIndex((address) => this.#refreshAddressState(address))
 
   constructor(pools: readonly Pool[]) {
@@ -168,7 +158,7 @@ export class AllocationTable {
   }
 
   /**
-   * Returns why the proposed addresses cannot be shared with the other Services that use them, ignoring the Service
+   * Returns the sharing conflict between the candidate and the other users of its addresses, ignoring the Service
    * `leaving`. Returns null if there is no conflict.
    */
   findConflict(
@@ -193,8 +183,8 @@ export class AllocationTable {
   }
 
   /**
-   * Returns how disruptive a proposed allocation is for the former Services for which its addresses are retained. The
-   * value is only meaningful for comparison, and is 0 if none of the addresses is retained.
+   * Returns the relative cost of the candidate to the owners of retained addresses. The value is only meaningful for
+   * comparison, and is 0 if none of the addresses is retained.
    */
   getReassignmentCost({ pool, ips, sharing }: CandidateAllocation): number {
     const usages = this.#getUsages(pool)
@@ -207,8 +197,8 @@ export class AllocationTable {
   }
 
   /**
-   * Returns the first address of the pool that is neither allocated, reserved nor retained. Addresses that another host
-   * appears to use come last.
+   * Returns the first address of the pool that is neither allocated, reserved nor retained. Addresses with an in-use
+   * hint come last.
    */
   findUnclaimed(pool: string, family: IpFamily): Ip | null {
     return this.#getUsages(pool)[family].findUnclaimed()
@@ -222,10 +212,7 @@ export class AllocationTable {
     return this.#getUsages(pool)[family].findFirstWithSharingKey(sharing)
   }
 
-  /**
-   * Returns the capacity of one IP family of a pool, and how many of its addresses are assigned, excluded from
-   * automatic allocation, and retained.
-   */
+  /** Returns the capacity of one IP family of a pool, and its numbers of assigned, withheld and retained addresses. */
   getUsage(
     pool: string,
     family: IpFamily,
@@ -278,8 +265,8 @@ export class AllocationTable {
   }
 
   /**
-   * Records that the addresses in the status of a Service with another loadBalancerClass were written by another
-   * controller and must not be allocated. Returns the pools in which capacity was freed.
+   * Records the status addresses of a foreign-class Service as unmanaged and externally written. Returns the pools in
+   * which capacity was freed.
    */
   setForeignAddresses(service: string, addresses: readonly string[]): readonly string[] {
     this.externallyWritten.set(service, addresses)
@@ -338,10 +325,7 @@ export class AllocationTable {
     })
   }
 
-  /**
-   * Returns the containing pool and its usage table for each of the given IP addresses. Addresses that no pool can
-   * assign are skipped.
-   */
+  /** Returns the pool and its usage for each of these addresses that a pool can assign. */
   #locate(addresses: Iterable<string>): Readonly<{ pool: string; usage: PoolAddressUsageTracker; bits: bigint }>[] {
     return [...addresses].flatMap((address) => {
       const ip = parseIp(address)

@@ -34,26 +34,23 @@ import { type ServiceEvent, validateExistingAddresses } from './validate-existin
 
 /** Cache entry of a Service. The caller owns the entry, and the allocator records its decisions in it. */
 export type AllocatorServiceEntry = {
-  /** The Service, with the addresses from which its next allocation decision starts. */
+  /** The Service, with the addresses from which the next decision starts. */
   service: Service
   /** False if only the addresses of the Service could be parsed. The Service may then keep them, and gets no events. */
   readable: boolean
-  /**
-   * The Events of the Service's last allocation result, so that an unchanged error is reported only once. Null before
-   * the first result.
-   */
+  /** Events of the last result, so that an unchanged error is reported only once. Null before the first result. */
   lastEvents: ReadonlySet<string> | null
 }
 
 /** Outcome of reconciling one Service, as yielded by the allocator. */
 export type AllocationDecision<Entry extends AllocatorServiceEntry> = Readonly<{
   entry: Entry
-  /** The Service before the allocation decision, with the addresses that it had then. */
+  /** The Service before the decision, with the addresses that it had then. */
   service: Service
   result: ConvergeResult
-  /** Events that the previous allocation result for the Service did not contain. */
+  /** Events that the previous result for the Service did not contain. */
   newEvents: readonly ServiceEvent[]
-  /** True if this is the first IP allocation result for the Service. */
+  /** True if this is the first result for the Service. */
   isFirst: boolean
 }>
 
@@ -86,20 +83,17 @@ export class Allocator<One extends AllocatorServiceEntry> {
   readonly #isFrozen: (service: Service) => boolean
   readonly #pending = new PendingServiceQueue()
   readonly #dirty = new Set<string>()
-  /**
-   * Services whose allocation is deferred until ARP/NDP probes have checked that the first free addresses of a pool are
-   * unused.
-   */
+  /** Services whose allocation is deferred until a pool has been probed. */
   readonly #deferred = new Set<string>()
   /** LoadBalancer Services of a loadBalancerClass that this controller does not handle. */
   readonly #foreign = new Map<string, Service>()
   readonly #conflicts = new AddressConflictChecker(this.table)
-  /** Services whose address conflict warnings must be recomputed on the next call of `notices`. */
+  /** Services whose conflict warnings `notices` must recompute. */
   readonly #conflictDirty = new Set<string>()
-  /** The IP allocation warnings that were last reported for each Service that has any. */
+  /** The warnings last reported for each Service that has any. */
   readonly #lastWarnings = new Map<string, readonly string[]>()
   #excluded: ExcludedAddresses = new Map()
-  /** The address pools against which all Services were last reconciled. */
+  /** The pools with which all Services were last converged. */
   #pools: readonly Pool[] | null = null
   #staleConfig: Readonly<{ pendingPools: readonly Pool[]; error: string }> | null = null
   /** The error that blocks the first valid configuration, as last reported to pending Services. */
@@ -151,8 +145,8 @@ export class Allocator<One extends AllocatorServiceEntry> {
   }
 
   /**
-   * Records the latest version of a LoadBalancer Service whose loadBalancerClass this controller does not handle. If
-   * this controller handled the Service before, call `onServiceDeleted` first.
+   * Records the latest version of a LoadBalancer Service of a foreign class. If this controller handled the Service
+   * before, call `onServiceDeleted` first.
    */
   onForeignService(service: Service): void {
     this.#foreign.set(service.key, service)
@@ -208,8 +202,8 @@ export class Allocator<One extends AllocatorServiceEntry> {
   }
 
   /**
-   * Tells pending Services about the configuration error that has so far prevented any valid configuration from being
-   * loaded. Services that have addresses keep them.
+   * Reports to pending Services the error that blocks the first valid configuration. Services that have addresses keep
+   * them.
    */
   *reportNotConfigured(blockingError: string): Generator<AllocationDecision<One> | null> {
     if (blockingError !== this.#blockingError) this.#requeueAll()
@@ -223,8 +217,8 @@ export class Allocator<One extends AllocatorServiceEntry> {
   }
 
   /**
-   * Reconciles the IP addresses of all Services that are marked dirty, yielding after each step. A step takes as long
-   * as processing one Service. Call `configure` first.
+   * Reconciles all dirty Services, yielding after each step. A step takes as long as processing one Service. Call
+   * `configure` first.
    */
   *reconcile(): Generator<AllocationDecision<One> | null> {
     this.#wake()
@@ -288,8 +282,8 @@ export class Allocator<One extends AllocatorServiceEntry> {
   }
 
   /**
-   * Requeues pending Services ahead of time for the pool capacity that this reconcile pass will free. The capacity then
-   * goes to the first Service in allocation order, even if that Service is pending and unchanged.
+   * Wakes pending Services for the capacity that this pass will free, so that it goes to the first Service in order
+   * even if that Service is pending and unchanged.
    */
   *#wakeEarly(): Generator<null> {
     for (const key of this.#dirty) {
@@ -343,8 +337,8 @@ export class Allocator<One extends AllocatorServiceEntry> {
   }
 
   /**
-   * Returns whether freed pool capacity could give this pending Service an address even if it helps no other Service
-   * with an identical request.
+   * Returns whether freed capacity could serve this Service even if it serves no other Service with an identical
+   * request.
    */
   #needsDedicatedQueue(service: Service): boolean {
     const record = this.table.reservations.getRecord(service.key)

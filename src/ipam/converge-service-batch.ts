@@ -39,17 +39,14 @@ type ConvergePass = Readonly<{
    * Services that keep an address and request a second one, or wait for their reservation to be assigned an address.
    */
   requesting: Service[]
-  /**
-   * For each Service key, the address pools in which that Service freed capacity before its allocation result was
-   * computed.
-   */
+  /** Pools in which a Service freed capacity before its result was computed, by Service key. */
   freedPools: Map<string, readonly string[]>
 }>
 
 type ConvergeHooks = Readonly<{
   /**
-   * Called when the Service with the given key is about to lose its IP addresses without getting new ones. The call
-   * precedes any allocation of those addresses to another Service.
+   * Called when the Service with this key will lose its addresses and get no others, before any other Service can get
+   * them.
    */
   onLosingAddresses?: (key: string) => void
   /**
@@ -171,8 +168,7 @@ function* claimUntilMoved(table: AllocationTable, services: readonly Service[]):
 }
 
 /**
- * Assigns addresses to the Services that have an AddressReservation or can reuse their previous address. Returns the
- * remaining Services.
+ * Converges the Services that have a reservation or can reuse their previous address. Returns the remaining Services.
  */
 function* restorePrevious(pass: ConvergePass, services: readonly Service[]): Generator<ConvergeStep, Service[]> {
   const { table, extending } = pass
@@ -210,9 +206,7 @@ function sortByLastChange(services: Iterable<Service>): Service[] {
   return sortByPrecedence(services).toSorted((a, b) => compareResourceVersions(a.version, b.version))
 }
 
-/**
- * Sorts Services by their precedence in IP allocation: by number of addresses (descending), then by age, then by key.
- */
+/** Sorts Services by number of addresses (descending), then by age, then by key. */
 function sortByPrecedence(services: Iterable<Service>): Service[] {
   const ranked = Array.from(services, (service) => ({ service, count: countAddresses(service) }))
   ranked.sort(
@@ -237,10 +231,7 @@ function countAddresses({ ingress }: Service): number {
   return ingress.filter(({ ip }) => ip !== '').length
 }
 
-/**
- * Output of one step of reconciling the IP addresses of a batch of Services: a Service with its result, or null if the
- * step produced no result.
- */
+/** Output of one convergence step: a Service with its result, or null if the step produced no result. */
 type ConvergeStep = [Service, ConvergeResult] | null
 
 /**
@@ -308,8 +299,8 @@ function releaseSecondAddress(table: AllocationTable, request: AllocationRequest
 }
 
 /**
- * Returns the allocation result for a PreferDualStack Service that has its first address, adding a second address from
- * the same pool if one is free.
+ * Returns the result for a Service that has its first address, adding a second address from the same pool if one is
+ * free.
  */
 function completeDualStack(
   table: AllocationTable,

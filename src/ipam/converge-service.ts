@@ -62,12 +62,12 @@ export const ALLOCATED_FROM_POOL_ANNOTATION = ANNOTATION_PREFIX + ALLOCATED_FROM
 export type ConvergeResult = Readonly<{
   /** The Service's allocation after reconciling, or null if it has no address. */
   allocation: Allocation | null
-  /** Why the Service has no IP address or did not get the one it requested, or null if there is no allocation error. */
+  /** Why the Service has no address or its request was not honored, or null if there is no error. */
   error: AllocationError | null
   events: readonly ServiceEvent[]
   /** Pools in which freed capacity could give this Service a missing address. */
   waitsFor: readonly string[]
-  /** Address pools in which reconciling this Service freed capacity. */
+  /** Pools in which this reconcile freed capacity. */
   freed: readonly string[]
 }>
 
@@ -121,8 +121,8 @@ export function commitAllocation(
 }
 
 /**
- * Records the chosen addresses as allocated to the Service. If an AddressReservation moves them from another Service,
- * that Service loses them in the same step. Returns the pools in which capacity was freed.
+ * Records the candidate's addresses for the Service. If a reservation moves them, the source Service loses them in the
+ * same step. Returns the pools in which capacity was freed.
  */
 function claimAddresses(
   table: AllocationTable,
@@ -231,8 +231,7 @@ function buildFailure(key: string, error: AllocationError): Pick<ConvergeResult,
 }
 
 /**
- * Returns the pool in which freed capacity could give a PreferDualStack Service the address of its second IP family, as
- * a list of zero or one names.
+ * Returns the pool in which freed capacity could give the Service its second address, as a list of zero or one names.
  */
 function listSecondAddressPools(
   table: AllocationTable,
@@ -245,8 +244,8 @@ function listSecondAddressPools(
 }
 
 /**
- * Returns warning Events about a Service's annotations. There is one for all unknown keys, which may be the cause of an
- * allocation error, and one per deprecated key if this allocation result changes the Service.
+ * Returns warning events about annotations: one for all unknown keys, which may be the cause of an allocation error,
+ * and one per deprecated key if this result changes the Service.
  */
 function buildAnnotationWarnings(
   service: Service,

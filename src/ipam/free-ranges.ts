@@ -63,14 +63,11 @@ function findFloorSegment(segments: readonly Segment[], by: 'first' | 'start', v
  * memory grows only with the number of used addresses, and each call costs O(log n).
  */
 export class FreeAddressRanges {
-  /** The pool's address ranges in the order of its spec, which is also the order of allocation. */
+  /** Address ranges sorted by position, which is the order of the spec. */
   readonly #segments: Segment[] = []
   readonly #byAddress: readonly Segment[]
   readonly #skipsBuggy: boolean
-  /**
-   * The free intervals of a pool's addresses, as a map from the first position of each interval to its last. Intervals
-   * are never adjacent.
-   */
+  /** Maps the first position of each free interval to its last. Intervals are never adjacent. */
   #intervals: SortedMap<bigint> = null
 
   constructor(pool: Pool, family: IpFamily) {
@@ -98,7 +95,7 @@ export class FreeAddressRanges {
     return segment.first + (position - segment.start)
   }
 
-  /** Returns the position of the pool's first free address that may be assigned, or null if the pool is exhausted. */
+  /** Returns the first free position that may be assigned, or null if the pool is exhausted. */
   findFirstFree(): bigint | null {
     for (let entry = findMinEntry(this.#intervals); entry !== null; entry = findMinEntry(this.#intervals)) {
       const buggy = this.#skipsBuggy && isBuggyIp({ family: 'ipv4', bits: this.toAddress(entry.key) })
@@ -122,7 +119,7 @@ export class FreeAddressRanges {
     }
   }
 
-  /** Marks the free address at the given position of a pool's range as used. Throws if the address is not free. */
+  /** Marks a free position as used. Throws if the position is not free. */
   markUsed(position: bigint): void {
     const interval = findFloorEntry(this.#intervals, position)
     assert(interval && position <= interval.value, 'only a free position can be taken')
@@ -132,7 +129,7 @@ export class FreeAddressRanges {
       this.#intervals = insertSortedMapEntry(this.#intervals, position + 1n, interval.value)
   }
 
-  /** Marks the used address at the given position of a pool's range as free. Throws if the address is already free. */
+  /** Marks a used position as free. Throws if the position is already free. */
   markFree(position: bigint): void {
     const before = findFloorEntry(this.#intervals, position)
     assert(!before || before.value < position, 'only a taken position can be given back')

@@ -47,13 +47,11 @@ export type ExcludedAddress = Readonly<{
    */
   port?: number
   /**
-   * True if the only sign that the address is in use comes from a host that replies for many addresses, as a router
-   * with proxy ARP does for unused addresses.
+   * True if the hint comes from a host that replies for many addresses, as a router with proxy ARP does for unused
+   * addresses.
    */
   isWeak?: boolean
-  /**
-   * True if this non-Service address is known from a speaker's report, in `status.networks` of its ConfigurationState.
-   */
+  /** True if the address comes from `status.networks` of a speaker's ConfigurationState. */
   isReported?: boolean
   /** True for the address of a node if no other node may announce it, so that a Service can share it with the node. */
   isShareable?: boolean

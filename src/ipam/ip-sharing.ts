@@ -101,7 +101,7 @@ function formatSelector(selector: Readonly<Record<string, string>>): string {
     .join(',')
 }
 
-/** Maximum number of Services that an allocation error names as the current users of an address. */
+/** Maximum number of users of an address that an allocation error names. */
 const MAX_NAMED_USERS = 3
 
 /**
@@ -148,8 +148,8 @@ export class ServicesSharingAddress {
   }
 
   /**
-   * Returns the first few other Services that use this address, sorted by key. In arrival order, the same allocation
-   * error would have a different message after a restart.
+   * Returns the first few other users, sorted by key. In arrival order, the same error would have a different message
+   * after a restart.
    */
   #listOtherUsers(ignored: readonly string[]): string[] {
     const others: string[] = []

@@ -16,7 +16,7 @@ import { isAutomaticRequest, parseAllocationRequest } from './allocation-request
 import type { AllocationTable } from './allocation-table.ts'
 import { isSharing } from './ip-sharing.ts'
 
-/** Maximum number of pending Services in one queue that can get an address when pool capacity is freed once. */
+/** Maximum number of Services in a queue that one release of capacity can serve. */
 const WAKEUPS_PER_RELEASE = 2
 
 type Waiter = Readonly<{ key: string; createdMs: number }>
@@ -61,14 +61,12 @@ export class PendingServiceQueue {
     }
   }
 
-  /**
-   * Records that address capacity was freed once in each of the given pools, so that pending Services can be retried.
-   */
+  /** Records one release of capacity in each of these pools, as reported by `AllocationTable`. */
   onFreed(pools: ReturnType<AllocationTable['release']>): void {
     for (const pool of pools) this.#freed.set(pool, (this.#freed.get(pool) ?? 0) + 1)
   }
 
-  /** Returns the keys of the pending Services that may be able to use the pool capacity freed since the last call. */
+  /** Returns the keys of the Services that may be able to use the capacity freed since the last call. */
   wake(): readonly string[] {
     // A queue that waits for several pools is listed under each of them, and can use capacity in any of them.
     const freed = new Map<string, { times: number; waiters: readonly Waiter[] }>()
@@ -85,8 +83,8 @@ export class PendingServiceQueue {
 }
 
 /**
- * Returns the key of the queue in which a pending Service waits for an address. Services with equal keys succeed or
- * fail on the same addresses in any allocation table.
+ * Returns the queue key of a Service. Services with equal keys succeed or fail on the same addresses in any allocation
+ * table.
  */
 function getQueueKey(service: Service, pools: readonly string[]): string {
   const { requested, familySet, pool, sharing } = parseAllocationRequest(service)
@@ -106,10 +104,7 @@ function getQueueKey(service: Service, pools: readonly string[]): string {
   ])
 }
 
-/**
- * Returns the index of a pending Service in a queue of Services that wait for an address. The queue is sorted by age,
- * oldest first, and then by key.
- */
+/** Returns the index of a waiter in a queue that is sorted by age, oldest first, and then by key. */
 function findQueueIndex(waiters: readonly Waiter[], { key, createdMs }: Waiter): number {
   return findIndexByBinarySearch(waiters.length, (index) => {
     const other = waiters[index]

@@ -23,8 +23,8 @@ import { RetainedAddressQueue } from './retained-address-queue.ts'
 export type AddressUnavailableReason = ExcludedAddress | (ReservedAddressState & Pick<ExcludedAddress, 'ip'>)
 
 /**
- * Number of low bits of an address's sort key that hold its position in the pool. The high bits order retained
- * addresses by time, and addresses that another host appears to use by the strength of the evidence.
+ * Number of low bits of a rank that hold the address position. The high bits order retained addresses by time and
+ * hinted addresses by the strength of the hint.
  */
 const POSITION_BITS = 130n
 
@@ -41,27 +41,18 @@ export class PoolAddressUsageTracker {
   readonly capacity: bigint
   readonly #free: FreeAddressRanges
   readonly #users = new Map<bigint, ServicesSharingAddress>()
-  /**
-   * Pool addresses that are not free although they may have no allocation, because they appear in the status of a
-   * Service (see `AllocationTable.setUnmanagedAddresses`).
-   */
+  /** Addresses that are not free although they may have no allocation (see `AllocationTable.setUnmanagedAddresses`). */
   readonly #unmanaged = new Set<bigint>()
   /**
    * Pool addresses that belong to another host (infrastructure-addresses.ts), are reserved or are retained. They are never in
    * the set of free addresses.
    */
   readonly #states = new Map<bigint, AddressUnavailableReason>()
-  /**
-   * Unassigned pool addresses that another host appears to use, ordered so that those with the weakest evidence come
-   * first.
-   */
+  /** Unassigned addresses with an in-use hint, ordered by `#getRank` so that weak hints come first. */
   #hinted: Positions = null
-  /** The pool's retained addresses that no Service uses, in the order in which they would be reassigned. */
+  /** Unassigned addresses that are retained, ordered by `#getRank`. */
   readonly #retained = new RetainedAddressQueue()
-  /**
-   * Positions of the pool's unassigned addresses that are never allocated automatically, because they are reserved or
-   * belong to another host. Retained addresses and those that only appear to be in use are tracked separately.
-   */
+  /** Positions of the remaining unassigned addresses in `#states`, which are never allocated automatically. */
   #withheld: Positions = null
   #assigned = 0n
   /**
@@ -75,10 +66,7 @@ export class PoolAddressUsageTracker {
     this.#free = new FreeAddressRanges(pool, family)
   }
 
-  /**
-   * Number of distinct pool addresses that are allocated, or used by a Service that this controller does not manage. A
-   * shared address is counted once.
-   */
+  /** Number of distinct addresses that are allocated or unmanaged. A shared address is counted once. */
   get assigned(): bigint {
     return this.#assigned
   }
@@ -93,10 +81,7 @@ export class PoolAddressUsageTracker {
     return this.#retained.size
   }
 
-  /**
-   * Why the first of the pool's addresses that are excluded from automatic allocation is unavailable. Error messages
-   * give it as an example.
-   */
+  /** State of the first withheld address, which error messages give as an example. */
   get firstWithheld(): AddressUnavailableReason | undefined {
     const entry = findMinEntry(this.#withheld)
     return entry ? this.#states.get(this.#free.toAddress(entry.key)) : undefined
@@ -135,8 +120,8 @@ export class PoolAddressUsageTracker {
   }
 
   /**
-   * Returns the first address of the pool that is neither allocated, reserved nor retained, falling back to addresses
-   * that another host appears to use. Returns null if there is none.
+   * Returns the first address that is neither allocated, reserved nor retained, falling back to addresses with an
+   * in-use hint. Returns null if there is none.
    */
   findUnclaimed(): Ip | null {
     const position = this.#free.findFirstFree() ?? findFirstPosition(this.#hinted)
@@ -144,10 +129,9 @@ export class PoolAddressUsageTracker {
   }
 
   /**
-   * Returns the relative cost of giving an address to a Service of the given namespace. It is 0 if the address is not
-   * retained, 1 if it is retained only for this namespace, and 2 if it is retained for this namespace and others.
-   * Otherwise the cost is above 2, and decreases with the number of addresses that the other namespace retains in this
-   * pool.
+   * Returns the relative cost of giving an address to a Service of this namespace: 0 if the address is not retained, 1
+   * if only this namespace retains it, and 2 if it does so together with others. Otherwise the cost is above 2, and
+   * decreases with the number of addresses that the owner retains in this pool.
    */
   getReassignmentCost(bits: bigint, namespace: string): number {
     const state = this.#states.get(bits)
@@ -164,8 +148,8 @@ export class PoolAddressUsageTracker {
   }
 
   /**
-   * Returns whether another Service may share an address that is already allocated. Unauthenticated reports that a host
-   * uses the address never separate Services that share it, such as the TCP and UDP Services of a name server.
+   * Returns whether another Service may join an address that is in use. Unauthenticated hints and reports never
+   * separate Services that share an address, such as the TCP and UDP Services of a name server.
    */
   #isShareable(bits: bigint): boolean {
     const state = this.#states.get(bits)
@@ -187,8 +171,8 @@ export class PoolAddressUsageTracker {
   }
 
   /**
-   * Returns the first allocated address whose Services have the same sharing key, preferring one whose Services also
-   * have the same backends. Returns null if there is none.
+   * Returns the first address in use with the same sharing key, preferring one with the same backend key. Returns null
+   * if there is none.
    */
   findFirstWithSharingKey(sharing: SharingParams): Ip | null {
     const shared =
@@ -211,19 +195,13 @@ export class PoolAddressUsageTracker {
     return this.#users.get(bits)?.keys() ?? []
   }
 
-  /**
-   * Marks an address as used by a Service that this controller does not manage, so that it is not allocated. The
-   * address must not be marked already.
-   */
+  /** Marks an address as unmanaged, so that it is not offered. The address must not be marked already. */
   addUnmanaged(bits: bigint): void {
     if (!this.#users.has(bits)) this.#markAssigned(bits)
     this.#unmanaged.add(bits)
   }
 
-  /**
-   * Records that an address no longer appears in the status of a Service that this controller does not manage. The
-   * address becomes free unless it is allocated.
-   */
+  /** Clears the unmanaged mark of an address, which frees it unless it is allocated. */
   removeUnmanaged(bits: bigint): void {
     this.#unmanaged.delete(bits)
     if (!this.#users.has(bits)) this.#markUnassigned(bits)
@@ -305,10 +283,7 @@ export class PoolAddressUsageTracker {
   }
 }
 
-/**
- * Returns the position within the pool of the first address in a tree of retained addresses, which is ordered for
- * reassignment.
- */
+/** Returns the position of the first address in a tree that is keyed by rank. */
 function findFirstPosition(ranked: Positions): bigint | undefined {
   return toPosition(findMinEntry(ranked)?.key)
 }
@@ -317,10 +292,7 @@ function toPosition(rank: bigint | undefined): bigint | undefined {
   return rank === undefined ? undefined : BigInt.asUintN(Number(POSITION_BITS), rank)
 }
 
-/**
- * Returns a key for the index of shared addresses that is equal for all Services with the same sharing key. It never
- * equals a key that also includes the backends.
- */
+/** Returns an index key that is equal for all Services with the same sharing key, and never equals a combined `key`. */
 function toSharingKeyOnly({ sharingKey }: SharingParams): string {
   return JSON.stringify([sharingKey])
 }
@@ -349,7 +321,7 @@ export class SharedAddressIndex {
   #all: Positions = null
   /** Number of indexed Services on the address at each position. */
   readonly #users = new Map<bigint, number>()
-  /** For each port, the positions of the shared addresses on which it is in use. Always a subset of `#all`. */
+  /** Positions at which each port is in use. Always a subset of `#all`. */
   readonly #byPort = new Map<string, Positions>()
 
   get isEmpty(): boolean {

@@ -57,8 +57,8 @@ export function findPreviousAddresses(table: AllocationTable, request: Allocatio
 }
 
 /**
- * Returns whether a Service must not get its previous address back because another host appears to use it. Such a hint
- * is not proof, so it rules out neither a retained address nor one that the Service would share with another Service.
+ * Returns whether an in-use hint rules out a previous address. A hint is not proof, so it rules out neither a retained
+ * address nor one that the Service would share with another Service.
  */
 function isAvoided(table: AllocationTable, request: AllocationRequest, ip: Ip): boolean {
   return table.getExcluded(ip)?.kind === 'hint' && !isRetainedOrShared(table, request, ip)

@@ -20,15 +20,15 @@ export type ReservedAddressState =
 export class ReservationIndex {
   readonly #onAddressChanged: (address: string) => readonly string[]
   readonly #records = new Map<string, RetentionRecord>()
-  /** The IP addresses that are currently retained for a Service that has lost them, keyed by that Service. */
+  /** Addresses of the retention records in the state Retained, by Service. */
   readonly #retained = new ServiceAddressIndex()
   readonly #reservations = new Map<string, Reservation>()
-  /** The addresses and spec.service of each AddressReservation, keyed by its name. */
+  /** Addresses and spec.service of each reservation, by reservation name. */
   readonly #reserved = new ServiceAddressIndex()
 
   /**
-   * Creates an index of reserved and retained addresses. `onAddressChanged` is called for each address whose
-   * reservation or retention may have changed, and returns the address's pool as a list.
+   * Creates an index. `onAddressChanged` is called for each address whose reservation or retention may have changed,
+   * and returns the address's pool as a list.
    */
   constructor(onAddressChanged: (address: string) => readonly string[]) {
     this.#onAddressChanged = onAddressChanged
@@ -52,7 +52,7 @@ export class ReservationIndex {
   }
 
   /**
-   * Returns the AddressReservations of an address or of a Service (`namespace/name`), oldest first. The first one takes
+   * Returns the reservations of an address or of a Service (`namespace/name`), oldest first. The first one takes
    * effect.
    */
   findReservations(addressOrService: string): readonly Reservation[] {
@@ -77,10 +77,7 @@ export class ReservationIndex {
       this.#onAddressChanged(address)
   }
 
-  /**
-   * Replaces or removes the record of the addresses that are retained for a Service. Returns the pools in which
-   * capacity may have been freed.
-   */
+  /** Replaces or removes the retention record of a Service. Returns the pools in which capacity may have been freed. */
   setRecord(service: string, record: RetentionRecord | null): readonly string[] {
     const before = this.#records.get(service)
     if (record) this.#records.set(service, record)
@@ -94,9 +91,7 @@ export class ReservationIndex {
     return old.flatMap(this.#onAddressChanged)
   }
 
-  /**
-   * Replaces or removes an AddressReservation in the index. Returns the pools in which capacity may have been freed.
-   */
+  /** Replaces or removes a reservation. Returns the pools in which capacity may have been freed. */
   setReservation(name: string, reservation: Reservation | null): readonly string[] {
     const before = this.#reservations.get(name)
     if (reservation) this.#reservations.set(name, reservation)

@@ -233,8 +233,8 @@ export function checkReservationAccess(
 }
 
 /**
- * Checks that a Service may share an AddressReservation with its owner (spec.service) when the owner does not use this
- * IP family. The per-address sharing check misses this case. Returns why sharing is not allowed, or null if it is.
+ * Checks that the Service may share a reservation with its owner (spec.service) when the owner does not use this IP
+ * family. The per-address sharing check misses this case. Returns the reason, or null if allowed.
  */
 function checkSharedOwner(
   table: AllocationTable,
@@ -337,8 +337,8 @@ export function checkReservedOrRetained(
 }
 
 /**
- * Returns the addressRetained error if granting a Service's request would prevent a former Service from getting back an
- * address that is retained for it.
+ * Returns the addressRetained error if the request would prevent the Service of one of these retention records from
+ * getting its address back.
  */
 function checkRetained(
   request: AllocationRequest,

@@ -40,21 +40,16 @@ export type ReservationChange =
  * records.
  */
 export class ReservationStore {
-  /**
-   * The records of which addresses are retained for a Service, keyed by Service. An entry is null if the object is not
-   * a valid record.
-   */
+  /** Retention records keyed by Service; null if the object is not a valid record. */
   readonly retentionRecords = new Map<string, RetentionRecord | null>()
-  /** The AddressReservations that users have created, keyed by name. */
+  /** User-created reservations, keyed by name. */
   readonly reservations = new Map<string, StoredReservation>()
   readonly #namespace: string
-  /**
-   * AddressReservation statuses that were read from a directory of manifests before the manifest to which they belong.
-   */
+  /** Statuses read from a manifest directory whose manifest has not been read yet. */
   readonly #statuses = new Map<string, unknown>()
   readonly #problems = new Map<string, readonly Problem[]>()
 
-  /** Creates an empty cache of AddressReservations that uses only those in `namespace`. */
+  /** Creates an empty store that uses only the reservations in `namespace`. */
   constructor(namespace: string) {
     this.#namespace = namespace
   }
@@ -89,10 +84,7 @@ export class ReservationStore {
     for (const [service, record] of this.retentionRecords) reservations.setRecord(service, record)
   }
 
-  /**
-   * Applies a written AddressReservation status to the cache. This is needed when objects are read from a directory of
-   * manifests, which emits no watch event for the write.
-   */
+  /** Applies a status write to the store. A manifest directory emits no watch event for it. */
   onStatusWritten(name: string, status: UnstructuredObject): void {
     const stored = this.reservations.get(name)
     if (isAddressRetentionRecord({ kind: RESERVATION_KIND, name })) {

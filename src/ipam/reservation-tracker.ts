@@ -45,27 +45,23 @@ type ReservationHooks = Readonly<{
   /** Marks the Service for reconciliation. */
   requeue(key: string): void
   onFreed(pools: readonly string[]): void
-  /** Called when an AddressReservation for the given IP address is created, changed or deleted. */
+  /** Called when a reservation of the address is created, changed or deleted. */
   onOwnerChange(address: string): void
 }>
 
 /** Applies AddressReservation changes to the allocation table and computes the status of each reservation. */
 export class ReservationTracker {
   /**
-   * Names of the AddressReservations whose status may have changed. The component that writes the statuses clears this
-   * set.
+   * Names of the reservations whose status may have changed. The component that writes the statuses clears this set.
    */
   readonly changed = new Set<string>()
   readonly #table: AllocationTable
   readonly #hooks: ReservationHooks
-  /** For each Service that binds an AddressReservation by annotation, the name of that reservation. */
+  /** The reservation name in the binding annotation of each Service that has one. */
   readonly #binders = new ServiceAddressIndex()
-  /**
-   * The spec.takeFrom of each AddressReservation that sets it, which names the Service from which the addresses are
-   * moved.
-   */
+  /** The spec.takeFrom of each reservation that sets it. */
   readonly #moveSources = new ServiceAddressIndex()
-  /** Names of the AddressReservations that only name a pool and have no address yet. */
+  /** Names of the reservations that only name a pool and have no address yet. */
   readonly #unassigned = new Set<string>()
 
   constructor(table: AllocationTable, hooks: ReservationHooks) {
@@ -102,21 +98,21 @@ export class ReservationTracker {
     for (const { name } of this.#table.reservations.listReservations()) this.changed.add(name)
   }
 
-  /** Records which AddressReservation a Service binds. Call it before the Service's addresses are reconciled. */
+  /** Records which reservation a Service binds. Call it before the Service is converged. */
   observeService({ key, annotations }: Service): void {
     const name = annotations[RESERVATION_ANNOTATION]
     this.#bind(key, name === undefined ? [] : [name])
   }
 
-  /** Updates the AddressReservations after the deletion of a Service that had the given addresses. */
+  /** Handles the deletion of a Service that had these addresses. */
   onServiceDeleted(key: string, addresses: readonly string[]): void {
     this.#bind(key, [])
     this.#markChanged([key, ...addresses])
   }
 
   /**
-   * Updates which AddressReservations a Service binds. A reservation that it no longer binds is marked as changed, so
-   * that the Service is removed from status.boundServices.
+   * Updates the reservations that a Service binds. A reservation that it no longer binds is marked changed, so that the
+   * Service is removed from status.boundServices.
    */
   #bind(key: string, names: readonly string[]): void {
     for (const name of this.#binders.get(key)) if (!names.includes(name)) this.changed.add(name)
@@ -124,8 +120,8 @@ export class ReservationTracker {
   }
 
   /**
-   * Updates the AddressReservations after a Service's addresses were reconciled, and requeues the affected Services.
-   * `service` still has its previous addresses.
+   * Updates reservations after a Service was converged, and requeues the affected Services. `service` still has its
+   * previous addresses.
    */
   onServiceConverged(service: Service, allocation: Allocation | null): void {
     const previous = getStatusAddresses(service)
@@ -143,8 +139,8 @@ export class ReservationTracker {
   }
 
   /**
-   * Chooses addresses for the AddressReservations that have none. Call it once all addresses that Services keep are in
-   * the allocation table.
+   * Chooses addresses for the reservations that have none. Call it once all addresses that Services keep are in the
+   * allocation table.
    */
   assignAddresses(): void {
     for (const name of this.#unassigned) {
@@ -175,9 +171,9 @@ export class ReservationTracker {
   }
 
   /**
-   * Returns the history to record in an AddressReservation's status: which moves of its addresses are complete and
-   * which Services have bound it. `readStored` returns the addresses that the API server reports for a Service.
-   * Allocations that are not written yet are ignored, because the next leader would have to complete them.
+   * Returns the move and binding history to record in a reservation's status. `readStored` returns the addresses that
+   * the API server reports for a Service. Decisions that are not written yet are ignored, because the next leader would
+   * have to complete them.
    */
   buildHistory(name: string, readStored: (key: string) => readonly string[]): ReservationMoveAndBindStatus | null {
     const reservation = this.#table.reservations.getReservation(name)
@@ -205,8 +201,8 @@ export class ReservationTracker {
   }
 
   /**
-   * Returns why the Service in an AddressReservation's spec.service does not have the reserved addresses, or null if it
-   * has them. Also returns null while that Service does not exist and no other Service has the addresses.
+   * Returns why the Service in spec.service does not have the reserved addresses, or null if it has them. Also returns
+   * null while that Service does not exist and no other Service has the addresses.
    */
   #checkOwnerHasAddresses({ service: key, addresses, takeFrom }: Reservation, holder: string): Rejection | null {
     if (key === '' || key === holder) return null
@@ -246,10 +242,7 @@ export class ReservationTracker {
     return ips.filter((address) => this.#table.reservations.findReservations(address).length === 0)
   }
 
-  /**
-   * Marks the AddressReservations of the given addresses or Services as needing a status update. Returns whether there
-   * are any.
-   */
+  /** Marks the reservations of these addresses or Services as changed. Returns whether there are any. */
   #markChanged(addressesAndServices: readonly string[]): boolean {
     const affected = addressesAndServices.flatMap((addressOrService) =>
       this.#table.reservations.findReservations(addressOrService),

@@ -23,8 +23,8 @@ export class ReservedAddressOwnerCache {
   readonly #isListed: (address: string) => boolean
 
   /**
-   * Creates an empty cache of reserved and retained addresses. `isListed` returns whether the pool of an address has
-   * spec.announceClasses. Call `reindex` when its results change.
+   * Creates an empty cache. `isListed` returns whether the pool of an address has spec.announceClasses. Call `reindex`
+   * when its results change.
    */
   constructor(isListed: (address: string) => boolean) {
     this.#isListed = isListed

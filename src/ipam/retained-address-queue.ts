@@ -8,8 +8,8 @@ import {
 } from '../lib/sorted-map.ts'
 
 /**
- * Upper bound on the width, in bits, of the sort key that orders retained addresses for reassignment. The key is a
- * timestamp of at most 48 bits followed by the address's position in the pool, of 130 bits.
+ * Upper bound on the width of a rank in bits. A rank is a timestamp of at most 48 bits followed by a position of 130
+ * bits.
  */
 const RANK_BITS = 192n
 
@@ -21,14 +21,9 @@ const RANK_BITS = 192n
  */
 export class RetainedAddressQueue {
   readonly #ranksByNamespace = new Map<string, SortedMap<null>>()
-  /**
-   * The oldest retained address of each namespace, ordered so that the namespace that retains the most addresses comes
-   * first.
-   */
+  /** The lowest rank of each namespace, ordered so that the namespace that retains most addresses comes first. */
   #oldestByNamespace: SortedMap<bigint> = null
-  /**
-   * For each namespace, the addresses that are retained both for its former Services and for those of other namespaces.
-   */
+  /** For each namespace, the addresses that it retains together with other namespaces. */
   readonly #sharedRanks = new Map<string, SortedMap<null>>()
   #size = 0
 
@@ -44,18 +39,16 @@ export class RetainedAddressQueue {
     this.#update(namespace, (ranks) => removeSortedMapEntry(ranks, rank))
   }
 
-  /** Returns how many addresses of the pool are retained for former Services of the namespace. */
+  /** Returns how many addresses the namespace retains. */
   count(namespace: string): number {
     return countSortedMapEntries(this.#ranksByNamespace.get(namespace) ?? null)
   }
 
   /**
-   * Selects the retained address that an exhausted pool reassigns to a Service of the given namespace. Returns its sort
-   * key, or undefined if no address is retained.
-   *
-   * The first choice is the oldest address retained for that namespace. The second is the oldest that it retains
-   * together with other namespaces. The last is the oldest of the namespace that retains the most addresses. Without
-   * the second choice, a tenant with two namespaces could take all retained addresses one by one.
+   * Returns the rank of the address that an exhausted pool reassigns to a Service of this namespace, or undefined if no
+   * address is retained. The order is: the oldest address of that namespace, the oldest that it retains together with
+   * other namespaces, and the oldest of the namespace that retains most. Without the second step, a tenant with two
+   * namespaces could take all retained addresses one by one.
    */
   findNext(namespace: string): bigint | undefined {
     const ranks = this.#ranksByNamespace.get(namespace) ?? this.#sharedRanks.get(namespace) ?? null

@@ -17,7 +17,7 @@ export class ServiceAddressIndex {
   readonly #byService = new Map<string, readonly string[]>()
   readonly #byAddress = new Map<string, Set<string>>()
 
-  /** Returns the IP addresses of all Services in the index, without duplicates. */
+  /** Returns all indexed addresses without duplicates. */
   listAddresses(): Iterable<string> {
     return this.#byAddress.keys()
   }
@@ -44,10 +44,7 @@ export class ServiceAddressIndex {
     return this.#byAddress.get(address)?.has(service) ?? false
   }
 
-  /**
-   * Replaces the IP addresses of a Service in the Service-to-address index. Returns the addresses that entered or left
-   * the index as a result.
-   */
+  /** Replaces the addresses of a Service. Returns the addresses that entered or left the index as a result. */
   set(service: string, addresses: readonly string[]): AddressIndexChange {
     const before = this.#byService.get(service) ?? []
     if (before.length + addresses.length === 0) return NO_CHANGE

@@ -45,10 +45,7 @@ export type ServiceStatusFields = Readonly<{
    * Set if status.loadBalancer.ingress also contains a hostname, in which case speakers announce none of the addresses.
    */
   hasHostnameIngress?: true
-  /**
-   * Set if a competing load balancer controller manages the Service's addresses. A status write then leaves them
-   * unchanged.
-   */
+  /** Set if a competing controller manages the addresses. A write then leaves them unchanged. */
   isExternallyManaged?: true
 }>
 

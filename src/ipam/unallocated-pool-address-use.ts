@@ -42,8 +42,8 @@ export class AddressConflictChecker {
   readonly #external = new ServiceAddressIndex()
 
   /**
-   * Creates a checker for address conflicts between Services. `describe` formats the other Service in a conflict. Only
-   * output for administrators may name a Service in another namespace.
+   * Creates a checker. `describe` formats the other Service in a conflict. Only output for administrators may name a
+   * Service in another namespace.
    */
   constructor(table: AllocationTable, describe = describeServiceForTenant) {
     this.#table = table
@@ -51,8 +51,8 @@ export class AddressConflictChecker {
   }
 
   /**
-   * Records the latest version of a Service for address conflict checks. Returns the addresses that it has in
-   * spec.externalIPs but not in its status, and that no other Service currently lists that way.
+   * Records the latest version of a Service. Returns the addresses that it is the first Service to list only in
+   * spec.externalIPs.
    */
   observe(service: Service): readonly string[] {
     return this.#external.set(service.key, listUnassignedExternalIps(service)).added

@@ -36,14 +36,14 @@ export type ExistingAddressValidationResult = Readonly<{
   kept: CandidateAllocation | null
   events: readonly ServiceEvent[]
   /**
-   * True if the Service must not be allocated any address that it lacks. `error` then gives the reason, or is null if
-   * the Service needs no address.
+   * True if no missing address may be allocated. `error` then gives the reason, or is null if the Service needs no
+   * address.
    */
   isFinal: boolean
   error: AllocationError | null
   /**
-   * For a Service that keeps its addresses despite an allocation error, the IPAddressPools in which a freed address
-   * could resolve that error. Absent if there are none.
+   * Pools in which freed capacity could resolve the error of a Service that keeps its addresses. Absent if there are
+   * none.
    */
   waitsFor?: readonly string[]
 }>
@@ -114,10 +114,9 @@ function checkUnmetRequest(
 }
 
 /**
- * Returns an error if applying an AddressReservation would move a Service back to an address that it gave up while this
- * controller was not in charge, for example while MetalLB was running. The move is unwanted because clients use the
- * current address. Returns null if the reservation is up to date, or if the Service itself requests the reserved
- * address.
+ * Returns an error if applying the reservation would move the Service back to an address that it left without this
+ * controller, for example while MetalLB was running. Clients use its current address. Returns null if the reservation
+ * is up to date, or the Service itself requests the reserved address.
  */
 function checkOutdated(
   table: AllocationTable,

@@ -17,8 +17,8 @@ type ReviewSpec = Readonly<{
   kind: string
   apiVersions: readonly string[]
   /**
-   * Maximum number of JSON fields and array elements in an AdmissionReview or ConversionReview. Each costs parse time
-   * and more memory than its text.
+   * Maximum number of JSON fields and array elements in the review. Each costs parse time and more memory than its
+   * text.
    */
   maxValues: number
 }>
@@ -39,8 +39,8 @@ const CONVERSION: ReviewSpec = {
 const OPERATIONS = ['CREATE', 'UPDATE', 'DELETE', 'CONNECT'] as const
 
 /**
- * Maximum JSON nesting depth of an AdmissionReview or ConversionReview. Real objects have fewer than 30 levels; much
- * deeper ones would overflow the stack in recursive code.
+ * Maximum JSON nesting depth of a review. Real objects have fewer than 30 levels; much deeper ones would overflow the
+ * stack in recursive code.
  */
 const MAX_DEPTH = 200
 /**
@@ -52,9 +52,9 @@ const MAX_NAME_LENGTH = 253
 export type AdmissionRequest = Readonly<{
   uid: string
   operation: (typeof OPERATIONS)[number]
-  /** The new version of the object in an admission request; null for DELETE. */
+  /** The new object; null for DELETE. */
   object: KubeObject | null
-  /** The currently stored version of the object in an admission request; null for CREATE. */
+  /** The stored object; null for CREATE. */
   oldObject: KubeObject | null
 }>
 

@@ -31,15 +31,15 @@ export const MIN_WRITE_TIMEOUT_MS = 5000
 
 export type KubeRequest = Readonly<{
   method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
-  /** Absolute URL path of a Kubernetes API request, as returned by `buildResourcePath`. */
+  /** Absolute URL path, as returned by `buildResourcePath`. */
   path: string
   query?: Readonly<Record<string, string>>
   body?: unknown
   /** Additional HTTP headers. Only the CLI's client sends them. */
   headers?: Readonly<Record<string, string>>
-  /** Content type of the body of a Kubernetes API request. Defaults to JSON. */
+  /** Content type of the body. Defaults to JSON. */
   contentType?: string
-  /** Timeout for receiving the complete response to a Kubernetes API request. Defaults to 10 s. */
+  /** Timeout for receiving the complete response. Defaults to 10 s. */
   timeoutMs?: number
   /** Cancels the request, which then throws a KubeError with code `aborted`. */
   signal?: AbortSignal
@@ -74,7 +74,7 @@ export type KubeErrorCode =
 
 export type KubeErrorDetails = Readonly<{
   code: KubeErrorCode
-  /** HTTP status code of the failed Kubernetes API request, or 0 if there was no response. */
+  /** HTTP status code, or 0 if there was no response. */
   status: number
   /** Delay requested by the Retry-After header, or null if there is none. */
   retryAfterMs: number | null
@@ -103,7 +103,7 @@ export function formatMethodAndPath({ method, path }: Pick<KubeRequest, 'method'
 }
 
 export interface KubeApi {
-  /** Maximum size in bytes of one Kubernetes object in a list or watch response. Defaults to MAX_OBJECT_BYTES. */
+  /** Maximum size in bytes of one object in a list or watch. Defaults to MAX_OBJECT_BYTES. */
   readonly maxObjectBytes?: number
   /** If present, every reflector that uses this client registers here while it runs. */
   readonly informers?: InformerRegistry
@@ -115,7 +115,7 @@ export interface KubeApi {
    * two chunks.
    */
   stream(request: KubeRequest): AsyncIterable<Buffer>
-  /** Closes all connections to the Kubernetes API server. */
+  /** Closes all connections. */
   close(): void
 }
 

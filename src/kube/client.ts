@@ -19,7 +19,7 @@ import { isCertificateError, parseErrorResponse, wrapConnectionError } from './e
 export type KubeClientOptions = Readonly<{
   /** User-Agent header in the form component/version, which identifies this client to cluster operators. */
   userAgent: string
-  /** Maximum size in bytes of a non-streaming response from the API server. */
+  /** Maximum size in bytes of a non-streaming response. */
   maxResponseBytes?: number
 }>
 
@@ -31,19 +31,13 @@ const DEFAULT_TIMEOUT_MS = 10_000
  * for up to 25 s.
  */
 const CONNECT_TIMEOUT_MS = 3000
-/** Default size limit of a non-streaming response from the API server, which is one object or a short list. */
+/** Default size limit of a non-streaming response, which is one object or a short list. */
 const MAX_RESPONSE_BYTES = 8 * 2 ** 20
-/** Maximum size of the body of an error response from the API server. Anything beyond it is not read. */
+/** Maximum size of an error response body. Anything beyond it is not read. */
 const MAX_ERROR_BODY_BYTES = 64 * 2 ** 10
-/**
- * Idle time of an API server connection before the first TCP keepalive probe. Node.js sends ten probes, one per second,
- * before it gives up.
- */
+/** Idle time before the first TCP keepalive probe. Node.js sends ten probes, one per second, before it gives up. */
 const KEEPALIVE_MS = 15_000
-/**
- * Time after which an idle connection to the API server is closed, so that the server does not close it in the middle
- * of a request.
- */
+/** Time after which an idle connection is closed, so that the server does not close it in the middle of a request. */
 const IDLE_TIMEOUT_MS = 30_000
 
 /**
@@ -217,10 +211,7 @@ class RequestDeadline {
   readonly #request: KubeRequest
   readonly #timeoutMs: number
   #timer: NodeJS.Timeout | null = null
-  /**
-   * Monotonic time from which the timeout of an API request is measured: the start of the request, or the last chunk of
-   * the response.
-   */
+  /** Monotonic time from which the timeout is measured: the start of the request or the last chunk. */
   #idleSinceMs = 0
   #sent: ClientRequest | null = null
   #error: KubeError | null = null
@@ -232,7 +223,7 @@ class RequestDeadline {
     this.resume()
   }
 
-  /** The timeout or cancellation error that aborted the API request, or null if it was not aborted. */
+  /** The timeout or cancellation error that aborted the request, or null if it was not aborted. */
   get error(): KubeError | null {
     return this.#error
   }
@@ -252,14 +243,13 @@ class RequestDeadline {
     socket.once('connect', end).once('close', end)
   }
 
-  /** Suspends the timeout of an API request while the consumer processes a chunk of the response. */
+  /** Suspends the timeout while the consumer processes a chunk. */
   pause(): void {
     this.#idleSinceMs = Number.POSITIVE_INFINITY
   }
 
   /**
-   * Restarts the timeout of an API request after a chunk of the response. The timer is reused because creating one per
-   * chunk would cost more than parsing the chunk.
+   * Restarts the timeout. The timer is reused because creating one per chunk would cost more than parsing the chunk.
    */
   resume(): void {
     this.#idleSinceMs = performance.now()

@@ -23,7 +23,7 @@ export type KubeConfig = Readonly<{
   ca: DataOrFile | null
   /** Whether to skip verification of the server certificate (insecure-skip-tls-verify in a kubeconfig). */
   insecure: boolean
-  /** Name expected in the API server's certificate, or null to use the host of the server URL. */
+  /** Name expected in the server certificate, or null to use the host of `server`. */
   serverName: string | null
   token: DataOrFile | null
   /** Client certificate and key in PEM. */

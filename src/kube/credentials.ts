@@ -43,7 +43,7 @@ class CachedCredential {
     return this.#text
   }
 
-  /** Reloads a credential of the Kubernetes API client and reports whether it has changed. */
+  /** Reloads the credential and reports whether it has changed. */
   reload(): boolean {
     const before = this.#text
     try {
@@ -74,12 +74,12 @@ export class ReloadingCredentials {
   readonly #tls: Readonly<Record<'ca' | 'cert' | 'key', CachedCredential | null>>
   #readAtMs: number
   /**
-   * TLS context shared by all connections to the API server. Without it, tls.connect creates one per attempt, parses
-   * the CA bundle again and retains it until garbage collection, which cost 11 MB while the API server was unavailable.
+   * TLS context shared by all connections. Without it, tls.connect creates one per attempt, parses the CA bundle again
+   * and retains it until garbage collection, which cost 11 MB while the API server was unavailable.
    */
   #context: SecureContext
   #tlsEpoch = 0
-  /** Whether the API client's TLS certificate and key files have changed but do not match each other yet. */
+  /** Whether the TLS files have changed but do not match each other yet. */
   #isRotationIncomplete = false
 
   /** Reads all credential files. Throws an OperationalError that names the file if one is unusable. */
@@ -116,12 +116,12 @@ export class ReloadingCredentials {
     return this.#token?.reload() ?? false
   }
 
-  /** Value of the Authorization header for requests to the API server, or null if there is no token. */
+  /** Value of the Authorization header, or null if there is no token. */
   get authorization(): string | null {
     return this.#token ? `Bearer ${this.#token.text}` : null
   }
 
-  /** Counter that increases whenever the API client's TLS options, as returned by `getTlsOptions()`, change. */
+  /** Counter that increases whenever the result of `getTlsOptions()` changes. */
   get tlsEpoch(): number {
     return this.#tlsEpoch
   }
@@ -135,9 +135,7 @@ export class ReloadingCredentials {
     }
   }
 
-  /**
-   * Rebuilds the API client's TLS context. If a new certificate arrives before its key, the old key pair stays in use.
-   */
+  /** Rebuilds the TLS context. If a new certificate arrives before its key, the old key pair stays in use. */
   #rebuildContext(): void {
     try {
       this.#context = this.#makeContext()

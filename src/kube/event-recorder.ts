@@ -39,9 +39,9 @@ const API_VERSIONS: Readonly<Record<string, string>> = {
 
 export type EventRecorderOptions = Readonly<{
   clock: Clock
-  /** Component named as the source of Kubernetes Events: `metallb-controller` or `metallb-speaker`. */
+  /** Reporting component: `metallb-controller` or `metallb-speaker`. */
   component: string
-  /** Name of the node that reports the Kubernetes Events, or '' if unknown. */
+  /** Name of the reporting node, or '' if unknown. */
   host: string
   /** Sends an API request. Throws KubeError. */
   send(request: KubeRequest): Promise<unknown>

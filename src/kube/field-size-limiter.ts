@@ -8,8 +8,8 @@ import { isRecord } from '../lib/unstructured.ts'
 import type { StringInterner } from './string-interner.ts'
 
 /**
- * Default length limit of a string field in a cached Kubernetes object. Any IP address, prefix, label value, port name
- * or enum value of the Kubernetes API fits within it.
+ * Default length limit of a string field. It fits any IP address, prefix, label value, port name or enum value of the
+ * Kubernetes API.
  */
 const MAX_SCALAR_CHARS = 64
 
@@ -18,7 +18,7 @@ const MAX_SCALAR_CHARS = 64
  * for each object.
  */
 export class FieldSizeLimiter {
-  /** The fields of the Kubernetes object that have so far exceeded the cache's size limits. */
+  /** The fields that have exceeded their limits so far. */
   readonly truncated: SizeLimitedField[] = []
   readonly interner: StringInterner
 
@@ -26,10 +26,7 @@ export class FieldSizeLimiter {
     this.interner = interner
   }
 
-  /**
-   * Reports whether a field of a Kubernetes object is within the cache's size limit for that field. If not, the field
-   * is recorded as truncated.
-   */
+  /** Reports whether a field of the given size is within its limit. If not, the field is recorded as truncated. */
   fits(field: SizeLimitedField, { items = 0, chars = 0 }): boolean {
     const isWithin = items <= CACHED_FIELD_SIZE_LIMITS[field].items && chars <= CACHED_FIELD_SIZE_LIMITS[field].chars
     if (!isWithin) this.markTruncated(field)
@@ -41,9 +38,9 @@ export class FieldSizeLimiter {
   }
 
   /**
-   * Limits the size of an object field that should be a string, number or boolean. An overlong string is cut and ends
-   * in an ellipsis, so that it cannot be mistaken for a valid value. An array or object is emptied but keeps its type,
-   * so that validation can report it.
+   * Bounds a value that should be a string, number or boolean. An overlong string is cut and ends in an ellipsis, so
+   * that it cannot be mistaken for a valid value. An array or object is emptied but keeps its type, so that validation
+   * can report it.
    */
   limitScalar(value: unknown, maxChars = MAX_SCALAR_CHARS): unknown {
     if (typeof value !== 'string') return Array.isArray(value) ? [] : isRecord(value) ? {} : value
@@ -53,8 +50,8 @@ export class FieldSizeLimiter {
   }
 
   /**
-   * Returns the first items of an array in a Kubernetes object, each reduced by `trim`, so that the array fits the
-   * cache. `limit` names a field with a defined size limit, or is a plain count if truncation need not be recorded.
+   * Returns the first items of an array, each reduced by `trim`. `limit` is a field with a defined limit, or a plain
+   * count if truncation need not be recorded.
    */
   limitList(
     value: unknown,
@@ -68,10 +65,7 @@ export class FieldSizeLimiter {
       .map((item) => trim(item))
   }
 
-  /**
-   * Returns a copy of an object with only the given keys, with each value cut to the size limit for a cached scalar
-   * field.
-   */
+  /** Returns the given keys of an object, each bounded as a scalar. */
   limitRecord(value: unknown, keys: readonly string[]): unknown {
     if (!isRecord(value)) return this.limitScalar(value)
     return Object.fromEntries(
@@ -80,8 +74,8 @@ export class FieldSizeLimiter {
   }
 
   /**
-   * Returns all entries of a map, such as an object's labels, if they fit the cache's size limit. Otherwise returns
-   * none, because a subset of labels could match the wrong selector.
+   * Returns all entries of a map if they fit the limit, and otherwise none, because a subset of labels could match the
+   * wrong selector.
    */
   keepAllOrNone<Entry extends MapEntry>(field: SizeLimitedField, entries: readonly Entry[]): readonly Entry[] {
     const chars = entries.reduce((sum, entry) => sum + measureMapEntryChars(entry), 0)
@@ -89,9 +83,8 @@ export class FieldSizeLimiter {
   }
 
   /**
-   * Returns as many items of a Kubernetes object's field as fit the cache's size limit, in their original order.
-   * Preferred (MetalLB's) items are selected first, then the shortest. The caller decides whether the dropped items are
-   * recorded as a truncation.
+   * Returns as many items as fit the field's limit, in their original order. Preferred (MetalLB's) items are selected
+   * first, then the shortest. The caller decides whether dropping the rest is recorded as truncation.
    */
   selectWithinLimit<Item>(
     field: SizeLimitedField,

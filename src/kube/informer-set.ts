@@ -37,7 +37,7 @@ export type InformerSetOptions = Readonly<{
   versions: ResourceVersionTracker
   log: Log
   clock: Clock
-  /** Returns a random number in [0, 1), used for jitter in the informers. */
+  /** Returns a random number in [0, 1), used for jitter. */
   random(): number
 }>
 
@@ -129,10 +129,7 @@ class InformerSet implements KubeInformerSet {
     await Promise.all([...this.#reflectors.map((reflector) => reflector.refresh()), this.#initialDelivery.promise])
   }
 
-  /**
-   * Returns a configuration error or warning without adding a file and line, because objects from the API server have
-   * no file position.
-   */
+  /** Returns the problem unchanged, because objects from the API server have no file position. */
   locate(problem: Problem): Problem {
     return problem
   }

@@ -20,7 +20,7 @@ import { getNestedField, getNestedString } from '../lib/unstructured.ts'
  * etcd allows more), and encodes a character such as `<` as a six-byte escape sequence.
  */
 export const MAX_OBJECT_BYTES = 16 * 2 ** 20
-/** Maximum size of the part of a Kubernetes list response outside its `items`, which has only a few short fields. */
+/** Maximum size of the list envelope, which has only a few short fields. */
 const MAX_ENVELOPE_BYTES = 2 ** 20
 /**
  * Maximum JSON nesting depth of an object; deeper levels are dropped. The fields in use have fewer than 30 levels, but
@@ -41,14 +41,11 @@ const CLOSE_BRACKET = 0x5d
 const OPEN_BRACE = 0x7b
 const CLOSE_BRACE = 0x7d
 /**
- * Maximum length of the `items` key in a JSON list response. It is enough for `"items":` with every letter escaped. A
- * response that spells the key with more characters is rejected once it has been read.
+ * Maximum length of the `items` key, enough for `"items":` with every letter escaped. A list with a longer spelling is
+ * rejected at its end.
  */
 const MAX_KEY_LENGTH = 64
-/**
- * Matches a JSON key such as `"items" :` at the end of the part of a list response that has been scanned so far.
- * Escapes in the key are unusual but valid.
- */
+/** Matches a key such as `"items" :` at the end of the envelope. Escapes in the key are unusual but valid. */
 const TRAILING_KEY_PATTERN = /("(?:[^"\\]|\\.)*")\s*:\s*$/
 
 /** Parses the bytes of one list item or watch event. Throws OperationalError if they are not valid JSON. */
@@ -64,17 +61,11 @@ export class JsonListScanner {
   #inItems = false
   #hadItems = false
   #count = 0
-  /** Whether the JSON list item being scanned is nested deeper than MAX_DEPTH. */
+  /** Whether the current item is nested deeper than MAX_DEPTH. */
   #isDeep = false
-  /**
-   * The part of a Kubernetes list response outside its `items` that has been received so far, decoded as one character
-   * per byte.
-   */
+  /** The envelope received so far, decoded as one character per byte. */
   #envelope = ''
-  /**
-   * Position at which the last string directly in the top-level object of a JSON list response starts, as an index into
-   * the text outside `items`.
-   */
+  /** Index in #envelope of the last string that started directly in the top-level object. */
   #stringAt = 0
   readonly #item: ChunkBuffer
 
@@ -83,8 +74,8 @@ export class JsonListScanner {
   }
 
   /**
-   * Consumes a chunk of a Kubernetes list response and returns the items that the chunk completes. Throws
-   * OperationalError if the input cannot be a valid list.
+   * Consumes a chunk and returns the items that it completes. Throws OperationalError if the input cannot be a valid
+   * list.
    */
   feed(chunk: Buffer): Buffer[] {
     const items: Buffer[] = []
@@ -115,10 +106,7 @@ export class JsonListScanner {
     return items
   }
 
-  /**
-   * Finishes scanning a streamed Kubernetes list response and returns the list metadata. Throws OperationalError if the
-   * input was not a complete list.
-   */
+  /** Finishes scanning and returns the list metadata. Throws OperationalError if the input was not a complete list. */
   end(): ListResponseMetadata {
     if (this.#depth > 0 || this.#inString)
       throw new OperationalError<JsonStreamErrorDetails>({ code: 'cut' }, 'the list is truncated')
@@ -134,10 +122,7 @@ export class JsonListScanner {
     }
   }
 
-  /**
-   * Returns the index of the closing quote of the JSON string being scanned, or the chunk length if the string
-   * continues in the next chunk.
-   */
+  /** Returns the index of the closing quote of the current string, or the chunk length if the string continues. */
   #skipString(chunk: Buffer, from: number): number {
     const at = findStringEnd(chunk, this.#escaped ? from + 1 : from)
     this.#inString = at >= chunk.length
@@ -146,8 +131,8 @@ export class JsonListScanner {
   }
 
   /**
-   * Handles a `[` directly in the top-level object of a streamed JSON list. Returns the index of the first item if the
-   * bracket opens the `items` array, and the unchanged position `at` otherwise.
+   * Handles a `[` directly in the top-level object. Returns the index of the first item if it opens `items`, and `at`
+   * otherwise.
    */
   #maybeEnterItems(chunk: Buffer, from: number, at: number): number {
     this.#appendToEnvelope(chunk, from, at)
@@ -162,8 +147,8 @@ export class JsonListScanner {
   }
 
   /**
-   * Handles the bracket that closes the `items` array of a streamed JSON list. Whitespace before the bracket is not an
-   * item, except after a comma, where it counts as an invalid item.
+   * Handles the bracket that closes `items`. Trailing whitespace is not an item, except after a comma, where it is an
+   * invalid one.
    */
   #leaveItems(chunk: Buffer, { from, at }: { from: number; at: number }, items: Buffer[]): number {
     const last = this.#takeItem(chunk.subarray(from, at))
@@ -201,8 +186,7 @@ export class JsonLineScanner {
   }
 
   /**
-   * Consumes a chunk of a Kubernetes watch response and returns the non-blank lines that the chunk completes. Throws
-   * OperationalError if a line is too long.
+   * Consumes a chunk and returns the non-blank lines that it completes. Throws OperationalError if a line is too long.
    */
   feed(chunk: Buffer): Buffer[] {
     const lines: Buffer[] = []
@@ -217,7 +201,7 @@ export class JsonLineScanner {
   }
 }
 
-/** Accumulates a JSON object that spans several chunks of a streamed API response, up to a size limit. */
+/** Accumulates an object that spans several chunks, up to a size limit. */
 class ChunkBuffer {
   readonly #maxBytes: number
   #parts: Buffer[] = []
@@ -234,7 +218,7 @@ class ChunkBuffer {
     this.#parts.push(part)
   }
 
-  /** Appends the last chunk of a streamed JSON object, returns the complete object and resets the buffer. */
+  /** Appends the last part, returns the complete object and resets the buffer. */
   take(last: Buffer): Buffer {
     if (this.#parts.length === 0 && last.length <= this.#maxBytes) return last
     this.add(last)

@@ -14,12 +14,9 @@ const PATH_FIELDS: ReadonlySet<string> = new Set([
   'client-key',
   'tokenFile',
 ])
-/** Fields of a kubeconfig user entry that configure a credential plugin. */
+/** User fields that configure a credential plugin. */
 const CREDENTIAL_PLUGIN_FIELDS = ['exec', 'auth-provider']
-/**
- * Fields of a kubeconfig user entry that are unsupported and must be rejected rather than silently ignored, each with a
- * description.
- */
+/** Unsupported user fields that must be rejected rather than silently ignored, each with a description. */
 const UNSUPPORTED_USER_FIELDS: readonly (readonly [string, string])[] = [
   ['username', 'basic authentication (removed in Kubernetes 1.19)'],
   ['as', 'impersonation'],
@@ -95,7 +92,7 @@ class KubeconfigResolver {
     this.#files = files
   }
 
-  /** Returns the API client configuration of the kubeconfig's current context. */
+  /** Returns the client configuration of the current context. */
   resolve(): KubeConfig {
     const contextName = this.getCurrentContext()
     if (contextName === '')
@@ -121,16 +118,13 @@ class KubeconfigResolver {
     return createKubeConfigError(`${this.#path}: ${reason}`)
   }
 
-  /** Returns the first current-context that is set in the kubeconfig files, or '' if there is none. */
+  /** Returns the first current-context among the files, or '' if there is none. */
   getCurrentContext(): string {
     const names = this.#files.map(({ root }) => this.text(root, 'current-context', 'the current-context'))
     return names.find((name) => name !== '') ?? ''
   }
 
-  /**
-   * Returns the `inner` map of the named entry in one of a kubeconfig's lists (contexts, clusters or users). Throws if
-   * there is none.
-   */
+  /** Returns the `inner` map of the named entry in `list` (contexts, clusters or users). Throws if there is none. */
   getEntry(list: string, inner: string, name: string): UnstructuredObject {
     for (const { directory, root } of this.#files) {
       const entries = root[list]
@@ -152,10 +146,7 @@ class KubeconfigResolver {
     return value
   }
 
-  /**
-   * Returns a kubeconfig credential: the base64-decoded `<key>-data` field if it is set, and otherwise the file that
-   * `key` refers to.
-   */
+  /** Returns the base64-decoded `<key>-data` field if it is set, and otherwise the file that `key` refers to. */
   getDataOrFile(fields: UnstructuredObject, key: string): DataOrFile | null {
     const data = this.text(fields, `${key}-data`, 'its entry')
     if (data !== '') return { text: Buffer.from(data, 'base64').toString() }

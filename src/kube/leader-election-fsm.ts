@@ -37,7 +37,7 @@ export type LeaseRecord = Readonly<{
   holder: string
   durationMs: number
   transitions: number
-  /** Time at which the leader election Lease was acquired, in RFC 3339 format. It is informational only. */
+  /** Time of acquisition in RFC 3339 format. It is informational only. */
   acquireTime: string
   resourceVersion: string
 }>
@@ -46,10 +46,7 @@ export type LeaseRecord = Readonly<{
 export type LeaseCandidate = Readonly<{
   /** The holderIdentity to write. It is unique per process, even within one Pod. */
   identity: string
-  /**
-   * Prefix of the Lease holderIdentity that all processes of this Pod share and no others use, or '' if the Pod is
-   * unknown.
-   */
+  /** Identity prefix shared by all processes of this Pod and by no others, or '' if the Pod is unknown. */
   pod: string
 }>
 
@@ -67,10 +64,7 @@ export type LeaderElectionState = Readonly<{
   heldUntilMs: number
   /** Whether a write to the Lease is in flight. */
   writing: boolean
-  /**
-   * Whether this replica is leaving the leader election, so that it must release the Lease as soon as no write is in
-   * flight.
-   */
+  /** Whether the Lease must be released as soon as no write is in flight. */
   stopping: boolean
 }>
 
@@ -136,10 +130,7 @@ export function stepLeaderElection(state: LeaderElectionState, event: LeaderElec
     : [after, [...actions, { type: 'wake', atMs: getNextWakeMs(after) }]]
 }
 
-/**
- * Applies a further event to the state that a leader election transition produced, and concatenates the actions of both
- * transitions.
- */
+/** Applies another event to the result of a transition and concatenates the actions. */
 function chainEvent([state, before]: Transition, event: LeaderElectionEvent): Transition {
   const [after, actions] = handleEvent(state, event)
   return [after, [...before, ...actions]]
@@ -175,10 +166,7 @@ function handleEvent(state: LeaderElectionState, event: LeaderElectionEvent): Tr
   }
 }
 
-/**
- * Returns the delay before a failed request for the leader election Lease is retried. The leader retries sooner because
- * it must meet its renew deadline.
- */
+/** Returns the retry delay. The leader retries sooner because it must meet its renew deadline. */
 function getRetryDelayMs({ role }: LeaderElectionState, followerDelayMs: number): number {
   return role === 'leader' ? RENEW_RETRY_MS : followerDelayMs
 }

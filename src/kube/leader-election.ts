@@ -45,7 +45,7 @@ export type LeaderElectionOptions = Readonly<{
   clock: Clock
   /** Returns milliseconds on a clock that keeps running while the machine is suspended. */
   bootMs(): number
-  /** Returns a random number in [0, 1), used to add jitter to the leader election timers. */
+  /** Returns a random number in [0, 1), used for jitter. */
   random(): number
 }>
 
@@ -58,7 +58,7 @@ export type LeaderCallbacks = Readonly<{
   onStoppedLeading(): void
   /** Called when another replica is observed to hold the Lease: at startup and whenever the holder changes. */
   onNewLeader?(identity: string): void
-  /** Called for a leader election error after which the Lease request will be retried. */
+  /** Called for an error that will be retried. */
   onError(error: Error): void
 }>
 
@@ -71,16 +71,16 @@ export class LeaderElection {
   #releasing = false
   /** Must resolve before the Lease is released. */
   #writesFinished: Promise<void> | undefined
-  /** The holder of the leader election Lease that was last reported to the listener. */
+  /** The holder last reported to the listener. */
   #reportedHolder = ''
   readonly #leaderKnown = Promise.withResolvers<void>()
   readonly #stopped = Promise.withResolvers<void>()
   /** Aborts the Lease watch, which neither a leader nor a stopped replica needs. */
   #watching = new AbortController()
-  /** Wakes the loop that watches the leader election Lease. It is called when this replica steps down or stops. */
+  /** Wakes the watch loop. It is called when this replica steps down or stops. */
   #resume: () => void = () => {}
 
-  /** Creates the leader elector. It sends no requests until `start` is called. */
+  /** Creates the elector. It sends no requests until `start` is called. */
   constructor(options: LeaderElectionOptions) {
     this.#options = options
     this.#state = createLeaderElectionState({ identity: '', pod: '' }, options.timing)

@@ -21,9 +21,9 @@ export type ListOptions = Readonly<{
   slicer: TimeSlicer
   signal: AbortSignal
   path: string
-  /** Query parameters of a Kubernetes list request: labelSelector and fieldSelector. */
+  /** Query parameters of the list: labelSelector and fieldSelector. */
   query: Readonly<Record<string, string>>
-  /** Converts a raw object from a Kubernetes list response to the form that is cached, or returns null to drop it. */
+  /** Returns the form of a raw object to cache, or null to drop it. */
   transform(object: unknown): KubeObject | null
 }>
 

@@ -8,14 +8,11 @@ export interface ObjectStore {
   /** Returns the fields of a raw API object that are cached, or null if the value is not a Kubernetes object. */
   trim(object: unknown): KubeObject | null
   /**
-   * Replaces a reflector's known objects with the result of a complete list, and yields the resulting events. Also
-   * yields null between steps so that the caller can yield to the event loop.
+   * Replaces the content with a complete list and yields the resulting events. Also yields null between steps so that
+   * the caller can yield to the event loop.
    */
   replace(objects: readonly KubeObject[]): Iterable<ObjectWatchEvent | null>
-  /**
-   * Records an object that a watch reported as added or updated. Returns the event for the informer to emit, or null if
-   * there is none.
-   */
+  /** Records an added or updated object. Returns the event to emit, or null if there is none. */
   apply(object: KubeObject): ObjectWatchEvent | null
   /**
    * Removes an object that was deleted or no longer matches the selector. Returns the event to emit, or null if there
@@ -33,25 +30,20 @@ export interface ObjectStore {
  * duplicate watch events. The objects themselves are cached by the listener.
  */
 export class ObjectVersionStore implements ObjectStore {
-  /** Maps the key of each watched object to the resourceVersion that the informer last delivered. */
+  /** Maps an object key to its last delivered resourceVersion. */
   readonly #deliveredVersions = new Map<string, string>()
   readonly #versions: ResourceVersionTracker
   readonly #trimmer: ObjectTrimmer
   readonly #maxObjects: number
 
-  /**
-   * Creates a store that tracks the resourceVersions of at most `maxObjects` Kubernetes objects and ignores any further
-   * ones.
-   */
+  /** Creates a store that tracks at most `maxObjects` objects and ignores any further ones. */
   constructor(versions: ResourceVersionTracker, trimmer: ObjectTrimmer, maxObjects = Number.POSITIVE_INFINITY) {
     this.#versions = versions
     this.#trimmer = trimmer
     this.#maxObjects = maxObjects
   }
 
-  /**
-   * Reports whether the informer has delivered the Kubernetes object with this key and it has not been deleted since.
-   */
+  /** Reports whether the object with this key has been delivered and not deleted since. */
   has(key: string): boolean {
     return this.#deliveredVersions.has(key)
   }
@@ -61,8 +53,8 @@ export class ObjectVersionStore implements ObjectStore {
   }
 
   /**
-   * Replaces a reflector's known objects with the result of a complete list. Yields deletions first, then additions and
-   * updates. Also yields null between steps so that the caller can yield to the event loop during a large list.
+   * Replaces the content with a complete list. Yields deletions first, then additions and updates. Also yields null
+   * between steps so that the caller can yield to the event loop during a large list.
    */
   *replace(objects: readonly KubeObject[]): Generator<ObjectWatchEvent | null> {
     const present = new Set<string>()
@@ -79,8 +71,8 @@ export class ObjectVersionStore implements ObjectStore {
   }
 
   /**
-   * Records an object that a watch reported as added or updated. Returns null if the same or a newer resourceVersion is
-   * already known, or if the store is full.
+   * Records an added or updated object. Returns null if this or a newer version is already known, or if the store is
+   * full.
    */
   apply(object: KubeObject): ObjectWatchEvent | null {
     const key = getObjectKey(object)
@@ -97,10 +89,7 @@ export class ObjectVersionStore implements ObjectStore {
     return { type: 'applied', object }
   }
 
-  /**
-   * Removes a watched object that was deleted or no longer matches the selector, and returns its `deleted` event.
-   * Returns null if the informer never delivered the object.
-   */
+  /** Removes an object that was deleted or no longer matches the selector. Returns null if it was never delivered. */
   delete(object: KubeObject): ObjectWatchEvent | null {
     const key = getObjectKey(object)
     if (!this.#deliveredVersions.has(key)) return null
@@ -125,7 +114,7 @@ export class ObjectVersionStore implements ObjectStore {
   }
 
   /**
-   * Removes a known object that is missing from a new list response, and returns its deletion event. Keys have the form
+   * Removes an object that is missing from a list and returns its deletion event. Keys have the form
    * kind/namespace/name, and names contain no slash.
    */
   #evict(key: string): ObjectWatchEvent {

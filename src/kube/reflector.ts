@@ -32,11 +32,11 @@ export type WatchedResource = Readonly<{
   labelSelector?: string
   fieldSelector?: string
   /**
-   * Whether the watched resource is optional. If true, a missing CRD or RBAC permission is logged but does not block
-   * startup. With `ifUndefined`, only a missing CRD is tolerated.
+   * If true, a missing CRD or RBAC permission is logged but does not block startup. With `ifUndefined`, only a missing
+   * CRD is tolerated.
    */
   optional?: boolean | 'ifUndefined'
-  /** Maximum number of objects of the watched resource to cache; further objects are ignored. Defaults to no limit. */
+  /** Maximum number of objects to cache; further objects are ignored. Defaults to no limit. */
   maxObjects?: number
   /** Returns the form of an object to cache, or null to ignore the object. */
   transform?(object: KubeObject): KubeObject | null
@@ -57,10 +57,10 @@ export type ReflectorOptions = Readonly<{
   log: Log
   clock: Clock
   random(): number
-  /** Resolves when the reflector may deliver the objects of its initial list. The watch starts afterwards. */
+  /** Resolves when the initial list may be delivered. The watch starts afterwards. */
   initialDelivery: Promise<void>
   onEvents(events: readonly ObjectWatchEvent[]): void
-  /** Called when the reflector's list or watch request to the API server succeeds. */
+  /** Called when a list or watch succeeds. */
   onUp(): void
   /** Called when listing or watching has failed at least twice since the last success. */
   onDown(reason: string): void
@@ -73,19 +73,14 @@ const MIN_STABLE_WATCH_MS = 5000
  * has caught up with etcd, so a watch started afterwards receives every earlier write.
  */
 const EMPTY_LIST_QUERY = { fieldSelector: 'metadata.name=-' }
-/**
- * Idle time after which a new Kubernetes watch is considered caught up. The API server sends missed events immediately.
- */
+/** Idle time after which a new watch is considered caught up. The server sends missed events immediately. */
 const CATCH_UP_IDLE_MS = 100
 /**
  * Number of consecutive 401, 403 or 404 responses that are tolerated before logging. A restarted API server denies
  * requests for 1 to 2 s until it has loaded the RBAC roles.
  */
 const MAX_TRANSIENT_DENIALS = 4
-/**
- * Troubleshooting hints that are logged when the API server denies a list or watch with an error that an immediate
- * retry does not resolve.
- */
+/** Hints for the API errors that an immediate retry does not resolve. */
 const DENIAL_HINTS: Readonly<Partial<Record<KubeErrorCode, string>>> = {
   unauthorized: 'the API server rejected the credentials',
   forbidden: 'the service account is missing an RBAC permission; check the ClusterRole and Role that it is bound to',
@@ -97,31 +92,28 @@ export class Reflector implements ObservedInformer {
   readonly #options: ReflectorOptions
   readonly #path: string
   readonly #stop = new AbortController()
-  /** Aborts the reflector's current watch, or its wait before the next retry. */
+  /** Aborts the current watch or backoff. */
   #interrupt = new AbortController()
   #filter: ((object: unknown) => boolean) | null = null
   /** The resourceVersion to watch from, or null if a list is needed first. */
   #watchVersion: string | null = null
   /** Latest resourceVersion delivered by a list or watch. */
   #lastSyncVersion = ''
-  /** The API server's resourceVersion when the reflector last checked whether etcd was restored to an earlier state. */
+  /** The API server's resourceVersion at the last rollback check. */
   #serverVersion = ''
-  /**
-   * Number of consecutive failed list or watch requests of the reflector. Only a stable watch resets it, not a
-   * successful list.
-   */
+  /** Number of consecutive failures. Only a stable watch resets it, not a successful list. */
   #failures = 0
   #failuresSinceUp = 0
   #denialCode: KubeErrorCode | null = null
-  /** Number of consecutive list or watch requests that the API server has denied with the same error code. */
+  /** Number of consecutive denials with the same error code. */
   #denials = 0
   #isDenialLogged = false
   #awaitsApi = false
-  /** Whether the reflector's last failed list or watch was caused by a timeout or an unavailable API server. */
+  /** Whether the last failure was a timeout or an unavailable server. */
   #wasUnavailable = false
   /**
-   * Whether the API server was unavailable or sent nothing, in which case the reflector must check whether etcd was
-   * restored to an earlier resourceVersion in the meantime.
+   * Whether the server was unavailable or sent nothing, so that etcd may have been restored to an earlier
+   * resourceVersion since.
    */
   #needsRollbackCheck = false
   #hasBookmarks = false
@@ -154,7 +146,7 @@ export class Reflector implements ObservedInformer {
     if (this.#failure) this.#interrupt.abort()
   }
 
-  /** Lists and watches one Kubernetes resource until `stop` is called. A rejected promise indicates a bug. */
+  /** Lists and watches until `stop` is called. A rejected promise indicates a bug. */
   async run(): Promise<void> {
     this.#options.api.informers?.add(this)
     while (!this.#stop.signal.aborted) {
@@ -401,10 +393,7 @@ export class Reflector implements ObservedInformer {
     })
   }
 
-  /**
-   * Resolves the reflector's `ready` promise and pending refreshes, so that callers continue without a resource that
-   * cannot be listed.
-   */
+  /** Resolves `ready` and pending refreshes so that callers continue without this resource. */
   #unblockWaiters(): void {
     this.#isAwaited = false
     this.#firstList.resolve()
@@ -417,10 +406,7 @@ export class Reflector implements ObservedInformer {
     this.#options.onUp()
   }
 
-  /**
-   * Resets the record of denied list and watch requests after a successful one, so that the next denial is logged
-   * again.
-   */
+  /** Resets the denial state after a success, so that the next denial is logged again. */
   #clearDenial(): void {
     const { log, watched } = this.#options
     if (this.#isDenialLogged) log.info(`${watched.resource.plural} can be read now`)

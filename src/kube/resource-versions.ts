@@ -25,12 +25,12 @@ export class ResourceVersionTracker {
     if (this.#newest.has(key)) this.observe(key, resourceVersion)
   }
 
-  /** Stops tracking the resourceVersion of an object that was deleted or is no longer watched. */
+  /** Removes an object that was deleted or is no longer watched. */
   forget(key: string): void {
     this.#newest.delete(key)
   }
 
-  /** Number of watched Kubernetes objects whose resourceVersion is tracked. */
+  /** Number of tracked objects. */
   get size(): number {
     return this.#newest.size
   }

@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import { applyJitter, computeBackoffMs } from '../lib/backoff.ts'
 
-/**
- * Delay before an API server request is retried after its second consecutive failure. It doubles with each further
- * failure.
- */
+/** Backoff after the second consecutive failure. It doubles with each further failure. */
 const INITIAL_BACKOFF_MS = 500
 /**
- * Upper limit of the backoff between retries of API server requests: long enough to protect a restarted API server from
- * its clients, and short enough for a waiting user.
+ * Upper limit of the backoff: long enough to protect a restarted API server from its clients, and short enough for a
+ * waiting user.
  */
 const MAX_BACKOFF_MS = 30_000
 /** Upper limit of the delay that a server can request with Retry-After. */

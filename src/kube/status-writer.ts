@@ -51,7 +51,7 @@ export type OwnerReference = Readonly<{ apiVersion: string; kind: string; name: 
 
 export type StatusWriterOptions = Readonly<{
   api: KubeApi
-  /** Receives the resourceVersion of each successful status write, so that the informers can drop older events. */
+  /** Receives the resourceVersion of each successful write, so that the informers can drop older events. */
   versions: Readonly<{ recordWrite(key: string, resourceVersion: string): void }>
   /**
    * Reports whether this replica may write. It is checked immediately before each request; if it returns false, nothing
@@ -60,7 +60,7 @@ export type StatusWriterOptions = Readonly<{
   mayWrite(): boolean
   clock: Clock
   component: 'controller' | 'speaker' | 'fleet'
-  /** Name of the node on which the status writer runs, if it is part of a speaker. */
+  /** Name of the node, for a speaker. */
   nodeName?: string
   /** Returns a reference to this process's Pod, or null while it is unknown. */
   getOwner(): OwnerReference | null
@@ -72,7 +72,7 @@ export type StatusWriterOptions = Readonly<{
  */
 export type NotLeaderErrorDetails = Readonly<{ code: 'notLeading' }>
 
-/** Upper limit of the delay that one Retry-After header from the API server can impose on status writes. */
+/** Upper limit of the delay that one Retry-After header can cause. */
 const MAX_RETRY_AFTER_MS = 60_000
 const RESOURCE_BY_KIND: Readonly<Record<string, ApiResource>> = Object.fromEntries(
   [SERVICES, IP_ADDRESS_POOLS, BGP_PEERS, GLOBAL_SERVICES, CONFIGURATION_STATES].map((resource) => [
@@ -169,8 +169,8 @@ export class KubeStatusWriter implements StatusAndEventSink {
   }
 
   /**
-   * Applies a ConfigurationState status, and falls back to only the fields that upstream MetalLB defines if the CRD
-   * rejects it. A CRD installed separately from the chart may be older and reject fields that it does not declare.
+   * Applies a ConfigurationState status, falling back to MetalLB's fields. A CRD installed separately from the chart
+   * may be older and reject fields that it does not declare.
    */
   async #applyWithSchemaFallback(write: StatusWrite): Promise<unknown> {
     try {
@@ -236,10 +236,7 @@ export class KubeStatusWriter implements StatusAndEventSink {
     }
   }
 
-  /**
-   * Sends a status or Event write to the API server. It first waits out any Retry-After delay for the object's kind,
-   * and checks leadership just before sending.
-   */
+  /** Sends a write request. Waits out any Retry-After for the kind first, and checks leadership last. */
   async #send(kind: string, request: KubeRequest): Promise<unknown> {
     const { api, clock, mayWrite } = this.#options
     for (let leftMs = this.#getThrottleMs(kind); leftMs > 0; leftMs = this.#getThrottleMs(kind)) {

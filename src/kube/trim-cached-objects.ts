@@ -32,8 +32,8 @@ const SERVICE_NAME_LABEL = 'kubernetes.io/service-name'
 const EMPTY_MAP: Readonly<Record<string, string>> = Object.freeze({})
 
 /**
- * For each Kubernetes kind, the function that selects which top-level sections are cached in addition to metadata.
- * Kinds outside metallb.io that are not listed are cached whole.
+ * Selects the cached top-level sections of each kind, in addition to metadata. Kinds outside metallb.io that are not
+ * listed are kept whole.
  */
 const TRIMMER_BY_KIND: Readonly<Record<string, SectionTrimmer>> = {
   Service: trimService,
@@ -52,7 +52,7 @@ const TRIMMER_BY_KIND: Readonly<Record<string, SectionTrimmer>> = {
   GlobalService: trimGlobalService,
   AddressReservation: keepSections('spec', 'status'),
 }
-/** Cache transform for the metallb.io kinds whose status is never read. It keeps only their spec. */
+/** Trimmer for the remaining metallb.io kinds, whose status is never read. */
 const SPEC_ONLY = keepSections('spec')
 
 /** Prefix of the Node annotations that are cached. CNI plugins write many others and change them often. */
@@ -82,7 +82,7 @@ const KINDS_WITH_LIMITED_LABELS: ReadonlySet<string> = new Set([
 const KINDS_WITHOUT_UID: ReadonlySet<string> = new Set(['EndpointSlice', 'Namespace'])
 
 const POD_STATUS = ['phase', 'podIP', 'podIPs', 'hostIP', 'conditions']
-/** Node condition types that are cached. All other types are never read, and they change with every heartbeat. */
+/** Node condition types that are cached. The others are not read and change with every heartbeat. */
 const NODE_CONDITIONS: ReadonlySet<unknown> = new Set(['Ready', 'NetworkUnavailable'])
 
 /** Reduces the raw API objects of one resource to the fields that are cached. Use one instance per watched resource. */
@@ -195,8 +195,8 @@ function isSourceRangesAnnotation([key]: StringEntry): boolean {
 }
 
 /**
- * Reduces a GlobalService to the fields that are cached. A spec or status that exceeds its size limit is dropped
- * entirely; the parser then rejects the spec, or the status is rewritten.
+ * Trims a GlobalService. A section that exceeds its limit is dropped entirely; the parser then rejects the spec, or the
+ * status is rewritten.
  */
 function trimGlobalService({ spec, status }: UnstructuredObject, limiter: FieldSizeLimiter): UnstructuredObject {
   const items = Math.max(getNestedList(spec, 'clusters').length, getNestedList(spec, 'hostnames').length)

@@ -13,8 +13,8 @@ const MAX_NAME_CHARS = 253
 /** Maximum length of loadBalancerClass: a DNS subdomain, a slash and 63 characters. */
 const MAX_CLASS_CHARS = 317
 /**
- * Maximum number of cached entries of a Service field that lists one value per IP family. Kubernetes allows two; a
- * third is kept so that an invalid list stays invalid.
+ * Maximum number of cached entries of a per-family list. Kubernetes allows two; a third is kept so that an invalid list
+ * stays invalid.
  */
 const MAX_FAMILIES = 3
 
@@ -59,10 +59,7 @@ function trimFields(section: unknown, trimmers: FieldTrimmers, limiter: FieldSiz
   return Object.fromEntries(known.map((key) => [key, trimmers[key]?.(section[key], limiter)]))
 }
 
-/**
- * Trims whitespace from an entry of a Service's loadBalancerSourceRanges, because the API server accepts any amount of
- * it.
- */
+/** Trims whitespace from a source range, because the API server accepts any amount of it. */
 function stripPadding(range: unknown): unknown {
   return typeof range === 'string' && range.trim() !== range ? copyStringToReleaseParent(range.trim()) : range
 }
@@ -85,8 +82,8 @@ function isMetallbCondition(condition: unknown): boolean {
 }
 
 /**
- * Limits the size of a Service's status conditions before they are cached. The conditions of other controllers are
- * kept, because they are written back together with MetalLB's.
+ * Bounds the conditions of a Service. Those of other controllers are kept, because they are written back together with
+ * MetalLB's.
  */
 function trimConditions(conditions: unknown, limiter: FieldSizeLimiter): unknown {
   if (!Array.isArray(conditions)) return limiter.limitScalar(conditions)
@@ -139,8 +136,8 @@ const ENDPOINT_CONDITIONS = ['ready', 'serving', 'terminating']
 const INTERNED_CONDITIONS = new Map<string, unknown>()
 
 /**
- * Returns a shared object for the conditions of an EndpointSlice endpoint, to save memory. There are at most 27 valid
- * combinations, and each is stored once.
+ * Returns a shared object for the conditions of an endpoint. There are at most 27 valid combinations, and each is
+ * stored once.
  */
 function internConditions(conditions: unknown, limiter: FieldSizeLimiter): unknown {
   if (!isRecord(conditions)) return limiter.limitScalar(conditions)

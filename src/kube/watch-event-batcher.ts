@@ -19,10 +19,7 @@ export class WatchEventBatcher {
     this.#clock = clock
   }
 
-  /**
-   * Adds the callback that delivers a watch event to the current batch. Returns false, without adding it, if the batch
-   * is full.
-   */
+  /** Adds a delivery callback to the batch. Returns false, without adding it, if the batch is full. */
   add(deliver: () => void): boolean {
     if (this.#pending.length >= MAX_BATCH_SIZE) return false
     this.#pending.push(deliver)
@@ -30,7 +27,7 @@ export class WatchEventBatcher {
     return true
   }
 
-  /** Delivers all batched watch events immediately. */
+  /** Delivers all batched events immediately. */
   flush(): void {
     this.#timer?.cancel()
     this.#timer = undefined

@@ -20,8 +20,8 @@ const GRACE_MS = 30_000
  */
 const BOOKMARK_TIMEOUT_MS = 150_000
 /**
- * Maximum size of a watch event that may wait in a batch. Batched objects are not yet reduced to their cached fields,
- * and a tenant can make them large.
+ * Maximum size of a watch event that may be batched. Batched objects are not trimmed yet, and a tenant can make them
+ * large.
  */
 const MAX_BATCHED_EVENT_BYTES = 32_768
 const CHANGE_EVENT_TYPES: ReadonlySet<string> = new Set(['ADDED', 'MODIFIED', 'DELETED'])
@@ -38,18 +38,14 @@ export type WatchOptions = Readonly<{
   query: Readonly<Record<string, string>>
   store: ObjectStore
   /**
-   * Whether the API server is known to send watch bookmarks, in which case a long idle period means that the connection
-   * is dead.
+   * Whether the server is known to send bookmarks, in which case a long idle period means that the connection is dead.
    */
   hasBookmarks: boolean
   /** Random number in [0, 1) that selects the watch timeout. */
   random: number
-  /**
-   * Converts a raw object from a watch event to the form that is cached. Returns null if the object does not match, or
-   * no longer matches, the selector.
-   */
+  /** Returns the form of a raw object to cache, or null if it does not match or no longer matches. */
   transform(object: unknown): KubeObject | null
-  /** Reports whether a Kubernetes watch event may be delayed, so that it is delivered in a batch with later events. */
+  /** Reports whether an event may be delayed in the event batcher. */
   canBatch(event: WatchEvent): boolean
   onOpen(): void
   onEvents(events: readonly ObjectWatchEvent[]): void
@@ -86,7 +82,7 @@ export class ResourceWatch {
     }
   }
 
-  /** The resourceVersion up to which a Kubernetes watch has delivered all events. */
+  /** The resourceVersion up to which all events have been delivered. */
   get position(): string {
     return this.#position
   }
@@ -114,7 +110,7 @@ export class ResourceWatch {
     }
   }
 
-  /** Adds a watch event to the current batch if it may be delayed, and reports whether it was added. */
+  /** Adds an event to the batcher if it may be delayed, and reports whether it was added. */
   #tryBatch(line: WatchEvent): boolean {
     const { batcher, canBatch, onEvents } = this.#options
     const deliver = (): void => {

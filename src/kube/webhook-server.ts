@@ -42,7 +42,7 @@ const HEADERS_TIMEOUT_MS = 5_000
  * first.
  */
 const IDLE_TIMEOUT_MS = 120_000
-/** Grace period for in-flight requests when the webhook server shuts down. */
+/** Grace period for in-flight requests when the server shuts down. */
 const SHUTDOWN_GRACE_MS = 2_000
 
 /**
@@ -60,21 +60,16 @@ type TlsKeyPair = Readonly<{ cert: string; key: string }>
 
 export type WebhookServerOptions = Readonly<{
   getRoute(path: string): WebhookRoute
-  /**
-   * Serving certificate and key of the webhook server in PEM. If null, handshakes fail until `setCertificate` is
-   * called.
-   */
+  /** Serving certificate and key in PEM. If null, handshakes fail until `setCertificate` is called. */
   identity: TlsKeyPair | null
   tls: Readonly<{ minVersion: 'TLSv1.2' | 'TLSv1.3'; ciphers?: string; ecdhCurve?: string }>
-  /** TCP port on which the webhook server listens; 0 picks a free port. */
+  /** TCP port to listen on; 0 picks a free port. */
   port: number
-  /** Address on which the webhook server listens. Defaults to all addresses. */
+  /** Address to listen on. Defaults to all addresses. */
   host?: string
-  /**
-   * Called for each HTTP error response of the webhook server. The request path is left out because it may be a secret.
-   */
+  /** Called for each HTTP error response. The path is left out because it may be a secret. */
   onFailure(failure: Readonly<{ status: number; message: string }>): void
-  /** Called with the webhook's HTTPS server before it starts listening, to set socket options. */
+  /** Called with the server before it starts listening, to set socket options. */
   prepare?(server: Server): void
 }>
 
@@ -103,7 +98,7 @@ export class WebhookServer {
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy())
   }
 
-  /** Starts the webhook server and resolves with the bound port. Throws OperationalError `cannotListen`. */
+  /** Starts listening and resolves with the bound port. Throws OperationalError `cannotListen`. */
   async listen(): Promise<number> {
     const { port, host } = this.#options
     this.#server.listen({ port, ...(host !== undefined && { host }) })
@@ -125,7 +120,7 @@ export class WebhookServer {
     this.#server.setSecureContext({ ...this.#options.tls, ...identity })
   }
 
-  /** Stops accepting webhook connections and gives in-flight requests SHUTDOWN_GRACE_MS to finish. */
+  /** Stops accepting connections and gives in-flight requests SHUTDOWN_GRACE_MS to finish. */
   async close(): Promise<void> {
     const closed = once(this.#server, 'close')
     this.#server.close()
@@ -182,10 +177,7 @@ export class WebhookServer {
   }
 }
 
-/**
- * Parses the body of an admission or conversion webhook request, runs the handler for its path and returns the
- * serialized response.
- */
+/** Parses a review, runs the route's handler and returns the serialized response. */
 async function handleReview(
   route: WebhookRoute,
   body: Buffer,

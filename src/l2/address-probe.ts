@@ -19,25 +19,19 @@ export type ProbeReply = Readonly<{ ip: string; mac: string }>
 
 export type AddressProbeOptions = Readonly<{
   /**
-   * Network interfaces on which to send ARP and NDP probes. Only those with an address are used, which excludes most of
-   * the possibly hundreds of Pod interfaces.
+   * Links to probe on. Only those with an address are used, which excludes most of the possibly hundreds of Pod links.
    */
   links: Iterable<Link>
-  /**
-   * Selects the sender IP address of an ARP or NDP probe. No probe is sent on an interface for which it returns null.
-   */
+  /** Selects the sender address of a probe. No probe is sent on a link for which it returns null. */
   selectSource: ProbeSourceSelector
-  /**
-   * Opens the packet socket for ARP or NDP probes on an interface. If it throws an OperationalError, the interface is
-   * skipped.
-   */
+  /** Opens the packet socket of a link. If it throws an OperationalError, the link is skipped. */
   openSocket(protocol: NeighborProtocol, link: Link): ArpNdpProbeSocket
   log: Log
 }>
 
 /**
- * Maximum number of replies to ARP or NDP probes that are read from an interface before yielding to the event loop.
- * Reading them takes about 2 ms. Under a flood, further replies are lost.
+ * Maximum number of replies read from a link before yielding to the event loop, which takes about 2 ms. Under a flood,
+ * further replies are lost.
  */
 const MAX_REPLIES_PER_READ = 512
 const ZERO_MAC = '00:00:00:00:00:00'
@@ -46,10 +40,7 @@ const ZERO_MAC = '00:00:00:00:00:00'
 export class AddressProbe {
   readonly #options: AddressProbeOptions
   readonly #links: readonly Link[]
-  /**
-   * Sockets for ARP and NDP probes by interface, each opened for the first probe on that interface. Null records that
-   * opening failed.
-   */
+  /** Sockets by link, each opened for the first probe on that link. Null records that opening failed. */
   readonly #sockets = { arp: new Map<Link, ArpNdpProbeSocket | null>(), ndp: new Map<Link, ArpNdpProbeSocket | null>() }
 
   constructor(options: AddressProbeOptions) {
@@ -57,10 +48,7 @@ export class AddressProbe {
     this.#links = [...options.links].filter(({ addresses }) => addresses.length > 0)
   }
 
-  /**
-   * Sends an ARP or NDP probe on each interface that has a source address for the probe. Returns whether there was such
-   * an interface.
-   */
+  /** Sends a probe on each link that has a source address for it. Returns whether there was such a link. */
   sendProbe(probe: AddressProbeRequest): boolean {
     const protocol = getNeighborProtocol(probe.ip)
     let isSent = false
@@ -76,7 +64,7 @@ export class AddressProbe {
     return isSent
   }
 
-  /** Yields the replies to ARP and NDP probes that were received since the last call. */
+  /** Yields the replies received since the last call. */
   *readReplies(): Generator<ProbeReply> {
     for (const protocol of ['arp', 'ndp'] as const) {
       for (const socket of this.#sockets[protocol].values()) {

@@ -33,9 +33,7 @@ export type MalformedArp = Readonly<{ malformed: 'truncated' | 'etherType' | 'ad
 export const BROADCAST_MAC = 'ff:ff:ff:ff:ff:ff'
 const FRAME_BYTES = 42
 const ETHER_TYPE = 0x0806
-/**
- * The fixed header fields of an ARP packet: hardware type Ethernet, protocol type IPv4, and address lengths 6 and 4.
- */
+/** Hardware type Ethernet, protocol type IPv4, lengths 6 and 4. */
 const ADDRESS_TYPES = 0x0001_0800_0604n
 const OPERATIONS = { request: 1, reply: 2 } as const
 

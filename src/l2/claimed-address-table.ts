@@ -13,20 +13,14 @@ export type AddressClaim = Readonly<{ ip: string; interfaces: 'all' | readonly s
  */
 export type AddressClaimChange = Readonly<{ ip: string; before: AddressClaim | null; after: AddressClaim | null }>
 
-/**
- * Reference counts of a layer 2 address: how many Services have it announced on all interfaces, and how many on each
- * named interface.
- */
+/** Number of Services that claim an address on all interfaces, and on each named interface. */
 type ClaimRefCounts = { allInterfaces: number; interfaces: Map<string, number> }
 
 export class ClaimedAddressTable {
   readonly #services = new Map<string, readonly AddressClaim[]>()
   readonly #refCounts = new Map<string, ClaimRefCounts>()
 
-  /**
-   * Replaces the layer 2 addresses that this node announces for a Service. Returns, in any order, the addresses that
-   * the node starts or stops announcing or whose interfaces changed.
-   */
+  /** Replaces the claims of a Service. Returns the addresses whose ownership or interfaces changed, in any order. */
   set(service: string, claims: readonly AddressClaim[]): AddressClaimChange[] {
     const old = this.#services.get(service) ?? []
     const before = new Map([...old, ...claims].map(({ ip }) => [ip, this.get(ip)]))
@@ -40,8 +34,8 @@ export class ClaimedAddressTable {
   }
 
   /**
-   * Returns how this node announces a layer 2 address, combined over all Services that share it, with sorted interface
-   * names. Returns null if it is announced for no Service.
+   * Returns the merged claim of all Services for an address, with sorted interface names, or null if no Service claims
+   * it.
    */
   get(ip: string): AddressClaim | null {
     const refCounts = this.#refCounts.get(ip)
@@ -49,7 +43,7 @@ export class ClaimedAddressTable {
     return { ip, interfaces: refCounts.allInterfaces > 0 ? 'all' : [...refCounts.interfaces.keys()].toSorted() }
   }
 
-  /** Returns the number of addresses that this node announces in layer 2 mode. */
+  /** Returns the number of claimed addresses. */
   get size(): number {
     return this.#refCounts.size
   }

@@ -22,10 +22,7 @@ export type ConflictDetectionResult = 'ignored' | 'noted' | 'report'
  */
 export type ActiveConflict = L2AddressConflict & Readonly<{ sinceMs: number; lastMs: number; count: number }>
 
-/**
- * Conflict detection state of one layer 2 address that this node announces. `conflict` is null if no other host has
- * used the address.
- */
+/** Conflict state of one owned address. `conflict` is null if no other host has used the address. */
 type ConflictRecord = {
   conflict: L2AddressConflict | null
   sinceMs: number
@@ -37,25 +34,19 @@ type ConflictRecord = {
 const MIN_CONFLICT_DURATION_MS = 2000
 const REPORT_INTERVAL_MS = 60_000
 const ACTIVE_WINDOW_MS = 60_000
-/**
- * Time after which an ARP or NDP frame in which another host used this node's address is forgotten. Two such frames
- * within this time count as an address conflict.
- */
+/** Time after which an earlier conflicting frame is forgotten. Two frames within this time make a conflict. */
 const CONFLICT_EXPIRY_MS = 3_600_000
 
 export class AddressConflictDetector {
   readonly #isMember: (mac: string) => boolean
-  /** The layer 2 addresses that this node announces and monitors for conflicts, in canonical form. */
+  /** The addresses that this node owns, in canonical form. */
   readonly #owned = new Map<string, ConflictRecord>()
 
   constructor(options: Readonly<{ isMember(mac: string): boolean }>) {
     this.#isMember = (mac) => options.isMember(mac)
   }
 
-  /**
-   * Starts detecting whether another host uses a layer 2 address, given in canonical form. Does nothing if the address
-   * is already tracked.
-   */
+  /** Starts conflict detection for an address in canonical form. Does nothing if the address is already tracked. */
   track(ip: string): void {
     if (this.#owned.has(ip)) return
     this.#owned.set(ip, {
@@ -67,15 +58,12 @@ export class AddressConflictDetector {
     })
   }
 
-  /** Stops detecting whether another host uses a layer 2 address, and discards the address's conflict counter. */
+  /** Stops conflict detection for an address and discards its counter. */
   untrack(ip: string): void {
     this.#owned.delete(ip)
   }
 
-  /**
-   * Records an ARP or NDP frame in which another host uses an address that this node announces. Returns `report` at
-   * most once a minute per address.
-   */
+  /** Records a frame in which another host uses an address. Returns `report` at most once a minute per address. */
   observe(conflict: L2AddressConflict, nowMs: number): ConflictDetectionResult {
     const record = this.#owned.get(conflict.ip)
     if (!record || this.#isMember(conflict.mac)) return 'ignored'
@@ -88,20 +76,14 @@ export class AddressConflictDetector {
     return 'report'
   }
 
-  /**
-   * Yields the layer 2 address conflicts seen within the last minute, in which another host used an address that this
-   * node announces.
-   */
+  /** Yields the conflicts observed within the last minute. */
   *listActive(nowMs: number): Generator<ActiveConflict> {
     for (const { conflict, sinceMs, lastMs, count } of this.#owned.values()) {
       if (conflict && count > 0 && nowMs - lastMs <= ACTIVE_WINDOW_MS) yield { ...conflict, sinceMs, lastMs, count }
     }
   }
 
-  /**
-   * Yields each address that this node announces, with the number of ARP or NDP frames in which another host used it.
-   * Frames in the first 2 s of a conflict are not counted.
-   */
+  /** Yields each tracked address with its number of conflicting frames, excluding those of a conflict's first 2 s. */
   *listCounts(): Generator<[ip: string, frames: number]> {
     for (const [ip, { count }] of this.#owned) yield [ip, count]
   }

@@ -22,9 +22,7 @@ export class DuplicateAddressProbeSchedule {
   readonly #replyTimeoutMs: number
   readonly #addresses = new Map<string, ProbedAddress>()
 
-  /**
-   * Creates a schedule of ARP or NDP probes that waits the given number of milliseconds for the reply to each probe.
-   */
+  /** Creates a schedule that waits the given number of milliseconds for the reply to each probe. */
   constructor(replyTimeoutMs: number) {
     this.#replyTimeoutMs = replyTimeoutMs
   }
@@ -33,9 +31,7 @@ export class DuplicateAddressProbeSchedule {
     return this.#addresses.size
   }
 
-  /**
-   * Returns whether an address is still being probed with ARP or NDP, which means that another host may be using it.
-   */
+  /** Returns whether the address is still being probed, so that another host may be using it. */
   has(ip: string): boolean {
     return this.#addresses.has(ip)
   }
@@ -49,10 +45,7 @@ export class DuplicateAddressProbeSchedule {
     this.#addresses.delete(ip)
   }
 
-  /**
-   * Records that the host with the given MAC address replied to an ARP or NDP probe for an address. Returns true for
-   * the first reply.
-   */
+  /** Records that the host with the given MAC address replied for an address. Returns true for the first reply. */
   recordReply(ip: string, mac: string): boolean {
     const state = this.#addresses.get(ip)
     if (!state) return false
@@ -62,10 +55,7 @@ export class DuplicateAddressProbeSchedule {
     return isFirstReply
   }
 
-  /**
-   * Returns up to `limit` ARP or NDP probes that are due, and stops probing the addresses that no other host turned out
-   * to use.
-   */
+  /** Returns up to `limit` probes that are due, and removes the addresses that have proved to be free. */
   takeDue(nowMs: number, limit: number): AddressProbeRequest[] {
     const probes: AddressProbeRequest[] = []
     for (const [ip, state] of this.#addresses) {

@@ -14,10 +14,7 @@ export class GratuitousAnnounceSchedule {
     this.#pending.set(ip, { dueMs: nowMs, rounds: GRATUITOUS_ANNOUNCE_ROUNDS })
   }
 
-  /**
-   * Schedules a single immediate round of gratuitous ARP or NDP announcements for an address, unless rounds are already
-   * pending for it.
-   */
+  /** Schedules a single immediate round, unless rounds are already pending for the address. */
   repeat(ip: string, nowMs: number): void {
     if (!this.#pending.has(ip)) this.#pending.set(ip, { dueMs: nowMs, rounds: 1 })
   }
@@ -26,10 +23,7 @@ export class GratuitousAnnounceSchedule {
     this.#pending.delete(ip)
   }
 
-  /**
-   * Returns up to `limit` addresses whose next gratuitous ARP or NDP announcement is due, and schedules the following
-   * round if one remains.
-   */
+  /** Returns up to `limit` addresses whose round is due, and schedules their next round if one remains. */
   takeDue(nowMs: number, limit: number): string[] {
     const due: string[] = []
     for (const [ip, state] of this.#pending) {
@@ -44,10 +38,7 @@ export class GratuitousAnnounceSchedule {
     return due
   }
 
-  /**
-   * Returns when the next round of gratuitous ARP or NDP announcements is due, in monotonic milliseconds, or undefined
-   * if none is pending.
-   */
+  /** Returns when the next round is due, in monotonic milliseconds, or undefined if none is pending. */
   nextMs(): number | undefined {
     let next: number | undefined
     for (const { dueMs } of this.#pending.values()) if (next === undefined || dueMs < next) next = dueMs

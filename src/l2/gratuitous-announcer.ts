@@ -6,9 +6,8 @@ import { getNeighborProtocol } from '../net/neighbor-fast-path.ts'
 import type { ResponderInterface, ResponderInterfaceSet } from './responder-interfaces.ts'
 
 /**
- * Maximum number of gratuitous ARP or NDP rounds sent before yielding to the event loop. That many take about 2 ms.
- * While the speaker processes thousands of Services, the announcements for the first ones must not delay the ARP and
- * NDP replies for the later ones.
+ * Maximum number of rounds sent before yielding to the event loop, which takes about 2 ms. While thousands of Services
+ * are being planned, the frames for the first ones must not delay the replies for the others.
  */
 const MAX_ROUNDS_PER_TICK = 64
 
@@ -19,7 +18,7 @@ export class GratuitousAnnouncer {
   readonly #interfaceSets: readonly ResponderInterfaceSet[]
   readonly #clock: Clock
   readonly #log: Log
-  /** Addresses whose first gratuitous ARP or NDP announcement is sent by the next call to `run`. */
+  /** Addresses whose announcement starts with the next `run`. */
   readonly #starting = new Set<string>()
   readonly #sent = new Map<string, number>()
   #timer: Timer | undefined
@@ -31,10 +30,7 @@ export class GratuitousAnnouncer {
     this.#log = log
   }
 
-  /**
-   * Schedules the rounds of gratuitous ARP or NDP announcements of an address on the given interfaces. The next `run`
-   * sends the first round.
-   */
+  /** Schedules the announcement rounds of an address on the given interfaces. The next `run` sends the first round. */
   announce(ip: string, interfaces: Iterable<ResponderInterface>): void {
     for (const iface of interfaces) {
       iface.schedule.announce(ip, this.#clock.monotonicMs())
@@ -42,15 +38,12 @@ export class GratuitousAnnouncer {
     }
   }
 
-  /**
-   * Schedules one additional round of gratuitous ARP or NDP announcements for an address on the given interfaces,
-   * unless rounds are still pending.
-   */
+  /** Schedules one additional round for an address on the given interfaces, unless rounds are still pending. */
   repeat(ip: string, interfaces: Iterable<ResponderInterface>): void {
     for (const iface of interfaces) iface.schedule.repeat(ip, this.#clock.monotonicMs())
   }
 
-  /** Returns the number of gratuitous ARP or NDP frames sent for an address since this node started announcing it. */
+  /** Returns the number of gratuitous frames sent for an address since it was claimed. */
   getSentCount(ip: string): number {
     return this.#sent.get(ip) ?? 0
   }
@@ -59,10 +52,7 @@ export class GratuitousAnnouncer {
     this.#sent.delete(ip)
   }
 
-  /**
-   * Sends the gratuitous ARP or NDP announcements that are due and arms the timer for the next round. A long list is
-   * sent in batches.
-   */
+  /** Sends the rounds that are due and arms the timer for the next one. A long list is sent in batches. */
   run(): void {
     if (this.#isStopped) return
     this.#timer?.cancel()
@@ -96,7 +86,7 @@ export class GratuitousAnnouncer {
     this.#log.debug?.(`announce ${addresses} by gratuitous ${protocols.join(', ')}`, { event: 'gratuitousBurst' })
   }
 
-  /** Permanently stops sending gratuitous ARP frames and unsolicited neighbour advertisements. */
+  /** Permanently stops sending announcements. */
   stop(): void {
     this.#isStopped = true
     this.#timer?.cancel()

@@ -66,10 +66,7 @@ export function supportsNdp(link: Link): boolean {
   return explainUnusableLink(link, 'ndp') === null
 }
 
-/**
- * The network interfaces of a node, the name patterns that exclude interfaces from layer 2 mode, and a test for whether
- * the ARP/NDP responder has a socket on a named interface.
- */
+/** The links of a node, the exclude patterns, and a test for whether the responder has a socket on a named link. */
 type ResponderLinks = Readonly<{
   links: readonly Link[]
   exclude: readonly InterfaceNamePattern[]

@@ -17,10 +17,10 @@ import { decodeIpFromBytes, encodeIpToBytes, IPV6_UNSPECIFIED, mapToIpv6 } from 
 import { formatMac, parseMac } from '../net/mac-and-hex.ts'
 
 type NdpAddresses = Readonly<{
-  /** Destination and source MAC addresses in the Ethernet header of an NDP frame. */
+  /** MAC addresses of the Ethernet header. */
   destination: string
   source: string
-  /** Destination, source and target IPv6 addresses of an NDP message, in canonical form. */
+  /** IPv6 addresses in canonical form. */
   destinationIp: string
   sourceIp: string
   target: string
@@ -48,7 +48,7 @@ const ETHER_TYPE = 0x86dd
 const ICMPV6 = 58
 const HOP_LIMIT = 255
 const TYPES = { solicitation: 135, advertisement: 136 } as const
-/** NDP option type of the link-layer address that a neighbour solicitation or a neighbour advertisement may carry. */
+/** The link-layer address option type that each message type may carry. */
 const OPTIONS = { solicitation: 1, advertisement: 2 } as const
 const ROUTER = 0x80
 const SOLICITED = 0x40
@@ -102,8 +102,8 @@ function validateFrame(view: DataView, length: number): MalformedNdp['malformed'
 }
 
 /**
- * Returns the MAC address in the first NDP option of the given type, null if there is no such option, or undefined if
- * the options are malformed.
+ * Returns the MAC address in the first option of the given type, null if there is no such option, or undefined if the
+ * options are malformed.
  */
 function readOption(bytes: Uint8Array, optionType: number): string | null | undefined {
   let found: string | null = null

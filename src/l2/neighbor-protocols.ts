@@ -8,12 +8,12 @@ import { supportsArp, supportsNdp } from './interface-filter.ts'
 import { buildUnsolicitedAdvertisement, encodeNdpFrame as encodeNdp } from './ndp.ts'
 
 export type NeighborProtocolOps = Readonly<{
-  /** Human-readable name of the address resolution protocol, ARP or NDP. */
+  /** Human-readable name of the protocol. */
   name: string
   supportsLink(link: Link): boolean
   /**
-   * Returns a function that builds one round of gratuitous ARP or NDP frames for an address. The frames are valid until
-   * that function is called again.
+   * Returns a function that builds one round of announcement frames for an address. The frames are valid until that
+   * function is called again.
    */
   createRoundBuilder(link: Link): (ip: string) => readonly Uint8Array[]
 }>

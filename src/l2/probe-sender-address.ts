@@ -29,10 +29,7 @@ export type ProbeSourceSelector = (link: Link, target: string) => string | null
 
 type Candidate = LinkAddress & Readonly<{ subnet: Cidr }>
 
-/**
- * Cache of the parsed IP addresses of each network interface. Link objects are immutable, so their addresses are parsed
- * once and not for every ARP or NDP probe.
- */
+/** Links are immutable, so their addresses are parsed once and not for every probe. */
 const cache = new WeakMap<Link, Readonly<{ nodeAddress: string | null; permanent: readonly Candidate[] }>>()
 
 /**

@@ -13,7 +13,7 @@ import { NEIGHBOR_PROTOCOL_OPS } from './neighbor-protocols.ts'
 
 export type ResponderInterface = {
   link: Link
-  /** Returns the frames of one round of gratuitous ARP or NDP announcements for an address on this interface. */
+  /** Returns the frames of one announcement round for an address on this interface. */
   buildRound: (ip: string) => readonly Uint8Array[]
   readonly schedule: GratuitousAnnounceSchedule
 }
@@ -23,9 +23,9 @@ export type InterfaceRescanResult = Readonly<{
    * over. This node's layer 2 addresses must be announced on them.
    */
   fresh: readonly ResponderInterface[]
-  /** Whether the rescan changed which interface names map to the links that the ARP/NDP responder is attached to. */
+  /** Whether the mapping from interface names to attached links has changed. */
   moved: boolean
-  /** Whether the ARP/NDP responder could not attach to some interface, so that the interface scan should be retried. */
+  /** Whether a link could not be attached, so that the scan should be retried. */
   failed: boolean
 }>
 
@@ -34,10 +34,7 @@ export class ResponderInterfaceSet {
   readonly #log: Log
   readonly #protocol: NeighborProtocol
   readonly #interfaces = new Map<string, ResponderInterface>()
-  /**
-   * Names of the interfaces to which the ARP/NDP responder could not attach. Each failure is logged only once, not on
-   * every retry.
-   */
+  /** Names of links that could not be attached. Each failure is logged only once, not on every retry. */
   readonly #failing = new Set<string>()
 
   constructor(protocol: NeighborProtocol, fastPath: NeighborFastPath, log: Log) {
@@ -100,29 +97,25 @@ export class ResponderInterfaceSet {
     return iface
   }
 
-  /** Returns whether the ARP/NDP responder is attached to the network interface with this name. */
+  /** Returns whether the link with this name is attached. */
   has(name: string): boolean {
     return this.#interfaces.has(name)
   }
 
   /**
-   * Returns the indexes of the network interfaces on which a layer 2 address is to be announced, or 'all'. Interfaces
-   * to which the ARP/NDP responder is not attached are ignored.
+   * Returns the indexes of the links on which a claim applies, or 'all'. Interfaces that are not attached are ignored.
    */
   resolveLinkIndexes({ interfaces }: AddressClaim): LinkSelection {
     if (interfaces === 'all') return 'all'
     return interfaces.flatMap((name) => this.#interfaces.get(name)?.link.index ?? [])
   }
 
-  /**
-   * Yields the interfaces on which a layer 2 address is announced, among those to which the ARP/NDP responder is
-   * attached.
-   */
+  /** Yields the attached interfaces on which a claim applies. */
   *listClaimedInterfaces({ interfaces }: AddressClaim): Generator<ResponderInterface> {
     for (const [name, iface] of this.#interfaces) if (interfaces === 'all' || interfaces.includes(name)) yield iface
   }
 
-  /** Sends one round of gratuitous ARP or NDP announcements for an address and returns the number of frames sent. */
+  /** Sends one announcement round for an address and returns the number of frames sent. */
   sendRound({ link, buildRound }: ResponderInterface, ip: string): number {
     const attachment = { protocol: this.#protocol, index: link.index }
     let sent = 0

@@ -45,17 +45,14 @@ type L2ResponderOptions = Readonly<{
   links: LinkMonitor
   clock: Clock
   log: Log
-  /** The ARP/NDP responder ignores network interfaces whose names match one of these patterns. */
+  /** Links whose names match one of these are ignored. */
   excludeInterfaces: readonly InterfaceNamePattern[]
-  /**
-   * Interval at which the gratuitous ARP or NDP announcement of each address is repeated. 0 or unset disables the
-   * periodic announcements.
-   */
+  /** Interval at which each address is announced again. 0 or unset disables the periodic announcements. */
   repeatMs?: number
 }>
 
 const RETRY_ATTACH_MS = 1000
-/** Number of steps per interval over which the periodic gratuitous ARP and NDP announcements are spread. */
+/** Number of steps per interval over which periodic announcements are spread. */
 const REPEAT_STEPS = 100
 
 /**
@@ -78,10 +75,7 @@ export class L2Responder {
   /** The interface indexes of the bonds' active slaves at the last rescan. */
   #activeSlaves: ReadonlySet<number> = new Set()
   #repeatTimer: Timer | undefined
-  /**
-   * Snapshot of the ARP and NDP counters, taken when the responder is closed, because they may still be read during
-   * shutdown.
-   */
+  /** Snapshot of the counters taken by `close`, because they may still be read during shutdown. */
   #finalCounters: ResponderCounters | undefined
   #closed = false
   #lastReannounceMs = Number.NEGATIVE_INFINITY
@@ -115,8 +109,8 @@ export class L2Responder {
   }
 
   /**
-   * Sets the listener that is called after this process was paused. The ARP/NDP responder stays suspended until the
-   * listener has checked which addresses this node still owns and called `confirm`.
+   * Sets the listener for a pause of this process. The responder stays suspended until the listener has checked which
+   * addresses this node still owns and called `confirm`.
    */
   onSuspended(listener: (pausedMs: number) => void): void {
     this.#suspendedListener = listener
@@ -135,10 +129,7 @@ export class L2Responder {
     this.#conflictListeners.push(listener)
   }
 
-  /**
-   * Returns those of the given interfaces on which this node currently cannot answer ARP or NDP; see
-   * `findUnusableInterfaces`.
-   */
+  /** Returns those of the interfaces on which the protocol is not answered now; see `findUnusableInterfaces`. */
   findUnusable(protocol: NeighborProtocol, interfaces: AddressClaim['interfaces']): readonly UnusableInterface[] {
     const { links, excludeInterfaces: exclude } = this.#options
     const hasSocket = (name: string) => this.#interfaces[protocol].has(name)
@@ -146,17 +137,14 @@ export class L2Responder {
   }
 
   /**
-   * Adds a listener that is called after each retry to open an ARP or NDP socket. A retry can change which interfaces
-   * are usable even though no interface has changed.
+   * Adds a listener that is called after each retry to open a socket, because the result of `findUnusable` may then
+   * change without a link change.
    */
   onSocketRetry(listener: () => void): void {
     this.#retryListeners.push(listener)
   }
 
-  /**
-   * Replaces the layer 2 addresses that this node announces for a Service. All changes made in one event loop tick take
-   * effect together, in a microtask.
-   */
+  /** Replaces the claims of a Service. All changes made in one tick take effect together, in a microtask. */
   set(service: string, claims: readonly AddressClaim[]): void {
     if (claims.length > 0) this.#hasClaimed = true
     for (const change of this.#claims.set(service, claims.flatMap(canonicalizeClaim))) {
@@ -166,7 +154,7 @@ export class L2Responder {
     }
   }
 
-  /** Returns whether this node announces the layer 2 address for any Service. The address must be in canonical form. */
+  /** Returns whether any Service claims the address, which must be in canonical form. */
   has(ip: string): boolean {
     return this.#claims.get(ip) !== null
   }
@@ -204,8 +192,8 @@ export class L2Responder {
   }
 
   /**
-   * Repeats the gratuitous ARP or NDP announcements of all addresses because another host has announced one of them.
-   * Does nothing while the previous re-announcement is still running.
+   * Re-announces all addresses because another host has announced one of them. Does nothing while the previous
+   * re-announcement is still running.
    */
   reannounce(): void {
     const nowMs = this.#options.clock.monotonicMs()
@@ -224,8 +212,8 @@ export class L2Responder {
   }
 
   /**
-   * Repeats the gratuitous ARP or NDP announcements of addresses periodically. Switches age out MAC table entries
-   * sooner than routers age out neighbour entries, after which traffic would be lost.
+   * Re-announces addresses periodically. Switches age out MAC table entries sooner than routers age out neighbour
+   * entries, after which traffic would be lost.
    */
   #repeat(pacer: RoundRobinPacer<AddressClaim>, stepMs: number): void {
     const { clock } = this.#options
@@ -239,8 +227,8 @@ export class L2Responder {
   }
 
   /**
-   * Stops sending gratuitous announcements but keeps replying to ARP and NDP requests, in preparation for a takeover by
-   * other nodes. An announcement would draw the traffic back.
+   * Stops announcing but keeps replying, in preparation for a takeover by other nodes. An announcement would draw the
+   * traffic back.
    */
   stopAnnouncing(): void {
     this.#isLeaving = true
@@ -248,7 +236,7 @@ export class L2Responder {
     this.#repeatTimer?.cancel()
   }
 
-  /** Resets the watchdog of the native ARP/NDP responder thread. The caller must call this again within `withinMs`. */
+  /** Resets the fast path's watchdog. The caller must call this again within `withinMs`. */
   heartbeat(withinMs: number): void {
     this.#options.fastPath.heartbeat(withinMs)
   }
@@ -268,10 +256,7 @@ export class L2Responder {
     }
   }
 
-  /**
-   * Withdraws all layer 2 addresses, and closes the native ARP/NDP responder thread and the network interface monitor.
-   * No reply is sent after this returns.
-   */
+  /** Withdraws all addresses and closes the fast path and the link monitor. No reply is sent after this returns. */
   close(): void {
     this.#finalCounters = this.counters()
     this.#closed = true
@@ -337,10 +322,7 @@ export class L2Responder {
     for (const listener of this.#retryListeners) listener()
   }
 
-  /**
-   * Updates the network interfaces on which the responder answers either ARP or NDP. Returns whether attaching to any
-   * interface failed.
-   */
+  /** Rescans the links for one protocol. Returns whether any link could not be attached. */
   #rescanProtocol(protocol: NeighborProtocol, local: ReadonlyMap<string, Link>, hasBondFailedOver: boolean): boolean {
     const interfaceSet = this.#interfaces[protocol]
     const { fresh, moved, failed } = interfaceSet.rescan(local, hasBondFailedOver)
@@ -367,10 +349,7 @@ export class L2Responder {
   }
 }
 
-/**
- * Returns a request to announce a layer 2 address with that address in canonical form, or an empty list if the address
- * is invalid.
- */
+/** Returns the claim with its address in canonical form, or an empty list if the address is invalid. */
 function canonicalizeClaim(claim: AddressClaim): AddressClaim[] {
   const parsed = parseIp(claim.ip)
   if (!parsed) return []
@@ -386,16 +365,10 @@ export class RoundRobinPacer<T> {
   readonly #all: Iterable<T> & Readonly<{ size: number }>
   readonly #intervalMs: number
   #rest: Iterator<T>
-  /**
-   * Milliseconds since the last periodic layer 2 announcement was due, multiplied by the number of items that share the
-   * interval.
-   */
+  /** Time since the last item was due, multiplied by the number of items. */
   #passedMs = 0
 
-  /**
-   * Creates a pacer that visits each item of a collection once per interval, spread evenly over time. The collection
-   * may change between calls.
-   */
+  /** Creates a pacer for a live collection, which may change between calls. */
   constructor(all: Iterable<T> & Readonly<{ size: number }>, intervalMs: number) {
     this.#all = all
     this.#intervalMs = intervalMs
@@ -403,8 +376,7 @@ export class RoundRobinPacer<T> {
   }
 
   /**
-   * Returns the items whose periodic layer 2 announcement became due during the last `passedMs` milliseconds. After a
-   * long pause, at most a tenth of the items is returned.
+   * Returns the items that became due during `passedMs`. After a long pause, at most a tenth of the items is returned.
    */
   takeDue(passedMs: number): T[] {
     this.#passedMs += this.#all.size * Math.min(passedMs, this.#intervalMs / 10)

@@ -14,34 +14,22 @@ export type CachedFieldSizeLimit = Readonly<{ items: number; chars: number }>
 
 export const CACHED_FIELD_SIZE_LIMITS = {
   'metadata.labels': { items: 128, chars: 8192 },
-  /**
-   * Size limit of an object's cached annotations. Dropping an annotation is recorded as truncation only if it is a
-   * MetalLB annotation.
-   */
+  /** Only the loss of a MetalLB annotation is recorded as truncation. */
   'metadata.annotations': { items: 128, chars: 8192 },
   'spec.selector': { items: 64, chars: 4096 },
   'spec.ports': { items: 1000, chars: Infinity },
   'spec.loadBalancerSourceRanges': { items: 64, chars: Infinity },
   'status.conditions': { items: 32, chars: 16_384 },
-  /** Size limit of a Service's cached `status.loadBalancer`. Beyond it, only the `ip` of each ingress entry is kept. */
+  /** Beyond this limit, only the `ip` of each entry is kept. */
   'status.loadBalancer': { items: Infinity, chars: 4096 },
   'status.loadBalancer.ingress': { items: 256, chars: Infinity },
-  /**
-   * Size limit of the cached `endpoints` of an EndpointSlice. Kubernetes has the same item limit. `chars` counts the
-   * characters of the distinct node names.
-   */
+  /** Applies to EndpointSlices. Kubernetes has the same item limit. `chars` counts the distinct node names. */
   endpoints: { items: 1000, chars: 65_536 },
-  /**
-   * Size limit of the cached `spec` of a GlobalService. `items` limits each list separately. 100 hostnames and 100
-   * clusters of maximum length fit.
-   */
+  /** Applies to GlobalServices. `items` applies to each list. 100 hostnames and 100 clusters of maximum length fit. */
   spec: { items: 256, chars: 40_000 },
-  /** Size limit of the cached `status` of a GlobalService. */
+  /** Applies to GlobalServices. */
   status: { items: Infinity, chars: 131_072 },
-  /**
-   * Size limit of the cached `spec.endpoints` of a DNSEndpoint that metallb-ts maintains. It allows an A and an AAAA
-   * record for each of 100 hostnames.
-   */
+  /** Of a DNSEndpoint that we maintain: an A and an AAAA record for each of 100 hostnames. */
   'spec.endpoints': { items: 200, chars: 131_072 },
 } as const satisfies Record<string, CachedFieldSizeLimit>
 

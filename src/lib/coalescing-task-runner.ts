@@ -21,19 +21,19 @@ export class CoalescingTaskRunner {
     this.#work = work
   }
 
-  /** Schedules a run of the sync loop for the next event loop iteration. */
+  /** Schedules a run for the next event loop iteration. */
   trigger(): void {
     this.#triggered = true
     this.#schedule()
   }
 
-  /** Resolves when the sync loop has no run in progress or pending. */
+  /** Resolves when no run is in progress or pending. */
   idle(): Promise<void> {
     if (!this.#scheduled) return Promise.resolve()
     return new Promise((resolve) => this.#idleWaiters.push(resolve))
   }
 
-  /** Whether the sync loop has no run in progress or pending. */
+  /** Whether no run is in progress or pending. */
   get isIdle(): boolean {
     return !this.#scheduled
   }

@@ -20,9 +20,7 @@ export type Problem = Diagnostic &
      * created.
      */
     transient: boolean
-    /**
-     * File and position of the invalid field, for objects loaded from manifest files. `line` and `column` are 1-based.
-     */
+    /** Position of the field, for objects loaded from files. `line` and `column` are 1-based. */
     file?: string
     line?: number
     column?: number

@@ -9,12 +9,9 @@ import { maskIp } from '../net/prefix.ts'
 export type TrackedConnection = Readonly<{
   /** The client of a connection, identified by its IPv4 address or IPv6 /64 (see `getClientRateLimitKey`). */
   source: string
-  /** Cost of a client connection, in the unit of the server's limit: connections, or bytes of memory. */
+  /** Cost of the connection in the unit of the limit: connections, or bytes of memory. */
   size: number
-  /**
-   * Trust level of a client connection. When the server reaches its connection limit, connections with the lowest level
-   * are evicted first.
-   */
+  /** Trust level of the connection. Connections with the lowest level are evicted first. */
   trustLevel: number
 }>
 
@@ -34,7 +31,7 @@ export function getClientRateLimitKey(address: string): string {
   return formatIp(ip.family === 'ipv4' ? ip : maskIp(ip, IPV6_SOURCE_PREFIX_BITS))
 }
 
-/** Client connections of a server that come from one source address and have the same trust level. */
+/** Connections from one source that have the same trust level. */
 type SourceGroup<Key> = { readonly trustLevel: number; readonly keys: Set<Key>; used: number }
 
 /**
@@ -47,13 +44,10 @@ type SourceGroup<Key> = { readonly trustLevel: number; readonly keys: Set<Key>; 
  * connections.
  */
 export class ConnectionLimiter<Key> {
-  /** Total budget that all open connections of a server share. Connections are evicted when it is exceeded. */
+  /** Total budget for all connections. */
   limit: number
   readonly #connections = new Map<Key, TrackedConnection>()
-  /**
-   * Client connections grouped by source address and trust level. The groups, and the connections within each group,
-   * are ordered by last activity.
-   */
+  /** Groups ordered by last activity. The connections within each group are ordered the same way. */
   readonly #groups = new Map<string, SourceGroup<Key>>()
   #used = 0
 
@@ -62,16 +56,16 @@ export class ConnectionLimiter<Key> {
   }
 
   /**
-   * Admits a new client connection to a server. Returns the evicted connections that the caller must close to stay
-   * within the connection limit; the new one is never among them.
+   * Admits a new connection. Removes and returns the connections that the caller must close to stay within the limit;
+   * the new one is never among them.
    */
   admit(key: Key, connection: TrackedConnection): readonly Key[] {
     return this.#put(key, connection, key)
   }
 
   /**
-   * Records activity on a client connection of a server and updates its tracked attributes. Returns the connections
-   * that were evicted to stay within the limit and that the caller must close, which may include the updated one.
+   * Records activity on a connection and updates its attributes. Removes and returns the connections that the caller
+   * must close, which may include this one.
    */
   update(key: Key, change: Partial<TrackedConnection>): readonly Key[] {
     const connection = this.#connections.get(key)
@@ -86,7 +80,7 @@ export class ConnectionLimiter<Key> {
     return this.#connections.has(key)
   }
 
-  /** Stops counting a client connection against the server's limit after either side has closed it. */
+  /** Removes a connection that was closed by either side. */
   remove(key: Key): void {
     const connection = this.#connections.get(key)
     if (connection === undefined) return

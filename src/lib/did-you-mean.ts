@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/**
- * Maximum length of an input for which a "did you mean" suggestion is computed. Longer input cannot be a misspelled
- * name.
- */
+/** Maximum length of an input for which a suggestion is computed. Longer input cannot be a misspelled name. */
 const MAX_WORD_LENGTH = 64
-/** Maximum edit distance at which a name is still offered as a "did you mean" suggestion. */
+/** Maximum edit distance at which a candidate is still suggested. */
 const MAX_EDIT_DISTANCE = 2
 
 /**

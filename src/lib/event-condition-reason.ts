@@ -4,10 +4,7 @@
  * output, whereas the Kubernetes API conventions require UpperCamelCase reasons.
  */
 
-/**
- * Reasons of Kubernetes Events and conditions that keep their lower-case first letter, because MetalLB defines them or
- * published guides rely on them.
- */
+/** Lower-case reasons that MetalLB defines, or that published guides rely on. They keep their spelling. */
 const FIXED_REASONS: ReadonlySet<string> = new Set([
   'announceFailed',
   'conflictingAdvertisements',
@@ -31,7 +28,7 @@ const FIXED_REASONS: ReadonlySet<string> = new Set([
   'sharedIPWithServiceSelector',
 ])
 
-/** Reasons of Service status conditions that report no problem. They have no error code. */
+/** Reasons of healthy Service conditions. They have no code. */
 const HEALTHY_REASONS: ReadonlySet<string> = new Set(['Assigned', 'Announced'])
 
 /** Returns the reason to write to an Event or condition for a code, such as `PoolExhausted` for `poolExhausted`. */

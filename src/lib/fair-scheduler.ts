@@ -24,19 +24,13 @@ type QueuedTask = Readonly<{ source: string; begin(): void }>
 
 /** Shares CPU time fairly between the client addresses of a server, running one task per event loop iteration. */
 export class FairScheduler {
-  /** Tasks of a server's clients that are waiting for CPU time, in order of arrival. */
+  /** Queued tasks in order of arrival. */
   readonly #queue = new Set<QueuedTask>()
-  /**
-   * CPU time in milliseconds that the requests of each client address have used since the server's task queue was last
-   * empty.
-   */
+  /** CPU time in milliseconds that each source has used since the queue was last empty. */
   readonly #usedMs = new Map<string, number>()
   #isScheduled = false
 
-  /**
-   * Returns a function that queues tasks in the fair CPU scheduler on behalf of the client that is connected to this
-   * socket.
-   */
+  /** Returns a function that schedules tasks on behalf of the client of this socket. */
   forConnection(socket: Socket): ScheduleTaskFn {
     const source = getClientRateLimitKey(socket.remoteAddress ?? '')
     return async (work) => {

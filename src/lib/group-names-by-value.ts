@@ -11,10 +11,7 @@ import { getNestedList, type UnstructuredObject } from './unstructured.ts'
  * 10,000 Services, and two such lists fit into one Kubernetes object.
  */
 export const MAX_GROUPED_STATUS_LIST_CHARS = 512_000
-/**
- * Size limits of the status lists that group names by value. They match `maxItems` and `maxLength` in the
- * ConfigurationState CRD.
- */
+/** These limits match `maxItems` and `maxLength` in the ConfigurationState CRD. */
 const MAX_GROUPS = 2000
 const MAX_NAMES = 20_000
 const MAX_NAME_LENGTH = 253

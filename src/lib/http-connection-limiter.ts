@@ -10,7 +10,7 @@ import type { Socket } from 'node:net'
 import { ConnectionLimiter, getClientRateLimitKey, type TrackedConnection } from './connection-limiter.ts'
 
 export type HttpConnectionLimiterOptions = Readonly<{
-  /** Total budget for all connections of an HTTP server, in the same unit as the base cost of one connection. */
+  /** Total budget for all connections, in the same unit as the base cost of one connection below. */
   limit: number
   costPerConnection: number
 }>
@@ -26,7 +26,7 @@ export class HttpConnectionLimiter {
    * socket.
    */
   readonly #sockets = new Map<string, Socket>()
-  /** The response to the latest request on each connection of the HTTP server. */
+  /** The response to the latest request on each connection. */
   readonly #responses = new WeakMap<Socket, ServerResponse>()
 
   constructor({ limit, costPerConnection }: HttpConnectionLimiterOptions) {
@@ -35,8 +35,8 @@ export class HttpConnectionLimiter {
   }
 
   /**
-   * Applies the connection limits to an HTTP server, and must be called before the server listens. Clients that
-   * pipeline requests are disconnected.
+   * Applies the limits to a server, and must be called before it listens. Clients that pipeline requests are
+   * disconnected.
    */
   attach(server: Server | SecureServer): void {
     server.on('connection', (socket: Socket) => this.#admit(socket))
@@ -50,10 +50,7 @@ export class HttpConnectionLimiter {
     })
   }
 
-  /**
-   * Sets how much the current request of an HTTP connection counts against the server's connection budget, in addition
-   * to the connection's base cost.
-   */
+  /** Sets the cost of a connection's current request, in addition to the base cost. */
   setRequestCost({ socket }: Readonly<{ socket: Socket }>, size: number): void {
     this.#update(socket, { size: this.#costPerConnection + size })
   }

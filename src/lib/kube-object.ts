@@ -90,19 +90,11 @@ export type ObjectWatchListener = Readonly<{
 }>
 
 export interface ObjectSource {
-  /**
-   * Starts reading Kubernetes objects from the API server or manifest directory, and resolves when the initial objects
-   * have been delivered.
-   */
+  /** Starts the source and resolves when the initial objects have been delivered. */
   start(listener: ObjectWatchListener): Promise<void>
-  /**
-   * Fetches any changes to Kubernetes objects that may have been missed since the last event, and resolves when they
-   * have been delivered.
-   */
+  /** Fetches any changes that may have been missed since the last event, and resolves when they have been delivered. */
   refresh(): Promise<void>
-  /**
-   * Adds the file, line and column to a configuration error or warning, if the object was loaded from a manifest file.
-   */
+  /** Adds the file, line and column to a problem if this source knows them. */
   locate(problem: Problem): Problem
   stop(): Promise<void>
 }
@@ -113,8 +105,8 @@ export type StatusWrite = Readonly<{
   status: Readonly<Record<string, unknown>>
   annotations: Readonly<Record<string, string | null>>
   /**
-   * The condition types that a status write replaces. It is set if the writer does not know the complete status of a
-   * Service. Other conditions are preserved, and `loadBalancer` is replaced only if `status` contains it.
+   * Condition types to replace, set if the writer does not know the complete status of a Service. Other conditions are
+   * preserved, and `loadBalancer` is replaced only if `status` contains it.
    */
   ownedConditions?: readonly string[]
   /**
@@ -144,10 +136,7 @@ export type EventWrite = Readonly<{
   message: string
   /** UID of the involved object. Without it, `kubectl describe` does not show the Event. */
   uid?: string
-  /**
-   * Annotations of the Kubernetes Event, for programs that read it. Different annotations need a different message,
-   * because equal messages are aggregated into one Event.
-   */
+  /** Annotations of the Event, for programs that read it. The message must depend on them: equal messages share one Event. */
   annotations?: Readonly<Record<string, string>>
 }>
 

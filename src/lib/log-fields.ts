@@ -5,17 +5,14 @@
  */
 export type LogFields = Readonly<
   Partial<{
-    /**
-     * Name of the event that a log line reports. It equals the reason of the corresponding Kubernetes Event, if there
-     * is one.
-     */
+    /** Name of the event: the reason of the corresponding Kubernetes Event, if there is one. */
     event: string
-    /** The error code of a log line, as documented in docs/errors.md. */
+    /** An error code documented in docs/errors.md. */
     code: string
-    /** The Service that a log line is about, as `namespace/name`. */
+    /** A Service as `namespace/name`. */
     service: string
     services: readonly string[]
-    /** The IP addresses of Services that a log line is about. */
+    /** IP addresses of Services. */
     ips: readonly string[]
     pool: string | null
     /** Announcement protocol: `layer2` or `bgp`. */
@@ -25,22 +22,20 @@ export type LogFields = Readonly<
     nodes: readonly string[]
     /** A BGP peer as `address:port`, matching the `peer` label of the metrics. */
     peer: string
-    /** Name of the BGPPeer object that a log line is about. */
+    /** Name of the BGPPeer object. */
     bgpPeer: string
     bgpPeers: readonly string[]
     interface: string
     mac: string
-    /**
-     * The Kubernetes object that a log line is about, as `Kind/namespace/name`, if no more specific log field applies.
-     */
+    /** Any other Kubernetes object, as `Kind/namespace/name`. */
     object: string
     field: string
     /** Path of the file that the log line concerns; `line` gives the position in it. */
     file: string
     line: number
-    /** The underlying error message in a log line, for example from the API server or the kernel. */
+    /** The underlying error message, for example from the API server or the kernel. */
     error: string
-    /** Log field with the name of the Pod that holds the leader election Lease. */
+    /** Name of the leader Pod. */
     leader: string | null
     program: string
     version: string

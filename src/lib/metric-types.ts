@@ -21,7 +21,7 @@ export type MetricDescriptor = Readonly<{
 
 /** Data of a histogram, accumulated by its owner since the process started. */
 export type HistogramData = Readonly<{
-  /** Upper bounds of a Prometheus histogram's buckets, in ascending order. */
+  /** Upper bounds of the buckets, in ascending order. */
   bounds: readonly number[]
   /** Non-cumulative number of observations per bucket. The extra last bucket holds those above the highest bound. */
   counts: readonly number[]

@@ -101,10 +101,7 @@ function createNode<V>({ key, value }: SortedMapEntry<V>, left: SortedMap<V>, ri
   return { key, value, size: countSortedMapEntries(left) + countSortedMapEntries(right) + 1, left, right }
 }
 
-/**
- * Rebalances a node of the sorted map's tree after one insertion into or removal from one of its subtrees, and returns
- * the balanced node.
- */
+/** Returns a balanced node after one insertion into or removal from one of its subtrees. */
 function balance<V>(entry: SortedMapEntry<V>, left: SortedMap<V>, right: SortedMap<V>): Node<V> {
   const [l, r] = [countSortedMapEntries(left), countSortedMapEntries(right)]
   if (l + r >= 2) {
@@ -128,10 +125,7 @@ function rotateRight<V>(entry: SortedMapEntry<V>, left: Node<V>, right: SortedMa
   return createNode(inner, createNode(left, left.left, inner.left), createNode(entry, inner.right, right))
 }
 
-/**
- * Joins the two subtrees of a node that was removed from the sorted map's tree, replacing the node with its in-order
- * successor.
- */
+/** Joins the two subtrees of a removed node, replacing the node with its in-order successor. */
 function join<V>(left: SortedMap<V>, right: SortedMap<V>): SortedMap<V> {
   if (left === null) return right
   const successor = findMinEntry(right)

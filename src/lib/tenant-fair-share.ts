@@ -35,7 +35,7 @@ export class FairQueue<Item> {
     this.#tenants.set(tenant, (this.#tenants.get(tenant) ?? new Set<Item>()).add(item))
   }
 
-  /** Removes an item from the per-tenant fair queue and reports whether it was queued. */
+  /** Removes an item and reports whether it was queued. */
   delete(tenant: string, item: Item): boolean {
     const items = this.#tenants.get(tenant)
     const wasQueued = items?.delete(item) ?? false
@@ -76,21 +76,19 @@ export class TenantQuota {
     this.#limit = limit
   }
 
-  /** Reports whether a tenant stays within its quota if it uses `amount` more of the resource. */
+  /** Reports whether the tenant stays within its limit if it uses `amount` more. */
   allows(tenant: string, amount = 1): boolean {
     return (this.#used.get(tenant) ?? 0) + amount <= this.#limit
   }
 
-  /**
-   * Adds `amount` to a tenant's usage of a quota, even if that exceeds the limit. A negative `amount` releases usage.
-   */
+  /** Records usage, also beyond the limit. A negative `amount` releases it. */
   charge(tenant: string, amount = 1): void {
     const used = (this.#used.get(tenant) ?? 0) + amount
     if (used > 0) this.#used.set(tenant, used)
     else this.#used.delete(tenant)
   }
 
-  /** Resets the quota usage of all tenants to zero. */
+  /** Releases the usage of all tenants. */
   reset(): void {
     this.#used.clear()
   }

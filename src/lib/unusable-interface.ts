@@ -34,12 +34,9 @@ export type UnusableInterface = Readonly<{
    * interface. '' if it is unknown.
    */
   master: string
-  /**
-   * If the interface cannot answer ARP or NDP because it is a port of another interface, such as a bridge or bond, the
-   * upper interface on which the node does reply. '' if there is none.
-   */
+  /** For reason `port`, the upper interface on which the node does reply, or '' if there is none. */
   replacement: string
-  /** Whether the node cannot answer this protocol (ARP or NDP) on any other interface either. */
+  /** Whether the node cannot serve this protocol on any other interface either. */
   isNodeWide: boolean
 }>
 

@@ -15,8 +15,7 @@ import { OperationalError } from './errors.ts'
 import { FairQueue, getTenantOfKey } from './tenant-fair-share.ts'
 
 /**
- * Delay before the work queue retries a key after its first failure; it doubles with each further failure. Most
- * failures are write conflicts or a busy disk.
+ * Backoff after the first failure; it doubles with each further one. Most failures are write conflicts or a busy disk.
  */
 const INITIAL_BACKOFF_MS = 10
 /**
@@ -27,12 +26,12 @@ const MAX_BACKOFF_MS = 30_000
 
 export type WorkQueueOptions = Readonly<{
   name: string
-  /** Maximum number of keys that the work queue processes concurrently. */
+  /** Maximum number of keys that are processed concurrently. */
   workers: number
   work(key: string): Promise<void>
   onError(key: string, error: Error, retryMs: number): void
   clock: Clock
-  /** Returns a random number in [0, 1), used to add jitter to the work queue's retry delays. */
+  /** Returns a random number in [0, 1), used for jitter. */
   random(): number
 }>
 
@@ -40,15 +39,14 @@ export type WorkQueueOptions = Readonly<{
 export class WorkQueue {
   readonly #options: WorkQueueOptions
   readonly #ready = new FairQueue<string>()
-  /** Keys in the work queue that are processed before all other keys. */
+  /** Keys that are processed before all others. */
   readonly #expedited = new Set<string>()
   readonly #processing = new Set<string>()
-  /** Work queue keys that were added again while being processed, mapped to whether they were added with priority. */
+  /** Keys that were added again while being processed, mapped to whether they were expedited. */
   readonly #requeued = new Map<string, boolean>()
   readonly #failures = new Map<string, number>()
   /**
-   * Backoff timers of the work queue keys whose processing failed. Each key has at most one, even if it is added again
-   * and fails again in the meantime.
+   * Backoff timers of failed keys. Each key has at most one, even if it is added again and fails again in the meantime.
    */
   readonly #retryTimers = new Map<string, Timer>()
   #closed = false
@@ -65,8 +63,8 @@ export class WorkQueue {
   }
 
   /**
-   * Moves a key to the front of the work queue, for when another tenant's work depends on it. Keys that are not queued
-   * are ignored.
+   * Moves a queued key to the front, for when another tenant's work depends on it. Keys that are not queued are
+   * ignored.
    */
   expedite(key: string): void {
     if (this.#requeued.has(key)) this.#requeued.set(key, true)
@@ -78,13 +76,13 @@ export class WorkQueue {
     return this.#ready.count(getTenantOfKey(key))
   }
 
-  /** Resolves when all keys added to the work queue so far have been processed successfully. */
+  /** Resolves when all keys added so far have been processed successfully. */
   idle(): Promise<void> {
     if (this.#isIdle()) return Promise.resolve()
     return new Promise((resolve) => this.#idleWaiters.push(resolve))
   }
 
-  /** Stops the work queue from starting new work. Work in progress runs to completion. */
+  /** Stops starting new work. Work in progress runs to completion. */
   close(): void {
     this.#closed = true
   }

@@ -27,9 +27,8 @@ import { validateAgainstCrdSchema } from './validate-against-crd.ts'
 export type ExtractedObject = Readonly<{ key: string; ref: ObjectRef; object: KubeObject | null; rest?: KubeObject }>
 
 /**
- * Result of extracting one Kubernetes object from a manifest. `broken` means that the item has no readable name, so it
- * is unknown which object is missing. `foreign` names the kind, such as `apps/v1 Deployment`, of an object that is
- * irrelevant to MetalLB and is not validated.
+ * Result of extracting one item. `broken` means that the item has no readable name, so it is unknown which object is
+ * missing. `foreign` names the kind, such as `apps/v1 Deployment`, of an irrelevant object, which is not validated.
  */
 type ExtractionResult = Readonly<{
   extracted?: ExtractedObject

@@ -13,26 +13,18 @@ import { METALLB_KINDS } from './validate-against-crd.ts'
 type Occurrence = Readonly<{ file: string; entry: ManifestEntry }>
 
 export type ManifestObjects = Readonly<{
-  /**
-   * The Kubernetes objects of all manifest files, one entry each, in reading order. If an object is defined several
-   * times, the last valid definition wins.
-   */
+  /** One entry per object, in reading order. If an object is defined several times, the last valid definition wins. */
   entries: readonly ExtractedObject[]
-  /**
-   * Errors and warnings about the manifest files and their objects, including duplicate definitions, each with file,
-   * line and column.
-   */
+  /** Problems of files and objects, including duplicate definitions, each with file, line and column. */
   problems: readonly Problem[]
-  /**
-   * Number of objects in the manifest files that were ignored, by apiVersion and kind, such as `apps/v1 Deployment`.
-   */
+  /** Number of ignored objects by apiVersion and kind, such as `apps/v1 Deployment`. */
   ignored: ReadonlyMap<string, number>
   /** Our annotations in the ignored objects. `locate` returns the position of a field of that object. */
   embeddedAnnotations: readonly (EmbeddedAnnotations &
     Readonly<{ locate: (field: string) => Pick<Problem, 'file' | 'line' | 'column'> }>)[]
-  /** Adds the file, line and column to an error or warning about an object that was loaded from a manifest file. */
+  /** Adds the file, line and column to a problem that concerns one of the objects. */
   locate(problem: Problem): Problem
-  /** Returns the text of a 1-based line of a manifest file, given the file name that its errors and warnings use. */
+  /** Returns the text of a 1-based line of a file, which is named as in the problems. */
   getLine(file: string, line: number): string | undefined
 }>
 
@@ -126,8 +118,8 @@ function createDuplicateProblem(
 }
 
 /**
- * Collapses similar warnings about unrendered templates into the first one plus a count, because a Helm chart has many
- * templates with the same problem.
+ * Collapses similar `unrendered` warnings into the first one plus a count, because a chart has many templates with the
+ * same problem.
  */
 function collapseUnrendered(problems: readonly Problem[]): readonly Problem[] {
   const groups = Map.groupBy(problems, ({ code, file = '', object }) => {

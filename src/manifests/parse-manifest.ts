@@ -18,9 +18,8 @@ import { MAX_YAML_DEPTH } from './yaml-to-json.ts'
 export type ManifestEntry = ExtractedObject & Readonly<{ location: ManifestLocation }>
 
 /**
- * Kubernetes objects and problems parsed from a manifest file or one of its documents. `broken` means that at least one
- * unidentifiable object could not be read. `foreign` lists the kind, such as `apps/v1 Deployment`, of each object that
- * is irrelevant to MetalLB.
+ * Objects and problems parsed from a file or document. `broken` means that at least one unidentifiable object could not
+ * be read. `foreign` lists the kind, such as `apps/v1 Deployment`, of each object that `isRelevantKind` excludes.
  */
 type ParsedContents = Readonly<{
   entries: readonly ManifestEntry[]
@@ -76,8 +75,8 @@ export function createUnreadableManifest(file: string, diagnostic: Omit<TextDiag
 }
 
 /**
- * Yields the parsed documents of a manifest file. As in kubectl, a file that starts with a brace is tried as JSON
- * first, and otherwise parsed as YAML, which includes flow style.
+ * Yields the documents of a file. As in kubectl, a file that starts with a brace is tried as JSON first, and otherwise
+ * parsed as YAML, which includes flow style.
  */
 function* parseDocuments(text: ManifestPositionIndex): Generator<ManifestDocument> {
   const { length } = text.text
@@ -158,8 +157,8 @@ function toProblem({ severity, code, message }: Omit<TextDiagnostic, 'offset'>, 
 }
 
 /**
- * Drops the errors and warnings of a manifest document that is unrelated to MetalLB, and replaces the syntax errors of
- * an unrendered template with one `unrendered` warning.
+ * Drops the problems of a document that is unrelated to MetalLB, and replaces the syntax errors of a template by one
+ * `unrendered` warning.
  */
 function dropForeignProblems(
   part: ParsedContents,

@@ -24,10 +24,7 @@ type YamlParseResult = Readonly<{
  */
 const MAX_TOKENS = 2_000_000
 
-/**
- * Number of tokens that each YAML document costs in addition to its content. It counts against the token limit that
- * bounds the parsing of a manifest.
- */
+/** Fixed cost of starting a document, charged against the token budget. */
 const TOKENS_PER_DOCUMENT = 5
 
 const TOO_LARGE_MESSAGE =
@@ -48,8 +45,8 @@ export function getYamlTokenBudget(chars: number): number {
 const UNSUPPORTED_TAG_PATTERN = /TIME|timestamp|binary|omap|pairs|set/
 
 /**
- * Restricts a YAML number tag so that it requires a digit before the exponent, as kubectl does. The yaml library would
- * otherwise parse `e1` and `.` as numbers.
+ * Restricts a number tag to require a digit before the exponent, as kubectl does. The library would parse `e1` and `.`
+ * as numbers.
  */
 function requireLeadingDigit(tag: Tags[number]): Tags[number] {
   if (typeof tag === 'string' || tag.collection !== undefined) return tag

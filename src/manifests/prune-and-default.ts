@@ -10,7 +10,7 @@ export type StructuralSchema = Readonly<{
   type: 'object' | 'array' | 'string' | 'integer' | 'boolean'
   description?: string
   properties?: Readonly<Record<string, StructuralSchema>>
-  /** OpenAPI schema of the values of a map field in a CRD. */
+  /** Schema of the values of a map. */
   additionalProperties?: StructuralSchema
   required?: readonly string[]
   items?: StructuralSchema
@@ -64,10 +64,7 @@ export function pruneAndDefault(
   return copy
 }
 
-/**
- * Reports whether a JSON value is a scalar. Most values in a manifest are, and skipping them during pruning avoids
- * building a field path for each.
- */
+/** Reports whether a value is a scalar. Most values are, and skipping them avoids building a path for each. */
 const isScalar = (value: unknown) => typeof value !== 'object'
 
 /**

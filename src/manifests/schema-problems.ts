@@ -8,8 +8,7 @@ import type { FieldPath, UnknownField } from './prune-and-default.ts'
 import { describeActualValue, describeExpectedValue, suggestValueFix } from './schema-messages.ts'
 
 /**
- * Maximum number of schema problems with the same code that are listed for one manifest object. A final entry says how
- * many were omitted.
+ * Maximum number of problems listed per code for one object. A final problem gives the number of the remaining ones.
  */
 const MAX_LISTED_PROBLEMS = 100
 
@@ -55,7 +54,7 @@ export function toUnknownFieldProblems(
   })
 }
 
-/** Metadata fields that end up at the top level of a YAML manifest if they are indented too little. */
+/** Metadata fields that end up at the top level if they are indented too little. */
 const METADATA_FIELDS: ReadonlySet<string | number> = new Set(['annotations', 'labels', 'name', 'namespace'])
 
 function suggestUnknownFieldFix(path: FieldPath, known: readonly string[], version: string | undefined): string {

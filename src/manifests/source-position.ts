@@ -26,8 +26,8 @@ export class ManifestPositionIndex {
   readonly #reparsedStarts = new Set<number>()
   #lineStarts: readonly number[] | null = null
   /**
-   * The most recently parsed YAML document of a manifest file. It is cached only until the next event loop iteration,
-   * because it uses a lot of memory.
+   * The most recently parsed document. It is cached only until the next event loop iteration, because it uses a lot of
+   * memory.
    */
   #lastDocument: Readonly<{ start: number; contents: ParsedNode | null }> | null = null
 
@@ -35,7 +35,7 @@ export class ManifestPositionIndex {
     this.text = text
   }
 
-  /** Returns the line and column of a character offset in a manifest file. */
+  /** Returns the line and column of a character offset. */
   getPosition(offset: number): SourcePosition {
     this.#lineStarts ??= findLineStarts(this.text)
     let [low, high] = [0, this.#lineStarts.length]
@@ -72,26 +72,19 @@ export class ManifestPositionIndex {
     return this.getPosition(start + offset)
   }
 
-  /**
-   * Caches the syntax tree of a YAML document that was just parsed, because it may be needed next to find the line and
-   * column of a validation error.
-   */
+  /** Caches the syntax tree of a document that was just parsed, because its problems may be located next. */
   cacheDocument(start: number, contents: ParsedNode | null): void {
     if (!this.#lastDocument) setImmediate(() => (this.#lastDocument = null))
     this.#lastDocument = { start, contents }
   }
 }
 
-/**
- * Length below which a YAML document is always cheap to parse again to find the position of an error, whatever its
- * content.
- */
+/** Length below which a document is always cheap to parse, whatever its content. */
 const SMALL_DOCUMENT_CHARS = 1000
 
 /**
- * Reports whether a YAML document looks hand-written and can be parsed again within half a second to find the positions
- * of its errors. If not, its errors point to its first line. Counting the tokens takes a fifth of the time of parsing
- * them.
+ * Reports whether a document looks hand-written and can be parsed again within half a second. If not, its problems
+ * point to its first line. Counting the tokens takes a fifth of the time of parsing them.
  */
 function isCheapToReparse(document: string): boolean {
   if (document.length < SMALL_DOCUMENT_CHARS) return true

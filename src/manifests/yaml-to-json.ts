@@ -16,15 +16,11 @@ export const MAX_YAML_DEPTH = 100
 export const YAML_TOO_DEEP_MESSAGE = `more than ${MAX_YAML_DEPTH} levels of nesting; no Kubernetes object is that deep`
 
 /**
- * Maximum number of YAML nodes that alias expansion may copy in one document. Real manifests with anchors copy a few
- * dozen.
+ * Maximum number of nodes that alias expansion may copy in one document. Real manifests with anchors copy a few dozen.
  */
 const MAX_COPIED_NODES = 10_000
 
-/**
- * Maximum number of warnings about duplicate keys per YAML document. Further duplicates have a common cause that the
- * first warnings already reveal.
- */
+/** Maximum number of duplicate key warnings per document. Beyond it, they share a cause that the first ones reveal. */
 const MAX_DUPLICATE_KEY_WARNINGS = 100
 
 type ConversionState = {
@@ -32,9 +28,9 @@ type ConversionState = {
   error: TextDiagnostic | null
   anchors: Map<string, Node>
   depth: number
-  /** The outermost YAML alias that is being expanded, if any. */
+  /** The outermost alias that is being expanded, if any. */
   alias: Alias | null
-  /** Number of YAML nodes that alias expansion has copied so far. */
+  /** Number of nodes that alias expansion has copied so far. */
   copied: number
 }
 

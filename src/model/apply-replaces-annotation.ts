@@ -32,9 +32,7 @@ export function applyPoolReplacements(
   return { full, inUse }
 }
 
-/**
- * Returns a pool's address ranges in their original order, minus the addresses that belong to the given other pools.
- */
+/** Returns the address blocks in their original order, without the addresses of these pools. */
 function subtractPools(blocks: readonly AddressBlock[], pools: readonly Pool[]): readonly AddressBlock[] {
   const ranges = pools.flatMap((pool) => pool.blocks.map(({ range }) => range))
   const replaced = ranges.toSorted((a, b) => (a.first < b.first ? -1 : 1))

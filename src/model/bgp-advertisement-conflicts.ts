@@ -39,10 +39,7 @@ export function reportAdvertisementPeerConflicts(
   }
 }
 
-/**
- * Reports a BGPAdvertisement that prepends a peer's own ASN to the AS path, because a router drops routes with its own
- * AS in the path (RFC 4271 §9.1.2).
- */
+/** Reports prepending a peer's ASN, because a router drops routes with its own AS in the path (RFC 4271 §9.1.2). */
 function checkPrepend(
   object: BgpAdvertisement,
   { peers, nodes }: Omit<Context, 'report'>,
@@ -88,10 +85,7 @@ function checkEcho(pools: readonly Pool[], peers: readonly Peer[], reporter: Pro
 
 const AGGREGATION_FIELDS = { ipv4: 'aggregationLength', ipv6: 'aggregationLengthV6' } as const
 
-/**
- * Maximum number of IPAddressPools that are reported as too narrow for one BGPAdvertisement aggregation length. There
- * may be a thousand of them.
- */
+/** Maximum number of pools reported for one aggregation length. A thousand pools may be too narrow for it. */
 const MAX_REPORTED_POOLS = 4
 
 /**
@@ -121,9 +115,8 @@ export function reportOversizedAggregates(
 }
 
 /**
- * Returns an IPAddressPool without those of its ranges that lie inside a sufficiently wide range of a pool that it
- * overlaps through metallb.io/replaces, for checking BGP aggregation lengths. For example, a part that is split off a
- * /24 may still be advertised in the route for that /24.
+ * Returns the pool without the blocks that lie inside a sufficiently wide block of a pool that it overlaps through
+ * metallb.io/replaces. A part that is split off a /24 may stay in the route for that /24.
  */
 function removeCoveredBlocks(pool: Pool, pools: readonly Pool[], length: number): Pool {
   const { overlapsWith, blocks } = pool
@@ -136,8 +129,8 @@ function removeCoveredBlocks(pool: Pool, pools: readonly Pool[], length: number)
 }
 
 /**
- * Returns an error message if a BGP aggregation length of `length` bits would produce prefixes that extend beyond the
- * pool, and null otherwise. The message cites the pool's narrowest entry.
+ * Returns an error message, citing the pool's narrowest entry, if prefixes of `length` bits would extend beyond the
+ * pool. Returns null otherwise.
  */
 function checkAggregationLength(length: number, family: IpFamily, pool: Pool): string | null {
   const narrowest = pool.blocks

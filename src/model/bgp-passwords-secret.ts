@@ -20,10 +20,7 @@ export const BGP_PASSWORDS_SECRET_NAME = 'metallb-bgp-passwords'
 
 /** Maximum length of a BGP password in bytes, which is the TCP MD5 key limit. */
 export const MAX_BGP_PASSWORD_BYTES = 80
-/**
- * Placeholder that is copied to the speakers in place of a Secret value that is too long for a BGP password, such as a
- * private key. It is rejected like the original value.
- */
+/** Placeholder for a value that is too long for a password, such as a private key. It is rejected like the original. */
 const TOO_LONG_PLACEHOLDER = Buffer.alloc(MAX_BGP_PASSWORD_BYTES + 1, 'x').toString('base64')
 
 /** Returns the name of the Secret that a BGPPeer references in passwordSecret, or '' if there is none. */

@@ -19,15 +19,9 @@ export type ConfigPart = (typeof CONFIG_FALLBACK_PARTS)[number]
 /** A part of the configuration that does not reflect the current objects because of an error. */
 export type StaleConfigPart = Readonly<{
   part: ConfigPart
-  /**
-   * Nodes on which this part of the configuration does not reflect the current objects because of an error, or null for
-   * all nodes.
-   */
+  /** Nodes on which the part is stale, or null for all nodes. */
   nodes: readonly string[] | null
-  /**
-   * Whether the last valid version of this part of the configuration is in use in place of the current, invalid
-   * objects.
-   */
+  /** Whether a last known good state is in use instead. */
   hasFallback: boolean
 }>
 

@@ -7,7 +7,7 @@ import type { PoolIndex } from './pool-index.ts'
 
 /** A validated MetalLB configuration. It is consistent, and all pool and node selectors are resolved. */
 export type ConfigModel = Readonly<{
-  /** The IPAddressPools in effect, sorted by name. This order breaks ties between pools. */
+  /** Active pools sorted by name, which breaks ties. */
   pools: readonly Pool[]
   poolIndex: PoolIndex
   /** Latest specs of the pools whose changes are not applied because some pool has an error. */

@@ -38,9 +38,8 @@ type SharedField = keyof BGPPeerV1Beta1Spec
 type V1Beta2Field = Exclude<keyof BGPPeerSpec, SharedField>
 
 /**
- * Content of the annotation in which a v1beta1 BGPPeer preserves its v1beta2 fields. `conflictingFields` lists the
- * v1beta1 fields that were set together with a mutually exclusive v1beta2 field, so that an invalid BGPPeer stays
- * invalid after conversion.
+ * Content of the conversion annotation. `conflictingFields` lists v1beta1 fields that were set together with a
+ * preserved field that they exclude, so that such an object stays invalid.
  */
 type ConversionData = Readonly<{ spec: UnstructuredObject; conflictingFields: readonly SharedField[] }>
 
@@ -49,9 +48,7 @@ const isBoolean = (value: unknown) => typeof value === 'boolean'
 const createRangeCheck = (max: number) => (value: unknown) =>
   Number.isInteger(value) && Number(value) >= 1 && Number(value) <= max
 
-/**
- * Validators for the BGPPeer fields that only v1beta2 has. Each returns whether the API server would accept the value.
- */
+/** Validators for the fields that only v1beta2 has. Each returns whether the API server would accept the value. */
 const CHECKS: Readonly<Record<V1Beta2Field, (value: unknown) => boolean>> = {
   connectTime: isString,
   disableMP: isBoolean,
@@ -72,7 +69,7 @@ const CHECKS: Readonly<Record<V1Beta2Field, (value: unknown) => boolean>> = {
 }
 const ONLY_V1BETA2: ReadonlyMap<string, (value: unknown) => boolean> = new Map(Object.entries(CHECKS))
 
-/** Pairs of BGPPeer fields that are mutually exclusive: a v1beta1 field, and a field of v1beta2. */
+/** Pairs of a v1beta1 field and the v1beta2 field that is mutually exclusive with it. */
 const EXCLUSIVE_FIELDS: readonly (readonly [SharedField, V1Beta2Field])[] = [
   ['peerAddress', 'interface'],
   ['peerASN', 'dynamicASN'],
@@ -98,18 +95,15 @@ export function convertBgpPeer<T extends PeerObject>(object: T, apiVersion: BgpP
   return { ...object, apiVersion, metadata, ...(spec && { spec: downgradeSpec(spec) }) }
 }
 
-/**
- * Converts a BGPPeer spec to v1beta1. That version requires peerASN and peerAddress, so zero values stand for unset
- * fields.
- */
+/** Converts a spec to v1beta1. That version requires peerASN and peerAddress, so zero values stand for unset fields. */
 function downgradeSpec(spec: UnstructuredObject): UnstructuredObject {
   const shared = Object.entries(spec).filter(([key]) => !ONLY_V1BETA2.has(key))
   return { peerASN: 0, peerAddress: '', ...Object.fromEntries(shared) }
 }
 
 /**
- * Converts a BGPPeer spec from v1beta1 to v1beta2 and restores the fields that the conversion annotation preserved.
- * Zero values are dropped, because they mean unset and v1beta2 rejects port 0.
+ * Converts a spec to v1beta2 and restores the preserved fields. Zero values are dropped, because they mean unset and
+ * v1beta2 rejects port 0.
  */
 function upgradeSpec(
   spec: UnstructuredObject,
@@ -124,8 +118,8 @@ function upgradeSpec(
 }
 
 /**
- * Returns the fields of a BGPPeer that v1beta1 cannot express, or null if there are none. v1beta2 defaults are omitted,
- * because the API server sets them again.
+ * Returns the fields that v1beta1 cannot express, or null if there are none. v1beta2 defaults are omitted, because the
+ * API server sets them again.
  */
 function extractConversionData(spec: UnstructuredObject): ConversionData | null {
   const only = Object.entries(spec).filter(([key]) => ONLY_V1BETA2.has(key))
@@ -135,7 +129,7 @@ function extractConversionData(spec: UnstructuredObject): ConversionData | null 
   return { spec: preserved, conflictingFields: both.map(([shared]) => shared) }
 }
 
-/** Parses the annotation in which a v1beta1 BGPPeer preserves its v1beta2 fields. Invalid content is ignored. */
+/** Parses the conversion annotation, ignoring invalid content. */
 function parseConversionData(data: string | undefined): ConversionData {
   const preserved = tryParseJson(data ?? '{}')
   const fields = Object.entries(asRecord(getNestedField(preserved, 'spec'))).filter(([key, value]) =>

@@ -5,10 +5,7 @@ import { FieldErrorCollector, FieldReader } from './field-reader.ts'
 /** One endpoint of an EndpointSlice, with the fields that matter for announcements. */
 export type Endpoint = Readonly<{
   nodeName: string | null
-  /**
-   * Whether an EndpointSlice endpoint can serve traffic: conditions.ready is true or absent, or conditions.serving is
-   * true.
-   */
+  /** True if conditions.ready is true or absent, or conditions.serving is true. */
   canServe: boolean
   /**
    * Set if the endpoint can serve but its Pod is shutting down: conditions.terminating is true, or it is serving

@@ -30,9 +30,7 @@ export class FieldReader {
     return value === undefined || typeof value === 'boolean' ? value : this.#reportField(key, 'true or false', value)
   }
 
-  /**
-   * Reads an enum field of an unstructured Kubernetes object. An empty string is treated as absent, as in Kubernetes.
-   */
+  /** Reads an enum field. An empty string is treated as absent, as in Kubernetes. */
   getEnum<T extends string>(key: string, allowed: readonly T[]): T | undefined {
     const value = this.#get(key)
     if (value === undefined || value === '') return undefined
@@ -44,7 +42,7 @@ export class FieldReader {
     return this.getInteger(key, { min: 1, max: 65535, what: 'a port' })
   }
 
-  /** Reads an integer field of an unstructured Kubernetes object, which must be from `min` to `max`, inclusive. */
+  /** Reads an integer from `min` to `max`, inclusive. */
   getInteger(
     key: string,
     { min, max, what = 'a whole number' }: Readonly<{ min: number; max: number; what?: string }>,
@@ -66,7 +64,7 @@ export class FieldReader {
     return this.getPort(key) ?? 0
   }
 
-  /** Returns whether a field of an unstructured Kubernetes object is set, even if its value is invalid. */
+  /** Returns whether the field is set, even if its value is invalid. */
   has(key: string): boolean {
     return this.#get(key) !== undefined
   }
@@ -100,7 +98,7 @@ export class FieldReader {
     })
   }
 
-  /** Records that a field of a Kubernetes object has the right type but an invalid value. */
+  /** Records that a field of the right type has an invalid value. */
   reportInvalid(key: string, expected: string, value: string): void {
     this.#reportField(key, expected, value)
   }
@@ -112,8 +110,8 @@ export class FieldReader {
   }
 
   /**
-   * Returns the value of a field of an unstructured Kubernetes object. `null` is treated as absent, as in the API
-   * server, and inherited properties are ignored.
+   * Returns the value of a field. `null` is treated as absent, as in the API server, and inherited properties are
+   * ignored.
    */
   #get(key: string): unknown {
     return Object.hasOwn(this.#fields, key) ? (this.#fields[key] ?? undefined) : undefined

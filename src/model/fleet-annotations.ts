@@ -44,8 +44,8 @@ export const DRAIN_ANNOTATION = `${PREFIX}drain`
  */
 export const BACKEND_GLOBAL_SERVICES_ANNOTATION = `${PREFIX}leads-to`
 /**
- * GlobalService annotation that switches all traffic to the cluster that it names, by draining all other clusters.
- * Ending a maintenance drain does not end this switchover.
+ * GlobalService annotation that names one cluster and drains all others. Ending a maintenance drain does not end this
+ * switchover.
  */
 export const SWITCHED_TO_ANNOTATION = `${PREFIX}switched-to`
 /**
@@ -55,10 +55,7 @@ export const SWITCHED_TO_ANNOTATION = `${PREFIX}switched-to`
 export const SWITCH_ORDER_ANNOTATION = `${PREFIX}switch-order`
 
 const WITHDRAWN = 'withdrawn'
-/**
- * Maximum rank of a cluster's BGP route to a GlobalService, which orders the clusters by preference. It exceeds any
- * realistic number of clusters and still fits into an AS path.
- */
+/** Maximum route rank. It exceeds any realistic number of clusters and still fits into an AS path. */
 const MAX_RANK = 99
 
 /**

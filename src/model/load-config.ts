@@ -45,9 +45,9 @@ import { type AdmissionContext, ReplacementGraph } from './replaces-annotation.t
  * errors.
  */
 export type LoadedConfig = Readonly<{
-  /** The parsed MetalLB configuration. Objects with errors are omitted, or included as far as they could be parsed. */
+  /** The parsed configuration. Objects with errors are omitted, or included as far as they could be parsed. */
   model: ConfigModel
-  /** All L2Advertisements and BGPAdvertisements sorted by name, including those that apply to no pool. */
+  /** All advertisements sorted by name, including those that apply to no pool. */
   l2: readonly AdvertisementWithPools<L2Advertisement>[]
   bgp: readonly AdvertisementWithPools<BgpAdvertisement>[]
   problems: readonly Problem[]
@@ -150,12 +150,9 @@ type Entry = Readonly<{ range: IpRange; text: string; pool: string; field: strin
 const MAX_REPORTED_OVERLAPS = 4
 
 /**
- * Reports address ranges of IPAddressPools that overlap an earlier range of the same pool, or a range of a pool whose
- * name sorts earlier.
- *
- * The ranges are scanned in order of first address, and each is compared only with the ranges that extend furthest.
- * This finds every overlapping range in O(n log n). Pools may overlap if one replaces the other, so each replacing pool
- * adds one range to compare.
+ * Reports pool entries that overlap an earlier entry of the same pool or of an earlier pool by name. A sweep in order
+ * of first address compares each entry only with the entries that extend furthest, which finds every overlapping entry
+ * in O(n log n). Pools may overlap if one replaces the other, so each replacing pool adds one entry to compare.
  */
 function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementGraph, report: ProblemCollector): void {
   const overlaps = new Map<Entry, Entry[]>()

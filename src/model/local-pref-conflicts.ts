@@ -65,8 +65,8 @@ function sharePeer(a: BgpAdvertisement, b: BgpAdvertisement): boolean {
 }
 
 /**
- * Returns whether two BGPAdvertisements have different aggregation lengths in every IP family of a pool, so that their
- * advertised prefixes always differ.
+ * Returns whether the aggregation lengths differ in every IP family of the pool, so that the advertised prefixes always
+ * differ.
  */
 function haveDistinctAggregates(a: BgpAdvertisement, b: BgpAdvertisement, { blocks }: Pool): boolean {
   return blocks.every(({ range }) =>

@@ -18,23 +18,23 @@ import type { Node } from './node.ts'
 /** Snapshot of the Kubernetes objects that determine the BGP configuration. */
 export type BgpConfigSnapshot = Readonly<{
   objects: readonly KubeObject[]
-  /** BGP configuration objects that cannot be parsed, reduced to the fields that are known. */
+  /** Objects that cannot be parsed, with the fields that are known. */
   unparsable: readonly KubeObject[]
-  /** The IPAddressPools, Nodes and Namespaces as they were when this snapshot of the BGP configuration was taken. */
+  /** The pools, Nodes and Namespaces at the time of the snapshot. */
   clusterObjects: readonly KubeObject[]
 }>
 
 /** Earlier snapshots of the BGP configuration. Each node uses the newest one that has no error for it. */
 export type BgpConfigHistory = Readonly<{
-  /** Snapshots of the BGP configuration that have errors but are valid for at least one node, newest first. */
+  /** Snapshots that have errors but are valid for at least one node, newest first. */
   partiallyValid: readonly BgpConfigSnapshot[]
-  /** The last snapshot of the BGP configuration that had no errors, or null if there was none. */
+  /** The last snapshot without any error, or null if there was none. */
   lastValid: BgpConfigSnapshot | null
 }>
 
 /**
- * Maximum number of BGP configuration snapshots to keep that are valid for only some nodes. Every change evaluates all
- * of them again, and errors may affect the nodes one after another.
+ * Maximum number of partially valid snapshots to keep. Every change evaluates all of them again, and errors may reach
+ * the nodes one after another.
  */
 const MAX_PARTIAL_SNAPSHOTS = 3
 
@@ -90,7 +90,7 @@ function buildStaleParts(nodes: NodeNames, all: NodeNames, hasFallback: boolean)
   return [{ part: 'bgp', nodes: nodes.size === all.size ? null : [...nodes], hasFallback }]
 }
 
-/** Result of validating a snapshot of the BGP configuration. `nodes` are the nodes for which it has no error. */
+/** Result of evaluating a snapshot. `nodes` are the nodes for which it has no error. */
 type SnapshotEvaluation = Readonly<{ config: BgpConfig; nodes: NodeNames; isValid: boolean }>
 
 function evaluateSnapshot(

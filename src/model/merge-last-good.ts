@@ -27,10 +27,7 @@ import type { Pool } from './pool.ts'
 /** Current Kubernetes objects from which the configuration is built. */
 export type CurrentConfigObjects = Readonly<{
   objects: readonly KubeObject[]
-  /**
-   * MetalLB configuration objects that cannot be parsed, reduced to their names and, if valid, their
-   * spec.nodeSelectors.
-   */
+  /** Objects that cannot be parsed, reduced to their names and, if valid, their spec.nodeSelectors. */
   unparsable: readonly KubeObject[]
 }>
 
@@ -44,18 +41,15 @@ export type LastGoodConfig = Readonly<{
 /** Configuration in effect after merging the current objects with the last known good ones. */
 export type ConfigWithLastGoodFallback = Readonly<{
   /**
-   * The MetalLB configuration in effect, or null if the IPAddressPools have never been valid, because nothing can be
-   * decided without them.
+   * The configuration in effect, or null if the pools have never been valid, because nothing can be decided without
+   * them.
    */
   model: ConfigModel | null
-  /** Errors and warnings found in the current MetalLB configuration objects. */
+  /** Errors and warnings of the current objects. */
   problems: readonly Problem[]
-  /** Parts of the MetalLB configuration that do not reflect the current objects because of an error. */
+  /** Parts of the configuration that do not reflect the current objects. */
   staleParts: readonly StaleConfigPart[]
-  /**
-   * The last valid MetalLB configuration objects, kept as the fallback for the next time that the configuration is
-   * loaded.
-   */
+  /** The last known good objects to pass to the next merge. */
   lastGood: LastGoodConfig
 }>
 
@@ -67,10 +61,7 @@ export const EMPTY_MERGED_CONFIG: ConfigWithLastGoodFallback = {
   lastGood: { pools: null, layer2: null, bgp: { partiallyValid: [], lastValid: null } },
 }
 
-/**
- * Kubernetes kinds that describe the cluster rather than configure MetalLB. Their current objects always apply,
- * regardless of errors in other objects.
- */
+/** Kinds that describe the cluster. Their current objects always apply, regardless of errors in other objects. */
 const CLUSTER_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
 
 /**

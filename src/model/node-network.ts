@@ -35,10 +35,7 @@ export type NodeNetworkInfo = Readonly<{
   networks: readonly ReportedNetwork[]
   externalHosts: readonly HostUsingPoolAddress[]
   interfaceAddresses: readonly InterfaceAddress[]
-  /**
-   * Prefixes of the networks in which this speaker sends ARP or NDP probes for the first free addresses of each new
-   * Layer 2 pool.
-   */
+  /** Prefixes of the networks in which this speaker probes the first free addresses of each new Layer 2 pool. */
   probedNetworks: readonly string[]
   /**
    * IDs (see `formatPoolNameWithRangeHash`) of the IPAddressPools whose first free addresses this speaker has probed with ARP or

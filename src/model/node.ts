@@ -38,8 +38,7 @@ export type Node = Readonly<{
    */
   drain: string | null
   /**
-   * Value of the Node's failback annotation, which requests that layer 2 addresses return to the recovered node, or
-   * null if it is absent. Each new value ends the --l2-failback delay.
+   * Value of the annotation `FAILBACK_ANNOTATION`, or null if it is absent. Each new value ends the --l2-failback delay.
    */
   failbackRequest: string | null
   /** True if the Node is unschedulable (`kubectl cordon`). */

@@ -89,10 +89,7 @@ function readDuration(text: string | undefined, field: string, reporter: Problem
   return ms ?? null
 }
 
-/**
- * Returns a BGP timer duration as the user wrote it, shortened for an error message because a duration may have any
- * number of terms.
- */
+/** Returns a duration as the user wrote it, shortened for a message because it may have any number of terms. */
 function formatDurationText(text: string | undefined): string {
   return truncateName(text ?? 'unset')
 }

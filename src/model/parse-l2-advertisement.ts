@@ -36,10 +36,7 @@ export function parseL2Advertisement(
   return { advertisement, pools: selectPools(spec, pools, reporter) }
 }
 
-/**
- * Returns, for each node that an L2Advertisement selects, the sum of the weights of the preferredNodeSelectors that
- * match it. Nodes without a match are omitted.
- */
+/** Returns the sum of the matching preference weights for each eligible node. Nodes without a match are omitted. */
 function scoreNodes(
   preferences: readonly Preference[],
   eligible: ReadonlySet<string>,

@@ -97,8 +97,8 @@ function checkEndpoint({ peerAddress, interface: device }: Spec, reporter: Probl
 }
 
 /**
- * Reports mistakes in a BGPPeer that keep only its own BGP session down. They are warnings, so that they do not block
- * changes to other peers.
+ * Reports mistakes that keep only this session down. They are warnings, so that they do not block changes to other
+ * peers.
  */
 function checkSession(
   { passive, passwordSecret }: Spec,

@@ -98,8 +98,8 @@ export function parseAddressBlock(text: string): AddressBlock | ParseError {
 }
 
 /**
- * Returns a warning for a pool CIDR with host bits set, which shows the address range that results in metallb-ts and in
- * MetalLB. Returns null if no host bit is set.
+ * Returns a warning that shows the effective range, here and in MetalLB, of a CIDR with host bits set. Returns null if
+ * no host bit is set.
  */
 function checkHostBits({ text, range }: AddressBlock): string | null {
   const { family, first, last } = range

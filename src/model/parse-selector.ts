@@ -42,7 +42,7 @@ export function parseLabelSelector(selector: LabelSelector, field: string, repor
   return { requirements }
 }
 
-/** Parses one matchExpressions entry of a label selector. Returns the requirement, or an error message. */
+/** Parses one matchExpressions entry. Returns the requirement, or an error message. */
 function parseExpression({ key, operator: rawOperator, values = [] }: Expression): LabelRequirement | string {
   const operator = OPERATORS.find((known) => known === rawOperator)
   if (operator === undefined)

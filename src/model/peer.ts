@@ -18,7 +18,7 @@ export type Peer = Readonly<{
   /** The peer's ASN, or `internal` for the local AS, or `external` for any other AS. */
   remoteAs: number | 'internal' | 'external'
   localAsn: number | null
-  /** IP address of the BGP peer. Exactly one of `address` and `interface` (BGP unnumbered) is set. */
+  /** Exactly one of `address` and `interface` (BGP unnumbered) is set. */
   address: Ip | null
   interface: string | null
   sourceAddress: Ip | null

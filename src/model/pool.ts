@@ -18,10 +18,7 @@ export type ServiceAllocation = Readonly<{
   /** Pool priority. Lower numbers come first; 0 means unset and comes last. */
   priority: number
   namespaces: ReadonlySet<string>
-  /**
-   * Namespaces for which it is unknown whether the pool's namespaceSelectors match, because their labels exceed the
-   * cache's size limit. Absent if there are none.
-   */
+  /** Namespaces that namespaceSelectors may or may not match, because their labels exceed the limit. Absent if there are none. */
   unknownNamespaces?: ReadonlySet<string>
   serviceSelectors: readonly Selector[]
 }>

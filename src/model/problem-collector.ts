@@ -11,7 +11,7 @@ import type { ConfigProblemCode } from './problem-codes.ts'
  */
 export type ProblemReporter = Readonly<{
   error(code: ConfigProblemCode, field: string, message: string): void
-  /** Reports a configuration error that may be temporary, because creating another object would resolve it. */
+  /** Reports an error that would be resolved by another object that may not have been created yet. */
   transient(code: ConfigProblemCode, field: string, message: string): void
   warning(code: ConfigProblemCode, field: string, message: string): void
 }>
@@ -21,7 +21,7 @@ export class ProblemCollector {
   readonly #namespace: string
   readonly #problems: Problem[] = []
 
-  /** Creates a collector for the errors and warnings of a MetalLB configuration whose objects are in `namespace`. */
+  /** Creates a collector for a configuration whose objects are in `namespace`. */
   constructor(namespace: string) {
     this.#namespace = namespace
   }
@@ -35,18 +35,12 @@ export class ProblemCollector {
     return { error: add('error', false), transient: add('error', true), warning: add('warning', false) }
   }
 
-  /**
-   * Returns a reporter of configuration errors and warnings for the object of this kind and name in MetalLB's
-   * namespace.
-   */
+  /** Returns a reporter for the object of this kind and name in the configuration's namespace. */
   forName(kind: string, name: string): ProblemReporter {
     return this.forObject({ kind, namespace: this.#namespace, name })
   }
 
-  /**
-   * Returns all configuration errors and warnings, sorted by object. Those of one object are in the order in which they
-   * were found.
-   */
+  /** Returns all problems sorted by object. The problems of one object are in the order in which they were found. */
   list(): readonly Problem[] {
     return this.#problems.toSorted((a, b) => compareStrings(getObjectRefKey(a.object), getObjectRefKey(b.object)))
   }

@@ -19,11 +19,11 @@ type Annotations = KubeObject['metadata']['annotations']
 
 /** Information that is available only while the admission webhook validates an object. */
 export type AdmissionContext = Readonly<{
-  /** Name of the object that the admission webhook is validating. */
+  /** Name of the object under admission. */
   name: string
   /**
-   * Nodes that run an upstream MetalLB speaker, which does not support the metallb.io/replaces annotation. If there are
-   * any, no pool or peer is replaced.
+   * Nodes that run an upstream MetalLB speaker, which does not support the annotation. If there are any, nothing is
+   * replaced.
    */
   metallbNodes: readonly string[]
 }>
@@ -43,16 +43,13 @@ export function parseReplacedNames({ metadata }: KubeObject): readonly string[] 
  * annotation. A name that matches no object has no effect, so the annotation may stay indefinitely.
  */
 export class ReplacementGraph {
-  /**
-   * For each IPAddressPool or BGPPeer, the names of the objects that it replaces through the metallb.io/replaces
-   * annotation, directly or transitively. Objects that replace nothing are omitted.
-   */
+  /** Names that each object replaces, directly or transitively. Objects that replace nothing are omitted. */
   readonly #older = new Map<string, ReadonlySet<string>>()
   readonly #admission: AdmissionContext | undefined
 
   /**
-   * Builds the graph of which IPAddressPools or BGPPeers replace which, from their metallb.io/replaces annotations.
-   * Annotations that are too long or form a cycle are reported and ignored.
+   * Builds the graph from the objects' annotations. Annotations that are too long or form a cycle are reported and
+   * ignored.
    */
   constructor(objects: readonly KubeObject[], report: ProblemCollector, admission?: AdmissionContext) {
     this.#admission = admission
@@ -70,10 +67,7 @@ export class ReplacementGraph {
     if (admission?.metallbNodes.length) this.#older.clear()
   }
 
-  /**
-   * Returns each pair of parsed IPAddressPools or BGPPeers in `items` in which one replaces the other through the
-   * metallb.io/replaces annotation.
-   */
+  /** Returns each pair of a replacing and a replaced object among the parsed `items`. */
   listPairs<T extends Readonly<{ name: string }>>(items: readonly T[]): readonly Readonly<{ newer: T; older: T }>[] {
     const byName = new Map(items.map((item) => [item.name, item]))
     return items.flatMap((newer) => {
@@ -82,20 +76,17 @@ export class ReplacementGraph {
     })
   }
 
-  /** Number of IPAddressPools or BGPPeers that replace others through the metallb.io/replaces annotation. */
+  /** Number of objects that replace other objects. */
   get size(): number {
     return this.#older.size
   }
 
-  /**
-   * Returns whether one of two named IPAddressPools or BGPPeers replaces the other (metallb.io/replaces), in which case
-   * they may overlap.
-   */
+  /** Returns whether one of the two named objects replaces the other, so that they may overlap. */
   mayOverlap(a: string, b: string): boolean {
     return this.#older.get(a)?.has(b) === true || this.#older.get(b)?.has(a) === true
   }
 
-  /** Returns the suggested fix for overlapping IPAddressPools or BGPPeers, as the last clause of an error message. */
+  /** Returns the remediation for overlapping objects, as the last clause of an error message. */
   formatRemediation(names: readonly string[]): string {
     const { name = '', metallbNodes = [] } = this.#admission ?? {}
     if (metallbNodes.length > 0)
@@ -107,10 +98,7 @@ export class ReplacementGraph {
     return `if ${name} replaces ${formatList(others)}, give ${name} the annotation ${REPLACED_OBJECTS_ANNOTATION}: ${all}`
   }
 
-  /**
-   * Returns the names of all IPAddressPools or BGPPeers that an object replaces through the metallb.io/replaces
-   * annotation, directly or transitively.
-   */
+  /** Returns the names of all objects that this object replaces, directly or transitively. */
   #collectReplaced(name: string): ReadonlySet<string> {
     const reached = new Set(this.#older.get(name))
     for (const item of reached) for (const older of this.#older.get(item) ?? []) reached.add(older)

@@ -19,31 +19,22 @@ export const RESERVATION_ANNOTATION = 'ipam.metallb.io/reservation'
 export type Reservation = Readonly<{
   name: string
   /**
-   * Creation time of the AddressReservation in milliseconds since the Unix epoch. Of two reservations for the same
-   * address or Service, the older one takes effect.
+   * Creation time in milliseconds since the Unix epoch. Of two reservations for the same address or Service, the older
+   * one takes effect.
    */
   createdMs: number
-  /** spec.pool of an AddressReservation, or '' for whichever pool contains the reserved addresses. */
+  /** spec.pool, or '' for whichever pool contains the addresses. */
   pool: string
   /** Reserved addresses in canonical form. Empty until the controller has chosen addresses from `pool`. */
   addresses: readonly string[]
   namespaces: readonly string[]
-  /**
-   * spec.service of an AddressReservation: the Service that gets the addresses without needing an annotation, or '' if
-   * unset.
-   */
+  /** spec.service: the Service that gets the addresses without an annotation, or '' if unset. */
   service: string
-  /**
-   * spec.takeFrom of an AddressReservation: the Service from which the addresses are moved to spec.service, or '' if
-   * unset.
-   */
+  /** spec.takeFrom: the Service from which the addresses are moved to spec.service, or '' if unset. */
   takeFrom: string
   /** spec.moveId of an AddressReservation, which distinguishes requests to move the addresses, or '' if unset. */
   moveId: string
-  /**
-   * status.movedFrom and status.movedTo of an AddressReservation: the two Services between which its addresses were
-   * last moved. A completed move is never repeated.
-   */
+  /** status.movedFrom and status.movedTo: the two Services of the last completed move, which is never repeated. */
   movedFrom: string
   movedTo: string
   /** status.boundServices: the Services that got the addresses through this reservation and still reference it. */
@@ -63,20 +54,14 @@ export type RetentionRecord = Readonly<{
   service: string
   addresses: readonly string[]
   /**
-   * State of the addresses that are recorded for a Service. `InUse` means that the Service has the addresses,
-   * `Retained` that they are retained for it, and `Remembered` that it gets them again if they are still free.
+   * `InUse` means that the Service has the addresses, `ConversionData` that they are retained for it, and `Remembered` that it
+   * gets them again if they are still free.
    */
   state: 'InUse' | 'Retained' | 'Remembered'
-  /**
-   * Time at which the recorded addresses of a Service entered their current state (in use, retained or remembered), in
-   * milliseconds since the Unix epoch.
-   */
+  /** Time at which the current state began, in milliseconds since the Unix epoch. */
   sinceMs: number
   retainMs: number
-  /**
-   * IP sharing parameters of the Service whose addresses are recorded (ipam/ip-sharing.ts). All are empty if it does
-   * not share its addresses.
-   */
+  /** Sharing parameters of the Service (ipam/ip-sharing.ts). All are empty if it does not share its addresses. */
   sharingKey: string
   backendKey: string
   ports: readonly string[]

@@ -15,7 +15,7 @@ export type ServicePort = Readonly<{ protocol: string; port: number }>
  * addresses in `ingress` and in annotations are not validated.
  */
 export type SpeakerCachedService = Readonly<{
-  /** Key of the Service: `namespace/name`, as in MetalLB. It is also used as a tie-breaker. */
+  /** `namespace/name`, as in MetalLB. Also used as a tie-breaker. */
   key: string
   namespace: string
   name: string
@@ -34,10 +34,7 @@ export type SpeakerCachedService = Readonly<{
   sourceRanges?: readonly string[]
   /** status.loadBalancer.ingress. `ip` is '' for an entry that has only a hostname. */
   ingress: readonly Readonly<{ ip: string }>[]
-  /**
-   * The fields of the Service that exceeded the cache's size limits and are therefore empty or incomplete. Absent if
-   * there are none.
-   */
+  /** The fields that exceeded their size limits and are therefore empty or incomplete. Absent if there are none. */
   truncated?: readonly SizeLimitedField[]
   /** The value of --compatibility with which the Service was parsed. Absent if that is empty. */
   compatibility?: readonly CompatibilityMode[]

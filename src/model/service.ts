@@ -78,7 +78,7 @@ const CONTROLLER_ANNOTATIONS: ReadonlySet<string> = new Set([
   'address-pool',
   'loadBalancerIPs',
 ])
-/** Fields of a Service's spec and status that the controller reads but the speakers do not. */
+/** Fields of spec and status that only the controller reads. */
 const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
   (
     'ipFamilyPolicy ipFamilies clusterIP clusterIPs selector ports loadBalancerIP loadBalancerSourceRanges ' +

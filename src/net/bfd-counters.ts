@@ -16,19 +16,15 @@ export type BfdSessionCounters = Readonly<{
 
 export type BfdFastPathCounters = Readonly<{
   sent: number
-  /**
-   * Number of BFD packets that could not be sent because there was no route, the queue was full or the link was down.
-   */
+  /** Packets that could not be sent because there was no route, the queue was full or the link was down. */
   sendErrors: number
   accepted: number
   reported: number
-  /**
-   * Number of BFD packets dropped because their authentication tag was missing or wrong, or because they were replayed.
-   */
+  /** Packets dropped because their authentication tag was missing or wrong, or because they were replayed. */
   authFailed: number
   /**
-   * Number of received BFD packets that were dropped, by reason: TTL too low, rate limit for reports and echoes
-   * exceeded, longer than any valid packet, or received on an interface other than the session's.
+   * Received packets that were dropped, by reason: TTL too low, rate limit for reports and echoes exceeded, longer than
+   * any valid packet, or received on an interface other than the session's.
    */
   dropped: Readonly<Record<'ttl' | 'flood' | 'oversized' | 'interface', number>>
 }>

@@ -15,88 +15,75 @@ export type FastPathId = number
 
 export type BfdReceivedPacket = Readonly<{
   socket: FastPathId
-  /**
-   * The BFD session to which a received packet belongs, or null if no session has the packet's source address (and
-   * discriminator, if it is set).
-   */
+  /** The matching session, or null if none has this source (and discriminator, if it is set). */
   session: FastPathId | null
   from: SocketAddress
-  /** TTL or hop limit of the received BFD packet, or null if the kernel did not report it. */
+  /** TTL or hop limit of the received packet, or null if the kernel did not report it. */
   ttl: number | null
-  /** UDP payload of the received BFD packet, at most 256 bytes. */
+  /** UDP payload of at most 256 bytes. */
   bytes: Uint8Array
 }>
 
 export type BfdFastPathListener = Readonly<{
   /**
-   * Called for a received BFD packet that differs from the one that its session expects. Reports are rate limited to
-   * 100 per second for each source and 1,000 per second for all sources without a session. At most 8 packets per
-   * session and 64 other packets are queued for this callback. Packets beyond these limits are counted and dropped.
+   * Called for a packet that differs from the expected one. Reports are rate limited to 100 per second for each source
+   * and 1,000 per second for all sources without a session. At most 8 packets per session and 64 other packets are
+   * queued for this callback. Packets beyond these limits are counted and dropped.
    */
   onPacket(packet: BfdReceivedPacket): void
   /**
-   * Called when a BFD session has received no expected packet for its detection time, `detectUs`. It is not called
-   * again until a packet is accepted or the session is updated.
+   * Called when no expected packet has arrived for `detectUs`. It is not called again until a packet is accepted or the
+   * session is updated.
    */
   onDetectionTimeout(session: FastPathId): void
   /**
-   * Called when no BFD echo packet has returned for the echo detection time, `detectUs`. It is not called again until
-   * the echo configuration changes.
+   * Called when no echo packet has returned for `detectUs`. It is not called again until the echo configuration
+   * changes.
    */
   onEchoTimeout?(session: FastPathId): void
   /**
-   * Called when the native BFD thread ran `pausedMs` late. Each session's detection deadline is extended by that time,
-   * but by at most one detection time (`detectUs`) across consecutive stalls. After a stall longer than `detectUs`, the
-   * detection timer restarts.
+   * Called when the fast path thread ran `pausedMs` late. Each detection deadline is extended by that time, but by at
+   * most one `detectUs` across consecutive stalls. After a stall longer than `detectUs`, the detection timer restarts.
    */
   onPaused(pausedMs: number): void
 }>
 
 export type BfdFastPathSession = Readonly<{
-  /**
-   * BFD packet to transmit at every interval, or empty to send nothing. Like the expected packet, it has at most 256
-   * bytes.
-   */
+  /** Packet to transmit at every interval, or empty to send nothing. Like `expected`, it has at most 256 bytes. */
   packet: Uint8Array
   /**
-   * Transmit interval of a BFD session in microseconds, before jitter. Each actual interval is 75 to 100 % of it, or 75
-   * to 90 % if `detectMult` is 1 (RFC 5880 §6.8.7), and at least 1 ms. If 0, packets are sent only by `setSession` with
-   * `now`.
+   * Transmit interval in microseconds, before jitter. Each actual interval is 75 to 100 % of it, or 75 to 90 % if
+   * `detectMult` is 1 (RFC 5880 §6.8.7), and at least 1 ms. If 0, packets are sent only by `setSession` with `now`.
    */
   intervalUs: number
   detectMult: number
-  /** Detection time of the BFD session in microseconds, or 0 to disable failure detection. */
+  /** Detection time in microseconds, or 0 to disable detection. */
   detectUs: number
   /**
-   * The BFD packet that the session expects from its peer. A matching packet resets the detection timer and is not
-   * reported to the listener. If empty, every packet is reported.
+   * Expected packet. A matching packet resets the detection timer and is not reported. If empty, every packet is
+   * reported.
    */
   expected: Uint8Array
 }>
 
 export type BfdFastPathPeer = Readonly<{
   to: SocketAddress
-  /** Expected UDP source port of the BFD peer, or null to accept any. */
+  /** Expected source port of the peer, or null to accept any. */
   remotePort: number | null
   /**
-   * Local discriminator of the BFD session. The peer echoes it in bytes 8 to 11 (Your Discriminator), which are 0 until
-   * the peer has learned it.
+   * Local discriminator. The peer echoes it in bytes 8 to 11 (Your Discriminator), which are 0 until it has learned it.
    */
   discriminator: number
-  /** Minimum TTL of accepted BFD packets: 255 for single-hop sessions (RFC 5881 §5), or 0 for no limit. */
+  /** Minimum TTL of accepted packets: 255 for single-hop sessions (RFC 5881 §5), or 0 for no limit. */
   minTtl: number
   /**
-   * Optional source address of the BFD session. If set, packets are sent from a separate socket with this address and a
-   * free port from 49152 to 65535 (RFC 5881 §4). By default they are sent from the session's socket, which receives
-   * packets in either case.
+   * If set, packets are sent from a separate socket with this address and a free port from 49152 to 65535 (RFC 5881
+   * §4). By default they are sent from the session's socket, which receives packets in either case.
    */
   source?: Readonly<{ address: string }>
-  /**
-   * Interface or VRF device to which a BFD session's sending and receiving are bound. It is required for a link-local
-   * address.
-   */
+  /** Interface or VRF device to which sending and receiving are bound. It is required for a link-local address. */
   device?: string
-  /** Keys for authenticating the packets of a BFD session. By default, packets are not authenticated. */
+  /** Keys for packet authentication. By default, packets are not authenticated. */
   auth?: BfdAuthKeys
 }>
 
@@ -112,7 +99,7 @@ export type BfdAuthKeys = Readonly<{ sendKey: Uint8Array; receiveKey: Uint8Array
  * back.
  */
 export type BfdEchoConfig = Readonly<{
-  /** Transmit interval of BFD echo packets in microseconds, before jitter. */
+  /** Echo transmit interval in microseconds, before jitter. */
   intervalUs: number
   /** Echo detection time in microseconds. If no echo packet returns within it, `onEchoTimeout` is called once. */
   detectUs: number
@@ -121,11 +108,11 @@ export type BfdEchoConfig = Readonly<{
 export interface BfdFastPath {
   listen(listener: BfdFastPathListener): void
   /**
-   * Binds a UDP socket for sending and receiving BFD packets; `ttl` applies to sent packets. A wildcard address
-   * receives only its own IP family. Throws OperationalError with a network error code or `noLink`.
+   * Binds a UDP socket for sending and receiving; `ttl` applies to sent packets. A wildcard address receives only its
+   * own IP family. Throws OperationalError with a network error code or `noLink`.
    */
   openSocket(local: SocketAddress, options: Readonly<{ ttl: number; device?: string }>): FastPathId
-  /** Closes a BFD socket and all BFD sessions that use it. */
+  /** Closes a socket and all of its sessions. */
   closeSocket(socket: FastPathId): void
   /**
    * Creates a BFD session that sends nothing until `setSession` is called. Throws OperationalError `noAddress` if the
@@ -134,12 +121,12 @@ export interface BfdFastPath {
    */
   openSession(socket: FastPathId, peer: BfdFastPathPeer): FastPathId
   /**
-   * Sets the packet that a BFD session transmits and the packet that it expects from the peer, and restarts the
-   * detection timer. With `now`, the packet is sent before this returns; otherwise it is sent at the next interval. A
-   * detection timeout that has not been reported yet is discarded.
+   * Updates the transmitted and expected packets and restarts the detection timer. With `now`, the packet is sent
+   * before this returns; otherwise it is sent at the next interval. A detection timeout that has not been reported yet
+   * is discarded.
    */
   setSession(session: FastPathId, state: BfdFastPathSession, now: boolean): void
-  /** Sends one additional BFD packet immediately, outside the session's transmit schedule. */
+  /** Sends one additional packet immediately, outside the transmit schedule. */
   send(session: FastPathId, packet: Uint8Array): void
   /**
    * Starts, updates or (with null) stops the Echo function of a single-hop session that has a `source`. Echo packets
@@ -147,7 +134,7 @@ export interface BfdFastPath {
    * OperationalError `addressInUse` if another process has bound the port, and `noCapability` without CAP_NET_RAW.
    */
   setEcho(session: FastPathId, echo: BfdEchoConfig | null): void
-  /** Returns the packet counters of one BFD session. */
+  /** Returns the packet counters of one session. */
   sessionCounters(session: FastPathId): BfdSessionCounters
   /**
    * Returns the time since a session's detection timer was last restarted, or the gap before that restart if it is
@@ -155,19 +142,19 @@ export interface BfdFastPath {
    */
   readSilenceMs(session: FastPathId): number
   /**
-   * Reports whether the interface to which a BFD session or its socket is bound was deleted. The session then sends and
+   * Reports whether the interface to which the session or its socket is bound was deleted. The session then sends and
    * receives nothing, even if a new interface gets the same name, and must be reopened.
    */
   isDeviceDeleted(session: FastPathId): boolean
-  /** Closes a BFD session. No callback for it runs after this returns. */
+  /** Closes a session. No callback for it runs after this returns. */
   closeSession(session: FastPathId): void
   /**
-   * Resets the watchdog of the native BFD thread: the caller must call again within `withinMs`. If it is late, the
-   * thread stops sending and receiving until the next call and treats the gap as a stall. 0, the initial value,
-   * disables the watchdog. It has no effect after `close`.
+   * Resets the watchdog: the caller must call again within `withinMs`. If it is late, the fast path stops sending and
+   * receiving until the next call and treats the gap as a stall. 0, the initial value, disables the watchdog. It has no
+   * effect after `close`.
    */
   heartbeat(withinMs: number): void
   counters(): BfdFastPathCounters
-  /** Closes all BFD sockets and sessions. Nothing is sent or reported after this returns. */
+  /** Closes all sockets and sessions. Nothing is sent or reported after this returns. */
   close(): void
 }

@@ -7,27 +7,24 @@ import type { ByteStream, SocketAddress } from './socket-interfaces.ts'
 
 export type BgpStream = ByteStream &
   Readonly<{
-    /** Local address of the BGP connection, if known. The peer can reach it, so it is usable as a next hop. */
+    /** Local address of the connection, if known. The peer can reach it, so it is usable as a next hop. */
     local?: SocketAddress
-    /**
-     * Allows a BGP connection to send its remaining bytes from its local address even though this host has lost that
-     * address.
-     */
+    /** Allows the remaining bytes to be sent from `local` even though this host has lost that address. */
     keepSource?(): void
-    /** Reports whether the kernel has retransmitted data on a BGP connection that is still unacknowledged. */
+    /** Reports whether the kernel has retransmitted data that is still unacknowledged. */
     isRetransmitting?(): boolean
   }>
 
 export type BgpDialOptions = Readonly<{
   /** Address of the peer. A link-local address needs a zone (`fe80::1%eth0`) or `device`. */
   to: SocketAddress
-  /** Source address of the outgoing BGP connection. By default, the kernel selects it from the route. */
+  /** Source address. By default, the kernel selects it from the route. */
   from?: string
-  /** Network interface or VRF device to which the outgoing BGP connection is bound. */
+  /** Interface or VRF device to bind to. */
   device?: string
   /** TCP MD5 password of 1 to 80 bytes in UTF-8. */
   md5?: string
-  /** Minimum TTL of packets accepted from the BGP peer (GTSM). Defaults to 0. */
+  /** Minimum TTL of accepted packets (GTSM). Defaults to 0. */
   minTtl?: number
   timeoutMs: number
 }>
@@ -36,24 +33,14 @@ export type BgpDialOptions = Readonly<{
 export type BgpPeerSecurity = Readonly<{ md5?: string; minTtl?: number }>
 
 export type BgpListenOptions = Readonly<{
-  /**
-   * Address on which to listen for BGP connections. `::` also accepts IPv4 and reports plain IPv4 addresses. Port 0
-   * picks a free port.
-   */
+  /** Address to listen on. `::` also accepts IPv4 and reports plain IPv4 addresses. Port 0 picks a free port. */
   local: SocketAddress
-  /**
-   * Interface or VRF device to which the BGP listener is bound. Without it, connections through a VRF are not accepted.
-   */
+  /** Interface or VRF device to bind to. Without it, connections through a VRF are not accepted. */
   device?: string
-  /**
-   * BGP peers that may connect, by address (`192.0.2.1`, `fe80::1%eth0`). Connections from other addresses are reset.
-   */
+  /** Allowed peers by address (`192.0.2.1`, `fe80::1%eth0`). Connections from other addresses are reset. */
   peers: ReadonlyMap<string, BgpPeerSecurity>
   onStream(stream: BgpStream): void
-  /**
-   * Called for errors on the BGP listener after it has started listening, so that they can be logged. The socket stays
-   * open if possible.
-   */
+  /** Called for errors that occur after listening has started, for logging. The socket stays open if possible. */
   onError(error: Error): void
 }>
 
@@ -64,7 +51,7 @@ export interface BgpListenSocket {
    * `badPassword` or `noAddress`.
    */
   setPeers(peers: ReadonlyMap<string, BgpPeerSecurity>): void
-  /** Stops accepting incoming BGP connections. Established connections stay open. */
+  /** Stops accepting connections. Established connections stay open. */
   close(): void
 }
 
@@ -74,9 +61,9 @@ export interface BgpListenSocket {
 export type OtherProcessTcpConnection = Readonly<{
   local: SocketAddress
   remote: SocketAddress
-  /** Index of the interface or VRF device to which another process's TCP connection is bound, or 0 if it is unbound. */
+  /** Index of the interface or VRF device to which the socket is bound, or 0 if it is unbound. */
   deviceIndex: number
-  /** DSCP value (RFC 2474) of the packets that another process's TCP connection sends. */
+  /** DSCP value of the packets that the socket sends (RFC 2474). */
   dscp: number
 }>
 

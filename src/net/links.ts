@@ -22,30 +22,22 @@ export type Link = Readonly<{
   carrier: boolean
   broadcast: boolean
   noArp: boolean
-  /** MTU of the network interface: its maximum packet size in bytes. */
+  /** Maximum packet size in bytes. */
   mtu: number
   /** Whether the interface supports multicast. */
   multicast: boolean
   /** Whether the interface is a member of a bridge, bond or VRF. */
   hasMaster: boolean
-  /**
-   * Index of the bridge, bond or VRF to which the interface belongs, or null if there is none or it is in another
-   * network namespace.
-   */
+  /** Index of the bridge, bond or VRF, or null if there is none or it is in another network namespace. */
   master: number | null
   /**
    * An IPv6 link-local address that has passed duplicate address detection, in canonical text form. If there are
    * several, it is the one least likely to be a floating address.
    */
   linkLocal: string | null
-  /**
-   * Whether a VRRP daemon may have added the interface's IPv6 link-local address and may move it to another machine.
-   */
+  /** Whether a VRRP daemon may have added `linkLocal` and may move it to another machine. */
   linkLocalMayFloat?: boolean
-  /**
-   * Usable IP addresses of the network interface, except IPv6 link-local ones. They are in the kernel's order, with at
-   * most 64 per IP family.
-   */
+  /** Usable addresses other than IPv6 link-local ones, in the kernel's order, with at most 64 per IP family. */
   addresses: readonly LinkAddress[]
   /**
    * Prefixes such as `192.0.2.0/24` that the routing tables reach on this interface without a gateway. It is absent if
@@ -66,25 +58,19 @@ export type Link = Readonly<{
 /** Parameters of a route lookup, as in `ip route get`. */
 export type RouteQuery = Readonly<{
   to: Ip
-  /** Source address for the route lookup, on which policy routing may depend, or null to let the kernel choose. */
+  /** Source address, on which policy routing may depend, or null to let the kernel choose. */
   from: Ip | null
-  /**
-   * Device for the route lookup: the VRF device, or the interface of a link-local address. Null selects the default
-   * VRF.
-   */
+  /** The VRF device, or the interface of a link-local address. Null selects the default VRF. */
   device: string | null
 }>
 
 /** Result of a route lookup: how the kernel would send a packet. */
 export type KernelRoute = Readonly<{
-  /** The name of the route's outgoing network interface. */
+  /** The name of the outgoing interface. */
   link: string
   /** Whether the destination is itself the next hop, with no router in between. */
   isOnLink: boolean
-  /**
-   * Source address that the kernel selects for the route, in canonical text form, or null if the node has none for this
-   * destination.
-   */
+  /** Source address in canonical text form, or null if the node has none for this destination. */
   source: string | null
 }>
 
@@ -113,10 +99,7 @@ export type RouteEgress = Readonly<{ link: string; gateway: Ip | null }>
 export type LinkAddress = Readonly<{
   address: string
   prefixBits: number
-  /**
-   * Whether an interface address may move to another machine, because it is deprecated or a VRRP daemon may have added
-   * it.
-   */
+  /** Whether the address may move to another machine, because it is deprecated or a VRRP daemon may have added it. */
   mayFloat?: boolean
 }>
 
@@ -159,7 +142,7 @@ export function formatLinkAddress({ address, prefixBits }: LinkAddress): string 
 
 /** Tracks the network interfaces of this network namespace and looks up routes. */
 export interface LinkMonitor {
-  /** Returns all network interfaces of the host as of the kernel's last change notification. */
+  /** Returns all interfaces as of the last change notification. */
   list(): readonly Link[]
   /**
    * Looks up a route in the kernel, including policy rules. Returns null if there is none. `onChange` does not report
@@ -167,8 +150,8 @@ export interface LinkMonitor {
    */
   lookUpRoute(query: RouteQuery): KernelRoute | null
   /**
-   * Registers a listener that is called after each change of the network interfaces, and only once for simultaneous
-   * changes. It stays registered until `close`.
+   * Registers a listener that is called after each change, once for simultaneous changes. It stays registered until
+   * `close`.
    */
   onChange(listener: () => void): void
   close(): void

@@ -78,9 +78,7 @@ export type NeighborFastPathListener = Readonly<{
    * reported only if it brought such a claim.
    */
   onSuspended(pausedMs: number): void
-  /**
-   * Called when another host uses, in an ARP or NDP frame, an address that this node announces. Calls are rate limited.
-   */
+  /** Called when another host claims an announced address. Calls are rate limited. */
   onConflict(conflict: NeighborAddressConflict): void
 }>
 
@@ -93,31 +91,24 @@ export type InterfaceWithNeighborProtocol = Readonly<{ protocol: NeighborProtoco
  */
 export interface NeighborFastPath {
   listen(listener: NeighborFastPathListener): void
-  /**
-   * Starts replying to ARP or NDP requests on an interface. The interface needs a MAC address and, for NDP, an IPv6
-   * link-local address.
-   */
+  /** Starts replying on an interface, which needs a MAC address and, for NDP, an IPv6 link-local address. */
   attach(protocol: NeighborProtocol, link: Link): void
-  /** Stops replying to ARP or NDP requests on an interface. It is not an error if the interface no longer exists. */
+  /** Stops replying on an interface. It is not an error if the interface no longer exists. */
   detach(attachment: InterfaceWithNeighborProtocol): void
-  /**
-   * Updates the addresses for which the ARP/NDP responder replies. All changes for one protocol take effect atomically
-   * between two frames.
-   */
+  /** Updates the claimed addresses. All changes for one protocol take effect atomically between two frames. */
   update(changes: readonly ResponderAddressUpdate[]): void
-  /** Sends a complete Ethernet frame on an interface to which the ARP/NDP responder is attached. */
+  /** Sends a complete Ethernet frame on an attached interface. */
   send(attachment: InterfaceWithNeighborProtocol, frame: Uint8Array): FrameSendResult
   /** Ends the suspension that follows a process pause (`onSuspended`). */
   confirm(): void
   /**
-   * Resets the watchdog of the native ARP/NDP responder: the caller must call again within `withinMs`. If it is late,
-   * the responder stops replying and `onSuspended` follows. 0, the initial value, disables the watchdog. It has no
-   * effect after `close`.
+   * Resets the watchdog: the caller must call again within `withinMs`. If it is late, the responder stops replying and
+   * `onSuspended` follows. 0, the initial value, disables the watchdog. It has no effect after `close`.
    */
   heartbeat(withinMs: number): void
-  /** Returns the ARP and NDP counters, with IPv4 addresses before IPv6 addresses and each family in ascending order. */
+  /** Returns the counters, with IPv4 addresses before IPv6 addresses and each in ascending order. */
   counters(): NeighborCounters
-  /** Withdraws all addresses and stops the ARP/NDP responder. No reply is sent after this returns. */
+  /** Withdraws all addresses and stops. No reply is sent after this returns. */
   close(): void
 }
 
@@ -126,12 +117,9 @@ export interface NeighborFastPath {
  * any host's requests.
  */
 export interface ArpNdpProbeSocket {
-  /** Sends the Ethernet frame of an ARP or NDP probe, without any delivery guarantee. */
+  /** Sends a frame without any delivery guarantee. */
   send(frame: Uint8Array): void
-  /**
-   * Returns the next received reply to an ARP or NDP probe, or null if there is none. The buffer is valid until the
-   * next call.
-   */
+  /** Returns the next received reply, or null if there is none. The buffer is valid until the next call. */
   receive(): Uint8Array | null
   close(): void
 }

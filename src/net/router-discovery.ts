@@ -5,7 +5,7 @@
  * routers can discover it.
  */
 export interface RouterDiscovery {
-  /** Sets the interfaces on which to discover IPv6 routers for unnumbered BGP peers. */
+  /** Sets the interfaces on which to discover routers. */
   watch(links: readonly string[]): void
   /**
    * Returns the link-local addresses of the routers on an interface, in canonical text form. Router advertisements are

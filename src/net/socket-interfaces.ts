@@ -9,17 +9,17 @@ export type SocketAddress = Readonly<{ address: string; port: number }>
 
 /** A bound UDP socket. */
 export interface DatagramSocket {
-  /** The address to which the UDP socket is bound, with the actual port if port 0 was requested. */
+  /** The bound address, with the actual port if port 0 was requested. */
   readonly local: SocketAddress
   /** Sends a datagram without any delivery guarantee. Never throws. */
   send(to: SocketAddress, bytes: Uint8Array): void
-  /** Closes the UDP socket. Nothing is received after this returns. */
+  /** Closes the socket. Nothing is received after this returns. */
   close(): void
 }
 
 export type StreamListener = Readonly<{
   onData(bytes: Uint8Array): void
-  /** Called when the remote side of a TCP connection has finished sending. */
+  /** Called when the remote side has finished sending. */
   onEnd(): void
   /** Called last, when the connection is closed. `error` is null if both sides closed it gracefully. */
   onClose(error: Error | null): void
@@ -33,27 +33,24 @@ export interface ByteStream {
    * Queues bytes for sending. Returns false to signal backpressure (see `bufferedBytes`). It has no effect after `end`.
    */
   write(bytes: Uint8Array): boolean
-  /** Number of bytes queued for sending on the TCP connection. */
+  /** Number of bytes queued for sending. */
   readonly bufferedBytes: number
   /** Sends the queued data and then closes the connection for writing. */
   end(): void
-  /** Closes the TCP connection immediately; `onClose` is still called. */
+  /** Closes the connection immediately; `onClose` is still called. */
   destroy(): void
 }
 
 export interface StreamServer {
   readonly local: SocketAddress
-  /** Stops accepting TCP connections. Established connections stay open. */
+  /** Stops accepting connections. Established connections stay open. */
   close(): void
 }
 
 export type BindOptions<Handler> = Readonly<{
   local: SocketAddress
   onReceived: Handler
-  /**
-   * Called for errors that occur on a socket after it is bound, so that they can be logged. The socket stays open if
-   * possible.
-   */
+  /** Called for errors that occur after binding, for logging. The socket stays open if possible. */
   onError(error: Error): void
 }>
 

@@ -116,8 +116,8 @@ export class NftablesAgentClient {
   }
 
   /**
-   * Returns a message that names a Service whose established connections are not forwarded between nodes because its
-   * namespace exceeds its quota of forwarding entries. Returns null if there is none.
+   * Returns a message that names a Service whose connections are not forwarded because its namespace exceeds its quota,
+   * or null if there is none.
    */
   get limitation(): string | null {
     const [service] = this.listOverQuota('forwarding')
@@ -126,8 +126,8 @@ export class NftablesAgentClient {
   }
 
   /**
-   * Replaces the connection forwarding entries of one Service. Empty lists remove the Service. The cost is independent
-   * of the number of Services.
+   * Replaces the forwarding entries of one Service. Empty lists remove the Service. The cost is independent of the
+   * number of Services.
    */
   set(service: string, list: ServiceForwardingRules): void {
     const entries = this.#getEntries('forwarding')
@@ -158,8 +158,8 @@ export class NftablesAgentClient {
   }
 
   /**
-   * Copies the current connection forwarding entries of a Service to the unused name `copy`. The copy stays in effect
-   * until `set` is called for that name with empty lists.
+   * Retains the current forwarding entries of a Service under the unused name `copy`, until `set` is called for that
+   * name with empty lists.
    */
   retain(service: string, copy: string): void {
     this.#getEntries('forwarding').retain(service, copy)

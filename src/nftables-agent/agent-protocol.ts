@@ -131,8 +131,8 @@ export type ForwardingEntry = Readonly<{
    */
   targets: readonly Ip[]
   /**
-   * Interfaces whose incoming packets are forwarded to the node that has the connection's state; packets from any other
-   * interface are left to the host. The list must be equal for all ports of an address. Defaults to none.
+   * Interfaces on which packets are forwarded; packets from any other interface are left to the host. The list must be
+   * equal for all ports of an address. Defaults to none.
    */
   links?: readonly ForwardingInterface[]
   /**
@@ -155,23 +155,17 @@ export type ServiceForwardingRules = Readonly<{
  */
 export type ForwardingCounters = Readonly<{
   /**
-   * Number of connections on this node whose packets arrived at another node and were forwarded here. Each connection
-   * is counted once.
+   * Number of local connections whose packets arrived at another node and were forwarded here. Each connection is
+   * counted once.
    */
   found: number
-  /**
-   * Number of packets that this node forwarded to another node because that node may have the state of their
-   * connection.
-   */
+  /** Number of packets that this node forwarded to another node. */
   passed: number
-  /**
-   * Number of packets that this node dropped because they exceeded the rate limit for forwarding connections to other
-   * nodes.
-   */
+  /** Number of packets that this node dropped because they exceeded the forwarding rate limit. */
   limited: number
   /**
-   * Number of packets that could not be forwarded to another node because a firewall dropped them in OUTPUT or there
-   * was no route. kube-proxy handled them instead.
+   * Number of packets that could not be forwarded because a firewall dropped them in OUTPUT or there was no route.
+   * kube-proxy handled them instead.
    */
   blocked: number
 }>
@@ -299,7 +293,7 @@ export function encodeAllowedSourceRangeRecord(ip: Ip, port: number, { family, f
   return record
 }
 
-/** Returns whether the key of a connection forwarding `put` record includes an interface or a source range. */
+/** Returns whether the interface or source range of a `put` record is part of its key. */
 function hasMatch(put: Buffer): boolean {
   const type = readForwardingType(put)
   return type !== TYPES.port && type !== TYPES.icmp

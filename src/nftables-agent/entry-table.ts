@@ -25,55 +25,38 @@ export const MAX_ENTRIES_PER_NAMESPACE = 60_000
  * last of them releases it.
  */
 export class EntryTable {
-  /**
-   * The encoded connection forwarding records of each Service. They are stored as latin1 strings, which need less
-   * memory than Buffers.
-   */
+  /** Records by Service. They are stored as latin1 strings, which need less memory than Buffers. */
   readonly #lists = new Map<string, readonly string[]>()
-  /**
-   * The encoded records that Services have set for each connection forwarding entry, by entry key. If there are
-   * several, the last one wins.
-   */
+  /** For each entry key, the records that Services have for it. The last record wins. */
   readonly #records = new Map<string, string[]>()
-  /**
-   * Names of the lists of connection forwarding records in `#lists` that `retain` created as copies of a Service's
-   * list.
-   */
+  /** The names in `#lists` that were created by `retain`. */
   readonly #copies = new Set<string>()
   /**
-   * Connection forwarding records of the interfaces that use a loose reverse-path check, grouped by load balancer
-   * address (the key of its ICMP entry). Most nodes have none.
+   * Interface records with a loose reverse-path check, by the key of their address's ICMP entry. Most nodes have none.
    */
   readonly #looseRecords = new Map<string, readonly string[]>()
   readonly #changes = new Map<string, Buffer>()
   readonly #quota: TenantQuota
-  /**
-   * The Services whose connection forwarding entries were left out, because their namespace had reached its limit when
-   * the entries were set.
-   */
+  /** The Services whose forwarding entries were left out, because their namespace had reached its limit when they were set. */
   readonly overQuota = new Set<string>()
 
   constructor(maxEntriesPerNamespace = MAX_ENTRIES_PER_NAMESPACE) {
     this.#quota = new TenantQuota(maxEntriesPerNamespace)
   }
 
-  /** Returns the total number of connection forwarding entries in both IP families. */
+  /** Returns the number of entries in both IP families. */
   get size(): number {
     return this.#records.size
   }
 
-  /**
-   * Returns the number of changed connection forwarding entries, which is the number of records that `drainChanges`
-   * would return.
-   */
+  /** Returns the number of records that `drainChanges` would return. */
   get changed(): number {
     return this.#changes.size
   }
 
   /**
-   * Replaces the connection forwarding entries of a Service and returns whether they changed. If the namespace would
-   * exceed its quota, only the reject rules (`rejects`) are kept, because they prevent routing loops and need just one
-   * entry per address.
+   * Replaces the entries of a Service and returns whether they changed. If the namespace would exceed its quota, only
+   * the `rejects` are kept, because they prevent routing loops and need just one entry per address.
    */
   set(service: string, list: ServiceForwardingRules): boolean {
     const encodeRejects = () => encodeList({ ...list, forwards: [] })
@@ -109,9 +92,8 @@ export class EntryTable {
   }
 
   /**
-   * Copies the connection forwarding entries of a Service to the unused name `copy`, where they stay until that name is
-   * set to an empty list. The entries of any Service take precedence over the copied ones, so the kernel's rules do not
-   * change.
+   * Copies the forwarding entries of a Service to the unused name `copy`, where they stay until that name is set to an empty
+   * list. The entries of any Service take precedence over them, so the kernel's rules do not change.
    */
   retain(service: string, copy: string): void {
     const records = (this.#lists.get(service) ?? []).filter(
@@ -124,10 +106,7 @@ export class EntryTable {
     for (const record of records) this.#records.get(getEntryKey(Buffer.from(record, 'latin1')))?.unshift(record)
   }
 
-  /**
-   * Returns a `put` or `delete` record for each connection forwarding entry that was modified since the last call, and
-   * clears the pending changes.
-   */
+  /** Returns a `put` or `delete` record for each entry modified since the last call, and clears the pending changes. */
   drainChanges(): Buffer[] {
     const changes = [...this.#changes.values()]
     this.#changes.clear()
@@ -144,12 +123,9 @@ export class EntryTable {
   }
 
   /**
-   * Returns whether all Services whose connections are forwarded for an address allow a loose reverse-path check on an
-   * interface. All must agree, because the kernel applies the check to all ports of the address, and it is safe only if
-   * every forwarded copy of a packet stays in the network in which the packet arrived.
-   *
-   * Each Service's list with forwarding targets has exactly one ICMP record, so the numbers of interface records and
-   * ICMP records can be compared.
+   * Returns whether every Service that forwards for an address allows the loose reverse-path check on an interface. The
+   * check is safe only if every copy stays in the network in which the packet arrived, and the kernel applies it to all
+   * ports of the address. Each list with forwarding targets has exactly one ICMP record, so the counts can be compared.
    */
   #isUnanimous(loosePut: Buffer): boolean {
     const count = this.#records.get(getEntryKey(loosePut))?.length

@@ -28,16 +28,13 @@ import { getSocketDescriptor } from './socket-descriptor.ts'
 
 const WINDOW_MS = 1000
 /**
- * Number of new TCP connections per time window at which a source address is throttled. It exceeds the needs of a busy
- * API server or a memberlist member.
+ * Number of connections per window at which a source is throttled. It exceeds the needs of a busy API server or a
+ * memberlist member.
  */
 const MAX_CONNECTIONS_PER_WINDOW = 128
 const THROTTLE_DURATION_MS = 10_000
 const ACCEPT_ONE_IN = 4
-/**
- * Maximum number of source addresses whose TCP connections are rate limited at one time. A new source replaces the
- * oldest.
- */
+/** Maximum number of throttled sources. A new source replaces the oldest. */
 const MAX_THROTTLED_SOURCES = 32
 
 /**
@@ -48,10 +45,7 @@ const SKF_NET_OFF = 0xfff0_0000
 const SKF_RANDOM_OFF = 0xffff_f038
 const IP_VERSION_MASK = 0xf0
 const MAX_TTL = 255
-/**
- * Return values of the BPF filter that rate limits new TCP connections. They select the listening socket that receives
- * the connection (see `tcpSetAcceptFilter`).
- */
+/** Return values of the filter, which select the listener that receives the connection (see `tcpSetAcceptFilter`). */
 const SERVER = 0
 const SINK = 1
 
@@ -88,10 +82,7 @@ export class AcceptRateLimiter {
   readonly #untilMs = new Map<string, number>()
   #windowMs = 0
 
-  /**
-   * Counts a new TCP connection against its source address's rate limit. Returns true if the source becomes throttled
-   * as a result.
-   */
+  /** Records a connection. Returns true if its source becomes throttled as a result. */
   recordConnection(source: string, nowMs: number): boolean {
     if (nowMs - this.#windowMs >= WINDOW_MS) {
       this.#counts.clear()
@@ -109,7 +100,7 @@ export class AcceptRateLimiter {
     return isNew
   }
 
-  /** Returns the source addresses whose new TCP connections are currently rate limited. */
+  /** Returns the sources that are currently throttled. */
   listThrottledSources(nowMs: number): readonly string[] {
     for (const [source, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(source)
     return [...this.#untilMs.keys()]
@@ -117,8 +108,8 @@ export class AcceptRateLimiter {
 }
 
 /**
- * Returns a function that tells the kernel which source addresses to rate limit on a listening TCP server. If the
- * kernel does not support this, all connections pass.
+ * Returns a function that sets the throttled sources of a server in the kernel. If the kernel does not support this,
+ * all connections pass.
  */
 function createThrottler(server: Server): (sources: readonly string[]) => void {
   let sink = -1
@@ -177,8 +168,8 @@ function guardWithConditions(
 }
 
 /**
- * Returns BPF instructions that throttle incoming TCP connections: they accept all packets with TTL 255, and a random
- * one in four of those with a lower TTL. The parameter is the offset of the TTL or hop limit in the IP header.
+ * Returns BPF instructions that accept packets with TTL 255 and one in four of the others. The parameter is the offset
+ * of the TTL or hop limit in the IP header.
  */
 function buildRandomDrop(ttlOffset: number): readonly BpfInstruction[] {
   return [

@@ -46,8 +46,7 @@ class LinuxBfdFastPath implements BfdFastPath {
   readonly #native = loadNativeAddon()
   readonly #handle: NativeHandle
   /**
-   * Generation number of each BFD session's latest configuration. A timeout detected under an older generation is
-   * ignored.
+   * Generation numbers of each session's latest configuration. A timeout detected under an older generation is ignored.
    */
   readonly #generations = new Map<FastPathId, { socket: FastPathId; number: number; echo: number }>()
   #listener: BfdFastPathListener | undefined
@@ -178,8 +177,8 @@ class LinuxBfdFastPath implements BfdFastPath {
   }
 
   /**
-   * Closes the file descriptors that the native BFD thread no longer uses. This is asynchronous, because closing a
-   * packet socket takes milliseconds.
+   * Closes the descriptors that the native thread no longer uses. This is asynchronous, because closing a packet socket
+   * takes milliseconds.
    */
   #closeUnusedDescriptors(): void {
     for (let fd = this.#native.bfdTakeUnusedFd(this.#handle); fd >= 0; fd = this.#native.bfdTakeUnusedFd(this.#handle))

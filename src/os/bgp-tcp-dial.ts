@@ -68,8 +68,8 @@ export async function dialTcp(dial: TcpDialOptions): Promise<TcpStream> {
 }
 
 /**
- * Returns the host for an outgoing TCP connection. A link-local address must include its interface, because Node.js
- * would otherwise choose one. Throws an OperationalError with code `noAddress` if the interface is missing.
+ * Returns the host to connect to. A link-local address must include its interface, because Node would otherwise choose
+ * one. Throws an OperationalError with code `noAddress` if it is missing.
  */
 function formatDialHost({ to, device }: TcpDialOptions, action: string): string {
   const { ip, scope } = parseScopedAddress(to.address)
@@ -81,7 +81,7 @@ function formatDialHost({ to, device }: TcpDialOptions, action: string): string 
   )
 }
 
-/** Creates an unconnected TCP socket with all options set. Closes the descriptor before rethrowing any error. */
+/** Creates an unconnected socket with all options set. Closes the descriptor before rethrowing any error. */
 function openSocket(dial: TcpDialOptions, action: string): Socket {
   const { ip } = parseScopedAddress(dial.to.address)
   const fd = openTcpDescriptor(ip.family, action)
@@ -97,8 +97,8 @@ function openSocket(dial: TcpDialOptions, action: string): Socket {
 }
 
 /**
- * Sets the options of an outgoing TCP socket and binds its source address. The device is set first, because it may
- * determine whether that address is local.
+ * Sets the socket options and binds the source address. The device is set first, because it may determine whether that
+ * address is local.
  */
 function setOptions(
   fd: number,

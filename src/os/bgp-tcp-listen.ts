@@ -42,7 +42,7 @@ import { getSocketEndpoints, type SocketEndpoints, TcpStream } from './tcp-strea
  */
 export type BgpTcpListenOptions = BgpListenOptions & Readonly<{ ttl?: number; minTtl?: number }>
 
-/** Maximum number of incoming BGP connections waiting to be accepted. A peer whose connection is dropped retries. */
+/** Maximum number of connections waiting to be accepted. A peer whose connection is dropped retries. */
 const BACKLOG = 128
 const MAX_SYN_BYTES = 128
 
@@ -97,7 +97,7 @@ export class BgpTcpListener implements BgpListenSocket {
     server.on('connection', (socket) => this.#onConnection(socket))
   }
 
-  /** Returns the address to which the BGP listener is bound, with the actual port if port 0 was requested. */
+  /** Returns the bound address, with the actual port if port 0 was requested. */
   get local(): SocketAddress {
     const { address, port } = this.#options.local
     const bound = this.#server.address()
@@ -105,9 +105,9 @@ export class BgpTcpListener implements BgpListenSocket {
   }
 
   /**
-   * Sets the TCP MD5 and TTL rules of the BGP peers for new connections; existing connections are unaffected. Throws an
-   * OperationalError with code `noAddress` or `badPassword` without changing anything. After `tooManyKeys`, connections
-   * from the peers whose keys did not fit are reset until a later call succeeds.
+   * Sets the peer rules for new connections; existing connections are unaffected. Throws an OperationalError with code
+   * `noAddress` or `badPassword` without changing anything. After `tooManyKeys`, connections from the peers whose keys
+   * did not fit are reset until a later call succeeds.
    */
   setPeers(peers: ReadonlyMap<string, BgpPeerSecurity>): void {
     this.setRules(parsePeerAccessRules(peers))
@@ -133,7 +133,7 @@ export class BgpTcpListener implements BgpListenSocket {
     }
   }
 
-  /** Stops accepting incoming BGP connections. Existing connections stay open. */
+  /** Stops accepting connections. Existing connections stay open. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -163,8 +163,8 @@ export class BgpTcpListener implements BgpListenSocket {
   }
 
   /**
-   * Checks an accepted BGP connection against the peer's TCP MD5 and TTL rule. Returns false if the connection violates
-   * the rule and must be reset.
+   * Applies a peer's rule to an accepted connection. Returns false if the connection violates the rule and must be
+   * reset.
    */
   #applyRule({ cidr, key, minTtl }: PeerAccessRule, fd: number, remote: SocketAddress): boolean {
     const syn = readSavedSyn(fd)
@@ -196,11 +196,11 @@ function getListeningFamilies({ address }: SocketAddress): readonly IpFamily[] {
 
 /** Security-relevant properties of the SYN packet that opened a TCP connection. */
 export type TcpSynSecurityInfo = Readonly<{
-  /** TTL or hop limit with which the SYN packet of an incoming BGP connection arrived. */
+  /** TTL or hop limit on arrival. */
   ttl: number
   /**
-   * Whether the SYN packet of an incoming BGP connection had a TCP MD5 signature (RFC 2385). The kernel verified it
-   * against the key installed at that time.
+   * Whether the packet had a TCP MD5 signature (RFC 2385). The kernel verified it against the key installed at that
+   * time.
    */
   isSigned: boolean
 }>

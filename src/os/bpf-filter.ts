@@ -43,8 +43,8 @@ const SOLICITATION = 135
 const ADVERTISEMENT = 136
 const WHOLE_FRAME = 0xffff_ffff
 /**
- * Maximum number of values that a BPF filter compares sequentially. Longer lists are split by binary search. This
- * affects program size more than speed.
+ * Maximum number of values compared sequentially. Longer lists are split by binary search. This affects program size
+ * more than speed.
  */
 const MAX_LINEAR_COMPARISONS = 16
 /** Maximum distance of a conditional jump, because jt and jf are single bytes. */

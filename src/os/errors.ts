@@ -3,10 +3,7 @@ import { getSystemErrorName } from 'node:util'
 import { OperationalError } from '../lib/errors.ts'
 
 export type OsError = Readonly<{
-  /**
-   * Code of a failed operating system call. `system` covers any kernel error without a code of its own, whose errno
-   * name appears in the message.
-   */
+  /** Error code. `system` covers any other kernel error, whose errno name appears in the message. */
   code: 'noAddon' | 'noCapability' | 'noLink' | 'linkDown' | 'system'
 }>
 

@@ -11,8 +11,8 @@ export type EventLoopStats = Readonly<{
   maxMs: number
   totalMs: number
   /**
-   * Non-cumulative histogram of the durations of event loop iterations. Each count covers the range above the previous
-   * bound and up to its own; the last one covers longer iterations.
+   * Non-cumulative histogram of iteration durations. Each count covers the range above the previous bound and up to its
+   * own; the last one covers longer iterations.
    */
   counts: readonly number[]
 }>

@@ -11,17 +11,14 @@ import { decodeLinks } from './netlink.ts'
 import { isVrrpRunning } from './procfs.ts'
 import { addOnLinkPrefixes, dumpDirectRoutes, lookUpRoute } from './routes.ts'
 
-/** Minimum interval between two reads of the kernel's network interface list during a burst of changes. */
+/** Minimum interval between two reads of the link list during a burst of changes. */
 const MIN_READ_INTERVAL_MS = 20
 /**
- * Delay after reading the kernel's network interface list, as a multiple of the time that the read took. It ensures
- * that reading a very large list takes at most a quarter of the time.
+ * Delay after a read as a multiple of its duration, so that reading a very large list takes at most a quarter of the
+ * time.
  */
 const READ_BACKOFF_FACTOR = 3
-/**
- * Retry interval after reading the kernel's network interface list has failed. The usual causes, no free descriptor or
- * no kernel memory, are transient.
- */
+/** Retry interval after a failed read. The usual causes, no free descriptor or no kernel memory, are transient. */
 const RETRY_MS = 1000
 
 /**
@@ -81,8 +78,8 @@ class LinuxLinkMonitor implements LinkMonitor {
   }
 
   /**
-   * Handles the kernel's notification that a network interface has changed. The first change is read immediately;
-   * changes during the backoff are read together when it ends.
+   * Handles a change notification. The first change is read immediately; changes during the backoff are read together
+   * when it ends.
    */
   #onKernelEvent(): void {
     const waitMs = this.#notBeforeMs - performance.now()
@@ -96,8 +93,8 @@ class LinuxLinkMonitor implements LinkMonitor {
   }
 
   /**
-   * Re-reads the network interfaces and notifies the listeners only if they have changed, because the kernel also
-   * reports irrelevant changes, such as statistics and IPv6 settings.
+   * Re-reads the links and notifies the listeners if they differ. The kernel also reports irrelevant changes, such as
+   * statistics and IPv6 settings.
    */
   #reread(): void {
     clearTimeout(this.#timer)

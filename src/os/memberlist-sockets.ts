@@ -17,13 +17,12 @@ import { parseScopedAddress } from './tcp-options.ts'
 import { getSocketEndpoints, TcpStream } from './tcp-stream.ts'
 
 /**
- * Size of the UDP receive buffer for gossip, enough for the bursts of a thousand memberlist members. The kernel caps it
- * at net.core.rmem_max.
+ * Size of the UDP receive buffer, enough for the bursts of a thousand members. The kernel caps it at net.core.rmem_max.
  */
 const RECEIVE_BUFFER_BYTES = 2 ** 20
 /**
- * Maximum number of bytes of UDP datagrams queued for a blocked network interface. Further datagrams are dropped, as
- * they would be by a full kernel queue.
+ * Maximum number of bytes queued for a blocked interface. Further datagrams are dropped, as they would be by a full
+ * kernel queue.
  */
 const MAX_UNSENT_BYTES = 256 * 1024
 
@@ -121,7 +120,7 @@ async function listenStreams(binding: BindOptions<(stream: ByteStream) => void>)
   return { local: { address: local.address, port }, close: () => void server.close() }
 }
 
-/** Options for listening on an already bound socket descriptor, which the type definitions of Node.js do not cover. */
+/** Listen options for an already bound descriptor, which Node's type definitions do not cover. */
 type BoundDescriptor = Readonly<{ fd: number; backlog: number }>
 
 /**

@@ -19,10 +19,7 @@ export type NativeAddon = Readonly<{
     listener: (kind: number, pausedMs: number, key: Uint8Array, index: number, mac: Uint8Array) => void,
   ): NativeHandle | number
   neighborAttach(fastPath: NativeHandle, protocol: number, index: number, mac: Uint8Array, filter: Uint8Array): number
-  /**
-   * Detaches an interface from the native ARP/NDP responder thread and returns its file descriptor, which the caller
-   * must close.
-   */
+  /** Detaches an interface from the fast path and returns its descriptor, which the caller must close. */
   neighborDetach(fastPath: NativeHandle, protocol: number, index: number): number
   neighborFilter(fastPath: NativeHandle, protocol: number, index: number, filter: Uint8Array): number
   neighborSwap(
@@ -83,8 +80,8 @@ export type NativeAddon = Readonly<{
   ): number
   bfdConfigureEcho(fastPath: NativeHandle, session: number, numbers: Uint8Array): number
   /**
-   * Returns a file descriptor that the native BFD thread no longer uses and the caller must close, or a negative number
-   * if there is none.
+   * Returns a descriptor that the BFD thread no longer uses and the caller must close, or a negative number if there is
+   * none.
    */
   bfdTakeUnusedFd(fastPath: NativeHandle): number
   bfdSend(fastPath: NativeHandle, session: number, packet: Uint8Array): number
@@ -101,15 +98,12 @@ export type NativeAddon = Readonly<{
   netlinkRequest(protocol: number, request: Uint8Array): Uint8Array | number
   linksWatch(listener: () => void): NativeHandle | number
   linksUnwatch(watch: NativeHandle): void
-  /**
-   * Opens an ICMPv6 socket for router discovery. The listener is called once initially, and once more after each call
-   * to `routersArm`.
-   */
+  /** Opens a router discovery socket. The listener is called once initially, and once for each `routersArm`. */
   routersOpen(index: number, name: Uint8Array, listener: () => void): NativeHandle | number
   routersArm(routers: NativeHandle): void
   /**
-   * Reads one IPv6 router discovery message into `out`: sender (16 bytes), hop limit (1 byte) and ICMPv6 message.
-   * Returns the total length, or 0 if no message is waiting.
+   * Reads one message into `out`: sender (16 bytes), hop limit (1 byte) and ICMPv6 message. Returns the total length,
+   * or 0 if no message is waiting.
    */
   routersRead(routers: NativeHandle, out: Uint8Array): number
   routersSend(routers: NativeHandle, from: Uint8Array, to: Uint8Array, message: Uint8Array): number
@@ -128,14 +122,11 @@ export type NativeAddon = Readonly<{
   tcpBind(fd: number, ip: Uint8Array, port: number, scope: Uint8Array): number
   /** Copies the headers of the connection's saved SYN packet into `out` and returns their length. */
   tcpSyn(fd: number, out: Uint8Array): number
-  /**
-   * Opens a second TCP listener on the same port, whose connections are never accepted. Rate-limited connections are
-   * diverted to it.
-   */
+  /** Opens a sink: a second listener on the same port, whose connections are never accepted. */
   tcpOpenSink(fd: number): number
   /**
-   * Sets the BPF filter that selects which socket receives each new TCP connection, for rate limiting. The filter
-   * returns 0 for the real listener and 1 for the sink socket that takes throttled connections.
+   * Sets the BPF filter that selects the socket for each new connection. It returns 0 for the listener and 1 for its
+   * sink.
    */
   tcpSetAcceptFilter(fd: number, filter: Uint8Array): number
   tcpClose(fd: number): void

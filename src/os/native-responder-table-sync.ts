@@ -27,14 +27,10 @@ import { NativeResponderTable } from './native-responder-table.ts'
 const ENOMEM = -12
 const ENODEV = -19
 /**
- * Maximum number of address values in the BPF socket filter for ARP or NDP. A longer list uses up the kernel's socket
- * option memory and gains little.
+ * Maximum number of values in a BPF filter. A longer list uses up the kernel's socket option memory and gains little.
  */
 const MAX_FILTER_VALUES = 256
-/**
- * Smaller sizes of the ARP/NDP BPF socket filter to try if the kernel has no memory for the full filter
- * (net.core.optmem_max).
- */
+/** Smaller limits to try if the kernel has no memory for the filter (net.core.optmem_max). */
 const FALLBACK_FILTER_LIMITS = [64, 16, 1]
 const NO_FILTER = new Uint8Array(0)
 /**
@@ -43,10 +39,7 @@ const NO_FILTER = new Uint8Array(0)
  */
 export const NATIVE_DROP_REASON_COUNT = 11
 
-/**
- * Parameters of ARP and of NDP for the native responder thread. `code` is the protocol's value in the native addon's
- * protocol enum.
- */
+/** Parameters of each protocol. `code` is its value in the native addon's protocol enum. */
 const PROTOCOL_PARAMS = {
   arp: { code: 0, keyBytes: 4, toFilterKey: toArpFilterKey, filter: buildArpFilter },
   ndp: { code: 1, keyBytes: 16, toFilterKey: toNdpFilterKey, filter: buildNdpFilter },
@@ -54,7 +47,7 @@ const PROTOCOL_PARAMS = {
 
 export type NeighborProtocolCounters = Readonly<{
   addresses: readonly Readonly<{ ip: string; requests: number; replies: number }>[]
-  /** Counts of the ARP or NDP frames that the native responder dropped, indexed by the code of the drop reason. */
+  /** Counts of dropped frames, indexed by native drop code. */
   drops: BigUint64Array
 }>
 
@@ -69,7 +62,7 @@ export class NativeResponderTableSyncer {
   readonly #links = new Map<number, Link>()
   readonly table: NativeResponderTable
   #cover = EMPTY_BPF_FILTER_PREFIX_SET
-  /** Whether announced addresses were added or removed since the BPF socket filters for ARP or NDP were built. */
+  /** Whether addresses were added or removed since the filters were built. */
   #isFilterStale = false
 
   constructor(native: NativeAddon, handle: NativeHandle, protocol: NeighborProtocol) {
@@ -97,10 +90,7 @@ export class NativeResponderTableSyncer {
     if (descriptor >= 0) close(descriptor, () => {})
   }
 
-  /**
-   * Sets the interfaces on which the native ARP/NDP responder answers for an address, or withdraws the address with
-   * null. Takes effect when `swap` is called.
-   */
+  /** Sets the links on which an address is announced, or releases it with null. Takes effect with `swap`. */
   set(key: Uint8Array, links: LinkSelection | null): void {
     this.#isFilterStale = this.table.set(key, links) || this.#isFilterStale
   }
@@ -116,7 +106,7 @@ export class NativeResponderTableSyncer {
     if (result < 0) throw createSystemError(result, `claim ${firsts.length} addresses`)
   }
 
-  /** Sends an ARP or NDP frame on an interface. Returns 0 or a negative errno. */
+  /** Sends a frame on an interface. Returns 0 or a negative errno. */
   send(index: number, frame: Uint8Array): number {
     return this.#native.neighborSend(this.#handle, this.#params.code, index, frame)
   }
@@ -135,10 +125,7 @@ export class NativeResponderTableSyncer {
     return { addresses, drops }
   }
 
-  /**
-   * Rebuilds the BPF socket filter for the announced ARP or NDP addresses and, if it changed, attaches it on every
-   * interface.
-   */
+  /** Rebuilds the BPF filter for the given keys and, if it changed, attaches it on every link. */
   #updateFilters(numbers: Uint32Array): void {
     const next = computeBpfFilterPrefixSet(numbers, MAX_FILTER_VALUES)
     if (areBpfFilterPrefixSetsEqual(this.#cover, next)) return
@@ -156,8 +143,8 @@ export class NativeResponderTableSyncer {
   }
 
   /**
-   * Attaches the BPF filter to an ARP or NDP socket. Tries the exact filter first, then coarser ones while the kernel
-   * is out of memory, and finally no filter, which accepts all frames of the EtherType.
+   * Tries the exact filter first, then coarser ones while the kernel is out of memory, and finally no filter, which
+   * accepts all frames of the EtherType.
    */
   #attachFilterWithFallback(attempt: (filter: Uint8Array) => number): number {
     const { numbers } = this.table.getArrays()

@@ -6,11 +6,9 @@
  */
 import type { LinkSelection } from '../net/neighbor-fast-path.ts'
 
-/**
- * Marks an address in the native ARP/NDP responder's table as announced on all interfaces (NEIGHBOR_EVERYWHERE in C).
- */
+/** Marks an address that is announced on all links (NEIGHBOR_ALL_INTERFACES in C). */
 const ALL_LINKS = 0xffff_ffff
-/** Number of entries in all interface lists of the ARP/NDP address table above which the unused lists are removed. */
+/** Unused link lists are removed once all lists together have more entries than this. */
 const COMPACTION_THRESHOLD = 4096
 const INITIAL_CAPACITY = 64
 
@@ -20,8 +18,8 @@ export type NativeResponderTableArrays = Readonly<{
   counts: Uint32Array
   indexes: Int32Array
   /**
-   * The 32-bit key of each announced address for the ARP/NDP BPF socket filter. The keys may repeat. They are in
-   * ascending order, which differs from the order of the address table's other arrays.
+   * The BPF filter key of each address. The keys are ascending, so their order differs from the other arrays, and they
+   * may repeat.
    */
   numbers: Uint32Array
 }>
@@ -38,8 +36,7 @@ export class NativeResponderTable {
   #offsetByLinkList = new Map<string, number>()
 
   /**
-   * Creates a table of the addresses that the native ARP/NDP responder answers for, each `keyBytes` bytes long. The
-   * given function computes the BPF filter key of an address.
+   * Creates a table for addresses of `keyBytes` bytes. The given function computes the BPF filter key of an address.
    */
   constructor(keyBytes: number, toFilterKey: (key: Uint8Array) => number) {
     this.#keyBytes = keyBytes
@@ -47,10 +44,7 @@ export class NativeResponderTable {
     this.#keys = new Uint8Array(INITIAL_CAPACITY * keyBytes)
   }
 
-  /**
-   * Adds an address to the ARP/NDP responder's table or changes its interfaces; null removes it. Returns whether the
-   * set of addresses changed.
-   */
+  /** Claims an address or changes its links; null releases it. Returns whether the set of addresses changed. */
   set(key: Uint8Array, links: LinkSelection | null): boolean {
     const at = this.#find(key)
     const exists = at < this.#length && this.#compare(at, key) === 0
@@ -64,29 +58,20 @@ export class NativeResponderTable {
     return !exists
   }
 
-  /**
-   * Returns the interfaces on which this node answers ARP or NDP for an address, or null if it does not announce the
-   * address.
-   */
+  /** Returns the links on which an address is announced, or null if it is not claimed. */
   get(key: Uint8Array): LinkSelection | null {
     const at = this.#find(key)
     return at < this.#length && this.#compare(at, key) === 0 ? this.#getLinks(at) : null
   }
 
-  /**
-   * Yields each address that this node answers ARP or NDP for, with its interfaces. The address bytes are valid until
-   * the table changes.
-   */
+  /** Yields each address with its links. The address bytes are valid until the next change. */
   *[Symbol.iterator](): Generator<readonly [key: Uint8Array, reach: LinkSelection]> {
     for (let at = 0; at < this.#length; at++) {
       yield [this.#keys.subarray(at * this.#keyBytes, (at + 1) * this.#keyBytes), this.#getLinks(at)]
     }
   }
 
-  /**
-   * Returns views of the arrays that hold the announced addresses for the native ARP/NDP responder. The views are valid
-   * until the table changes.
-   */
+  /** Returns views of the current arrays, valid until the next change. */
   getArrays(): NativeResponderTableArrays {
     if (this.#indexes.length > COMPACTION_THRESHOLD) this.#compact()
     return {
@@ -103,7 +88,7 @@ export class NativeResponderTable {
     return first === ALL_LINKS ? 'all' : this.#indexes.slice(first, first + (this.#counts[at] ?? 0))
   }
 
-  /** Returns the index of the first address in the sorted ARP/NDP address table that is not below `key`. */
+  /** Returns the index of the first address that is not below `key`. */
   #find(key: Uint8Array): number {
     return findLowerBound((i) => this.#compare(i, key) < 0, this.#length)
   }
@@ -140,10 +125,7 @@ export class NativeResponderTable {
     this.#length--
   }
 
-  /**
-   * Shifts the entries of the ARP/NDP address table by one position, from index `from` to the adjacent index `to`. The
-   * arrays must have enough capacity.
-   */
+  /** Shifts all entries from index `from` to the adjacent index `to`. The arrays must have enough capacity. */
   #move(from: number, to: number): void {
     const bytes = this.#keyBytes
     this.#keys.copyWithin(to * bytes, from * bytes, this.#length * bytes)
@@ -160,10 +142,7 @@ export class NativeResponderTable {
     this.#numbers = doubleCapacity(this.#numbers)
   }
 
-  /**
-   * Returns the offset at which a list of interface indexes is stored in the ARP/NDP address table, adding the list if
-   * necessary. Equal lists share one offset.
-   */
+  /** Returns the offset of a link list in `#indexes`, adding it if necessary. Equal lists share one offset. */
   #intern(links: readonly number[]): number {
     const key = links.join()
     const known = this.#offsetByLinkList.get(key)

@@ -11,14 +11,11 @@ import type { NativeAddon } from './native-addon.ts'
 
 const ENOMEM = -12
 const ENODEV = -19
-/**
- * Retry interval after joining an IPv6 multicast group has failed. The usual causes, no free descriptor or no kernel
- * memory, are transient.
- */
+/** Retry interval after a failed join. The usual causes, no free descriptor or no kernel memory, are transient. */
 const RETRY_MS = 1000
 /**
- * Maximum number of IPv6 multicast groups joined or left per event loop iteration. That many take about 3 ms, because
- * the kernel searches all memberships each time.
+ * Maximum number of groups joined or left per event-loop iteration. This takes about 3 ms, because the kernel searches
+ * all memberships each time.
  */
 const MAX_CHANGES_PER_TICK = 64
 
@@ -37,8 +34,8 @@ export class NdpMulticastGroups {
   }
 
   /**
-   * Joins the solicited-node multicast groups of the announced IPv6 addresses on an interface, in batches. Throws an
-   * OperationalError if the first batch fails.
+   * Joins the groups of the claimed addresses on a link, in batches. Throws an OperationalError if the first batch
+   * fails.
    */
   attach(link: Link, claimed: Iterable<readonly [key: Uint8Array, reach: LinkSelection]>): void {
     const groups = new LinkGroups(this.#native, link.index)
@@ -57,19 +54,13 @@ export class NdpMulticastGroups {
     this.#links.delete(index)
   }
 
-  /**
-   * Rejoins the IPv6 multicast groups of an interface that went down or was deleted, because it may have come back with
-   * the same index.
-   */
+  /** Rejoins the groups of a link that went down or was deleted, because it may have come back with the same index. */
   renew(index: number): void {
     this.#links.get(index)?.renew()
     this.processChanges()
   }
 
-  /**
-   * Updates the interfaces on which an IPv6 address, given as 16 bytes, is announced. Its solicited-node multicast
-   * group is joined or left later, when the pending changes are processed.
-   */
+  /** Updates the links on which an address, given as 16 bytes, is announced. Takes effect with `work`. */
   change(key: Uint8Array, before: LinkSelection | null, after: LinkSelection | null): void {
     for (const [index, groups] of this.#links) {
       if (includesLink(after, index) && !includesLink(before, index)) groups.add(key)
@@ -78,8 +69,8 @@ export class NdpMulticastGroups {
   }
 
   /**
-   * Joins and leaves one batch of IPv6 solicited-node multicast groups, and schedules the remaining changes for later
-   * event loop iterations. Failed joins are retried.
+   * Joins and leaves one batch of changed groups, and schedules the rest for later iterations. Failed joins are
+   * retried.
    */
   processChanges(): void {
     let remaining = MAX_CHANGES_PER_TICK
@@ -121,32 +112,17 @@ function includesLink(links: LinkSelection | null, index: number): boolean {
 class LinkGroups {
   readonly #native: NativeAddon
   readonly #index: number
-  /**
-   * Number of announced IPv6 addresses in each solicited-node multicast group, and the socket that has joined the
-   * group.
-   */
+  /** Number of claimed addresses in each group, and the socket that has joined it. */
   readonly #counts = new Map<number, number>()
   readonly #socketByGroup = new Map<number, number>()
-  /**
-   * Sockets that hold an interface's IPv6 multicast group memberships, newest first. The older ones cannot join any
-   * more groups.
-   */
+  /** Sockets that hold the memberships, newest first. The older ones are full. */
   #sockets: number[] = []
-  /**
-   * Fallback socket that receives all IPv6 multicast groups on an interface, for NDP. It is set only if joining
-   * individual solicited-node groups failed.
-   */
+  /** The socket that receives all multicast groups. It is set only if joining individual groups failed. */
   #allMulticastSocket: number | undefined
   readonly #missing = new Set<number>()
-  /**
-   * IPv6 multicast groups that are waiting to be joined or left, depending on whether any announced address is still in
-   * them.
-   */
+  /** Groups to join or leave, depending on `#counts`. */
   readonly #changed = new Set<number>()
-  /**
-   * Negative errno if some IPv6 multicast groups could not be joined on the interface, even with the fallback of
-   * receiving all groups; otherwise 0.
-   */
+  /** Negative errno if some groups could not be joined even with the fallback, otherwise 0. */
   failure = 0
 
   constructor(native: NativeAddon, index: number) {
@@ -176,7 +152,7 @@ class LinkGroups {
     return this.#changed.size > 0
   }
 
-  /** Joins or leaves up to `limit` IPv6 multicast groups on an interface, and returns how many were processed. */
+  /** Joins or leaves up to `limit` groups and returns how many were processed. */
   processChanges(limit: number): number {
     let done = 0
     for (const number of this.#changed) {
@@ -244,8 +220,8 @@ class LinkGroups {
   }
 
   /**
-   * Falls back to receiving all IPv6 multicast groups on an interface. A switch with MLD snooping may still filter the
-   * neighbour solicitations.
+   * Falls back to receiving all multicast groups on the link. A switch with MLD snooping may still filter the
+   * solicitations.
    */
   #joinAllMulticast(): boolean {
     if (this.#allMulticastSocket !== undefined) return true

@@ -25,7 +25,7 @@ import { formatIpFromWireBytes, NativeResponderTableSyncer, parseIpToWireBytes }
 import { NdpMulticastGroups } from './ndp-multicast-groups.ts'
 
 const ECANCELED = -125
-/** Kinds of events that the native ARP/NDP responder thread reports. The values must match its C enum. */
+/** Event kinds of the native neighbour thread. The values must match its C enum. */
 const EVENT_SUSPENDED = 0
 const EVENT_LINK_DOWN = 2
 
@@ -124,10 +124,7 @@ class LinuxNeighborFastPath implements NeighborFastPath {
   }
 }
 
-/**
- * Returns the ARP/NDP responder's counters of dropped frames by reason name. The native reason codes start at 1 and
- * follow the order of `names`.
- */
+/** Returns the drop counters by name. The native codes start at 1 and follow the order of `names`. */
 function mapDropsByName<Name extends string>(names: readonly Name[], drops: BigUint64Array): Record<Name, number> {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the addon returns one counter for each name
   return Object.fromEntries(names.map((name, i) => [name, Number(drops[i + 1])])) as Record<Name, number>

@@ -29,7 +29,7 @@ const ATTRIBUTE_MASTER = 10
 const ATTRIBUTE_LINK_INFO = 18
 /** IFLA_LINK_NETNSID, which is present if the parent is in another network namespace. */
 const ATTRIBUTE_PARENT_NAMESPACE = 37
-/** Mask that extracts the type of a netlink attribute, whose two upper bits are flags. */
+/** The two upper bits of an attribute's type are flags. */
 const ATTRIBUTE_TYPE_MASK = 0x3fff
 const LINK_INFO_KIND = 1
 const LINK_INFO_DATA = 2
@@ -55,21 +55,13 @@ const ADDR_CACHE_INFO = 6
 /** Offset of `cstamp` in struct ifa_cacheinfo: when the address was added, in hundredths of a second since boot. */
 const CREATED_OFFSET = 8
 const ADDR_FLAGS = 8
-/**
- * Netlink address flag IFA_F_NODAD, which skips IPv6 duplicate address detection. keepalived sets it, so that an
- * address works as soon as it has moved.
- */
+/** IFA_F_NODAD. keepalived sets it, so that an address works as soon as it has moved. */
 const NO_DAD = 0x02
-/**
- * Netlink address flag IFA_F_DEPRECATED. kube-vip sets it, so that the kernel does not choose the address as a source.
- */
+/** IFA_F_DEPRECATED. kube-vip sets it, so that the kernel does not choose the address as a source. */
 const DEPRECATED = 0x20
 /** IFA_F_PERMANENT: the address has no lifetime, so it does not come from a DHCP lease. */
 const NO_LIFETIME = 0x80
-/**
- * Netlink flags IFA_F_DADFAILED and IFA_F_TENTATIVE, which make an interface address unusable because another host has
- * it or may have it.
- */
+/** IFA_F_DADFAILED and IFA_F_TENTATIVE: another host has the address, or may have it. */
 const NOT_USABLE = 0x08 | 0x40
 
 /**
@@ -191,8 +183,8 @@ function isPreferred(one: LinkLocal, other: LinkLocal): boolean {
 }
 
 /**
- * Returns the prefix length of an interface's local address. For a point-to-point address, the kernel reports the
- * prefix length of the peer. If that prefix does not contain the local address, the result is a host prefix.
+ * Returns the prefix length of the local address. The kernel reports that of the peer, whose prefix may not contain the
+ * local address; the result is then a host prefix.
  */
 function getLocalPrefixBits({ localIp, peerIp }: Readonly<{ localIp: Ip; peerIp: Ip }>, bits: number): number {
   const width = ADDRESS_BITS[localIp.family]

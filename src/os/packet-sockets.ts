@@ -38,10 +38,7 @@ const REPLY_FILTERS: Readonly<Record<NeighborProtocol, readonly BpfInstruction[]
   ],
 }
 const WHOLE_FRAME = 0xffff_ffff
-/**
- * Size of the receive buffer for replies to ARP and NDP probes. A longer frame is truncated and then fails to parse as
- * a reply.
- */
+/** Size of the receive buffer. A longer frame is truncated and then fails to parse as a reply. */
 const MAX_FRAME_BYTES = 1514
 
 /**
@@ -130,10 +127,7 @@ function openPacketSocket(link: Link, etherType: number, conditions: readonly Bp
   }
 }
 
-/**
- * Runs a non-blocking read or write on a packet socket. Returns null if no frame is waiting, the queue is full, or the
- * link is down.
- */
+/** Runs a non-blocking read or write. Returns null if no frame is waiting, the queue is full, or the link is down. */
 function tryIo(work: () => number): number | null {
   // Every poll ends with an error, and capturing its stack trace would cost more than the probe itself.
   const { stackTraceLimit } = Error

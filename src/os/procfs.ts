@@ -8,14 +8,11 @@ import { decodeIpFromBytes } from '../net/ip-bytes.ts'
 const IPV4_CONF_DIR = '/proc/sys/net/ipv4/conf'
 const ROUTES_PATH = '/proc/net/route'
 const IPV6_ROUTES_PATH = '/proc/net/ipv6_route'
-/** Path of resolv.conf. In a Pod with hostNetwork, the kubelet writes the node's name servers to this file. */
+/** In a Pod with hostNetwork, the kubelet writes the node's name servers to this file. */
 const RESOLV_CONF_PATH = '/etc/resolv.conf'
 const ARP_TABLE_PATH = '/proc/net/arp'
 const RAW_SOCKETS = ['/proc/net/raw', '/proc/net/raw6']
-/**
- * Matches a VRRP daemon's socket in the kernel's table of raw sockets. The table shows the IP protocol of a raw socket
- * as its port: 112 is VRRP, and keepalived uses 51 with `auth_type AH`.
- */
+/** The table shows the IP protocol of a raw socket as its port: 112 is VRRP, and keepalived uses 51 with `auth_type AH`. */
 const VRRP_SOCKET = /:00(?:70|33)$/
 const RP_FILTER_STRICT = 1
 const ZERO_ADDRESS_HEX = '00000000'
@@ -142,10 +139,7 @@ function parseRows(table: string): readonly (readonly string[])[] {
     .map((line) => line.trim().split(/\s+/))
 }
 
-/**
- * Reads a file under /proc, or returns '' if it is missing, as happens without IPv6 or for an interface that was just
- * deleted.
- */
+/** Reads a file, or returns '' if it is missing, as happens without IPv6 or for a link that was just deleted. */
 function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, 'utf8')

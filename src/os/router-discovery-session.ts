@@ -15,14 +15,14 @@ import type { RouterDiscoveryMessage } from '../net/router-advertisement.ts'
 const ADVERTISE_INTERVAL_MS = 10_000
 const JITTER = 0.25
 /**
- * Number and interval of the first ICMPv6 router discovery messages on the interface of an unnumbered BGP peer. Several
- * are sent, because one may be lost or arrive before the router listens.
+ * Number and interval of the initial messages. Several are sent, because one may be lost or arrive before the router
+ * listens.
  */
 const INITIAL_MESSAGE_COUNT = 3
 const INITIAL_INTERVAL_MS = 1000
 /**
- * Minimum time between an IPv6 router advertisement and the next solicited one. RFC 4861 §6.2.6 specifies three
- * seconds, but this is shorter because an unnumbered BGP session is waiting for it.
+ * Minimum time between an advertisement and the next solicited one. RFC 4861 §6.2.6 specifies three seconds, but a BGP
+ * session is waiting for it.
  */
 const MIN_ADVERTISE_GAP_MS = 1000
 /**
@@ -32,14 +32,12 @@ const MIN_ADVERTISE_GAP_MS = 1000
 const SOLICIT_INTERVAL_MS = 3000
 /** Maximum number of routers tracked per link, because any host on the link can forge advertisements. */
 const MAX_ROUTERS = 4
-/**
- * Time without an IPv6 router advertisement after which a discovered router may be evicted to make space for a new one.
- */
+/** Time without an advertisement after which a router may be evicted to make space for a new one. */
 const STALE_ROUTER_MS = 30_000
 
 export type RouterDiscoverySessionOptions = Readonly<{
   clock: Clock
-  /** Returns a random number in [0, 1) for the timing of IPv6 router discovery. */
+  /** Returns a number in [0, 1). */
   random: () => number
   send(type: RouterDiscoveryMessage['type']): void
   /** Called when the set of discovered routers changes. */
@@ -48,7 +46,7 @@ export type RouterDiscoverySessionOptions = Readonly<{
 
 export class RouterDiscoverySession {
   readonly #options: RouterDiscoverySessionOptions
-  /** Time of the last IPv6 router advertisement from each discovered router, by router address. */
+  /** Time of each router's last advertisement, by address. */
   readonly #lastSeenMs = new Map<string, number>()
   readonly #startedMs: number
   #initialRemaining = INITIAL_MESSAGE_COUNT
@@ -79,7 +77,7 @@ export class RouterDiscoverySession {
     this.#run()
   }
 
-  /** Stops sending IPv6 router solicitations and advertisements on the link. */
+  /** Stops sending messages. */
   close(): void {
     this.#timer?.cancel()
   }
@@ -100,7 +98,7 @@ export class RouterDiscoverySession {
     this.#advertiseMs = Math.min(this.#advertiseMs, Math.max(nowMs, this.#advertisedMs + MIN_ADVERTISE_GAP_MS))
   }
 
-  /** Sends the IPv6 router solicitations and advertisements that are due, and arms the timer for the next one. */
+  /** Sends the messages that are due and arms the timer for the next one. */
   #run(): void {
     this.#timer?.cancel()
     const { clock } = this.#options

@@ -15,13 +15,11 @@ import { RouterDiscoverySession, type RouterDiscoverySessionOptions } from './ro
 const ADDRESS_BYTES = 16
 const HEADER_BYTES = ADDRESS_BYTES + 1
 /**
- * Size of the receive buffer for IPv6 router discovery messages. Longer messages are truncated, but no router sends one
- * that exceeds an Ethernet frame.
+ * Size of the receive buffer. Longer messages are truncated, but no router sends one that exceeds an Ethernet frame.
  */
 const BUFFER_BYTES = HEADER_BYTES + 1500
 /**
- * Maximum number of ICMPv6 router discovery messages that are read from the socket before backing off. Messages that
- * overflow the socket buffer meanwhile are dropped.
+ * Maximum number of messages read before backing off. Messages that overflow the socket buffer meanwhile are dropped.
  */
 const MAX_MESSAGES_PER_READ = 16
 const READ_BACKOFF_MS = 50
@@ -31,10 +29,7 @@ const DESTINATIONS = { advertisement: ALL_NODES, solicitation: ALL_ROUTERS } as 
 
 export type RouterDiscoverySocketOptions = Omit<RouterDiscoverySessionOptions, 'send'> &
   Readonly<{
-    /**
-     * Returns whether an IP address belongs to this machine. Router discovery needs this because two of the machine's
-     * interfaces may be on the same network.
-     */
+    /** Returns whether an address belongs to this machine, two of whose links may be on the same network. */
     isLocalAddress(address: string): boolean
     /** Whether to mark the sent messages as a speaker's, and to ignore those of other speakers. */
     isSpeaker: boolean
@@ -50,8 +45,8 @@ export class RouterDiscoverySocket {
   #backoffTimer: Timer | undefined
 
   /**
-   * Opens the socket and starts IPv6 router discovery on a link. Throws an OperationalError with code `noCapability`,
-   * `noLink`, `linkDown` or `system`.
+   * Opens the socket and starts router discovery. Throws an OperationalError with code `noCapability`, `noLink`,
+   * `linkDown` or `system`.
    */
   constructor(link: Link, options: RouterDiscoverySocketOptions) {
     this.#link = link
@@ -67,8 +62,7 @@ export class RouterDiscoverySocket {
   }
 
   /**
-   * Returns whether the network interface still has the index, link-local address and MAC address for which the router
-   * discovery socket was opened.
+   * Returns whether the link still has the index, link-local address and MAC address for which the socket was opened.
    */
   matchesLink({ index, linkLocal, mac }: Link): boolean {
     return index === this.#link.index && linkLocal === this.#link.linkLocal && mac === this.#link.mac
@@ -82,8 +76,8 @@ export class RouterDiscoverySocket {
   }
 
   /**
-   * Sends an IPv6 router solicitation or router advertisement. Send errors are treated as packet loss, because the next
-   * message follows soon.
+   * Sends a router solicitation or advertisement. Send errors are treated as packet loss, because the next message
+   * follows soon.
    */
   #send(type: RouterDiscoveryMessage['type']): void {
     const { linkLocal, mac: linkLayer } = this.#link

@@ -6,21 +6,18 @@ import { hasVirtualMac, type Link, type LinkMonitor } from '../net/links.ts'
 import type { RouterDiscovery } from '../net/router-discovery.ts'
 import { RouterDiscoverySocket } from './router-discovery-socket.ts'
 
-/**
- * Retry interval after a socket for IPv6 router discovery failed to open, for example without a free descriptor or
- * without CAP_NET_RAW.
- */
+/** Retry interval after a socket failed to open, for example without a free descriptor or without CAP_NET_RAW. */
 const RETRY_MS = 10_000
 
 export type RouterDiscoveryOptions = Readonly<{
-  /** The monitor of the host's network interfaces that router discovery uses. The caller owns and closes it. */
+  /** The link monitor, which the caller owns and closes. */
   links: LinkMonitor
   clock: Clock
-  /** Returns a random number in [0, 1) for the timers of IPv6 router discovery. */
+  /** Returns a number in [0, 1). */
   random: () => number
   /**
-   * Called once when the socket for IPv6 router discovery on a link fails to open. Opening is retried, and the callback
-   * is not repeated until it has succeeded.
+   * Called once when a link's socket fails to open. Opening is retried, and the callback is not repeated until it has
+   * succeeded.
    */
   onError(error: Error): void
   /** Whether to mark the sent messages as a speaker's, and to ignore those of other speakers. */
@@ -70,10 +67,7 @@ class LinuxRouterDiscovery implements RouterDiscovery {
     this.#sockets.clear()
   }
 
-  /**
-   * Opens and closes the sockets for IPv6 router discovery, so that a link has one exactly when it is watched and
-   * usable.
-   */
+  /** Opens and closes sockets, so that exactly the watched links that are usable have one. */
   #reconcile(): void {
     if (this.#isClosed) return
     this.#retry?.cancel()
@@ -112,7 +106,7 @@ class LinuxRouterDiscovery implements RouterDiscovery {
     }
   }
 
-  /** Notifies the listeners of IPv6 router discovery in a microtask, once for all changes made until then. */
+  /** Notifies the listeners in a microtask, once for all changes made until then. */
   #notify(): void {
     if (this.#isNotifyPending) return
     this.#isNotifyPending = true

@@ -48,7 +48,7 @@ const RTA_PRIORITY = 6
 const RTA_PREFSRC = 7
 const RTA_MULTIPATH = 9
 const RTA_TABLE = 15
-/** The netlink route attribute for a gateway whose IP family differs from that of the route (RFC 8950). */
+/** The attribute for a gateway in the other IP family (RFC 8950). */
 const RTA_VIA = 18
 
 /** Maximum number of on-link prefixes per link, equal to the limit for its addresses. The widest prefixes are kept. */

@@ -8,9 +8,9 @@ import { formatSocketAddress, toNetworkError } from './network-errors.ts'
 import { getSocketDescriptor } from './socket-descriptor.ts'
 import { parseScopedAddress } from './tcp-options.ts'
 
-/** Number of bytes queued on a TCP connection at which `write` returns false to signal backpressure. */
+/** Number of queued bytes at which `write` returns false to signal backpressure. */
 const HIGH_WATER_MARK_BYTES = 64 * 1024
-/** Maximum number of bytes that Node.js reads from a TCP socket at once. */
+/** Maximum number of bytes that Node reads at once. */
 const READ_CHUNK_BYTES = 64 * 1024
 
 export type SocketEndpoints = Readonly<{ local: SocketAddress; remote: SocketAddress }>
@@ -72,8 +72,8 @@ export class TcpStream implements ByteStream {
   }
 
   /**
-   * Allows a TCP connection to send its final bytes from its local address even after this machine has lost that
-   * address. If the kernel rejects this, the peer detects the end of the connection through its timers.
+   * Allows the final bytes to be sent from the local address even after this machine has lost that address. If the
+   * kernel rejects this, the peer detects the end of the connection through its timers.
    */
   keepSource(): void {
     const fd = getSocketDescriptor(this.#socket)

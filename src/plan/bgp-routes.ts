@@ -68,15 +68,11 @@ function buildMergedRoute(prefix: Cidr, ads: readonly BgpAdvertisement[], peer: 
   }
 }
 
-/**
- * The BGP LOCAL_PREF of the most preferred cluster (rank 0) when several clusters announce an address. It equals the
- * default that routers assume.
- */
+/** LOCAL_PREF of rank 0, which is the default that routers assume. */
 const DEFAULT_LOCAL_PREF = 100
 
 /**
- * Returns the LOCAL_PREF, MED and AS_PATH prepend that make routers in any AS prefer the cluster with the lowest rank
- * (highest priority) among those that announce an address.
+ * Returns the LOCAL_PREF, MED and AS_PATH prepend that make routers in any AS prefer the cluster with the lowest rank.
  */
 function buildRankAttributes(rank: number, peer: Peer): Pick<BgpRoute, 'localPref' | 'med' | 'prepend'> {
   const prepend = isIbgpPeer(peer) ? [] : Array.from({ length: rank }, () => getEffectiveLocalAsn(peer))

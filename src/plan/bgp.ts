@@ -108,10 +108,7 @@ function checkLocalPrefConflict(
   return null
 }
 
-/**
- * Returns the reason why a node cannot announce any Service over BGP, regardless of the other nodes, or null if it can
- * announce.
- */
+/** Returns the reason why a node cannot announce any Service regardless of the other nodes, or null if it can. */
 function checkNodeEligible({ clusterState, node }: PlanContext): SkippedPlan | null {
   const state = clusterState.model.nodes.get(node)
   if (state?.networkUnavailable) {
@@ -216,9 +213,8 @@ export function findNodesThatMayPeerWith({ nodes, sourceAddress }: Peer, model: 
 }
 
 /**
- * Returns the reason why a node does not announce a Service over BGP if no endpoint can serve the traffic that arrives
- * at the node. Endpoints without an address are ignored, and each endpoint is evaluated independently of other
- * EndpointSlices.
+ * Returns a skip reason if no endpoint can serve the traffic that arrives at the node. Endpoints without an address are
+ * ignored, and each is evaluated independently of other EndpointSlices.
  */
 function checkServingEndpoints(
   { key, externalTrafficPolicy }: SpeakerCachedService,

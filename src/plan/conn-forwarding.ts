@@ -30,14 +30,11 @@ import { findNodesWithOnlyTerminatingEndpoints } from './terminating-endpoints.t
 /** Maximum number of nodes that a forwarded packet visits, including the ingress node. */
 export const MAX_NODES_PER_FORWARDED_PACKET = 4
 
-/**
- * Maximum cluster size, in nodes, at which every node tracks which node announces each Layer 2 address, for connection
- * forwarding.
- */
+/** Up to this number of nodes, every node tracks the owner of each address. */
 const MAX_SMALL_CLUSTER_NODES = 64
 /**
- * Number of nodes per Layer 2 address that track which node announces it, in larger clusters. They are the top-ranked
- * nodes in the address's election. All other nodes neither forward its connections nor receive forwarded packets.
+ * In larger clusters, only this many top-ranked nodes of an address track its owner. The others neither forward nor
+ * receive forwarded packets.
  */
 const MAX_OWNER_TRACKING_NODES = 8
 
@@ -48,10 +45,7 @@ const MAX_OWNER_TRACKING_NODES = 8
 export type ForwardingStateBetweenPlans = Readonly<{
   /** The nodes that have owned the address on Layer 2, most recent first. */
   owners: readonly string[]
-  /**
-   * The current and former announcing nodes of an address, for connection forwarding. It is unset until some node is
-   * eligible to announce the address.
-   */
+  /** Unset until some node is eligible to announce the address. */
   announcers?: CurrentAndFormerAnnouncerNodes | undefined
 }>
 
@@ -67,15 +61,9 @@ export type ForwardingPlanInput = PlanContext &
 export type AddressForwardingTargets = Readonly<{
   ip: Ip
   targets: readonly OnLinkNode[]
-  /**
-   * The node that receives a forwarded packet if no node has recognized its connection after three hops. If unset,
-   * kube-proxy on the local node handles the packet.
-   */
+  /** Receives a packet that is still unclaimed after three hops. If unset, kube-proxy on the local node handles it. */
   returnTo?: OnLinkNode | undefined
-  /**
-   * Why a forwarded packet whose connection no other node knows might not return to this node, whose Pod could have
-   * resumed the connection.
-   */
+  /** Why an unclaimed packet may not return to this node, whose Pod could have resumed the connection. */
   resetRisk?: ConnectionResetRisk | undefined
 }>
 
@@ -176,8 +164,8 @@ function findResetRisk(targets: Nodes, isOneWay: boolean): ConnectionResetRisk |
 }
 
 /**
- * Reports whether connection forwarding for a BGP address (`selectBgpTargets`) uses the same node as the third hop for
- * all other nodes. That node then cannot return the packet to the ingress node.
+ * Reports whether `selectBgpTargets` sends the third hop to a node that all others share, and which therefore cannot
+ * return the packet.
  */
 function usesSharedThirdHop({ segment, eligible, terminating, owners }: TargetInput): boolean {
   if (eligible.length <= MAX_NODES_PER_FORWARDED_PACKET) return false
@@ -185,10 +173,7 @@ function usesSharedThirdHop({ segment, eligible, terminating, owners }: TargetIn
   return hasWithdrawn || owners.length > 0 || segment.excludeLeaving(eligible).length < eligible.length
 }
 
-/**
- * Adds the nodes that formerly announced an address to the candidates for connection forwarding, as long as a forwarded
- * packet can still visit all candidates.
- */
+/** Adds former announcers to the eligible nodes, as long as a packet can still visit all of them. */
 function addFormerAnnouncers({ eligible, segment }: TargetInput, former: Nodes): Nodes {
   if (former.length === 0 || eligible.length >= MAX_NODES_PER_FORWARDED_PACKET) return eligible
   return segment.resolve(
@@ -196,19 +181,15 @@ function addFormerAnnouncers({ eligible, segment }: TargetInput, former: Nodes):
   )
 }
 
-/**
- * Returns the node to which a forwarded packet for a Layer 2 address returns if no node knows its connection. That is
- * the announcing node, where every packet arrives.
- */
+/** Returns the node to which an unclaimed Layer 2 packet returns. That is the owner, where every packet arrives. */
 function findLayer2ReturnNode({ self, eligible, owners }: TargetInput, hasPods: (name: string) => boolean) {
   const first = owners.find(({ name }) => hasPods(name)) ?? eligible[0]
   return first === self ? undefined : first
 }
 
 /**
- * Returns the node to which a forwarded packet for a BGP address returns, which completes the cycle of hops that
- * `selectBgpTargets` chooses. If the packet went through a node that is withdrawing its routes, the ingress node is
- * unknown.
+ * Returns the node that completes the cycle of `selectBgpTargets`. If the packet went through a leaving node, the
+ * ingress node is unknown.
  */
 function findBgpReturnNode({ self, segment, eligible }: TargetInput, hasPods: (name: string) => boolean) {
   const order = eligible.length <= MAX_NODES_PER_FORWARDED_PACKET ? eligible : segment.excludeLeaving(eligible)
@@ -222,8 +203,8 @@ function findBgpReturnNode({ self, segment, eligible }: TargetInput, hasPods: (n
 }
 
 /**
- * Reports whether a node ranks high enough in the Layer 2 election that it may soon announce the address. In a large
- * cluster, a few hashes usually rule that out.
+ * Reports whether a node ranks high enough that it may soon own the address. In a large cluster, a few hashes usually
+ * rule that out.
  */
 function isLikelyOwner(
   { node, dependsOn }: PlanContext,
@@ -239,8 +220,8 @@ function isLikelyOwner(
 }
 
 /**
- * Moves the node that currently announces a Layer 2 address to the front of that address's list of previous owners. The
- * list is longer than the list of connection forwarding targets, because some of its nodes may lose power.
+ * Moves the current owner to the front of the owner history. The history is longer than the target list, because some
+ * of its nodes may lose power.
  */
 function updateOwnerHistory(before: readonly string[], owner: string | undefined): readonly string[] {
   return owner === undefined ? before : [...new Set([owner, ...before])].slice(0, 2 * MAX_NODES_PER_FORWARDED_PACKET)
@@ -274,10 +255,7 @@ type TargetInput = Readonly<{
   terminating: Nodes
   /** The previous and current Layer 2 owners that may still have connections, most recent first. */
   owners: Nodes
-  /**
-   * Returns the nodes that are eligible to announce the address, in Layer 2 election order, ignoring whether they are
-   * drained.
-   */
+  /** Returns the eligible nodes in election order, ignoring drains. */
   ranked(): Nodes
 }>
 
@@ -324,9 +302,8 @@ function selectBgpTargets({ self, segment, eligible, terminating, owners }: Targ
 }
 
 /**
- * Assigns a target node to each of the three hops of a forwarded packet. Given the number of nodes that can forward
- * packets further, `choose` returns their indexes; an index past the end means the last node. The first node that
- * cannot forward gets the third hop.
+ * Assigns a target to each of the three hops. Given the number of nodes that can forward, `choose` returns their
+ * indexes; an index past the end means the last. The first node that cannot forward gets the third hop.
  */
 function assignHops(others: Nodes, choose: (count: number) => readonly number[]): Nodes {
   const forwarders = others.filter(({ canForward }) => canForward)
@@ -336,7 +313,7 @@ function assignHops(others: Nodes, choose: (count: number) => readonly number[])
   })
 }
 
-/** Returns the index that a node has, or would have, in the sorted list of the nodes on a network segment. */
+/** Returns the index that a node has, or would have, in a list that is sorted in segment order. */
 function findPosition(nodes: Nodes, { name }: OnLinkNode, segment: OnLinkNodeSet): number {
   const position = segment.indexOf(name)
   let [low, high] = [0, nodes.length]

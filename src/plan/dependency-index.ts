@@ -9,13 +9,13 @@ import { canTrackDependencies, DEPENDS_ON_ALL_NODES } from './plan-node-dependen
 import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './planner-input.ts'
 
 /**
- * Maximum number of predicates per Service that describe the nodes on which its plan depends. Queries can repeat
- * between two plans and add more predicates; above the limit, the Service is treated as depending on all nodes.
+ * Maximum number of node predicates per Service. Queries can repeat between two plans and add more; above the limit,
+ * the Service depends on all nodes.
  */
 const MAX_PREDICATES = 16
 /**
- * Maximum number of changed nodes for which the speaker works out which Services are affected. Above it, replanning all
- * Services is cheaper than running their dependency predicates.
+ * Maximum number of changed nodes to evaluate. Above it, replanning all Services is cheaper than running the
+ * predicates.
  */
 const MAX_CHANGED_NODES = 64
 const NONE: readonly never[] = []
@@ -23,10 +23,7 @@ const NONE: readonly never[] = []
 /** Maps each Service to the nodes on which its announcement plan depends. */
 export class PlanDependencyIndex {
   readonly #node: string
-  /**
-   * The nodes on which each Service's announcement plan depends, by Service key, as node names and as node predicates.
-   * Few Services have predicates.
-   */
+  /** Dependencies by Service key, as node names and as node predicates. Few Services have predicates. */
   readonly #nodeNames = new Map<string, readonly string[]>()
   readonly #predicates = new Map<string, readonly PlanDependencyPredicate[]>()
 
@@ -35,8 +32,8 @@ export class PlanDependencyIndex {
   }
 
   /**
-   * Creates the context for a query about the announcement plan of the Service `key`. The nodes on which the query
-   * records a dependency are kept until `forget` is called.
+   * Creates the plan context for a query about the Service `key`. The dependencies that the query records are kept
+   * until `forget` is called.
    */
   createContext(key: string, cluster: ClusterState): PlanContext {
     const node = this.#node
@@ -45,10 +42,7 @@ export class PlanDependencyIndex {
       : { clusterState: cluster, node }
   }
 
-  /**
-   * Forgets the nodes on which a Service's announcement plan depends. Call it before the Service is replanned and when
-   * it is deleted.
-   */
+  /** Drops the dependencies of a Service. Call it before the Service is replanned and when it is deleted. */
   forget(key: string): void {
     this.#nodeNames.delete(key)
     this.#predicates.delete(key)
@@ -94,8 +88,8 @@ export class PlanDependencyIndex {
 }
 
 /**
- * Returns a list of plan dependencies with `item` appended, unless it is already present. It uses `concat`, which
- * allocates no spare capacity; that matters because there is one list per Service.
+ * Returns the list with `item` appended unless it is already present. `concat` allocates no spare capacity, which
+ * matters with one list per Service.
  */
 function appendUnique<Item>(items: readonly Item[], item: Item): readonly Item[] {
   return items.includes(item) ? items : items.concat([item])

@@ -87,8 +87,8 @@ export function resolveAssignedAddresses(
 }
 
 /**
- * Returns a field of the Service that was truncated and that affects how the Service is announced, if there is one.
- * Truncated labels matter only if an advertisement has serviceSelectors.
+ * Returns a truncated field of the Service that affects how it is announced. Labels matter only if an advertisement has
+ * serviceSelectors.
  */
 function findUnknownField(
   service: SpeakerCachedService,
@@ -109,7 +109,7 @@ export type EligibilityInput = Readonly<{
   ads: readonly L2Advertisement[]
   /** Nodes with an endpoint that can serve, or null if endpoint location does not matter (policy Cluster). */
   serving: ReadonlySet<string> | null
-  /** The nodes with serving endpoints (a subset of `serving`) on which all endpoints of the Service are terminating. */
+  /** The subset of `serving` that has only terminating endpoints. */
   terminating: ReadonlySet<string>
   /** The Service's health check, which each node runs against itself, or null if there is none. */
   healthCheck: NodeHealthCheck | null
@@ -117,15 +117,9 @@ export type EligibilityInput = Readonly<{
    * Reports whether a node has an address in the subnet of the Service's address. It is null if subnets are ignored.
    */
   isInNetwork: ((node: string) => boolean) | null
-  /**
-   * The neighbor protocols (ARP, NDP) that the Service's addresses need. A candidate in the Layer 2 election must be
-   * able to answer at least one of them.
-   */
+  /** The protocols of the Service's addresses. A candidate must be able to answer at least one of them. */
   protocols: readonly NeighborProtocol[]
-  /**
-   * The neighbor protocols (ARP, NDP) that the Layer 2 election prefers: a node that can answer all of them ranks above
-   * one that cannot.
-   */
+  /** A node that can answer all of these protocols is preferred to one that cannot. */
   preferredProtocols: readonly NeighborProtocol[]
 }>
 
@@ -202,10 +196,7 @@ function findSuccessorsOfDrained(best: readonly string[], penalty: number, input
   )
 }
 
-/**
- * Removes recently recovered nodes, which are still in failback hold-down, from the candidates of a Layer 2 election.
- * This applies only if a node that joined earlier is a candidate and is not drained.
- */
+/** Removes nodes in failback hold-down if a node that joined earlier is a candidate and is not drained. */
 function applyFailbackHoldDown(nodes: string[], { failback, drained }: ClusterState): string[] {
   if (!failback) return nodes
   const getEpoch = (node: string) => failback.get(node)?.epoch ?? 0
@@ -305,8 +296,8 @@ function formatHealthCheck({ port, path }: NodeHealthCheck): string {
 }
 
 /**
- * Reports whether a node can answer ARP or NDP requests. It is assumed to be able to, unless it is known that none of
- * its advertised interfaces is usable and has carrier.
+ * Reports whether a node can answer a protocol. It is assumed to unless it is known to have no advertised interface
+ * that is usable and has carrier.
  */
 function canAnswer(node: string, protocol: NeighborProtocol, { clusterState, ads }: EligibilityInput): boolean {
   const known = clusterState.interfaces.get(node)

@@ -6,22 +6,15 @@
 import type { SpeakerCachedService } from '../model/service.ts'
 
 export type CurrentAndFormerAnnouncerNodes = Readonly<{
-  /**
-   * The Service and traffic policy for which the list of nodes that may announce an address (`current`) was computed.
-   */
+  /** The Service and traffic policy that `current` belongs to. */
   source: string
-  /**
-   * The nodes that may currently announce a Service address, most likely first, truncated to the maximum list length.
-   */
+  /** The nodes that may announce the address, most likely first, truncated to the size limit. */
   current: readonly string[]
   /** The nodes that could announce the address before but no longer can, most recent first. */
   former: readonly string[]
 }>
 
-/**
- * Maximum number of nodes in the lists of an address's current and former announcers. A forwarded packet visits at most
- * four nodes, so more would never be used.
- */
+/** Maximum number of nodes per list. A forwarded packet visits at most four nodes, so more would never be used. */
 const MAX_NODES = 4
 
 /**

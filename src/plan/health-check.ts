@@ -54,9 +54,8 @@ export class SharedIpHealthCheckMismatchIndex {
   }
 
   /**
-   * Updates the Service `key` in the index of shared addresses whose Services request different health checks, or
-   * removes it if `service` is undefined. Returns the Services whose health check starts or stops being ignored as a
-   * result.
+   * Updates the Service `key`, or removes it if `service` is undefined. Returns the Services whose health check starts
+   * or stops being ignored as a result.
    */
   set(key: string, service: SpeakerCachedService | undefined): readonly string[] {
     const first = service && mayShareAddress(service) && parseIp(service.ingress[0]?.ip ?? '')

@@ -35,8 +35,8 @@ export function assignProbeTargets(
 }
 
 /**
- * Selects the node that verifies a Service address with ARP/NDP probes. Node preferences are ignored, because otherwise
- * the second most preferred node would have to probe every address.
+ * Selects the node that probes an address. Node preferences are ignored, because otherwise the second most preferred
+ * node would have to probe every address.
  */
 function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsOn }: PlanContext): string {
   const isInSubnet = createSubnetPredicate(ip, clusterState)
@@ -52,9 +52,8 @@ function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsO
 }
 
 /**
- * Reports whether a node is among the first two in the hash order for an address. Only such a node can be chosen to
- * verify the address with ARP/NDP probes, because only the announcing node can be skipped. The test needs few hashes at
- * any cluster size.
+ * Reports whether the node is among the first two in hash order, which is necessary to be the prober because only the
+ * owner can be skipped. This needs few hashes at any cluster size.
  */
 function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanContext): boolean {
   const ip = parseIp(text)
@@ -67,10 +66,7 @@ function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanCo
   return ahead.length < 2
 }
 
-/**
- * Reports whether the node announces a Layer 2 address that lies outside its subnets. No other node verifies such an
- * address with ARP/NDP probes.
- */
+/** Reports whether the node announces an address outside its subnets, which no other node probes. */
 function isOffSubnetOwner(
   service: SpeakerCachedService,
   endpoints: readonly Endpoint[],

@@ -100,9 +100,7 @@ export type ClusterL2Plan = Readonly<{
   /** The node that would announce if any node had the interfaces that the advertisements name. */
   preferredOwner: string | null
   getSkipReason(node: string): SkipReason
-  /**
-   * Returns the nodes and node predicates on which the choice of a Service's Layer 2 announcer (`announcer`) depends.
-   */
+  /** Returns the nodes and predicates on which `announcer` depends. */
   getDependencies(): readonly PlanDependency[]
 }>
 
@@ -138,10 +136,7 @@ export function planL2ForAllNodes(
   }
 }
 
-/**
- * Intermediate state of the Layer 2 election for a Service that has passed the eligibility checks. Only the announcing
- * node remains to be chosen.
- */
+/** State of the Layer 2 election for a Service that can be announced, so that only the node remains to be chosen. */
 type ElectionContext = EligibilityInput &
   ServiceWithEndpoints &
   Readonly<{ ok: true; ips: readonly string[]; ip: string }>
@@ -182,8 +177,8 @@ function prepareElection(
 }
 
 /**
- * Returns the nodes on which the result of a full Layer 2 election depends. With delayed failback, whether a recovered
- * node that is still in hold-down may announce depends on all other nodes.
+ * Returns the dependencies of a full election's result. With failback enabled, whether a node in hold-down may announce
+ * depends on all other nodes.
  */
 function getElectionDependencies(
   owner: string | null,
@@ -197,8 +192,8 @@ function getElectionDependencies(
 }
 
 /**
- * Returns a predicate that reruns the Layer 2 election between the current winner and a node that has changed, and
- * reports whether the winner loses.
+ * Returns a predicate that reruns the election between the owner and a changed node, and reports whether the owner
+ * loses.
  */
 function createBeatsOwnerPredicate(
   owner: string,
@@ -225,8 +220,8 @@ function buildElectionInput(election: ElectionContext): ElectionInput {
 }
 
 /**
- * Returns the node that would announce a Service on Layer 2 if it had the interfaces that the advertisements name, or
- * null if something else prevents the announcement. That node reports that no node has the interfaces.
+ * Returns the node that would announce if it had the interfaces that the advertisements name, or null if something else
+ * prevents it. That node reports that no node has the interfaces.
  */
 function electIgnoringInterfaces(election: ElectionContext): string | null {
   return electL2OwnerNode(
@@ -284,10 +279,7 @@ function explainNoEligibleNode(election: ElectionContext): string {
   return `no node can answer for ${election.ip}: ${formatList(reasons)}${pods}`
 }
 
-/**
- * Builds the Layer 2 plan with reason `notOwner`, for a node that does not announce a Service because another node
- * outranks it in the election.
- */
+/** Builds the `notOwner` plan for a node that another node outranks. */
 function buildNotOwnerPlan(
   outrankedBy: string,
   summary: string,
@@ -297,10 +289,7 @@ function buildNotOwnerPlan(
   return { ...buildSkippedPlan('notOwner', reason === null ? summary : `${summary}; ${node} ${reason}`), outrankedBy }
 }
 
-/**
- * Explains why an eligible node ranks below `owner`, the winner of the Layer 2 election. Returns null if only the
- * election order decides.
- */
+/** Explains why an eligible node ranks below `owner`. Returns null if only the election order decides. */
 function explainLowerRank(node: string, owner: string, election: ElectionContext): string | null {
   const { clusterState, isInNetwork, terminating, preferredProtocols } = election
   const lastResort = findL2LastResortReason(node, election)

@@ -14,15 +14,12 @@ export class NodeSubnetIndex {
   #knownNodes = new Set<string>()
   readonly #tables: Readonly<Record<IpFamily, SubnetTable>> = { ipv4: new Map(), ipv6: new Map() }
 
-  /**
-   * Creates the index of nodes by IP subnet from each node's subnets. A node without an entry is treated as being in
-   * every subnet.
-   */
+  /** Creates the index from each node's subnets. A node without an entry is treated as being in every subnet. */
   constructor(networks: ReadonlyMap<string, readonly Cidr[]>) {
     for (const [node, subnets] of networks) this.set(node, subnets)
   }
 
-  /** Adds a node to the index of nodes by subnet. The node must not be in the index yet. */
+  /** Adds a node that is not in the index yet. */
   set(node: string, networks: readonly Cidr[]): void {
     this.#knownNodes.add(node)
     for (const { family, first, prefixBits } of networks) {
@@ -33,7 +30,7 @@ export class NodeSubnetIndex {
     }
   }
 
-  /** Removes a node from the index of nodes by subnet. The cost is linear in the number of subnets in the index. */
+  /** Removes a node. The cost is linear in the number of subnets in the index. */
   delete(node: string): void {
     if (!this.#knownNodes.delete(node)) return
     for (const table of Object.values(this.#tables)) {
@@ -44,7 +41,7 @@ export class NodeSubnetIndex {
     }
   }
 
-  /** Returns a copy of the index of nodes by subnet that later changes do not affect. */
+  /** Returns a copy that later changes do not affect. */
   copy(): NodeSubnetIndex {
     const copy = new NodeSubnetIndex(new Map())
     copy.#knownNodes = new Set(this.#knownNodes)

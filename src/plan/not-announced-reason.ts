@@ -48,8 +48,8 @@ export function isIntentionallyNotAnnounced(reason: string): boolean {
 }
 
 /**
- * Treats every permission to announce a single-active Service, which at most one cluster may announce at a time, as
- * granted. A standby cluster must know whether it could announce the Service, or it would request the Service in vain.
+ * Treats every permit as granted. A standby cluster of a single-active Service must know whether it could announce, or
+ * it would request the Service in vain.
  */
 const AS_IF_PERMITTED = { permits: { has: () => true } }
 
@@ -125,8 +125,8 @@ export function isNotAnnouncedReporter(key: string, { clusterState, node }: Plan
 const REPORTER_CACHE = new WeakMap<ClusterState, readonly string[]>()
 
 /**
- * Returns the speakers that may report why a Service is not announced. The leading controller ignores speakers on
- * unreachable nodes, unless all nodes appear unreachable.
+ * Returns the speakers that may report. The leading controller ignores speakers on unreachable nodes, unless all nodes
+ * appear unreachable.
  */
 function listReporters({ speakers, legacySpeakers, model }: ClusterState): readonly string[] {
   const nativeSpeakers = [...speakers].filter((name) => !legacySpeakers?.has(name)).toSorted()
@@ -163,10 +163,7 @@ export function getNotAnnouncedReport(
   return missing.length > 0 ? buildNoSpeakerStatus(service, missing) : status
 }
 
-/**
- * Number of nodes per advertisement that are sampled to find the nodes on which the report about an unannounced Service
- * depends (`getNotAnnouncedDependencies`).
- */
+/** Number of nodes per advertisement that `getNotAnnouncedDependencies` samples. */
 const MAX_SAMPLED_NODES = 3
 
 /**
@@ -286,10 +283,7 @@ export function buildNoSessionStatus(
   return { reason: 'noSession', message: `${key} is advertised to no router: ${joinClauses(clauses, '; ')}` }
 }
 
-/**
- * Returns the first node's plan that gives a more specific reason for not announcing a Service than that no
- * advertisement selects the node.
- */
+/** Returns the first skipped plan whose reason is more specific than that no advertisement selects the node. */
 function findRelevantSkip(plans: Iterable<L2Plan | BgpPlan>, uninvolved: SkipReason): SkippedPlan | null {
   for (const plan of plans) if (!plan.announce && plan.reason !== uninvolved) return plan
   return null
@@ -316,9 +310,8 @@ export function buildNoSpeakerStatus({ key }: Pick<Service, 'key'>, nodes: reado
 }
 
 /**
- * Builds the status for a single-active Service, which at most one cluster may announce at a time, when nodes could
- * announce it but lack the fleet controller's permission. Its annotation determines whether other clusters serve it or
- * this one should.
+ * Builds the status for a single-active Service that nodes could announce but have no permit for. Its annotation
+ * determines whether other clusters serve it or this one should.
  */
 function buildNoPermitStatus(service: SpeakerCachedService): NotAnnouncedStatus {
   if (!parseFleetRouteRankAnnotation(service).announces)

@@ -4,12 +4,9 @@ import type { Ip } from '../net/ip.ts'
 
 export type OnLinkNode = Readonly<{
   name: string
-  /** The IP address that a node has on the network link that it shares with other nodes. */
+  /** The node's address on the link. */
   address: Ip
-  /**
-   * Whether the node has the connection forwarding rules that pass a packet on to another node. A node without them can
-   * only be the last hop.
-   */
+  /** Whether the node has the rules to forward a packet further. A node without them can only be the last hop. */
   canForward: boolean
 }>
 
@@ -21,9 +18,9 @@ type NodeSelectingAdvertisement = Readonly<{ name: string; nodes: ReadonlySet<st
  * instance when the configuration or the memberlist changes.
  */
 export class OnLinkNodeSet {
-  /** The nodes on one network link, sorted by IP address, which is the order in which routers keep next hops. */
+  /** The nodes sorted by address, which is the order in which routers keep next hops. */
   readonly nodes: readonly OnLinkNode[]
-  /** The nodes on a network link that are withdrawing their BGP routes while they still have open connections. */
+  /** The nodes that are withdrawing their routes while they still have connections. */
   readonly leaving: ReadonlySet<OnLinkNode>
   readonly #indexByName: ReadonlyMap<string, number>
   readonly #selected = new Map<string, readonly OnLinkNode[]>()
@@ -35,27 +32,25 @@ export class OnLinkNodeSet {
     this.#indexByName = new Map(nodes.map(({ name }, index) => [name, index]))
   }
 
-  /** Returns the node with the given name among the nodes on a network link, if there is one. */
+  /** Returns the on-link node with the given name, if there is one. */
   get(name: string): OnLinkNode | undefined {
     return this.nodes[this.indexOf(name)]
   }
 
-  /**
-   * Returns a node's index in the sorted list of nodes on a network link (`nodes`), or -1 if it is not on that link.
-   */
+  /** Returns a node's index in `nodes`, or -1 if it is not on-link. */
   indexOf(name: string): number {
     return this.#indexByName.get(name) ?? -1
   }
 
-  /** Returns the nodes on a network link that have the given names, without duplicates and sorted by IP address. */
+  /** Returns the on-link nodes with the given names, without duplicates and in address order. */
   resolve(names: Iterable<string>): readonly OnLinkNode[] {
     const indexes = [...new Set(names)].map((name) => this.indexOf(name)).toSorted((a, b) => a - b)
     return indexes.flatMap((index) => this.nodes[index] ?? [])
   }
 
   /**
-   * Returns the nodes on a network link that any of the advertisements selects. The result is cached for all Services
-   * with the same advertisements.
+   * Returns the on-link nodes that any of the advertisements selects. The result is cached for all Services with the
+   * same advertisements.
    */
   filterSelected(
     l2: readonly NodeSelectingAdvertisement[],
@@ -70,10 +65,7 @@ export class OnLinkNodeSet {
     return found
   }
 
-  /**
-   * Returns the given nodes of a network link without those that are withdrawing their BGP routes. The result is cached
-   * per list.
-   */
+  /** Returns the given nodes without those that are leaving. The result is cached per list. */
   excludeLeaving(nodes: readonly OnLinkNode[]): readonly OnLinkNode[] {
     const found = this.#staying.get(nodes) ?? nodes.filter((node) => !this.leaving.has(node))
     this.#staying.set(nodes, found)

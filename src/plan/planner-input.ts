@@ -29,7 +29,7 @@ export type LastResortState = Readonly<{
  * Restrictions on the local node from the moment its memberlist interface loses carrier until it reaches a peer again.
  */
 export type CarrierLossRestrictions = Readonly<{
-  /** Name of the memberlist's network interface, which has lost carrier. */
+  /** Name of the interface that lost carrier. */
   link: string
   /**
    * What the node knows about the other speakers.
@@ -39,12 +39,9 @@ export type CarrierLossRestrictions = Readonly<{
    * - `unreachable`: the attempt to rejoin timed out, and no message from a peer has arrived since.
    */
   peers: 'listed' | 'announcing' | 'unreachable'
-  /** The interfaces on which the node may still answer ARP/NDP during the outage of its memberlist link. */
+  /** The interfaces on which the node may still answer ARP/NDP. */
   intactLinks: readonly string[] | 'all'
-  /**
-   * Interfaces that lost and regained carrier, so that the node may have missed another node's takeover of its
-   * addresses on them. Defaults to none.
-   */
+  /** Interfaces that lost and regained carrier, on which the node may have missed a takeover. Defaults to none. */
   restoredLinks?: readonly string[]
   /** The drain, failback and last-resort state that this node last published to its peers. */
   published?:
@@ -55,9 +52,9 @@ export type CarrierLossRestrictions = Readonly<{
         lastResort?: LastResortState | undefined
       }>
     | undefined
-  /** The subnets in which the node has an address, but only on interfaces that are affected by the link outage. */
+  /** The subnets in which the node has an address, but not on any intact interface. */
   lostNetworks: readonly Cidr[]
-  /** Whether the node must not announce BGP routes because of the outage of its memberlist link. */
+  /** Whether the node must not announce BGP routes. */
   withholdsRoutes: boolean
 }>
 
@@ -100,8 +97,7 @@ export type ClusterState = Readonly<{
    */
   failingHealthChecks?: Pick<ReadonlyMap<HealthCheckKey, ReadonlySet<string>>, 'get'>
   /**
-   * Shared addresses whose Services request different health checks. The Layer 2 election ignores the health checks of
-   * these addresses. Defaults to none.
+   * Shared addresses whose Services have different health checks, which Layer 2 therefore ignores. Defaults to none.
    */
   mixedHealthChecks?: Pick<SharedIpHealthCheckMismatchIndex, 'has'>
   /** The state that each speaker has published. For a node without an entry, it is derived from the Node. */
@@ -119,18 +115,18 @@ export type ClusterState = Readonly<{
    */
   legacySpeakers?: ReadonlySet<string>
   /**
-   * Each node's state for the delayed return of Layer 2 addresses (failback). It is absent if any speaker in the
-   * memberlist runs without --l2-failback, in which case a returning node takes its addresses back immediately.
+   * Failback state by node. It is absent if any speaker in the memberlist runs without --l2-failback, in which case a
+   * returning node preempts immediately.
    */
   failback?: ReadonlyMap<string, FailbackState> | undefined
   /** Nodes that have no established BGP session and therefore announce no routes. Defaults to none. */
   noBgpSession?: ReadonlySet<string>
   /**
-   * The Services that at most one cluster may announce at a time (single-active) and that the fleet controller
-   * currently permits the local node to announce, by `namespace/name`. If absent, the Services' annotations decide.
+   * The single-active Services that the local node currently has a permit to announce, by `namespace/name`. If absent,
+   * the Services' annotations decide.
    */
   permits?: Pick<ReadonlySet<string>, 'has'>
-  /** The restrictions on the local node's announcements, which are set while its memberlist interface has an outage. */
+  /** Set while the local node's memberlist interface has an outage. */
   linkOutage?: CarrierLossRestrictions | undefined
   /**
    * The links on which the address of a Service is probed during that outage without any other host answering, by

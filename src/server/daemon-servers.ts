@@ -59,10 +59,10 @@ export type DaemonServersOptions = MetricsAndAdminSources &
   }>
 
 export type DaemonServers = Readonly<{
-  /** The ports to which the daemon's HTTP servers are bound; null for a server that is disabled. */
+  /** The bound ports; null for a server that is disabled. */
   healthPort: number | null
   metricsPort: number | null
-  /** The path of the daemon's Unix socket for the admin API, or an abstract socket name that starts with NUL. */
+  /** The path of the local socket, or an abstract name that starts with NUL. */
   socketPath: string | null
   /** Returns one message for each port of a speaker that another process is using. */
   portConflicts: () => readonly string[]
@@ -72,8 +72,8 @@ export type DaemonServers = Readonly<{
 /** The port on which MetalLB 0.16 serves metrics over HTTPS. On other ports, existing guides expect plain HTTP. */
 const HTTPS_METRICS_PORT = 9120
 /**
- * The default ports of a daemon's HTTP servers in a cluster. With --manifests no port is opened by default, because
- * several daemons may share a machine.
+ * The default ports in a cluster. With --manifests no port is opened by default, because several daemons may share a
+ * machine.
  */
 const DEFAULT_METRICS_PORT = 7472
 const DEFAULT_HEALTH_PORT = 17_472

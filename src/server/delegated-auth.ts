@@ -40,15 +40,9 @@ type CacheEntry = { readonly decision: Promise<AccessDecision>; readonly expires
 export class DelegatedAuthorizer {
   readonly #api: KubeApi
   readonly #clock: Clock
-  /**
-   * Cached authorization decisions, oldest first. The key is a digest of the bearer token and the URL path, so that no
-   * token is stored.
-   */
+  /** Cached decisions, oldest first. The key is a digest of the token and path, so that no token is stored. */
   readonly #cache = new Map<string, CacheEntry>()
-  /**
-   * The number of in-flight authentication and authorization reviews at the API server, by the source address of the
-   * HTTP client.
-   */
+  /** The number of in-flight reviews, by source address. */
   readonly #inFlightReviews = new Map<string, number>()
 
   constructor(api: KubeApi, clock: Clock) {

@@ -20,10 +20,7 @@ export type RequestHandler = (request: IncomingMessage, path: string) => HttpRes
  */
 export type MutatingRequestHandler = (method: string, path: string) => HttpResponse | Promise<HttpResponse> | null
 
-/**
- * Number of characters of an HTTP response that are generated before yielding to the event loop, which is a few
- * milliseconds of work.
- */
+/** Number of characters that are generated before yielding to the event loop, which is a few milliseconds of work. */
 const SLICE_CHARACTERS = 65_536
 
 /** Builds a one-line text/plain HTTP response. */

@@ -99,10 +99,7 @@ export async function listen(
   return { port, close: () => closeServer(server) }
 }
 
-/**
- * Shuts down an HTTP server: closes idle connections at once and active ones after 500 ms. Resolves when no connection
- * is left.
- */
+/** Closes idle connections at once and the others after 500 ms. Resolves when no connection is left. */
 async function closeServer(server: Server | SecureServer): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   server.close(() => resolve())

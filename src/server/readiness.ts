@@ -5,8 +5,8 @@
  */
 export class ReadinessChecks {
   /**
-   * The daemon's readiness checks by condition name, in order of first use. Each returns the reason why the daemon is
-   * not ready, or null if the condition is met.
+   * The checks by condition name, in order of first use. Each returns the not-ready reason, or null if the condition is
+   * met.
    */
   readonly #conditions = new Map<string, () => string | null>()
 

@@ -18,23 +18,19 @@ import { checkFileSafety, NOFOLLOW_NONBLOCK_OPEN_FLAGS, type RunDirectory } from
 /** Number of log entries that are retained when the in-memory buffer is trimmed, about 300 kB. */
 const MAX_ENTRIES = 1000
 /**
- * Maximum length in characters of a log line that the flight recorder keeps. Longer lines, which a malicious message
- * could cause, are dropped.
+ * Maximum length of a recorded line in characters. Longer lines, which a malicious message could cause, are dropped.
  */
 const MAX_LINE_LENGTH = 4096
-/**
- * Size in bytes at which the file of recent log entries is rotated. One old file is kept, so the disk holds about twice
- * this amount.
- */
+/** File size in bytes at which the file is rotated. One old file is kept, so the disk holds about twice this amount. */
 const ROTATE_AT_BYTES = 524_288
 /**
- * Maximum size in bytes of a log history file that is read back after a restart. A file can exceed ROTATE_AT_BYTES by
- * the lines of one flush interval; a file above this limit was not written by the flight recorder.
+ * Maximum size in bytes of a file that is read back. A file can exceed ROTATE_AT_BYTES by the lines of one flush
+ * interval; a file above this limit was not written by the recorder.
  */
 const MAX_FILE_BYTES = 16 * ROTATE_AT_BYTES
 /**
- * Interval in milliseconds at which the daemon's recent log entries are written to disk. A crash loses the entries of
- * this interval, and a shorter one would mean more writes.
+ * Interval in milliseconds between writes to disk. A crash loses the entries of this interval, and a shorter one would
+ * mean more writes.
  */
 const FLUSH_INTERVAL_MS = 200
 const APPEND_FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | NOFOLLOW_NONBLOCK_OPEN_FLAGS
@@ -73,9 +69,7 @@ export class RecentLogBuffer {
     }
   }
 
-  /**
-   * Builds the response of /api/v1/history: the daemon's recent log entries, oldest first, and where they are stored.
-   */
+  /** Builds the response of /api/v1/history: where the entries are stored, and the entries themselves, oldest first. */
   buildResponse(): Readonly<Record<string, unknown>> {
     const storage =
       this.#memoryOnlyReason === null
@@ -89,9 +83,7 @@ export class RecentLogBuffer {
     return this.#lines.filter((line) => line.includes(text)).map(tryParseJson)
   }
 
-  /**
-   * Flushes the flight recorder's buffered log entries to disk. Resolves when they are written or the write has failed.
-   */
+  /** Flushes the buffered entries to disk. Resolves when they are written or the write has failed. */
   async close(): Promise<void> {
     this.#timer?.cancel()
     this.#timer = null
@@ -137,7 +129,7 @@ export class RecentLogBuffer {
     }
   }
 
-  /** Loads the recent log entries that the daemon's previous process saved to disk. */
+  /** Loads the entries that the previous process wrote. */
   #loadPrevious(path: string): void {
     try {
       const [old, latest] = [readRecorderFile(`${path}.old`), readRecorderFile(path)]
@@ -187,10 +179,7 @@ async function appendToFile(path: string, text: string): Promise<void> {
   }
 }
 
-/**
- * Returns whether a line of the flight recorder's log file is a complete JSON entry. A crash can leave a truncated
- * line.
- */
+/** Returns whether a line is a complete JSON entry. A crash can leave a truncated line. */
 function isCompleteEntry(line: string): boolean {
   return isRecord(tryParseJson(line))
 }

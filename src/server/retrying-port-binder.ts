@@ -71,7 +71,7 @@ export class RetryingPortBinder {
     this.#log = log
   }
 
-  /** Returns one message for each port that the speaker cannot bind because another process is still using it. */
+  /** Returns one message for each port that another process is still using. */
   listConflicts(): readonly string[] {
     return [...this.#conflicts.values()]
   }

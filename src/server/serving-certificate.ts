@@ -89,11 +89,9 @@ type CertificateWatchOptions = Readonly<{
   directory: string
   clock: Clock
   log: Log
-  /** Called with the first usable TLS serving certificate and with each new one. */
+  /** Called with the first usable certificate and with each new one. */
   onChange(certificate: TlsKeyPair): void
-  /**
-   * Called with the error if there is no usable TLS serving certificate at startup, and with null once there is one.
-   */
+  /** Called with the error if there is no usable certificate at startup, and with null once there is one. */
   onState(notReadyReason: string | null): void
 }>
 

@@ -7,9 +7,9 @@
 export type TlsFlags = Readonly<{
   /** The minimum TLS version: '', VersionTLS12 or VersionTLS13. */
   minVersion: string
-  /** TLS cipher suites by their Go names; empty for the default suites. */
+  /** Cipher suites by their Go names; empty for the default. */
   cipherSuites: readonly string[]
-  /** The TLS curves as Go CurveIDs in string form, in order of preference; empty for the default curves. */
+  /** Go CurveIDs as strings, in order of preference; empty for the default. */
   curves: readonly string[]
 }>
 
@@ -20,7 +20,7 @@ export type TlsFlagsParseResult =
   | Readonly<{ ok: true; settings: TlsSettings }>
   | Readonly<{
       ok: false
-      /** An error message that names the invalid --tls-* flag. */
+      /** An error message that names the invalid flag. */
       message: string
     }>
 

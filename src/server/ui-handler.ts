@@ -12,16 +12,11 @@ import { readUiHtml, UI_MISSING_MESSAGE } from './ui-asset.ts'
 /** Computes the response of an admin API endpoint. `url` includes the query string. */
 export type ServeEndpointFn = (name: ClusterAdminEndpoint, url: string) => Promise<HttpResponse>
 
-/** Time in milliseconds for which the web UI's server caches an admin API response. */
+/** Time in milliseconds for which a response is cached. */
 const CACHE_TTL_MS = 1000
-/**
- * Time in milliseconds for which the web UI's server caches a response that requires the API server to search Events.
- */
+/** Time in milliseconds for which a response is cached if it requires the API server to search Events. */
 const EVENTS_CACHE_TTL_MS = 10_000
-/**
- * HTTP security headers of the web UI. The HTML contains its own Content Security Policy, but framing can be forbidden
- * only in a response header.
- */
+/** The HTML contains its own Content Security Policy, but framing can be forbidden only in a response header. */
 const SECURITY_HEADERS = {
   'Cache-Control': 'no-store',
   'Content-Security-Policy': "frame-ancestors 'none'",

@@ -7,10 +7,7 @@ import type { Log } from '../lib/log.ts'
 import { getNeighborProtocol } from '../net/neighbor-fast-path.ts'
 import type { SkipReason } from '../plan/skip-reason.ts'
 
-/**
- * The speaker's decision whether to announce one Service over one protocol (Layer 2 or BGP), as input for the decision
- * log.
- */
+/** The planner's result for one Service and one protocol. */
 type DecisionInput =
   | Readonly<{ announce: true; ips: readonly string[] }>
   | Readonly<{ announce: false; reason: SkipReason; message: string; outrankedBy?: string | null | undefined }>
@@ -48,9 +45,8 @@ export class AnnounceDecisionLog {
   }
 
   /**
-   * Yields the Services for which one of `nodes` outranks this node in the Layer 2 election. They include every Service
-   * that this node takes over if one of those nodes fails. `candidates` restricts the Services to check; null checks
-   * all.
+   * Yields the Services for which one of `nodes` outranks this node. They include every Service that this node takes
+   * over if one of those nodes fails. `candidates` restricts the Services to check; null checks all.
    */
   *listDeferredTo(nodes: ReadonlySet<string>, candidates: readonly string[] | null): Generator<string> {
     for (const key of candidates ?? this.#decisions.keys())
@@ -62,17 +58,13 @@ export class AnnounceDecisionLog {
     return [...this.#decisions].flatMap(([key, { ips }]) => (ips.length > 0 ? [key] : []))
   }
 
-  /**
-   * Number of the speaker's announcement decisions so far that differed from the previous decision for the same
-   * Service.
-   */
+  /** Number of decisions so far that differed from the previous decision for the same Service. */
   get changeCount(): number {
     return this.#changeCount
   }
 
   /**
-   * Records whether this node announces a Service over one protocol (Layer 2 or BGP). A null input means that no
-   * advertisement of that protocol selects the Service.
+   * Records a decision for a Service. A null input means that no advertisement of this protocol selects the Service.
    */
   record(key: string, input: DecisionInput | null): void {
     const before = this.#decisions.get(key)
@@ -83,7 +75,7 @@ export class AnnounceDecisionLog {
     this.#logChange(key, before, now)
   }
 
-  /** Records in the speaker's log of announcement decisions that a Service was deleted. */
+  /** Records that the Service was deleted. */
   recordDeletion(key: string): void {
     const before = this.#decisions.get(key)
     this.#decisions.delete(key)

@@ -24,7 +24,7 @@ export type PlannedService = Readonly<{
  * it.
  */
 export interface AnnounceDecisionObserver {
-  /** Called each time the speaker computes the announcement plan of a Service, even if the plan is unchanged. */
+  /** Called each time a Service is planned, even if its plan is unchanged. */
   onPlanned(planned: PlannedService): void
   /** Called when speakers join, leave or change their metadata. Only the affected Services are replanned. */
   onMembersChanged(): void

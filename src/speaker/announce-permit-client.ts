@@ -34,15 +34,12 @@ type AnnounceLeaseClientOptions = Readonly<{
   /** Namespace in which MetalLB runs. */
   namespace: string
   /**
-   * Whether a Service's own annotation may name the issuer of its announce leases (time-limited permissions to
-   * announce). This is safe with --manifests, where the author of the files also controls the MetalLB namespace.
+   * Whether each Service's annotation names its issuer. This is safe with --manifests, where the author of the files
+   * also controls the MetalLB namespace.
    */
   trustsAnnotations: boolean
   send: SendRequest
-  /**
-   * Closes the idle UDP sockets to the issuers of announce leases, and returns the number that remain open. It is
-   * called once a second.
-   */
+  /** Closes idle sockets and returns the number that remain open. It is called once a second. */
   closeIdle?(): number
   clock: Clock
   /** Returns milliseconds on a monotonic clock that keeps running while the machine is suspended. */
@@ -54,20 +51,14 @@ type AnnounceLease = {
   annotation: string
   expiresAtMs: number
   isValid: boolean
-  /**
-   * Send times of the latest request for a lease to announce a Service, and of the latest request that received a
-   * signed response.
-   */
+  /** Send times of the latest request, and of the latest request that received a signed response. */
   lastRequestMs: number
   lastAnsweredRequestMs: number
 }
 type PendingRequest = Readonly<{ service: string; request: Buffer; issuer: PermitIssuer; sentMs: number }>
 
 const RENEW_INTERVAL_MS = 1000
-/**
- * Timeout for a fleet controller's response to a request for a lease to announce a Service. Responses that arrive later
- * are ignored.
- */
+/** Responses that arrive later than this are ignored. */
 const RESPONSE_TIMEOUT_MS = 3000
 /**
  * Maximum number of requests for announce leases (time-limited permissions to announce a Service) per namespace and
@@ -75,8 +66,8 @@ const RESPONSE_TIMEOUT_MS = 3000
  */
 export const MAX_NAMESPACE_PERMIT_REQUESTS_PER_SECOND = 64
 /**
- * Time after a signed response during which a Service's announce lease (its time-limited permission to announce) is
- * renewed ahead of other leases. The window outlasts a change of the fleet controller's leader.
+ * Services that received a signed response within this time are renewed first. The window outlasts a change of the
+ * fleet controller's leader.
  */
 const PRIORITY_WINDOW_MS = 60_000
 const NEVER_MS = Number.MIN_SAFE_INTEGER
@@ -87,24 +78,13 @@ const NEVER_MS = Number.MIN_SAFE_INTEGER
  */
 export class AnnouncePermitClient {
   readonly #options: AnnounceLeaseClientOptions
-  /**
-   * This node's announce leases (time-limited permissions to announce a Service), by Service key (`namespace/name`).
-   */
+  /** Leases by Service key (`namespace/name`). */
   readonly #leases = new Map<string, AnnounceLease>()
-  /**
-   * The speaker's unanswered requests for announce leases (time-limited permissions to announce a Service), keyed by
-   * nonce.
-   */
+  /** Outstanding requests by nonce. */
   readonly #pending = new Map<string, PendingRequest>()
-  /**
-   * Per-namespace count of the requests for announce leases (time-limited permissions to announce a Service) sent since
-   * the last timer tick.
-   */
+  /** Per-namespace count of the requests sent since the last tick. */
   readonly #quota = new TenantQuota(MAX_NAMESPACE_PERMIT_REQUESTS_PER_SECOND)
-  /**
-   * The issuer of announce leases (time-limited permissions to announce a Service) that the ConfigMap names, or null if
-   * there is none.
-   */
+  /** The issuer named by the ConfigMap, or null if there is none. */
   #issuer: PermitIssuer | null = null
   #timer: Timer | null = null
   #listener: (service: string) => void = () => {}
@@ -113,25 +93,19 @@ export class AnnouncePermitClient {
     this.#options = options
   }
 
-  /**
-   * Returns whether this node holds a valid lease, the fleet controller's time-limited permission, to announce the
-   * Service.
-   */
+  /** Returns whether this node holds a valid announce lease for the Service. */
   has(service: string): boolean {
     return this.#leases.get(service)?.isValid ?? false
   }
 
-  /**
-   * Sets the listener that is called with a Service's key when this node's time-limited lease to announce the Service
-   * is granted or expires.
-   */
+  /** Sets the listener that is called with a Service's key when its lease is granted or expires. */
   onChange(listener: (service: string) => void): void {
     this.#listener = listener
   }
 
   /**
-   * Updates the issuer of announce leases (time-limited permissions to announce a Service) from a watch event. Returns
-   * true if the event is about the ConfigMap that names the issuer, and false for any other object.
+   * Updates the issuer from a watch event. Returns true if the event is about the issuer ConfigMap, and false for any
+   * other object.
    */
   apply(event: ObjectWatchEvent): boolean {
     const text = readPermitIssuer(event, this.#options.namespace)
@@ -142,8 +116,8 @@ export class AnnouncePermitClient {
   }
 
   /**
-   * Starts or stops requesting the time-limited leases that this node needs to announce a Service. `annotation` is the
-   * value of `fleet.metallb.io/permits`, or undefined if the Service needs no lease or was deleted.
+   * Starts or stops requesting leases for a Service. `annotation` is the value of `fleet.metallb.io/permits`, or
+   * undefined if the Service needs no lease or was deleted.
    */
   track(service: string, annotation: string | undefined): void {
     if (annotation === undefined) return void this.#leases.delete(service)
@@ -165,8 +139,7 @@ export class AnnouncePermitClient {
   }
 
   /**
-   * Handles an untrusted UDP datagram. If it is a correctly signed response to an outstanding request, it extends this
-   * node's time-limited lease to announce a Service.
+   * Handles an untrusted datagram, and extends a lease if it is a correctly signed response to an outstanding request.
    */
   handleResponse(response: Buffer): void {
     const nonce = response.toString('hex', 0, PERMIT_NONCE_BYTES)

@@ -11,8 +11,8 @@ import type { Log } from '../lib/log.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
 
 /**
- * Idle timeout of a UDP socket to an issuer of announce leases. The socket is closed after sending nothing, or
- * receiving nothing, for this long. Its replacement selects the source address again.
+ * A socket is closed after sending nothing, or receiving nothing, for this long. Its replacement selects the source
+ * address again.
  */
 const IDLE_TIMEOUT_MS = 5000
 
@@ -23,10 +23,7 @@ export type AnnouncePermitSocketPoolOptions = Readonly<{
   onResponse(response: Buffer): void
 }>
 
-/**
- * The UDP socket to one fleet controller that issues announce leases. `pending` queues lease requests until the socket
- * is connected, and is null afterwards.
- */
+/** The socket for one issuer. `pending` queues requests until the socket is connected, and is null afterwards. */
 type Connection = { readonly socket: Socket; pending: Buffer[] | null; sentMs: number; receivedMs: number }
 
 /**
@@ -35,17 +32,14 @@ type Connection = { readonly socket: Socket; pending: Buffer[] | null; sentMs: n
  */
 export class AnnouncePermitSocketPool {
   readonly #options: AnnouncePermitSocketPoolOptions
-  /** The UDP connections to the fleet controllers that issue announce leases, by issuer address. */
+  /** Connections by issuer address. */
   readonly #connections = new Map<string, Connection>()
 
   constructor(options: AnnouncePermitSocketPoolOptions) {
     this.#options = options
   }
 
-  /**
-   * Sends a request for a time-limited lease to announce a Service to a fleet controller over UDP, without a delivery
-   * guarantee. The sockets do not keep the process alive.
-   */
+  /** Sends a lease request over UDP, without a delivery guarantee. The sockets do not keep the process alive. */
   send(request: Buffer, to: Ip): void {
     const address = formatIp(to)
     const connection = this.#connections.get(address) ?? this.#connect(to)
@@ -54,10 +48,7 @@ export class AnnouncePermitSocketPool {
     else connection.socket.send(request, (error) => error && this.#close(address, connection))
   }
 
-  /**
-   * Closes the idle UDP sockets to the issuers of announce leases, which also discards their unsent requests. Returns
-   * the number of sockets that stay open.
-   */
+  /** Closes the idle sockets, which also discards their unsent requests. Returns the number of sockets that stay open. */
   closeIdle(): number {
     const nowMs = this.#options.clock.monotonicMs()
     for (const [address, connection] of this.#connections) {

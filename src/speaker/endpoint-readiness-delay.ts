@@ -25,15 +25,12 @@ const LOCAL = { externalTrafficPolicy: 'Local' } as const
 export class EndpointReadinessDelay {
   readonly #clock: Clock
   readonly #onExpired: (key: string) => void
-  /**
-   * The timers that keep a node's endpoints marked as terminating until kube-proxy has caught up, by Service key and
-   * then by node name.
-   */
+  /** Delay timers by Service key and then by node name. */
   readonly #timers = new Map<string, Map<string, Timer>>()
 
   /**
-   * Creates the tracker that keeps a node's endpoints marked as terminating until kube-proxy has switched to a newly
-   * ready Pod. `onExpired` is called with the key (`namespace/name`) of a Service that must be replanned.
+   * Creates the delay tracker. `onExpired` is called with the key (`namespace/name`) of a Service that must be
+   * replanned.
    */
   constructor(clock: Clock, onExpired: (key: string) => void) {
     this.#clock = clock
@@ -41,8 +38,8 @@ export class EndpointReadinessDelay {
   }
 
   /**
-   * Compares a Service's endpoints before and after a change. For each node that no longer has only terminating
-   * endpoints, it starts the delay that lets kube-proxy switch to the new Pod.
+   * Compares a Service's endpoints before and after a change, and starts the delay for each node that no longer has
+   * only terminating endpoints.
    */
   update(key: string, before: readonly Endpoint[], now: readonly Endpoint[]): void {
     const candidates = findNodesWithOnlyTerminatingEndpoints(LOCAL, before, {})
@@ -53,10 +50,7 @@ export class EndpointReadinessDelay {
       this.#start(key, node)
   }
 
-  /**
-   * Returns a Service's endpoints, with those on some nodes still marked as terminating. These are the nodes whose
-   * kube-proxy may not yet have switched to a newly ready Pod.
-   */
+  /** Returns the endpoints, with those on the delayed nodes marked as terminating. */
   apply(key: string, endpoints: readonly Endpoint[]): readonly Endpoint[] {
     const nodes = this.#timers.get(key)
     if (!nodes) return endpoints

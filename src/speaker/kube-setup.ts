@@ -63,18 +63,18 @@ const RESTORE_TIMEOUT_MS = 2000
  */
 export type SpeakerEnvironment = Readonly<{
   /**
-   * The speaker's Kubernetes client. It is null if the speaker reads a directory of manifests, in which case all
-   * optional functions of the speaker's environment are unset.
+   * The Kubernetes client. It is null for a manifest directory, in which case all optional functions of this type are
+   * unset.
    */
   api: KubeApi | null
   /** Namespace from which metallb.io objects are read. */
   namespace: string
   source: ObjectSource
-  /** Creates the component that discovers the addresses of other speakers for joining the memberlist. */
+  /** Creates the discovery that finds peer speakers. */
   discover: (options: SpeakerDiscoveryOptions) => SpeakerDiscovery
   /** Reports to the cluster why this speaker cannot start yet. */
   reportStartupError?: (reason: string) => void
-  /** Reads the last known good MetalLB configuration that was stored before this speaker process started. */
+  /** Reads the last known good configuration that was stored before this process started. */
   loadLastGoodConfig?: () => Promise<string | null>
   /** Returns whether the speaker DaemonSet was deleted, so that no replacement speaker will start on this node. */
   isDaemonSetDeleted?: () => Promise<boolean>
@@ -82,8 +82,8 @@ export type SpeakerEnvironment = Readonly<{
   isLastAgent?: (timeoutMs?: number) => Promise<boolean | null>
   acceptedOpenWithoutCapabilities?: BgpSessionReconcilerOptions['acceptedOpenWithoutCapabilities']
   /**
-   * Creates the reporter that writes the speaker's status objects and Events to the API server. Start it once the
-   * speaker announces.
+   * Creates the reporter that writes the state of the components to the API server. Start it once the speaker
+   * announces.
    */
   createReporter?: (components: SpeakerComponents) => Startable
 }>
@@ -272,8 +272,7 @@ function createDrainCounter(
 }
 
 /**
- * Starts the speaker's diagnostic checks of its node, which rerun whenever the links, the memberlist, the BGP sessions
- * or the configuration change.
+ * Starts the node checks, which rerun whenever the links, the memberlist, the BGP sessions or the configuration change.
  */
 function startNodeCheck(
   components: SpeakerComponents,

@@ -12,29 +12,20 @@
 import type { AnnounceProtocol } from './announce-decision-log.ts'
 
 export type LifecycleState = Readonly<{
-  /**
-   * The speaker's lifecycle phase. `syncing` waits for the initial list of Kubernetes objects, and `joining` waits for
-   * the memberlist.
-   */
+  /** `syncing` waits for the initial list of objects, and `joining` for the memberlist. */
   phase: 'syncing' | 'joining' | 'running' | 'stopping'
-  /**
-   * The speaker's progress in recovering from a process pause, during which other nodes may have taken over this node's
-   * addresses.
-   */
+  /** Progress after a pause, during which other nodes may have taken over this node's addresses. */
   recovery: 'none' | 'resyncing' | 'replanning'
-  /** Counts the pauses of the speaker process, so that a resync that began before the latest pause can be ignored. */
+  /** Counts the pauses, so that a resync that began before the latest pause can be ignored. */
   pauseCount: number
-  /** The protocols (Layer 2, BGP) over which the speaker has not started announcing yet. */
+  /** The protocols that have not started announcing yet. */
   pendingProtocols: readonly AnnounceProtocol[]
 }>
 
-/**
- * The speaker lifecycle event that reports that every Service is planned and that no startup condition keeps the
- * speaker from announcing.
- */
+/** Reports that every Service is planned and that the readiness gate is open. */
 type PlannedEvent = Readonly<{
   type: 'planned'
-  /** The protocols (Layer 2, BGP) that have not started announcing yet and that have a valid configuration. */
+  /** The pending protocols that have a valid configuration. */
   configuredProtocols: readonly AnnounceProtocol[]
   /** Whether the ARP/NDP responder is suspended because the speaker process was paused. */
   isResponderSuspended: boolean
@@ -84,9 +75,8 @@ export function advanceLifecycle(state: LifecycleState, event: LifecycleEvent): 
 }
 
 /**
- * Ends the speaker's recovery from a process pause and starts the protocols (Layer 2, BGP) that are ready. A protocol
- * without a valid configuration must not start: peer speakers that still run an earlier valid one would hand addresses
- * to a node that cannot announce them.
+ * Ends a recovery and starts the protocols that are ready. A protocol without a valid configuration must not start:
+ * peer speakers that still run an earlier valid one would hand addresses to a node that cannot announce them.
  */
 function completePlan(state: LifecycleState, event: PlannedEvent): LifecycleTransition {
   const isResuming = state.recovery === 'replanning'

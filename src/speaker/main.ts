@@ -168,8 +168,8 @@ function createLiveApiSources(
 }
 
 /**
- * Returns the speaker's main task, which announces the Services on start and withdraws them on stop. It may be stopped
- * while the start is still waiting for the API server.
+ * Returns a task that announces on start and withdraws on stop. It may be stopped while the start is still waiting for
+ * the API server.
  */
 function createAnnouncer(
   { speaker, l2Prober, dataPathProber, dataPathReporter, nftables }: SpeakerComponents,

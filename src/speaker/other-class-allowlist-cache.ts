@@ -10,9 +10,8 @@ export class OtherClassAddressAllowlistCache {
   #approvals: ReadonlySet<string> = new Set()
 
   /**
-   * Applies a watch event for the ConfigMap in which the controller approves addresses for Services of other load
-   * balancer classes, and returns the addresses whose approvals changed. Deletions are ignored, because the controller
-   * recreates the ConfigMap and no address may be withdrawn in the meantime.
+   * Applies a watch event for the approvals ConfigMap and returns the addresses whose approvals changed. Deletions are
+   * ignored, because the controller recreates the ConfigMap and no address may be withdrawn in the meantime.
    */
   apply({ type, object }: ObjectWatchEvent): readonly string[] {
     if (type === 'deleted') return []
@@ -22,8 +21,8 @@ export class OtherClassAddressAllowlistCache {
   }
 
   /**
-   * Returns whether the controller has approved the use of an address (in canonical form) by a Service
-   * (`namespace/name`) of another load balancer class.
+   * Returns whether a Service (`namespace/name`) of another load balancer class is approved to use the address (in
+   * canonical form).
    */
   isAllowed(service: string, address: string): boolean {
     return this.#approvals.has(formatApprovedAddressEntry(service, address))

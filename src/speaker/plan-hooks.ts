@@ -12,17 +12,11 @@ import type { CachedService } from './service-cache.ts'
  * announce.
  */
 export interface PlanObserver {
-  /**
-   * Receives the Layer 2 and BGP announcement plans of one Service. The Service is replanned when a memberlist change
-   * affects a dependency that is recorded in `context`.
-   */
+  /** Receives the plans of one Service. Dependencies recorded in `context` cause replanning on membership changes. */
   onServicePlanned(service: CachedService, plans: ServicePlans, context: Omit<PlanContext, 'node'>): void
   /** Reports that the Service with the key `namespace/name` was deleted, or is no longer handled by this speaker. */
   onServiceDeleted(key: string): void
-  /**
-   * Reports that the speaker has planned the announcements of every Service. It is not called before the speaker has
-   * joined the memberlist.
-   */
+  /** Reports that every Service is planned. It is not called before the speaker has joined the memberlist. */
   onAllPlanned(cluster: ClusterState): void
   /** Registers a listener that replans all Services. The observer calls it when one of its inputs has changed. */
   onReplanNeeded(listener: () => void): void
@@ -34,10 +28,7 @@ export interface PlanObserver {
  */
 export interface StartupAnnouncementGate {
   isOpen(): boolean
-  /**
-   * Resolves when the startup condition is met and the speaker may announce. Resolves immediately if not all Services
-   * have been planned yet (`onAllPlanned`), so startup cannot hang.
-   */
+  /** Resolves when the gate is open. Resolves immediately before the first `onAllPlanned`, so startup cannot hang. */
   waitUntilOpen(): Promise<void>
 }
 

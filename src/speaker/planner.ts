@@ -67,9 +67,7 @@ export class ServicePlanner {
     return plans
   }
 
-  /**
-   * Drops the state that the speaker's announcement planner keeps for a deleted Service. `key` is its `namespace/name`.
-   */
+  /** Drops the state of a deleted Service. `key` is its `namespace/name`. */
   forget(key: string): void {
     this.#modelByService.delete(key)
     this.#terminating.delete(key)

@@ -47,9 +47,7 @@ export type SpeakerStateView = Readonly<{
   reportsBgp(service: string): boolean
   /** Returns another node that is known to advertise the Service's routes to a BGP peer, or null if there is none. */
   findOtherBgpSender(service: string): string | null
-  /**
-   * Returns the Service's addresses that this node verifies with ARP/NDP probes. Each call runs two Layer 2 elections.
-   */
+  /** Returns the Service's addresses that this node probes with ARP/NDP. It runs two elections. */
   listProbeTargets(service: string): readonly L2ProbeTarget[]
   /** Returns the announcements of the Service whose data path this node probes. */
   listDataPathAssignments(service: string): readonly DataPathAssignment[]
@@ -67,10 +65,7 @@ export type SpeakerStateView = Readonly<{
   conflicts: AddressConflictStats
 }>
 
-/**
- * The speaker state that is used to answer queries about announcement plans. `cluster` is null until the speaker has
- * planned for the first time.
- */
+/** The speaker state on which plan queries run. `cluster` is null before the first plan. */
 type SpeakerState = Readonly<{
   cluster: ClusterState | null
   dependencies: PlanDependencyIndex
@@ -118,9 +113,8 @@ function* listLeaders({ cluster, serviceCache }: SpeakerState): Generator<Addres
 type PlanQuery<Result> = (...args: Parameters<typeof isBgpStatusReporter>) => Result
 
 /**
- * Runs a query about the announcement plan of the Service with the given key, or returns null if the Service is
- * unknown. The nodes on which the result depends are recorded, so that the Service is replanned when the result may
- * change.
+ * Runs a plan query for the Service with this key, or returns null if the Service is unknown. The query's dependencies
+ * are recorded, so the Service is replanned when the result may change.
  */
 function runQuery<Result>(
   key: string,

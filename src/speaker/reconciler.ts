@@ -52,21 +52,19 @@ export type SpeakerOptions = Readonly<{
   /** Name of the local Node. */
   node: string
   ignoreExcludeLabel: boolean | null
-  /** Whether the speaker moves its announcements to other nodes when its Node is cordoned (--drain-on-cordon). */
+  /** Value of --drain-on-cordon. */
   drainOnCordon: boolean
   /**
    * The memberlist. Without it, every Node is assumed to have a live speaker, as in MetalLB with memberlist disabled.
    */
   membership?: SpeakerMembership | null
   /**
-   * Whether this node is unable to reply to ARP/NDP. It is used only if the memberlist is disabled, because
-   * `membership` has its own copy of the setting.
+   * Whether this node is unable to reply to ARP/NDP. It is used only without `membership`, which has a separate copy.
    */
   l2Disabled?: boolean
   /**
-   * Whether nodes with ready endpoints are preferred to those with only terminating ones (--prefer-ready-endpoints,
-   * true by default). It is used only if the memberlist is disabled, because `membership` has its own copy of the
-   * setting.
+   * Value of --prefer-ready-endpoints, true by default. It is used only without `membership`, which has a separate
+   * copy.
    */
   prefersReady?: boolean
   /**
@@ -76,10 +74,7 @@ export type SpeakerOptions = Readonly<{
   loadLastGoodConfig?: (() => Promise<string | null>) | undefined
   /** The BGP announcer. Without it, nothing is announced over BGP. */
   bgpAnnouncer?: BgpAnnouncer
-  /**
-   * The client that obtains time-limited permissions to announce from the fleet controller. Without it, no Service of a
-   * single-active (`strict`) GlobalService is announced.
-   */
+  /** The announce lease client. Without it, no Service of a single-active (`strict`) GlobalService is announced. */
   permits?: AnnouncePermitClient
   /** Tracks other hosts that claim addresses which this node announces. */
   conflicts?: AddressConflictStats & Pick<AnnounceDecisionObserver, 'onPlanned'>
@@ -115,10 +110,10 @@ export class Speaker {
   #pendingEvents: ObjectWatchEvent[] = []
   #membersStale = false
   #clusterStale = false
-  /** The snapshot of the memberlist from which the speaker built its current cluster state. */
+  /** The member view from which the current cluster state was built. */
   #memberView: MembershipView | null = null
   #lifecycle = INITIAL_LIFECYCLE
-  /** The relist of Kubernetes objects that the speaker started after its process was last paused for a long time. */
+  /** The relist that was started after the most recent long pause. */
   #relisting: Promise<void> = Promise.resolve()
   /** Whether the warning about the missing local Node has been logged. */
   #isNodeMissing = false
@@ -158,8 +153,8 @@ export class Speaker {
   }
 
   /**
-   * Starts the speaker: syncs the Kubernetes objects, joins the memberlist and plans all Services. Resolves when this
-   * node announces everything that it should.
+   * Syncs the objects, joins the memberlist and plans all Services. Resolves when this node announces everything that
+   * it should.
    */
   async start(): Promise<void> {
     await this.#options.source.start({
@@ -244,8 +239,8 @@ export class Speaker {
   }
 
   /**
-   * The first configuration error that keeps the speaker waiting for a valid configuration (`configured`). It is ''
-   * before any configuration is read, and null once a configuration has been valid.
+   * The first error that keeps `configured` from resolving. It is '' before any configuration is read, and null once a
+   * configuration has been valid.
    */
   get blockingError(): string | null {
     return this.#configuration.getBlockingError(this.#options.node)
@@ -279,8 +274,8 @@ export class Speaker {
   }
 
   /**
-   * Stops the speaker: hands this node's addresses over to other nodes, then withdraws all announcements. Resolves when
-   * the source of Kubernetes objects, which may still have data to write, has stopped too.
+   * Hands this node's addresses over to other nodes, then withdraws all announcements. Resolves when the object source,
+   * which may still have to write, has stopped too.
    */
   async stop(): Promise<void> {
     const { membership, bgpAnnouncer, responder } = this.#options
@@ -334,7 +329,7 @@ export class Speaker {
     if (drainUpdate !== null) for (const observer of this.#observers) observer.onDrainChanged?.(drainUpdate.result)
   }
 
-  /** Advances the speaker's lifecycle state machine and runs the effects of the transition. */
+  /** Advances the lifecycle and runs the effects of the transition. */
   #dispatch(event: LifecycleEvent): void {
     const { membership, bgpAnnouncer, responder } = this.#options
     const { state, effects } = advanceLifecycle(this.#lifecycle, event)

@@ -28,10 +28,7 @@ export type ServiceCacheOptions = Readonly<{
   classes: readonly string[]
   /** The value of --compatibility. */
   compatibility?: readonly CompatibilityMode[]
-  /**
-   * Namespace from which the speaker reads AddressReservations and the controller's approvals of addresses for Services
-   * of other load balancer classes.
-   */
+  /** Namespace from which AddressReservations and address approvals are read. */
   namespace?: string
   /**
    * Whether Services of other load balancer classes need the controller's approval, as they do in a cluster. Otherwise
@@ -43,10 +40,7 @@ export type ServiceCacheOptions = Readonly<{
 /** A cached EndpointSlice. `serving` holds its deduplicated endpoints. */
 type CachedSlice = Readonly<{ name: string; serving: readonly Endpoint[] }>
 
-/**
- * Size at which the cache that tells whether any Service has one of this node's IP addresses (`hasAddress`) is cleared.
- * A node has few addresses, but they may change over time.
- */
+/** Size at which the cache behind `hasAddress` is cleared. A node has few addresses, but they may change over time. */
 const MAX_TRACKED_ADDRESSES = 256
 const NO_SLICES: readonly CachedSlice[] = []
 
@@ -58,8 +52,8 @@ export class ServiceCache {
   readonly mixedHealthChecks = new SharedIpHealthCheckMismatchIndex()
   #pools = new PoolIndex([])
   /**
-   * Indexes by IP address of the Services that this speaker handles, and of the Services of other load balancer
-   * classes. Both cover only pools with `announceClasses`.
+   * Address indexes for managed Services and for Services of other classes. Both cover only pools with
+   * `announceClasses`.
    */
   readonly #managedAddresses = new ServiceAddressIndex()
   readonly #foreignAddresses = new ServiceAddressIndex()
@@ -72,8 +66,8 @@ export class ServiceCache {
   readonly #classes: readonly string[]
   readonly #parseOptions: Parameters<typeof parseService>[1]
   /**
-   * The speaker's cached Services by key. This includes Services of other load balancer classes that have an address,
-   * because a pool may list their class later.
+   * Services by key. This includes Services of other classes that have an address, because a pool may list their class
+   * later.
    */
   readonly #services = new Map<string, Readonly<{ service: SpeakerCachedService; uid: string }>>()
   readonly #problems = new Map<string, readonly Problem[]>()
@@ -97,10 +91,7 @@ export class ServiceCache {
     this.#parseOptions = { fillDefaults: false, compatibility }
   }
 
-  /**
-   * Replaces the address pools in the speaker's Service cache. The caller must then replan every cached Service
-   * (`keys`).
-   */
+  /** Replaces the address pools. The caller must then replan every Service in `keys`. */
   setPools(pools: PoolIndex): void {
     this.#pools = pools
     this.#reservations.reindex()
@@ -133,8 +124,8 @@ export class ServiceCache {
   }
 
   /**
-   * Returns a copy of the Service with only the addresses that the speaker may announce for it, or undefined if it
-   * belongs to another load balancer class and has no such address.
+   * Returns the Service with only the addresses that may be announced for it, or undefined if it is of another class
+   * and has no such address.
    */
   #findAnnounceable(key: string): SpeakerCachedService | undefined {
     const service = this.#services.get(key)?.service
@@ -146,10 +137,9 @@ export class ServiceCache {
   }
 
   /**
-   * Updates the index of shared addresses with differing health checks (`mixedHealthChecks`) for the given Services.
-   * Returns those Services together with any whose health check is affected. Only addresses that may be announced are
-   * indexed. Otherwise a tenant could disable another tenant's health check by writing its address into a Service's
-   * status.
+   * Updates `mixedHealthChecks` for these Services, and returns them together with the Services whose health check is
+   * affected. Only addresses that may be announced are indexed. Otherwise a tenant could disable another tenant's
+   * health check by writing its address into a Service's status.
    */
   #indexHealthChecks(keys: readonly string[]): readonly string[] {
     return [...keys, ...keys.flatMap((key) => this.mixedHealthChecks.set(key, this.#findAnnounceable(key)))]
@@ -210,8 +200,8 @@ export class ServiceCache {
   }
 
   /**
-   * Updates the speaker's indexes of Services by IP address for one Service. Returns the Services of other load
-   * balancer classes that use an address which this Service gained or released.
+   * Updates the address indexes for a Service. Returns the Services of other classes that use an address which this
+   * Service gained or released.
    */
   #index(key: string): readonly string[] {
     const service = this.#services.get(key)?.service
@@ -261,8 +251,8 @@ export class ServiceCache {
 type InternedEndpoint = Readonly<{ endpoint: Endpoint; singleton: readonly Endpoint[] }>
 
 /**
- * Size at which the table that deduplicates cached EndpointSlice endpoints is cleared. Node names change with
- * autoscaling, and clearing costs only a few duplicate objects.
+ * Size at which the endpoint intern table is cleared. Node names change with autoscaling, and clearing costs only a few
+ * duplicate objects.
  */
 const MAX_INTERNED_ENDPOINTS = 8192
 
@@ -274,10 +264,7 @@ const MAX_INTERNED_ENDPOINTS = 8192
 class EndpointInterner {
   readonly #interned = new Map<string, InternedEndpoint>()
 
-  /**
-   * Returns shared (interned) copies of an EndpointSlice's endpoints, without duplicates. The address count of each
-   * endpoint is clamped to 0 or 1.
-   */
+  /** Returns the interned endpoints without duplicates. The address count of each endpoint is clamped to 0 or 1. */
   reduce(endpoints: readonly Endpoint[]): readonly Endpoint[] {
     const distinct = [...new Set(endpoints.map((endpoint) => this.#intern(endpoint)))]
     const [first, second] = distinct

@@ -4,7 +4,7 @@ import type { ConfigModel } from '../model/config-model.ts'
 import { listDrainedNodes } from '../model/node.ts'
 import type { ClusterState } from '../plan/planner-input.ts'
 
-/** The speaker options that are needed to derive the set of speakers from the Nodes when the memberlist is disabled. */
+/** The subset of the speaker's options that the static member view needs. */
 type LocalSettings = Readonly<{ node: string; drainOnCordon: boolean; l2Disabled?: boolean; prefersReady?: boolean }>
 
 type StaticMemberView = Pick<

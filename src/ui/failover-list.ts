@@ -48,9 +48,9 @@ function renderFailoverItem({ at, service, node, protocol }: AnnouncerChangeRow)
   )
 }
 
-/** Maximum number of nodes for which the web UI draws the failover timeline. It would be unreadable with more. */
+/** Maximum number of nodes for which the timeline is drawn. It would be unreadable with more. */
 const MAX_TIMELINE_NODES = 12
-/** Minimum width of a mark in the web UI's failover timeline, as a fraction of the whole time span. */
+/** Minimum width of a timeline mark, as a fraction of the whole time span. */
 const MIN_STROKE_WIDTH = 0.004
 
 /**

@@ -32,8 +32,8 @@ import { buildTopology, type Topology, type TopologyEdge, type TopologyVertex } 
 
 const STATUS_POLL_INTERVAL_MS = 2000
 /**
- * Interval at which the web UI polls failovers and explanations. They cost more than the status, because they are read
- * from Events or computed on demand.
+ * Poll interval for failovers and explanations, which are more expensive because they are read from Events or computed
+ * on demand.
  */
 const DETAILS_POLL_INTERVAL_MS = 10_000
 
@@ -41,14 +41,11 @@ const DETAILS_POLL_INTERVAL_MS = 10_000
 type SnapshotData = Readonly<{
   status: StatusResponse
   moves: AnnouncerChangesResponse
-  /** The `explain` responses for the unhealthy Services in a saved snapshot of the web UI, by `namespace/name`. */
+  /** Explanations of unhealthy Services, by `namespace/name`. */
   explanations: Readonly<Record<string, ExplainResponse>>
 }>
 
-/**
- * The snapshot of cluster data that is embedded in the web UI's HTML, or null if the UI is served live and queries the
- * controller.
- */
+/** The embedded snapshot, or null if the UI is served live and queries the controller. */
 const snapshot: SnapshotData | null = JSON.parse(requireElementById('data').textContent || 'null')
 const search = requireElementById('search')
 let status: StatusResponse | null = null
@@ -139,8 +136,8 @@ async function fetchApi<T>(endpoint: string): Promise<T | null> {
 }
 
 /**
- * Fetches the explanation of the object that is selected in the web UI, or returns null if none is available. A saved
- * snapshot includes explanations only for unhealthy Services.
+ * Returns the explanation of the selected object, or null if none is available. A snapshot includes only unhealthy
+ * Services.
  */
 async function fetchExplanation({ kind, name }: UiSelection): Promise<ExplainResponse | null> {
   if (snapshot) return (kind === 'service' && snapshot.explanations[name]) || null
@@ -168,10 +165,7 @@ function formatFreshness({ at, isLeader, leader }: StatusResponse): string {
   return `live, ${formatTime(at)}${isFollower ? ' · this controller is not the leader' : ''}`
 }
 
-/**
- * Refreshes the web UI's list of failovers and its explanation of the selected object. The previous data is kept if a
- * request fails.
- */
+/** Refreshes the failover list and the explanation. The previous data is kept if a request fails. */
 async function refreshDetails(): Promise<void> {
   lastDetailsPollMs = performance.now()
   const latest = await (snapshot?.moves ?? fetchApi<AnnouncerChangesResponse>('moves'))

@@ -19,28 +19,21 @@ export type PoolCellState = 'free' | 'used' | 'shared' | 'unhealthy' | 'conflict
 
 export type PoolCell = Readonly<{
   state: PoolCellState
-  /** Tooltip of a cell in the web UI's pool grid, with the address or range and the Services that use it. */
+  /** Tooltip with the address or range and the Services that use it. */
   title: string
-  /**
-   * Hyperlink that selects the contents of a cell in the web UI's pool grid, or null if the cell's addresses are
-   * unused.
-   */
+  /** Link that selects the cell's contents, or null if the cell is unused. */
   href: string | null
-  /** Fraction of the address range of a cell in the web UI's pool grid that is in use, from 0 to 1. */
+  /** Fraction of the range that is in use, from 0 to 1. */
   fill: number
 }>
 
 export type PoolGridBlock = Readonly<{ text: string; cells: readonly PoolCell[] }>
 
-/**
- * Maximum size of a pool's address block that the web UI draws with one cell per address. Larger blocks are drawn as
- * ranges.
- */
+/** Maximum size of an address block that is drawn with one cell per address. Larger blocks are drawn as ranges. */
 const MAX_ADDRESS_CELLS = 256n
 const MAX_RANGE_CELLS = 128n
 /**
- * Maximum size of a pool's address block that the web UI divides into ranges. For larger blocks, only the addresses in
- * use are drawn.
+ * Maximum size of an address block that is divided into ranges. For larger blocks, only the addresses in use are drawn.
  */
 const MAX_DIVIDED_BLOCK_SIZE = 1n << 20n
 

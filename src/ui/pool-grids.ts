@@ -15,7 +15,7 @@ import {
 } from './pool-cells.ts'
 import { buildSelectionHref } from './selection.ts'
 
-/** Symbol for each state of an address in the web UI's pool grid, so that states can be distinguished without color. */
+/** Symbol for each cell state, so that states can be distinguished without color. */
 const CELL_SYMBOLS: Readonly<Record<PoolCellState, string>> = {
   free: '',
   used: '',
@@ -78,8 +78,7 @@ function formatUsage(fill: PoolUtilization | null, family: string): string {
 }
 
 /**
- * Renders one cell of a pool's address grid in the web UI. Free addresses are not links, so that keyboard navigation
- * moves from one Service to the next.
+ * Renders one grid cell. Free addresses are not links, so that keyboard navigation moves from one Service to the next.
  */
 function renderCell({ state, title, href, fill }: PoolCell): DomChild {
   const isPartial = fill > 0 && fill < 1

@@ -5,10 +5,7 @@
  */
 
 export type UiSelection = Readonly<{
-  /**
-   * The kind of object that is selected in the web UI: a kind that `explain` accepts, `range` for a part of a pool, or
-   * '' if nothing is selected.
-   */
+  /** A kind that `explain` accepts, `range` for a part of a pool, or '' if nothing is selected. */
   kind: string
   name: string
 }>

@@ -20,7 +20,7 @@ export type TopologyEdge = Readonly<{
   from: number
   to: number
   isUp: boolean
-  /** True if the edge of the web UI's topology diagram is on the traffic path of the selected object. */
+  /** True if the edge is on the traffic path of the selected object. */
   isHighlighted: boolean
 }>
 
@@ -28,19 +28,16 @@ export type Topology = Readonly<{
   routers: readonly TopologyVertex[]
   nodes: readonly TopologyVertex[]
   addresses: readonly TopologyVertex[]
-  /** The edges of the web UI's topology diagram: those from routers to nodes, and those from nodes to addresses. */
+  /** Edges from routers to nodes, and edges from nodes to addresses. */
   links: readonly [readonly TopologyEdge[], readonly TopologyEdge[]]
 }>
 
-/**
- * Maximum number of vertices in a column of the web UI's topology diagram. Further entries are collapsed into one
- * vertex.
- */
+/** Maximum number of vertices in a column. Further entries are collapsed into one vertex. */
 const MAX_COLUMN_VERTICES = 16
 const LAYER2_VERTEX = 'Layer 2'
 
 type VertexEntry = Readonly<{ key: string; vertex: TopologyVertex; isPinned: boolean }>
-/** An edge of the web UI's topology diagram before the columns are laid out. Its ends are identified by vertex keys. */
+/** An edge whose ends are identified by vertex keys, before the columns are laid out. */
 type KeyedEdge = Readonly<{ from: string; to: string; isUp: boolean; isHighlighted: boolean }>
 
 /** Builds the topology diagram of routers, nodes and addresses, with the traffic path of the selection highlighted. */
@@ -88,7 +85,7 @@ export function buildTopology(status: StatusResponse, selection: UiSelection): T
   }
 }
 
-/** Returns the Services whose traffic path the web UI's topology diagram highlights for the selected object. */
+/** Returns the Services whose traffic path is highlighted for the selection. */
 function findSelectedServices({ services }: StatusResponse, { kind, name }: UiSelection): readonly ServiceStatusRow[] {
   switch (kind) {
     case 'service':
@@ -159,8 +156,8 @@ function joinAddresses({ addresses }: ServiceStatusRow): string {
 }
 
 /**
- * Builds one vertex per Service address for the web UI's topology diagram. If there are too many addresses, builds one
- * vertex per pool instead, plus one for each selected Service.
+ * Builds one vertex per address. If there are too many, builds one per pool instead, plus one for each selected
+ * Service.
  */
 function buildServiceVertices(
   { services }: StatusResponse,
@@ -187,18 +184,12 @@ function buildServiceVertices(
   return { entries, getKey }
 }
 
-/**
- * Compares the entries of the web UI's topology diagram by key, so that vertices keep their position when their health
- * changes.
- */
+/** Compares entries by key, so that vertices keep their position when their health changes. */
 function compareByKey(a: VertexEntry, b: VertexEntry): number {
   return a.key.localeCompare(b.key, 'en', { numeric: true })
 }
 
-/**
- * Sorts the addresses in the web UI's topology diagram by the position of their announcing nodes, to minimize edge
- * crossings.
- */
+/** Sorts the address entries by the position of their announcing nodes to minimize edge crossings. */
 function sortByAnnouncer(
   entries: readonly VertexEntry[],
   announcerEdges: readonly KeyedEdge[],
@@ -219,8 +210,8 @@ function sortByAnnouncer(
 type Column = Readonly<{ vertices: readonly TopologyVertex[]; getIndex(key: string): number }>
 
 /**
- * Lays out one column of the web UI's topology diagram with a limited number of vertices, preferring pinned entries.
- * The remaining entries are collapsed into one vertex.
+ * Lays out a column of at most `MOST` vertices, preferring pinned entries. The remaining entries are collapsed into one
+ * vertex.
  */
 function buildColumn(entries: readonly VertexEntry[], pluralNoun: string): Column {
   const isLong = entries.length > MAX_COLUMN_VERTICES
@@ -242,10 +233,7 @@ function buildColumn(entries: readonly VertexEntry[], pluralNoun: string): Colum
   return { vertices, getIndex: (key) => indexes.get(key) ?? shown.length }
 }
 
-/**
- * Merges all edges between the same two vertices of the web UI's topology diagram. The merged edge is up only if all of
- * them are.
- */
+/** Merges all edges between the same two vertices. The merged edge is up only if all of them are. */
 function mergeEdges(edges: readonly KeyedEdge[], from: Column, to: Column): readonly TopologyEdge[] {
   const links = new Map<string, TopologyEdge>()
   for (const edge of edges) {

@@ -49,16 +49,13 @@ export type UpdateErrorTreatment = 'treatAsWithdraw' | 'attributeDiscard'
 export type PathAttributeRule = Readonly<{
   name: PathAttributeName
   flags: number
-  /**
-   * How RFC 7606 handles an UPDATE in which this path attribute is malformed. It does not apply to wrong attribute
-   * flags.
-   */
+  /** RFC 7606 error handling for a malformed attribute, except for wrong flags. */
   treatment: UpdateErrorTreatment
-  /** Returns whether this length in bytes is valid for the value of the BGP path attribute. */
+  /** Returns whether an attribute value of this length in bytes is valid. */
   isValidLength: (length: number, fourOctetAs: boolean) => boolean
-  /** Subcode of the UPDATE Message Error NOTIFICATION for a malformed value of this path attribute. */
+  /** UPDATE error subcode for a malformed value. */
   subcode: number
-  /** If true, the path attribute is valid only on iBGP and is discarded when received from an external peer. */
+  /** If true, the attribute is valid only on iBGP and is discarded when received from an external peer. */
   internal: boolean
 }>
 
@@ -75,10 +72,7 @@ function defineRule(
   return { name, flags, isValidLength, treatment: 'treatAsWithdraw', subcode, internal: false, ...details } as const
 }
 
-/**
- * Creates a validator for the length of a BGP path attribute. Only AS_PATH and ATOMIC_AGGREGATE may be empty (RFC 7606
- * §4).
- */
+/** Length validators. Only AS_PATH and ATOMIC_AGGREGATE may be empty (RFC 7606 §4). */
 const exactly = (bytes: number) => (length: number) => length === bytes
 const multiplesOfBytes = (bytes: number) => (length: number) => length > 0 && length % bytes === 0
 const atLeast = (bytes: number) => (length: number) => length >= bytes

@@ -22,7 +22,7 @@ export type PartialAttributes = { -readonly [Name in keyof PathAttributes]: Path
 const ORIGINS = ['igp', 'egp', 'incomplete'] as const
 const FOUR_OCTET_AGGREGATOR_BYTES = 8
 
-/** Decodes the value of one BGP path attribute. Returns the decoded fields, or an error message. */
+/** Decodes one attribute value. Returns the decoded fields, or an error message. */
 type AttributeDecoder = (value: Uint8Array, codecOptions: CodecOptions) => Partial<PartialAttributes> | string
 
 const DECODERS: Partial<Record<PathAttributeName, AttributeDecoder>> = {

@@ -57,8 +57,8 @@ export function decodePathAttributes(
 }
 
 /**
- * Yields the undecoded path attributes of a BGP UPDATE. A truncated attribute ends the iteration, but the total
- * attribute length still locates the NLRI (RFC 7606 §4).
+ * Yields the raw attributes of the field. A truncated attribute ends the iteration, but the field length still locates
+ * the NLRI (RFC 7606 §4).
  */
 function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Generator<RawAttribute> {
   for (let at = 0; at < bytes.length; ) {
@@ -78,8 +78,8 @@ function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Gene
 }
 
 /**
- * Returns the error for a duplicate path attribute in a BGP UPDATE. The first occurrence applies, but a duplicate
- * MP_REACH_NLRI or MP_UNREACH_NLRI resets the session (RFC 7606 §3 g).
+ * Returns the error for a duplicate attribute. The first occurrence applies, but a duplicate MP_REACH_NLRI or
+ * MP_UNREACH_NLRI resets the session (RFC 7606 §3 g).
  */
 function buildDuplicateError({ code, whole }: RawAttribute): UpdateError {
   const prefixes = code === ATTRIBUTE_TYPE_CODES.mpReach || code === ATTRIBUTE_TYPE_CODES.mpUnreach

@@ -13,10 +13,7 @@ export class BgpMessageFramer {
   #start = 0
   #end = 0
 
-  /**
-   * Appends bytes received on the BGP connection to the buffer that is split into messages. The caller must not modify
-   * them afterwards.
-   */
+  /** Appends bytes received from the socket. The caller must not modify them afterwards. */
   push(bytes: Uint8Array): void {
     const pending = this.pendingBytes
     if (pending === 0) {
@@ -30,7 +27,7 @@ export class BgpMessageFramer {
     this.#end += bytes.length
   }
 
-  /** Number of bytes received on the BGP connection that `next` has not yet returned as a message. */
+  /** Number of buffered bytes that `next` has not returned yet. */
   get pendingBytes(): number {
     return this.#end - this.#start
   }
@@ -60,8 +57,8 @@ export class BgpMessageFramer {
   }
 
   /**
-   * Copies the unprocessed bytes of the BGP stream into a new buffer of twice the needed size, so that each byte is
-   * copied a constant number of times. The caller's buffer is never written to.
+   * Copies the pending bytes into a new buffer of twice the needed size, so that each byte is copied a constant number
+   * of times. The caller's buffer is never written to.
    */
   #grow(needed: number): void {
     const grown = new Uint8Array(needed * 2)

@@ -10,7 +10,7 @@ const MARKER_BYTES = 16
 export const MAX_STANDARD_MESSAGE_BYTES = 4096
 
 export const BGP_MESSAGE_TYPES = { open: 1, update: 2, notification: 3, keepalive: 4, routeRefresh: 5 } as const
-/** Minimum size of a BGP message in bytes, indexed by message type code. 0 marks an undefined type. */
+/** Minimum message size in bytes, indexed by message type code. 0 marks an undefined type. */
 const MIN_BYTES_BY_TYPE: readonly number[] = [0, 29, 23, 21, 19, 23]
 
 /** NOTIFICATION error codes that the BGP codec reports (RFC 4271 §4.5, RFC 7313 §5). */

@@ -91,8 +91,8 @@ export type UpdateMessage = Readonly<{
   attributes: PathAttributes
   endOfRib: AddressFamily | null
   /**
-   * The most severe error in a BGP UPDATE that does not reset the session (RFC 7606), or null. The decoded message
-   * already reflects it: with `treatAsWithdraw` all prefixes are in `unreach`, and discarded attributes are absent.
+   * Most severe error that does not reset the session (RFC 7606), or null. Its treatment is already applied: with
+   * `treatAsWithdraw` all prefixes are in `unreach`, and discarded attributes are absent.
    */
   updateError: Readonly<{ treatment: 'treatAsWithdraw' | 'attributeDiscard'; reason: string }> | null
 }>
@@ -136,7 +136,7 @@ export type CodecOptions = Readonly<{
   families: ReadonlySet<AddressFamily>
   /** Address families whose prefixes may have an IPv6 next hop (RFC 8950). */
   extendedNextHop: ReadonlySet<AddressFamily>
-  /** Maximum size of a BGP message in bytes: 4,096, or 65,535 with extended messages (RFC 8654). */
+  /** Maximum message size in bytes: 4,096, or 65,535 with extended messages (RFC 8654). */
   maxBytes: number
   /** True for an iBGP peer, which may send LOCAL_PREF, ORIGINATOR_ID and CLUSTER_LIST (RFC 7606 §7.5, 7.9, 7.10). */
   internal: boolean

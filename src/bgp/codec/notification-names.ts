@@ -5,7 +5,7 @@ import { CEASE, decodeHardResetCause } from './notification.ts'
 
 type ErrorCodeNames = Readonly<{ name: string; subcodes: readonly (string | undefined)[] }>
 
-/** Names of BGP NOTIFICATION errors, indexed by error code and then by subcode, both starting at 0. */
+/** Names indexed by error code and then by subcode, both starting at 0. */
 const ERROR_CODE_NAMES: readonly (ErrorCodeNames | undefined)[] = [
   undefined,
   {

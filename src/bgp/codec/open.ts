@@ -22,10 +22,7 @@ import type { BgpCapability, MalformedMessage, OpenMessage } from './message-typ
 const VERSION = 4
 const CAPABILITIES_PARAMETER_TYPE = 2
 const EXTENDED_PARAMETERS_TYPE = 255
-/**
- * Size in bytes of the type and length fields of an optional parameter in a BGP OPEN, for the standard and the extended
- * format.
- */
+/** Size in bytes of the type and length fields of an optional parameter, by format. */
 const PARAMETER_HEADER_BYTES = { plain: 2, extended: 3 } as const
 const FIXED_BYTES = 10
 /** Subcodes of the OPEN Message Error NOTIFICATION (RFC 4271 §6.2, RFC 5492 §5). */
@@ -144,10 +141,7 @@ export function encodeOpen({ asn, holdSeconds, routerId, capabilities }: OpenMes
   return prependBgpHeader(BGP_MESSAGE_TYPES.open, body)
 }
 
-/**
- * Returns the bytes of a BGP OPEN from the Optional Parameters Length field through the length field of its single
- * optional parameter.
- */
+/** Returns the bytes from the Optional Parameters Length field through the length field of the single parameter. */
 function encodeParametersHeader(length: number): readonly number[] {
   if (length === 0) return [0]
   const whole = PARAMETER_HEADER_BYTES.plain + length

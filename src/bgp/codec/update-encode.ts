@@ -29,7 +29,7 @@ function usesIpv4NlriField({ family, nextHops }: NextHops): boolean {
   return family === 'ipv4' && nextHops.length === 1 && nextHops[0]?.family === 'ipv4'
 }
 
-/** Encodes the BGP path attributes that contain no prefixes and are therefore identical in every UPDATE of a batch. */
+/** Encodes the attributes that contain no prefixes and are therefore identical in every UPDATE. */
 function encodeSharedAttributes(reach: NextHops, attributes: PathAttributes, codecOptions: CodecOptions): Uint8Array {
   return encodePathAttributes(attributes, usesIpv4NlriField(reach) ? (reach.nextHops[0] ?? null) : null, codecOptions)
 }
@@ -96,7 +96,7 @@ function computeMultiprotocolBudget(budgetBytes: number, head: Uint8Array): numb
   return Math.max(budgetBytes - EXTENDED_HEADER_BYTES, short) - head.length
 }
 
-/** Encodes NLRI prefixes for BGP UPDATEs in chunks of at most `budgetBytes` bytes. */
+/** Encodes prefixes in chunks of at most `budgetBytes` bytes. */
 function* encodePrefixChunks(prefixes: readonly Cidr[], budgetBytes: number): Generator<Uint8Array> {
   const out = new Uint8Array(Math.max(0, Math.min(budgetBytes, sumPrefixBytes(prefixes))))
   let end = 0

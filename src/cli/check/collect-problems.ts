@@ -43,10 +43,7 @@ const RULES: readonly LintRule[] = [
   checkAddressConflicts,
 ]
 
-/**
- * Maximum number of problems with the same code that `metallb check` lists for one object, or for a file without
- * objects.
- */
+/** Maximum number of problems listed with the same code for one object, or for a file without objects. */
 const MAX_PROBLEMS_PER_CODE = 100
 
 export type CollectProblemsOptions = Readonly<{
@@ -153,8 +150,8 @@ function escalateUnknownField(problem: Problem): Problem {
 }
 
 /**
- * Truncates long runs of `metallb check` problems that have the same code and object. The first problem's message
- * states how many were omitted.
+ * Truncates long runs of problems with the same code and object. The first problem's message states how many were
+ * omitted.
  */
 function truncateSimilar(problems: readonly Problem[]): Problem[] {
   return [

@@ -26,7 +26,7 @@ import { countBySeverity, type OutputFormat } from './report.ts'
 
 export type CheckOptions = Readonly<{
   output: OutputFormat
-  /** If true, warnings also make `metallb check` exit with code 1. */
+  /** If true, warnings also cause exit code 1. */
   strict: boolean
   /** Namespace in which metallb.io objects take effect. If undefined, it is detected from the manifests. */
   namespace?: string

@@ -24,10 +24,7 @@ export const REPORT_FORMATTERS: Readonly<Record<OutputFormat, ReportFormatter>> 
   github: formatGithub,
 }
 
-/**
- * Maximum width of the manifest line that `metallb check` shows with a problem. Longer lines are trimmed to the part
- * around the problem's column.
- */
+/** Maximum width of a source excerpt. Longer lines are trimmed to the part around the problem's column. */
 const MAX_EXCERPT_COLUMNS = 100
 const EXCERPT_LEADING_COLUMNS = 40
 
@@ -58,7 +55,7 @@ function formatExcerpt({ object, file, line, column = 1 }: Problem, lineOf: Chec
   return `  ${margin} | ${shown}\n  ${' '.repeat(margin.length)} | ${mark}^\n`
 }
 
-/** Redacts passwords in a manifest line that `metallb check` quotes, because the output is retained in CI logs. */
+/** Redacts passwords in a source line, because the output is retained in CI logs. */
 function redactPasswords(line: string): string {
   const secret = /(\bpassword(?:["']?\s*:\s*|Secret["']?\s*:\s*(?=[^\s{])))(.+)/i
   return line.replace(secret, (_, key: string, rest: string) => key + '*'.repeat(rest.length))
@@ -161,7 +158,7 @@ function escapeWorkflowData(text: string): string {
   return text.replaceAll('%', '%25').replaceAll('\r', '%0D').replaceAll('\n', '%0A')
 }
 
-/** Escapes a property value of a GitHub Actions workflow command, including the separators `:` and `,`. */
+/** Escapes a property value of a workflow command, including the separators `:` and `,`. */
 function escapeWorkflowProperty(text: string): string {
   return escapeWorkflowData(text).replaceAll(':', '%3A').replaceAll(',', '%2C')
 }

@@ -10,16 +10,13 @@ export type OutputFormat = (typeof OUTPUT_FORMATS)[number]
 
 /** The result of `metallb check`, which is the input of every output format. */
 export type CheckReport = Readonly<{
-  /** The problems that `metallb check` found, sorted by file, line and column. */
+  /** The problems found, sorted by file, line and column. */
   problems: readonly Problem[]
-  /** Number of Kubernetes objects that `metallb check` checked. */
+  /** Number of objects that were checked. */
   objects: number
-  /** Number of documents that `metallb check` skipped because they are not Kubernetes objects. */
+  /** Number of documents that were skipped because they are not Kubernetes objects. */
   skippedDocuments: number
-  /**
-   * Returns the text of a line (1-based) of a manifest file. `file` is the file name as it appears in the reported
-   * problems.
-   */
+  /** Returns the text of a line (1-based) of a file. `file` is the name used in problems. */
   getSourceLine(file: string, line: number): string | undefined
 }>
 

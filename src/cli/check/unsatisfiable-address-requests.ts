@@ -122,7 +122,7 @@ function isReportedOnOtherObject({ code }: AllocationError, { annotations }: Ser
   )
 }
 
-/** Returns the path of the Service field that contains the address request that cannot be satisfied. */
+/** Returns the path of the Service field that contains the failed request. */
 export function findErrorField(service: Service, code: AllocationError['code']): string {
   switch (code) {
     case 'unknownFamily':

@@ -126,8 +126,7 @@ function locateProblem(problem: Problem, { name, objects, isLive }: Cluster): Pr
 }
 
 /**
- * Creates the warning of `metallb fleet check` that a cluster has no pools. Without it, a wrong manifest path would
- * look like a cluster whose pools overlap with no others.
+ * Creates the warning that a cluster has no pools. Without it, a wrong path would look like a cluster without overlaps.
  */
 function createNoPoolsWarning(name: string): Problem {
   return createProblemWithoutObject(

@@ -11,11 +11,11 @@ import type { CommandOutput } from '../exit-codes-and-output.ts'
 import { renderSections, type StatusSection } from '../render-status-sections.ts'
 import type { TerminalLayout } from '../terminal.ts'
 
-/** Maximum number of healthy GlobalServices that `metallb fleet status` lists individually. */
+/** Maximum number of healthy GlobalServices that are listed individually. */
 const MAX_HEALTHY_ROWS = 20
 /**
- * Problem codes that prevent a member cluster from taking over a `strict` GlobalService. When a cluster is lost, so is
- * the Lease stored in it. A cluster that already cannot get another cluster's Lease then cannot reach quorum.
+ * Problem codes that prevent a member from taking over a `strict` GlobalService. A lost cluster's Lease is lost with
+ * it, so a member that already misses another Lease cannot reach quorum.
  */
 const FAILOVER_BLOCKING_CODES: ReadonlySet<FleetMemberSummary['code']> = new Set([
   'noQuorum',
@@ -65,10 +65,7 @@ function buildServicesSection({ services: rows }: FleetStatusResponse, nowMs: nu
   }
 }
 
-/**
- * Returns the section of `metallb fleet status` that lists the GlobalServices whose stored status is stale, or no
- * section if there are none.
- */
+/** Returns a section that lists the GlobalServices with a stale stored status, or no section if there are none. */
 function listStaleStatuses({ services: rows }: FleetStatusResponse, nowMs: number): readonly StatusSection[] {
   const items = rows.flatMap(({ namespace, name, staleSinceMs }) => {
     if (staleSinceMs === undefined) return []
@@ -88,8 +85,8 @@ function formatServiceHeadline({ namespace, name, address, hostnames, message }:
 }
 
 /**
- * Returns true if no cluster serves the GlobalService or one of its member clusters is unhealthy. A drained cluster is
- * not considered unhealthy.
+ * Returns true if no cluster serves the GlobalService or one of its members is unhealthy. A drained member is not
+ * considered unhealthy.
  */
 function isUnhealthy({ serving, members }: GlobalServiceSummary): boolean {
   return serving.length === 0 || members.some(isMemberUnhealthy)
@@ -99,7 +96,7 @@ function isMemberUnhealthy({ impairment, health, problem }: FleetMemberSummary):
   return health === 'down' || problem !== '' || (impairment !== null && impairment !== 'drained')
 }
 
-/** Formats the state of one member cluster of a GlobalService, such as `a serves with 3 endpoints, up for 3 d`. */
+/** Formats the state of one member cluster, such as `a serves with 3 endpoints, up for 3 d`. */
 function formatMember(service: GlobalServiceSummary, member: FleetMemberSummary, nowMs: number): string {
   const { serving } = service
   const { cluster, health, sinceMs, impairment, announces, addresses, endpoints, problem } = member
@@ -116,10 +113,7 @@ function formatMember(service: GlobalServiceSummary, member: FleetMemberSummary,
   return `${facts.join(', ')}${problem && `: ${problem}`}`
 }
 
-/**
- * Describes what an unreachable member cluster of a GlobalService may be doing. If its Leases cannot be read, it may
- * still hold them.
- */
+/** Describes what an unreachable member cluster may be doing. If its Leases cannot be read, it may still hold them. */
 function describeUnreachableMember({ serving, address, isStrict }: GlobalServiceSummary): string {
   if (isStrict && serving.length > 0) return 'does not serve'
   return address === '' ? 'may serve' : 'may still announce'
@@ -168,8 +162,7 @@ function buildWitnessSection({
 }
 
 /**
- * Builds the section of `metallb fleet status` that shows the impact of losing each cluster. It is hypothetical, so it
- * never reports a problem.
+ * Builds the section that shows the impact of losing each cluster. It is hypothetical, so it never reports a problem.
  */
 function buildFailoverSection(response: FleetStatusResponse): StatusSection {
   const rest = response.clusters.flatMap(({ name, isReachable }) => {
@@ -182,15 +175,15 @@ function buildFailoverSection(response: FleetStatusResponse): StatusSection {
 type ClusterLossImpact = Readonly<{
   /** Number of GlobalServices that the cluster currently serves. */
   servedCount: number
-  /** GlobalServices that no other cluster could serve if this cluster were lost. */
+  /** GlobalServices that no other cluster can serve. */
   unavailable: readonly string[]
-  /** GlobalServices that would have fewer endpoints than now if the cluster were lost, most affected first. */
+  /** GlobalServices that would have fewer endpoints than now, most affected first. */
   degraded: readonly Readonly<{ service: string; now: number; left: number }>[]
 }>
 
 /**
- * Computes the impact that losing `cluster` would have on the GlobalServices. With the `failover` policy only one
- * cluster serves at a time, so only the endpoints of the next cluster are counted.
+ * Computes the impact of losing `cluster`. With the `failover` policy only one cluster serves at a time, so only the
+ * endpoints of the next cluster are counted.
  */
 function computeLossImpact(response: FleetStatusResponse, cluster: string): ClusterLossImpact {
   const served = response.services.filter(({ serving }) => serving.includes(cluster))
@@ -218,8 +211,8 @@ function countRemainingEndpoints({ policy, members }: GlobalServiceSummary, clus
 }
 
 /**
- * Returns true if a cluster of the fleet could take over the GlobalService. A drained cluster qualifies, because it
- * serves if no other cluster can.
+ * Returns true if the member could take over the GlobalService. A drained cluster qualifies, because it serves if no
+ * other cluster can.
  */
 function canServe({ impairment, endpoints, code }: FleetMemberSummary): boolean {
   return (impairment === null || impairment === 'drained') && (endpoints ?? 0) > 0 && !FAILOVER_BLOCKING_CODES.has(code)

@@ -47,7 +47,7 @@ export function renderSessionDetails(peer: unknown, nowMs: number): string {
 
 type DetailRow = readonly [name: string, value: string]
 
-/** Renders a titled list of name and value pairs for the details of a BGP peer, omitting empty values. */
+/** Renders a titled list of name and value pairs, omitting empty values. */
 function renderDetailSection(title: string, rows: readonly DetailRow[]): string {
   const nonEmpty = rows.filter(([, value]) => value !== '')
   const width = Math.max(0, ...nonEmpty.map(([name]) => name.length))
@@ -187,8 +187,8 @@ function buildBfdRows(session: unknown, nowMs: number): DetailRow[] {
 }
 
 /**
- * Formats the reason for a BGP or BFD session's last error or last down transition, and how long ago it occurred.
- * Returns '' if there is none.
+ * Formats the reason for a session's last error or last down transition, and how long ago it occurred. Returns '' if
+ * there is none.
  */
 function formatLastError(session: unknown, field: 'lastDown' | 'lastError', nowMs: number): string {
   const reason = getNestedString(session, field, 'reason')

@@ -29,8 +29,8 @@ export function renderPeersTable(response: unknown, nowMs: number, detailsComman
 }
 
 /**
- * Formats the warnings about one BGP peer for `metallb peers`. A conflict is omitted if the session is down, because
- * the peer's table row already shows it.
+ * Formats the warnings for one peer. The conflict of a session that is down is omitted, because its table row already
+ * shows it.
  */
 function formatWarnings(peer: unknown): string {
   const conflict = isEstablished(peer) ? getNestedString(peer, 'conflict') : ''

@@ -15,10 +15,7 @@ export const ROUTER_SYNTAXES = ['frr', 'bird', 'cisco'] as const
 export type RouterSyntax = (typeof ROUTER_SYNTAXES)[number]
 
 const FAMILIES: readonly IpFamily[] = ['ipv4', 'ipv6']
-/**
- * Step between the sequence numbers of a generated prefix list. As on routers, the gaps allow entries to be inserted by
- * hand.
- */
+/** Step between sequence numbers. As on routers, the gaps allow entries to be inserted by hand. */
 const SEQUENCE_STEP = 5
 
 /**

@@ -18,8 +18,8 @@ export type PrefixListOptions = Readonly<{
 }>
 
 /**
- * Object kinds that determine the output of `metallb prefix-list` ('' stands for problems with a whole file). An error
- * in one of them would omit routes from the list, and routers would then reject those routes.
+ * Kinds that determine the prefix list ('' stands for file-level problems). An error in one of them would omit routes,
+ * which routers would then reject.
  */
 const RELEVANT_KINDS: ReadonlySet<string> = new Set(['', 'IPAddressPool', 'BGPAdvertisement'])
 

@@ -34,7 +34,7 @@ import { listGivenObjects, type SimulatedCluster } from './cluster.ts'
 export type SimulatedService = Readonly<{
   service: Service
   handled: boolean
-  /** The Service with the addresses that the simulated speakers try to announce, or null if speakers ignore it. */
+  /** The Service with the addresses that speakers try to announce, or null if speakers ignore it. */
   announced: Service | null
   ips: readonly string[]
   pool: string | null
@@ -55,27 +55,24 @@ export class AllocationSimulator {
   readonly #classes: readonly string[]
   readonly #compatibility: CompatibilityOptions['compatibility']
   readonly #networks: readonly NodeNetwork[]
-  /** The Services of the simulated cluster that MetalLB handles, plus placeholders for those that cannot be parsed. */
+  /** The Services that MetalLB handles, plus placeholders for those that cannot be parsed. */
   readonly #entries = new Map<string, SimulatedEntry>()
   /** Keys of the LoadBalancer Services with another loadBalancerClass. */
   #foreign: ReadonlySet<string> = new Set()
   readonly #allocator = new Allocator(this.#entries, (service) => this.#awaitsPools(service))
-  /** The Services of the simulated cluster after the previous step of `simulate`. */
+  /** The Services after the previous step. */
   #previousServices: ReadonlyMap<string, ExistingService> = new Map()
   readonly #namespace: string
   readonly #reservationCache: ReservationStore
-  /** The AddressReservations of the simulated cluster after the previous step of `simulate`. */
+  /** The AddressReservations after the previous step. */
   #previousReservations: ReadonlySet<KubeObject> = new Set()
   /**
-   * Current time as seen by the allocator in `metallb simulate`. It advances to the newest record of a deleted
-   * Service's retained address, so that no retained address expires during a simulation.
+   * Simulated time. It advances to the newest retention record, so that no retained address expires during a
+   * simulation.
    */
   #nowMs = 0
 
-  /**
-   * Creates the simulator of address allocation. `classes` is the value of --lb-class, and `networks` is the value of
-   * --networks.
-   */
+  /** Creates the simulator. `classes` is the value of --lb-class, and `networks` is the value of --networks. */
   constructor(
     {
       classes,
@@ -91,10 +88,7 @@ export class AllocationSimulator {
     this.#classes = classes
   }
 
-  /**
-   * Returns the usage counters of the simulated address pools, ordered by name. The list is empty without a
-   * configuration.
-   */
+  /** Returns the usage counters of the pools, ordered by name. The list is empty without a configuration. */
   getPoolCounters(): readonly PoolCounters[] {
     return this.#allocator.table.getCounters()
   }
@@ -111,8 +105,8 @@ export class AllocationSimulator {
   }
 
   /**
-   * Runs the allocator for one step of `simulate` and returns the result for each Service. If `model` (the
-   * configuration) is null because of `blockingError`, no address changes.
+   * Runs the allocator for one step and returns the result for each Service. If `model` (the configuration) is null
+   * because of `blockingError`, no address changes.
    */
   step(
     cluster: SimulatedCluster,
@@ -179,8 +173,8 @@ export class AllocationSimulator {
   }
 
   /**
-   * Returns the Services of the current `simulate` step. They keep their addresses from the previous step unless a new
-   * manifest includes a status.
+   * Returns the Services of this step. They keep their addresses from the previous step unless a new manifest includes
+   * a status.
    */
   #carryOverAddresses({ objects }: SimulatedCluster): ReadonlyMap<string, ExistingService> {
     const services = new Map<string, ExistingService>()

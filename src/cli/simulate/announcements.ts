@@ -58,13 +58,12 @@ export class AnnouncementSimulator {
   readonly #hasNodes: boolean
   readonly #groups: readonly (readonly string[])[]
   readonly #endpoints: ReadonlyMap<string, readonly Endpoint[]>
-  /** Merged BGP routes of the simulation for prefixes that several Services originate, keyed by `node peer prefix`. */
+  /** Merged routes for prefixes that several Services originate, keyed by `node peer prefix`. */
   readonly #mergedRoutes = new Map<string, BgpRoute>()
   readonly #sharedPrefixes: ReadonlySet<string>
 
   /**
-   * Creates the simulator of the speakers' announcements. `services` must contain all Services, because several of them
-   * may originate the same BGP prefix.
+   * Creates the simulator. `services` must contain all Services, because several of them may originate the same prefix.
    */
   constructor(cluster: SimulatedCluster, { state, speakers }: SpeakerContext, services: readonly SimulatedService[]) {
     this.#speakers = speakers.toSorted()
@@ -135,10 +134,7 @@ export class AnnouncementSimulator {
     return getNotAnnouncedReport(service, endpoints, reporter) ?? status
   }
 
-  /**
-   * Returns the BGP routes that each simulated node with a running speaker plans to announce. Equivalent nodes share
-   * one plan.
-   */
+  /** Returns the BGP plan of each node with a running speaker. Equivalent nodes share one plan. */
   #planBgpByNode(assigned: SimulatedService): ReadonlyMap<string, BgpPlan> {
     const plans = new Map<string, BgpPlan>()
     if (!this.#state) return plans
@@ -174,8 +170,8 @@ export class AnnouncementSimulator {
   }
 
   /**
-   * Merges the simulated BGP routes for prefixes that several Services originate, and returns those prefixes. Most
-   * prefixes belong to a single Service.
+   * Merges the routes for prefixes that several Services originate, and returns those prefixes. Most prefixes belong to
+   * a single Service.
    */
   #mergeSharedRoutes(services: readonly SimulatedService[]): ReadonlySet<string> {
     const seen = new Map<string, SimulatedService[]>()
@@ -226,10 +222,7 @@ function groupEndpointsByService(cluster: SimulatedCluster): ReadonlyMap<string,
   return all
 }
 
-/**
- * Returns the reasons why a simulated node does not announce a Service when there is no configuration, and therefore no
- * advertisement selects the node.
- */
+/** Returns the skip reasons of a node when there is no configuration and therefore no advertisement selects it. */
 function buildUnconfiguredRows(node: string): readonly NotAnnouncedRow[] {
   return [
     { node, protocol: 'bgp', reason: 'notOwner' },
@@ -238,8 +231,8 @@ function buildUnconfiguredRows(node: string): readonly NotAnnouncedRow[] {
 }
 
 /**
- * Maps the reason why a node does not announce a Service to one of MetalLB's reasons, because the output of `simulate`
- * is a stable interface. MetalLB reports a node that is missing the interface as `notOwner`.
+ * Maps a skip reason to one of MetalLB's, because the output of `simulate` is a stable interface. MetalLB reports a
+ * node that is missing the interface as `notOwner`.
  */
 function toMetallbReason(reason: SkipReason): SkipReason {
   return reason === 'announceFailed' ? 'notOwner' : reason

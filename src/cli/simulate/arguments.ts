@@ -37,10 +37,10 @@ export type StepArguments = Readonly<{ paths: readonly string[]; deletions: read
 export type ObjectDeletion = Readonly<{ key: string; text: string }>
 
 export type SimulateArguments = Readonly<{
-  /** The steps of `metallb simulate` in order. The first step deletes no objects. */
+  /** The steps in order. The first step has no deletions. */
   steps: readonly StepArguments[]
   output: 'json' | 'table'
-  /** Nodes on which `simulate` assumes a running speaker, or null for all Nodes. */
+  /** Nodes with a running speaker, or null for all Nodes. */
   speakers: readonly string[] | null
   interfaces: ReadonlyMap<string, ReadonlySet<string>>
   networks: ReadonlyMap<string, readonly Cidr[]>

@@ -20,7 +20,7 @@ export type SimulatedObject = Readonly<{ object: KubeObject; service: Service | 
 
 export type SimulatedCluster = Readonly<{
   objects: ReadonlyMap<string, SimulatedObject>
-  /** Services in the simulated cluster whose manifest could not be parsed and that did not exist before. */
+  /** Services whose manifest could not be parsed and that did not exist before. */
   unreadable: ReadonlyMap<string, KubeObject>
   /** The valid parts of metallb.io objects whose latest manifest was invalid. */
   partialObjects: ReadonlyMap<string, KubeObject>

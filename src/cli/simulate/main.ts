@@ -14,10 +14,7 @@ import { renderSimulationJson } from './render-json.ts'
 import { renderSimulationTable } from './render-table.ts'
 import { type SimulationResult, type SimulationStep, simulate } from './simulation.ts'
 
-/**
- * Approximate size of each write of the `simulate` output to stdout. One write per Service would take longer than
- * simulating the Service.
- */
+/** Approximate size of each write to stdout. One write per Service would take longer than planning the Service. */
 const WRITE_CHUNK_CHARS = 256 * 1024
 
 /** Runs `metallb simulate` and returns its exit status. */

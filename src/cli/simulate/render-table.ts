@@ -12,7 +12,7 @@ import type { AnnouncementSimulator, BgpRouteRow } from './announcements.ts'
 import { diffSnapshots, type ServiceChange } from './service-diff.ts'
 import type { SimulationResult } from './simulation.ts'
 
-/** Maximum number of nodes that `simulate` lists in a table cell. The JSON output lists all of them. */
+/** Maximum number of nodes listed in a table cell. The JSON output lists all of them. */
 const MAX_NODES_PER_CELL = 3
 
 /** Yields the simulation result as human-readable tables, one section at a time. */
@@ -88,8 +88,8 @@ function buildServiceRows(assigned: SimulatedService, announcements: Announcemen
 }
 
 /**
- * Returns a note for the `simulate` table if the Service's address belongs to a GlobalService. Which clusters serve
- * that address is known only at run time.
+ * Returns a note if the Service's address belongs to a GlobalService. Which clusters serve it is known only at run
+ * time.
  */
 function describeGlobalAddress({ service, ips }: SimulatedService): readonly string[] {
   const address = service.annotations[FLEET_ADDRESS_ANNOTATION]

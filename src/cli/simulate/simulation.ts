@@ -68,12 +68,9 @@ export type SimulationResult = Readonly<{
   problems: readonly Problem[]
   configured: boolean
   held: readonly StaleConfigPart[]
-  /** State of the simulated cluster after the last step of `metallb simulate`. */
+  /** State after the last step. */
   snapshot: StepSnapshot
-  /**
-   * State of the simulated cluster after the second-to-last step of `metallb simulate`, or null if there was only one
-   * step.
-   */
+  /** State after the previous step, or null if there was only one step. */
   before: StepSnapshot | null
   pools: readonly PoolCounters[]
   ignored: ReadonlyMap<string, number>
@@ -234,8 +231,8 @@ export function compareNamespacedNames(a: Named, b: Named): number {
 }
 
 /**
- * Returns all problems that `simulate` found, without duplicates. They are sorted by object, field and position, so
- * that the order of the file arguments does not matter.
+ * Returns all problems without duplicates, sorted by object, field and position so that the order of the file arguments
+ * does not matter.
  */
 function collectProblems(cluster: SimulatedCluster, modelProblems: readonly Problem[]): readonly Problem[] {
   const all = [
@@ -257,9 +254,7 @@ function getSortKey({ object, field, code, message, file = '', line = 0 }: Probl
   return [kind, namespace, name, field, code, file, String(line).padStart(9, '0'), message].join('\0')
 }
 
-/**
- * Throws a usage error if a flag of `simulate` names an unknown Node, which would otherwise silently change the result.
- */
+/** Throws a usage error if a flag names an unknown Node, which would otherwise silently change the result. */
 function validateNodeNames({ speakers, interfaces, networks }: SimulationSettings, nodes: ReadonlySet<string>): void {
   const validateFlag = (flag: string, names: Iterable<string>): void => {
     for (const name of names) {

@@ -34,10 +34,7 @@ const BAR_WIDTH_COLUMNS = 20
 /** Maximum number of GlobalServices, of reserved or retained addresses, and of references to other sections. */
 const MAX_LISTED_ROWS = 8
 
-/**
- * A section of the `metallb status` output without its items. The items are filled in from the diagnostic findings
- * whose group matches the section's title.
- */
+/** A section without its items, which are filled in from the findings whose group matches the title. */
 type SectionSummary = Omit<StatusSection, 'items'>
 
 /**
@@ -97,8 +94,8 @@ function formatHeadline({ version, leader, at }: StatusResponse, width: number):
 }
 
 /**
- * Converts a diagnostic finding to an entry of the `metallb status` output. If it concerns a single Service, the
- * headline also shows that Service's state and how long it has been in it.
+ * Converts a finding to a problem item. If it concerns a single Service, the headline also shows that Service's state
+ * and its duration.
  */
 function toItemWithState(finding: Finding, { services: rows, at }: StatusResponse): TerminalFinding {
   const [only] = finding.concerns?.length === 1 ? getAffectedObjectNames(finding, 'Service') : []

@@ -95,8 +95,7 @@ export function renderShowCommand(
 }
 
 /**
- * Returns the BGP peers whose address, interface or name is `neighbor`, or all peers if it is null. Throws if none
- * matches.
+ * Returns the peers whose address, interface or name is `neighbor`, or all peers if it is null. Throws if none matches.
  */
 function findPeers(response: unknown, neighbor: string | null): readonly unknown[] {
   const peers = getNestedList(response, 'peers')

@@ -49,14 +49,11 @@ export type ClusterReader = Readonly<{
   rollout(): Promise<RolloutState | null>
   sessions(): Promise<readonly BgpSessionStatusRow[] | null>
   conflicts(): Promise<readonly AddressConflictRow[] | null>
-  /**
-   * Lists the ConfigurationStates, in which speakers report problems on their nodes and the results of ARP and NDP
-   * probes.
-   */
+  /** Lists the ConfigurationStates, in which speakers report their findings and probe results. */
   states(): Promise<readonly unknown[] | null>
   /**
-   * Reads the facts about the installation that diagnostic checks need, or returns null without Kubernetes. They are
-   * cached for up to 10 s unless `refresh` is set.
+   * Reads the facts about the installation, or null without Kubernetes. They are cached for up to 10 s unless `refresh`
+   * is set.
    */
   installation(refresh: boolean): Promise<InstallationState | null>
   moves(): Promise<readonly AnnouncerChangeRow[] | null>
@@ -87,10 +84,7 @@ export const NOOP_CLUSTER_READER: ClusterReader = {
   globalServices: () => Promise.resolve(null),
 }
 
-/**
- * Timeout for each API server read of a diagnostic command. A user is waiting, and a partial result is more useful than
- * a slow one.
- */
+/** Timeout for each read. A user is waiting, and a partial result is more useful than a slow one. */
 const READ_TIMEOUT_MS = 2000
 /**
  * Age after which an address conflict event is considered resolved. Speakers repeat it every minute while the conflict

@@ -32,7 +32,7 @@ import { compareIp, formatIp, parseIp } from '../../net/ip.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
 
 const EMPTY_EXPLANATION = { concerns: [], code: null, since: null, history: [], remediation: null } as const
-/** Maximum number of Services that `metallb explain` lists individually. */
+/** Maximum number of Services that an explanation lists individually. */
 const MAX_LISTED_SERVICES = 10
 const MAX_LISTED_ADDRESSES = 32
 
@@ -143,8 +143,8 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
 }
 
 /**
- * Returns a line of `metallb explain` for each pool address that something other than a Service uses, naming that user
- * and the condition under which the address would still be allocated.
+ * Returns a fact for each externally used address of a pool, with its user and the condition under which it would be
+ * allocated.
  */
 function describeInUse(inUse: readonly ExcludedAddress[]): readonly ExplainFact[] {
   const facts = inUse.slice(0, MAX_LISTED_ADDRESSES).map(({ ip, kind, description }): ExplainFact => {
@@ -260,10 +260,7 @@ function buildServiceFacts(
   return omitted > 0 ? [...facts, { ok: null, subject: '', text: `and ${omitted} more` }] : facts
 }
 
-/**
- * Returns a line of `metallb explain` for each Service of another load balancer class whose status has an address that
- * satisfies `matches`.
- */
+/** Returns a fact for each Service of another class whose status has an address that satisfies `matches`. */
 function buildForeignServiceFacts(
   { services }: ExplainContext['view'],
   matches: (address: string) => boolean,

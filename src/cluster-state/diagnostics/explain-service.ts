@@ -58,9 +58,9 @@ import { buildServiceRow } from './status-and-doctor-responses.ts'
 import { findFix, formatFix } from './suggest-fix.ts'
 
 export const PODS_STEP_TITLE = 'Pods'
-/** Maximum number of nodes whose planned announcements `metallb explain` computes; a cluster may have thousands. */
+/** Maximum number of nodes whose plan is computed for an explanation; a cluster may have thousands. */
 const MAX_EXPLAINED_NODES = 50
-/** Maximum number of recent log entries that `metallb explain` shows for a Service. */
+/** Maximum number of recent log entries included in an explanation. */
 const MAX_HISTORY_ENTRIES = 8
 
 /** Returns the full `metallb explain` report for a LoadBalancer Service that this controller handles. */
@@ -151,8 +151,7 @@ export async function explainService(
 }
 
 /**
- * Returns a step of `metallb explain` if a Service's address is inside a cluster-internal network, where announcing it
- * would not help.
+ * Returns an explanation step if an address is inside a cluster-internal network, where announcing it would not help.
  */
 function buildClusterNetworkSteps(
   addresses: readonly string[],
@@ -268,8 +267,8 @@ function buildFact(ok: boolean | null, text: string, subject = ''): ExplainFact 
 }
 
 /**
- * Builds the step of `metallb explain` for an address that several clusters share: which clusters receive the traffic,
- * and what this cluster announces.
+ * Builds the explanation step for an address that several clusters share: which clusters receive the traffic, and what
+ * this one announces.
  */
 function buildClustersStep(
   service: Service,
@@ -299,8 +298,8 @@ function buildClustersStep(
 }
 
 /**
- * Returns the step of `metallb explain` that lists who else uses, retains or reserves the addresses that a Service
- * requests. The Service's events do not name those in other namespaces.
+ * Returns a step that lists the other users, retention records and reservations of the requested addresses. The
+ * Service's events omit those in other namespaces.
  */
 function listClaimSteps(service: Service, table: AllocationTable): readonly ExplainStep[] {
   const { requested } = parseAllocationRequest(service, table)
@@ -341,9 +340,8 @@ type NodeStepContext = Readonly<{
 }>
 
 /**
- * Explains, for each node that ranks above the actual announcer in the Layer 2 election, why it does not announce the
- * Service. Only speakers know about link state, networks and health checks, so the controller infers that these nodes
- * were skipped.
+ * Returns a fact for each node that outranks the actual Layer 2 announcer. Only speakers know about carriers, networks
+ * and health checks, so the controller infers that these nodes were skipped.
  */
 function explainSkippedNodes(
   service: Service,
@@ -437,8 +435,8 @@ function buildSkipFact(
 }
 
 /**
- * Builds the `metallb explain` line that compares a node's planned announcement with what its speaker reports.
- * `isReported` is null if the report is unknown.
+ * Builds the fact that compares a node's planned announcement with its speaker's report. `isReported` is null if that
+ * is unknown.
  */
 function buildAnnouncingFact(node: string, what: string, isReported: boolean | null): ExplainFact {
   const suffix =
@@ -446,7 +444,7 @@ function buildAnnouncingFact(node: string, what: string, isReported: boolean | n
   return buildFact(isReported ?? null, `should ${what}${suffix}`, node)
 }
 
-/** Merges lines of `metallb explain` that say the same about several nodes into one line that lists the nodes. */
+/** Merges identical facts about several nodes into one fact that lists the nodes. */
 function mergeEqualFacts(facts: readonly ExplainFact[]): readonly ExplainFact[] {
   const groups = Map.groupBy(facts, ({ ok, text }) => `${ok} ${text}`)
   return [...groups.values()].flatMap((group) => {

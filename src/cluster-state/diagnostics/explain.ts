@@ -74,7 +74,7 @@ const EMPTY_RESPONSE = {
   remediation: null,
 }
 
-/** Returns the `metallb explain` report for an object, or an error message if the object does not exist. */
+/** Returns the explanation of an object, or an error message if it does not exist. */
 async function buildExplanation(
   context: ExplainContext,
   kind: ExplainedKind,

@@ -74,8 +74,8 @@ export function findAnnotationMistakes(view: ClusterView): readonly Finding[] {
 }
 
 /**
- * Returns a diagnostic finding if a Service that is not a LoadBalancer requests an address. Services with externalIPs
- * already have one and are exempt.
+ * Returns a finding if a Service that is not a LoadBalancer requests an address. Services with externalIPs already have
+ * one and are exempt.
  */
 function checkServiceType(service: Service): readonly Finding[] {
   const requestAnnotation = (['loadBalancerIPs', 'address-pool'] as const).find((name) => getAnnotation(service, name))
@@ -85,8 +85,8 @@ function checkServiceType(service: Service): readonly Finding[] {
 }
 
 /**
- * Caches the diagnostic findings about each Service's unknown annotations, because the UI polls constantly and a tenant
- * controls how many keys must be compared.
+ * Caches the findings per Service, because the UI polls constantly and a tenant controls how many keys must be
+ * compared.
  */
 const UNKNOWN_ANNOTATION_CACHE = new WeakMap<Service, readonly Finding[]>()
 

@@ -30,7 +30,7 @@ import type { RunningSpeakers } from '../speaker-inventory.ts'
 /** Input of a dry run: the Service to evaluate, the controller's caches, and data fetched from the API server. */
 export type DryRunInput = Readonly<{
   view: Pick<ClusterView, 'configuration' | 'services' | 'getExcludedAddresses' | 'reservationStore'>
-  /** The Service that the dry run evaluates, as `namespace/name`. */
+  /** The Service to evaluate, as `namespace/name`. */
   key: string
   endpoints: readonly Endpoint[]
   /** The nodes with a running speaker, or null to assume one on every reachable node. */
@@ -38,13 +38,13 @@ export type DryRunInput = Readonly<{
 }>
 
 export type DryRunResult = Readonly<{
-  /** The Service with the addresses that it would get after the hypothetical change that the dry run evaluates. */
+  /** The Service with the addresses that it would get. */
   service: Service
   error: AllocationError | null
-  /** A node that would announce the Service in the dry run, or null if none would. */
+  /** A node that would announce the Service, or null if none would. */
   announcer: string | null
   model: ConfigModel
-  /** The addresses allocated to all Services except the one that the dry run evaluates. */
+  /** The allocations of all other Services. */
   table: AllocationTable
 }>
 
@@ -53,10 +53,7 @@ const slicer = new TimeSlicer()
 /** Evaluates in memory which address and announcer a Service would get after hypothetical edits. */
 export class ServiceDryRunner {
   readonly #input: DryRunInput
-  /**
-   * Cached address allocations of all Services except the one that the dry run evaluates. They are rebuilt when the
-   * pools change.
-   */
+  /** Cached allocations of all Services except the evaluated one; rebuilt when the pools change. */
   #table: AllocationTable | null = null
   #pools: ConfigModel['pools'] | null = null
 
@@ -69,8 +66,8 @@ export class ServiceDryRunner {
   }
 
   /**
-   * Returns an allocation table for the given pools that contains the addresses of all Services except the one that the
-   * dry run evaluates.
+   * Returns an allocation table for the given pools that contains the addresses of all Services except the evaluated
+   * one.
    */
   async buildAllocationTable({
     pools,
@@ -95,8 +92,8 @@ export class ServiceDryRunner {
   }
 
   /**
-   * Returns the addresses and announcing node that the Service would get after the hypothetical edits, or null if the
-   * edits make the Service or the pools invalid.
+   * Returns the allocation and announcer that the Service would get after the edits, or null if they make the Service
+   * or the pools invalid.
    */
   async evaluate(edits: readonly ObjectEdit[]): Promise<DryRunResult | null> {
     const { view, key, endpoints, speakers } = this.#input

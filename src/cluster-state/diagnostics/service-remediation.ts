@@ -20,7 +20,7 @@ import type { ClusterView } from '../cluster-view.ts'
 
 type RemediationSources = Readonly<{
   services: ClusterView['services']
-  /** The ConfigurationState objects of the speakers, from which the cause of a Service's problem is read. */
+  /** The speakers' ConfigurationStates. */
   states: readonly unknown[]
   getCreationFailure: InstallationState['speakerCreationError']
 }>

@@ -89,7 +89,7 @@ export type StatusSources = Readonly<{
   /** Returns the expiry and Secret of the webhook certificate. Absent or null without webhooks. */
   certificate?(): ClusterSnapshot['certificate']
   nowMs: number
-  /** A Service (`namespace/name`) whose Pods the diagnostics check with the highest priority. */
+  /** A Service (`namespace/name`) whose Pods are checked with the highest priority. */
   focus?: string
   /** The results of `doctor --probe`, which replace those that the speakers have published. */
   onDemandProbes?: OnDemandDataPathProbes
@@ -279,7 +279,7 @@ function listStaleConfigParts({ staleParts, problems }: ClusterView['configurati
 
 type AnnouncersByService = ReadonlyMap<string, readonly ServiceAnnouncer[]> | null
 
-/** Builds a row of the `metallb status` response for every node, starting with the nodes that cannot announce. */
+/** Builds a status row for every node, with those that cannot announce first. */
 function buildNodeRows(
   { configuration: { model } }: ClusterView,
   {
@@ -324,8 +324,8 @@ function buildNodeRows(
 }
 
 /**
- * Builds a pool's row of the `metallb status` response. The leader uses its allocation table; followers use the
- * counters in the pool's status.
+ * Builds the status row of a pool. The leader uses its allocation table; followers use the counters in the pool's
+ * status.
  */
 function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
   const { name, blocks, autoAssign, avoidBuggyIps } = pool
@@ -362,7 +362,7 @@ function toPoolUsage(used: number, free: number, capacity: bigint): PoolUtilizat
   return { used, total: total >= MAX_COUNT ? null : total, ...(unavailable > 0 && { unavailable }) }
 }
 
-/** Builds a row of the `metallb status` response for every Service of type LoadBalancer. */
+/** Builds a status row for every Service of type LoadBalancer. */
 function buildServiceRows(view: ClusterView, announcers: AnnouncersByService): readonly ServiceStatusRow[] {
   const areClassesKnown = view.unreadable?.LoadBalancerClasses === undefined
   return [...view.services.values()].flatMap((entry) => {
@@ -373,8 +373,8 @@ function buildServiceRows(view: ClusterView, announcers: AnnouncersByService): r
 }
 
 /**
- * Builds a Service's row of the `metallb status` response with its most severe problem. An address that another host
- * uses comes first, because it harms that host.
+ * Builds the status row of a Service with its most severe problem. An address that another host uses comes first,
+ * because it harms that host.
  */
 function buildCheckedServiceRow(
   entry: CachedService,

@@ -22,8 +22,8 @@ import type { CachedService } from '../service-cache.ts'
 import type { DryRunResult, ServiceDryRunner } from './service-dry-run.ts'
 
 /**
- * Maximum number of configuration changes in one fix that is suggested for a Service. A Service may need several, such
- * as a pool and an advertisement for it.
+ * Maximum number of changes in one suggested fix. A Service may need several, such as a pool and an advertisement for
+ * it.
  */
 const MAX_CHANGES = 3
 
@@ -76,17 +76,14 @@ export function formatFix({ edits, outcome }: Fix, findings: readonly Finding[])
 
 const RANK_HEALTHY = 2
 
-/**
- * Ranks the outcome of a dry run for a Service: 0 for no address, 1 for an address that no node announces, 2 for
- * healthy.
- */
+/** Ranks a dry run result: 0 for no address, 1 for an address that no node announces, 2 for healthy. */
 function rankResult({ service, announcer }: DryRunResult): number {
   return service.ingress.length === 0 ? 0 : announcer === null ? 1 : RANK_HEALTHY
 }
 
 /**
- * Returns whether the Service keeps all its addresses after a suggested configuration change. Clients may know an
- * address even while it is not announced.
+ * Returns whether the Service keeps all its addresses after a change. Clients may know an address even while it is not
+ * announced.
  */
 function keepsAddresses({ service }: DryRunResult, after: DryRunResult): boolean {
   return service.ingress.every(({ ip }) => after.service.ingress.some((one) => one.ip === ip))
@@ -101,8 +98,7 @@ type SearchState = Readonly<{
 }>
 
 /**
- * Returns the first candidate configuration change that gives the Service an address and an announcing node. Otherwise
- * returns the first that at least brings it closer to that, or null.
+ * Returns the first candidate change that makes the Service healthy, else the first that improves its rank, else null.
  */
 async function findBestNextFix({
   configuration,
@@ -132,8 +128,8 @@ function isPermitted(edit: FixCandidate, context: FixPolicyContext): boolean {
 }
 
 /**
- * Returns whether a suggested shell command is safe to copy and paste. A value that a tenant controls could contain a
- * line that looks like another command.
+ * Returns whether the command is safe to copy and paste. A tenant's value could contain a line that looks like another
+ * command.
  */
 function isCopyable(edit: FixCandidate): boolean {
   return 'isNew' in edit || sanitizeForTerminal(formatKubectlCommand(edit)) === formatKubectlCommand(edit)

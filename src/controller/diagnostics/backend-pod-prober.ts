@@ -32,15 +32,15 @@ const LISTEN_GRACE_MS = 20_000
 const MAX_LISTS = 4
 const LIST_TIMEOUT_MS = 5000
 /**
- * Maximum length of a string in a cached Pod summary. It is the length of the longest valid label key, which exceeds
- * any valid name, address or label value.
+ * Maximum length of a cached string. It is that of the longest valid label key, which exceeds any valid name, address
+ * or label value.
  */
 const MAX_TEXT_CHARS = 317
 const CONNECT_TIMEOUT_MS = 300
 const QUERY_TIMEOUT_MS = 1500
 /**
- * Results of checking a Service's Pods are cached, because the UI polls constantly. An entry is refreshed after
- * REFRESH_AFTER_MS and evicted after CACHE_TTL_MS.
+ * Results are cached because the UI polls constantly. An entry is refreshed after the first duration and evicted after
+ * the second.
  */
 const REFRESH_AFTER_MS = 5000
 const CACHE_TTL_MS = 15_000
@@ -54,10 +54,7 @@ type CacheEntry = Readonly<{ version: string | undefined; atMs: number; backends
  */
 export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodProber {
   const cache = new Map<string, CacheEntry>()
-  /**
-   * In-flight checks of a Service's Pods, keyed by Service and resourceVersion, so that concurrent diagnostic queries
-   * share one request.
-   */
+  /** In-flight checks keyed by Service and resourceVersion, so that concurrent queries share one request. */
   const pending = new Map<string, Promise<void>>()
   const slots = new ListSlots()
   const slicer = new TimeSlicer()

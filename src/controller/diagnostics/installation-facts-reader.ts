@@ -26,10 +26,7 @@ export type InstallationReaderDeps = Readonly<{
   log: Log
 }>
 
-/**
- * Timeout for each API lookup that the diagnostics make about the installation. A user is waiting, and a partial result
- * is more useful than a slow one.
- */
+/** Timeout for each lookup. A user is waiting, and a partial result is more useful than a slow one. */
 const LOOKUP_TIMEOUT_MS = MIN_WRITE_TIMEOUT_MS + 500
 /**
  * Time for which the facts about the installation that diagnostic checks need are cached. The UI polls every 2 s, and

@@ -65,8 +65,8 @@ function toRouteJson({ peer: name, route }: PeerRoute, node: Node, { peers }: Co
 }
 
 /**
- * Returns the likely next hop of a node's BGP routes: the session's source address, or else an address of the Node. The
- * speaker itself uses the address that the peer can reach.
+ * Returns the likely next hop: the session's source address, or else an address of the Node. The speaker itself uses
+ * the address that the peer can reach.
  */
 function guessNextHops(
   { sourceAddress }: Peer,

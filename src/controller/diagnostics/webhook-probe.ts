@@ -10,7 +10,7 @@ import {
 } from '../webhooks/ca-injection.ts'
 
 const DENIED = 'denied the request'
-/** The text that precedes the cause in the API server's error message about a failed webhook call. */
+/** The text that precedes the cause in the API server's error message. */
 const REASON_PREFIX = 'failed to call webhook: '
 
 type WebhookProbeDeps = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>

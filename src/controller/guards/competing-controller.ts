@@ -16,24 +16,18 @@ import { toObjectRef } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 
-/**
- * Number of times that a competing controller must overwrite a Service's status before the Service is left to it. Each
- * overwrite must be within OVERWRITE_WINDOW_MS of the previous one.
- */
+/** Number of overwrites after which a Service is yielded, each within OVERWRITE_WINDOW_MS of the previous one. */
 const MAX_OVERWRITES = 3
 /**
- * Maximum time between two overwrites of a Service's status that are counted together. A competing controller reacts
- * quickly, unlike a user who occasionally edits a status.
+ * Maximum time between overwrites that are counted together. A competing controller reacts quickly, unlike a user who
+ * occasionally edits a status.
  */
 const OVERWRITE_WINDOW_MS = 3_600_000
-/**
- * Time after which a Service that was left to a competing controller is reconciled again. If that controller overwrites
- * the status once more, the Service is left to it again.
- */
+/** Time after which a yielded Service is reconciled again. One more overwrite then yields it again. */
 const RETRY_INTERVAL_MS = 300_000
 /**
- * Delay before reporting that a Service was left to a competing controller. That controller may write several times,
- * and thousands of Services may be affected at once.
+ * Delay before reporting a yielded Service. The other controller may write several times, and thousands of Services may
+ * be yielded at once.
  */
 const DEBOUNCE_MS = 1000
 
@@ -46,18 +40,15 @@ export type CompetingControllerOptions = Readonly<{
    */
   findWriter(service: KubeObject): Promise<string>
   recordEvent(recordEvent: EventWrite): void
-  /**
-   * Writes the condition that explains why this controller has left the Service to a competing controller. Does not
-   * change the Service's addresses.
-   */
+  /** Writes the condition that explains why the Service is yielded, without changing its addresses. */
   writeCondition(key: string, condition: ServiceCondition): void
-  /** Schedules a normal reconcile of a Service that was previously left to a competing controller. */
+  /** Schedules a previously yielded Service for a normal reconcile. */
   requeue(key: string): void
 }>
 
 /**
- * Records how a competing load balancer controller has overwritten one Service's status: the number of recent
- * overwrites, the time of the last one, and a timer that is set while the Service is left to that controller.
+ * Overwrite history of one Service: the number of recent overwrites, the time of the last one, and a timer that is set
+ * while it is yielded.
  */
 type OverwriteState = { overwrites: number; lastMs: number; timer: Timer | null }
 
@@ -65,19 +56,19 @@ type OverwriteState = { overwrites: number; lastMs: number; timer: Timer | null 
 export class CompetingControllerGuard {
   readonly #options: CompetingControllerOptions
   readonly #states = new Map<string, OverwriteState>()
-  /** The name of the competing controller that was last looked up. It is reused for all Services for DEBOUNCE_MS. */
+  /** The last looked-up controller name, shared by all Services for DEBOUNCE_MS. */
   #cachedWriter: Readonly<{ name: Promise<string>; untilMs: number }> | null = null
 
   constructor(options: CompetingControllerOptions) {
     this.#options = options
   }
 
-  /** Returns whether this controller currently leaves the Service to a competing load balancer controller. */
+  /** Returns whether the Service is currently yielded to a competing controller. */
   isYielded(key: string): boolean {
     return (this.#states.get(key)?.timer ?? null) !== null
   }
 
-  /** Records that another writer has replaced the addresses that this controller wrote to a Service's status. */
+  /** Records that another writer has replaced the addresses that this controller wrote. */
   onOverwritten(key: string, service: KubeObject): void {
     if (this.isYielded(key)) return
     const { clock } = this.#options
@@ -93,9 +84,7 @@ export class CompetingControllerGuard {
     })
   }
 
-  /**
-   * Discards the record of how often a competing controller overwrote the status of a Service that has been deleted.
-   */
+  /** Discards the overwrite history of a deleted Service. */
   forget(key: string): void {
     this.#states.get(key)?.timer?.cancel()
     this.#states.delete(key)

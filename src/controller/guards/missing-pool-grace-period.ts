@@ -28,10 +28,7 @@ export type MissingPoolGracePeriodOptions = Readonly<{
   installation: Pick<CrdPresenceChecker, 'check'>
   clock: Clock
   log: Log
-  /**
-   * Schedules the given Services for a normal reconcile, which ends their grace period for an address that is in no
-   * pool.
-   */
+  /** Schedules the Services for a normal reconcile. */
   requeue(keys: Iterable<string>): void
 }>
 
@@ -39,16 +36,13 @@ export type MissingPoolGracePeriodOptions = Readonly<{
 export class MissingPoolGracePeriod {
   readonly #options: MissingPoolGracePeriodOptions
   readonly #keys = new Set<string>()
-  /** Whether the new leader's first reconcile pass over all Services is still in progress. */
+  /** Whether the first reconcile pass over all Services is still in progress. */
   #isFirstPass = true
   /** When the first pools arrived, on the monotonic clock. It is infinitely late while there is no pool. */
   #firstPoolsAtMs = Number.NEGATIVE_INFINITY
   #hasWarned = false
   #timer: Timer | null = null
-  /**
-   * Incremented on every change of the address pools, so that the response to an API request sent before the change is
-   * ignored.
-   */
+  /** Incremented on every pool change, so that the response to an earlier request is ignored. */
   #generation = 0
 
   constructor(options: MissingPoolGracePeriodOptions) {
@@ -82,9 +76,7 @@ export class MissingPoolGracePeriod {
     this.#isFirstPass = false
   }
 
-  /**
-   * Restarts the grace period during which Services keep addresses that are in no pool, because the pools have changed.
-   */
+  /** Restarts the grace period after a change of the pools. */
   onPoolsChanged(): void {
     this.close()
     const { table, clock } = this.#options

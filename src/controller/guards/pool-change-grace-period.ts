@@ -28,20 +28,14 @@ export type PoolChangeGracePeriodOptions = Readonly<{
  */
 export class PoolChangeGracePeriod {
   readonly #options: PoolChangeGracePeriodOptions
-  /**
-   * Timers of the grace period in which a Service keeps its addresses after a pool change, keyed by Service. The value
-   * is null once the grace period has expired.
-   */
+  /** Grace period timers keyed by Service; null once the grace period has expired. */
   readonly #timers = new Map<string, Timer | null>()
 
   constructor(options: PoolChangeGracePeriodOptions) {
     this.#options = options
   }
 
-  /**
-   * Returns whether the Service keeps its addresses for now despite a pool change, and starts its grace period if
-   * necessary.
-   */
+  /** Returns whether the Service keeps its addresses for now, and starts its grace period if necessary. */
   shouldDefer(service: Service): boolean {
     const { table, clock, requeue } = this.#options
     const { key } = service

@@ -16,7 +16,7 @@ export type FrrRemovalState = Readonly<{
   /** Nodes that have been excluded from the FRR DaemonSet. */
   excluded: ReadonlySet<string>
   speakers: ReadonlyMap<string, SpeakerPodMigrationState>
-  /** Time in milliseconds since a node was last excluded from the DaemonSet of MetalLB's FRR. */
+  /** Time since the last node was excluded, in milliseconds. */
   sinceLastExclusionMs: number
   /** Time that a speaker needs to establish its BGP sessions after FRR has left its node, in milliseconds. */
   sessionSetupMs: number

@@ -24,9 +24,7 @@ export type FrrRemovalOptions = Readonly<{
   namespace: string
   /** Name of MetalLB's FRR DaemonSet. */
   name: string
-  /**
-   * Returns whether any BGPPeer exists. Without peers, the removal of MetalLB's FRR has no BGP sessions to wait for.
-   */
+  /** Returns whether any BGPPeer exists. Without peers, there are no sessions to wait for. */
   hasPeers(): boolean
   clock: Clock
   log: Log

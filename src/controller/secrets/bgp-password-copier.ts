@@ -32,10 +32,7 @@ export class BgpPasswordCopier implements ObjectSource {
   readonly #peers = new Map<string, KubeObject>()
   readonly #secrets = new Map<string, KubeObject>()
   readonly #queue: WorkQueue
-  /**
-   * Whether the initial list of watched objects is complete. If BGP passwords were copied for the speakers before that,
-   * a peer whose Secret has not arrived would lose its password.
-   */
+  /** Whether the initial list is complete. Before that, a peer whose Secret has not arrived would lose its password. */
   #hasSynced = false
 
   constructor(source: ObjectSource, options: BgpPasswordCopierOptions) {

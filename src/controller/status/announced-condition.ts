@@ -38,10 +38,7 @@ const SCALED_TO_ZERO_REFRESH_MS = 15_000
 const CONFIRMATION_TIMEOUT_MS = 10_000
 /** The speakers may each have to write a few objects for a Service, and do not share the Services evenly. */
 const CONFIRMATION_MS_PER_SERVICE = (3 * 1000) / MAX_SPEAKER_WRITES_PER_SECOND
-/**
- * Time that each unannounced Service adds to the interval for refreshing the reasons in Announced conditions. It limits
- * the lookup rate when many Services are affected.
- */
+/** Refresh interval added per unannounced Service, which limits the lookup rate when many Services are affected. */
 const REFRESH_INTERVAL_PER_SERVICE_MS = 1000
 /** Minimum interval between two passes over all unannounced Services. */
 const MIN_CHECK_INTERVAL_MS = 1000
@@ -56,7 +53,7 @@ export type AnnouncedConditionOptions = Readonly<{
    * OperationalError if the lookup fails.
    */
   diagnose(service: string, sessions: DownBgpSessions): Promise<NotAnnouncedStatus | null>
-  /** Passes a Service's Announced condition to the Service status writer. */
+  /** Passes the condition to the Service status writer. */
   write(service: string, condition: ServiceCondition): void
   /** Called when the BGP session counts may have changed. */
   onSessionsChanged(): void
@@ -80,9 +77,8 @@ type UnannouncedService = {
 }
 
 /**
- * The state of a Service that affects its Announced condition. `isStrict` marks a Service that at most one cluster
- * announces at a time. It may be on standby for a long time, and the condition's reason then shows whether this cluster
- * could take over.
+ * The state of a Service that affects its Announced condition. `isStrict` marks a single-active Service, which may be
+ * on standby for a long time; its reason then shows whether this cluster could take over.
  */
 type ServiceUpdate = Readonly<{ hasAddress: boolean; condition: ServiceCondition | null; isStrict?: boolean }>
 
@@ -94,13 +90,11 @@ const WORKER_COUNT = 4
 /** Reconciles the `metallb.io/Announced` condition of Services with the status objects that speakers write. */
 export class AnnouncedConditionReconciler {
   readonly #options: AnnouncedConditionOptions
-  /**
-   * The Services that have an address and whose Announced condition is therefore tracked, keyed by `namespace/name`.
-   */
+  /** Services that have an address, keyed by `namespace/name`. */
   readonly #services = new Map<string, TrackedService>()
   /**
-   * Services that no speaker status object reports as announced, each with the end of its grace period and the time at
-   * which the reason is next looked up.
+   * Services without an effective speaker status object, with the end of their grace period and the time of their next
+   * reason lookup.
    */
   readonly #unannounced = new Map<string, UnannouncedService>()
   readonly #queue: WorkQueue
@@ -109,15 +103,9 @@ export class AnnouncedConditionReconciler {
   #lostNodes: ReadonlySet<string> = new Set()
   /** Whether the initial list of speaker status objects for this leadership term has been read. */
   #hasSynced = false
-  /**
-   * Monotonic time of the most recently reserved slot for writing a Service's Announced condition. It is used to
-   * rate-limit these writes.
-   */
+  /** Monotonic time of the most recently reserved write slot, used to rate-limit condition writes. */
   #writeSlotMs = Number.NEGATIVE_INFINITY
-  /**
-   * Whether the next check of the Announced conditions must look up again why each unannounced Service is not
-   * announced.
-   */
+  /** Whether the next check must look up the reasons of all unannounced Services again. */
   #isStale = false
   #timer: Timer | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
@@ -169,8 +157,8 @@ export class AnnouncedConditionReconciler {
   }
 
   /**
-   * Schedules a new lookup of why each unannounced Service is not announced. Called after a configuration change, which
-   * may make the current reasons obsolete.
+   * Schedules a new reason lookup for all unannounced Services. Called after a configuration change, which may make the
+   * current reasons obsolete.
    */
   refreshReasons(): void {
     if (this.#unannounced.size === 0) return
@@ -178,9 +166,7 @@ export class AnnouncedConditionReconciler {
     this.#scheduleCheck(0)
   }
 
-  /**
-   * Stops maintaining the Announced condition of a Service that was deleted or is no longer handled by this controller.
-   */
+  /** Stops tracking a Service that was deleted or is no longer handled by this controller. */
   forget(key: string): void {
     this.#services.delete(key)
     this.#unannounced.delete(key)
@@ -210,8 +196,7 @@ export class AnnouncedConditionReconciler {
   }
 
   /**
-   * Starts maintaining the Announced conditions of Services when this controller becomes the leader. They are
-   * reconciled only after the status objects of all speakers have been listed.
+   * Starts a leadership term. Conditions are reconciled only after the status objects of all speakers have been listed.
    */
   startLeading(): void {
     const watch = this.#options.startWatch({
@@ -229,7 +214,7 @@ export class AnnouncedConditionReconciler {
     runInBackground('waiting for speaker status objects', watch.ready.then(onReady))
   }
 
-  /** Stops writing the metallb.io/Announced condition of Services, because this controller is no longer the leader. */
+  /** Ends the leadership term and stops writing conditions. */
   stopLeading(): void {
     this.#watch?.stop()
     this.#watch = null
@@ -240,8 +225,8 @@ export class AnnouncedConditionReconciler {
   }
 
   /**
-   * Starts reconciling the Announced conditions once the speakers' status objects have been listed. Grace periods start
-   * now, and conditions that were left unwritten in an earlier leadership term are discarded.
+   * Starts reconciling after the initial list. Grace periods start now, and conditions that an earlier term did not
+   * manage to write are discarded.
    */
   #onSynced(): void {
     this.#hasSynced = true
@@ -306,10 +291,7 @@ export class AnnouncedConditionReconciler {
     return true
   }
 
-  /**
-   * Schedules the next check of the Services' Announced conditions. One timer serves all Services, and fires up to
-   * MIN_CHECK_INTERVAL_MS late.
-   */
+  /** Schedules the next check. One timer serves all Services, and fires up to MIN_CHECK_INTERVAL_MS late. */
   #scheduleCheck(exactMs: number): void {
     const { clock } = this.#options
     const nowMs = clock.monotonicMs()

@@ -9,18 +9,14 @@ import type { EventWrite } from '../../lib/kube-object.ts'
  */
 const DEBOUNCE_MS = 2000
 /**
- * Maximum number of Warning events about configuration errors that are recorded at once. The log has all problems, and
- * the ConfigurationState has the first ones.
+ * Maximum number of events recorded at once. The log has all problems, and the ConfigurationState has the first ones.
  */
 const MAX_EVENTS_PER_BATCH = 100
 
 export type ConfigErrorEventOptions = Readonly<{
   clock: Clock
   recordEvent(event: EventWrite): void
-  /**
-   * Returns the UID of a configuration object, or undefined if it is not stored in the API server, in which case
-   * recording an Event on it would be useless.
-   */
+  /** Returns the object's UID, or undefined if it is not stored in the API server, where an event would be useless. */
   getUid(object: ObjectRef): string | undefined
 }>
 
@@ -38,10 +34,7 @@ export class ConfigErrorEventRecorder {
     this.#options = options
   }
 
-  /**
-   * Sets the complete list of configuration problems for which Warning events are recorded. A persistent error is
-   * recorded only once.
-   */
+  /** Sets the complete list of configuration problems. A persistent error is recorded only once. */
   report(problems: readonly Problem[]): void {
     const errors = problems.filter(({ severity }) => severity === 'error')
     this.#events = new Map(
@@ -52,7 +45,7 @@ export class ConfigErrorEventRecorder {
     this.#timer = this.#options.clock.after(DEBOUNCE_MS, () => this.#flush())
   }
 
-  /** Cancels the Warning events about configuration errors that have not been recorded yet. */
+  /** Cancels all pending events. */
   close(): void {
     this.#timer?.cancel()
     this.#events = new Map()

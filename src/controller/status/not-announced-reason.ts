@@ -23,8 +23,8 @@ import {
 import type { ClusterState } from '../../plan/planner-input.ts'
 
 /**
- * Maximum age of the cached list of speaker Pods when a speaker has already reported why a Service is not announced. A
- * Service may lack Pods for months, and must not cause frequent list requests.
+ * Maximum age of the cached speaker Pod list when a speaker has reported a reason. A Service may lack Pods for months,
+ * and must not cause frequent lists.
  */
 const MAX_SPEAKER_LIST_AGE_MS = 300_000
 
@@ -42,10 +42,7 @@ type DiagnosisDeps = NotAnnouncedReasonSources &
     api: Pick<KubeApi, 'request'>
     speakers: Pick<SpeakerInventory, 'listRunning'>
     podSecurityCheck: Pick<PodSecurityCheck, 'getCreationFailure'>
-    /**
-     * Cluster state for computing which nodes should announce a Service. It assumes that every reachable node runs a
-     * speaker.
-     */
+    /** Planner input in which every reachable node is assumed to run a speaker. */
     clusterState: ClusterState
   }>
 

@@ -8,8 +8,8 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import { toLosslessJsonInt64 } from '../../lib/stringify-int64.ts'
 
 /**
- * Minimum interval between status writes of one IPAddressPool or BGPPeer. The counters in the status are informational,
- * and every write wakes all watchers.
+ * Minimum interval between status writes of one object. The counters are informational, and every write wakes all
+ * watchers.
  */
 const MIN_WRITE_INTERVAL_MS = 1000
 
@@ -42,7 +42,7 @@ export class PoolAndPeerStatusWriter {
     this.#options = options
   }
 
-  /** Schedules a rate-limited status write after the counters of an IPAddressPool or BGPPeer may have changed. */
+  /** Schedules a rate-limited write after the counters may have changed. */
   trigger(): void {
     if (this.#timer || this.#isClosed) return
     const { clock } = this.#options
@@ -50,7 +50,7 @@ export class PoolAndPeerStatusWriter {
     this.#timer = clock.after(delayMs, () => this.#write())
   }
 
-  /** Immediately writes the pending status counters, such as pool usage, and stops the rate-limited status writer. */
+  /** Writes the pending counters immediately and stops. */
   close(): void {
     this.#isClosed = true
     if (!this.#timer) return
@@ -58,7 +58,7 @@ export class PoolAndPeerStatusWriter {
     this.#write()
   }
 
-  /** Stops the status writer for IPAddressPools and BGPPeers without writing their pending counters. */
+  /** Stops without writing the pending counters. */
   drop(): void {
     this.#isClosed = true
     this.#timer?.cancel()
@@ -82,9 +82,8 @@ export class PoolAndPeerStatusWriter {
 }
 
 /**
- * Returns the status fields of a pool or BGPPeer with each bigint passed through `convert`. With `Number` as the
- * converter, the result matches what JSON.parse returns for a stored status. A change that is too small for double
- * precision is still noticed through the pool's count of assigned addresses.
+ * Returns the status fields with each bigint passed through `convert`. With Number, the result matches what JSON.parse
+ * returns for a stored status. A change that is lost to double precision still shows in the pool's assigned count.
  */
 function mapIntegers(
   fields: DesiredPoolOrPeerStatus['fields'],
@@ -112,7 +111,7 @@ export function* buildPeerStatuses(
   }
 }
 
-/** The IPAddressPool columns of `kubectl get` show address counts of this value or more as "many". */
+/** Address counts from this value on are shown as "many". */
 const MAX_EXACT_COUNT = 1_000_000_000n
 
 /**

@@ -16,14 +16,11 @@ export type ServiceStatusWriterOptions = Readonly<{
   services: Pick<ServiceCache, 'get'>
   writer: Pick<StatusWriteQueue, 'enqueueStatus'>
   clock: Clock
-  /**
-   * Returns whether this controller's leadership term has ended. Results of Service status writes that arrive after
-   * that are ignored.
-   */
+  /** Returns whether the leadership term has ended. Results that arrive after that are ignored. */
   isClosed(): boolean
   /** Schedules the Service `namespace/name` for another reconcile after a resourceVersion conflict. */
   requeue(key: string): void
-  /** Called after a successful status write has been applied to the cached Service `namespace/name`. */
+  /** Called after a successful write has been applied to the cached Service `namespace/name`. */
   onWritten(key: string): void
 }>
 
@@ -37,8 +34,8 @@ export class ServiceStatusWriter {
   }
 
   /**
-   * Writes `desired` as the Service's status if it differs from the pending write or the stored status. Returns whether
-   * the desired status has changed.
+   * Writes `desired` if it differs from the pending write or the stored status. Returns whether the desired status has
+   * changed.
    */
   sync(entry: CachedService, desired: ServiceStatusFields): boolean {
     const isChanged = needsStatusUpdate(entry.pending ?? entry.current, desired)
@@ -48,7 +45,7 @@ export class ServiceStatusWriter {
     return isChanged
   }
 
-  /** Queues a write of `desired` as the Service's status, based on the latest cached version of the Service. */
+  /** Queues a write of `desired`, based on the latest cached version of the Service. */
   write(entry: CachedService, desired: ServiceStatusFields): void {
     const { key } = entry.service
     const base = entry.object

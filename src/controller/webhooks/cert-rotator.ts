@@ -44,17 +44,14 @@ import {
 } from './certificate-secret.ts'
 
 const RESYNC_INTERVAL_MS = 12 * 3_600_000
-/** The only key in the work queue that reconciles the webhook certificate. */
+/** The only key in the work queue. */
 const QUEUE_KEY = 'the webhooks'
-/**
- * Field manager for writing the webhook certificate and injecting its CA bundle. It is the same as MetalLB's, so that
- * this controller owns the fields that MetalLB wrote.
- */
+/** The same field manager as MetalLB's, so that this controller owns the fields that MetalLB wrote. */
 const FIELD_MANAGER = 'MetalLB'
 const EMPTY: StoredCertificate = { 'ca.crt': '', 'ca.key': '', 'tls.crt': '', 'tls.key': '' }
 
 const DAY_MS = 86_400_000
-/** Validity period of a new webhook certificate, the same as that of MetalLB's CA. */
+/** Validity of a new certificate, the same as that of MetalLB's CA. */
 const CERT_VALIDITY_MS = 3650 * DAY_MS
 
 export type CertRotatorOptions = Readonly<{
@@ -64,23 +61,17 @@ export type CertRotatorOptions = Readonly<{
   log: Log
   namespace: string
   /**
-   * Name of the Secret with the webhook certificate, or '' if the certificate is managed externally and only the
-   * webhook's secret URL path is maintained.
+   * Name of the certificate Secret, or '' if the certificate is managed externally and only the secret path is
+   * maintained.
    */
   secretName: string
-  /** The hostname at which the API server calls the webhooks: SERVICE.NAMESPACE.svc. */
+  /** The hostname that the API server calls: SERVICE.NAMESPACE.svc. */
   host: string
-  /** Called with the certificate and key that the webhook server must use from now on. */
+  /** Called with the certificate and key to serve from now on. */
   onIdentity(identity: ServingCertificate['identity']): void
-  /**
-   * Called with null when the API server trusts the webhook serving certificate, and otherwise with the reason why it
-   * does not.
-   */
+  /** Called with null when the API server trusts the certificate, and otherwise with the reason why it does not. */
   onState(notReadyReason: string | null): void
-  /**
-   * Called with the secret URL path of the webhook, which only API servers and administrators know, or with null while
-   * there is none.
-   */
+  /** Called with the secret URL path that only API servers and administrators know, or null while there is none. */
   onSecretPath(path: string | null): void
 }>
 
@@ -88,14 +79,11 @@ export type CertRotatorOptions = Readonly<{
 export class CertRotator {
   readonly #options: CertRotatorOptions
   readonly #source: KubeInformerSet
-  /**
-   * The webhook certificate Secret, the webhook configuration and the CRD with a conversion webhook, keyed by kind. An
-   * absent entry means that the object does not exist.
-   */
+  /** The three watched objects, keyed by kind. An absent entry means that the object does not exist. */
   readonly #objects = new Map<string, KubeObject>()
   /**
-   * Labels and annotations of the webhook certificate Secret when it was deleted, which are restored when it is
-   * recreated. Helm refuses to install a release over an object that lacks them.
+   * Labels and annotations of the deleted Secret, restored when it is recreated. Helm refuses to install a release over
+   * an object that lacks them.
    */
   #deletedSecretMetadata: Pick<KubeObject['metadata'], 'labels' | 'annotations'> = { labels: {}, annotations: {} }
   #serving: ServingCertificate | null = null
@@ -133,8 +121,8 @@ export class CertRotator {
   }
 
   /**
-   * Starts watching the webhook certificate Secret, the webhook configuration and the conversion CRD, and schedules the
-   * first reconcile. Resolves once all three are listed, however long the API server is unavailable.
+   * Starts watching and schedules the first reconcile. Resolves once the three objects are listed, however long the API
+   * server is unavailable.
    */
   async start(): Promise<void> {
     await this.#source.start({ onEvents: (events) => this.#onEvents(events), onProblems: () => undefined })

@@ -73,10 +73,7 @@ async function checkServiceAnnotations({ metadata }: KubeObject, compute: Schedu
   return { denial: null, warnings: unknown.map(({ message }) => message) }
 }
 
-/**
- * Returns admission warnings for the addresses of a pool that something other than a Service uses, such as a node or a
- * gateway. The pool is still admitted.
- */
+/** Returns warnings for the addresses of a pool that something else uses. The pool is still admitted. */
 async function listOverlapWarnings(
   { object }: AdmissionRequest,
   { namespace, getExcludedAddresses }: WebhookRouteDeps,
@@ -105,7 +102,7 @@ function listImpactWarnings({ object, oldObject }: AdmissionRequest, context: We
   return context.getImpactWarnings({ old: old.object, updated: updated?.object ?? null })
 }
 
-/** Maximum number of admission warnings of one kind; further ones usually have the same cause. */
+/** Maximum number of warnings of one kind; further ones usually have the same cause. */
 const MAX_WARNINGS = 10
 
 /** Converts BGPPeers between v1beta1 and v1beta2. */

@@ -27,7 +27,7 @@ export type WebhooksOptions = Readonly<{
   api: KubeApi
   log: Log
   clock: Clock
-  /** Source of randomness for jitter in the webhook server. Returns a number in [0, 1). */
+  /** Returns a random number in [0, 1), used for jitter. */
   random(): number
   /** The namespace in which MetalLB is installed. */
   namespace: string
@@ -38,15 +38,13 @@ export type WebhooksOptions = Readonly<{
    */
   certificate: Readonly<{ secretName: string; serviceName: string }> | Readonly<{ directory: string }>
   tls: TlsSettings
-  /** Port on which the webhook server listens; 0 selects any free port. */
+  /** Port to listen on; 0 selects any free port. */
   port: number
-  /** Address on which the webhook server listens; defaults to all addresses. */
+  /** Address to listen on; defaults to all addresses. */
   host?: string
   /** The readiness check to which the condition `webhooks` is added. */
   readiness: ReadinessChecks
-  /**
-   * Returns admission warnings about what running Services would lose through a change to a pool or an advertisement.
-   */
+  /** Returns warnings about what running Services would lose through a change. */
   getImpactWarnings: (change: ConfigObjectChange) => readonly string[]
   /** Returns admission warnings about an object that is valid but probably a mistake. */
   getLintWarnings?: (object: KubeObject) => readonly string[]

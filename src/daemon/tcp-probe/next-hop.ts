@@ -40,7 +40,7 @@ export class NextHopMacTracker {
     this.#socket = port
   }
 
-  /** Updates the next hop's MAC address from the ARP packets received since the last call. */
+  /** Updates the MAC address from the ARP packets received since the last call. */
   processArpUpdates(): void {
     this.mac = readLatestMac(this.#socket, this.#ip) ?? this.mac
   }

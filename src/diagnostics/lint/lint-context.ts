@@ -18,14 +18,11 @@ export type ClusterNetwork = Readonly<{ use: 'Pod' | 'Service'; text: string; ra
 
 export type LintContext = Readonly<{
   draft: LoadedConfig
-  /** All valid Kubernetes objects to lint, without duplicates. */
+  /** All valid objects, without duplicates. */
   objects: readonly KubeObject[]
   /** The valid Services of type LoadBalancer that this load balancer handles, ordered by key. */
   services: readonly Service[]
-  /**
-   * The valid Services that this load balancer does not manage but whose addresses matter for linting: LoadBalancers of
-   * other classes, and any Service with spec.externalIPs.
-   */
+  /** The other valid Services: LoadBalancers of other classes, and any Service with spec.externalIPs. */
   others?: readonly Service[]
   networks: readonly ClusterNetwork[]
   /** Infrastructure addresses that no pool should contain. */
@@ -33,8 +30,7 @@ export type LintContext = Readonly<{
   /** Addresses for which other hosts have answered probes. */
   answered?: readonly ExcludedAddress[]
   /**
-   * The resource kinds for which the lint input has an invalid object. An object of one of these kinds that seems to be
-   * missing may only be invalid.
+   * Kinds that have an invalid object. An object of one of these kinds that seems to be missing may only be invalid.
    */
   invalidKinds: ReadonlySet<string>
 }>

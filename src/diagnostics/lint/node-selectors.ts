@@ -107,8 +107,7 @@ function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node
 const EXCLUSION_OPERATORS: ReadonlySet<string> = new Set(['NotIn', 'DoesNotExist'])
 
 /**
- * Yields a warning for each node selector that only excludes Nodes, if another selector in the same list still selects
- * the excluded Nodes.
+ * Yields a warning for each exclusion-only selector whose excluded Nodes another selector in the list still selects.
  */
 function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
   const selectors = parseLabelSelectors(

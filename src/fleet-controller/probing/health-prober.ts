@@ -26,11 +26,11 @@ import { formatIp } from '../../net/ip.ts'
  */
 export type ProbedMember = Readonly<{
   check: HealthCheckConfig
-  /** Addresses at which the member cluster is health-checked, as `ip:port` with IPv6 in brackets. */
+  /** Addresses to probe, as `ip:port` with IPv6 in brackets. */
   probeAddresses: readonly string[]
   /**
-   * The party that can make the health probes of a member cluster hang, such as a namespace or a remote cluster. Probe
-   * concurrency is shared fairly among these tenants.
+   * The party that can make these probes hang, such as a namespace or a remote cluster. Concurrency is shared fairly
+   * among tenants.
    */
   tenant: string
 }>
@@ -38,9 +38,9 @@ export type ProbedMember = Readonly<{
 export type MemberHealthProberOptions = Readonly<{
   clock: Clock
   random(): number
-  /** Called when the health of a member cluster or the reason for its probe failure changes. */
+  /** Called when a member's health or failure reason changes. */
   onChange(key: string): void
-  /** Replaces the real health probe of member clusters in tests. */
+  /** Replaces the real probe in tests. */
   probe?: typeof probeAddress
 }>
 
@@ -49,22 +49,19 @@ type ProbeState = {
   member: ProbedMember
   history: HealthProbeHistory
   dueMs: number
-  /**
-   * Total number of failed health probes of the member cluster. After each failure, the cluster's next probe address is
-   * used.
-   */
+  /** Total number of failed probes. Each failure advances to the next probe address. */
   failures: number
   isRunning: boolean
-  /** Whether the last health probe of the member cluster took at least SLOW_PROBE_MS or timed out. */
+  /** Whether the last probe took at least SLOW_PROBE_MS or timed out. */
   isSlow: boolean
 }
 
 const TICK_MS = 50
-/** Maximum delay before the first health probe of a member cluster, even if its probe interval is longer. */
+/** Maximum delay before a member's first probe, even if its interval is longer. */
 const MAX_INITIAL_DELAY_MS = 5000
 /**
- * Offset between the health probes of successive member clusters, as a fraction of the probe interval. The golden ratio
- * spreads any number of clusters evenly.
+ * Phase increment between members, as a fraction of the interval. The golden ratio spreads any number of members
+ * evenly.
  */
 const PHASE_STEP = (Math.sqrt(5) - 1) / 2
 const SLOW_PROBE_MS = 1000
@@ -84,17 +81,14 @@ const LANES = ['quick', 'slow'] as const
 export class MemberHealthProber {
   readonly #options: MemberHealthProberOptions
   readonly #states = new Map<string, ProbeState>()
-  /** Member clusters whose health probe is due, in the order in which they get a concurrency slot. */
+  /** Members whose probe is due, in the order in which they get a slot. */
   readonly #waiting = { slow: new FairQueue<ProbeState>(), quick: new FairQueue<ProbeState>() }
   readonly #reserved = {
     slow: new TenantQuota(MIN_CONCURRENT_PROBES_PER_TENANT),
     quick: new TenantQuota(MIN_CONCURRENT_PROBES_PER_TENANT),
   }
   readonly #inFlight = { slow: 0, quick: 0 }
-  /**
-   * Offset within the probe interval, from 0 to 1, at which the health probes of the next newly added member cluster
-   * are scheduled.
-   */
+  /** Offset of the next new member's probes within its interval, from 0 to 1. */
   #phase: number
   #timer: Timer | null = null
 
@@ -104,8 +98,8 @@ export class MemberHealthProber {
   }
 
   /**
-   * Replaces the set of member clusters to health-check, which may have any unique keys. Clusters that remain keep
-   * their probe history. A cluster without probe addresses is not probed.
+   * Replaces the set of probed members, which may have any unique keys. Members that remain keep their probe history. A
+   * member without probe addresses is not probed.
    */
   set(members: ReadonlyMap<string, ProbedMember>): void {
     for (const [key, state] of this.#states) {
@@ -117,12 +111,12 @@ export class MemberHealthProber {
     if (this.#states.size > 0) this.#timer ??= this.#scheduleTick()
   }
 
-  /** Returns the health probe history of a member cluster, or undefined if it is not probed. */
+  /** Returns the probe history of a member, or undefined if it is not probed. */
   getHistory(key: string): HealthProbeHistory | undefined {
     return this.#states.get(key)?.history
   }
 
-  /** Stops the health probes of member clusters. The results of probes in progress are ignored. */
+  /** Stops probing. The results of probes in progress are ignored. */
   close(): void {
     this.set(new Map())
     this.#timer?.cancel()

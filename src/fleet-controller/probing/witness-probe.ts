@@ -3,25 +3,16 @@ import { CONNECTION_REFUSED_REASON, sendHealthProbe } from '../../health/probe.t
 import type { Clock, Timer } from '../../lib/clock.ts'
 
 export type WitnessProbeOptions = Readonly<{
-  /**
-   * The IP address that is probed to detect whether the local cluster is isolated. It lies outside all clusters, such
-   * as that of a router.
-   */
+  /** An IP address outside all clusters, such as that of a router. */
   address: string
   port: number
   clock: Clock
-  /**
-   * Called when the witness, an address outside all clusters that is probed to detect isolation, becomes reachable or
-   * unreachable.
-   */
+  /** Called when `isReachable` changes. */
   onChange(): void
 }>
 
 const INTERVAL_MS = 1000
-/**
- * Number of consecutive failed probes after which the witness, an address outside all clusters that is used to detect
- * isolation, is considered unreachable.
- */
+/** Number of consecutive failures after which the witness is considered unreachable. */
 const FAILURE_THRESHOLD = 2
 
 /**
@@ -30,10 +21,7 @@ const FAILURE_THRESHOLD = 2
  */
 export class WitnessProbe {
   readonly #options: WitnessProbeOptions
-  /**
-   * Number of consecutive failed probes of the witness, the address outside all clusters that is used to detect
-   * isolation. It is considered unreachable until its first response.
-   */
+  /** Number of consecutive failures. The witness is considered unreachable until its first response. */
   #failures = FAILURE_THRESHOLD
   #timer: Timer | null
 

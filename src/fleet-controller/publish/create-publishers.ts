@@ -26,15 +26,15 @@ export type PublishersOptions = Readonly<{
   remotes: Pick<RemoteClusterManager, 'get' | 'names'>
   /** DNS configuration, or null if this cluster has no DNS server. */
   dns: FleetDnsConfig | null
-  /** Returns whether this fleet controller replica is the leader. */
+  /** Returns whether this replica is the leader. */
   isLeader(): boolean
   /** Returns the PowerDNS or HAProxy Pods, or null if another replica configures them or they are not known yet. */
   listServerPods(server: 'dns' | 'balancer'): readonly DnsOrHaproxyPod[] | null
   clock: Clock
   log: Log
   /**
-   * Called when the problem with publishing the GlobalService `namespace/name` through DNS or HAProxy changes, or with
-   * null if it may have changed for any GlobalService.
+   * Called when the result of `getProblem` changes for the GlobalService `namespace/name`, or with null if it may have
+   * changed for any.
    */
   onChange(service: string | null): void
 }>

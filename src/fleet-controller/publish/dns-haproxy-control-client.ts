@@ -9,10 +9,7 @@ import { readStreamText } from '../../lib/read-stream.ts'
 
 /** TCP port on which PowerDNS and HAProxy Pods accept configuration. It must match control.cfg in the chart. */
 export const DNS_HAPROXY_POD_CONTROL_PORT = 17_473
-/**
- * Maximum size of a response from a PowerDNS or HAProxy Pod, in MiB. It fits a zone with 100,000 records, or 500 load
- * balancer ports.
- */
+/** Maximum size of a response in MiB. It fits a zone with 100,000 records, or 500 balancer ports. */
 const MAX_RESPONSE_MIB = 32
 
 /** Opens mutually authenticated TLS connections to the control port of one PowerDNS or HAProxy Pod. */
@@ -26,8 +23,8 @@ export class DnsOrHaproxyControlClient {
   #context: { readonly files: string; readonly secureContext: SecureContext; session?: Buffer } | undefined
 
   /**
-   * Creates a client for the control port of the PowerDNS or HAProxy Pod with the IP address `host`. `directory`
-   * contains the TLS keys, which are read for each connection so that they can be rotated.
+   * `host` is the IP address of the Pod. `directory` contains the keys, which are read for each connection so that they
+   * can be rotated.
    */
   constructor(host: string, directory: string) {
     this.#host = host
@@ -35,8 +32,7 @@ export class DnsOrHaproxyControlClient {
   }
 
   /**
-   * Returns the content of a file in the mounted Secret that has the keys for configuring the PowerDNS and HAProxy
-   * Pods. Throws OperationalError `noControlKeys`.
+   * Returns the content of a file in the mounted Secret with the control keys. Throws OperationalError `noControlKeys`.
    */
   async readKeyFile(name: string): Promise<string> {
     return await readFile(join(this.#directory, name), 'utf8').catch((error: unknown) => this.#throwKeyError(error))

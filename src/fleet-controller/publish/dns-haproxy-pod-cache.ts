@@ -26,7 +26,7 @@ const TERMINAL_PHASES: ReadonlySet<string> = new Set(['Succeeded', 'Failed'])
 export class DnsOrHaproxyPodCache {
   readonly #pods = new Map<string, DnsOrHaproxyPod & Readonly<{ server: string }>>()
 
-  /** Updates the cache of PowerDNS and HAProxy Pods from watch events, ignoring kinds other than Pod. */
+  /** Applies watch events, ignoring kinds other than Pod. */
   applyEvents(events: readonly ObjectWatchEvent[]): void {
     for (const { type, object } of events) {
       if (object.kind !== 'Pod') continue

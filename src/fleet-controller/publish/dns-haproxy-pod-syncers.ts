@@ -6,17 +6,17 @@ import type { DnsOrHaproxyPod } from './dns-haproxy-pod-cache.ts'
 
 /** Pushes the desired configuration to one PowerDNS or HAProxy Pod. */
 export type DnsOrHaproxyPodSyncer = Readonly<{
-  /** Why the last configuration sync of this PowerDNS or HAProxy Pod failed, or '' if it succeeded. */
+  /** Why the last sync failed, or '' if it succeeded. */
   failure: string
-  /** Stops syncing the configuration of a PowerDNS or HAProxy Pod. The Pod keeps its current configuration. */
+  /** Stops syncing. The Pod keeps its current configuration. */
   close(): void
 }>
 
 /** Provides the Pods of the PowerDNS or HAProxy Deployment and the keys to connect to them. */
 export type DnsOrHaproxyPodSource = Readonly<{
-  /** Returns the PowerDNS or HAProxy Pods to configure, or null if another fleet controller replica configures them. */
+  /** Returns the Pods, or null if another fleet controller replica syncs them. */
   pods(): readonly DnsOrHaproxyPod[] | null
-  /** Directory with the TLS keys for connecting to the control ports of the PowerDNS and HAProxy Pods. */
+  /** Directory with the keys for the Pods' control ports. */
   keyDirectory: string
 }>
 
@@ -24,15 +24,12 @@ type PodSyncerSetOptions<F> = Readonly<{
   servers: DnsOrHaproxyPodSource
   createSyncer(port: DnsOrHaproxyControlClient): F
   clock: Clock
-  /** Called when syncing the PowerDNS or HAProxy Pods starts or stops failing persistently. */
+  /** Called when `persistentFailure` is set or cleared. */
   onChange(): void
 }>
 
 const POLL_INTERVAL_MS = 100
-/**
- * Time for which the sync of a PowerDNS or HAProxy Pod may fail before it is reported, because a restarting server
- * needs some time.
- */
+/** Time for which a sync may fail before it is reported, because a restarting server needs some time. */
 const FAILURE_GRACE_MS = 3000
 
 /**
@@ -40,13 +37,10 @@ const FAILURE_GRACE_MS = 3000
  * persist.
  */
 export class DnsOrHaproxySyncerManager<F extends DnsOrHaproxyPodSyncer> {
-  /**
-   * Why the PowerDNS or HAProxy Pods may serve clients with an outdated configuration, or '' if syncing them works or
-   * has failed only briefly.
-   */
+  /** Why clients may be served an outdated configuration, or '' if syncing works or has failed only briefly. */
   persistentFailure = ''
   readonly #options: PodSyncerSetOptions<F>
-  /** The components that each sync the configuration of one PowerDNS or HAProxy Pod, keyed by Pod name and address. */
+  /** Syncers, keyed by Pod name and address. */
   readonly #syncers = new Map<string, F>()
   #failingSinceMs: number | null = null
   #timer: Timer
@@ -95,8 +89,8 @@ export class DnsOrHaproxySyncerManager<F extends DnsOrHaproxyPodSyncer> {
 }
 
 /**
- * Returns the failure to report for the sync of the PowerDNS or HAProxy Pods, or '' if there is none. An unready Pod,
- * such as one on a lost node, has no clients, so its failure matters only if no other Pod works.
+ * Returns the sync failure to report, or '' if there is none. An unready Pod, such as one on a lost node, has no
+ * clients, so its failure matters only if no other Pod works.
  */
 function selectFailure(pods: readonly Readonly<{ isReady: boolean; reason: string }>[]): string {
   const failing = pods.filter(({ reason }) => reason !== '')

@@ -36,11 +36,11 @@ export type ExternalDnsPublisherOptions = Readonly<{
   /** Prefix of the annotations that ExternalDNS reads. */
   annotationPrefix: string
   hasWitness: boolean
-  /** Returns whether this fleet controller replica is the leader and may write DNSEndpoints. */
+  /** Returns whether this replica is the leader and may write. */
   isLeader(): boolean
   clock: Clock
   log: Log
-  /** Called when the problem with publishing the GlobalService `namespace/name` through ExternalDNS changes. */
+  /** Called when the result of `getProblem` changes for the GlobalService `namespace/name`. */
   onChange(service: string): void
 }>
 
@@ -50,9 +50,8 @@ const FIELD_MANAGER = 'fleetController'
 const QUEUE_KEY = 'all'
 const RESYNC_INTERVAL_MS = 60_000
 /**
- * Delay before this cluster takes over writing a GlobalService's DNS records through ExternalDNS. The first member
- * cluster may just not have written its status yet, and if two ExternalDNS instances write at once, the records end up
- * with the addresses of both.
+ * Delay before this cluster takes over as the writer. The first member may just not have written its status yet, and
+ * two ExternalDNS instances that write at once leave the addresses of both.
  */
 const TAKEOVER_DELAY_MS = 5000
 /**
@@ -68,7 +67,7 @@ export class ExternalDnsPublisher implements TrafficTargetPublisher {
   /** Desired hostnames and records, keyed by GlobalService. */
   readonly #desired = new Map<string, DesiredEndpoint>()
   readonly #problems = new Map<string, GlobalServiceProblem>()
-  /** GlobalServices for which this cluster is taking over writing the DNS records from the first member cluster. */
+  /** GlobalServices for which this cluster is taking over as the writer from the first member. */
   readonly #takeovers = new Map<string, { hasBegun: boolean }>()
   /**
    * Monotonic time since which each GlobalService's DNSEndpoint has been up to date but not processed by ExternalDNS.
@@ -119,8 +118,7 @@ export class ExternalDnsPublisher implements TrafficTargetPublisher {
   }
 
   /**
-   * Returns the DNS records to write for a GlobalService, or null to keep the existing ones, for example while this
-   * cluster waits to take over writing them from another cluster.
+   * Returns the records to write for a GlobalService, or null to keep the existing ones, as during the takeover delay.
    */
   #computeRecords(key: string, evaluation: GlobalServiceEvaluation): readonly DnsEndpointRecord[] | null {
     const { hasWitness, clock, onChange } = this.#options
@@ -165,8 +163,7 @@ export class ExternalDnsPublisher implements TrafficTargetPublisher {
 
   /**
    * Writes the DNSEndpoints that differ from the desired state. A GlobalService that is missing from `listed` was added
-   * while the DNSEndpoints were being listed, and has already queued the next sync. Throws the first KubeError after
-   * trying all writes.
+   * during the list and has already queued the next sync. Throws the first KubeError after trying all writes.
    */
   async #reconcileEndpoints(listed: ReadonlyMap<string, unknown>, found: DnsEndpointIndex): Promise<void> {
     const desired = [...this.#desired] // Iterate over a copy, because entries may be added during the writes.
@@ -240,7 +237,7 @@ export class ExternalDnsPublisher implements TrafficTargetPublisher {
   }
 }
 
-/** Awaits a write to the API server and returns its KubeError, or null if it succeeded. Rethrows other errors. */
+/** Awaits a write and returns its KubeError, or null if it succeeded. Rethrows other errors. */
 async function catchKubeError(write: Promise<void>): Promise<KubeError | null> {
   try {
     await write

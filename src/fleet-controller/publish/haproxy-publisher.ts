@@ -28,12 +28,12 @@ const NO_TARGETS: HaproxyBackendTargets = { members: [], targets: [] }
 /** Keeps the backends of all HAProxy Pods pointed at the serving clusters. */
 export class HaproxyPublisher implements TrafficTargetPublisher {
   readonly #options: HaproxyPublisherOptions
-  /** The clusters to which HAProxy should send clients, keyed by the `namespace/name` of the GlobalService. */
+  /** Desired targets, keyed by the `namespace/name` of the GlobalService. */
   readonly #desired = new Map<string, HaproxyBackendTargets>()
   /** Backends as last read from HAProxy, or null before the first read. */
   #backends: readonly HaproxyBackend[] | null = null
   readonly #syncers: DnsOrHaproxySyncerManager<HaproxySyncer>
-  /** Names of the HAProxy backends whose GlobalService does not exist. */
+  /** Names of the backends whose GlobalService does not exist. */
   #orphanedBackends: ReadonlySet<string> = new Set()
 
   constructor(options: HaproxyPublisherOptions) {

@@ -14,11 +14,10 @@ import type { DnsOrHaproxyPodSyncer } from './dns-haproxy-pod-syncers.ts'
 
 type HaproxySyncerOptions = Readonly<{
   port: Readonly<{ open(): Promise<Socket> }>
-  /** Returns the HAProxy runtime API commands that move the given backends to the desired state. */
+  /** Returns the commands that move these backends to the desired state. */
   buildCommands(backends: readonly HaproxyBackend[]): readonly string[]
   /**
-   * Returns the HAProxy runtime API commands that set the deadlines of the backends. HAProxy's state dump does not show
-   * the deadlines, so the commands are sent each time the state is read.
+   * Returns the commands that set deadlines. HAProxy's state dump does not show them, so they are sent with each read.
    */
   buildDeadlines(backends: readonly HaproxyBackend[]): readonly string[]
   clock: Clock
@@ -37,11 +36,11 @@ export class HaproxySyncer implements DnsOrHaproxyPodSyncer {
   readonly #options: HaproxySyncerOptions
   #isClosed = false
   /**
-   * The HAProxy backends as last read from this Pod. During an upgrade, the same port of another Pod may belong to a
-   * different GlobalService.
+   * Backends as last read from this Pod. During an upgrade, the same port of another Pod may belong to a different
+   * GlobalService.
    */
   #backends: readonly HaproxyBackend[] = []
-  /** Ends the wait before the next sync of an HAProxy Pod early. */
+  /** Aborts the pause before the next sync. */
   #wake = new AbortController()
 
   constructor(options: HaproxySyncerOptions) {
@@ -49,7 +48,7 @@ export class HaproxySyncer implements DnsOrHaproxyPodSyncer {
     runInBackground('the balancer', this.#run())
   }
 
-  /** Triggers an immediate sync of the HAProxy Pod after the desired state has changed. */
+  /** Triggers an immediate sync after the desired state has changed. */
   wake(): void {
     this.#wake.abort()
   }

@@ -24,8 +24,8 @@ export type DnsEndpointIndex = Readonly<{
 }>
 
 /**
- * Placeholder for the records of a DNSEndpoint that exceed the size limit. It never equals the desired records, so the
- * DNSEndpoint is rewritten or deleted.
+ * Placeholder for records that exceed the size limit. It never equals the desired records, so the DNSEndpoint is
+ * rewritten or deleted.
  */
 const UNKNOWN_RECORDS = [null]
 

@@ -19,12 +19,9 @@ import {
 type ApiResponse = Readonly<{ status: number; body: unknown }>
 type Method = 'GET' | 'POST' | 'PATCH'
 
-/** Timeout of a PowerDNS API request. It is generous because one request may contain a whole zone. */
+/** Request timeout. It is generous because one request may contain a whole zone. */
 const TIMEOUT_MS = 10_000
-/**
- * Lowest HTTP status code that comes from the proxy in front of the PowerDNS API and not from PowerDNS itself (RFC 9110
- * §15.6.3).
- */
+/** Lowest HTTP status that comes from the proxy on the control port and not from PowerDNS (RFC 9110 §15.6.3). */
 const MIN_PROXY_ERROR_STATUS = 502
 const MAX_REASON_LENGTH = 200
 
@@ -38,8 +35,8 @@ export class PowerDnsClient {
   readonly #agent = new Agent({ keepAlive: true })
 
   /**
-   * Creates a PowerDNS API client. `log` receives the errors with which PowerDNS rejects requests. They may contain
-   * hostnames of any namespace, so thrown errors do not include them.
+   * `log` receives the errors with which PowerDNS rejects requests. They may contain hostnames of any namespace, so
+   * thrown errors do not include them.
    */
   constructor(port: DnsOrHaproxyControlClient, log?: Pick<Log, 'warn'>) {
     this.#port = port
@@ -54,8 +51,7 @@ export class PowerDnsClient {
   }
 
   /**
-   * Returns the serial number of a DNS zone, which each change increments, or null if the PowerDNS server does not have
-   * the zone.
+   * Returns the serial number of a zone, which each change increments, or null if the server does not have the zone.
    */
   async getSerial(zone: string): Promise<number | null> {
     const { status, body } = await this.#request('GET', `/${zone}.?rrsets=false`)

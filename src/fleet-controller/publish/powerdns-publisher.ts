@@ -23,10 +23,7 @@ import type { TrafficTargetPublisher } from './traffic-target-publisher.ts'
 type PowerDnsPublisherOptions = Readonly<{
   config: FleetDnsConfig
   servers: DnsOrHaproxyPodSource
-  /**
-   * DNS resolver used to check that the fleet's zones are delegated to its name servers, as `address:port`. Null
-   * selects the system resolver.
-   */
+  /** Resolver for the delegation check as `address:port`, or null for the system resolver. */
   resolver: string | null
   /** Returns whether the GlobalServices of all remote clusters are known. */
   isEveryClusterRead(): boolean
@@ -35,7 +32,7 @@ type PowerDnsPublisherOptions = Readonly<{
   clock: Clock
   random(): number
   log: Log
-  /** Called when the problem with publishing the GlobalService `namespace/name` through PowerDNS changes. */
+  /** Called when the result of `getProblem` changes for the GlobalService `namespace/name`. */
   onChange(service: string): void
 }>
 
@@ -44,8 +41,8 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
   readonly #options: PowerDnsPublisherOptions
   readonly #syncers: DnsOrHaproxySyncerManager<PowerDnsZoneSyncer>
   /**
-   * Desired content of each DNS zone. It is empty until the GlobalServices are known, so that a running PowerDNS server
-   * keeps its records and a new one responds with REFUSED.
+   * Desired content of each zone. Empty until the GlobalServices are known, so that a running server keeps its records
+   * and a new one responds with REFUSED.
    */
   readonly #contents = new Map<string, DnsZoneContent>()
   readonly #delegations: DelegationChecker
@@ -55,7 +52,7 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
   /** Whether the initial GlobalServices have been received. */
   #hasSynced = false
   #isComplete = false
-  /** The name servers that the fleet's DNS zones currently list. */
+  /** The name servers that the zones currently list. */
   #nameServers: FleetDnsConfig['nameServers'] = []
 
   constructor(options: PowerDnsPublisherOptions) {
@@ -172,26 +169,17 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
 
 type DelegationCheckerOptions = Readonly<{
   config: FleetDnsConfig
-  /**
-   * DNS resolver for checking the delegation of the fleet's zones, as `address:port` with IPv6 in brackets. Null
-   * selects the system resolver.
-   */
+  /** Resolver as `address:port` with IPv6 in brackets, or null for the system resolver. */
   resolver: string | null
   clock: Clock
-  /** Called when the problem with the DNS delegation of the given zone changes. */
+  /** Called when the result of `getProblem` changes for this zone. */
   onChange(zone: string): void
 }>
 
-/**
- * Delay before the first check that the fleet's DNS zones are delegated to its name servers. By then the local name
- * server has its zones and an address.
- */
+/** Delay before the first delegation check, by which time the local name server has its zones and an address. */
 const INITIAL_DELAY_MS = 10_000
 const CHECK_INTERVAL_MS = 60_000
-/**
- * DNS lookup error codes that mean that the resolver itself did not respond, which reveals nothing about the delegation
- * of the zone.
- */
+/** Error codes that mean the resolver itself did not respond, which reveals nothing about the zone. */
 const RESOLVER_FAILURE_CODES: ReadonlySet<string> = new Set(['ETIMEOUT', 'ECONNREFUSED', 'ECANCELLED'])
 
 /** Periodically queries a resolver to check that the parent zones delegate to the fleet's name servers. */

@@ -32,11 +32,11 @@ export class PowerDnsZoneSyncer implements DnsOrHaproxyPodSyncer {
   readonly #options: PowerDnsZoneSyncerOptions
   readonly #queue: WorkQueue
   readonly #desired = new Map<string, DnsZoneContent>()
-  /** Last known content of each DNS zone on the PowerDNS server. */
+  /** Last known content of each zone on the server. */
   readonly #cached = new Map<string, CachedZone>()
-  /** DNS zones whose serial number must be checked in PowerDNS, because they may have been changed externally. */
+  /** Zones whose serial number must be checked, because they may have been changed externally. */
   readonly #unverifiedZones = new Set<string>()
-  /** The last error from writing to PowerDNS for each DNS zone whose sync is failing. */
+  /** The last write error of each failing zone. */
   readonly #failures = new Map<string, string>()
   #timer: Timer
 
@@ -63,7 +63,7 @@ export class PowerDnsZoneSyncer implements DnsOrHaproxyPodSyncer {
     return this.#failures.values().next().value ?? ''
   }
 
-  /** Stops syncing the DNS zones of a PowerDNS Pod. The server keeps its current records. */
+  /** Stops syncing. The server keeps its current records. */
   close(): void {
     this.#timer.cancel()
     this.#queue.close()
@@ -93,8 +93,8 @@ export class PowerDnsZoneSyncer implements DnsOrHaproxyPodSyncer {
   }
 
   /**
-   * Returns the cached content of a DNS zone if it is still current, or null if it must be read from PowerDNS. The
-   * entry is removed from the cache until the sync succeeds.
+   * Returns the cached content of a zone if it is still current, or null if it must be read. The entry is removed from
+   * the cache until the sync succeeds.
    */
   async #takeVerifiedCache(zone: string): Promise<CachedZone | null> {
     const cached = this.#cached.get(zone) ?? null

@@ -10,21 +10,18 @@ import type { RemoteHostnames } from '../../fleet/untrusted-remote-spec.ts'
  */
 export type TrafficTargetPublisher = Readonly<{
   /**
-   * Publishes the traffic targets of the local GlobalService `namespace/name` to DNS or HAProxy. The evaluation is null
-   * if there is no valid one. Does not block.
+   * Publishes the evaluation of the local GlobalService `namespace/name`, or null if there is no valid one. Does not
+   * block.
    */
   publish(key: string, evaluation: GlobalServiceEvaluation | null): void
   /**
-   * Publishes the hostnames that a GlobalService has in remote clusters. `evaluation` is null if the targets of these
-   * hostnames cannot be determined. It may be based on a remote spec, so only the DNS server implements this method.
+   * Publishes the hostnames in the remote copies of a GlobalService. `evaluation` may be based on a remote spec, so
+   * only the DNS server implements this method. It is null if the targets of these hostnames cannot be determined.
    */
   publishRemote?(key: string, remote: RemoteHostnames, evaluation: GlobalServiceEvaluation | null): void
-  /**
-   * Called after each reconcile pass, once all GlobalServices have been passed to this DNS or HAProxy publisher, even
-   * if there are none.
-   */
+  /** Called after each sync, once all GlobalServices have been published, even if there are none. */
   onSyncComplete?(): void
-  /** Returns the problem that prevents publishing a GlobalService through DNS or HAProxy, or null if there is none. */
+  /** Returns the problem with publishing a GlobalService, or null if there is none. */
   getProblem(key: string): GlobalServiceProblem | null
   close(): void
 }>

@@ -21,24 +21,18 @@ import { parseNode } from '../../model/node.ts'
  * notification, because each single-active GlobalService is reconciled every two seconds anyway.
  */
 export class BgpSessionTimerCache {
-  /**
-   * For each BGP session, whether its router drops a frozen speaker's routes in time. Keyed by the name of the
-   * BGPSessionState.
-   */
+  /** Check results, keyed by the name of the BGPSessionState. */
   readonly #sessions = new Map<string, SessionWithdrawalCheck>()
   readonly #advertisements = new Map<string, BgpAdvertisementScope>()
   /**
-   * Lost nodes, whose BGPSessionStates are ignored. The last state of a lost node stays in the API server until its
-   * speaker Pod is deleted, and is stale.
+   * Nodes whose sessions are ignored. The last state of a lost node stays in the API server until its Pod is deleted,
+   * and is stale.
    */
   readonly #lostNodes = new Set<string>()
-  /**
-   * For each BGPPeer, the session that is worst at dropping a failed speaker's routes in time. Null if it must be
-   * recomputed.
-   */
+  /** Worst session of each BGPPeer, or null if it must be recomputed. */
   #worst: RouteWithdrawalCheckInput['sessions'] | null = null
 
-  /** Updates the cache of BGP sessions and advertisements from a watch event, ignoring irrelevant kinds. */
+  /** Applies a watch event, ignoring irrelevant kinds. */
   apply({ type, object }: ObjectWatchEvent): void {
     const { name } = object.metadata
     const isDeleted = type === 'deleted'
@@ -59,8 +53,8 @@ export class BgpSessionTimerCache {
   }
 
   /**
-   * Returns why BGP routers may keep the routes of a single-active Service for too long, or null if they are known to
-   * drop them in time.
+   * Returns why routers may retain the routes of a Service for too long, or null if they are known to drop them in
+   * time.
    */
   findProblem(service: KubeObject, pools: RouteWithdrawalCheckInput['pools']): MemberProblem | null {
     this.#worst ??= findSlowestWithdrawingSessions(

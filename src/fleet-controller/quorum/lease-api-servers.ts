@@ -14,10 +14,7 @@ import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
 
-/**
- * Maximum size in bytes of a response from an API server that stores the Leases of single-active GlobalServices. A
- * Lease has a few hundred bytes.
- */
+/** Maximum size of a response in bytes. A Lease has a few hundred. */
 const MAX_RESPONSE_BYTES = 2 ** 16
 
 /**
@@ -35,13 +32,10 @@ export function isLeaseKubeconfigSecret({ metadata }: KubeObject): boolean {
 
 /** The set of API servers that store the Leases of strict GlobalServices, with one client for each. */
 export class LeaseApiServerSet {
-  /**
-   * Connections to the API servers that store the Leases of single-active GlobalServices, keyed by the name of their
-   * Secret.
-   */
+  /** Connections, keyed by Secret name. */
   readonly #connections = new Map<string, Connection>()
 
-  /** All API servers that are configured to store the Leases of single-active GlobalServices, sorted by name. */
+  /** All configured API servers, sorted by name. */
   get all(): readonly LeaseApiServer[] {
     return [...this.#connections.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))
   }

@@ -40,39 +40,35 @@ import { type Clock, sleep } from '../../lib/clock.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import type { LeaseApiServer } from './lease-api-servers.ts'
 
-/** Namespace of the Leases of single-active GlobalServices. It must match deploy/manifests/leases.yaml. */
+/** Namespace of the Leases. It must match deploy/manifests/leases.yaml. */
 const NAMESPACE = 'metallb-leases'
 const API_SERVERS_ANNOTATION = 'fleet.metallb.io/api-servers'
 /**
- * Lease annotation that is unique for each write, so that the API server never skips a renewal because another replica
- * wrote the same content.
+ * Annotation that is unique for each write, so that the API server never skips a renewal because another replica wrote
+ * the same content.
  */
 const WRITE_ID_ANNOTATION = 'fleet.metallb.io/write-id'
 const ROUND_INTERVAL_MS = 2000
 /** Timeout for reading or acquiring a Lease. */
 const TIMEOUT_MS = 4000
 /**
- * Timeout of a request that renews a single-active GlobalService's Lease. The request waits for as long as the response
- * is useful, so at most five renewals per Lease are in flight. A timeout closes the connection, and the next TLS
- * handshake would slow a slow API server further.
+ * Timeout of a renewal. It waits for as long as the response is useful, so at most five renewals per Lease are in
+ * flight. A timeout closes the connection, and the next TLS handshake would slow a slow API server further.
  */
 const RENEWAL_TIMEOUT_MS = LEASE_RENEW_DEADLINE_MS
-/** API error codes for a failed Lease renewal after which the Lease is read to find out its current state. */
+/** Error codes of a renewal after which the Lease is read to find out its current state. */
 const RENEWAL_REJECTION_CODES: ReadonlySet<KubeErrorCode> = new Set(['invalid', 'notFound', 'conflict', 'forbidden'])
 
 export type SingleActiveLeaseRenewerOptions = Readonly<{
   /** Name of the local cluster. */
   self: string
   servers: Readonly<{ all: readonly LeaseApiServer[] }>
-  /**
-   * Returns whether this fleet controller replica may write the Leases of single-active GlobalServices. All replicas
-   * read them.
-   */
+  /** Returns whether this replica writes the Leases. All replicas read them. */
   mayWrite(): boolean
   clock: Clock
   /** Returns the time in ms on a monotonic clock that keeps running during suspend. */
   bootMs(): number
-  /** Called after each round of polling the Leases of the single-active GlobalService `namespace/name`. */
+  /** Called after each round for the GlobalService `namespace/name`. */
   onChange(service: string): void
 }>
 
@@ -87,20 +83,15 @@ type UsableServer = Readonly<{ name: string; api: Pick<KubeApi, 'request'> }>
 /** Acquires and renews the three Leases of one strict GlobalService. */
 export class SingleActiveLeaseRenewer {
   candidacy: MemberClustersAndLeaseIntent = { members: [], intent: 'release' }
-  /** State of a single-active GlobalService's Leases after the last polling round. */
+  /** State of the Leases after the last round. */
   view: LeaseQuorumState = { leadingHolder: null, validUntilWallMs: null, problem: null }
   readonly #service: string
   readonly #options: SingleActiveLeaseRenewerOptions
-  /**
-   * The last observed Lease of a single-active GlobalService in each API server, including servers that no longer
-   * respond.
-   */
+  /** Last observed Lease of each API server, including servers that no longer respond. */
   readonly #leases = new Map<string, LeaseWithWriteTimeBounds>()
-  /** The error of the last Lease request to each API server, and whether the polling round before it also failed. */
+  /** The error of each API server's last request, and whether the round before also failed. */
   readonly #failures = new Map<string, Readonly<{ reason: string; isPersistent: boolean }>>()
-  /**
-   * Number of the latest completed round of Lease polling for each API server. The result of an earlier round is stale.
-   */
+  /** Number of the latest completed round for each API server. The result of an earlier round is stale. */
   readonly #lastRounds = new Map<string, number>()
   /** API servers whose Lease is being read or acquired. `recordLeaseRead` requires that reads do not overlap. */
   readonly #busy = new Set<string>()
@@ -114,17 +105,14 @@ export class SingleActiveLeaseRenewer {
   }
 
   /**
-   * Time in ms for which the local cluster is still guaranteed to hold two of the three Leases of a single-active
-   * GlobalService. It is 0 or less if the cluster has no quorum.
+   * Time in ms for which the local cluster is still guaranteed to hold two Leases. It is 0 or less if it has no quorum.
    */
   get remainingMs(): number {
     const { self, bootMs } = this.#options
     return computeLeaseQuorumExpiryMs(self, [...this.#leases.values()]) - bootMs()
   }
 
-  /**
-   * Stops renewing the Leases of a single-active GlobalService. The Leases are not released and expire by themselves.
-   */
+  /** Stops renewing. The Leases are not released and expire by themselves. */
   close(): void {
     this.#closing.abort()
   }
@@ -154,9 +142,8 @@ export class SingleActiveLeaseRenewer {
   }
 
   /**
-   * Runs one polling round of a single-active GlobalService's Lease in one API server: renews the Lease, or reads it
-   * and writes it if a write is due. Returns the error message, null on success, or undefined if an earlier round is
-   * still reading or acquiring the Lease.
+   * Renews the Lease in one API server, or reads it and writes it if a write is due. Returns the error message, null on
+   * success, or undefined if an earlier round is still reading or acquiring the Lease.
    */
   async #reconcile(server: UsableServer): Promise<string | null | undefined> {
     try {
@@ -215,10 +202,7 @@ export class SingleActiveLeaseRenewer {
     }
   }
 
-  /**
-   * Returns the last observed version of a single-active GlobalService's Lease in one API server, if this replica must
-   * write that Lease now.
-   */
+  /** Returns the last observed Lease of an API server if this replica must write it now. */
   #findDueLease(name: string): LeaseWithWriteTimeBounds | undefined {
     const { self, mayWrite } = this.#options
     if (!mayWrite()) return undefined
@@ -231,8 +215,8 @@ export class SingleActiveLeaseRenewer {
   }
 
   /**
-   * Collects a single-active GlobalService's Leases for the quorum decision. It includes each API server whose last
-   * poll succeeded, and `currentServer`, whose poll is in progress.
+   * Returns the Leases of the API servers whose last round succeeded, and of `currentServer`, whose round is in
+   * progress.
    */
   #buildQuorumInput(currentServer?: string): LeaseElectionInput {
     const names = this.#names.length === LEASE_API_SERVER_COUNT ? this.#names : []
@@ -241,10 +225,7 @@ export class SingleActiveLeaseRenewer {
     return { members: this.candidacy.members, leases, nowMs: this.#options.bootMs() }
   }
 
-  /**
-   * Recomputes the observed state of a single-active GlobalService's Leases. Returns whether it has changed in a way
-   * that affects routes, DNS or the status.
-   */
+  /** Recomputes `view`. Returns whether it has changed in a way that affects routes, DNS or the status. */
   #updateView(): boolean {
     const { self, clock } = this.#options
     const names = this.#names
@@ -275,8 +256,8 @@ export class SingleActiveLeaseRenewer {
   }
 
   /**
-   * Sends a request for a single-active GlobalService's Lease to one API server and records the returned Lease, unless
-   * a later request has already completed. Throws KubeError.
+   * Sends a request and records the Lease in the response, unless a later request has already completed. Throws
+   * KubeError.
    */
   async #send({ name, api }: UsableServer, request: KubeRequest): Promise<void> {
     const { bootMs } = this.#options
@@ -308,7 +289,7 @@ export class SingleActiveLeaseRenewer {
       : { method: 'PUT', path: this.#path, body }
   }
 
-  /** Returns the fields that every write of a single-active GlobalService's Lease sets. */
+  /** Returns the fields that every write sets. */
   #buildRenewalFields(): Readonly<{ annotations: Readonly<Record<string, string>>; renewTime: string }> {
     return {
       annotations: { [API_SERVERS_ANNOTATION]: this.#names.join(','), [WRITE_ID_ANNOTATION]: randomUUID() },

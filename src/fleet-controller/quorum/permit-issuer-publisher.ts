@@ -27,8 +27,8 @@ export class PermitIssuerPublisher {
   readonly #errorLog: RetryErrorLogger
   readonly #closing = new AbortController()
   /**
-   * The address and key of the fleet controller replica that the ConfigMap tells speakers to ask for permission to
-   * announce. It is null before the initial list, and until then this replica cannot respond to any speaker.
+   * The issuer in the ConfigMap, or null before the initial list. Until then this replica cannot respond to any
+   * speaker.
    */
   #stored: string | null = null
   #isWriting = false
@@ -41,18 +41,12 @@ export class PermitIssuerPublisher {
     )
   }
 
-  /**
-   * Whether the ConfigMap from which speakers learn whom to ask for permission to announce single-active addresses
-   * names this fleet controller replica.
-   */
+  /** Whether the ConfigMap directs the speakers to this replica. */
   get isPublished(): boolean {
     return this.#stored === this.#options.issuer
   }
 
-  /**
-   * Applies a batch of watch events to learn which fleet controller replica is published as granting permission to
-   * announce. Accepts events of any kind, starting with the initial list.
-   */
+  /** Applies a batch of watch events of any kind, starting with the initial list. */
   apply(events: readonly ObjectWatchEvent[]): void {
     this.#stored ??= ''
     for (const event of events) this.#stored = readPermitIssuer(event, this.#options.namespace) ?? this.#stored
@@ -60,9 +54,8 @@ export class PermitIssuerPublisher {
   }
 
   /**
-   * Writes this fleet controller replica's address and public key to the ConfigMap from which speakers learn whom to
-   * ask for permission to announce. Retries as long as this replica is the leader. Call it when this replica becomes
-   * the leader.
+   * Writes the ConfigMap until it names this replica, as long as this replica is the leader. Call it when this replica
+   * becomes the leader.
    */
   reconcile(): void {
     if (!this.#isWriting && this.#needsWrite) runInBackground('publishing the issuer of permits', this.#write())

@@ -25,16 +25,15 @@ import { SingleActiveLeaseRenewer, type SingleActiveLeaseRenewerOptions } from '
 export type SingleActiveCoordinatorOptions = SingleActiveLeaseRenewerOptions & Readonly<{ podIp: Ip | null }>
 
 /**
- * Rate limit, per sender and Service, of responses to speakers that ask for permission to announce a single-active
- * address. A speaker sends one request a second for each Service, and signing responses to a flood of requests would
- * delay Lease renewals.
+ * Rate limit of permit responses per sender and Service. A speaker sends one request a second for each Service, and
+ * signing a flood of requests would delay Lease renewals.
  */
 const MAX_RESPONSES_PER_SECOND = 3
 const MAX_RATE_LIMIT_KEYS = 20_000
 /**
- * Time for which a new fleet controller leader in the serving cluster waits for a speaker to ask for permission to
- * announce, before it reports a problem. After an API server outage, the speakers' watches back off for up to 30 s.
- * Until then they ask the former leader, which still responds.
+ * Time for which a new leader in the serving cluster waits for the first permit request before it reports a problem.
+ * After an API server outage, the speakers' watches back off for up to 30 s. Until then they query the former leader,
+ * which still responds.
  */
 const HANDOVER_GRACE_MS = 45_000
 /**
@@ -48,31 +47,22 @@ export const MAX_SINGLE_ACTIVE_SERVICES_PER_NAMESPACE = 50
  * Leases, and its speakers need a signed, time-limited permission to announce.
  */
 export class SingleActiveCoordinator {
-  /**
-   * The address and public key of this fleet controller replica, which are published so that speakers can ask it for
-   * permission to announce single-active addresses.
-   */
+  /** The address and public key of this replica, as `PermitIssuerPublisher` publishes them. */
   readonly issuer: string
   readonly #options: SingleActiveCoordinatorOptions
   readonly #keys = generateKeyPairSync('ed25519')
   /**
-   * The Lease renewer of each single-active GlobalService, keyed by `namespace/name`. `dueMs` is the time by which a
-   * speaker should have asked for permission to announce it.
+   * Lease renewers, keyed by the `namespace/name` of the GlobalService. `dueMs` is the time by which a speaker should
+   * have requested a permit.
    */
   readonly #services = new Map<string, { renewer: SingleActiveLeaseRenewer; dueMs: number }>()
   readonly #quota = new TenantQuota(MAX_SINGLE_ACTIVE_SERVICES_PER_NAMESPACE)
-  /** Single-active GlobalServices that get no Leases, because their namespace has reached its quota. */
+  /** GlobalServices that get no Leases, because their namespace is at its limit. */
   readonly #overQuota = new Set<string>()
-  /**
-   * UDP socket on which speakers ask for permission to announce single-active addresses. It is opened for the first
-   * single-active GlobalService.
-   */
+  /** UDP socket for permit requests. It is opened for the first strict GlobalService. */
   #socket: Socket | null = null
   #socketError = ''
-  /**
-   * Number of responses sent in the current second to speakers that ask for permission to announce, keyed by sender and
-   * Service.
-   */
+  /** Number of responses sent in the current second, keyed by sender and Service. */
   #responseCounts = { second: 0, counts: new Map<string, number>() }
 
   constructor(options: SingleActiveCoordinatorOptions) {
@@ -99,8 +89,8 @@ export class SingleActiveCoordinator {
   }
 
   /**
-   * Sets whether the local cluster should acquire, renew or release the Leases of a single-active GlobalService. It has
-   * no effect before `getQuorumState` has been called for that GlobalService.
+   * Sets the local cluster's intent for the Leases of a GlobalService. It has no effect before `getQuorumState` has
+   * been called for it.
    */
   setIntent(key: string, members: readonly string[], intent: LeaseIntent): void {
     const entry = this.#services.get(key)
@@ -120,10 +110,7 @@ export class SingleActiveCoordinator {
       if (getTenantOfKey(waiting) === getTenantOfKey(key)) this.#options.onChange(waiting)
   }
 
-  /**
-   * Counts a new single-active GlobalService against the quota of its namespace. Returns false if the namespace is at
-   * its limit.
-   */
+  /** Charges a new GlobalService to its namespace. Returns false if the namespace is at its limit. */
   #admit(key: string): boolean {
     if (this.#services.has(key)) return true
     if (!this.#quota.allows(getTenantOfKey(key))) {

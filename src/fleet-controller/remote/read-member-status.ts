@@ -12,30 +12,21 @@ import type { RemoteClusterReader } from './remote-cluster-manager.ts'
 type MemberQuery = Readonly<{
   key: string
   fingerprints: SpecFingerprints
-  /** Last known addresses of the GlobalService's Service in each member cluster, keyed by cluster. */
+  /** Last known Service addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
-  /**
-   * Addresses that the local Service of the GlobalService has or should have, and that remote clusters may therefore
-   * share.
-   */
+  /** Addresses that the local Service has or should have. */
   shared: readonly Ip[]
 }>
 
 export type RemoteMemberStatuses = Readonly<{
-  /**
-   * The statuses of a GlobalService in remote clusters, keyed by cluster. Only clusters that are alive and whose status
-   * is known to be current are included.
-   */
+  /** Statuses of the clusters that are alive and have confirmed them, keyed by cluster. */
   remoteStatuses: ReadonlyMap<string, MemberClusterStatus>
-  /**
-   * Possibly stale GlobalService statuses of remote clusters that have become reachable again and have not rewritten
-   * their status since.
-   */
+  /** Statuses of the clusters that have become reachable again and have not rewritten them since. */
   unconfirmed: ReadonlyMap<string, MemberClusterStatus>
   problems: ReadonlyMap<string, MemberProblem>
-  /** The addresses at which each remote cluster is health-checked, including clusters that are no longer reachable. */
+  /** Probe addresses of each cluster, including clusters that are no longer reachable. */
   probeAddresses: ReadonlyMap<string, readonly string[]>
-  /** Last known Service addresses of each member cluster, keyed by cluster name. */
+  /** Last known addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
 }>
 

@@ -21,10 +21,7 @@ const DEFAULT_NAMESPACE = 'default'
 
 export type RemoteClusterManagerOptions = Omit<RemoteClusterOptions, 'name' | 'access'> &
   Readonly<{
-    /**
-     * Name of the local cluster. The kubeconfig Secret for this cluster is ignored, because users apply the same
-     * Secrets to all clusters.
-     */
+    /** Name of the local cluster. Its Secret is ignored, because users apply the same Secrets to all clusters. */
     self: string
   }>
 
@@ -40,19 +37,16 @@ export type RemoteClusterReader = Pick<RemoteClusterManager, 'names' | 'hasSynce
   }>
 
 type ClusterConnection = {
-  /** Name and kubeconfig of the Secret that was last used to connect to the remote cluster. */
+  /** Name and kubeconfig of the Secret that was used last. */
   source: string
-  /** The annotation of a remote cluster's kubeconfig Secret that lists the addresses of that cluster's DNS server. */
+  /** The Secret's annotation with the addresses of the DNS server. */
   nameServer?: string
-  /** Why the kubeconfig Secret of the remote cluster is unusable, or null if it is usable. */
+  /** Why the Secret is unusable, or null if it is usable. */
   secretProblem: MemberProblem | null
   current: RemoteCluster | null
-  /**
-   * A new connection to the remote cluster. It replaces the current connection as soon as it works, or as soon as the
-   * current one fails.
-   */
+  /** A new connection that replaces `current` as soon as it works, or as soon as `current` fails. */
   next: RemoteCluster | null
-  /** Whether the remote cluster has been read for the first time or found unreadable. */
+  /** Whether the cluster has been read or found unreadable. */
   hasSynced: boolean
 }
 
@@ -99,7 +93,7 @@ export class RemoteClusterManager {
     return { code: 'clusterUnreachable', message }
   }
 
-  /** Applies watch events of the Secrets that are labeled as the kubeconfig of a remote cluster. */
+  /** Applies watch events of the Secrets that have the cluster label. */
   applyEvents(events: readonly ObjectWatchEvent[]): void {
     const affected = new Set<string>()
     for (const { type, object } of events) {
@@ -117,8 +111,8 @@ export class RemoteClusterManager {
   }
 
   /**
-   * Connects to, reconnects to or drops a remote cluster to match its kubeconfig Secret. If it has several Secrets, the
-   * first by name is used.
+   * Connects to, reconnects to or drops a cluster to match its Secret. If it has several Secrets, the first by name is
+   * used.
    */
   #reconcileCluster(cluster: string): void {
     const secrets = [...this.#secrets.values()].filter((secret) => getClusterName(secret) === cluster)

@@ -46,53 +46,43 @@ const MAX_POOLS = 500
 /** Maximum number of address ranges stored per remote pool. */
 const MAX_RANGES_PER_POOL = 200
 /**
- * Maximum size in bytes of one object read from a remote cluster. etcd accepts at most 1.5 MiB, and a parsed object may
- * need 40 times its size in memory.
+ * Maximum size of one remote object in bytes. etcd accepts at most 1.5 MiB, and a parsed object may need 40 times its
+ * size in memory.
  */
 const MAX_OBJECT_BYTES = 2 * 2 ** 20
 /**
- * Maximum size in bytes of a list from a remote cluster with all its pages, or of a watch, which is restarted at the
- * limit. The limit for IPAddressPools is lower because their ranges need more memory.
+ * Maximum size in bytes of a list with all its pages, or of a watch, which is then restarted. The limit for pools is
+ * lower because their ranges need more memory.
  */
 const [MAX_LIST_BYTES, MAX_POOL_LIST_BYTES] = [64 * 2 ** 20, 16 * 2 ** 20]
 /**
- * Maximum number of a remote cluster's GlobalServices whose hostnames the local DNS server also serves, and maximum
- * length of their specs as JSON. Hostnames of GlobalServices beyond these limits are served only by the clusters that
- * have them.
+ * Maximum number of remote GlobalServices whose hostnames are also served locally, and maximum length of their specs as
+ * JSON. The others are served only by the clusters that have them.
  */
 const [MAX_STORED_SPECS, MAX_SPEC_LENGTH] = [1000, 2048]
-/**
- * Minimum number of bytes that each page of a list response counts against the size limit for a remote cluster, because
- * a hostile API server could send empty pages without end.
- */
+/** Minimum number of bytes charged per list page, because a hostile server could send empty pages without end. */
 const MIN_PAGE_BYTES = 2 ** 14
-/** Maximum combined length of the namespace, name and resourceVersion of an object in a remote cluster. */
+/** Maximum combined length of a remote object's namespace, name and resourceVersion. */
 const MAX_KEY_LENGTH = 400
 const MAX_RANGE_LENGTH = 100
 const MAX_TIMESTAMP_LENGTH = 40
 
 /** The cached part of a GlobalService in a remote cluster. */
 export type RemoteGlobalService = Readonly<{
-  /** The parsed status of the remote GlobalService, or null if none has been written yet. */
+  /** The parsed status, or null if none has been written yet. */
   status: MemberClusterStatus | null
-  /**
-   * The `acquireTime` of the leader Lease under which the remote cluster wrote this GlobalService status, or '' if its
-   * fleet controller version does not report it.
-   */
+  /** The `acquireTime` of the Lease under which the status was written, or '' if that release does not report it. */
   leaderSince: string
-  /** Fingerprints of the spec that the GlobalService has in the remote cluster. */
+  /** Fingerprints of the remote spec. */
   fingerprints: SpecFingerprints
-  /**
-   * The remote cluster's GlobalService object including its spec, or null if the spec has no hostnames or was not
-   * stored.
-   */
+  /** The object with its spec, or null if the spec has no hostnames or was not stored. */
   storedObject: KubeObject | null
 }>
 
 export type RemoteClusterOptions = Readonly<{
   name: string
   access: KubeConfig
-  /** Namespace in the remote cluster that contains its fleet controller's Lease and its IPAddressPools. */
+  /** Namespace of the remote cluster's Lease and pools. */
   namespace: string
   clock: Clock
   log: Log
@@ -108,29 +98,26 @@ export class RemoteCluster {
   readonly #closing = new AbortController()
   readonly #globalServices = new Map<string, RemoteGlobalService>()
   readonly #pools = new Map<string, KubeObject>()
-  /**
-   * The GlobalServices of a remote cluster whose status is known to be current, because it was written by a leader that
-   * has been observed since contact with the cluster was established.
-   */
+  /** GlobalServices whose status was written by a leader that has been observed since contact was established. */
   readonly #confirmed = new Set<string>()
   /** The `acquireTime` of the remote fleet controller's Lease. */
   #leaderSince = ''
   #liveness
-  /** Whether the cache of the remote cluster's objects has been synced since that cluster was last unreachable. */
+  /** Whether the cache has been synced since the cluster was last unreachable. */
   #isFresh = false
-  /** Whether the initial list of the remote cluster's objects has completed. */
+  /** Whether the initial list has completed. */
   #hasSynced = false
-  /** Monotonic time since which the cache of the remote cluster's objects has been out of date. */
+  /** Monotonic time since which `#isFresh` has been false. */
   #staleSinceMs: number
-  /** Whether the informers for the remote cluster have been started. */
+  /** Whether the informers have been started. */
   #isWatching = false
   /** Why the last attempt to read the cluster's objects failed. */
   #lastReadError = { isDenied: false, reason: 'the list request has not completed' }
-  /** Bytes received from the remote cluster in the last list or watch, keyed by request path. */
+  /** Bytes received in the last list or watch, keyed by request path. */
   readonly #bytes = new Map<string, number>()
   #state = ''
 
-  /** Creates the connection to a remote cluster. Throws OperationalError if the credentials are unusable. */
+  /** Throws OperationalError if the credentials are unusable. */
   constructor(options: RemoteClusterOptions) {
     const { access, namespace, clock, log, name } = options
     this.#options = options
@@ -157,10 +144,7 @@ export class RemoteCluster {
     runInBackground(`watching the Lease of the cluster ${name}`, this.#pollLease())
   }
 
-  /**
-   * Why the remote cluster's GlobalService statuses cannot be used, or null if they can or the cluster's state is not
-   * known yet.
-   */
+  /** Why the cluster's statuses cannot be used, or null if they can or its state is not known yet. */
   get problem(): MemberProblem | null {
     const { name, clock } = this.#options
     const nowMs = clock.monotonicMs()
@@ -181,23 +165,17 @@ export class RemoteCluster {
     return isApiServerResponding(this.#liveness)
   }
 
-  /**
-   * Whether the remote cluster's fleet controller is alive and the cache of its objects is fresh, so that its
-   * GlobalService statuses can be used.
-   */
+  /** Whether the cluster's fleet controller is alive and the cache is fresh, so that its statuses can be used. */
   get isAlive(): boolean {
     return this.#isFresh && isClusterAlive(this.#liveness, this.#options.clock.monotonicMs())
   }
 
-  /**
-   * Whether all GlobalServices of the remote cluster are cached. That requires the cluster to be alive and its objects
-   * to be below the storage limit.
-   */
+  /** Whether all of the cluster's GlobalServices are cached: it is alive and below the storage limit. */
   get isFullyRead(): boolean {
     return this.isAlive && this.#globalServices.size < MAX_GLOBAL_SERVICES
   }
 
-  /** Clock of the remote cluster minus the local clock, in ms. */
+  /** Remote clock minus local clock, in ms. */
   get clockSkewMs(): number {
     return this.#liveness.clockSkewMs
   }
@@ -334,8 +312,8 @@ export class RemoteCluster {
   }
 
   /**
-   * Updates whether a remote GlobalService's status is known to be current, because the remote cluster's present leader
-   * wrote it. Such a status stays valid while the next leader takes over.
+   * Updates whether a GlobalService's status is confirmed. A confirmed status stays confirmed while the next leader
+   * takes over.
    */
   #confirm(key: string): void {
     const remote = this.#globalServices.get(key)
@@ -427,8 +405,8 @@ export function parseRemoteGlobalService(object: KubeObject, keepsSpec: boolean)
 }
 
 /**
- * Trims a remote GlobalService status to what that cluster reports about itself, plus the health that it observes for
- * the other member clusters.
+ * Trims a remote status to what the cluster reports about itself, plus the health that it observes for the other
+ * members.
  */
 function trimStatus(status: unknown): unknown {
   const parsed = parseGlobalServiceStatus(status)

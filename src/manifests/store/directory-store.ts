@@ -39,10 +39,7 @@ export type DirectoryStoreOptions = Readonly<{
   /** MetalLB's namespace. metallb.io objects must be in it, and default to it. */
   namespace: string
   log: Log
-  /**
-   * Whether this process is the controller or a speaker. Only the controller writes to the manifest directory, and only
-   * one controller may use a directory.
-   */
+  /** Role of this process. Only the controller writes, and only one controller may use a directory. */
   role: 'controller' | 'speaker'
   clock?: Clock
 }>
@@ -63,10 +60,7 @@ export function createDirectoryStore(dir: string, options: DirectoryStoreOptions
   return new DirectoryStore(dir, options)
 }
 
-/**
- * A Kubernetes object from the manifest directory as last delivered to the listener, with the manifest and the
- * controller-written status from which it was merged.
- */
+/** An object as last delivered to the listener, with the manifest and written status that it was merged from. */
 type DeliveredObject = Readonly<{ object: KubeObject; manifest: KubeObject; written: WrittenStatus | undefined }>
 
 class DirectoryStore implements ObjectSource, StatusAndEventSink {
@@ -76,8 +70,8 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   readonly #loop = new CoalescingTaskRunner(() => this.#sync())
   readonly #manifestWatcher = new DirectoryWatcher(() => this.#scheduleReload())
   /**
-   * Watches the status files that the controller writes. Unlike manifest changes, their changes are not debounced: the
-   * controller writes whole files, and an address that it removed from a Service must stop being announced promptly.
+   * Status changes are not debounced. The controller writes whole files, and an address that it removed from a Service
+   * must stop being announced promptly.
    */
   readonly #statusWatcher = new DirectoryWatcher(() => this.#loop.trigger())
   readonly #manifests: ManifestCache
@@ -127,9 +121,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     return this.#manifests.objects.locate(problem)
   }
 
-  /**
-   * Stops watching the manifest directory. Status writes still work afterwards, so that in-flight results are not lost.
-   */
+  /** Stops watching the directory. Writes still work afterwards, so that in-flight results are not lost. */
   stop(): Promise<void> {
     this.#debounce?.timer.cancel()
     this.#manifestWatcher.close()
@@ -196,8 +188,8 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   }
 
   /**
-   * Returns the object events that bring the listener up to date with the current contents of the manifest directory.
-   * Yields at points where it may be interrupted.
+   * Returns the events that bring the listener up to date with the current objects. Yields at points where it may be
+   * interrupted.
    */
   *#computeChanges(): Generator<void, ObjectWatchEvent[]> {
     const retentionRecords = this.#statuses
@@ -220,8 +212,8 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   }
 
   /**
-   * Merges an object's manifest with the status that the controller wrote for it, and records the result as delivered
-   * to the listener. Returns the merged object, or null if it is unchanged.
+   * Merges a manifest with its written status and records the result as delivered. Returns it, or null if it is
+   * unchanged.
    */
   #deliver(key: string, manifest: KubeObject): KubeObject | null {
     const before = this.#delivered.get(key)
@@ -254,8 +246,8 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   }
 
   /**
-   * Removes the controller's status files for objects that were deleted from the manifests. Files left by earlier runs
-   * are removed only once all manifests are readable, because an unreadable file may still define the objects.
+   * Removes the status files of deleted objects. Leftovers from earlier runs are swept only once all manifests are
+   * readable, because an unreadable file may still define the objects.
    */
   #removeStaleStatuses(events: readonly ObjectWatchEvent[]): void {
     try {

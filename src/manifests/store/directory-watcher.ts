@@ -13,7 +13,7 @@ export class DirectoryWatcher {
   readonly #wanted = new Set<string>()
   readonly #onChange: () => void
 
-  /** Creates a directory watcher that calls `onChange` for every file system change notification. */
+  /** Creates a watcher that calls `onChange` for every change notification. */
   constructor(onChange: () => void) {
     this.#onChange = onChange
   }
@@ -41,7 +41,7 @@ export class DirectoryWatcher {
     }
   }
 
-  /** Closes the inotify watches of the directories that have not been added again since the previous call. */
+  /** Closes the watches that have not been added again since the previous call. */
   sweep(): void {
     for (const dir of this.#watches.keys()) if (!this.#wanted.has(dir)) this.#close(dir)
     this.#wanted.clear()

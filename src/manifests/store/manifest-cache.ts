@@ -40,15 +40,12 @@ export class ManifestCache {
     return this.#readErrors
   }
 
-  /**
-   * Whether all manifest files and directories could be read. If not, an object that appears to be missing may still
-   * exist.
-   */
+  /** Whether all files and directories could be read. If not, an object that appears to be missing may still exist. */
   get isComplete(): boolean {
     return this.#readErrors.size === 0 && !this.#files.values().some(({ file }) => file.broken)
   }
 
-  /** Reloads the manifest files that have changed on disk. */
+  /** Reloads the files that have changed on disk. */
   *refresh(): Generator<void> {
     const paths = yield* this.#list()
     let isChanged = false
@@ -67,9 +64,7 @@ export class ManifestCache {
     this.#objects = mergeManifestFiles(files.toSorted((a, b) => comparePaths(a.file, b.file)))
   }
 
-  /**
-   * Reports whether a manifest path lies in a directory that cannot be read, in which case the file may still exist.
-   */
+  /** Reports whether a path lies in a directory that cannot be read, in which case the file may still exist. */
   #isUnderUnreadablePath(path: string): boolean {
     if (this.#readErrors.has(this.#options.root)) return true
     return this.#readErrors.keys().some((errorPath) => path === errorPath || path.startsWith(errorPath + sep))
@@ -98,7 +93,7 @@ export class ManifestCache {
     return paths
   }
 
-  /** Reloads a manifest file if it has changed and returns its cache entry, or undefined if it was deleted. */
+  /** Reloads a file if it has changed and returns its cache entry, or undefined if it was deleted. */
   *#read(path: string, before: CachedFile | undefined): Generator<void, CachedFile | undefined> {
     const result = readFileIfChanged(path, before?.id)
     yield

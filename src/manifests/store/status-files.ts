@@ -22,14 +22,12 @@ export class StatusFileStore {
   readonly root: string
   #counter = 0
 
-  /** Creates the store for the controller's status files in the manifest directory `dir`. */
+  /** Creates the store for the manifest directory `dir`. */
   constructor(dir: string) {
     this.root = join(dir, '.status')
   }
 
-  /**
-   * Creates the directories in which the controller writes its status files, so that other processes can watch them.
-   */
+  /** Creates the status directories that other processes watch. */
   createDirectories(): void {
     for (const folder of ['services', 'events']) runFileWriteWrappingErrors(join(this.root, folder), mkdir)
   }
@@ -58,7 +56,7 @@ export class StatusFileStore {
     })
   }
 
-  /** Removes a status file or directory under `.status`, if it exists. */
+  /** Removes a file or a directory, if it exists. */
   remove(path: string): void {
     runFileWriteWrappingErrors(join(this.root, path), (target) => rmSync(target, { recursive: true, force: true }))
   }

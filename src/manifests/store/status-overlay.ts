@@ -35,7 +35,7 @@ type CachedStatusFile = Readonly<{
   retentionRecord?: KubeObject
 }>
 
-/** Kubernetes kinds that users define in manifest files and for which the controller writes a status file. */
+/** Kinds that users define in manifests and for which the controller writes a status. */
 const KINDS_WITH_STATUS = ['Service', 'IPAddressPool', RESERVATION_KIND]
 
 const RESERVATION_API_VERSION = 'ipam.metallb.io/v1alpha1'
@@ -45,38 +45,36 @@ const RESERVATION_API_VERSION = 'ipam.metallb.io/v1alpha1'
  */
 export class StatusOverlay {
   readonly #files: StatusFileStore
-  /** The Kubernetes kinds whose controller-written status files this process reads. */
+  /** The kinds whose status files `refresh` reads. */
   readonly #kinds: readonly string[]
-  /** The controller's status files in the manifest directory, cached by path. */
+  /** Cached status files by path. */
   readonly #cache = new Map<string, CachedStatusFile>()
 
   /**
-   * Creates the store that merges the controller's status files into the objects of a manifest directory. A speaker
-   * also tracks the statuses of AddressReservations; the controller writes those and reads them only at startup.
+   * Creates the overlay. A speaker also tracks the statuses of AddressReservations; the controller writes those and
+   * reads them only at startup.
    */
   constructor(files: StatusFileStore, role: 'controller' | 'speaker' = 'controller') {
     this.#kinds = role === 'speaker' ? ['Service', RESERVATION_KIND] : ['Service']
     this.#files = files
   }
 
-  /**
-   * Names of the subdirectories of `.status`, one per object kind, from which the controller's status files are read.
-   */
+  /** The subdirectories of `.status` that `refresh` reads. */
   get folders(): readonly string[] {
     return this.#kinds.map(getKindDirectory)
   }
 
   /**
-   * Returns the AddressReservations in which the controller records the addresses that Services have or had, as last
-   * read from the status files. They have no manifest; `getStatus` returns their status.
+   * Returns the controller's retention records that `refresh` has read. They have no manifest; `getStatus` returns
+   * their status.
    */
   listRetentionRecords(): readonly KubeObject[] {
     return [...this.#cache.values()].flatMap(({ retentionRecord }) => retentionRecord ?? [])
   }
 
   /**
-   * Returns the status and annotations that the controller wrote to an object's status file, or undefined if there are
-   * none or the status files of its kind are not read.
+   * Returns the status and annotations written for an object, or undefined if there are none or `refresh` does not read
+   * its kind.
    */
   getStatus(manifest: KubeObject): WrittenStatus | undefined {
     return this.#cache.get(getStatusFilePath(toObjectRef(manifest)))?.written
@@ -152,7 +150,7 @@ export class StatusOverlay {
       if (!wanted.has(path)) this.#files.remove(path)
   }
 
-  /** Reloads the controller's status files that have changed in the manifest directory. */
+  /** Reloads the status files that have changed on disk. */
   *refresh(): Generator<void> {
     const listed = this.folders.flatMap((folder) => this.#files.list(folder))
     const paths = new Set(listed.filter((path) => path.endsWith('.json')))
@@ -223,10 +221,7 @@ export function applyStatusWrite(
   }
 }
 
-/**
- * Parses a status file that the controller wrote in the manifest directory. Returns null if it is malformed or
- * describes an object that does not belong at this path.
- */
+/** Parses a status file. Returns null if it is malformed or describes an object that does not belong at this path. */
 function parseStatusFile(text: string, path: string): Readonly<{ ref: ObjectRef; written: WrittenStatus }> | null {
   const { status, metadata } = asRecord(tryParseJson(text))
   const { annotations = {} } = asRecord(metadata)

@@ -9,10 +9,7 @@ import { formatIp } from '../../net/ip.ts'
 import type { KernelRoute, Link } from '../../net/links.ts'
 import { isAddressAssignedToLinks, listLinksTowardPeer } from './local-addresses.ts'
 
-/**
- * Default interval for BFD sessions with BGP peers. Like the other BFD defaults, it matches FRR's, which the guides
- * assume.
- */
+/** Default BFD interval. The defaults in this file match FRR's, which the guides assume. */
 const DEFAULT_INTERVAL_MS = 300
 const DEFAULT_ECHO_INTERVAL_MS = 50
 const DEFAULT_DETECT_MULT = 3
@@ -21,7 +18,7 @@ const DEFAULT_MIN_TTL = 254
 /** The local interfaces, route and current session from which a BGP peer's BFD session is configured. */
 export type BfdSessionConfigInput = Readonly<{
   links: readonly Link[]
-  /** The kernel's route to the BGP peer's address; null if there is none. */
+  /** The route to the peer's address; null if there is none. */
   route: KernelRoute | null
   /** Link-local address of the router on the peer's interface; null if none has been discovered. */
   neighbour: string | null
@@ -47,7 +44,7 @@ export function buildBfdSessionConfig(
   return isLost ? { ...live, profile: profile.name, timers: buildBfdTimers(profile) } : found
 }
 
-/** Returns whether a running BFD session still matches the configuration of its BGP peer. */
+/** Returns whether a running BFD session still matches the peer's configuration. */
 function matchesPeer({ address, interface: link, sourceAddress, vrf }: Peer, live: BfdSessionConfig): boolean {
   if (live.device !== vrf) return false
   if (link !== null) return live.link === link

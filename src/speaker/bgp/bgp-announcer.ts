@@ -35,21 +35,18 @@ export interface BgpAnnouncer {
   readonly listens: boolean
   /** The reasons why this node currently cannot have a session with some of its BGPPeers, by peer name. */
   readonly unusablePeers: ReadonlyMap<string, string>
-  /**
-   * Sets the listener that is called when this node starts or stops draining its BGP routes (`isDraining`), or when its
-   * unusable BGPPeers (`unusablePeers`) change.
-   */
+  /** Sets the listener that is called when `isDraining` or `unusablePeers` changes. */
   onChange(listener: () => void): void
   /** Applies a changed configuration to the BGP sessions. */
   applyConfig(model: ConfigModel): void
   /** Replaces all routes that this node announces for the Service. */
   set(service: string, routes: readonly PeerRoute[]): void
   /**
-   * Signals that the BGP routes of every Service have been passed to `set` once, so any other route that a peer still
-   * has from this node is stale.
+   * Signals that `set` was called once for every Service, so any other route that a peer still has from this node is
+   * stale.
    */
   onInitialPlanComplete(): void
-  /** Signals to the BGP announcer that the routes of all pending Services have been planned and passed to `set`. */
+  /** Signals that all pending Services were planned and passed to `set`. */
   onPlansApplied(): void
   /** Ends each BGP session according to the capabilities negotiated with its router. */
   stop(): Promise<void>

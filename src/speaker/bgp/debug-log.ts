@@ -24,8 +24,8 @@ import type { BgpPeerDisplayConfig, BgpPeerStats } from './peer-stats.ts'
 /** Maximum number of an UPDATE's prefixes that are listed in one log line. An UPDATE can carry a thousand. */
 const MAX_LOGGED_PREFIXES = 20
 /**
- * Codec options with which the debug log decodes sent BGP messages, as negotiated in most sessions. If decoding fails,
- * the options for legacy peers are tried.
+ * Codec options for decoding sent messages, as negotiated in most sessions. If decoding fails, the options for legacy
+ * peers are tried.
  */
 const DEFAULT_CODEC_OPTIONS: CodecOptions = {
   fourOctetAs: true,
@@ -46,10 +46,7 @@ export class BgpDebugLog implements AdminCommands {
   readonly #peerStats: Pick<BgpPeerStats, 'peers' | 'configured'>
   readonly #names = new Set<string>()
 
-  /**
-   * Creates the debug log for BGP messages. `log` receives a line for each message, so it must not be the logger whose
-   * entries the daemon keeps in its log history.
-   */
+  /** `log` receives a line for each BGP message, so it must not be the log that the history records. */
   constructor(log: Log, peerStats: Pick<BgpPeerStats, 'peers' | 'configured'>) {
     this.#log = log
     this.#peerStats = peerStats

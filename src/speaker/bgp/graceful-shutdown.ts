@@ -9,10 +9,7 @@ import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node.ts'
 /** The reason why a node drains and withdraws its BGP routes. */
 export type NodeDrainReason = Readonly<{
   code: 'nodeBeingDeleted' | 'nodeShuttingDown' | 'nodeDrained' | 'nodeLabeledExcludeBalancers' | 'daemonSetDeleted'
-  /**
-   * Human-readable reason why the node drains its BGP routes, used in logs and in the shutdown communication sent to
-   * peers.
-   */
+  /** Human-readable reason, used in logs and in the shutdown communication sent to peers. */
   message: string
 }>
 
@@ -49,11 +46,10 @@ export type BgpDrainState =
 export type BgpDrainControllerOptions = Readonly<{
   clock: Clock
   /**
-   * How long a draining node announces its BGP routes with the lowest preference before it withdraws them; 0 withdraws
-   * them immediately.
+   * How long routes are announced with the lowest preference before they are withdrawn; 0 withdraws them immediately.
    */
   drainMs: number
-  /** Called each time the node's BGP graceful shutdown enters a new phase. */
+  /** Called on each phase transition. */
   onChange(state: BgpDrainState): void
 }>
 
@@ -74,9 +70,7 @@ export class BgpDrainController {
     return this.#state
   }
 
-  /**
-   * Milliseconds until a draining node withdraws its BGP routes; 0 if it already has, null if the node is not draining.
-   */
+  /** Milliseconds until the routes are withdrawn; 0 if they already are, null if the node is not draining. */
   get remainingMs(): number | null {
     const state = this.#state
     if (state.phase !== 'draining') return state.phase === 'left' ? 0 : null
@@ -85,9 +79,8 @@ export class BgpDrainController {
   }
 
   /**
-   * Starts, updates or ends the drain of this node's BGP routes, given the result of `getNodeDrainReason`. A new reason
-   * replaces the previous one without restarting the timer. `announced` is false if this node has not announced
-   * anything yet and so has nothing to drain.
+   * Applies the result of `getNodeDrainReason`. A new reason replaces the previous one without restarting the timer.
+   * `announced` is false if this node has not announced anything yet and so has nothing to drain.
    */
   update(leaving: NodeDrainReason | null, { announced = true }: Readonly<{ announced?: boolean }> = {}): void {
     const state = this.#state
@@ -102,7 +95,7 @@ export class BgpDrainController {
     }
   }
 
-  /** Cancels the timer of the node's BGP graceful shutdown, so that its phase no longer advances. */
+  /** Cancels the drain timer, so that the phase no longer advances. */
   stop(): void {
     this.#timer?.cancel()
   }

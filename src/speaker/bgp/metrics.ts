@@ -19,7 +19,7 @@ import {
 const PEER_LABELS = ['peer', 'vrf'] as const
 type PeerSample = MetricSample<(typeof PEER_LABELS)[number]>
 
-/** The name, help text and value accessor of a Prometheus metric about BGP or BFD sessions. */
+/** A metric's name, help text and value accessor. */
 type MetricDefinition<From> = readonly [name: string, help: string, value: (from: From) => number]
 
 /**

@@ -10,22 +10,19 @@ import type { Link } from '../../net/links.ts'
 
 /** The endpoints of one of the speaker's BGP sessions. Addresses are in canonical text form, without a zone. */
 export type SessionEndpoints = Readonly<{
-  /** The local address of the BGP session; null if the node has no route to the peer. */
+  /** The local address; null if the node has no route to the peer. */
   source: string | null
   address: string
   port: number
-  /** The interface (zone) of a BGP peer's link-local address; null for any other address. */
+  /** The interface of a link-local peer address; otherwise null. */
   scope: string | null
-  /** The VRF device of the BGP session; null for the default VRF. */
+  /** The device of the VRF; null for the default VRF. */
   vrf: string | null
 }>
 
 /** Port 179, and the ports to which BGP daemons are commonly moved so that they can coexist with another daemon. */
 const BGP_LISTEN_PORTS: ReadonlySet<number> = new Set([179, 178, 1179, 1790, 10_179])
-/**
- * The DSCP value CS6 (class selector 6, network control; RFC 4594 §3.2). BIRD, FRR and OpenBGPD mark their BGP sessions
- * with it.
- */
+/** Class selector 6, network control (RFC 4594 §3.2). BIRD, FRR and OpenBGPD mark their sessions with it. */
 const DSCP_NETWORK_CONTROL = 48
 /** Ports of RPKI-to-Router, MSDP and LDP, which routing daemons also mark with CS6. */
 const OTHER_ROUTING_PORTS: ReadonlySet<number> = new Set([323, 639, 646])
@@ -60,8 +57,8 @@ function isBgp({ local, remote, dscp }: OtherProcessTcpConnection, peerPort: num
 }
 
 /**
- * Returns whether a TCP connection is in the same VRF and link scope as a BGP session. A socket belongs to the VRF of
- * its bound device, and an unbound socket to the default VRF.
+ * Returns whether a connection is in the session's VRF and link scope. A socket belongs to the VRF of its bound device,
+ * and an unbound socket to the default VRF.
  */
 function isInSameScope(
   { deviceIndex }: OtherProcessTcpConnection,

@@ -19,14 +19,11 @@ import { isEstablished } from './peer-stats.ts'
 import type { BgpSessionReconcilerOptions } from './session-reconciler-options.ts'
 
 /**
- * Poll interval while a BGP session conflicts with that of another BGP daemon on the node. During a migration from
- * MetalLB, this bounds how long a node has no routes after its FRR exits.
+ * Poll interval while a conflict exists. During a migration from MetalLB, this bounds how long a node has no routes
+ * after its FRR exits.
  */
 const CONFLICT_POLL_MS = 500
-/**
- * Interval between checks for conflicting sessions of other BGP daemons while there is no conflict. It is long because
- * each check walks the kernel's connection table.
- */
+/** Poll interval without conflicts. It is long because each check walks the kernel's connection table. */
 const IDLE_POLL_MS = 5000
 const CODE = 'bgpSessionConflict'
 
@@ -37,7 +34,7 @@ export type OtherDaemonBgpSessionDetectorOptions = Pick<
   Readonly<{
     /** Returns the current BGP sessions. */
     peers(): Iterable<BgpPeerStatus>
-    /** Called from a timer when a conflict with the session of another BGP daemon on this node begins or ends. */
+    /** Called from a timer when a conflict begins or ends. */
     onChange(): void
   }>
 
@@ -46,21 +43,16 @@ type Target = Readonly<{ dial: BgpDialOptions; isPassive: boolean }>
 /** Detects BGP sessions of other daemons on this node that would collide with the speaker's sessions. */
 export class OtherDaemonBgpSessionDetector {
   readonly #options: OtherDaemonBgpSessionDetectorOptions
-  /**
-   * The BGP sessions that the speaker would attempt if there were no conflicts with other BGP daemons, by session name.
-   */
+  /** The sessions that would be attempted if there were no conflicts, by name. */
   #targets: ReadonlyMap<string, Target> = new Map()
   /**
-   * For each passive BGP session, the local address that the router last connected to. The router chooses that address,
-   * not the local routing table.
+   * The local address that the router last connected to, by passive session. The router chooses it, not the local
+   * routing table.
    */
   readonly #acceptedAddresses = new Map<string, string>()
-  /**
-   * Messages that describe conflicts with other BGP daemons on the node, keyed by the name of the speaker's BGP
-   * session.
-   */
+  /** Conflict messages by session name. */
   #conflicts: ReadonlyMap<string, string> = new Map()
-  /** Established BGP sessions whose conflict with another BGP daemon has been seen in only one check so far. */
+  /** Established sessions whose conflict has been seen in only one check so far. */
   #unconfirmed: ReadonlySet<string> = new Set()
   #failure: string | null = null
   #hasChanged = false
@@ -77,17 +69,14 @@ export class OtherDaemonBgpSessionDetector {
   }
 
   /**
-   * The reason why the last check for conflicts with other BGP daemons failed; null if it succeeded. BGP sessions are
-   * attempted without a check in the meantime.
+   * The reason why the last conflict check failed; null if it succeeded. Sessions are attempted without a check in the
+   * meantime.
    */
   get failure(): string | null {
     return this.#failure
   }
 
-  /**
-   * Sets the BGP sessions to check for conflicts with other BGP daemons on the node. Returns the conflict messages of
-   * the sessions that must stay down, by session name.
-   */
+  /** Sets the BGP sessions to check. Returns the conflict messages of the sessions that must stay down, by name. */
   configure(peerConfigs: readonly BgpPeerConfig[]): ReadonlyMap<string, string> {
     const before = this.#targets
     this.#targets = new Map(
@@ -104,8 +93,8 @@ export class OtherDaemonBgpSessionDetector {
   }
 
   /**
-   * Wraps the BGP sockets so that they neither open nor accept a connection that would collide with the session of
-   * another BGP daemon on the node.
+   * Wraps the sockets so that they neither dial nor accept a connection that would collide with another daemon's
+   * session.
    */
   guard(sockets: BgpSockets): BgpSockets {
     return {
@@ -162,10 +151,7 @@ export class OtherDaemonBgpSessionDetector {
     })
   }
 
-  /**
-   * Checks every BGP session for a conflict with another BGP daemon on the node. `established` maps each established
-   * session to its source address.
-   */
+  /** Updates the conflicts of all sessions. `established` maps each established session to its source address. */
   #check(established = this.#listEstablished()): readonly OtherProcessTcpConnection[] {
     const connections = this.#listConnections()
     const conflicts = new Map<string, string>()
@@ -192,8 +178,8 @@ export class OtherDaemonBgpSessionDetector {
   }
 
   /**
-   * Schedules the next check for conflicts with other BGP daemons on the node. Changes are reported from the timer,
-   * because a check may run while the BGP sessions are being configured.
+   * Schedules the next check. Changes are reported from the timer, because a check may run while the sessions are being
+   * configured.
    */
   #schedule(delayMs: number): void {
     const { clock, onChange } = this.#options
@@ -235,8 +221,8 @@ export class OtherDaemonBgpSessionDetector {
   }
 
   /**
-   * Returns the local and remote endpoints of a BGP session. `source` is the local address of an existing connection,
-   * and defaults to the address that a new outgoing connection would use.
+   * Returns the endpoints of a session. `source` is the local address of an existing connection and defaults to the
+   * address that a dial would use.
    */
   #findEndpoints({ to, from, device }: BgpDialOptions, source = from): SessionEndpoints {
     const [address = '', scope = null] = to.address.split('%')

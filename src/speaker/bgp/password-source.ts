@@ -27,9 +27,7 @@ export class BgpPasswordSource implements ObjectSource {
   readonly #source: ObjectSource
   readonly #clock: Clock
   #onEvents: ObjectWatchListener['onEvents'] = () => {}
-  /**
-   * Names of the BGP password Secrets that are present in the aggregated copy from which the speaker reads passwords.
-   */
+  /** Names of the Secrets in the aggregated copy. */
   #copied: ReadonlySet<string> = new Set()
   /** BGPPeers that are waiting for their password, by name. */
   readonly #deferred = new Map<string, DeferredPeer>()

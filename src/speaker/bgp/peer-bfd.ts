@@ -27,8 +27,8 @@ export class BgpPeerBfdManager {
   #sessions: BfdSessionManager | null = null
   #configs: readonly BfdSessionConfig[] = []
   /**
-   * The interface index that each network device had when its BFD sessions were opened. A socket stays bound to that
-   * index even if the device is recreated.
+   * Interface index of each device when its sessions were opened. A socket stays bound to that index even if the device
+   * is recreated.
    */
   readonly #indexes = new Map<string, number>()
   #lastError = ''
@@ -85,8 +85,8 @@ export class BgpPeerBfdManager {
   }
 
   /**
-   * Returns the network devices that were recreated under the same name and have no live BFD session on the old device.
-   * Updates the stored interface indexes.
+   * Returns the devices that were recreated under the same name and have no live session on the old device. Updates the
+   * stored indexes.
    */
   #findRecreatedDevices(getIndex: InterfaceIndexLookup): ReadonlySet<string> {
     const devices = new Set(this.#configs.map(getBoundDevice))

@@ -27,7 +27,7 @@ export type BgpPeerContext = Readonly<{
   strictStart: boolean
   /** Whether the speaker accepts incoming BGP connections (--bgp-listen). */
   listens: boolean
-  /** The reason why this node must have no BGP sessions; null if it may have them. */
+  /** The reason why this node must have no sessions; null if it may have them. */
   leaving: NodeDrainReason | null
 }>
 
@@ -100,8 +100,8 @@ function buildTransport(peer: Peer, context: BgpPeerContext): BgpPeerTransport {
 }
 
 /**
- * Returns the address at which to connect to a BGP peer, or the reason why no connection can be attempted. For an
- * unnumbered peer it is the router's link-local address with its zone.
+ * Returns the peer's address, or the zoned link-local address of the router for an unnumbered peer, or the reason why
+ * it cannot be dialed.
  */
 function resolvePeerAddress(
   { address, interface: link }: Peer,

@@ -9,8 +9,8 @@ import type { Peer } from '../../model/peer.ts'
 import type { KernelRoute, LinkMonitor } from '../../net/links.ts'
 
 /**
- * Interval for polling the kernel's routes to the BGP peers, because the interface monitor (`LinkMonitor`) does not
- * report changes of policy rules or of routes through a gateway.
+ * Interval for polling the routes, because `LinkMonitor` does not report changes of policy rules or of routes through a
+ * gateway.
  */
 const POLL_INTERVAL_MS = 5000
 
@@ -33,8 +33,8 @@ export class PeerRouteMonitor {
   }
 
   /**
-   * Polls the kernel's routes to the given BGP peers and calls `onChange` once when one of the routes changes. Replaces
-   * the previous set of peers.
+   * Polls the routes to these peers and calls `onChange` once when one of them changes. Replaces the previous set of
+   * peers.
    */
   watch(peers: readonly Peer[]): void {
     this.close()

@@ -36,19 +36,13 @@ export function selectRepresentativeSessions(views: Iterable<BgpPeerStatus>): re
 export type BgpPeerStats = Readonly<{
   node: string
   peers(): Iterable<BgpPeerStatus>
-  /** Returns the BGPPeer with the given name, or undefined if it was deleted. */
+  /** Returns the BGPPeer of this name, or undefined if it was deleted. */
   configured(name: string): BgpPeerDisplayConfig | undefined
   sent(name: string): Iterable<AdvertisedRoute>
   suppressed(name: string): Iterable<SuppressedRoute>
-  /**
-   * Returns, by BGP session name, a message for each session that conflicts with another BGP daemon's session between
-   * the same two addresses.
-   */
+  /** Returns the messages about other daemons' sessions between the same addresses, by session name. */
   conflicts?(): ReadonlyMap<string, string>
-  /**
-   * Returns the reason why the speaker cannot check whether other BGP daemons on the node have conflicting sessions, or
-   * null if it can.
-   */
+  /** Returns the reason why the speaker cannot check for conflicting sessions, or null if it can. */
   conflictCheckFailure?(): string | null
   bfd(): Iterable<BfdSessionStatus>
   /** Returns the number of dropped BFD packets by reason. Absent without BFD. */

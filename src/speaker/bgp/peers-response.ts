@@ -41,10 +41,7 @@ function* listPeers({ peers, configured, bfd, conflicts }: BgpPeerStats): Genera
   }
 }
 
-/**
- * Returns the fields that identify a BGP peer in the admin API's `peers` response, taken from its BGPPeer if that still
- * exists.
- */
+/** Returns the fields that identify a peer, from its BGPPeer if that still exists. */
 function toIdentityFields({ name, to }: BgpPeerStatus, peer: BgpPeerDisplayConfig | undefined): UnstructuredObject {
   const address = peer?.address ? formatIp(peer.address) : (to?.address ?? null)
   return {

@@ -24,9 +24,8 @@ export function checkBgpStartupReadiness(
 }
 
 /**
- * Returns whether a starting speaker waits for a session with the BGP peer before it becomes ready. It also waits if
- * the session conflicts with another daemon's: during a migration, MetalLB's FRR holds the session until the controller
- * removes it from this node.
+ * Returns whether readiness waits for the peer. This includes a session conflict: during a migration, MetalLB's FRR
+ * holds the session until the controller removes it from this node.
  */
 function isExpected({ dialBlocker }: Pick<BgpPeerStatus, 'dialBlocker'>): boolean {
   return dialBlocker === null || dialBlocker.reason === 'bgpSessionConflict'

@@ -14,10 +14,7 @@ const DRAIN_MESSAGES = {
 /** Logs BGP session events and drain transitions without repeating identical failures. */
 export class BgpSessionLogger {
   readonly #log: Log
-  /**
-   * The last logged failure reason for each BGP peer whose session is not up, so that repeated failures are logged
-   * once.
-   */
+  /** The last logged reason for each peer that is not up, so that repeated failures are logged once. */
   readonly #lastLogged = new Map<string, string>()
   #isLeaving = false
 
@@ -43,7 +40,7 @@ export class BgpSessionLogger {
     }
   }
 
-  /** Logs that the speaker does not try to connect to a BGP peer. Returns true if that state or its reason is new. */
+  /** Logs that a peer is not dialed. Returns true if that state or its reason is new. */
   logBlocked(peer: string, { reason, message }: BgpNotDialingReason): boolean {
     if (this.#lastLogged.get(peer) === message) return false
     this.#lastLogged.set(peer, message)
@@ -58,8 +55,8 @@ export class BgpSessionLogger {
   }
 
   /**
-   * Logs a step of the BGP graceful shutdown of this node's routes. Only the first step is logged at info level. No
-   * step is logged at that level for an explicitly drained node, whose drain result is logged separately.
+   * Logs a graceful shutdown transition. Only the first step is logged at info level, and none for an explicitly
+   * drained node, whose drain result is logged separately.
    */
   logDrain(state: BgpDrainState): void {
     const wasLeaving = this.#isLeaving
@@ -70,7 +67,7 @@ export class BgpSessionLogger {
     write?.(`${DRAIN_MESSAGES[state.phase]}${why}`, { event: 'drain' })
   }
 
-  /** Drops the logging state of the BGP peers that this node no longer has. */
+  /** Drops the state of peers that this node no longer has. */
   forget(exists: (peer: string) => boolean): void {
     for (const peer of this.#lastLogged.keys()) if (!exists(peer)) this.#lastLogged.delete(peer)
   }

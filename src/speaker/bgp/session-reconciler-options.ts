@@ -22,10 +22,7 @@ export type BgpSessionReconcilerOptions = Readonly<{
   listForeignConnections(remotes: readonly Ip[]): readonly OtherProcessTcpConnection[]
   /** Opens the router advertisement listener. Called for the first unnumbered peer. */
   openRouters(): RouterDiscovery
-  /**
-   * Opens the native thread that sends BFD packets independently of the JavaScript event loop. Called for the first BGP
-   * peer with a BFD profile.
-   */
+  /** Opens the BFD fast path. Called for the first peer with a BFD profile. */
   openFastPath(): BfdFastPath
   clock: Clock
   /** Returns a cryptographically secure random number in [0, 1). */
@@ -40,9 +37,6 @@ export type BgpSessionReconcilerOptions = Readonly<{
   drainOnCordon: boolean
   /** Resolves to true if no other speaker will start on this node. Called at shutdown. */
   isRemoved?: (() => Promise<boolean>) | undefined
-  /**
-   * Resolves to true if the given router has a BGP session with a speaker whose OPEN message had no capabilities. Never
-   * rejects.
-   */
+  /** Resolves to true if this router has a session with a speaker whose OPEN had no capabilities. Never rejects. */
   acceptedOpenWithoutCapabilities?: ((peer: Peer) => Promise<boolean>) | undefined
 }>

@@ -61,19 +61,19 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   readonly #routerIds = new RouterIdCache()
   #model: ConfigModel | null = null
   #peers: readonly Peer[] = []
-  /** The BGP peers of the previous configuration, whose final session events may still arrive. */
+  /** The peers of the previous configuration, whose final events may still arrive. */
   #peersBefore: readonly Peer[] = []
-  /** Whether the speaker is shutting down, so that its BGP sessions are no longer reconciled. */
+  /** Whether the speaker is shutting down, so that its sessions are no longer reconciled. */
   #isFrozen = false
   /**
-   * The reason for the drain, set once this node has withdrawn its BGP routes. The node then has no BGP sessions until
-   * the drain is cancelled or it is the only node that can announce a Service.
+   * Set once this node has withdrawn its routes. It then has no sessions until the drain is cancelled or it is the only
+   * node that can announce a Service.
    */
   #leftReason: NodeDrainReason | null = null
   #stopping: Promise<void> | null = null
   #unusablePeers: ReadonlyMap<string, string> = new Map()
   #configuredAtMs: number | null = null
-  /** How each BGP session is to be ended when the speaker shuts down, by session name. */
+  /** How each session ends at shutdown, by session name. */
   readonly #stopReasons = new Map<string, BgpStopReason>()
   #notifyChange: () => void = () => {}
   #notifySession: (event: BgpSessionEvent) => void = () => {}
@@ -145,7 +145,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
     this.#notifySession = listener
   }
 
-  /** Registers a listener that is called when the state of a BGP or BFD session in `stats` may have changed. */
+  /** Registers a listener that is called when the state of a session in `stats` may have changed. */
   onStatsChange(listener: () => void): void {
     this.#statsListeners.push(listener)
   }
@@ -194,8 +194,8 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   }
 
   /**
-   * Keeps the BGP sessions of a renamed BGPPeer running under its new name. If more than the name changed, `#reconcile`
-   * resets them as for any other change.
+   * Keeps a peer's sessions running under its new name. If more than the name changed, `#reconcile` resets them as for
+   * any other change.
    */
   #rename(from: string, to: string): void {
     this.#bgp.rename(from, to)
@@ -281,10 +281,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
     this.#unnumbered.close()
   }
 
-  /**
-   * Drains this node's routes to the given BGP peers. The drain time starts when the UPDATEs have been sent to all of
-   * them.
-   */
+  /** Drains the routes of these peers. The drain time starts when the UPDATEs have been sent to all of them. */
   async #drainPeers(names: readonly string[]): Promise<void> {
     const { clock, drainMs } = this.#options
     if (drainMs === 0) return
@@ -360,8 +357,8 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   }
 
   /**
-   * Updates the set of BGPPeers with which this node currently cannot have a session. The result is cached because
-   * planning needs it for every Service.
+   * Updates the peers with which this node currently cannot have a session. The result is cached because planning needs
+   * it for every Service.
    */
   #updateUnusablePeers(): void {
     const reasons = selectRepresentativeSessions(this.#bgp.peers()).map(

@@ -33,14 +33,14 @@ export function createDrainStopReason(message: string): BgpStopReason {
 }
 
 /**
- * Returns whether a BGP peer may keep this node's routes after the connection closes. That is false for a peer whose
- * OPEN lacks the graceful restart capability. A peer that has sent no OPEN yet has no routes to drop.
+ * Returns false for a peer whose OPEN lacks the graceful restart capability, because it drops the routes when the
+ * connection closes. A peer that has sent no OPEN yet has no routes to drop.
  */
 function mayKeepRoutes({ received }: Pick<BgpSessionStatus, 'received'>): boolean {
   return received === null || received.capabilities.some(({ type }) => type === 'gracefulRestart')
 }
 
-/** Truncates text to the maximum length of a BGP shutdown communication, at a UTF-8 character boundary. */
+/** Truncates the text to the shutdown communication limit at a UTF-8 character boundary. */
 function truncateMessage(text: string): string {
   const { read } = new TextEncoder().encodeInto(text, new Uint8Array(MAX_SHUTDOWN_MESSAGE_BYTES))
   return text.slice(0, read)

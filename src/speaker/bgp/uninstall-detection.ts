@@ -16,10 +16,7 @@ export type DaemonSetLookupOptions = Readonly<{
   timeoutMs?: number | undefined
 }>
 
-/**
- * Combined timeout for the Pod and DaemonSet requests that tell whether the speaker is being uninstalled. It is short
- * because the speaker is shutting down.
- */
+/** Combined timeout for the Pod and DaemonSet requests. It is short because the speaker is shutting down. */
 const LOOKUP_TIMEOUT_MS = 500
 
 /**

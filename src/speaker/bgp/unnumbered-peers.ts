@@ -8,10 +8,7 @@ import type { Log } from '../../lib/log.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { RouterDiscovery } from '../../net/router-discovery.ts'
 
-/**
- * Maximum number of unnumbered BGP sessions per interface, because a host on the link could forge any number of
- * routers.
- */
+/** Maximum number of sessions per interface, because a host on the link could forge any number of routers. */
 const MAX_SESSIONS_PER_INTERFACE = 4
 
 type DiscoveredSession = Readonly<{ peer: Peer; neighbour: string | null }>
@@ -22,10 +19,7 @@ export class UnnumberedPeerDiscovery {
   readonly #log: Log
   readonly #onChange: () => void
   #routers: RouterDiscovery | null = null
-  /**
-   * The link-local addresses of the routers discovered for unnumbered BGP, by interface. A router's position in the
-   * list identifies its BGP session.
-   */
+  /** Link-local router addresses by interface. A router's position in the list identifies its session. */
   readonly #slots = new Map<string, string[]>()
   #lastError = ''
 
@@ -55,9 +49,8 @@ export class UnnumberedPeerDiscovery {
   }
 
   /**
-   * Assigns the routers discovered on a link to numbered slots, each of which holds one unnumbered BGP session. Router
-   * advertisements are unauthenticated, so a new router gets a new slot, or the slot of a router that has stopped
-   * advertising and has no session.
+   * Assigns the routers of a link to session slots. Router advertisements are unauthenticated, so a new router gets a
+   * new slot, or the slot of a router that has stopped advertising and has no session.
    */
   #assignSlots(link: string, up: ReadonlySet<string | undefined>): readonly string[] {
     const advertising = this.#routers?.listRouters(link) ?? []

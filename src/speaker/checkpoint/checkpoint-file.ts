@@ -15,17 +15,13 @@ import { CheckpointQuota } from './checkpoint-quota.ts'
 export type CheckpointErrorKind = Readonly<{ code: 'checkpoint' }>
 
 /**
- * SQL that initializes the SQLite database of the speaker's checkpoint. The page cache is 100 kB instead of the default
- * 2 MB, because it uses memory on every node.
+ * Initializes the database. The page cache is 100 kB instead of the default 2 MB, because it uses memory on every node.
  */
 const INIT_SQL = `PRAGMA synchronous = OFF; PRAGMA cache_size = -100;
   CREATE TABLE IF NOT EXISTS objects (key TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID`
 /** SQLite busy timeout: how long to wait for a terminating speaker that is still writing. */
 const BUSY_TIMEOUT_MS = 1000
-/**
- * Number of Kubernetes objects that are written to the speaker's on-disk checkpoint before yielding to the event loop.
- * Writing them takes about 2 ms.
- */
+/** Number of objects written before yielding to the event loop, which takes about 2 ms. */
 const OBJECTS_PER_TICK = 100
 const CURRENT_MODE = 0o600
 /**
@@ -40,7 +36,7 @@ export class CheckpointFile {
   readonly #path: string
   readonly #quota = new CheckpointQuota()
   #database: DatabaseSync | null = null
-  /** Whether the checkpoint file still holds the Kubernetes objects that a previous speaker process stored. */
+  /** Whether the file still holds the objects of a previous process. */
   #isFromPreviousProcess = true
   #isStale = false
 
@@ -48,17 +44,14 @@ export class CheckpointFile {
     this.#path = path
   }
 
-  /**
-   * The namespaces whose Services and EndpointSlices are not stored in the speaker's checkpoint file, because they have
-   * exceeded their quota.
-   */
+  /** The namespaces whose Services and EndpointSlices are not stored, because they have exceeded their quota. */
   get omitted(): ReadonlySet<string> {
     return this.#quota.omitted
   }
 
   /**
-   * Returns the Kubernetes objects that a previous speaker process stored in the checkpoint file, and the file's
-   * modification time. Returns no objects if there is no file. Throws OperationalError if the file is unusable.
+   * Returns the objects that a previous process stored and the file's modification time, or no objects if there is no
+   * file. Throws OperationalError if the file is unusable.
    */
   read(): Readonly<{ objects: readonly KubeObject[]; writtenMs: number }> {
     try {
@@ -106,8 +99,8 @@ export class CheckpointFile {
   }
 
   /**
-   * Marks the speaker's checkpoint file as stale. Never throws: if marking fails, the file is deleted but kept open, so
-   * that all later writes fail too.
+   * Marks the file as stale. Never throws: if marking fails, the file is deleted but kept open, so that all later
+   * writes fail too.
    */
   #markStale(): void {
     this.#isStale = true
@@ -136,10 +129,7 @@ export class CheckpointFile {
     } catch {}
   }
 
-  /**
-   * Opens the checkpoint file, the speaker's on-disk copy of Kubernetes objects, and replaces it with a new one if it
-   * is unusable.
-   */
+  /** Opens the checkpoint file, replacing it with a new one if it is unusable. */
   #openOrRecreate(): DatabaseSync {
     try {
       return this.#open()

@@ -10,10 +10,7 @@ import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
  */
 export class CheckpointHealth {
   #error: string | null = null
-  /**
-   * Message that names the namespaces whose objects exceed their size quota in the speaker's on-disk checkpoint; null
-   * if there are none.
-   */
+  /** Message that names the namespaces over their checkpoint quota; null if there are none. */
   #omission: string | null = null
   #listener: ((findings: readonly Finding[]) => void) | null = null
 
@@ -24,8 +21,7 @@ export class CheckpointHealth {
   }
 
   /**
-   * Records the result of the latest write of the speaker's on-disk copy of Kubernetes objects: the error (null on
-   * success) and the namespaces that were omitted.
+   * Records the result of the latest checkpoint write: its error (null on success) and the namespaces that it omitted.
    */
   record(error: string | null, omitted?: ReadonlySet<string>): void {
     const omission = omitted?.size ? describeNamespacesOverQuota(omitted) : null
@@ -35,9 +31,7 @@ export class CheckpointHealth {
     this.#listener?.(this.#listFindings())
   }
 
-  /**
-   * Calls the listener with the current problems of the speaker's on-disk checkpoint, and again whenever they change.
-   */
+  /** Calls the listener with the current findings, and again whenever they change. */
   onFindings(listener: (findings: readonly Finding[]) => void): void {
     this.#listener = listener
     listener(this.#listFindings())

@@ -9,8 +9,8 @@ import { buildObjectKey, type KubeObject } from '../../lib/kube-object.ts'
  */
 const MAX_MIB_PER_NAMESPACE = 12
 /**
- * Bytes written to the speaker's checkpoint for a namespace before the namespace's size is measured again, so that the
- * cost of one change does not grow with that size.
+ * Bytes written for a namespace before its size is measured again, so that the cost of one change does not grow with
+ * that size.
  */
 const MEASURE_AFTER_BYTES = 2 ** 20
 /**
@@ -21,8 +21,8 @@ const MAX_INLINE_BYTES = 990
 const PAGE_BYTES = 4096
 const TENANT_KINDS: readonly string[] = ['Service', 'EndpointSlice']
 /**
- * SQL condition that matches the object keys in the speaker's checkpoint that start with the query parameter. All names
- * are ASCII, and `~` sorts after their characters.
+ * SQL condition that matches the keys starting with the parameter. All names are ASCII, and `~` sorts after their
+ * characters.
  */
 const KEY_PREFIX_SQL = "key > ?1 AND key < ?1 || '~'"
 const MEASURE_SQL = `SELECT total(bytes + iif(bytes > ${MAX_INLINE_BYTES}, ${PAGE_BYTES}, 0)) AS total
@@ -34,27 +34,21 @@ const MEASURE_SQL = `SELECT total(bytes + iif(bytes > ${MAX_INLINE_BYTES}, ${PAG
  * exits, because the speaker has no other copy of the objects.
  */
 export class CheckpointQuota {
-  /** Bytes written to the speaker's on-disk checkpoint for each namespace since its size was last measured. */
+  /** Bytes written since the last measurement, by namespace. */
   readonly #unmeasuredBytes = new Map<string, number>()
   readonly #omitted = new Set<string>()
 
-  /** The namespaces whose objects have exceeded their size quota in the speaker's on-disk checkpoint. */
+  /** The namespaces that have exceeded the quota. */
   get omitted(): ReadonlySet<string> {
     return this.#omitted
   }
 
-  /**
-   * Returns whether the per-namespace quota allows a Kubernetes object to be stored in the speaker's on-disk
-   * checkpoint.
-   */
+  /** Returns whether the object may be stored in the checkpoint. */
   allows({ kind, metadata }: KubeObject): boolean {
     return !this.#omitted.has(metadata.namespace) || !TENANT_KINDS.includes(kind)
   }
 
-  /**
-   * Records that a row of `bytes` was written for a Kubernetes object in the speaker's on-disk checkpoint. Deletes the
-   * rows of the object's namespace if they exceed the quota.
-   */
+  /** Records that a row of `bytes` was written for the object. Deletes the rows of its namespace if they exceed the quota. */
   charge(database: DatabaseSync, { kind, metadata: { namespace } }: KubeObject, bytes: number): void {
     if (!TENANT_KINDS.includes(kind)) return
     const unmeasured = (this.#unmeasuredBytes.get(namespace) ?? 0) + bytes + (bytes > MAX_INLINE_BYTES ? PAGE_BYTES : 0)
@@ -68,8 +62,7 @@ export class CheckpointQuota {
   }
 
   /**
-   * Deletes the checkpoint rows of the namespaces that exceed their quota once more. Must be called after an SQLite
-   * rollback, which may have restored them.
+   * Deletes the rows of the omitted namespaces again. Must be called after a rollback, which may have restored them.
    */
   enforce(database: DatabaseSync): void {
     for (const namespace of this.#omitted) deleteRows(database, namespace)

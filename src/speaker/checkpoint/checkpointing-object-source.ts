@@ -22,38 +22,28 @@ import { type ServiceTrimOptions, trimServiceForSpeaker } from '../../model/serv
 import type { CheckpointFile } from './checkpoint-file.ts'
 import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
 
-/**
- * Time for which a starting speaker waits for the API server before it falls back to its on-disk checkpoint of
- * Kubernetes objects, which may be stale.
- */
+/** Time to wait for the API server at startup before falling back to the possibly stale checkpoint. */
 const API_GRACE_PERIOD_MS = 1000
 /** Maximum time that `refresh` waits for the latest changes from the API server. */
 const REFRESH_TIMEOUT_MS = 5000
 /**
- * Maximum time for which a refresh of the speaker's Kubernetes objects waits for an API server that was unavailable. It
- * is just long enough to detect that the server is back.
+ * Maximum time that `refresh` waits for an API server that was unavailable, just long enough to detect that it is back.
  */
 const UNAVAILABLE_REFRESH_TIMEOUT_MS = 500
-/**
- * Delay for batching writes to the speaker's on-disk checkpoint. Only the latest change of each Kubernetes object is
- * written.
- */
+/** Delay for batching checkpoint writes. Only the latest change of each object is written. */
 const WRITE_DELAY_MS = 1000
-/** Delay before retrying a failed write of the speaker's on-disk checkpoint, for example on a full disk. */
+/** Delay before retrying a failed checkpoint write, for example on a full disk. */
 const RETRY_DELAY_MS = 30_000
 /**
- * Maximum number of object changes that wait to be written to the speaker's on-disk checkpoint. Each holds an object in
- * memory, so above this limit the speaker abandons the checkpoint.
+ * Maximum number of unwritten changes, each of which holds an object in memory. Above it the speaker abandons the
+ * checkpoint.
  */
 const MAX_PENDING_CHANGES = 20_000
 
 export type CheckpointingObjectSourceOptions = Readonly<{
-  /** The file in which the speaker keeps a copy of its Kubernetes objects, or null if there is no directory for it. */
+  /** The checkpoint file, or null if there is no directory for it. */
   checkpointFile: CheckpointFile | null
-  /**
-   * Whether the speaker's checkpoint file may contain passwords and keys, which is the case on a memory-backed file
-   * system.
-   */
+  /** Whether the file may contain passwords and keys, which is the case on a memory-backed file system. */
   storesSecrets: boolean
   /** Which further ports cached Services keep. */
   serviceTrimOptions?: ServiceTrimOptions
@@ -62,14 +52,10 @@ export type CheckpointingObjectSourceOptions = Readonly<{
   /** Returns whether the API server is known to be unavailable. */
   isApiUnavailable(): boolean
   /**
-   * Called when the API server has delivered its first Kubernetes objects, and those from the speaker's on-disk
-   * checkpoint are no longer in use.
+   * Called when the underlying source has delivered its first objects and the checkpointed ones are no longer in use.
    */
   onSynced(): void
-  /**
-   * Called after each write of the speaker's on-disk checkpoint. It receives the error if the write failed, and
-   * otherwise null and the namespaces that exceed their quota.
-   */
+  /** Called after each write with its error, or with null and the namespaces that exceed their quota if it succeeded. */
   onWrite?(error: string | null, omitted?: ReadonlySet<string>): void
 }>
 
@@ -80,26 +66,17 @@ export type CheckpointingObjectSourceOptions = Readonly<{
 export class CheckpointingObjectSource implements ObjectSource {
   readonly #source: ObjectSource
   readonly #options: CheckpointingObjectSourceOptions
-  /** The file in which the speaker keeps a copy of its Kubernetes objects, or null if checkpointing is disabled. */
+  /** The checkpoint file, or null if checkpointing is disabled. */
   #checkpointFile: CheckpointFile | null
-  /**
-   * The latest change of each Kubernetes object that has not yet been written to the speaker's on-disk checkpoint, by
-   * object key.
-   */
+  /** The latest unwritten change of each object, by object key. */
   #pending = new Map<string, ObjectWatchEvent>()
   #timer: Timer | undefined
-  /**
-   * Whether the last write of the speaker's on-disk checkpoint failed. The next write then waits for RETRY_DELAY_MS
-   * regardless of new changes.
-   */
+  /** Whether the last write failed. The next write then waits for RETRY_DELAY_MS regardless of new changes. */
   #isFailing = false
   #writing: Promise<void> = Promise.resolve()
   #hasSynced = false
   #isStopped = false
-  /**
-   * A deletion watch event for each Kubernetes object that was restored from the speaker's on-disk checkpoint. It is
-   * delivered if the API server no longer has that object.
-   */
+  /** A deletion event for each restored object, delivered if the API server no longer has that object. */
   #tombstones = new Map<string, ObjectWatchEvent>()
 
   constructor(source: ObjectSource, options: CheckpointingObjectSourceOptions) {
@@ -138,10 +115,7 @@ export class CheckpointingObjectSource implements ObjectSource {
     return this.#source.locate(problem)
   }
 
-  /**
-   * Stops the underlying source of Kubernetes objects and flushes the pending changes to the speaker's on-disk
-   * checkpoint.
-   */
+  /** Stops the underlying source and flushes the pending changes to the checkpoint. */
   async stop(): Promise<void> {
     this.#isStopped = true
     await this.#source.stop()
@@ -180,10 +154,7 @@ export class CheckpointingObjectSource implements ObjectSource {
     })
   }
 
-  /**
-   * Returns deletion events for the objects that were restored from the speaker's on-disk checkpoint but are missing
-   * from the API server's first list.
-   */
+  /** Returns deletion events for the restored objects that are missing from the API server's first list. */
   #takeTombstones(fresh: readonly ObjectWatchEvent[]): readonly ObjectWatchEvent[] {
     const tombstones = this.#tombstones
     if (tombstones.size > 0) this.#options.log.info('the API server answers; its objects replace the last known state')
@@ -192,10 +163,7 @@ export class CheckpointingObjectSource implements ObjectSource {
     return [...tombstones.values()]
   }
 
-  /**
-   * Delivers the Kubernetes objects from the speaker's on-disk checkpoint to the listener. Returns false and logs the
-   * reason if there are none.
-   */
+  /** Delivers the checkpointed objects to the listener. Returns false and logs the reason if there are none. */
   #restore(listener: ObjectWatchListener): boolean {
     const { log, clock, isApiUnavailable } = this.#options
     const [cause, condition] = isApiUnavailable()
@@ -244,10 +212,7 @@ export class CheckpointingObjectSource implements ObjectSource {
     }
   }
 
-  /**
-   * Requeues the object changes of a failed write to the speaker's on-disk checkpoint, or abandons the checkpoint if
-   * too many changes are pending.
-   */
+  /** Requeues the changes of a failed write for a retry, or abandons the checkpoint if too many are pending. */
   #requeue(events: ReadonlyMap<string, ObjectWatchEvent>, error: string): void {
     const { log } = this.#options
     const fields = { code: 'checkpointFailed', error }
@@ -281,7 +246,7 @@ function trimEvent(
   return { type, object: object.kind === 'Service' ? trimServiceForSpeaker(object, serviceTrimOptions) : object }
 }
 
-/** Returns a copy of a Kubernetes object with only the fields needed for a deletion watch event. */
+/** Returns a copy of the object with only the fields needed for a deletion event. */
 function toTombstone({ apiVersion, kind, metadata: { name, namespace } }: KubeObject): KubeObject {
   return { apiVersion, kind, metadata: { name, namespace, labels: {}, annotations: {} } }
 }

@@ -30,11 +30,10 @@ export type AllowedIngressLinksInput = Readonly<{
   /** Interfaces on which the address is announced. */
   ingress: readonly string[]
   /**
-   * The interface that has the node's InternalIP. Other nodes forward connections to this interface if they share none
-   * of the networks on which client traffic reaches this node.
+   * Interface of the node's InternalIP. Nodes that share no ingress network with this node forward their packets to it.
    */
   internalIpLink: string | undefined
-  /** The outgoing interface for each node to which connections are forwarded. */
+  /** Outgoing interface for each forwarding target. */
   egress: readonly (string | undefined)[]
   /** Whether the host accepts packets on the interface although its replies leave by another one. */
   isAsymmetric(link: string): boolean

@@ -6,20 +6,15 @@ import { type Clock, sleep } from '../../lib/clock.ts'
 
 export type DrainConnectionCounterOptions = Readonly<{
   clock: Clock
-  /**
-   * Counts the open connections that still pass through the drained node. Resolves to null if the number is unknown.
-   */
+  /** Counts the open connections. Resolves to null if the number is unknown. */
   count(): Promise<number | null>
-  /**
-   * Called with each count of the connections that still pass through the drained node, and with null when the node is
-   * no longer drained.
-   */
+  /** Called with each count, and with null when the node is no longer drained. */
   onCount(openConnections: number | null): void
 }>
 
 /**
- * Interval between counts of the connections that still pass through a drained node. Each count reads the whole
- * conntrack table, and each changed result causes an API server write.
+ * Interval between connection counts. Each count reads the whole conntrack table, and each changed result causes an API
+ * server write.
  */
 const INTERVAL_MS = 5000
 
@@ -44,9 +39,7 @@ export class DrainConnectionCounter {
     else this.#options.onCount(null)
   }
 
-  /**
-   * Stops counting the connections that still pass through the drained node, without clearing the last reported count.
-   */
+  /** Stops counting connections without clearing the last reported count. */
   close(): void {
     this.#running?.abort()
   }

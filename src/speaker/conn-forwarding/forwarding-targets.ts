@@ -22,12 +22,9 @@ import type { OnLinkNode } from './link-checks.ts'
  */
 export type ForwardingTopology = Readonly<{
   node: string
-  /** The network interfaces of this node that have an IP address, as input for connection forwarding. */
+  /** The links of this node that have an address. */
   links: readonly Link[]
-  /**
-   * The connection forwarding metadata that each node's speaker last published to the memberlist, by node name.
-   * Includes this node.
-   */
+  /** The forwarding metadata that each node's speaker last published, by node name. Includes this node. */
   published: ReadonlyMap<string, ForwardingMetadata>
   /** The interface of the IPv4 default route; null if there is none. */
   defaultLink: string | null
@@ -37,21 +34,18 @@ export type ForwardingTopology = Readonly<{
 
 /** The nodes to which connections for an address can be forwarded, with the interfaces involved. */
 export type ForwardingTargets = Readonly<{
-  /** The nodes that connection forwarding can reach, including this node, sorted by address. */
+  /** The reachable nodes, including this node, sorted by address. */
   nodes: readonly OnLinkNode[]
-  /** The nodes whose reverse-path filter (rp_filter) would drop the packets of forwarded connections. */
+  /** The nodes whose reverse-path filter would drop the packets. */
   filtered: readonly string[]
-  /** The interfaces of this node on which client packets for the Service address may arrive. */
+  /** The interfaces on which the packets may arrive. */
   ingress: readonly string[]
   /**
-   * The local interface through which forwarded connections reach each target node in `nodes`, by node name. For this
-   * node, it is the interface of its InternalIP.
+   * The local interface that leads to each node's address in `nodes`, by node name. For this node, the interface of its
+   * InternalIP.
    */
   egress: ReadonlyMap<string, string | undefined>
-  /**
-   * Whether client traffic arrives on exactly one interface, and this node has an address on it that the other nodes
-   * know and can forward connections to.
-   */
+  /** Whether there is exactly one ingress interface and this node has an address on it that the other nodes know. */
   hasIngressAddress: boolean
 }>
 
@@ -74,9 +68,9 @@ export function buildLocalForwardingMetadata(
 }
 
 /**
- * Selects the address of an interface that this node publishes for receiving forwarded connections. A /32 or /128 is
- * eligible only inside an on-link route, because some CNI plugins put such an address on each Pod's interface. It has
- * the lowest priority because floating addresses have the same form.
+ * Selects the address of a link to publish. A /32 or /128 is eligible only inside an on-link route, because some CNI
+ * plugins put such an address on each Pod's interface. It has the lowest priority because floating addresses have the
+ * same form.
  */
 function selectLocalAddress(link: Link, family: IpFamily): Ip | undefined {
   const networks = listAttachedNetworks([link])
@@ -150,8 +144,8 @@ export function explainTargetsBlockedByRpFilter(
 }
 
 /**
- * Returns the addresses that another node has published for receiving forwarded connections. Omits addresses that this
- * node also has, because they belong to a local bridge such as docker0.
+ * Returns the addresses that a node published. Omits addresses that this node also has, because they belong to a local
+ * bridge such as docker0.
  */
 function listAddresses(name: string, family: IpFamily, { node, published }: ForwardingTopology): readonly Ip[] {
   const local = name === node ? [] : (published.get(node)?.addresses ?? [])

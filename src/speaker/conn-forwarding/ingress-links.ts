@@ -16,7 +16,7 @@ export type IngressLinkLookupInput = Readonly<{
   l2: readonly L2Advertisement[]
   bgp: readonly BgpAdvertisement[]
   peers: readonly Peer[]
-  /** The node's network interfaces that have an IP address, among which client traffic may arrive. */
+  /** The links of the node that have an address. */
   links: readonly Link[]
 }>
 
@@ -32,8 +32,8 @@ export function findIngressLinks(ip: Ip, input: IngressLinkLookupInput): readonl
 }
 
 /**
- * Returns the interfaces on which client traffic for a Layer 2 address arrives. Clients and routers resolve an address
- * only on the network that contains it.
+ * Returns the ingress interfaces for Layer 2. Clients and routers resolve an address only on the network that contains
+ * it.
  */
 function findLayer2Links(ip: Ip, { node, l2, links }: IngressLinkLookupInput): readonly (string | undefined)[] {
   const ads = preferLocalAdvertisements(l2, node)

@@ -33,21 +33,18 @@ export type NodeReachabilityOptions = Readonly<{
    * Returns whether the local link is down, in which case a failed probe does not indicate that the other node failed.
    */
   isDetectionSuspended(): boolean
-  /** Called when any node becomes usable or unusable as a target for forwarded connections (see `canForward`). */
+  /** Called when the result of `canForward` changes for any node. */
   onChange(): void
 }>
 
 const PROBE_TIMEOUT_MS = 500
 /**
- * Time of continuous TCP probe failures after which a node that receives forwarded connections is treated as down.
- * Until then the connections forwarded through it stall; afterwards the connections that it held are reset. The value
- * covers a link flap of 1 s and the subsequent ARP retry.
+ * Time of continuous probe failures after which a node is treated as down. Until then the connections forwarded through
+ * it stall; afterwards the connections that it held are reset. The value covers a link flap of 1 s and the subsequent
+ * ARP retry.
  */
 const MAX_UNREACHABLE_MS = 3000
-/**
- * Interval between successful TCP probes of a node that receives forwarded connections while its speaker is down. It is
- * shorter than any reboot, which clears the node's forwarding rules.
- */
+/** Interval between successful TCP probes. It is shorter than any reboot, which clears the node's forwarding rules. */
 const PROBE_INTERVAL_MS = 2000
 
 type Entry = { endpoint: SocketAddress; canForward: boolean; isProbing: boolean }
@@ -57,10 +54,7 @@ export class NodeReachability {
   readonly #options: NodeReachabilityOptions
   readonly #entries = new Map<string, Entry>()
   readonly #closing = new AbortController()
-  /**
-   * Nodes that failed their reachability probes. No connections are forwarded to them until their speaker rejoins the
-   * memberlist.
-   */
+  /** Nodes that failed their probes. They stay excluded until their speaker rejoins. */
   #unreachable = new Set<string>()
 
   constructor(options: NodeReachabilityOptions) {
@@ -68,16 +62,16 @@ export class NodeReachability {
   }
 
   /**
-   * Returns whether a node has the connection forwarding rules that pass a packet to the next hop, or undefined if no
-   * connections can be forwarded to the node at all.
+   * Returns whether the node has rules that forward a packet to the next hop, or undefined if the node cannot be a
+   * forwarding target at all.
    */
   canForward(name: string): boolean | undefined {
     return this.#entries.get(name)?.canForward
   }
 
   /**
-   * Updates the nodes to which connections may be forwarded, from the other live memberlist members and from the nodes
-   * whose expected speaker is missing. Starts probing the nodes without a live speaker.
+   * Updates the forwarding targets from the other live members and from the nodes whose expected speaker is missing,
+   * and starts probing the nodes without a live speaker.
    */
   update(members: readonly ForwardTargetWithMetadata[], withoutSpeaker: readonly ForwardTarget[]): void {
     let hasChanged = false
@@ -105,16 +99,13 @@ export class NodeReachability {
     if (hasChanged) this.#options.onChange()
   }
 
-  /** Stops all TCP probes that check whether other nodes can receive forwarded connections. */
+  /** Stops all TCP probes. */
   close(): void {
     this.#entries.clear()
     this.#closing.abort()
   }
 
-  /**
-   * Probes a node whose speaker is down over TCP, until the node is found unreachable or its speaker rejoins the
-   * memberlist.
-   */
+  /** Probes a node until it is unreachable or its speaker rejoins. */
   async #probeUntilResolved(name: string, entry: Entry): Promise<void> {
     const { clock, log, isNode, isDetectionSuspended, onChange } = this.#options
     entry.isProbing = true

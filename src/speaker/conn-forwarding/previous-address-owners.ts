@@ -10,8 +10,8 @@ import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
 import type { ForwardingStateBetweenPlans } from '../../plan/conn-forwarding.ts'
 
 /**
- * How long the list of previous owner nodes and the connection forwarding rules are retained after a Service releases
- * an address. Matches the time that `kubectl metallb move` waits for the controller.
+ * How long the history and rules of a released address are retained. Matches the time that `kubectl metallb move` waits
+ * for the controller.
  */
 const RETAIN_MS = 60_000
 const NO_HISTORY: ForwardingStateBetweenPlans = { owners: [] }
@@ -20,11 +20,11 @@ const NO_HISTORY: ForwardingStateBetweenPlans = { owners: [] }
 export class PreviousAddressOwnerTracker {
   readonly #rules: Pick<NftablesAgentClient, 'set' | 'retain'>
   readonly #clock: Clock
-  /** The load balancer addresses currently assigned to each Service, by Service key. */
+  /** Assigned addresses by Service key. */
   readonly #services = new Map<string, readonly string[]>()
   /**
-   * The connection forwarding history of each load balancer address. `references` counts the Services that have the
-   * address or released it within RETAIN_MS.
+   * Forwarding history by address. `references` counts the Services that have the address or released it within
+   * RETAIN_MS.
    */
   readonly #addresses = new Map<string, { references: number; history: ForwardingStateBetweenPlans }>()
   readonly #timers = new Set<Timer>()
@@ -52,23 +52,17 @@ export class PreviousAddressOwnerTracker {
     if (released.size > 0) this.#retain(service, released)
   }
 
-  /**
-   * Returns the nodes that previously announced a Service, for connection forwarding. It uses the history of the
-   * Service's first address that has one, or else an empty history.
-   */
+  /** Returns the forwarding history of the Service's first address that has a history, or an empty history. */
   get(service: string): ForwardingStateBetweenPlans {
     return this.#listEntries(service).find(({ history }) => history !== NO_HISTORY)?.history ?? NO_HISTORY
   }
 
-  /**
-   * Stores the connection forwarding history, which lists the nodes that previously announced an address, for all
-   * addresses of the Service.
-   */
+  /** Stores the forwarding history for all addresses of the Service. */
   set(service: string, history: ForwardingStateBetweenPlans): void {
     for (const entry of this.#listEntries(service)) entry.history = history
   }
 
-  /** Cancels all timers that retain the connection forwarding history of released addresses. */
+  /** Cancels all retention timers. */
   close(): void {
     for (const timer of this.#timers) timer.cancel()
   }

@@ -51,8 +51,8 @@ export type ForwardingRuleSyncOptions = Readonly<{
   excludeInterfaces: readonly InterfaceNamePattern[]
   kernel: ForwardingTopologyTrackerOptions['kernel']
   /**
-   * Tracks which nodes can receive forwarded connections; null if the memberlist is disabled. Every Node is then
-   * assumed to have the forwarding rules until Kubernetes considers it lost.
+   * Reachability of the forwarding targets, or null without a memberlist. Every Node is then assumed to have the
+   * forwarding rules until Kubernetes considers it lost.
    */
   reachability: Pick<NodeReachability, 'canForward'> | null
   /** Returns whether the memberlist's link is down or has just come back up. Defaults to false. */
@@ -76,8 +76,7 @@ export class ForwardingRuleSync {
   readonly #topologyListeners: (() => void)[] = []
   readonly #history: PreviousAddressOwnerTracker
   /**
-   * The reason why some target nodes or source ranges are omitted from a Service's connection forwarding rules, by
-   * Service key. Most Services have no entry.
+   * The reason why some forwarding targets or source ranges are omitted, by Service key. Most Services have no entry.
    */
   readonly #limitations = new Map<string, string>()
   /**
@@ -85,10 +84,7 @@ export class ForwardingRuleSync {
    * no entry.
    */
   readonly #resetRisks = new Map<string, ConnectionResetRisk>()
-  /**
-   * Cache of the nodes to which connections can be forwarded, keyed by IP family and by the interfaces on which the
-   * traffic arrives.
-   */
+  /** Cached forwarding targets, keyed by IP family and ingress interfaces. */
   readonly #targets = new Map<string, ForwardingTargets>()
   #forwardingLinks: readonly Link[] = []
   #linkCheck: Readonly<{ nodes: ConfigModel['nodes']; links: readonly Link[]; result: ForwardingLinkCheck }> | null =
@@ -111,15 +107,12 @@ export class ForwardingRuleSync {
     this.#replanListeners.push(listener)
   }
 
-  /**
-   * Registers a listener that is called when the Nodes used for connection forwarding (`nodes`), or the reason why it
-   * is disabled (`disabledReason`), may have changed.
-   */
+  /** Registers a listener that is called when `nodes` or `disabledReason` may have changed. */
   onTopologyChange(listener: () => void): void {
     this.#topologyListeners.push(listener)
   }
 
-  /** The Nodes from which the connection forwarding rules were most recently planned. */
+  /** The Nodes used for the most recent forwarding plan. */
   get nodes(): ConfigModel['nodes'] | undefined {
     return this.#linkCheck?.nodes
   }
@@ -140,10 +133,7 @@ export class ForwardingRuleSync {
     return this.#limitations.values().next().value ?? null
   }
 
-  /**
-   * The first Service for which forwarding packets to other nodes can reset a connection whose conntrack entry was
-   * lost; null if there is none.
-   */
+  /** The first Service for which forwarding can reset a connection whose conntrack entry was lost; null if there is none. */
   get resetRisk(): Readonly<{ service: string; cause: ConnectionResetRisk }> | null {
     const [first] = this.#resetRisks
     return first ? { service: first[0], cause: first[1] } : null
@@ -154,7 +144,7 @@ export class ForwardingRuleSync {
     if (this.#linkCheck) this.topology.updateLocal(this.#linkCheck.nodes, this.#forwardingLinks)
   }
 
-  /** Cancels the timers that retain the connection forwarding rules of addresses that Services have released. */
+  /** Cancels the timers that retain the rules of released addresses. */
   close(): void {
     this.#history.close()
   }
@@ -204,8 +194,8 @@ export class ForwardingRuleSync {
   }
 
   /**
-   * Returns the part of a connection forwarding rule that all ports of a Service address share: the target node of each
-   * hop, and the interfaces on which packets are forwarded.
+   * Returns the part of a forwarding rule that all ports of an address share: the target of each hop, and the
+   * interfaces on which packets are forwarded.
    */
   #buildAddressEntry(
     key: string,
@@ -227,8 +217,8 @@ export class ForwardingRuleSync {
   }
 
   /**
-   * Requests that all Services are replanned if a change of the node's interfaces affects connection forwarding. Every
-   * Pod start or stop changes the interfaces, and almost none of those changes matter.
+   * Requests a replan only if a link change affects forwarding. Every Pod start or stop changes the links, and almost
+   * none of those changes matter.
    */
   #onLinksChanged(): void {
     const before = this.#linkCheck
@@ -255,10 +245,7 @@ export class ForwardingRuleSync {
     return this.#linkCheck.result
   }
 
-  /**
-   * Returns, for each address of the Service, the nodes to which this node can forward connections over the network on
-   * which that address's traffic arrives.
-   */
+  /** Returns, for each address of the Service, the nodes that this node can reach on the address's ingress network. */
   #chooseSegments(service: SpeakerCachedService, cluster: ClusterState) {
     const { node, excludeInterfaces } = this.#options
     const paths: Partial<Record<IpFamily, PacketPath>> = {}

@@ -13,19 +13,16 @@ import { buildLocalForwardingMetadata } from './forwarding-targets.ts'
 export type ForwardingTopologyTrackerOptions = Readonly<{
   node: string
   excludeInterfaces: readonly InterfaceNamePattern[]
-  /** Reads the kernel settings of this node that affect connection forwarding. */
+  /** Reads the settings of this node's kernel. */
   kernel: Readonly<{ isStrict(link: string): boolean; defaultLink(): string | null }>
-  /**
-   * Called when an input of connection forwarding changes: the metadata that nodes publish (`published`), the default
-   * route's interface (`defaultLink`), or a result of `isAsymmetric`.
-   */
+  /** Called when `published`, `defaultLink` or a result of `isAsymmetric` changes. */
   onChange(): void
 }>
 
 export class ForwardingTopologyTracker {
   /**
-   * The connection forwarding metadata that each speaker has published, by node name. An entry is kept while the
-   * speaker is down, because its node still holds connections.
+   * Forwarding metadata by node name. An entry is kept while the speaker is down, because its node still holds
+   * connections.
    */
   readonly published = new Map<string, ForwardingMetadata>()
   /** The interface of the IPv4 default route. */
@@ -41,10 +38,7 @@ export class ForwardingTopologyTracker {
     this.#options = options
   }
 
-  /**
-   * The connection forwarding metadata that this node publishes to the memberlist; undefined before the first call to
-   * `updateLocal`.
-   */
+  /** The forwarding metadata that this node publishes; undefined before the first `updateLocal`. */
   get local(): ForwardingMetadata | undefined {
     return this.published.get(this.#options.node)
   }
@@ -61,8 +55,8 @@ export class ForwardingTopologyTracker {
   }
 
   /**
-   * Rereads this node's settings for connection forwarding and drops the entries of deleted Nodes. `links` holds the
-   * network interfaces that have an address.
+   * Rereads this node's forwarding settings and drops the entries of deleted Nodes. `links` holds the links that have
+   * an address.
    */
   updateLocal(nodes: ReadonlyMap<string, Node>, links: readonly Link[]): void {
     const { node, excludeInterfaces, kernel, onChange } = this.#options

@@ -11,9 +11,9 @@ import { toHealthCheckId } from '../membership/health-check-codec.ts'
 
 /** Records which Services request which health checks, and orders the checks fairly across namespaces. */
 export class HealthCheckNamespaceQuota {
-  /** Keys of the Services that request a node health check, by health check and then by namespace. */
+  /** Keys of the requesting Services, by health check and then by namespace. */
   readonly #servicesByCheck = new Map<HealthCheckKey, Map<string, Set<string>>>()
-  /** The node health checks that the Services of each namespace request, ordered by their numeric ID. */
+  /** The health checks of each namespace, ordered by their numeric ID. */
   readonly #checksByNamespace = new Map<string, SortedMap<HealthCheckKey>>()
 
   /** Number of distinct health checks that Services request. */
@@ -58,9 +58,9 @@ export class HealthCheckNamespaceQuota {
   }
 
   /**
-   * Yields each health check that Services request once, round-robin across namespaces: the first check of each
-   * namespace, then the second, and so on. If only the start of the list can be used, no namespace loses its share
-   * because another requests more. The order depends only on the requests, so it is identical on all nodes.
+   * Yields each health check once, round-robin across namespaces: the first check of each namespace, then the second,
+   * and so on. If only a prefix of the list can be used, no namespace loses its share because another requests more.
+   * The order depends only on the requests, so it is identical on all nodes.
    */
   *listRoundRobin(): Generator<HealthCheckKey> {
     const yielded = new Set<HealthCheckKey>()

@@ -37,53 +37,44 @@ export type HealthCheckRunnerOptions = Readonly<{
   recordEvent(recordEvent: EventWrite): void
   /** Receives the `healthCheckNeverPassed` finding when it changes, and an empty list when it is resolved. */
   reportFindings?(findings: readonly Finding[]): void
-  /** Creates the function that probes a Service's health check port on this node. Defaults to an HTTP probe. */
+  /** Creates the probe function. Defaults to an HTTP probe. */
   createProbe?(options: Pick<HealthCheckRunnerOptions, 'address'>): HealthCheckSchedulerOptions['probe']
 }>
 
 type CheckRequest = Readonly<{ check: HealthCheckKey; markAnnouncing: boolean; uid: string }>
 
-/**
- * Minimum interval at which a speaker gossips its health check results, so that flapping ports do not flood the
- * memberlist.
- */
+/** Minimum interval between publications of results, so that flapping ports do not flood the memberlist. */
 const PUBLISH_INTERVAL_MS = 100
 
-/**
- * Maximum number of Services named in the condition that reports health checks that have never passed. Further Services
- * are named once the listed ones are fixed.
- */
+/** Maximum number of Services named in the condition. The others are named once these are fixed. */
 const MAX_LISTED_SERVICES = 3
 
-/** The aggregated results of the Service health checks of all speakers in the memberlist. */
+/** The aggregated health check results of all members. */
 type ClusterResults = Pick<HealthCheckAggregator, 'isPassed' | 'takeChanged'>
 
 /** Probes the health check ports that Services request on this node, and publishes the results to peer speakers. */
 export class HealthCheckRunner {
   readonly #options: HealthCheckRunnerOptions
-  /** The node health check that each Service requests, by Service key. */
+  /** The requested health check, by Service key. */
   readonly #requests = new Map<string, CheckRequest>()
   /**
    * Health checks that this node is not allowed to probe, by Service key. Other nodes may probe them during a rollout
-   * of --health-check-annotation, and their results affect announcements.
+   * of the flag, and their results affect plans.
    */
   readonly #unprobed = new Map<string, HealthCheckKey>()
   readonly #quota = new HealthCheckNamespaceQuota()
-  /** The node health checks that this speaker runs and whose results it publishes to the memberlist. */
+  /** The health checks that are probed and published to the memberlist. */
   #selected: readonly HealthCheckKey[] = []
   /**
-   * Service health checks that passed on other nodes before this node started announcing. This node publishes them as
-   * failing until its own first result is available.
+   * Health checks that peers passed before this node started announcing. They are published as failing until the first
+   * local result is available.
    */
   readonly #awaited = new Set<HealthCheckKey>()
   /** Health checks that have passed on some node since this speaker learned of them. */
   readonly #everPassed = new Set<HealthCheckKey>()
-  /** Services for which a warning Event has been recorded because their health check has never passed on any node. */
+  /** Services for which the warning Event has been recorded. */
   readonly #warned = new Set<string>()
-  /**
-   * The Services that this node announces although their health check has still not passed, and for which a warning has
-   * been issued.
-   */
+  /** The warned Services that this node announces and whose health check has still not passed. */
   readonly #ignored = new Set<string>()
   /** Services whose health check results have changed since they were planned. */
   readonly #affected = new Set<string>()
@@ -94,10 +85,7 @@ export class HealthCheckRunner {
   #closed = false
   #isAnnouncing = false
   #isFull = false
-  /**
-   * The timer that rate-limits the gossiping of health check results. It runs for `PUBLISH_INTERVAL_MS` after each
-   * publication.
-   */
+  /** Runs for `PUBLISH_INTERVAL_MS` after each publication. */
   #publishTimer: Timer | null = null
   #hasUnpublished = false
 
@@ -105,15 +93,12 @@ export class HealthCheckRunner {
     this.#options = options
   }
 
-  /**
-   * Records that this speaker has finished starting and is announcing. Any health check that a Service requests later
-   * is new to all speakers in the memberlist.
-   */
+  /** Marks this node as announcing. Any health check that is requested later is new to all members. */
   markAnnouncing(): void {
     this.#isAnnouncing = true
   }
 
-  /** Updates the set of health checks that Services request on this node, from one Service's announcement plan. */
+  /** Updates the requested health checks from a Service's plan. */
   onPlanned({ key, uid, healthCheck: requested, l2 }: PlannedService): void {
     const check =
       requested && (this.#options.allowsAnyPort || requested.path === '/healthz')
@@ -173,8 +158,7 @@ export class HealthCheckRunner {
   }
 
   /**
-   * Schedules a single update of the set of health checks that this node runs, covering all Services that are planned
-   * in the current event loop iteration.
+   * Schedules one update of the probed checks for all Services that are planned in the current event loop iteration.
    */
   #scheduleSync(): void {
     if (this.#stale) return
@@ -201,10 +185,7 @@ export class HealthCheckRunner {
     )
   }
 
-  /**
-   * Logs a warning once when the results of some Service health checks do not fit into the speaker's memberlist
-   * metadata.
-   */
+  /** Logs a warning once when some health checks do not fit into the metadata. */
   #warnIfOverQuota(): void {
     const probed = this.#selected.length
     const ignored = this.#quota.size - probed

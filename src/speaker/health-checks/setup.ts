@@ -8,7 +8,7 @@ export type HealthCheckSetup = Readonly<{
   checks: HealthCheckRunner
   /** Sets the receiver of Events about Services. Until it is set, Events are logged as warnings. */
   onEvent(listener: (event: EventWrite) => void): void
-  /** Sets the listener that receives diagnostic findings about misconfigured Service health checks. */
+  /** Sets the receiver of findings about misconfigured health checks. */
   onFindings(listener: (findings: readonly Finding[]) => void): void
 }>
 

@@ -34,18 +34,15 @@ export type FreeAddressScannerOptions = Readonly<{
   model(): ConfigModel | null
   services: Pick<ServiceCache, 'get' | 'keys'>
   /**
-   * Returns the IP networks that this speaker reports to the controller: those in which its name sorts first among the
-   * speakers (node-checks/local-networks.ts).
+   * Returns the networks that this speaker reports on, in which it is the first by name
+   * (node-checks/local-networks.ts).
    */
   networks(model: ConfigModel): readonly ReportedNetwork[]
   listInterfaceAddresses(model: ConfigModel): readonly InterfaceAddress[]
-  /** Returns whether this speaker may send bursts of ARP/NDP probes in the given IP network. */
+  /** Returns whether this speaker may send probe bursts in the network. */
   mayBurst(network: Cidr, model: ConfigModel): boolean
   macResolver: Pick<ProbeReplySenderIdentifier, 'findLink' | 'canProbe' | 'probe' | 'probeImmediately' | 'findNode'>
-  /**
-   * Called with the node's complete report on its local networks and their probed addresses, even if the report has not
-   * changed.
-   */
+  /** Called with the complete network report of the node, even if it has not changed. */
   report(networkInfo: NodeNetworkInfo): void
   clock: Clock
 }>
@@ -56,23 +53,19 @@ export type FreeAddressScannerOptions = Readonly<{
  */
 export const PROBED_FREE_ADDRESSES_PER_POOL = 8
 /**
- * Debounce delay before the free pool addresses are scanned with ARP/NDP probes, so that the scan never delays the
- * first ARP/NDP reply for a newly allocated address.
+ * Debounce delay before a scan, so that the scan never delays the first ARP/NDP reply for a newly allocated address.
  */
 const SCAN_DEBOUNCE_MS = 200
 /**
- * Debounce delay before the scanner of free pool addresses reacts to configuration and interface changes. It is shorter
- * than the scan delay because the controller may be waiting for the burst of ARP/NDP probes for a new pool.
+ * Debounce delay for configuration and link changes. It is shorter than the scan delay because the controller may be
+ * waiting for a probe burst.
  */
 const SYNC_DEBOUNCE_MS = 100
 /** Interval for rereading the node's gateways and name servers, because no event reports their changes. */
 const RESYNC_INTERVAL_MS = 60_000
-/**
- * Age after which the result for a free pool address expires and the address is probed again with ARP/NDP, which
- * happens at the fifth resync.
- */
+/** Age after which an address is probed again, which happens at the fifth resync. */
 const RESULT_TTL_MS = 270_000
-/** Maximum number of consecutive ARP/NDP probes of a free pool address before an ambiguous result is accepted. */
+/** Maximum number of consecutive probes of an address before an ambiguous result is accepted. */
 const MAX_ATTEMPTS = 3
 /**
  * Maximum number of reported addresses per MAC address. A proxy ARP router replies for every address and must not
@@ -80,10 +73,7 @@ const MAX_ATTEMPTS = 3
  */
 export const MAX_REPORTED_ADDRESSES_PER_MAC = 192
 
-/**
- * Result of an ARP/NDP probe for a free pool address. `macs` holds the MAC addresses that replied and is empty if there
- * was no reply.
- */
+/** Result of probing a free address. `macs` holds the MAC addresses that replied and is empty if there was no reply. */
 type ScanResult = Readonly<{ macs: readonly string[]; atMs: number }>
 
 /**
@@ -106,21 +96,15 @@ export class FreeAddressScanner {
   #model: ConfigModel | null = null
   #networks: readonly ReportedNetwork[] = []
   #prefixes: readonly Cidr[] = []
-  /** The scanned IP networks (a subset of `#prefixes`) in which this speaker can send a burst of ARP/NDP probes. */
+  /** The subset of `#prefixes` in which this speaker can send a probe burst. */
   #burstNetworks: readonly Cidr[] = []
   #interfaceAddresses: readonly InterfaceAddress[] = []
   readonly #bursts = new ProbeBurstPlanner()
-  /**
-   * The addresses allocated to Services in the pools that this speaker scans with ARP/NDP probes; null if it scans no
-   * pool.
-   */
+  /** The addresses allocated to Services in the pools that this speaker scans; null if it scans no pool. */
   #allocations: AllocationTable | null = null
-  /** Keys of the Services whose entries in the free address scanner's table of allocated addresses may be stale. */
+  /** Keys of the Services whose entries in the allocation table may be stale. */
   readonly #dirty = new Set<string>()
-  /**
-   * The results of ARP/NDP probes by IP address. They cover the next free addresses of the pools, and the free
-   * addresses for which a host replied.
-   */
+  /** Probe results by address, for the next free addresses and for free addresses that replied. */
   readonly #results = new Map<string, ScanResult>()
   #scanTimer: Timer | null = null
   #resyncTimer: Timer | null = null
@@ -133,29 +117,23 @@ export class FreeAddressScanner {
     this.#options = options
   }
 
-  /** Reports the node's IP networks immediately, and starts scanning the free pool addresses with ARP/NDP probes. */
+  /** Reports the node's networks immediately and starts scanning. */
   start(): void {
     this.#isStarted = true
     this.#syncNetworks()
   }
 
-  /**
-   * Schedules a refresh of the networks and pools whose free addresses this speaker probes with ARP/NDP. Must be called
-   * when the network interfaces or the memberlist change.
-   */
+  /** Schedules a resync of the scanned networks and pools. Must be called when the links or the memberlist change. */
   requestSync(): void {
     if (this.#isStarted) this.#syncTimer ??= this.#options.clock.after(SYNC_DEBOUNCE_MS, () => this.#syncNetworks())
   }
 
-  /**
-   * Schedules a refresh of the pools whose free addresses are probed with ARP/NDP, if the MetalLB configuration has
-   * changed.
-   */
+  /** Schedules a resync if the configuration has changed. */
   onConfigChange(): void {
     if (this.#options.model() !== this.#model) this.requestSync()
   }
 
-  /** Marks the addresses of a Service as possibly changed, and schedules an ARP/NDP scan of the free pool addresses. */
+  /** Marks the addresses of a Service as possibly changed and schedules a scan. */
   onServicePlanned(key: string): void {
     if (!this.#allocations) return
     this.#dirty.add(key)
@@ -177,8 +155,8 @@ export class FreeAddressScanner {
   }
 
   /**
-   * Runs the ARP/NDP scan of free pool addresses. Each round probes only a few addresses, which leaves rate-limit slots
-   * for verifying announced addresses and still reveals proxy ARP.
+   * Runs the scan. Each round probes only a few addresses, which leaves rate limit slots for the L2 prober and still
+   * reveals proxy ARP.
    */
   async #run(): Promise<void> {
     this.#scanTimer = null
@@ -194,7 +172,7 @@ export class FreeAddressScanner {
     if (this.#dirty.size > 0) this.#scheduleScan()
   }
 
-  /** Determines the networks and pools whose free addresses this speaker scans with ARP/NDP probes. */
+  /** Determines the networks and pools that this speaker scans. */
   #syncNetworks(): void {
     const { node, networks, listInterfaceAddresses, mayBurst, services, clock } = this.#options
     const model = this.#options.model()
@@ -232,10 +210,7 @@ export class FreeAddressScanner {
     this.#scheduleScan()
   }
 
-  /**
-   * Checks the free addresses of new pools with bursts of ARP/NDP probes. Runs concurrently with the regular scan
-   * (`#run`), whose rate-limited probes can take many seconds.
-   */
+  /** Probes new pools in bursts. Runs concurrently with `#run`, whose rate-limited probes can take many seconds. */
   async #probeNewPools(): Promise<void> {
     const { macResolver, clock } = this.#options
     this.#isBursting = true
@@ -282,10 +257,7 @@ export class FreeAddressScanner {
     }
   }
 
-  /**
-   * Drops obsolete ARP/NDP probe results and returns the free pool addresses that are due for a probe, those without a
-   * result first.
-   */
+  /** Drops obsolete probe results and returns the addresses to probe, those without a result first. */
   #listDueAddresses(): readonly string[] {
     const allocations = this.#allocations
     const isScanned = (ip: Ip | undefined) =>
@@ -308,9 +280,9 @@ export class FreeAddressScanner {
   }
 
   /**
-   * Probes one free pool address with ARP/NDP and records the result. Two results need confirmation. One is no reply
-   * for an address that replied before, because a reply can be lost. The other is a reply only from cluster nodes,
-   * whose speaker or kube-proxy may not yet have noticed a Service's deletion.
+   * Probes one address and records the result. Two results need confirmation: no reply for an address that replied
+   * before, because a reply can be lost; and a reply only from cluster nodes, whose speaker or kube-proxy may not yet
+   * have noticed a Service's deletion.
    */
   async #probe(address: string): Promise<void> {
     const { macResolver, clock } = this.#options
@@ -328,10 +300,7 @@ export class FreeAddressScanner {
     this.#record(address, { macs, atMs: clock.monotonicMs() })
   }
 
-  /**
-   * Returns the network interface on which a free pool address can be probed with ARP/NDP, or null if there is none or
-   * probes are disabled.
-   */
+  /** Returns the link on which the address can be probed, or null if there is none or probes are disabled. */
   #findProbeLink(address: string): Link | null {
     const { macResolver } = this.#options
     const link = macResolver.findLink(address)
@@ -343,9 +312,9 @@ export class FreeAddressScanner {
   }
 
   /**
-   * Records the result of an ARP/NDP probe of a free pool address. A reply that does not fit into the speaker's report
-   * is treated as no reply, which ends the scan of the pool. Results for allocated addresses are discarded: the
-   * speakers reply for them, and the Service could otherwise not get its address back after a change of its pool.
+   * Records a probe result. A reply that does not fit into the report is treated as no reply, which ends the scan of
+   * the pool. Results for allocated addresses are discarded: the speakers reply for them, and the Service could
+   * otherwise not get its address back after a change of its pool.
    */
   #record(address: string, { macs, atMs }: ScanResult): void {
     if (this.#allocations?.findUnmanagedUser(address, '')) return
@@ -367,8 +336,8 @@ export class FreeAddressScanner {
   }
 
   /**
-   * Returns the host that answered the ARP/NDP probe for each supposedly free pool address. If several MAC addresses
-   * replied, reports the one that replies for the fewest addresses, because the others may be ARP proxies.
+   * Returns the responder for each free address that replied. If several MAC addresses replied, reports the one that
+   * replies for the fewest addresses, because the others may be ARP proxies.
    */
   #listResponders(): readonly HostUsingPoolAddress[] {
     const counts = this.#countRepliesByMac()

@@ -30,20 +30,17 @@ export type FreePoolAddressLister = (pool: Pool) => readonly (readonly string[])
 /** Plans the rate-limited bursts of ARP/NDP probes that check new pools for addresses in use. */
 export class ProbeBurstPlanner {
   #pools: ReadonlyMap<string, Pool> = new Map()
-  /** IDs of the address pools that have not yet been checked with a burst of ARP/NDP probes. */
+  /** IDs of the pools that have not yet been part of a burst. */
   #newIds: readonly string[] = []
   #probedIds: readonly string[] = []
   #recentBursts: readonly Readonly<{ atMs: number; probes: number }>[] = []
 
-  /** IDs of the current address pools whose initial burst of ARP/NDP probes has completed, most recent first. */
+  /** IDs of the current pools whose probe burst has completed, most recent first. */
   get probedPools(): readonly string[] {
     return this.#probedIds
   }
 
-  /**
-   * Sets the address pools that this speaker checks with ARP/NDP probes for addresses in use. A pool counts as new if
-   * it was not in the previous list with the same ranges.
-   */
+  /** Sets the pools that this speaker probes. A pool is new if it was not in the previous list with the same ranges. */
   setPools(pools: readonly Pool[]): void {
     const before = this.#pools
     this.#pools = new Map(pools.map((pool) => [formatPoolNameWithRangeHash(pool), pool]))
@@ -52,9 +49,9 @@ export class ProbeBurstPlanner {
   }
 
   /**
-   * Returns the burst of ARP/NDP probes that checks the new pools for addresses in use, or null if there are no new
-   * pools or the rate limit is exceeded. In either case the pools no longer count as new: the controller does not wait
-   * for a later burst, and the rate-limited scan covers every pool.
+   * Returns the probe burst for the new pools, or null if there are none or the rate limit is exceeded. In either case
+   * the pools are no longer new: the controller does not wait for a later burst, and the rate-limited scan covers every
+   * pool.
    */
   plan(nowMs: number, listCandidates: FreePoolAddressLister): ProbeBurst | null {
     const poolIds = this.#newIds.slice(0, MAX_PROBES_PER_BURST)
@@ -70,7 +67,7 @@ export class ProbeBurstPlanner {
     return { poolIds, addresses }
   }
 
-  /** Records that the replies to a burst of ARP/NDP probes for new pools have been read. */
+  /** Records that the replies to this burst have been read. */
   complete({ poolIds }: ProbeBurst): void {
     const current = poolIds.filter((id) => this.#pools.has(id))
     this.#probedIds = [...new Set([...current, ...this.#probedIds])].slice(0, MAX_REPORTED_PROBED_POOLS)

@@ -21,7 +21,7 @@ type WhoHasDeps = Readonly<{
   clock: Clock
 }>
 
-/** Timeout for the ARP/NDP probe of a `who-has` query. It is shorter than the CLI's request timeout. */
+/** Timeout for the probe, shorter than the CLI's request timeout. */
 const PROBE_TIMEOUT_MS = 4500
 
 /**

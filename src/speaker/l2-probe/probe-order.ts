@@ -19,10 +19,7 @@ type Lane = keyof typeof REPROBE_INTERVAL_MS
 
 /** Decides which announced Layer 2 address the speaker verifies next with an ARP/NDP probe. */
 export class NextProbeTargetSelector {
-  /**
-   * The time at which each address is due for its next ARP/NDP probe, in one queue per kind of last result. All
-   * addresses in a queue have the same interval, so insertion order is due order.
-   */
+  /** Due time by address. All addresses of a lane have the same interval, so insertion order is due order. */
   readonly #lanes = { failed: new Map<string, number>(), healthy: new Map<string, number>() }
   /**
    * Service addresses that are new or have moved to another node, and are therefore due for an ARP/NDP probe
@@ -38,10 +35,7 @@ export class NextProbeTargetSelector {
     this.#newTargets.add(ip)
   }
 
-  /**
-   * Schedules the next periodic ARP/NDP probe of a Service address, in the given queue: the one for failed or the one
-   * for healthy addresses.
-   */
+  /** Schedules the next periodic probe of an address in the given lane. */
   add(ip: string, lane: Lane, nowMs: number): void {
     this.delete(ip)
     this.#lanes[lane].set(ip, nowMs + REPROBE_INTERVAL_MS[lane])
@@ -53,8 +47,8 @@ export class NextProbeTargetSelector {
   }
 
   /**
-   * Removes and returns the next Service address that is due for an ARP/NDP probe, or null if there is none. Skips
-   * healthy addresses unless `includeHealthy` is set.
+   * Removes and returns the next address that is due for a probe, or null if there is none. Skips healthy addresses
+   * unless `includeHealthy` is set.
    */
   take(nowMs: number, includeHealthy: boolean): string | null {
     const mayRepeat = this.#newTargets.size === 0 || this.#consecutiveNew >= MAX_CONSECUTIVE_NEW_TARGETS
@@ -76,7 +70,7 @@ export class NextProbeTargetSelector {
     return null
   }
 
-  /** The time at which the next Service address is due for an ARP/NDP probe; infinity if the probe queue is empty. */
+  /** The time at which the next address is due for a probe; infinity if the queue is empty. */
   get dueMs(): number {
     return this.#newTargets.size === 0 ? Math.min(this.#getDueMs('failed'), this.#getDueMs('healthy')) : 0
   }

@@ -13,7 +13,7 @@ import { ClusterRateLimiter } from '../status/cluster-rate-limiter.ts'
 
 export type ProbeQueueOptions = Readonly<{
   node: string
-  /** Returns the nodes with a live speaker, which share the cluster-wide rate limit for ARP/NDP probes. */
+  /** Returns the nodes with a live speaker, which share the rate limit. */
   liveSpeakers(): ReadonlySet<string>
   links: LinkMonitor
   excludeInterfaces: readonly InterfaceNamePattern[]
@@ -26,45 +26,41 @@ export type ProbeQueueOptions = Readonly<{
 /** Cluster-wide rate limit for ARP/NDP probes. */
 export const MAX_PROBES_PER_SECOND = 5
 /**
- * Time to wait for the replies to an ARP/NDP probe. Linux delays proxy ARP replies by a random time of up to 800 ms
+ * Time to wait for the replies to a probe. Linux delays proxy ARP replies by a random time of up to 800 ms
  * (`proxy_delay`). Further probes are sent during the wait.
  */
 const REPLY_TIMEOUT_MS = 900
 /**
- * Time to wait for the replies to an ARP/NDP probe in the burst that checks a new pool. It is short because allocations
- * wait for the burst, and a host that really has the address replies without the proxy ARP delay.
+ * Time to wait for the replies to a burst probe. It is short because allocations wait for the burst, and a host that
+ * really has the address replies without the proxy ARP delay.
  */
 const BURST_REPLY_TIMEOUT_MS = 200
 /**
- * Minimum time to wait for the replies to a routine ARP/NDP probe in a small cluster. Waking the process costs more
- * than a probe, so the replies are read at the start of the next rate-limit slot. With fewer than three speakers, slots
- * are skipped, which keeps CPU usage near 0.1 % of a core. A routine probe can miss a slow reply, which a later round
- * detects.
+ * Minimum time to wait for the replies to a routine probe in a small cluster. Waking the process costs more than a
+ * probe, so the replies are read at the start of the next slot. With fewer than three speakers, slots are skipped,
+ * which keeps CPU usage near 0.1 % of a core. A routine probe can miss a slow reply, which a later round detects.
  */
 const ROUTINE_REPLY_WAIT_MS = 550
 const SMALL_CLUSTER_SIZE = 5
-/** Time within which a rate-limit slot that was used to read ARP/NDP replies can also be used to send a probe. */
+/** Time within which a slot that was used to read replies can also be used to send a probe. */
 const SLOT_REUSE_MS = 20
-/**
- * Maximum number of MAC addresses recorded per ARP/NDP probe, because a malicious host can reply with any number of
- * them.
- */
+/** Maximum number of MAC addresses recorded per probe, because a malicious host can reply with any number of them. */
 const MAX_REPLIES_PER_PROBE = 8
 
-/** An ARP/NDP probe that has been sent, and the MAC addresses that have replied to it so far. */
+/** A sent probe and the MAC addresses that have replied to it so far. */
 type PendingProbe = Readonly<{ ip: string; linkIndex: number; macs: Set<string> }>
 
 /** Sends ARP/NDP probes under the cluster-wide rate limit and collects their replies. */
 export class ProbeQueue {
   readonly #options: ProbeQueueOptions
   readonly #rateLimiter: ClusterRateLimiter
-  /** The senders of ARP/NDP probes, keyed by network interface index. */
+  /** Probe senders by interface index. */
   readonly #senders = new Map<number, AddressProbe>()
   #links: readonly Link[] | null = null
   readonly #pending = new Set<PendingProbe>()
-  /** Resolves when it is the next queued ARP/NDP probe's turn to wait for a rate-limit slot. */
+  /** Resolves when the next probe may wait for its slot. */
   #queue: Promise<unknown> = Promise.resolve()
-  /** Start time of the latest rate-limit slot in which no ARP/NDP probe has been sent yet. */
+  /** Start time of the slot in which no probe has been sent yet. */
   #unusedSlotMs = Number.NEGATIVE_INFINITY
   #isClosed = false
 
@@ -75,10 +71,7 @@ export class ProbeQueue {
     links.onChange(() => this.#invalidateLinks())
   }
 
-  /**
-   * The interfaces on which this speaker can send ARP/NDP probes: those that Layer 2 may use and that have a carrier
-   * and an address.
-   */
+  /** The links on which this speaker can probe: those that Layer 2 may use and that have a carrier and an address. */
   get links(): readonly Link[] {
     const { links, excludeInterfaces } = this.#options
     this.#links ??= [...filterExcludedLinks(links.list(), excludeInterfaces).values()].filter(
@@ -93,8 +86,8 @@ export class ProbeQueue {
   }
 
   /**
-   * Returns whether an ARP/NDP probe for the address can be sent: probes are enabled and the interface has a permanent
-   * source address for it.
+   * Returns whether a probe for the address can be sent: probes are enabled and the link has a permanent source address
+   * for it.
    */
   canProbe(ip: string, link: Link): boolean {
     return this.#options.probeSources.select(link, ip) !== null
@@ -138,7 +131,7 @@ export class ProbeQueue {
     this.#invalidateLinks()
   }
 
-  /** Sends an ARP/NDP probe in the next slot that the rate limit allows. Resolves to null if it could not be sent. */
+  /** Sends a probe in the next free slot. Resolves to null if it could not be sent. */
   async #send(ip: string, link: Link): Promise<PendingProbe | null> {
     const hasWaited = await this.#takeSlot()
     if (hasWaited) this.#readReplies(link.index) // Earlier replies must not be attributed to this probe.
@@ -176,7 +169,7 @@ export class ProbeQueue {
     return probe.macs
   }
 
-  /** Reads the ARP/NDP replies that have arrived on an interface and adds each to the matching pending probes. */
+  /** Reads the replies that have arrived on the link and adds each to the matching pending probes. */
   #readReplies(linkIndex: number): void {
     for (const { ip, mac } of this.#senders.get(linkIndex)?.readReplies() ?? []) {
       for (const probe of this.#pending) {
@@ -187,10 +180,7 @@ export class ProbeQueue {
     }
   }
 
-  /**
-   * Returns the sender of ARP/NDP probes for an interface, creating it if needed, or null if the interface no longer
-   * exists.
-   */
+  /** Returns the probe sender of a link, creating it if needed, or null if the link no longer exists. */
   #getSender({ index }: Link): AddressProbe | null {
     const link = this.links.find((one) => one.index === index)
     if (!link) return null

@@ -8,17 +8,17 @@ import type { L2ProbeOutcome } from './classify-replies.ts'
  * the address's announcing node or interfaces change.
  */
 export type ProbeTargetState = L2ProbeTarget & {
-  /** The UID of each Service that has the probed IP address, by Service key. */
+  /** UID of each Service that has the address, by Service key. */
   readonly services: Map<string, string>
   result: L2ProbeOutcome
-  /** Monotonic time of the last Kubernetes Event about a failed ARP/NDP probe of the Service address. */
+  /** Monotonic time of the last Event about a failed probe of this address. */
   lastEventMs: number
 }
 
 /** Holds the state of each Service address that this speaker verifies with ARP/NDP probes. */
 export class ProbeTargetTable {
   readonly #addresses = new Map<string, ProbeTargetState>()
-  /** The IP addresses that this speaker verifies with ARP/NDP probes, by Service key. */
+  /** Probed addresses by Service key. */
   readonly #ips = new Map<string, readonly string[]>()
 
   get(ip: string): ProbeTargetState | undefined {
@@ -29,10 +29,7 @@ export class ProbeTargetTable {
     return this.#addresses.values()
   }
 
-  /**
-   * Replaces the addresses of a Service that this node verifies with ARP/NDP probes. Returns the addresses that were
-   * added, moved or removed.
-   */
+  /** Replaces the probe targets of a Service. Returns the addresses that were added, moved or removed. */
   set(key: string, uid: string, targets: readonly L2ProbeTarget[]): readonly string[] {
     const ips = targets.map(({ ip }) => ip)
     const changed: string[] = []

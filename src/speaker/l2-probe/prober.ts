@@ -32,16 +32,13 @@ export type L2ProberOptions = Readonly<{
   /** Whether ARP/NDP probes are enabled (--l2-probes). */
   isEnabled: boolean
   memberlist: ProberMemberlistView
-  /** Returns the addresses of a Service (`namespace/name`) that this node must currently verify with ARP/NDP probes. */
+  /** Returns the addresses of a Service (`namespace/name`) that this node must currently probe. */
   listTargets(service: string): readonly L2ProbeTarget[]
-  /**
-   * Returns the interface on which to send the ARP/NDP probe for an announced address, or null if this node has no
-   * suitable interface.
-   */
+  /** Returns the link on which to probe the target, or null if this node has no suitable link. */
   findLink(target: L2ProbeTarget): Link | null
   /**
-   * Returns whether this node's kernel answers ARP/NDP requests for the address on the given interface. A probe from
-   * this node cannot observe that reply.
+   * Returns whether this node's kernel replies for the address on that link. A probe from this node cannot observe that
+   * reply.
    */
   doesKernelReply(ip: string, link: Link): boolean
   clock: Clock
@@ -54,23 +51,14 @@ export type L2ProberOptions = Readonly<{
  */
 export type L2ProbeListener = Readonly<{ probeReport(report: L2ProbeReport): void; event(event: EventWrite): void }>
 
-/**
- * Delay between planning a Service's announcement and the first ARP/NDP probe of its address, so that a failover
- * completes first.
- */
+/** Delay between planning a Service and its first probe, so that a failover completes first. */
 const FIRST_PROBE_DELAY_MS = 2000
-/**
- * Number of Services for which the speaker elects the node that sends ARP/NDP probes, before it yields to the event
- * loop.
- */
+/** Number of Services whose prober node is elected before yielding to the event loop. */
 const SERVICES_PER_TICK = 32
-/** Debounce delay for reporting the results of ARP/NDP probes, so that failures found together share one API write. */
+/** Debounce delay for probe reports, so that failures found together share one API write. */
 const REPORT_DEBOUNCE_MS = 500
 const PROGRESS_INTERVAL_MS = 300_000
-/**
- * Interval for repeating the Event about an address whose ARP/NDP probe keeps failing, because the API server deletes
- * Events after an hour.
- */
+/** Interval for repeating the Event of a persistent failure, because the API server deletes Events after an hour. */
 const EVENT_REPEAT_INTERVAL_MS = 1_800_000
 
 const DISABLED_MESSAGE = 'Layer 2 addresses are not checked: probes are turned off with --l2-probes=false'
@@ -88,10 +76,7 @@ export class L2Prober {
   readonly #options: L2ProberOptions
   readonly #targets = new ProbeTargetTable()
   readonly #probeOrder = new NextProbeTargetSelector()
-  /**
-   * UIDs of the Services that were planned since the list of their addresses to verify with ARP/NDP probes was last
-   * updated, by Service key.
-   */
+  /** UIDs of the Services that were planned since their probe targets were last synced, by Service key. */
   readonly #planned = new Map<string, string>()
   readonly #timers = new Map<'sync' | 'probe' | 'report' | 'progress', Timer>()
   #listener: L2ProbeListener | null = null
@@ -101,8 +86,8 @@ export class L2Prober {
   }
   #probesInFlight = 0
   /**
-   * Whether a routine ARP/NDP probe of a healthy address is in progress. Only one runs at a time, so that a new address
-   * gets the next rate-limit slot.
+   * Whether a healthy address is being probed. Only one such probe runs at a time, so that a new address gets the next
+   * slot.
    */
   #isRoutineProbeRunning = false
   #isRunning = false
@@ -113,26 +98,21 @@ export class L2Prober {
     options.macResolver.onProxyFound(() => this.#scheduleReport())
   }
 
-  /**
-   * Sets the listener for the reports and Events that result from ARP/NDP probes of announced addresses. Failures are
-   * logged even without a listener.
-   */
+  /** Sets the listener for probe reports and Events. Failures are logged even without a listener. */
   listen(listener: L2ProbeListener): void {
     this.#listener = listener
   }
 
   /**
-   * Queues a just planned Service, so that the list of addresses to verify with ARP/NDP probes is updated later. The
-   * work is deferred because clients may be waiting for the next Service's announcement.
+   * Queues a planned Service for a probe target sync. The work is deferred because clients may be waiting for the next
+   * plan.
    */
   onServicePlanned({ key, uid }: Pick<PlannedService, 'key' | 'uid'>): void {
     this.#planned.set(key, uid)
     this.#schedule('sync', FIRST_PROBE_DELAY_MS, () => this.#syncTargets())
   }
 
-  /**
-   * Starts verifying announced addresses with ARP/NDP probes. Must be called once the speaker announces its addresses.
-   */
+  /** Starts probing. Must be called once the speaker announces its addresses. */
   start(): void {
     this.#isRunning = true
     this.#schedule('sync', FIRST_PROBE_DELAY_MS, () => this.#syncTargets())
@@ -145,10 +125,7 @@ export class L2Prober {
     this.#timers.clear()
   }
 
-  /**
-   * Returns the current results of the ARP/NDP probes of announced addresses. Takes time linear in the number of probed
-   * addresses.
-   */
+  /** Returns the current L2 probe results. Takes time linear in the number of probed addresses. */
   report(): L2ProbeReport {
     const progress = { ok: 0, failed: 0, pending: 0, unverified: 0 }
     const failures = new Map<string, L2ProbeFailure>()
@@ -170,7 +147,7 @@ export class L2Prober {
     }
   }
 
-  /** Starts the named timer of the ARP/NDP prober, unless that timer is already pending. */
+  /** Starts the named timer unless it is already pending. */
   #schedule(name: 'sync' | 'probe' | 'report' | 'progress', delayMs: number, work: () => void): void {
     if (!this.#isRunning || this.#timers.has(name)) return
     const timer = this.#options.clock.after(delayMs, () => {
@@ -199,8 +176,8 @@ export class L2Prober {
   }
 
   /**
-   * Starts the ARP/NDP probes that are due. Several addresses are probed concurrently, so that a proxy ARP router is
-   * detected before the first result.
+   * Starts the probes that are due. Several addresses are probed concurrently, so that a proxy ARP router is detected
+   * before the first result.
    */
   #probeNext(): void {
     const nowMs = this.#options.clock.monotonicMs()

@@ -34,11 +34,11 @@ export type ProbeResponders = Readonly<{ nodes: readonly string[]; externalHosts
 
 type ResolveOptions = Readonly<{
   /**
-   * Whether the speaker that announces the probed address publishes no MAC addresses. A single ARP/NDP reply may then
-   * come from its node and is not evidence of proxy ARP.
+   * Whether the owner's speaker publishes no MAC addresses. A single reply may then be the owner's and is not evidence
+   * of proxy ARP.
    */
   isOwnerMacUnknown?: boolean
-  /** Whether the previous ARP/NDP probe of the address succeeded, which makes the next one a routine probe. */
+  /** Whether the previous probe of the address succeeded. */
   isRoutine?: boolean
 }>
 
@@ -48,27 +48,27 @@ type ConfirmOptions = ResolveOptions & Readonly<{ needsConfirmation(responders: 
 export type ArpProxy = Readonly<{ mac: string; link: string }>
 
 /**
- * A host that replied to ARP/NDP probes from a MAC address that no speaker has published. `nodes` holds the Nodes for
- * whose addresses it replies, and `ips` the other addresses that it replies for.
+ * A MAC address that no speaker has published. `nodes` holds the Nodes for whose addresses it replies, and `ips` the
+ * other addresses.
  */
 type ObservedHost = {
   nodes: Set<string>
   ips: Map<string, number>
   link: string
   lastResolvedMs: number
-  /** Whether the host answered an ARP/NDP probe for the address of a Node to which its MAC address cannot belong. */
+  /** Whether the host replied for a Node to which its MAC address cannot belong. */
   isImpersonating: boolean
 }
 
 /** Number of addresses for which an external host must reply to be treated as a proxy ARP router or an attacker. */
 export const MIN_ADDRESSES_TO_ASSUME_PROXY_ARP = 4
 /**
- * Total number of ARP/NDP probes needed to confirm that an announced address has failed. With the retry delay they are
- * over a second apart, which is longer than a failover.
+ * Total number of probes that confirm a failure. With the retry delay they are over a second apart, which is longer
+ * than a failover.
  */
 const MAX_PROBE_ATTEMPTS = 3
 const RETRY_DELAY_MS = 200
-/** Time after which the Nodes are probed again with ARP/NDP to find out which of them has a MAC address. */
+/** Time after which the Nodes are probed again to resolve a MAC address. */
 const MAC_CACHE_TTL_MS = 300_000
 /**
  * Time for which an ARP/NDP reply counts towards classifying its sender as a proxy ARP router (MIN_ADDRESSES_TO_ASSUME_PROXY_ARP).
@@ -76,8 +76,8 @@ const MAC_CACHE_TTL_MS = 300_000
 const PROXY_ARP_WINDOW_MS = 900_000
 const MAX_OBSERVED_HOSTS = 1024
 /**
- * Maximum number of concurrent ARP/NDP probes of Node addresses. It is enough to use every rate-limit slot while
- * replies are pending, without starving other probes.
+ * Maximum number of concurrent probes of Node addresses. It fills every slot while replies are pending without starving
+ * other probes.
  */
 const MAX_CONCURRENT_NODE_PROBES = 4
 
@@ -85,7 +85,7 @@ const MAX_CONCURRENT_NODE_PROBES = 4
 export class ProbeReplySenderIdentifier {
   readonly #options: ProbeReplySenderIdentifierOptions
   readonly #hosts = new Map<string, ObservedHost>()
-  /** The ARP/NDP sweep over all Node addresses that is currently running on each interface, by interface index. */
+  /** The running probe of all Node addresses, by interface index. */
   readonly #nodeSweeps = new Map<number, Promise<void>>()
   #onProxyFound: () => void = () => {}
   #proxyCount = 0
@@ -105,17 +105,14 @@ export class ProbeReplySenderIdentifier {
     return (parsed && findOnLinkInterface(parsed, this.#options.probeQueue.links)?.link) ?? null
   }
 
-  /**
-   * Returns whether an ARP/NDP probe for the address can be sent on the interface. If not, the absence of replies is
-   * meaningless.
-   */
+  /** Returns whether a probe for the address can be sent on the link. If not, the absence of replies is meaningless. */
   canProbe(ip: string, link: Link): boolean {
     return this.#options.probeQueue.canProbe(ip, link)
   }
 
   /**
-   * Probes an IP address once with ARP/NDP and returns the Nodes and external hosts that replied. If an unknown MAC
-   * address replies, also probes the Node addresses to find out whether it belongs to a Node.
+   * Probes an address once and returns the Nodes and external hosts that replied. If an unknown MAC address replies,
+   * also probes the Node addresses to resolve it.
    */
   async whoHas(ip: string, link: Link, options: ResolveOptions = {}): Promise<ProbeResponders> {
     const macs = await this.probe(ip, link, options)
@@ -124,8 +121,8 @@ export class ProbeReplySenderIdentifier {
   }
 
   /**
-   * Probes an IP address once with ARP/NDP and returns all MAC addresses that replied, sorted, including those of Nodes
-   * and ARP proxies.
+   * Probes an address once and returns all MAC addresses that replied, sorted, including those of Nodes and ARP
+   * proxies.
    */
   async probe(
     ip: string,
@@ -152,8 +149,8 @@ export class ProbeReplySenderIdentifier {
   }
 
   /**
-   * Probes an IP address with ARP/NDP, and retries up to twice while `needsConfirmation` returns true. Resolves to the
-   * hosts that replied to the last probe.
+   * Probes an address, and retries up to twice while `needsConfirmation` returns true. Resolves to the responders of
+   * the last probe.
    */
   async probeAndConfirm(
     ip: string,
@@ -168,10 +165,7 @@ export class ProbeReplySenderIdentifier {
     return responders
   }
 
-  /**
-   * Sends one ARP/NDP probe as part of a burst, bypassing the rate limit, and returns the MAC addresses that replied,
-   * sorted.
-   */
+  /** Sends one burst probe, bypassing the rate limit, and returns the MAC addresses that replied, sorted. */
   async probeImmediately(ip: string, link: Link): Promise<readonly string[]> {
     return [...(await this.#options.probeQueue.probeImmediately(ip, link))].toSorted()
   }
@@ -182,8 +176,8 @@ export class ProbeReplySenderIdentifier {
   }
 
   /**
-   * Probes a Node's address with ARP/NDP on the given interface and returns whether the Node replies. Prefers an
-   * address of the given IP family.
+   * Probes a Node's address on this link and returns whether the Node replies. Prefers an address of the given IP
+   * family.
    */
   async isNodeResponding(node: string, link: Link, family: Ip['family']): Promise<boolean> {
     const addresses = this.#options.nodes().get(node)?.addresses ?? []
@@ -221,8 +215,8 @@ export class ProbeReplySenderIdentifier {
   }
 
   /**
-   * Returns the Node that has the given MAC address, or null. A host that answers ARP/NDP for two Nodes, or
-   * impersonates one, is not treated as a Node.
+   * Returns the Node that has this MAC address, or null. A host that replies for two Nodes or impersonates one is not a
+   * Node.
    */
   #resolveNode(mac: string): string | null {
     const host = this.#hosts.get(mac)
@@ -256,9 +250,9 @@ export class ProbeReplySenderIdentifier {
   }
 
   /**
-   * Probes the Nodes whose speakers publish no MAC addresses with ARP/NDP, to learn those addresses. One Node with
-   * known MAC addresses is probed as a control, because an ARP proxy replies for it too. Nodes on other networks are
-   * skipped because a router may reply for them, unless this node has no on-link network either.
+   * Probes the Nodes whose speakers publish no MAC addresses. One Node with known MAC addresses is probed as a control,
+   * because an ARP proxy replies for it too. Nodes on other networks are skipped because a router may reply for them,
+   * unless this node has no on-link network either.
    */
   async #probeNodes(link: Link): Promise<void> {
     const { node, nodes, getPublishedMacs, probeQueue } = this.#options

@@ -29,7 +29,7 @@ export type AddressConflictStatus = Readonly<{
   interface: string
   since: string
   lastSeen: string
-  /** Number of ARP/NDP frames that were classified as conflicts with an announced address. */
+  /** Number of frames that were classified as conflicts. */
   frames: number
 }>
 
@@ -38,8 +38,8 @@ export interface AddressConflictStats {
   /** Returns the address conflicts seen in the last minute. */
   active(): Iterable<AddressConflictStatus>
   /**
-   * Returns, for each announced Layer 2 address, the number of ARP/NDP frames in which other hosts claimed it since
-   * this node started announcing it.
+   * Returns the number of conflicting frames from other hosts for each announced address, counted since this node
+   * started announcing it.
    */
   counts(): Iterable<readonly [ip: string, frames: number]>
 }
@@ -66,26 +66,20 @@ export class AddressConflictReporter implements AddressConflictStats {
     this.#detector = new AddressConflictDetector({ isMember: (mac) => options.isMember(mac) })
   }
 
-  /**
-   * Sets the listener that receives Events about Services whose IP address another host uses. These conflicts are
-   * logged whether or not a listener is set.
-   */
+  /** Sets the listener that receives Events about Services. Conflicts are logged whether or not it is set. */
   onEvent(listener: (event: EventWrite) => void): void {
     this.#recordEvent = listener
   }
 
   /**
-   * Suppresses reports of IP address conflicts with the MAC addresses that match the predicate; their ARP/NDP frames
-   * are still counted. It is meant for Nodes and proxy ARP routers, which another component reports.
+   * Suppresses conflict reports for the MAC addresses that match the predicate; their frames are still counted. It is
+   * meant for Nodes and proxy ARP routers, which another component reports.
    */
   suppressReports(isSuppressed: (mac: string) => boolean): void {
     this.#isSuppressed = isSuppressed
   }
 
-  /**
-   * Updates the set of announced Layer 2 addresses that are monitored for IP conflicts, from a Service's announcement
-   * plan.
-   */
+  /** Updates the set of announced addresses from a Service's plan. */
   onPlanned(planned: PlannedService): void {
     const before = this.#announced.get(planned.key)
     if (planned.l2?.announce)

@@ -13,8 +13,8 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 export type Layer2DrainStep = Readonly<{ drained: boolean; isHandingOver: boolean }>
 
 /**
- * Duration of the step of a Layer 2 drain in which the node keeps answering ARP/NDP while others take over. It is long
- * enough for gossip to reach a thousand speakers, and for one of them to take over thousands of Services.
+ * Duration of the handover step. It is long enough for gossip to reach a thousand speakers, and for one of them to take
+ * over thousands of Services.
  */
 const HANDOVER_MS = 3000
 
@@ -31,8 +31,8 @@ export class Layer2DrainSequencer {
   }
 
   /**
-   * Starts or ends the drain that moves this node's Layer 2 addresses to other nodes. The handover step is skipped
-   * unless `isAnnouncing` is set, because there is nothing to hand over.
+   * Starts a drain or an undrain. The handover step is skipped unless `isAnnouncing` is set, because there is nothing
+   * to hand over.
    */
   set(isDrained: boolean, { isAnnouncing }: Readonly<{ isAnnouncing: boolean }>): void {
     if (isDrained === this.#isDrained) return

@@ -60,15 +60,15 @@ function readText(path: string): string | null {
 }
 
 /**
- * Matches an entry in the list of excluded interfaces that YAML parses as a plain scalar, because none of its
- * characters has a special meaning at its position.
+ * Matches a list entry that YAML parses as a plain scalar, because none of its characters is an indicator at its
+ * position.
  */
 const PLAIN_ENTRY = /^ *- ([\w^$.(/][\w^$.*+?|()/-]*) *$/
 const QUOTED_ENTRY = /^ *- (?:'([^'\n]*)'|"([^"\\\n]*)") *$/
 
 /**
- * Parses the usual form of excludel2.yaml, with one interface name pattern per line, without loading the YAML library,
- * which would cost 13 MB on every node. Returns null for any other form.
+ * Parses the usual form of the file, one pattern per line, without the YAML library, which would cost 13 MB on every
+ * node. Returns null for any other form.
  */
 function parseSimpleList(text: string): string[] | null {
   const [head, ...lines] = text.split('\n').filter((line) => !/^\s*(?:#.*)?$/.test(line))

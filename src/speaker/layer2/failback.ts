@@ -27,10 +27,7 @@ type FailbackControllerOptions = Readonly<{
   publish(state: FailbackState): void
 }>
 
-/**
- * Highest failback epoch that fits into the memberlist metadata (32 bits). The epoch orders the speakers by when they
- * rejoined.
- */
+/** Highest failback epoch that fits into the memberlist metadata (32 bits). */
 const MAX_EPOCH = 0xffff_ffff
 
 /**
@@ -63,12 +60,9 @@ export class FailbackController {
   #latestEpoch = 0
   #hasStarted = false
   #isAlone = true
-  /** Whether the Layer 2 election has given any Service address to another node. */
+  /** Whether a plan has assigned an address to another node. */
   #hasOtherOwner = false
-  /**
-   * Last value of the Node annotation metallb.io/failback, which requests the return of Layer 2 addresses to this node.
-   * It is undefined until the local Node is known.
-   */
+  /** Last value of the annotation metallb.io/failback, or undefined until the local Node is known. */
   #lastRequest: string | null | undefined
   #timer: Timer | undefined
   #listener: (findings: readonly Finding[]) => void = () => {}
@@ -81,18 +75,12 @@ export class FailbackController {
     options.publish(this.#state)
   }
 
-  /**
-   * Sets the listener for the delayed return of Layer 2 addresses to this node (failback). It receives the
-   * `failbackPending` finding when the hold-down begins, and an empty list when it ends.
-   */
+  /** Sets the listener that receives the `failbackPending` finding when hold-down begins, and an empty list when it ends. */
   onFindings(listener: (findings: readonly Finding[]) => void): void {
     this.#listener = listener
   }
 
-  /**
-   * Updates the state of Layer 2 failback, the return of addresses to a recovered node. Call it when the memberlist
-   * members or their metadata have changed.
-   */
+  /** Updates the failback state. Call it when the members or their metadata have changed. */
   onMembersChanged(): void {
     const active = this.#options.listPeers().filter(({ announces }) => announces)
     for (const { failback: state } of active) this.#latestEpoch = Math.max(this.#latestEpoch, state?.epoch ?? 0)
@@ -104,10 +92,7 @@ export class FailbackController {
     else this.#setState(this.#state)
   }
 
-  /**
-   * Records whether this node leaves a Service's Layer 2 address to a node that ranks higher in the election, as input
-   * for failback.
-   */
+  /** Records whether a Service's plan leaves its address to a higher-ranked node. */
   onPlanned({ l2 }: Pick<PlannedService, 'l2'>): void {
     if (l2?.announce === false && l2.outrankedBy !== undefined) this.#hasOtherOwner = true
   }
@@ -119,46 +104,33 @@ export class FailbackController {
   }
 
   /**
-   * Handles a memberlist `dead` message about this node that the speaker has refuted. The hold-down that delays the
-   * return of Layer 2 addresses begins only after a process pause, because otherwise the peers may have been the
-   * partitioned side.
+   * Handles a refuted `dead` message about this node. Hold-down begins only after a process pause, because otherwise
+   * the peers may have been the partitioned side.
    */
   onRefuted(): void {
     if (this.#pendingResyncs > 0) this.#beginHoldDown()
   }
 
-  /**
-   * Begins the hold-down that delays the return of Layer 2 addresses to this node, after the memberlist's link was down
-   * long enough for peers to declare it dead.
-   */
+  /** Begins hold-down after the memberlist's link was down long enough for peers to declare this node dead. */
   returnAfterOutage(): void {
     this.#beginHoldDown()
   }
 
-  /**
-   * Records that the speaker has planned all Services for the first time. The hold-down that delays the return of Layer
-   * 2 addresses ends at once if no other node owns an address, as in a new cluster.
-   */
+  /** Marks the first plan as complete. Hold-down ends at once if no other node owns an address, as in a new cluster. */
   markStarted(): void {
     this.#hasStarted = true
     const isEnabledOnAllPeers = this.#options.listPeers().every(({ failback: state }) => state !== undefined)
     this.#setState({ ...this.#state, holdDown: isEnabledOnAllPeers && this.#hasOtherOwner })
   }
 
-  /**
-   * Begins the hold-down that delays the return of Layer 2 addresses to this node, and advances its failback epoch.
-   * This happens because peers have taken over its addresses or may do so.
-   */
+  /** Advances the epoch and begins hold-down, because peers have taken over this node's addresses or may do so. */
   #beginHoldDown(): void {
     this.#stopTimer()
     const epoch = Math.max(this.#latestEpoch, this.#hasStarted ? this.#state.epoch : 0) + 1
     this.#setState({ epoch: Math.min(epoch, MAX_EPOCH), holdDown: true })
   }
 
-  /**
-   * Handles the current value of the local Node's metallb.io/failback annotation. Each new value ends the hold-down, so
-   * that this node takes its Layer 2 addresses back.
-   */
+  /** Handles the current value of the local Node's metallb.io/failback annotation. Each new value ends the hold-down. */
   handleFailbackRequest(request: string | null): void {
     const isNew = this.#lastRequest !== undefined && request !== null && request !== this.#lastRequest
     this.#lastRequest = request

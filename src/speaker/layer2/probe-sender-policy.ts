@@ -5,7 +5,7 @@ import { formatIp } from '../../net/ip.ts'
 import type { Speaker } from '../reconciler.ts'
 
 export class ProbeSenderAddressPolicy {
-  /** Whether the speaker may send ARP/NDP probes (--l2-probes). */
+  /** Value of --l2-probes. */
   readonly isEnabled: boolean
   #speaker: Pick<Speaker, 'view' | 'services'> | null = null
 
@@ -14,8 +14,8 @@ export class ProbeSenderAddressPolicy {
   }
 
   /**
-   * Sets the speaker that supplies the Node and Service addresses for choosing the source address of ARP/NDP probes. It
-   * is set late because the speaker is created after the first component that probes.
+   * Sets the speaker that supplies the Node and Service addresses. It is set late because the speaker is created after
+   * the first component that probes.
    */
   setSpeaker(speaker: Pick<Speaker, 'view' | 'services'>): void {
     this.#speaker = speaker

@@ -16,7 +16,7 @@ export type Layer2ResponderOptions = Readonly<{
   /** The monitor of this machine's interfaces. By default, a new one is started. */
   links?: LinkMonitor
   excludeInterfaces: readonly InterfaceNamePattern[]
-  /** Interval in seconds at which gratuitous ARP announcements are repeated (--gratuitous-arp-interval). */
+  /** Value of --gratuitous-arp-interval, in seconds. */
   repeatSeconds: number
   /** Length of a process pause after which the speaker verifies that it still owns its Layer 2 addresses. */
   pauseMs: number
@@ -65,8 +65,7 @@ function openFastPath(pauseMs: number, log: Log): NeighborFastPath {
 }
 
 /**
- * A stand-in for the native ARP/NDP responder that never replies. It is for a speaker that is not permitted to use
- * Layer 2 but still announces BGP routes.
+ * A fast path that never replies, for a speaker that is not permitted to use Layer 2 but still announces BGP routes.
  */
 const NOOP_FAST_PATH: NeighborFastPath = {
   listen() {},

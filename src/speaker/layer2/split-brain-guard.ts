@@ -34,30 +34,22 @@ export type SplitBrainGuardOptions = Readonly<{
 
 const MAX_DEFERRAL_MS = 10_000
 /**
- * Timeout for each of the two ARP/NDP probes that an isolated speaker sends before it announces an address. The urgent
- * timeout applies when a node appears to have failed: clients are waiting, and live nodes reply faster than that.
+ * Timeout for each of the two probes per address. The urgent timeout applies when a node appears to have failed:
+ * clients are waiting, and live nodes reply faster than that.
  */
 const PROBE_TIMEOUT_MS = 50
 const URGENT_PROBE_TIMEOUT_MS = 5
-/**
- * Maximum number of ARP/NDP probes that the split-brain guard sends before it yields to the event loop. Sending them
- * takes about 2 ms.
- */
+/** Maximum number of probes sent before yielding to the event loop, which takes about 2 ms. */
 const MAX_PROBES_PER_TICK = 64
 
-/**
- * The state of the ARP/NDP probes that guard against split brain during the first 10 s in which a speaker reaches no
- * other speaker.
- */
+/** The probing state during the first 10 s of a period of isolation. */
 type ProbeSession = {
   /** The IP addresses of the unreachable Nodes, and their MAC addresses on the local links. */
   readonly nodes: ReadonlySet<string>
   readonly macs: Set<string>
   readonly schedule: DuplicateAddressProbeSchedule
   readonly prober: AddressProbe
-  /**
-   * Whether the split-brain probes are urgent because another node appears to have failed, so that clients are waiting.
-   */
+  /** Whether another node appears to have failed, so that clients are waiting. */
   readonly isUrgent: boolean
   readonly deadlineMs: number
   hasPeerReplied: boolean
@@ -69,10 +61,7 @@ type ProbeSession = {
  */
 export class SplitBrainGuard {
   readonly #options: SplitBrainGuardOptions
-  /**
-   * The Layer 2 announcements of an isolated speaker that are deferred until it is known that no other node answers
-   * ARP/NDP for their addresses, by Service key.
-   */
+  /** Claims by Service key, deferred until it is known that no other node replies for their addresses. */
   readonly #deferred = new Map<string, readonly AddressClaim[]>()
   #isIsolated = false
   #session: ProbeSession | null = null
@@ -85,8 +74,8 @@ export class SplitBrainGuard {
   }
 
   /**
-   * Replaces the addresses that this node announces on Layer 2 for a Service, like the ARP/NDP responder's `set`. While
-   * this speaker reaches no other speaker, new addresses are deferred until no other node replies for them.
+   * Replaces a Service's claims, like the responder's `set`. While this speaker is isolated, new addresses are deferred
+   * until no other node replies for them.
    */
   set(service: string, claims: readonly AddressClaim[]): void {
     const newClaims = this.#session ? claims.filter(({ ip }) => !this.#options.responder.has(ip)) : []
@@ -96,10 +85,7 @@ export class SplitBrainGuard {
     this.#scheduleTick(0)
   }
 
-  /**
-   * Starts or stops the ARP/NDP probes by which an isolated speaker avoids a split brain. Call it when memberlist
-   * members are found or lost, before Services are replanned.
-   */
+  /** Starts or stops probing. Call it when members are found or lost, before Services are replanned. */
   onMembersChanged(): void {
     const unreachable = this.#options.listUnreachable()
     const isIsolated = unreachable.length > 0
@@ -117,18 +103,13 @@ export class SplitBrainGuard {
     return this.#session ? [] : [...this.#deferred.keys()]
   }
 
-  /**
-   * Resolves when no Layer 2 announcement is waiting any longer for the ARP/NDP probes that guard against split brain.
-   */
+  /** Resolves when no claim is deferred. */
   async waitForClaims(): Promise<void> {
     if (this.#deferred.size > 0) await new Promise<void>((resolve) => this.#waiters.push(resolve))
     this.#hasStarted = true
   }
 
-  /**
-   * Stops the ARP/NDP probes that guard against split brain. Announcements that were waiting for a probe stay deferred
-   * until they are set again.
-   */
+  /** Stops probing. Deferred claims stay deferred until they are set again. */
   close(): void {
     this.#timer?.cancel()
     this.#session?.prober.close()
@@ -209,10 +190,7 @@ export class SplitBrainGuard {
     this.#releaseUncontested()
   }
 
-  /**
-   * Starts the Layer 2 announcements that were deferred to avoid a split brain, for the addresses for which no other
-   * node answers ARP/NDP probes. Returns whether there were any.
-   */
+  /** Applies the deferred claims for which no other node replies. Returns whether there were any. */
   #releaseUncontested(): boolean {
     const before = this.#deferred.size
     const isProbing = ({ ip }: AddressClaim): boolean => this.#session?.schedule.has(ip) ?? false

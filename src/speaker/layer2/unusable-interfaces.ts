@@ -12,10 +12,7 @@ import { listPoolNeighborProtocols } from '../../plan/l2-usable-interfaces.ts'
 
 type UnusableInterfacesOptions = Readonly<{ node: string; responder: Pick<L2Responder, 'findUnusable'>; log: Log }>
 
-/**
- * The interface names that L2Advertisements list for a node, by protocol (ARP or NDP). An empty set means that they
- * list none.
- */
+/** The interface names that advertisements list for a node, by protocol. An empty set means that they list none. */
 type RequiredInterfaces = ReadonlyMap<NeighborProtocol, ReadonlySet<string>>
 
 /**

@@ -8,13 +8,13 @@
 import { GRATUITOUS_ANNOUNCE_INTERVAL_MS } from '../../l2/gratuitous-announce-schedule.ts'
 
 /**
- * Minimum duration of an ARP/NDP conflict that proves that a peer speaker has taken over an address. The third of the
- * five gratuitous ARP rounds comes later than this, and a peer notices a lost carrier sooner.
+ * Minimum duration of a conflict that proves a takeover. The third of the five gratuitous ARP rounds comes later than
+ * this, and a peer notices a lost carrier sooner.
  */
 const MIN_CONFLICT_MS = 2000
 /**
- * Maximum gap between the gratuitous ARP/NDP packets of one announcement by a peer speaker, which allows for one lost
- * round. A later packet belongs to a new announcement.
+ * Maximum gap between packets of one announcement, which allows for one lost round. A later packet belongs to a new
+ * announcement.
  */
 const MAX_GAP_MS = 2.5 * GRATUITOUS_ANNOUNCE_INTERVAL_MS
 
@@ -22,18 +22,14 @@ export class AddressTakeoverDetector {
   readonly #isAnnounced: (ip: string) => boolean
   #conflict: { ip: string; firstMs: number; lastMs: number } | undefined
 
-  /**
-   * Creates the detector that tells from gratuitous ARP/NDP packets whether peer speakers have taken over this node's
-   * addresses. `isAnnounced` returns whether this node currently announces an address.
-   */
+  /** Creates a detector. `isAnnounced` returns whether this node currently announces an address. */
   constructor(isAnnounced: (ip: string) => boolean) {
     this.#isAnnounced = isAnnounced
   }
 
   /**
-   * Records an ARP/NDP packet in which a peer speaker claims `ip`, which this node also announces. Returns whether the
-   * conflict has lasted long enough to prove that the peer has taken over. Conflicts are rate-limited, so later packets
-   * may be about other addresses than the first.
+   * Records a packet in which a peer claims `ip`, and returns whether the conflict has lasted long enough to prove a
+   * takeover. Conflicts are rate-limited, so later packets may be about other addresses than the first.
    */
   recordConflict(ip: string, nowMs: number): boolean {
     const conflict = this.#conflict

@@ -25,14 +25,11 @@ import { isLiveMember } from './join-loop.ts'
 import { encodeSpeakerMetadata, type SpeakerMetadata } from './node-meta.ts'
 import { PossiblyPartitionedMemberTracker, toBfdMeshPeer } from './possibly-partitioned-members.ts'
 
-/** Delay before retrying a failed memberlist join with a lost speaker whose BFD session is up again. */
+/** Delay before retrying a failed join with a lost member whose BFD session is up again. */
 const REJOIN_RETRY_MS = 1000
-/** Neighboring speakers whose BFD sessions go down within this time are treated as one correlated failure. */
+/** Neighbors that are lost within this time are treated as one correlated failure. */
 const CORRELATED_FAILURE_WINDOW_MS = 3000
-/**
- * Time that a speaker which has just become this node's BFD neighbor gets to establish the BFD session or respond to a
- * ping. TCP retransmits a lost SYN after a second.
- */
+/** Time for a new neighbor to establish BFD or respond to a ping. TCP retransmits a lost SYN after a second. */
 const NEIGHBOR_TIMEOUT_MS = 1200
 
 /** The operations that the failure detector performs on the BFD sessions between speakers. */
@@ -45,17 +42,14 @@ export type BfdMeshCallbacks = Readonly<Record<'onUp' | 'onLost' | 'onEnded', (n
 
 export type BfdFailureDetectorOptions = Readonly<{
   node: string
-  /** Creates the BFD sessions with other speakers that detect node failures, or returns null if BFD is disabled. */
+  /** Creates the BFD mesh sessions, or returns null if BFD is disabled. */
   createSessions(callbacks: BfdMeshCallbacks): BfdMeshSessionOperations | null
   getGossip(): Pick<Memberlist, 'members' | 'join' | 'pingOverTcp' | 'declareDead'>
   /** Called when BFD detects that a member is dead, just before it is declared dead in the memberlist. */
   onLost(name: string): void
   /** Called when a session comes up after this node was cut off. Its peers have probably declared it dead. */
   onReconnected(): void
-  /**
-   * Returns the monitor of the network link that carries the memberlist. Without it, the local link is assumed to be
-   * always up.
-   */
+  /** Returns the link monitor. Without it, the local link is assumed to be always up. */
   linkMonitor?: (() => Readonly<{ confirmPeerLoss(name: string): boolean }>) | undefined
   clock: Clock
   log: Log
@@ -64,36 +58,27 @@ export type BfdFailureDetectorOptions = Readonly<{
 /** Detects failed peer speakers with BFD and declares them dead in the memberlist. */
 export class BfdFailureDetector {
   readonly lost = new PossiblyPartitionedMemberTracker()
-  /** The BFD sessions with other speakers that detect node failures, or null if BFD is disabled. */
+  /** The BFD mesh sessions, or null if BFD is disabled. */
   readonly sessions: BfdMeshSessionOperations | null
   /** Whether this node was cut off. The listener of `onReconnected` resets it. */
   isCutOff = false
   readonly #options: BfdFailureDetectorOptions
-  /** The other live speakers in the memberlist that run BFD for failure detection, by name. */
+  /** The other live members that run BFD, by name. */
   readonly #live = new Map<string, MemberView>()
   /**
-   * Speakers that have missed a change of this speaker's memberlist metadata. They get no BFD session until they are
-   * back in the memberlist.
+   * Members that have missed a change of the local metadata. They get no BFD session until they are back in the
+   * memberlist.
    */
   readonly #staleMembers = new Set<string>()
-  /** The part of this speaker's memberlist metadata that affects announcements, and the time of its last change. */
+  /** The part of the local metadata that affects announcements, and the time of its last change. */
   #relevantMetadata: Uint8Array = new Uint8Array(0)
   #changedMs = 0
-  /**
-   * The times at which this node most recently declared other speakers dead. It keeps as many entries as the node has
-   * BFD neighbors on each side of the hash ring.
-   */
+  /** Times at which this node declared its most recent members dead, up to the number of mesh neighbors per side. */
   #failureTimesMs: readonly number[] = []
-  /**
-   * The live speakers with which this node runs BFD for failure detection, and the names of those that are being
-   * pinged.
-   */
+  /** This node's live neighbors in the BFD mesh, and the names of those that are being pinged. */
   #neighbors: readonly MeshPeer[] = []
   readonly #pinged = new Set<string>()
-  /**
-   * The peer speakers whose BFD session with this node has been up at least once. BFD alone decides whether they are
-   * alive.
-   */
+  /** Mesh peers whose BFD session has been up. BFD alone decides whether they are alive. */
   #everUp = new Set<string>()
   #isClosed = false
 
@@ -113,14 +98,14 @@ export class BfdFailureDetector {
     })
   }
 
-  /** Returns whether this speaker's BFD session with another memberlist member is up. */
+  /** Returns whether the BFD session with a member is up. */
   isUp(name: string): boolean {
     return this.sessions?.isUp(name) ?? false
   }
 
   /**
-   * Handles a gossip update about a memberlist member. If the member is suspected, it starts a BFD poll to get fresh
-   * proof that the member is alive (see `hasFreshProof`).
+   * Handles a gossip update about a member. For a suspected member, it starts the BFD poll that `hasFreshProof` relies
+   * on.
    */
   onMemberUpdate(member: MemberView): void {
     const { name, state } = member
@@ -132,16 +117,14 @@ export class BfdFailureDetector {
     else if (state !== 'dead') this.#staleMembers.delete(name)
   }
 
-  /**
-   * Makes the BFD failure detector forget the live memberlist members, before a new gossip session reports them again.
-   */
+  /** Forgets the live members, before a new gossip session reports them again. */
   clearMembers(): void {
     this.#live.clear()
   }
 
   /**
-   * Returns whether a suspected member stays in the memberlist after its suspicion timeout. To stay, it must still
-   * respond to BFD polls and know this speaker's current metadata.
+   * Returns whether a member stays in the memberlist after its suspicion timeout: it must still respond to BFD polls
+   * and know the current local metadata.
    */
   hasFreshProof({ name, lastAckMs = -Infinity }: MemberView): boolean {
     if (!this.sessions?.poll(name)) return false
@@ -150,8 +133,8 @@ export class BfdFailureDetector {
   }
 
   /**
-   * Handles a change of this speaker's memberlist metadata by declaring dead the members that are reachable only over
-   * BFD. Changes of MAC addresses are ignored, because they happen with every Pod and affect no announcement.
+   * Handles a change of the local metadata by declaring dead the members that are reachable only over BFD. MAC
+   * addresses are ignored, because they change with every Pod and affect no announcement.
    */
   onLocalMetadata(local: SpeakerMetadata): void {
     const relevant = encodeSpeakerMetadata({ ...local, macs: [], mtu: 0 })
@@ -165,10 +148,7 @@ export class BfdFailureDetector {
     }
   }
 
-  /**
-   * Updates this node's BFD sessions with other speakers to match the neighbors selected for it among the live and the
-   * lost memberlist members.
-   */
+  /** Updates the BFD sessions to match this node's mesh peers among the live and the lost members. */
   syncSessions(): void {
     if (!this.sessions) return
     const { node } = this.#options
@@ -186,8 +166,8 @@ export class BfdFailureDetector {
   }
 
   /**
-   * Declares a speaker that has just become this node's BFD neighbor dead if it responds to neither BFD nor a ping,
-   * unless this node has no BFD session up at all.
+   * Declares a new neighbor dead if it responds to neither BFD nor a ping, unless this node has no BFD session up at
+   * all.
    */
   async #verifyNeighbor({ name, start }: MeshPeer): Promise<void> {
     if (this.#everUp.has(name) || this.#pinged.has(name)) return
@@ -208,9 +188,7 @@ export class BfdFailureDetector {
     this.sessions?.close()
   }
 
-  /**
-   * Returns the memberlist members that gossip suspects of having failed, and that only their BFD session keeps alive.
-   */
+  /** Returns the suspected members that only their BFD session keeps alive. */
   #listBfdOnlyMembers(): readonly string[] {
     const members = this.#options.getGossip().members()
     return members.flatMap(({ name, state, reachableVia }) =>

@@ -7,7 +7,7 @@ import { hash } from 'node:crypto'
 import { MAX_MEMBERS } from '../../gossip/member-table.ts'
 import { setEvictingOldest } from '../../lib/bounded-map.ts'
 
-/** Maximum number of speakers up to which every speaker runs BFD with every other one (a full mesh). */
+/** Maximum number of members that form a full BFD mesh. */
 const MAX_FULL_MESH_MEMBERS = 32
 /**
  * Number of successors, and also of predecessors, on the hash ring with which each member runs BFD when the cluster is
@@ -35,16 +35,10 @@ function listOffsets(last: number): number[] {
   return Array.from({ length: last }, (_, at) => at + 1)
 }
 
-/**
- * Cache of each speaker's position on the hash ring that selects BFD neighbors, by name. It exists because each change
- * of one memberlist member triggers a pass over all members.
- */
+/** Hash ring positions by name. They are cached because each change of one member triggers a pass over all members. */
 const positionCache = new Map<string, number>()
 
-/**
- * Returns a speaker's position on the hash ring that decides which speakers run BFD with each other: the first 48 bits
- * of the SHA-256 of its name.
- */
+/** Returns a member's position on the hash ring: the first 48 bits of the SHA-256 of its name. */
 function computeHashPosition(name: string): number {
   const cached = positionCache.get(name)
   if (cached !== undefined) return cached

@@ -15,10 +15,7 @@ export type MemberlistFileParseResult =
 const MAX_DURATION_TEXT = '24h'
 const MAX_DURATION_MS = 24 * 3_600_000
 const MAX_INTEGER = 2 ** 31 - 1
-/**
- * Upper limit of the memberlist setting UDPBufferSize. Members never send a larger UDP datagram, whatever the
- * configuration file specifies.
- */
+/** Upper limit of UDPBufferSize. Members never send a larger UDP datagram, whatever the file specifies. */
 const MAX_UDP_BYTES = 65_535
 
 /**
@@ -79,7 +76,7 @@ function parseJson(text: string): Readonly<{ ok: true; value: unknown }> | Reado
   }
 }
 
-/** Reads typed settings from the parsed memberlist config.json and collects the validation errors. */
+/** Reads typed settings from the parsed file and collects the validation errors. */
 class SettingsReader {
   readonly #unread: Map<string, Readonly<{ name: string; value: unknown }>>
   readonly #missing: string[] = []
@@ -115,10 +112,7 @@ class SettingsReader {
     return value === true
   }
 
-  /**
-   * Returns the result of parsing the memberlist config.json. Call it after reading all settings, because any remaining
-   * key is reported as unknown.
-   */
+  /** Returns the parse result. Call it after reading all settings, because any remaining key is reported as unknown. */
   finish(gossip: GossipConfig): MemberlistFileParseResult {
     const { length } = this.#missingDurations
     const missingMessage = `lacks ${this.#missingDurations.join(', ')}, a duration such as "10s"${length > 1 ? ' each' : ''}`

@@ -33,10 +33,7 @@ export type MemberlistConfigError = Readonly<{ code: 'badMemberlistConfig' | 'ba
 
 /** Reads the memberlist config file and the secret key file. */
 export type MemberlistFileReader = Readonly<{
-  /**
-   * Returns the content of a memberlist configuration or key file, or null if it does not exist. Rejects with an Error
-   * if it cannot be read.
-   */
+  /** Returns the content of the file, or null if it does not exist. Rejects with an Error if it cannot be read. */
   read(path: string): Promise<Uint8Array | null>
 }>
 
@@ -59,10 +56,7 @@ const MAX_FILE_BYTES = 65_536
 /** BFD detection multiplier: the number of missed packets after which a speaker is declared dead. */
 export const DETECT_MULT = 4
 const DETECTOR_PORT = 7947
-/**
- * UDP port for BFD between speakers that is used when the memberlist occupies the default BFD port. The fleet
- * controller uses 7948.
- */
+/** BFD port that is used when the memberlist occupies the default one. The fleet controller uses 7948. */
 const ALTERNATE_DETECTOR_PORT = 7949
 export const DETECTOR_INTERVAL_MS = 100
 /**
@@ -89,10 +83,7 @@ export const MEMBERLIST_ENV_VARIABLES = [
   { name: 'MEMBERLIST_PROBE_TIMEOUT', field: 'probeTimeoutMs', zero: 'refused' },
 ] as const
 
-/**
- * Options for reading the memberlist configuration. `cpuLimitMillicores` is the CPU limit of this process, or null if
- * it has none.
- */
+/** `cpuLimitMillicores` is the CPU limit of this process, or null if it has none. */
 type ReadOptions = Readonly<{ files?: MemberlistFileReader; cpuLimitMillicores?: number | null; log: Log }>
 
 /**
@@ -147,8 +138,8 @@ function parseBindAddress(text: string): string {
 }
 
 /**
- * Returns whether the memberlist cannot bind to an IP address. That is true for multicast and reserved addresses, and
- * for IPv6 link-local addresses, which are meaningless without an interface.
+ * Returns true for multicast and reserved addresses, and for IPv6 link-local addresses, which are meaningless without
+ * an interface.
  */
 function isUnusableBindAddress({ family, bits }: Ip): boolean {
   if (family === 'ipv4') return bits >> 28n >= 0xen

@@ -41,20 +41,11 @@ export type PodDiscoveryOptions = SpeakerDiscoveryOptions &
 /** The node name and addresses of a Pod or Node. Nothing else is cached, because there may be a thousand of them. */
 type NodeAddresses = Readonly<{ node: string; addresses: readonly Ip[] }>
 
-/**
- * Interval at which the speaker Pods are listed to discover memberlist peers, as in MetalLB. A speaker that starts in
- * between finds the running speakers by itself.
- */
+/** Interval between Pod lists, as in MetalLB. A speaker that starts in between finds this one by itself. */
 const RELIST_INTERVAL_MS = 5 * 60_000
-/**
- * Delay before the speaker Pods are listed again after a failure. Callers may retry quickly, and the API server may be
- * overloaded.
- */
+/** Delay before listing again after a failure. Callers may retry quickly, and the API server may be overloaded. */
 const RETRY_DELAY_MS = 10_000
-/**
- * Maximum time for which a starting speaker waits for the list of speaker Pods. The Node addresses are enough to start
- * joining the memberlist.
- */
+/** Maximum time for which a starting speaker waits for the Pod list. The Node addresses are enough to start with. */
 const LIST_WAIT_MS = 1000
 
 /**
@@ -75,9 +66,7 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
   #pods: readonly NodeAddresses[] | null = null
   #nextListMs = Number.NEGATIVE_INFINITY
   #refreshing: Promise<void> | null = null
-  /**
-   * Code of the last error in listing the speaker Pods, so that each error is logged once. It is '' after a success.
-   */
+  /** Code of the last error, so that each error is logged once. It is '' after a success. */
   #lastErrorCode = ''
 
   constructor(options: PodDiscoveryOptions) {
@@ -178,8 +167,8 @@ function addNodeAddresses(pods: readonly NodeAddresses[], nodes: KnownNodes): re
 }
 
 /**
- * Returns one memberlist socket address per peer speaker, in the local IP family and without duplicates. The local
- * address is excluded, whichever Node or Pod has it.
+ * Returns one socket address per peer in the local IP family, without duplicates. The local address is excluded,
+ * whichever Node or Pod has it.
  */
 function selectPeerAddresses(
   entries: readonly NodeAddresses[],

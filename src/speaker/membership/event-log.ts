@@ -11,7 +11,7 @@ const REFUTATION_LOG_INTERVAL_MS = 60_000
 export class MembershipEventLog {
   readonly #log: Log
   readonly #clock: Clock
-  /** Process instance IDs of the memberlist members that were last logged as present, by member name. */
+  /** Instance IDs of the members that were last logged as present, by name. */
   readonly #present = new Map<string, string | undefined>()
   #hasJoined = false
   #lastRefutationMs = Number.NEGATIVE_INFINITY
@@ -40,10 +40,7 @@ export class MembershipEventLog {
     })
   }
 
-  /**
-   * Logs that this speaker has joined the memberlist. From now on, speakers that join or leave are logged at the info
-   * level.
-   */
+  /** Logs the completed join. From now on, speakers that join or leave are logged at the info level. */
   logJoined(nodes: readonly string[]): void {
     this.#hasJoined = true
     this.#log.info('joined the memberlist', { event: 'joinedMemberlist', nodes: nodes.toSorted() })
@@ -57,8 +54,8 @@ export class MembershipEventLog {
   }
 
   /**
-   * Logs a warning when a memberlist member is reachable only indirectly, through other members. A member that is
-   * reachable only over TCP is left for the `doctor` command to report, because a single lost packet can cause that.
+   * Logs a warning when a member is reachable only indirectly. Reachability over TCP only is left to `doctor`, because
+   * a single lost packet can cause it.
    */
   logIndirectReachability({ name: node, reachableVia }: MemberView): void {
     if (!reachableVia || reachableVia.way === 'tcp') return

@@ -7,10 +7,7 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
 const HEARTBEAT_INTERVAL_MS = 500
-/**
- * Timeout of the watchdog that detects a stalled event loop in the speaker. Long work yields every 20 ms, so a healthy
- * process stays far below this timeout, even with a tenth of a CPU.
- */
+/** Long work yields every 20 ms, so a healthy process stays far below this timeout, even with a tenth of a CPU. */
 const WATCHDOG_TIMEOUT_MS = 2500
 
 /**

@@ -2,7 +2,7 @@
 import type { HealthCheckKey } from '../../plan/health-check.ts'
 import type { HealthCheckResults } from './health-check-codec.ts'
 
-/** The speakers whose nodes pass a Service's health check, and those whose nodes fail it. */
+/** The members that pass a health check and the members that fail it. */
 type MembersByResult = Readonly<{ passing: Set<string>; failing: Set<string> }>
 
 const NO_RESULTS: HealthCheckResults = new Map()
@@ -37,14 +37,14 @@ export class HealthCheckAggregator {
     for (const check of this.#membersByCheck.keys()) this.#changed.add(check)
   }
 
-  /** Returns whether the node of at least one speaker in the memberlist passes the given health check. */
+  /** Returns whether at least one member passes the health check. */
   isPassed(check: HealthCheckKey): boolean {
     return (this.#membersByCheck.get(check)?.passing.size ?? 0) > 0
   }
 
   /**
-   * Returns the speakers whose nodes fail the given health check. Returns undefined if no node passes it, in which case
-   * the check has no effect on announcements.
+   * Returns the members that fail the health check. Returns undefined if no member passes it, in which case the check
+   * has no effect.
    */
   get(check: HealthCheckKey): ReadonlySet<string> | undefined {
     const { passing, failing } = this.#membersByCheck.get(check) ?? {}
@@ -53,9 +53,7 @@ export class HealthCheckAggregator {
     return startingMember === null || passing.has(startingMember) ? failing : new Set([...failing, startingMember])
   }
 
-  /**
-   * Returns and clears the Service health checks whose effect on announcements may have changed since the last call.
-   */
+  /** Returns and clears the health checks whose effect may have changed since the last call. */
   takeChanged(): readonly HealthCheckKey[] {
     const changed = [...this.#changed]
     this.#changed.clear()

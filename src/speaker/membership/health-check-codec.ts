@@ -15,7 +15,7 @@ import { formatHealthCheckKey, type HealthCheckKey, parseHealthCheckKey } from '
 export type HealthCheckResult = 'pending' | 'passing' | 'failing'
 export type HealthCheckResults = ReadonlyMap<HealthCheckKey, HealthCheckResult>
 
-/** Maximum length in bytes of one varint in the health check results that a speaker gossips. */
+/** Maximum length of one encoded value in bytes. */
 const MAX_VARINT_BYTES = 3
 
 /** Encodes the passing and failing health checks as delta-coded varints. Pending checks are omitted. */

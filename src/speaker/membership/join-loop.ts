@@ -19,14 +19,11 @@ const JOIN_INTERVAL_MS = 60_000
  */
 const JOIN_BATCH_SIZE = 8
 /**
- * Time to wait for a batch of memberlist join attempts, which is enough for a live speaker to respond. The next batch
- * then starts while late responses may still arrive.
+ * Time to wait for a batch, which is enough for a live speaker to respond. The next batch then starts while late
+ * responses may still arrive.
  */
 const BATCH_WAIT_MS = 250
-/**
- * Maximum number of rounds of memberlist join attempts that undecryptable gossip messages may trigger within
- * `JOIN_INTERVAL_MS`.
- */
+/** Maximum number of join rounds that undecryptable messages may trigger within `JOIN_INTERVAL_MS`. */
 const MAX_TRIGGERED_ROUNDS = 3
 
 export type MemberlistJoinLoopOptions = Readonly<{
@@ -42,14 +39,14 @@ export type MemberlistJoinLoopOptions = Readonly<{
 /** Joins the discovered speakers that are missing from the memberlist, and retries with backoff. */
 export class MemberlistJoinLoop {
   readonly #options: MemberlistJoinLoopOptions
-  /** The addresses of other speakers to join in the memberlist, as last discovered from their Pods or Nodes. */
+  /** The speaker addresses that discovery last returned. */
   #discovered: readonly SocketAddress[] = []
-  /** Number of consecutive rounds of memberlist join attempts that did not reach all speakers. */
+  /** Number of consecutive rounds that did not reach all speakers. */
   #failures = 0
-  /** Number of gossip messages that could not be read, as of the last check for a mismatched memberlist key. */
+  /** Number of unreadable gossip messages at the last check. */
   #unreadableCount = 0
   #hasKeyMismatch = false
-  /** Times at which unreadable gossip messages triggered rounds of memberlist join attempts, most recent first. */
+  /** Times at which unreadable messages triggered join rounds, most recent first. */
   #triggeredMs: readonly number[] = []
   #timer: Timer | undefined
   #stopped = false
@@ -58,10 +55,7 @@ export class MemberlistJoinLoop {
     this.#options = options
   }
 
-  /**
-   * Runs one round of memberlist join attempts and schedules the next. Resolves when all discovered speakers have been
-   * contacted.
-   */
+  /** Runs one join round and schedules the next. Resolves when all discovered speakers have been contacted. */
   async run(): Promise<void> {
     this.#timer?.cancel()
     const { discovery, clock, log, gossip, onDiscovered } = this.#options
@@ -105,9 +99,9 @@ export class MemberlistJoinLoop {
   }
 
   /**
-   * Returns whether the rate limit allows an unreadable gossip message to trigger a round of memberlist join attempts
-   * now, and if so records the round. A speaker with a different key gets no response, so it learns about this
-   * memberlist only from this node's join attempts.
+   * Returns whether the rate limit allows an unreadable message to trigger a join round now, and if so records the
+   * round. A speaker with a different key gets no response, so it learns about this memberlist only from this node's
+   * join attempts.
    */
   allowTriggeredRound(): boolean {
     const nowMs = this.#options.clock.monotonicMs()
@@ -131,8 +125,8 @@ export class MemberlistJoinLoop {
   }
 
   /**
-   * Returns the next batch of speakers to contact for a memberlist join, from those that are not members yet. A few are
-   * enough, because each returns all the members that it knows.
+   * Returns the next batch of speakers that are not in the memberlist. A few are enough, because each returns all the
+   * members that it knows.
    */
   #selectBatch(peers: readonly SocketAddress[], contacted: ReadonlySet<SocketAddress>): SocketAddress[] {
     const members = this.#options.gossip.members()
@@ -150,8 +144,8 @@ export class MemberlistJoinLoop {
   }
 
   /**
-   * Logs a warning if unreadable gossip messages have arrived while some speakers do not respond. The likely cause is a
-   * memberlist Secret that was changed on only some nodes.
+   * Logs a warning if unreadable messages have arrived while some speakers do not respond. The likely cause is a Secret
+   * that was changed on only some nodes.
    */
   #warnIfKeyMismatch(): void {
     const { notDecrypted, notEncrypted, wrongLabel } = this.#options.gossip.counters().drops

@@ -31,14 +31,13 @@ export type MembershipView = Required<
     linkOutage?: ClusterState['linkOutage']
     unanswered?: NonNullable<ClusterState['unanswered']>
     /**
-     * Looks up the speakers whose nodes currently fail a health check. It works for any health check, because a Service
-     * may request one that is new to this node.
+     * Looks up the current failing members of any health check, because a Service may request a check that is new to
+     * this node.
      */
     failingHealthChecks: NonNullable<ClusterState['failingHealthChecks']>
     /**
-     * A fingerprint per speaker that changes whenever that speaker's data in the membership view changes. It omits
-     * health check results, and omits BGP session state while no node is drained; the health check aggregator reports
-     * the effects of those.
+     * A fingerprint per speaker that changes with all the fields above. It omits health check results, and omits BGP
+     * session state while no node is drained; the health check aggregator reports the effects of those.
      */
     fingerprints: ReadonlyMap<string, string>
   }>
@@ -47,9 +46,7 @@ export type MembershipView = Required<
  * Indexes the metadata of the live members, including this node. Updating one member does not iterate over the others.
  */
 export class LiveMemberMetadataIndex {
-  /**
-   * The memberlist metadata of the speakers that have finished starting and are announcing, indexed by metadata field.
-   */
+  /** Metadata of the members that are announcing, by field. */
   readonly #announcing = {
     fingerprints: new Map<string, string>(),
     interfaces: new Map<string, Pick<ReadonlySet<string>, 'has'>>(),
@@ -66,16 +63,16 @@ export class LiveMemberMetadataIndex {
   }
   readonly #networks = new NodeSubnetIndex(new Map())
   /**
-   * For each optional feature of the Layer 2 election, the speakers that do not support it. All speakers must elect the
-   * same node, so a feature applies only while every speaker has it. Starting speakers are included, because they reply
-   * to ARP/NDP before they publish that they announce.
+   * The members that do not have each election feature. All speakers must elect the same node, so a feature applies
+   * only while every member has it. Starting speakers are included, because they reply to ARP/NDP before they publish
+   * that they announce.
    */
   readonly #withoutFeature = {
     failback: new Set<string>(),
     prefersReady: new Set<string>(),
   }
 
-  /** Adds a speaker to the index of live memberlist members, or updates its metadata. */
+  /** Adds a member or updates its metadata. */
   set({ name, metadata, isStarting }: LiveMember): void {
     this.delete(name)
     for (const feature of ELECTION_FEATURES) if (!metadata?.[feature]) this.#withoutFeature[feature].add(name)
@@ -97,15 +94,15 @@ export class LiveMemberMetadataIndex {
     if (metadata.noBgpSession) announcing.noBgpSession.add(name)
   }
 
-  /** Removes a speaker that is dead or has left the memberlist from the index of live members. */
+  /** Removes a member that is dead or has left. */
   delete(name: string): void {
     for (const names of [...Object.values(this.#announcing), ...Object.values(this.#withoutFeature)]) names.delete(name)
     this.#networks.delete(name)
   }
 
   /**
-   * Returns a snapshot of the memberlist members that later updates do not modify. It also passes the members' health
-   * check results to `healthResults`.
+   * Returns a snapshot of the members that later updates do not modify. It also passes the members' health check
+   * results to `healthResults`.
    */
   buildView(healthResults: HealthCheckAggregator): MembershipView {
     const announcing = this.#announcing

@@ -20,10 +20,7 @@ export type MembersResponse = Readonly<{
   /** The memberlist settings formatted for display, or null if the memberlist is disabled. */
   settings: Readonly<Record<string, string | number>> | null
   members: readonly MemberRow[] | Generator<MemberRow>
-  /**
-   * The speakers that take part in Layer 2 elections, as seen from this node. Speakers that are still starting are
-   * excluded.
-   */
+  /** The members that take part in elections as seen from this node. Speakers that are still starting are excluded. */
   announcing?: readonly string[]
   leaders: readonly AddressLeaderRow[] | Generator<AddressLeaderRow>
 }>
@@ -34,10 +31,7 @@ export type MemberRow = Readonly<{
   port: number
   state: string
   incarnation: number
-  /**
-   * The speaker implementation shown for a member: `metallb-ts` and its version, or `memberlist` for another
-   * implementation, such as MetalLB's speaker.
-   */
+  /** `metallb-ts` and its version, or `memberlist` for another implementation, such as MetalLB's speaker. */
   speaker: string
   /** State of the local BFD session with the member, or '' if no session is expected. */
   bfd: 'up' | 'down' | 'off' | ''
@@ -115,10 +109,7 @@ function formatLeaderRow(leader: unknown): TableRow {
   ]
 }
 
-/**
- * Formats a numeric field for the output of `speaker --memberlist-debug`. Returns '' if it is missing or 0, which means
- * not applicable.
- */
+/** Formats a numeric field. Returns '' if it is missing or 0, which means not applicable. */
 function formatNumberField(value: unknown, field: string): string {
   const found = getNestedField(value, field)
   return typeof found === 'number' && found !== 0 ? String(found) : ''

@@ -20,21 +20,13 @@ export const REJOIN_TIMEOUT_MS = 10_000
 type Outage = Readonly<{
   startMs: number
   peers: CarrierLossRestrictions['peers']
-  /** Whether other speakers were alive, or may have been, when the memberlist's interface lost its carrier. */
+  /** Whether peers were alive, or may have been, when the carrier was lost. */
   hadPeers: boolean
-  /**
-   * The interfaces, other than the memberlist's, that have kept their carrier throughout the outage of the memberlist's
-   * link. A VLAN on the same NIC is not among them.
-   */
+  /** The other interfaces that have kept their carrier throughout. A VLAN on the same NIC has not. */
   intactLinks: readonly string[]
-  /**
-   * The interfaces, other than the memberlist's, whose carrier has returned while the memberlist's interface had none.
-   */
+  /** The other interfaces whose carrier has returned while the memberlist's link had none. */
   restoredLinks: readonly string[]
-  /**
-   * Whether BGP routes are withheld after a link outage until the speaker has rejoined the memberlist. A BGP session
-   * that survives the outage keeps its routes, since a withdrawal would rehash ECMP.
-   */
+  /** Whether routes wait for the rejoin. A BGP session that survives keeps them, since a withdrawal would rehash ECMP. */
   withholdsRoutes: boolean
 }>
 
@@ -52,7 +44,7 @@ export type LinkObservation = Readonly<{
   nowMs: number
   hasCarrier: boolean
   otherLinks: readonly string[]
-  /** Whether the speaker's first attempt to join the memberlist is over. Until then it does not know its peers. */
+  /** Whether the speaker's first join is over. Until then it does not know its peers. */
   hasJoined: boolean
   hasLivePeer: boolean
   /** Whether the node has BGP peers but no established session with any of them. */

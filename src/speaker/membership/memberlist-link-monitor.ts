@@ -35,43 +35,35 @@ export type MemberlistLinkMonitorOptions = Readonly<{
   excludeInterfaces: readonly InterfaceNamePattern[]
   /** Resolves when the changes to Kubernetes objects that were missed during an outage have been delivered. */
   refreshObjects(): Promise<void>
-  /** Called when the memberlist's interface regains carrier, before this node contacts any other speaker. */
+  /** Called when the carrier returns, before this node contacts any peer. */
   onCarrierReturn(outageMs: number): void
-  /**
-   * Called after this node has rejoined the memberlist, when the other speakers have had time to give up its Layer 2
-   * addresses.
-   */
+  /** Called after a rejoin, when the peers have had time to give up this node's addresses. */
   onRejoined(): void
   clock: Clock
   log: Log
 }>
 
 /**
- * Maximum delay until a network interface's loss of carrier is reported to the speaker. The driver and the kernel each
- * take up to a second, which is longer than BFD needs to detect the loss.
+ * Maximum delay until a lost carrier is reported. The driver and the kernel each take up to a second, which is longer
+ * than BFD needs to detect the loss.
  */
 const MAX_CARRIER_DELAY_MS = 2000
 /**
- * Interval between attempts to rejoin the memberlist after a link outage. TCP retransmits a lost SYN only after a
- * second, so each attempt opens new connections.
+ * Interval between rejoin attempts. TCP retransmits a lost SYN only after a second, so each attempt opens new
+ * connections.
  */
 const REJOIN_INTERVAL_MS = 250
 const MAX_JOINS_PER_INTERVAL = 8
 /**
- * Timeout for refreshing the speaker's Kubernetes objects after it rejoins the memberlist. Peers rely on this node once
- * it has rejoined, so an unavailable API server must not delay it for long.
+ * Timeout for refreshing objects after a rejoin. Peers rely on this node once it has rejoined, so an unavailable API
+ * server must not delay it for long.
  */
 const REFRESH_TIMEOUT_MS = 1000
-/** Timeout for a TCP ping to another speaker in the memberlist, which allows for one SYN retransmission. */
+/** Timeout for a TCP ping to a peer, which allows for one SYN retransmission. */
 const PING_TIMEOUT_MS = 1200
-/**
- * Time after rejoining the memberlist during which an expired BFD session or a changed Kubernetes object may still stem
- * from the link outage.
- */
+/** For this long after a rejoin, an expired BFD session or a changed object may still stem from the outage. */
 const RECOVERY_MS = 2000
-/**
- * Time that the other speakers are given to release the Layer 2 addresses of a node that has rejoined the memberlist.
- */
+/** Time for the peers to give up the addresses of a node that has rejoined. */
 const HANDBACK_MS = 1000
 
 /**
@@ -92,7 +84,7 @@ export class MemberlistLinkMonitor {
   readonly #listeners: (() => void)[] = []
   #rejoin = new AbortController()
   #recoveredAtMs = -Infinity
-  /** Resolves when the speaker's first attempt to join the memberlist is over. */
+  /** Resolves when the speaker's first join is over. */
   readonly #firstJoin = Promise.withResolvers<void>()
   readonly #closing = new AbortController()
 
@@ -103,10 +95,7 @@ export class MemberlistLinkMonitor {
     this.#observe()
   }
 
-  /**
-   * Registers a listener that is called when an outage of the memberlist's network link (`outage`) begins, changes or
-   * ends.
-   */
+  /** Registers a listener that is called when `outage` changes. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener)
   }
@@ -154,10 +143,7 @@ export class MemberlistLinkMonitor {
       if (nodes.get(name)?.isUnreachable) getGossip().declareDead(name)
   }
 
-  /**
-   * Returns whether an expired BFD session proves that the peer speaker is dead. Just after this node has rejoined the
-   * memberlist, a ping decides instead.
-   */
+  /** Returns whether an expired BFD session proves that the peer is dead. Just after a rejoin, a ping decides instead. */
   confirmPeerLoss(name: string): boolean {
     if (this.isDetectionSuspended) return false
     if (this.#options.clock.monotonicMs() >= this.#recoveredAtMs) return true
@@ -277,7 +263,7 @@ export class MemberlistLinkMonitor {
     }
   }
 
-  /** Resolves to true after a memberlist push/pull with a live peer, or at once if no other speaker is expected. */
+  /** Resolves to true after a push/pull with a live peer, or at once if no other speaker is expected. */
   async #reachPeer(signal: AbortSignal): Promise<boolean> {
     const { bind, speakerList, getGossip, clock } = this.#options
     await this.#firstJoin.promise

@@ -7,16 +7,13 @@ import type { MembershipView } from './member-view.ts'
 /** The interface through which the speaker's reconciler observes and coordinates with its peer speakers. */
 export interface SpeakerMembership {
   /**
-   * Passes the addresses that this node announces on Layer 2 to the ARP/NDP responder. They are deferred while other
-   * nodes may still reply for them.
+   * Passes this node's claims to the ARP/NDP responder. They are deferred while other nodes may still reply for the
+   * addresses.
    */
   readonly claims: Pick<L2Responder, 'set'>
   /** Registers a listener that is called when a membership change may affect announcements. */
   onChange(listener: () => void): void
-  /**
-   * Returns the speaker's current view of the memberlist, or null while the members are unknown and no announcements
-   * may be planned.
-   */
+  /** Returns the current member view, or null while the members are unknown and nothing may be planned. */
   view(): MembershipView | null
   /**
    * Returns the Services that must be replanned whichever members have changed: those whose health check results have
@@ -26,25 +23,19 @@ export interface SpeakerMembership {
   takeAffectedServices(): readonly string[]
   /** Joins the memberlist. Resolves promptly even if no peer is found. */
   join(): Promise<void>
-  /**
-   * Resolves when all Layer 2 announcements that were deferred to avoid a split brain have been passed to the ARP/NDP
-   * responder.
-   */
+  /** Resolves when all deferred claims have been passed to the responder. */
   waitForClaims(): Promise<void>
-  /**
-   * Publishes to the memberlist that this speaker has finished starting and is announcing. Call it once all Services
-   * are planned.
-   */
+  /** Publishes that this node is announcing. Call it once all Services are planned. */
   markAnnouncing(): void
-  /** Passes a Service's newly computed announcement plan to the speaker's memberlist components. */
+  /** Receives the plan of a Service after it is computed. */
   onPlanned(planned: PlannedService): void
-  /** Passes a changed MetalLB configuration to the speaker's memberlist components. */
+  /** Applies a changed configuration. */
   configure(model: ConfigModel): void
   /** Resyncs with the memberlist after a process pause. */
   resync(): Promise<void>
   /**
    * Leaves the memberlist, and waits long enough for peers to take over `serviceCount` Services while this node still
-   * answers ARP/NDP.
+   * replies.
    */
   leave(serviceCount: number): Promise<void>
   close(): void

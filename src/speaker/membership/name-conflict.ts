@@ -17,10 +17,10 @@ export type NodeNameHolder = Readonly<{ address: string; incarnation: number; an
 
 export type NameConflictDetectorOptions = Readonly<{
   node: string
-  /** Returns this speaker's memberlist entry as its peers currently see it. */
+  /** Returns this speaker as its peers currently see it. */
   getSelf(): NodeNameHolder
   getGossip(): Pick<Memberlist, 'probeNameConflict' | 'join' | 'reclaimName' | 'resync'>
-  /** Called when another machine with the same node name wins the conflict and keeps that name in the memberlist. */
+  /** Called when another machine wins the name. */
   onConflict(): void
   clock: Clock
   log: Log
@@ -46,8 +46,8 @@ export class NameConflictDetector {
   }
 
   /**
-   * Starts verifying a report that this node's memberlist name is in use at another address, unless a check is already
-   * in progress.
+   * Starts verifying a report that this node's name is in use at another address, unless a check is already in
+   * progress.
    */
   handleReport(other: DuplicateNameNode): void {
     if (this.#check) return
@@ -55,15 +55,12 @@ export class NameConflictDetector {
     runInBackground('checking for a node name conflict', this.#check)
   }
 
-  /**
-   * Resolves to whether another machine uses this node's name in the memberlist, based on the conflict reports received
-   * so far.
-   */
+  /** Resolves to whether another machine holds this node's name, based on the reports so far. */
   async hasConflict(): Promise<boolean> {
     return (await this.#check) ?? false
   }
 
-  /** Discards the result of the last check for another memberlist member with this speaker's name. */
+  /** Discards the result of the last check. */
   reset(): void {
     this.#check = null
   }
@@ -86,8 +83,8 @@ export class NameConflictDetector {
   }
 
   /**
-   * Joins the memberlist nodes involved in a node name conflict, which may not know this node, and resyncs the state.
-   * Members that still confuse the two nodes of the same name report the conflict again.
+   * Joins the conflicting nodes, which may not know this one, and resyncs. Members that still confuse the two report
+   * the conflict again.
    */
   async #republish(conflictingNodes: readonly SocketAddress[]): Promise<void> {
     const { getGossip } = this.#options
@@ -96,9 +93,8 @@ export class NameConflictDetector {
   }
 
   /**
-   * Replaces the memberlist entry of another node that has this node's name with this node's own entry, and returns
-   * whether it did. It is rate-limited, because the report of the name conflict may be stale and two partitioned nodes
-   * must not keep replacing each other.
+   * Replaces the other node's memberlist entry with this node's, and returns whether it did. It is rate-limited,
+   * because the report may be stale and two partitioned nodes must not keep replacing each other.
    */
   #replace(other: DuplicateNameNode): boolean {
     const nowMs = this.#options.clock.monotonicMs()

@@ -56,23 +56,18 @@ export const MAX_METADATA_BYTES = 512
  * The remaining bytes are reserved for the node's state.
  */
 export const MAX_HEALTH_CHECK_METADATA_BYTES = 384
-/**
- * Maximum number of bytes of a speaker's memberlist metadata for its IP networks: 16 IPv4 /24 prefixes, or 7 IPv6 /64
- * prefixes.
- */
+/** Maximum number of metadata bytes for networks: 16 IPv4 /24 prefixes, or 7 IPv6 /64 prefixes. */
 const MAX_NETWORK_BYTES = 64
 /** Maximum number of bytes for each of the lists of gateways and pools: about ten IPv4 gateways. */
 const MAX_LAST_RESORT_LIST_BYTES = 128
 /**
- * Number of MAC addresses for which the health check results must leave space in a speaker's memberlist metadata. A
- * node whose memberlist link is down recognizes its peers by their MAC addresses.
+ * Number of MAC addresses for which health checks must leave space. A node whose memberlist link is down recognizes its
+ * peers by them.
  */
 const MIN_MACS = 4
 
 export type SpeakerMetadata = Readonly<{
-  /**
-   * Whether the speaker has planned the announcements of all Services and answers ARP/NDP requests for its addresses.
-   */
+  /** Whether the speaker has planned all Services and replies for its addresses. */
   announces: boolean
   /** Whether the speaker is unable to reply to ARP/NDP for any address. */
   l2Disabled: boolean
@@ -83,8 +78,8 @@ export type SpeakerMetadata = Readonly<{
   /** Whether the node has the rules that forward packets of unknown connections. */
   forwardsConnections?: boolean
   /**
-   * The memberlist metadata that tells other nodes how to forward established connections to this node. It is absent if
-   * the speaker does not forward connections, or has not read its Node yet.
+   * How other nodes can forward connections to this node. It is absent if the speaker does not forward, or has not read
+   * its Node yet.
    */
   forwarding?: ForwardingMetadata
   version: string
@@ -95,7 +90,7 @@ export type SpeakerMetadata = Readonly<{
    * messages.
    */
   instanceId: string
-  /** The results of the Service health checks on the speaker's node, in descending order of priority. */
+  /** Health check results, in descending order of priority. */
   healthChecks: HealthCheckResults
   /** Names of advertised interfaces that do not exist on the node. */
   missingInterfaces: ReadonlySet<string>
@@ -113,10 +108,7 @@ export type SpeakerMetadata = Readonly<{
   macs: readonly string[]
   /** MTU of the memberlist's link in bytes, or 0 if it is unknown. */
   mtu: number
-  /**
-   * The node's state for the delayed return of Layer 2 addresses after it recovers (failback). It is absent if the
-   * speaker runs without --l2-failback.
-   */
+  /** The node's failback state. It is absent if the speaker runs without --l2-failback. */
   failback?: FailbackState
   /** Whether the speaker's election ranks ready endpoints above terminating ones (--prefer-ready-endpoints). */
   prefersReady?: boolean
@@ -222,10 +214,7 @@ export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
   return Uint8Array.from(out)
 }
 
-/**
- * Cache of the speakers' decoded memberlist metadata, keyed by the encoded byte array. It exists because each change of
- * one member triggers a pass over all members.
- */
+/** Decoded metadata by byte array. It is cached because each change of one member triggers a pass over all members. */
 const decodeCache = new WeakMap<Uint8Array, SpeakerMetadata | null>()
 
 /**
@@ -299,10 +288,7 @@ function encodeNames(names: ReadonlySet<string>): number[][] {
   return [...names].toSorted().map((name) => [...new TextEncoder().encode(name), 0])
 }
 
-/**
- * An empty set of interface names, shared by all speakers whose memberlist metadata lists no interfaces, which is most
- * of them.
- */
+/** An empty set shared by the members that list no interfaces, which is most of them. */
 const NO_NAMES: ReadonlySet<string> = new Set()
 
 function decodeNames(bytes: Uint8Array): ReadonlySet<string> {
@@ -318,8 +304,8 @@ function encodeUnusable({ protocol, name, reason, master, replacement, isNodeWid
 }
 
 /**
- * Decodes the list of unusable interfaces in a speaker's memberlist metadata, stopping at the first truncated entry. An
- * unknown reason from a later version still marks the interface as unusable.
+ * Decodes the unusable interfaces, stopping at the first truncated entry. An unknown reason from a later version still
+ * marks the interface as unusable.
  */
 function decodeUnusable(bytes: Uint8Array): UnusableInterface[] {
   const unusable: UnusableInterface[] = []
@@ -345,10 +331,7 @@ function encodeNetwork({ family, first, prefixBits }: Cidr): number[] {
   return [prefixBits + (family === 'ipv6' ? IPV6 : 0), ...bytes]
 }
 
-/**
- * Decodes the list of IP networks in a speaker's memberlist metadata, stopping at the first entry that is truncated or
- * has an invalid prefix length.
- */
+/** Decodes the networks, stopping at the first entry that is truncated or has an invalid prefix length. */
 function decodeNetworks(bytes: Uint8Array): Cidr[] {
   const networks: Cidr[] = []
   for (let at = 0; at < bytes.length; ) {

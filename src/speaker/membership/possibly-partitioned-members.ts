@@ -15,10 +15,7 @@ import { decodeSpeakerMetadata } from './node-meta.ts'
 /** A lost member's memberlist address, its BFD endpoint, and the time at which it was declared dead. */
 type LostMember = SocketAddress & Readonly<{ meshPeer: MeshPeer; sinceMs: number }>
 
-/**
- * Maximum number of lost memberlist members to track: half of a 2,000-member cluster. Any further members must be
- * forged.
- */
+/** Maximum number of lost members to track: half of a 2,000-member cluster. Any more must be forged. */
 const MAX_LOST_MEMBERS = 1024
 
 /** Remembers dead members, so that BFD sessions to them can detect when a partition heals. */
@@ -26,8 +23,8 @@ export class PossiblyPartitionedMemberTracker {
   readonly #members = new Map<string, LostMember>()
 
   /**
-   * Starts tracking a memberlist member as lost if it is dead, and forgets it in any other state. `meshPeer` is null if
-   * the member does not run BFD.
+   * Tracks a member if it is dead, and forgets it in any other state. `meshPeer` is null if the member does not run
+   * BFD.
    */
   update({ name, address, port, state, sinceMs }: MemberView, meshPeer: MeshPeer | null): void {
     if (state !== 'dead' || !meshPeer) this.#members.delete(name)
@@ -45,9 +42,9 @@ export class PossiblyPartitionedMemberTracker {
   }
 
   /**
-   * Returns the lost memberlist members with which the local speaker (`self`) should keep a BFD session, in addition to
-   * the live members. Of several members at one address, only the most recent is kept, because a crashed machine is
-   * often replaced under another name.
+   * Returns the lost members with which `self` should keep a BFD session in addition to the live ones. Of several
+   * members at one address, only the most recent is kept, because a crashed machine is often replaced under another
+   * name.
    */
   listMeshPeers(self: string, live: ReadonlyMap<string, Readonly<{ address: string }>>): MeshPeer[] {
     if (this.#members.size === 0) return []
@@ -60,7 +57,7 @@ export class PossiblyPartitionedMemberTracker {
     return names.flatMap((name) => this.#members.get(name)?.meshPeer ?? [])
   }
 
-  /** Forgets the lost memberlist members whose IP address is no longer among the discovered addresses of speakers. */
+  /** Forgets the lost members whose address is not among the discovered speaker addresses. */
   retainAddresses(peers: readonly SocketAddress[]): void {
     const known = new Set(peers.map(({ address }) => address))
     for (const [name, { address }] of this.#members) if (!known.has(address)) this.#members.delete(name)

@@ -49,43 +49,31 @@ import { SpeakerList } from './speaker-list.ts'
 export type SpeakerMembershipOptions = Readonly<{
   config: MemberlistConfig
   node: string
-  /** Creates the component that discovers the addresses of other speakers for joining the memberlist. */
+  /** Creates the discovery that finds peer speakers. */
   discover: (options: SpeakerDiscoveryOptions) => SpeakerDiscovery
   links: Links
   /** Whether this node is unable to reply to ARP/NDP. */
   l2Disabled: boolean
   excludeInterfaces: readonly InterfaceNamePattern[]
   probeSources: Pick<ProbeSenderAddressPolicy, 'select'>
-  /** Whether a Service's health check annotation may name any port on the node (--health-check-annotation). */
+  /** Value of --health-check-annotation. */
   allowsAnyPort: boolean
-  /** Whether the speaker moves its announcements to other nodes when its Node is cordoned (--drain-on-cordon). */
+  /** Value of --drain-on-cordon. */
   drainOnCordon: boolean
   /** Value of --ignore-exclude-lb. Defaults to unset. */
   ignoreExcludeLabel?: boolean | null
-  /**
-   * When Layer 2 addresses return to this node after it has recovered (--l2-failback). By default, they return
-   * immediately.
-   */
+  /** Value of --l2-failback. By default, failback is immediate. */
   failback?: FailbackDelay
-  /**
-   * Whether nodes with ready endpoints are preferred to those with only terminating ones (--prefer-ready-endpoints,
-   * true by default).
-   */
+  /** Value of --prefer-ready-endpoints, true by default. */
   prefersReady?: boolean
   /** Whether messages may name the Helm values of the ordinary speaker (true by default). */
   hasChartValues?: boolean
   log: Log
   /** The ARP/NDP responder. While there are other members, a watchdog stops it if the event loop stalls. */
   responder: L2Responder
-  /**
-   * Brings the speaker's cached Kubernetes objects up to date after an outage of the node's network link; see
-   * `ObjectSource.refresh`.
-   */
+  /** Catches up with the Kubernetes objects after a link outage; see `ObjectSource.refresh`. */
   refreshObjects(): Promise<void>
-  /**
-   * The system dependencies of the speaker's memberlist components, which tests replace. Defaults to the real clock and
-   * network.
-   */
+  /** System dependencies that tests replace. Defaults to the real clock and network. */
   deps?: SpeakerMembershipDeps
 }>
 
@@ -99,7 +87,7 @@ export type SpeakerMembershipDeps = Readonly<{
   random(): number
   openBfdFastPath(): BfdFastPath
   openReplySocket: SplitBrainGuardOptions['openSocket']
-  /** Creates the probe that runs a Service's health check on the node. Defaults to an HTTP probe. */
+  /** Creates the health check probe. Defaults to an HTTP probe. */
   createProbe?: HealthCheckRunnerOptions['createProbe']
 }>
 
@@ -285,8 +273,8 @@ type SpeakerListDeps = SpeakerMembershipDeps &
   }>
 
 /**
- * Creates the speaker's memberlist. The returned `getGossip` yields the current gossip session, which is replaced after
- * a node name conflict.
+ * Creates the speaker list. The returned `getGossip` yields the current gossip session, which is replaced after a node
+ * name conflict.
  */
 async function createSpeakerList(
   options: SpeakerMembershipOptions,
@@ -327,14 +315,13 @@ export function getProcessPauseThresholdMs(config: Pick<MemberlistConfig, 'bfd'>
 }
 
 /**
- * Length of a process pause after which the speaker must verify that it still owns its Layer 2 addresses. It applies
- * without BFD, and is the upper limit with BFD. It is longer than the scheduling gaps of a busy machine.
+ * Pause threshold without BFD, and the upper limit with it. It is longer than the scheduling gaps of a busy machine.
  */
 const MAX_PAUSE_THRESHOLD_MS = 1000
 
 /**
- * Returns whether the MAC address `mac` may belong to the Node at `ip`. The MAC addresses of a lost memberlist member
- * are known from its metadata. For any other Node, only a gateway's MAC can be ruled out.
+ * Returns whether `mac` may belong to the Node at `ip`. A lost member has published its MAC addresses. For any other
+ * Node, only a gateway's MAC can be ruled out.
  */
 function mayBeNode(speakerList: SpeakerList, ip: string, mac: string): boolean {
   const member = speakerList.members().find(({ address }) => address === ip)
@@ -362,7 +349,7 @@ function createSystemDeps(): SpeakerMembershipDeps {
   }
 }
 
-/** Returns a random 64-bit ID for this speaker process, as 16 hexadecimal digits. */
+/** Returns a random 64-bit instance ID as 16 hexadecimal digits. */
 function generateInstanceId(random: () => number): string {
   const generateHalf = () => Math.floor(random() * 2 ** 32).toString(16)
   return generateHalf().padStart(8, '0') + generateHalf().padStart(8, '0')

@@ -24,29 +24,24 @@ import { LiveMemberMetadataIndex, type MembershipView } from './member-view.ts'
 import { NameConflictDetector, type NodeNameHolder } from './name-conflict.ts'
 import { decodeSpeakerMetadata, encodeSpeakerMetadata, type SpeakerMetadata } from './node-meta.ts'
 
-/**
- * Maximum time for which a starting speaker waits to find its memberlist peers before it plans its first announcements.
- */
+/** Maximum time for which the first plan waits for peers to be found. */
 const JOIN_TIMEOUT_MS = 2000
-/** Delay before joining the memberlist again while another machine uses this node's name. */
+/** Delay before joining again while another machine uses this node's name. */
 const NAME_CONFLICT_BACKOFF_MS = 5000
 /**
  * Delay before re-announcing after a partition heals. By then each side has released the other's addresses, so clients
  * learn the correct owner.
  */
 const REANNOUNCE_DELAY_MS = 1000
-/** Maximum number of names of dead memberlist members to remember, since names can be forged. */
+/** Maximum number of dead members' names to remember, since names can be forged. */
 const MAX_DEAD_MEMBERS = 1024
-/**
- * Time to wait for another memberlist member to respond after the speaker process was paused. After that, this node
- * continues with the members that it knew.
- */
+/** Time to wait for a peer after a process pause. After that, this node continues with the members that it knew. */
 const RESYNC_TIMEOUT_MS = 2000
-/** Timeout for broadcasting the speaker's memberlist leave message. */
+/** Timeout for broadcasting the leave message. */
 const LEAVE_TIMEOUT_MS = 1000
 /**
- * Base time for which a node that leaves the memberlist keeps answering ARP/NDP while its peers plan and announce its
- * addresses. The total time grows with the number of Services, up to a maximum.
+ * Time for which a leaving node keeps replying while its peers plan and announce its addresses. It grows with the
+ * number of Services, up to a maximum.
  */
 const BASE_HANDOVER_MS = 500
 const HANDOVER_MS_PER_SERVICE = 0.5
@@ -56,7 +51,7 @@ export type SpeakerListOptions = Readonly<{
   node: string
   /** UDP port of the local BFD failure detector, or 0 if it is disabled. */
   bfdPort: number
-  /** Random ID that is unique to this speaker process and identifies it in the memberlist. */
+  /** Random ID that is unique to this process. */
   instanceId: string
   openGossip(meta: Uint8Array): Promise<Memberlist>
   createSessions: BfdFailureDetectorOptions['createSessions']
@@ -74,7 +69,7 @@ export type SpeakerListOptions = Readonly<{
 
 /** Maintains the set of live speakers from memberlist gossip and BFD, and publishes this node's metadata to them. */
 export class SpeakerList {
-  /** The Service health check results of all speakers, as of the most recent view of the memberlist. */
+  /** The health check results of all members, as of the most recent view. */
   readonly healthChecks = new HealthCheckAggregator()
   readonly #options: SpeakerListOptions
   #gossip: Memberlist
@@ -86,7 +81,7 @@ export class SpeakerList {
   readonly #listeners: (() => void)[] = []
   #metadata: SpeakerMetadata
   #published: Uint8Array
-  /** The other live speakers in the memberlist, by name. */
+  /** The other live members, by name. */
   readonly #others = new Map<string, MemberView>()
   readonly #index = new LiveMemberMetadataIndex()
   /** Caches the list of live peers and the membership view until the next change. */
@@ -98,10 +93,7 @@ export class SpeakerList {
   /** Resolves when the peers have learned about this speaker. */
   #aliveBroadcast: Promise<unknown> = Promise.resolve()
 
-  /**
-   * Creates the speaker's memberlist wrapper on an already open gossip session. Use `open` instead of calling this
-   * constructor directly.
-   */
+  /** Creates a speaker list on an open gossip session. Use `open` instead of calling this directly. */
   constructor(options: SpeakerListOptions, gossip: Memberlist, metadata: SpeakerMetadata) {
     this.#options = options
     this.#gossip = this.#subscribe(gossip)
@@ -121,7 +113,7 @@ export class SpeakerList {
     if (!this.#detector.sessions) this.updateMetadata({ bfdPort: 0 })
   }
 
-  /** Creates the speaker's memberlist and binds its gossip sockets. Throws OperationalError if they cannot be bound. */
+  /** Creates the speaker list and binds its sockets. Throws OperationalError if they cannot be bound. */
   static async open(options: SpeakerListOptions): Promise<SpeakerList> {
     const metadata: SpeakerMetadata = {
       announces: false,
@@ -146,7 +138,7 @@ export class SpeakerList {
     this.#listeners.push(listener)
   }
 
-  /** Advances the state machine for joining the memberlist, and returns the effect that the caller must run, if any. */
+  /** Advances the join state machine and returns the effect that the caller must run, if any. */
   #dispatch(event: JoinEvent) {
     const { state, effect } = advanceJoinState(this.#state, event)
     this.#state = state
@@ -189,8 +181,8 @@ export class SpeakerList {
   }
 
   /**
-   * Attempts to join the memberlist, with retries. While another machine uses this node's name, the speaker stays out
-   * of the memberlist and the promise does not resolve.
+   * Runs join attempts. While another machine uses this node's name, it stays out of the memberlist and does not
+   * resolve.
    */
   async #joinWithRetry(): Promise<void> {
     do {
@@ -235,7 +227,7 @@ export class SpeakerList {
     this.#publishMetadata()
   }
 
-  /** Closes the gossip session and opens a new one after the backoff that follows a memberlist node name conflict. */
+  /** Closes the gossip session and opens a new one after the name conflict backoff. */
   async #reopenAfterBackoff(): Promise<void> {
     this.#joinLoop.stop()
     this.#gossip.close()
@@ -265,15 +257,14 @@ export class SpeakerList {
   }
 
   /**
-   * Immediately starts a round of join attempts with the speakers that are missing from the memberlist. Call it after a
-   * change that may have made them reachable.
+   * Starts a join round for the missing speakers immediately. Call it after a change that may have made them reachable.
    */
   joinMissing(): void {
     if (this.#state.phase === 'joined' && !this.#state.isLeaving)
       runInBackground('joining peer speakers', this.#joinLoop.run())
   }
 
-  /** Merges the given fields into this node's memberlist metadata, and gossips the result if it has changed. */
+  /** Merges the fields into this node's metadata, and gossips the result if it has changed. */
   updateMetadata(fields: Partial<SpeakerMetadata>): void {
     this.#metadata = { ...this.#metadata, ...fields }
     this.#publishMetadata()
@@ -290,8 +281,7 @@ export class SpeakerList {
   }
 
   /**
-   * Publishes to the memberlist whether this node is drained. While `isHandingOver` is set, the node keeps answering
-   * ARP/NDP as if it were not.
+   * Publishes whether this node is drained. While `isHandingOver` is set, the node keeps replying as if it were not.
    */
   publishDrainStep({ drained, isHandingOver }: Layer2DrainStep): void {
     this.#isHandingOver = isHandingOver
@@ -305,10 +295,7 @@ export class SpeakerList {
     return `stays out of the memberlist: another machine also uses the node name "${this.#options.node}"`
   }
 
-  /**
-   * Returns the view of the memberlist from which announcements are planned, or null before the first join, when
-   * nothing may be planned.
-   */
+  /** Returns the planner's view of the members, or null before the first join, when nothing may be planned. */
   view(): MembershipView | null {
     return hasJoined(this.#state) ? (this.#cache.view ??= this.#buildView()) : null
   }
@@ -333,7 +320,7 @@ export class SpeakerList {
     return this.#gossip.members()
   }
 
-  /** Returns the other live speakers in the memberlist, as of the most recent membership change. */
+  /** Returns the other live members, as of the most recent change. */
   listLivePeers(): readonly MemberView[] {
     this.#cache.livePeers ??= [...this.#others.values()]
     return this.#cache.livePeers
@@ -351,7 +338,7 @@ export class SpeakerList {
     return this.#state.phase === 'joined' ? this.#joinLoop.listMissing() : []
   }
 
-  /** Whether the speakers that are missing from the memberlist appear to use a different gossip encryption key. */
+  /** Whether the missing speakers appear to use a different encryption key. */
   get hasKeyMismatch(): boolean {
     return this.#joinLoop.hasKeyMismatch
   }
@@ -361,7 +348,7 @@ export class SpeakerList {
     return this.#gossip.counters().drops.notDecrypted > 0
   }
 
-  /** Whether no other speaker in the memberlist is alive. */
+  /** Whether no other member is alive. */
   get isAlone(): boolean {
     return this.#others.size === 0
   }
@@ -429,7 +416,7 @@ export class SpeakerList {
     if (!this.#state.isLeaving && !this.isAlone) this.#options.onRefuted()
   }
 
-  /** Handles a gossip update about another speaker in the memberlist. */
+  /** Handles a gossip update about a member. */
   #onMemberUpdate(member: MemberView): void {
     const { name, state, meta } = member
     this.#notifyChange()
@@ -464,8 +451,7 @@ export class SpeakerList {
   }
 
   /**
-   * Invalidates the cached view of the memberlist and notifies the listeners, once for all changes in the current event
-   * loop iteration.
+   * Invalidates the cached view and notifies the listeners, once for all changes in the current event loop iteration.
    */
   #notifyChange(): void {
     this.#cache = {}

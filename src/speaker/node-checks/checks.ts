@@ -21,7 +21,7 @@ import { type AsymmetricPool, describeAsymmetricPools } from './asymmetric-pools
 export type OtherSpeakerConnectivity = Readonly<{
   name: string
   address: string
-  /** MTU in bytes of the link that a peer speaker uses for the memberlist; 0 if unknown. */
+  /** MTU of the speaker's link in bytes; 0 if unknown. */
   mtu: number
   /** Whether the BFD mesh session with the speaker is Up; null if no session is expected. */
   isBfdUp: boolean | null
@@ -32,7 +32,7 @@ export type OtherSpeakerConnectivity = Readonly<{
 /** Input of the node checks: the node's configuration, interfaces, memberlist state and kernel settings. */
 export type NodeCheckInput = Readonly<{
   node: string
-  /** The MetalLB configuration that the speaker has loaded; null until there is one. */
+  /** The loaded configuration; null until there is one. */
   model: ConfigModel | null
   /** The links that Layer 2 may use. */
   links: readonly Link[]

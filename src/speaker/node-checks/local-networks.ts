@@ -17,8 +17,8 @@ export type LocalNetworksInput = Readonly<{
   /** The links that Layer 2 may use, and that have a carrier. */
   links: readonly Link[]
   /**
-   * The speaker's view of the memberlist, or null if the memberlist is disabled. No speaker then knows which others are
-   * alive, so each reports its IP networks to the controller.
+   * The memberlist view, or null without a memberlist. No speaker then knows which others are alive, so each reports
+   * its networks.
    */
   memberlist: Pick<MembershipView, 'speakers' | 'legacySpeakers' | 'networks'> | null
 }>
@@ -71,8 +71,7 @@ export function buildNetworksStatus(
 }
 
 /**
- * Maximum number of nodes per network that send bursts of ARP/NDP probes. It is more than one, because the first Node
- * may run no speaker.
+ * Maximum number of nodes per network that send probe bursts. More than one, because the first Node may run no speaker.
  */
 const MAX_BURSTING_NODES = 3
 

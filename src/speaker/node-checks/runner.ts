@@ -4,11 +4,11 @@ import type { Finding } from '../../diagnostics/finding.ts'
 import type { SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 
-/** Debounce delay for the speaker's node diagnostics, so that changes within this time share one run of the checks. */
+/** Debounce delay, so that changes within this time share one check run. */
 const DEBOUNCE_MS = 2500
 /**
- * Time for which a problem found by the node checks must persist before it is reported, because speakers briefly lose
- * contact while they start or stop.
+ * Time for which a finding must persist before it is reported, because speakers briefly lose contact while they start
+ * or stop.
  */
 const MIN_FINDING_AGE_MS = 7500
 /** Polling interval for the findings that a working cluster may have permanently, and that read the routing tables. */
@@ -28,10 +28,7 @@ const POLL_INTERVALS_MS: ReadonlyMap<string, number> = new Map<SpeakerFindingCod
 export type NodeCheckRunnerOptions = Readonly<{
   clock: Clock
   runChecks(): readonly Finding[]
-  /**
-   * Called after each run of the speaker's node diagnostics, with all problems that have persisted long enough to be
-   * reported.
-   */
+  /** Called after each check run with all findings that have persisted long enough. */
   report(findings: readonly Finding[]): void
 }>
 
@@ -43,7 +40,7 @@ export class NodeCheckRunner {
   readonly #options: NodeCheckRunnerOptions
   #timer: Timer | null = null
   #dueMs = Number.POSITIVE_INFINITY
-  /** The time at which each problem found by the last run of the node checks was first observed. */
+  /** The time at which each finding of the last run was first observed. */
   #sinceMs: ReadonlyMap<string, number> = new Map()
   #reported: readonly Finding[] = []
 
@@ -51,10 +48,7 @@ export class NodeCheckRunner {
     this.#options = options
   }
 
-  /**
-   * Schedules a run of the speaker's node diagnostics because an input has changed. Further calls never postpone a
-   * scheduled run.
-   */
+  /** Schedules a check run because an input has changed. Further calls never postpone a scheduled run. */
   trigger(): void {
     this.#scheduleRun(this.#options.clock.monotonicMs() + DEBOUNCE_MS)
   }
@@ -91,8 +85,7 @@ export class NodeCheckRunner {
 }
 
 /**
- * Returns the key that identifies a problem found by the node checks. It includes the affected peer nodes, so that the
- * reporting delay restarts when they change.
+ * Returns the identity of a finding. It includes the peer nodes, so that the reporting delay restarts when they change.
  */
 function getFindingKey({ code, peerNodes = [] }: Finding): string {
   return [code, ...peerNodes].join()

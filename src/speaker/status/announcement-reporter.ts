@@ -44,7 +44,7 @@ export type AnnouncementReporterOptions = Readonly<{
   setBgpStatus(service: string, status: BgpStatusContent | null): void
 }>
 
-/** The names of the announcement protocols (Layer 2 and BGP) as they appear in Kubernetes Events. */
+/** Protocol names as they appear in Events. */
 type Protocol = 'layer2' | 'bgp'
 
 /** The Layer 2 part of a Service's plan, without the potentially numerous BGP routes. */
@@ -61,19 +61,13 @@ export class AnnouncementReporter {
   readonly #failed = new Map<string, string>()
   /** Keys of the Layer 2 Services whose advertisements name interfaces. */
   readonly #restricted = new Set<string>()
-  /** Services whose BGP routes this node should advertise. */
+  /** Services whose routes this node should send. */
   readonly #bgpServices = new Map<string, ReportedBgp>()
-  /**
-   * Keys of the Services whose BGP announcement this node reports, and whose routes have not yet been sent on any known
-   * BGP session.
-   */
+  /** Keys of the BGP Services that this node reports on and whose routes no known session has carried yet. */
   readonly #unsent = new Set<string>()
   /** Names of the BGPPeers with an established session. */
   readonly #sessions = new Set<string>()
-  /**
-   * The list of BGPPeers that was most recently computed for a Service's status. Consecutive Services with an equal
-   * list share it.
-   */
+  /** The most recent list of BGPPeers, shared by consecutive Services with an equal list. */
   #sharedPeers: BgpStatusContent['peers'] = []
   #timer: Timer | undefined
 
@@ -86,7 +80,7 @@ export class AnnouncementReporter {
     this.#updateBgp(planned)
   }
 
-  /** The number of Services whose BGP routes this node should advertise. */
+  /** The number of Services whose routes this node should send. */
   get routedCount(): number {
     return this.#bgpServices.size
   }
@@ -117,16 +111,16 @@ export class AnnouncementReporter {
   }
 
   /**
-   * Handles the possibility that another node has established its first BGP session; must be called in that case. That
-   * node is named in the Service's `nodeAssigned` Event if this node still has no session a few seconds later. By then
-   * the other nodes have also loaded their BGPPeers and published whether they have a session.
+   * Must be called when another node may have established its first BGP session. That node is named in the Event if
+   * this node still has no session a few seconds later. By then the other nodes have also loaded their BGPPeers and
+   * published whether they have a session.
    */
   onRemoteSessionsChange(): void {
     if (this.#unsent.size > 0)
       this.#timer ??= this.#options.clock.after(BGP_SESSION_DOWN_REPORT_DELAY_MS, () => this.#reportRemoteSenders())
   }
 
-  /** Cancels the pending report about the Services whose BGP routes only other nodes send. */
+  /** Cancels the pending report. */
   close(): void {
     this.#timer?.cancel()
   }

@@ -24,10 +24,7 @@ export type BgpSessionEventRecorderOptions = Readonly<{
   getPeerUid?(peer: string): string | undefined
 }>
 
-/**
- * The current state of a BGP session, as a Kubernetes Event that is due to be emitted from `fromMs` on. `cause` is set
- * for a failed connection attempt.
- */
+/** A session's current state as an Event that is due from `fromMs`. `cause` is set for a failed connection attempt. */
 type PendingEvent = Readonly<
   { state: 'up' | 'down'; cause?: string; warning?: string | undefined; fromMs?: number } & Pick<
     EventWrite,
@@ -38,14 +35,14 @@ type PeerEventState = {
   /** The last known UID of the BGPPeer. A different UID means that the BGPPeer was recreated. */
   uid: string | undefined
   current: PendingEvent
-  /** The state of the BGP session that was last reported in an Event. */
+  /** The last reported state. */
   reportedState: PendingEvent['state'] | null
-  /** The warning that accompanied the last Event about the state of the BGP session. */
+  /** The warning that accompanied the last reported state. */
   warning?: string | undefined
-  /** The causes of BGP session failures that have been reported in Events since the session was last up. */
+  /** The failure causes reported since the session was last up. */
   readonly causes: Set<string>
   failingSinceMs: number | null
-  /** The time at which each state of the BGP session was last reported in an Event. */
+  /** The time at which each state was last reported. */
   readonly lastReportedMs: Record<PendingEvent['state'], number>
 }
 
@@ -68,13 +65,13 @@ export class BgpSessionEventRecorder {
     this.#setState(peer, { state: 'up', warning, type: 'Normal', reason: 'BGPSessionUp', message })
   }
 
-  /** Records that an established BGP session went down, so that it can be reported in an Event. */
+  /** Records that an established session went down. */
   down(peer: string, reason: string): void {
     const message = `node "${this.#options.node}" has lost its BGP session with peer "${peer}": ${reason}`
     this.#setState(peer, { state: 'down', type: 'Warning', reason: 'BGPSessionDown', message })
   }
 
-  /** Records a failed attempt to connect to a BGP peer, so that it can be reported in an Event. */
+  /** Records a failed connection attempt. */
   failed(peer: string, reason: string): void {
     const peerState = this.#peers.get(peer)
     const fromMs = (peerState?.failingSinceMs ?? this.#options.clock.monotonicMs()) + BGP_SESSION_DOWN_REPORT_DELAY_MS
@@ -88,7 +85,7 @@ export class BgpSessionEventRecorder {
     this.#setState(peer, { state: 'down', type: 'Warning', reason: 'BGPSessionDown', message })
   }
 
-  /** Stops emitting Kubernetes Events about BGP sessions. */
+  /** Stops emitting Events. */
   close(): void {
     this.#timer?.cancel()
     this.#peers.clear()
@@ -147,7 +144,7 @@ export class BgpSessionEventRecorder {
     this.#scheduleNext()
   }
 
-  /** Sets a single timer for the earliest Event that is due about the session of any BGP peer. */
+  /** Sets a single timer for the earliest due Event of any peer. */
   #scheduleNext(): void {
     const { clock } = this.#options
     this.#timer?.cancel()
@@ -158,10 +155,7 @@ export class BgpSessionEventRecorder {
   }
 }
 
-/**
- * Returns the monotonic time at which the next Event about a BGP peer's session is due, or infinity if the session's
- * state has been reported.
- */
+/** Returns the monotonic time at which the peer's next Event is due, or infinity if its state has been reported. */
 function getDueMs({ current, reportedState, warning, causes, lastReportedMs }: PeerEventState): number {
   const { state, cause, fromMs = Number.NEGATIVE_INFINITY } = current
   const isReported = cause === undefined ? state === reportedState && current.warning === warning : causes.has(cause)

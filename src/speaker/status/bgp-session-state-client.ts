@@ -19,14 +19,11 @@ export type SessionStateClientOptions = Readonly<{
   namespace: string
   /** Records the resourceVersions of the speaker's writes, so that older watch events are ignored. */
   versions: Pick<ResourceVersionTracker, 'recordWrite'>
-  /**
-   * Returns the speaker's Pod, if known. It is the owner of the BGPSessionState objects, so they are garbage-collected
-   * with it.
-   */
+  /** Returns the speaker's Pod, if known. It owns the objects, so they are garbage-collected with it. */
   owner(): OwnerReference | null
   /**
-   * The rate limiter for BGPSessionState writes. The caller has already waited for the first API request of a write,
-   * and each further request waits for another slot.
+   * The write rate limiter. The caller has already waited for the first request of a write, and each further request
+   * waits for another slot.
    */
   rateLimiter: Pick<ClusterRateLimiter, 'waitForSlot'>
 }>
@@ -68,10 +65,7 @@ export function createSessionStateClient(options: SessionStateClientOptions): Se
   }
 }
 
-/**
- * Maximum number of BGPSessionState objects to list when looking for the kind of OPEN message that a router accepts.
- * All speakers need the same OPEN for a given router, so a few objects are sufficient.
- */
+/** All speakers need the same OPEN for a given router, so a few objects are sufficient. */
 const LIST_LIMIT = { limit: '20' }
 const LIST_TIMEOUT_MS = 5000
 

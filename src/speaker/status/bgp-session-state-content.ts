@@ -16,8 +16,8 @@ import { formatIp, type Ip } from '../../net/ip.ts'
 import { type BgpPeerStats, selectRepresentativeSessions } from '../bgp/peer-stats.ts'
 
 /**
- * Empty values for the timer fields of a BGPSessionState. Timers are durations such as `90s`, or '' if not applicable.
- * The fleet controller checks them for strict GlobalServices.
+ * Empty timer fields. Timers are durations such as `90s`, or '' if not applicable. The fleet controller checks them for
+ * strict GlobalServices.
  */
 const NO_TIMERS = { holdTime: '', bfdDetectionTime: '', gracefulRestartTime: '' }
 const TIMERS = ['holdTime', 'bfdDetectionTime', 'gracefulRestartTime'] as const
@@ -127,8 +127,8 @@ function formatLabelAddress(ip: Ip): string {
 }
 
 /**
- * Builds a name for a BGPSessionState object that is unique for the node, the BGPPeer and the labels, so that the
- * labels never need to change.
+ * Builds an object name that is unique for the node, the BGPPeer and the labels, so that the labels never need to
+ * change.
  */
 function buildObjectName({ node, peer, vrf, bgpPeer }: BgpSessionStatus): string {
   const hash = createHash('sha256').update([node, bgpPeer, peer, vrf].join('\n')).digest('hex')
@@ -139,19 +139,18 @@ function buildObjectName({ node, peer, vrf, bgpPeer }: BgpSessionStatus): string
 /** The desired and the last written state of one BGPSessionState. Times are monotonic milliseconds. */
 export type SessionStateWriteInput = Readonly<{
   desired: BgpSessionStatus | null
-  /** The status that was last written to the BGPSessionState; null if the object does not exist. */
+  /** The last written status; null if the object does not exist. */
   written: BgpSessionStatus | null
-  /** The time since which the actual state of a BGP session differs from the one written to its BGPSessionState. */
+  /** The time since which the desired and written states differ. */
   sinceMs: number
-  /** The times of the recent writes of one BGPSessionState, oldest first. */
+  /** The times of the recent writes, oldest first. */
   writtenMs: readonly number[]
 }>
 
-/** Debounce delay for reporting a BGP session as down, because most sessions come up immediately. */
+/** Debounce delay for reporting a session as down, because most sessions come up immediately. */
 const DOWN_DEBOUNCE_MS = 3000
 /**
- * Debounce delay for reporting a new failure reason of a BGP session that stays down, because two reasons may
- * alternate.
+ * Debounce delay for reporting a new failure reason of a session that stays down, because two reasons may alternate.
  */
 const REASON_DEBOUNCE_MS = 60_000
 const MINUTE_MS = 60_000

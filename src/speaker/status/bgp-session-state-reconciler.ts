@@ -18,14 +18,14 @@ import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'
 
 /** API client for BGPSessionState objects. All methods throw KubeError on failure. */
 export interface SessionStateClient {
-  /** Writes the status of a BGPSessionState, and creates the object if it does not exist. */
+  /** Writes the status, and creates the object if it does not exist. */
   write(name: string, state: BgpSessionStatus): Promise<void>
   delete(name: string): Promise<void>
 }
 
 export type SessionStateReconcilerOptions = Readonly<{
   api: SessionStateClient
-  /** Returns the current states of this node's BGP sessions, keyed by the name of their BGPSessionState object. */
+  /** Returns the current session states by object name. */
   read(): ReadonlyMap<string, BgpSessionStatus>
   rateLimiter: Pick<ClusterRateLimiter, 'waitForSlot'>
   clock: Clock
@@ -82,18 +82,13 @@ export class SessionStateReconciler {
     return true
   }
 
-  /**
-   * Starts reconciling this node's BGPSessionState objects. Must be called after the existing objects have been listed.
-   */
+  /** Starts reconciling. Must be called after the existing objects have been listed. */
   start(): void {
     this.#isStarted = true
     this.requestSync()
   }
 
-  /**
-   * Rereads the states of the BGP sessions and schedules the necessary BGPSessionState writes. Must be called when a
-   * session may have changed.
-   */
+  /** Rereads the session states and schedules the necessary writes. Must be called when a session may have changed. */
   requestSync(): void {
     if (!this.#isStarted) return
     const states = this.#options.read()
@@ -126,7 +121,7 @@ export class SessionStateReconciler {
     return entry
   }
 
-  /** Enqueues the BGPSessionState writes that are due, and sets one timer for those that are not due yet. */
+  /** Enqueues the writes that are due, and sets one timer for the remaining ones. */
   #enqueueDue(): void {
     if (!this.#isStarted) return
     const { clock } = this.#options

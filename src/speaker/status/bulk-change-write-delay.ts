@@ -1,16 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type Clock, sleep } from '../../lib/clock.ts'
 
-/**
- * Number of Services planned within HOLD_OFF_MS that indicates a bulk change, such as a new advertisement or a
- * failover, after which status writes are delayed.
- */
+/** Number of plans within HOLD_OFF_MS that indicates a bulk change, such as a new advertisement or a failover. */
 const MIN_BULK_PLANS = 100
 const HOLD_OFF_MS = 1000
-/**
- * Minimum interval between the pauses in status writes that follow a bulk change, so that consecutive bulk changes
- * cannot starve the status writes.
- */
+/** Minimum interval between hold-offs, so that consecutive bulk changes cannot starve the status writes. */
 const MIN_INTERVAL_MS = 10_000
 
 /**
@@ -21,7 +15,7 @@ export class BulkChangeStatusWriteDelay {
   readonly #clock: Clock
   #windowStartMs = Number.NEGATIVE_INFINITY
   #plansInWindow = 0
-  /** The time at which the speaker last planned a Service as part of a bulk change, such as a failover. */
+  /** The time of the last plan that was part of a bulk change. */
   #bulkPlanMs = Number.NEGATIVE_INFINITY
   #endMs = Number.NEGATIVE_INFINITY
 
@@ -29,10 +23,7 @@ export class BulkChangeStatusWriteDelay {
     this.#clock = clock
   }
 
-  /**
-   * Counts a Service that the speaker has just planned, in order to detect bulk changes, after which status writes are
-   * delayed.
-   */
+  /** Counts a planned Service towards the detection of bulk changes. */
   recordPlan(): void {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#windowStartMs > HOLD_OFF_MS) {
@@ -44,8 +35,8 @@ export class BulkChangeStatusWriteDelay {
   }
 
   /**
-   * Resolves when the speaker may start a status write after a bulk change. Must be called after planning has finished,
-   * because the delay is measured from the last planned Service.
+   * Resolves when a status write may start. Must be called after planning has finished, because the delay is measured
+   * from the last plan.
    */
   async wait(): Promise<void> {
     const nowMs = this.#clock.monotonicMs()

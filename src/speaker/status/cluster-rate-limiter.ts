@@ -5,29 +5,17 @@ import { awaitWithTimeout, type Clock, sleep } from '../../lib/clock.ts'
 
 export type ClusterRateLimiterOptions = Readonly<{
   node: string
-  /** Returns the nodes with a live speaker, which share one cluster-wide rate limit. */
+  /** Returns the nodes with a live speaker, which share the rate limit. */
   liveSpeakers(): ReadonlySet<string>
-  /**
-   * Returns the number of operations per second that the rate limit allows for all speakers of the cluster together.
-   * Defaults to the rate of status writes.
-   */
+  /** Returns the cluster-wide number of slots per second. Defaults to the rate of status writes. */
   perSecond?(): number
-  /**
-   * Resolves when the server that receives the rate-limited writes is reachable. If unset, it is assumed to be
-   * reachable.
-   */
+  /** Resolves when the receiver is reachable. If unset, it is assumed to be reachable. */
   waitUntilReachable?(): Promise<void>
-  /**
-   * Resolves when the speaker has no work left that is more urgent than the rate-limited operation. If unset, the rate
-   * limiter does not wait for other work.
-   */
+  /** Resolves when no more urgent work remains. If unset, there is no such wait. */
   waitUntilIdle?(): Promise<void>
 }>
 
-/**
- * Maximum time for which the speaker's status writes yield to more urgent work. That work may never end, and would then
- * suppress the reports about it.
- */
+/** Maximum time to yield to more urgent work, which may never end and would then suppress the reports about it. */
 const MAX_IDLE_WAIT_MS = 5000
 
 /**
@@ -41,9 +29,9 @@ const MAX_IDLE_WAIT_MS = 5000
 export class ClusterRateLimiter {
   readonly #clock: Clock
   readonly #options: ClusterRateLimiterOptions
-  /** Monotonic time of the last time slot that this speaker used under the cluster-wide rate limit. */
+  /** Monotonic time of the last slot used. */
   #lastMs = Number.NEGATIVE_INFINITY
-  /** Resolves when the last caller in the queue of the cluster-wide rate limiter gets its time slot. */
+  /** Resolves when the last queued caller gets its slot. */
   #queue = Promise.resolve()
 
   constructor(clock: Clock, options: ClusterRateLimiterOptions) {
@@ -51,7 +39,7 @@ export class ClusterRateLimiter {
     this.#options = options
   }
 
-  /** Resolves at this speaker's next free time slot under the cluster-wide rate limit, at least `afterMs` from now. */
+  /** Resolves at this speaker's next free slot, at least `afterMs` from now. */
   async waitForSlot(afterMs = 0): Promise<void> {
     const { waitUntilReachable, waitUntilIdle } = this.#options
     await waitUntilReachable?.()

@@ -25,10 +25,7 @@ export type ConfigurationStateReporterOptions = Readonly<{
   clock: Clock
   namespace: string
   node: string
-  /**
-   * Writes the status of the speaker's ConfigurationState. `isUrgent` is true if a user or the controller may be
-   * waiting for it.
-   */
+  /** Writes the status. `isUrgent` is true if a user or the controller may be waiting for it. */
   write(write: StatusWrite, isUrgent: boolean): void
 }>
 
@@ -37,15 +34,9 @@ export class ConfigurationStateReporter {
   readonly #options: ConfigurationStateReporterOptions
   readonly #name: string
   #summary: string | null = null
-  /**
-   * The diagnostic findings in the speaker's ConfigurationState, keyed by topic, which identifies the component that
-   * reported them.
-   */
+  /** Findings by topic. */
   readonly #findings = new Map<string, readonly Finding[]>()
-  /**
-   * Additional fields of the speaker's ConfigurationState status, keyed by topic, which identifies the component that
-   * set them.
-   */
+  /** Additional status fields by topic. */
   readonly #fields = new Map<string, UnstructuredObject>()
   #accessProblems: readonly AccessProblem[] = []
   #drained: DrainResult | null = null
@@ -55,7 +46,7 @@ export class ConfigurationStateReporter {
   #wasCordoned: boolean | null = null
   #openConnections: number | null = null
   #networkInfo: NodeNetworkInfo = EMPTY_NODE_NETWORK_INFO
-  /** The status that the speaker's ConfigurationState has, or that is being written to it. */
+  /** The status that the object has or that is being written. */
   #current: UnstructuredObject | null = null
   #isStarted = false
 
@@ -75,7 +66,7 @@ export class ConfigurationStateReporter {
     return true
   }
 
-  /** Replaces the list of configuration problems in the speaker's ConfigurationState. */
+  /** Replaces the list of configuration problems. */
   setProblems(problems: readonly Problem[]): void {
     const summary = formatConfigErrorSummary(problems)
     if (summary === this.#summary) return
@@ -91,8 +82,8 @@ export class ConfigurationStateReporter {
   }
 
   /**
-   * Replaces the diagnostic findings (at most one per code) and the additional fields that one topic contributes to the
-   * ConfigurationState status. The node checks use the default topic, and each other component has a separate one.
+   * Replaces the findings (at most one per code) and the additional status fields of a topic. The node checks use the
+   * default topic, and each other component has a separate one.
    */
   setFindings(findings: readonly Finding[], topic = 'node', fields: UnstructuredObject = {}): void {
     this.#findings.set(topic, findings)
@@ -100,10 +91,7 @@ export class ConfigurationStateReporter {
     this.#sync()
   }
 
-  /**
-   * Sets the local IP networks that this speaker reports in its ConfigurationState, and the external hosts found in
-   * them.
-   */
+  /** Sets the networks that this speaker reports and the external hosts found in them. */
   setNetworkInfo(networkInfo: NodeNetworkInfo): void {
     if (isDeepStrictEqual(networkInfo, this.#networkInfo)) return
     // The controller delays allocations from a new pool until it reads that the pool has been probed.
@@ -131,16 +119,13 @@ export class ConfigurationStateReporter {
     this.#sync()
   }
 
-  /**
-   * Sets `status.openConnections` of the speaker's ConfigurationState, the number of connections that still pass
-   * through a drained node. Null removes the field.
-   */
+  /** Sets `status.openConnections`; null removes the field. */
   setOpenConnections(count: number | null): void {
     this.#openConnections = count
     this.#sync()
   }
 
-  /** Enables writes of the speaker's ConfigurationState. Must be called after the existing object has been read. */
+  /** Enables writes. Must be called after the existing object has been read. */
   start(): void {
     this.#isStarted = true
     this.#sync()

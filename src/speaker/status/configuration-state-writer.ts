@@ -12,19 +12,13 @@ type RateLimit = Pick<ClusterRateLimiter, 'waitForSlot'>
  */
 export class ConfigurationStateWriter {
   readonly #writer: StatusWriteQueue
-  /**
-   * The number of ConfigurationState writes so far, and the sequence number of the last urgent write (0 once it has
-   * been sent).
-   */
+  /** The number of writes so far, and the sequence number of the last urgent write (0 once it has been sent). */
   #count = 0
   #urgentNumber = 0
-  /** Releases the ConfigurationState write that is waiting for the rate limit. At most one write waits at a time. */
+  /** Releases the request that waits for the rate limit. There is at most one. */
   #release: () => void = () => {}
 
-  /**
-   * Creates the component that writes the speaker's ConfigurationState. `createWriter` returns an API writer whose
-   * requests wait for the given rate limit.
-   */
+  /** `createWriter` returns a writer whose requests wait for the given rate limit. */
   constructor(rateLimit: RateLimit, createWriter: (rateLimit: RateLimit) => StatusWriteQueue) {
     const waitForSlot = async () => {
       if (this.#urgentNumber > 0) return
@@ -33,10 +27,7 @@ export class ConfigurationStateWriter {
     this.#writer = createWriter({ waitForSlot })
   }
 
-  /**
-   * Replaces the ConfigurationState status that waits to be written. If `isUrgent`, the rate limit is lifted until this
-   * status or a later one is written.
-   */
+  /** Replaces the pending status. If `isUrgent`, the rate limit is lifted until this status or a later one is written. */
   write(write: StatusWrite, isUrgent: boolean): void {
     const number = ++this.#count
     if (isUrgent) {
@@ -48,7 +39,7 @@ export class ConfigurationStateWriter {
     })
   }
 
-  /** Drops the ConfigurationState writes that have not been sent to the API server yet. */
+  /** Drops the writes that have not been sent yet. */
   close(): void {
     this.#writer.close()
   }

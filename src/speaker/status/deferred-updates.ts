@@ -4,20 +4,17 @@ import { runInBackground } from '../../lib/background-task.ts'
 import { awaitWithTimeout, type Clock, sleep } from '../../lib/clock.ts'
 
 /**
- * Number of the speaker's deferred status updates that are applied per batch. The resulting 1,600 updates per second
- * need little CPU time and still far exceed the rate limit for API writes.
+ * Status updates applied per batch. The resulting 1,600 updates per second need little CPU time and still far exceed
+ * the write rate limit.
  */
 const BATCH_SIZE = 32
 const BATCH_INTERVAL_MS = 20
-/**
- * Maximum time for which status updates wait for the speaker to finish planning announcements, so that a speaker that
- * plans continuously still reports its status.
- */
+/** Maximum time to wait for planning to finish, so that a speaker that plans continuously still reports. */
 const MAX_WAIT_MS = 5000
 
 export type DeferredStatusUpdatesOptions<Value> = Readonly<{
   clock: Clock
-  /** Resolves when the speaker's announcements no longer need the CPU, so that deferred status updates can run. */
+  /** Resolves when announcements no longer need the CPU. */
   waitUntilIdle(): Promise<void>
   apply(service: string, value: Value): void
 }>
@@ -37,14 +34,14 @@ export class DeferredStatusUpdates<Value> {
   }
 
   /**
-   * Starts deferring the speaker's status updates. Before this call updates are applied immediately, because a starting
-   * speaker deletes the status objects that it has not set.
+   * Starts deferring. Before this call updates are applied immediately, because a starting speaker deletes the status
+   * objects that it has not set.
    */
   start(): void {
     this.#isDeferring = true
   }
 
-  /** Replaces the deferred status update that is pending for a Service (`namespace/name`). */
+  /** Replaces the pending value of the Service (`namespace/name`). */
   set(service: string, value: Value): void {
     if (!this.#isDeferring) return this.#options.apply(service, value)
     this.#pending.set(service, value)
@@ -53,12 +50,12 @@ export class DeferredStatusUpdates<Value> {
     runInBackground('applying status updates', this.#draining)
   }
 
-  /** Resolves when none of the speaker's deferred status updates is pending. */
+  /** Resolves when no update is pending. */
   async flushed(): Promise<void> {
     await this.#draining
   }
 
-  /** Drops the speaker's pending status updates and stops deferring new ones. */
+  /** Drops the pending updates and stops deferring. */
   close(): void {
     this.#isDeferring = false
     this.#pending.clear()

@@ -49,8 +49,8 @@ export class DrainStatusTracker {
   }
 
   /**
-   * Recomputes the status that shows what a drained node still announces; call it after all Services are planned.
-   * Returns null if nothing changed, and a null `result` when the drain has ended.
+   * Recomputes the drain status; call it after all Services are planned. Returns null if nothing changed, and a null
+   * `result` when the drain has ended.
    */
   update(cluster: ClusterState): Readonly<{ result: DrainResult | null }> | null {
     if (cluster.draining || !cluster.drained?.has(this.#node)) {
@@ -87,7 +87,7 @@ export class DrainStatusTracker {
     }
   }
 
-  /** Describes the Services that a drained node still announces, and why. Returns '' if there are none. */
+  /** Describes the Services that the node still announces and why. Returns '' if there are none. */
   #formatRemaining(): string {
     const [layer2, lastResortProtocols] = this.#hasMemberlist
       ? [[], ANNOUNCE_PROTOCOLS]

@@ -24,21 +24,18 @@ export type NotAnnouncedReporterOptions = Readonly<{
  * or a failover cause no status write.
  */
 export const NOT_ANNOUNCED_REPORT_DELAY_MS = 6000
-/** Debounce delay between planning a Service and checking why it is not announced, so that announcements go first. */
+/** Debounce delay between planning a Service and checking it, so that announcements go first. */
 const DEBOUNCE_MS = 1000
-/**
- * Number of Services that the speaker checks for a reason why they are not announced, before it yields to the event
- * loop.
- */
+/** Number of Services checked before yielding to the event loop. */
 const BATCH_SIZE = 32
 /**
- * Delay between the batches in which a speaker checks why Services are not announced. After a bulk change all speakers
- * do this work at once, and must leave CPU time for the API server and the controller.
+ * Delay between batches. After a bulk change all speakers do this work at once, and must leave CPU time for the API
+ * server and the controller.
  */
 const BATCH_INTERVAL_MS = 20
 /**
- * Additional delay between writes of the speaker's list of unannounced Services, per entry in the list. Each write
- * carries the whole list, so a long list is written less often.
+ * Additional delay between writes per published entry. Each write carries the whole list, so a long list is written
+ * less often.
  */
 const DELAY_PER_ENTRY_MS = 2
 
@@ -47,13 +44,11 @@ export class NotAnnouncedReporter {
   readonly #options: NotAnnouncedReporterOptions
   readonly #interner = new LastValueInterner<NotAnnouncedEntry>({ same: isDeepStrictEqual })
   /**
-   * The time at which each Service is due to be checked for a reason why it is not announced. A reason's age is
-   * measured from that time, so that a bulk change still results in one status write.
+   * Due time of each Service's check. A reason's age is measured from that time, so that a bulk change still results in
+   * one write.
    */
   readonly #planned = new Map<string, number>()
-  /**
-   * The reasons why Services are not announced that have not yet persisted long enough to be published, oldest first.
-   */
+  /** Reasons that have not persisted long enough yet, oldest first. */
   readonly #unconfirmed = new Map<string, Readonly<{ entry: NotAnnouncedEntry; sinceMs: number }>>()
   readonly #published = new Map<string, NotAnnouncedEntry>()
   #hasChanged = false
@@ -65,10 +60,7 @@ export class NotAnnouncedReporter {
     this.#options = options
   }
 
-  /**
-   * Schedules a check of whether any node announces the Service, and why not. Must be called whenever the Service was
-   * planned.
-   */
+  /** Schedules a check of the Service. Must be called whenever it was planned. */
   onServicePlanned(service: string): void {
     this.#planned.set(service, Math.ceil(this.#options.clock.monotonicMs()) + DEBOUNCE_MS)
     this.#schedule(DEBOUNCE_MS)

@@ -76,7 +76,7 @@ export function createServiceStatusClient<Content>(
   }
 }
 
-/** Reduces another node's ServiceL2Status or ServiceBGPStatus object to its name, namespace and labels. */
+/** Reduces another node's status object to its name, namespace and labels. */
 function toMetadataOnly(item: unknown, { group, version, kind }: ApiResource): KubeObject {
   const labels = Object.keys(asRecord(getNestedField(item, 'metadata', 'labels'))).map((key) => {
     return [key, getNestedString(item, 'metadata', 'labels', key)] as const

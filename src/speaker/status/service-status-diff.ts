@@ -83,10 +83,7 @@ function toDeleteAction({ name }: ServiceStatusObject<unknown>): ServiceStatusAc
   return { type: 'delete', name }
 }
 
-/**
- * Compares two Service status objects: those with a status sort first, then by name. Every reconcile therefore keeps
- * the same one of several duplicates.
- */
+/** Orders objects with a status first and then by name, so that every reconcile keeps the same object. */
 function compareCompleteFirst(a: ServiceStatusObject<unknown>, b: ServiceStatusObject<unknown>): number {
   return Number(b.status !== null) - Number(a.status !== null) || (a.name < b.name ? -1 : 1)
 }

@@ -13,19 +13,12 @@ import type { BgpPlan } from '../../plan/bgp.ts'
 export type ServiceStatusKind<Content> = Readonly<{
   resource: ApiResource
   generateName: string
-  /**
-   * Whether this kind of status object exists only once per Service, so that the node that writes it deletes those of
-   * other nodes.
-   */
+  /** Whether there is only one object per Service, so that the writing node deletes those of other nodes. */
   isOnePerService: boolean
-  /**
-   * Returns the status fields of a ServiceL2Status or ServiceBGPStatus, except those that identify the node and the
-   * Service.
-   */
+  /** Returns the status fields other than the node and the Service. */
   fields(content: Content): UnstructuredObject
   /**
-   * Parses the status fields of a ServiceL2Status or ServiceBGPStatus. An invalid name is read as '', which matches no
-   * real name, so the status is rewritten.
+   * Parses the status fields. An invalid name is read as '', which matches no real name, so the status is rewritten.
    */
   read(fields: UnstructuredObject): Content
   same(a: Content, b: Content): boolean
@@ -40,10 +33,7 @@ export class LastValueInterner<Answer> {
     this.#equality = equality
   }
 
-  /**
-   * Returns the previously seen Service status content if `content` equals it, so that both share one object in memory.
-   * Otherwise returns `content` itself.
-   */
+  /** Returns the previous value if `content` equals it, and otherwise `content` itself. */
   intern(content: Answer): Answer {
     if (this.#last === undefined || !this.#equality.same(this.#last, content)) this.#last = content
     return this.#last

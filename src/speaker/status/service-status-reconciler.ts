@@ -25,9 +25,7 @@ import { LastValueInterner, type ServiceStatusKind } from './service-status-kind
 export interface ServiceStatusClient<Answer> {
   /** Creates a status object for the Service, without a status, and returns its generated name. */
   create(service: string): Promise<string>
-  /**
-   * Writes the status of a ServiceL2Status or ServiceBGPStatus object. Returns false if the object no longer exists.
-   */
+  /** Writes the status of an object. Returns false if the object no longer exists. */
   write(service: string, name: string, content: Answer): Promise<boolean>
   delete(name: string): Promise<void>
   /** Lists the status objects of other nodes for one Service, or for all Services if `service` is null. */
@@ -47,36 +45,25 @@ export type ServiceStatusReconcilerOptions<Content> = Readonly<{
 
 const WORKERS = 8
 /**
- * Maximum number of API calls per sync of a Service's status object: enough to create the object and write its status.
- * A flapping Service must not occupy a worker indefinitely.
+ * Maximum number of API calls per sync of a Service: enough to create an object and write its status. A flapping
+ * Service must not occupy a worker indefinitely.
  */
 const MAX_ACTIONS_PER_SYNC = 2
-/**
- * Minimum interval between log lines about failed writes of ServiceL2Status or ServiceBGPStatus objects, across all
- * Services.
- */
+/** Minimum interval between log lines about failed writes, across all Services. */
 const ERROR_LOG_INTERVAL_MS = 60_000
-/**
- * Debounce delay for listing the Service status objects of other nodes, so that Services that this node takes over
- * together share one lookup.
- */
+/** Debounce delay for listing other nodes' objects, so that Services taken over together share one lookup. */
 const LOOKUP_DEBOUNCE_MS = 2000
-/**
- * Maximum number of Services whose status objects on other nodes are looked up with individual API requests. Above this
- * number, all objects are listed at once.
- */
+/** Maximum number of Services that are looked up individually. Above it, all objects are listed at once. */
 const MAX_INDIVIDUAL_LOOKUPS = 4
 
 /** Creates, updates and deletes this node's ServiceL2Status or ServiceBGPStatus objects. */
 export class ServiceStatusReconciler<Answer> {
   readonly #options: ServiceStatusReconcilerOptions<Answer>
   readonly #desired = new Map<string, Answer>()
-  /** The known ServiceL2Status or ServiceBGPStatus objects of this node, by Service key. */
+  /** Known status objects by Service key. */
   readonly #known = new Map<string, readonly ServiceStatusObject<Answer>[]>()
   readonly #queue: WorkQueue
-  /**
-   * Services for which the status objects that other nodes have written still have to be listed from the API server.
-   */
+  /** Services for which the objects of other nodes still have to be listed. */
   readonly #pendingLookups = new Set<string>()
   readonly #lookupQueue: WorkQueue
   readonly #interner: LastValueInterner<Answer>
@@ -100,8 +87,8 @@ export class ServiceStatusReconciler<Answer> {
   }
 
   /**
-   * Handles a watch event and returns whether it concerns the kind that this reconciler writes (ServiceL2Status or
-   * ServiceBGPStatus). Status objects of other nodes are ignored.
+   * Handles a watch event and returns whether it concerns this kind of status object. Objects of other nodes are
+   * ignored.
    */
   onEvent({ type, object }: ObjectWatchEvent): boolean {
     if (object.kind !== this.#options.statusKind.resource.kind) return false
@@ -110,18 +97,15 @@ export class ServiceStatusReconciler<Answer> {
   }
 
   /**
-   * Starts reconciling this node's ServiceL2Status or ServiceBGPStatus objects. Must be called after the existing
-   * objects have been listed. Objects that a previous process left for Services not yet passed to `set` are deleted.
+   * Starts reconciling. Must be called after the existing objects have been listed. Objects that a previous process
+   * left for Services not yet passed to `set` are deleted.
    */
   start(): void {
     this.#isStarted = true
     for (const service of new Set([...this.#desired.keys(), ...this.#known.keys()])) this.#queue.add(service)
   }
 
-  /**
-   * Sets the desired content of a Service's ServiceL2Status or ServiceBGPStatus, or null if this node does not announce
-   * the Service.
-   */
+  /** Sets the desired status content for a Service, or null if this node does not announce it. */
   set(service: string, content: Answer | null): void {
     if (content === null) {
       this.#pendingLookups.delete(service)
@@ -138,30 +122,25 @@ export class ServiceStatusReconciler<Answer> {
     if (this.#isStarted) this.#queue.add(service)
   }
 
-  /**
-   * Returns whether this node has a ServiceL2Status or ServiceBGPStatus object for the Service, even an outdated one.
-   */
+  /** Returns whether this node has a status object for the Service, even an outdated one. */
   has(service: string): boolean {
     return this.#known.get(service)?.some(({ node }) => node === this.#options.node) === true
   }
 
-  /** Stops all writes and lookups of ServiceL2Status or ServiceBGPStatus objects. */
+  /** Stops all status writes and lookups. */
   close(): void {
     this.#lookupTimer?.cancel()
     this.#lookupQueue.close()
     this.#queue.close()
   }
 
-  /** Resolves when no lookup or write of a ServiceL2Status or ServiceBGPStatus object is queued or running. */
+  /** Resolves when no lookup or status write is queued or running. */
   async waitUntilIdle(): Promise<void> {
     await this.#lookupQueue.idle()
     await this.#queue.idle()
   }
 
-  /**
-   * Logs a failed API request for a ServiceL2Status or ServiceBGPStatus that will be retried. Logs at most once a
-   * minute.
-   */
+  /** Logs a failure that will be retried, at most once a minute. */
   #logRetry(error: Error): void {
     const { clock, statusKind, log } = this.#options
     const nowMs = clock.monotonicMs()
@@ -188,7 +167,7 @@ export class ServiceStatusReconciler<Answer> {
     for (const service of services) this.#pendingLookups.delete(service)
   }
 
-  /** Records another node's status object for a Service, which must be deleted if this node announces the Service. */
+  /** Records another node's object, which must be deleted if this node announces the Service. */
   #recordRemoteObject(object: KubeObject): void {
     const parsed = parseL2OrBgpStatusObject(this.#options.statusKind, object)
     if (!parsed || parsed.status.node === this.#options.node || !this.#desired.has(parsed.service)) return
@@ -247,10 +226,7 @@ export class ServiceStatusReconciler<Answer> {
     if (this.#isStarted) this.#queue.add(service)
   }
 
-  /**
-   * Handles a ServiceL2Status or ServiceBGPStatus object without labels, which the watch event for a deletion may
-   * deliver.
-   */
+  /** Handles an object without labels, as the watch event for a deletion may deliver. */
   #recordUnlabeled(name: string, present: boolean): void {
     if (present) return
     for (const [service, statuses] of this.#known) {

@@ -23,17 +23,14 @@ export type StatusObjectCountLimiterOptions<Content> = Readonly<{
   /** Returns the nodes with a live speaker. */
   liveSpeakers(): ReadonlySet<string>
   /**
-   * Returns the number of Services that this node announces, including those not yet passed to `set`. Without this
-   * count, the limit on status objects is reached midway through a bulk change, and all earlier Services are
-   * re-evaluated in a single event loop iteration.
+   * Returns the number of Services that this node announces, including those not yet passed to `set`. Without it, the
+   * limit is reached midway through a bulk change, and all earlier Services are re-evaluated in a single event loop
+   * iteration.
    */
   countServices?(): number
-  /**
-   * Returns whether this node is the one that writes the Service's status object when only one announcing node per
-   * Service does so (sampling).
-   */
+  /** Returns whether this node is the Service's designated reporter when sampling is active. */
   isReporter(service: string): boolean
-  /** Returns whether this node has written a status object (ServiceL2Status or ServiceBGPStatus) for the Service. */
+  /** Returns whether this node has a status object for the Service. */
   isWritten(service: string): boolean
   /** Sets the content of this node's status object for the Service; null if it should have none. */
   publish(service: string, content: Content | null): void
@@ -47,10 +44,7 @@ export class StatusObjectCountLimiter<Answer> {
   readonly #contents = new Map<string, Answer>()
   /** Services for which this node writes a status object. */
   readonly #published = new Set<string>()
-  /**
-   * Expiry timers of the Service status objects that this node retains although another node is now responsible for
-   * reporting the Service.
-   */
+  /** Expiry timers of the status objects that are retained although another node is now their reporter. */
   readonly #retained = new Map<string, Timer>()
   #isSampling = false
 
@@ -59,10 +53,7 @@ export class StatusObjectCountLimiter<Answer> {
     this.#interner = new LastValueInterner(options.statusKind)
   }
 
-  /**
-   * Updates the content of a Service's ServiceL2Status or ServiceBGPStatus after the Service was planned. The content
-   * is null if this node does not announce it.
-   */
+  /** Updates the status content of a Service after it was planned; null if this node does not announce it. */
   set(service: string, content: Answer | null): void {
     if (content === null) this.#contents.delete(service)
     else this.#contents.set(service, this.#interner.intern(content))
@@ -70,9 +61,8 @@ export class StatusObjectCountLimiter<Answer> {
   }
 
   /**
-   * Turns status sampling on or off, for example after the number of speakers has changed. With sampling, only one
-   * announcing node per Service writes a status object. Returns true if the mode changed and all Services were
-   * re-evaluated.
+   * Turns sampling on or off, for example after the number of speakers has changed. Returns true if the mode changed
+   * and all Services were re-evaluated.
    */
   updateMode(): boolean {
     // Hysteresis, so that a node restart does not change the mode.

@@ -55,7 +55,7 @@ export type SpeakerStatusReporterOptions = Readonly<{
   node: string
   links: LinkMonitor
   excludeInterfaces: readonly InterfaceNamePattern[]
-  /** Returns the nodes with a live speaker, which share the rate limit for status writes to the API server. */
+  /** Returns the nodes with a live speaker, which share the write rate limit. */
   liveSpeakers(): ReadonlySet<string>
   /**
    * Returns whether this node reports the BGP announcement of the Service (`namespace/name`) on behalf of all nodes.
@@ -80,10 +80,7 @@ export type SpeakerStatusReporterOptions = Readonly<{
 
 /** Writes the speaker's status objects and Events to the API server. */
 export class SpeakerStatusReporter {
-  /**
-   * Receives the speaker's announcement plans and state changes, so that they can be reported in status objects and
-   * Events.
-   */
+  /** Receives the speaker's plans and state changes. */
   readonly observer: AnnounceDecisionObserver
   readonly #writer: StatusWriteQueue
   /** Writer for Events that a user is waiting for. It bypasses the rate limit, whose next slot may be minutes away. */
@@ -93,10 +90,7 @@ export class SpeakerStatusReporter {
   readonly #bgpStatuses: ServiceStatusReconciler<BgpStatusContent>
   readonly #announcements: AnnouncementReporter
   readonly #sampler: StatusObjectCountLimiter<BgpStatusContent>
-  /**
-   * Queue that defers the updates of the Services' BGP status. Electing the node that reports a Service needs the plans
-   * of other nodes, and computing them must not delay this node's routes.
-   */
+  /** Electing the reporter of a Service needs the plans of other nodes, which must not delay this node's routes. */
   readonly #bgpUpdates: DeferredStatusUpdates<BgpStatusContent | null>
   readonly #sessions: BgpSessionEventRecorder
   readonly #bfdEvents: BfdDownEventRecorder
@@ -280,10 +274,7 @@ export class SpeakerStatusReporter {
     this.#state.setFindings(findings, topic, fields)
   }
 
-  /**
-   * Sets the local IP networks that this speaker reports in its ConfigurationState, and the external hosts found in
-   * them.
-   */
+  /** Sets the networks that this speaker reports and the external hosts found in them. */
   setNetworkInfo(networkInfo: NodeNetworkInfo): void {
     this.#state.setNetworkInfo(networkInfo)
   }
@@ -325,24 +316,18 @@ export class SpeakerStatusReporter {
     else if (event.type !== 'renamed') this.#sessions[event.type](event.peer, event.reason)
   }
 
-  /**
-   * Notifies the speaker's status reporter of a memberlist change. Must be called when the other speakers or their
-   * published metadata change.
-   */
+  /** Must be called when the other speakers or their published metadata change. */
   onMembersChange(): void {
     this.#announcements.onRemoteSessionsChange()
   }
 
-  /**
-   * Updates the reported status of the BGP sessions. Must be called when the state or configuration of a session may
-   * have changed.
-   */
+  /** Must be called when the state or configuration of a BGP session may have changed. */
   onSessionsChange(): void {
     this.#sessionStates.requestSync()
     this.#bfdEvents.update(buildSessionStates(this.#peers).values())
   }
 
-  /** Stops all of the speaker's status writes to the API server, and the watches on its status objects. */
+  /** Stops all status writes and watches. */
   async stop(): Promise<void> {
     this.#announcements.close()
     this.#bgpUpdates.close()
@@ -373,8 +358,7 @@ function withRateLimit(api: KubeApi, rateLimiter: Pick<ClusterRateLimiter, 'wait
 }
 
 /**
- * Returns a getter that calls `read` again only when the node's list of network interfaces changes. The result is
- * cached because the getter is called for every Service.
+ * Returns a getter that recomputes `read` only when the list of links changes, because it is called for every Service.
  */
 function memoizeByLinks<T>(
   { links, excludeInterfaces }: SpeakerStatusReporterOptions,
