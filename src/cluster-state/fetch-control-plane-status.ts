@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fetches the status of one control-plane speaker, for the controller and the CLI. */
 import { get, type IncomingMessage } from 'node:http'
-import { CONTROL_PLANE_STATUS_PATH } from '../diagnostics/control-plane-status.ts'
+import { CONTROL_PLANE_STATUS_PATH, parseControlPlaneStatus } from '../diagnostics/control-plane-status.ts'
 import type { ControlPlaneObservation } from '../diagnostics/control-plane-summary.ts'
-import { parseControlPlaneStatus } from '../diagnostics/parse-control-plane-status.ts'
 import { getErrorCode } from '../lib/errors.ts'
 import { readStreamText } from '../lib/read-stream.ts'
 import { tryParseJson } from '../lib/unstructured.ts'

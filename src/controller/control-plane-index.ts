@@ -2,7 +2,7 @@
 /** Learns the VIPs of the API server from the control-plane speakers' Pods and from --control-plane-address. */
 import { isDeepStrictEqual } from 'node:util'
 import { MAX_CONTROL_PLANE_VIPS } from '../diagnostics/control-plane-report.ts'
-import { MAX_CONTROL_PLANE_NODES } from '../diagnostics/parse-control-plane-status.ts'
+import { MAX_CONTROL_PLANE_NODES } from '../diagnostics/control-plane-status.ts'
 import type { ControlPlaneAddress } from '../ipam/infrastructure-addresses.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { compareStrings } from '../lib/compare.ts'

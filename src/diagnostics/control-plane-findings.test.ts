@@ -4,12 +4,12 @@ import { test } from 'node:test'
 import { buildControlPlaneStatus, VIP } from '../../test/framework/builders/control-plane-objects.ts'
 import { diagnoseControlPlane } from './control-plane-findings.ts'
 import type { BackendState, ControlPlaneStatus } from './control-plane-status.ts'
+import { MAX_CONTROL_PLANE_NODES, parseControlPlaneStatus } from './control-plane-status.ts'
 import {
   type ControlPlaneObservation,
   formatControlPlaneHeadline,
   summarizeControlPlane,
 } from './control-plane-summary.ts'
-import { MAX_CONTROL_PLANE_NODES, parseControlPlaneStatus } from './parse-control-plane-status.ts'
 
 type Overrides = Partial<ControlPlaneStatus>
 const observe = (node: string, overrides: Overrides = {}) => ({

@@ -4,8 +4,8 @@ import type { ControlPlaneAddress } from '../ipam/infrastructure-addresses.ts'
 import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
+import { MAX_CONTROL_PLANE_NODES, parseControlPlaneStatus } from './control-plane-status.ts'
 import type { ControlPlaneObservation } from './control-plane-summary.ts'
-import { MAX_CONTROL_PLANE_NODES, parseControlPlaneStatus } from './parse-control-plane-status.ts'
 
 /** A cluster has one VIP, or two while its address changes. */
 export const MAX_CONTROL_PLANE_VIPS = 8

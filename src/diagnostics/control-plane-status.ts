@@ -3,6 +3,13 @@
  * Defines the status that each control-plane speaker serves as JSON on its metrics port. The controller collects it for
  * `status` and `doctor`, and `metallb control-plane status` reads it directly while the API server is down.
  */
+import * as v from 'valibot'
+import { MAX_CONTROL_PLANE_PEERS, MAX_CONTROL_PLANE_PORTS } from '../model/control-plane.ts'
+import { Address, boundedList, boundedText, Flag, Name, orElse, parseOrNull } from '../model/schema.ts'
+
+/** Nodes that are not in --peers can join too. */
+export const MAX_CONTROL_PLANE_NODES = 2 * MAX_CONTROL_PLANE_PEERS
+const MAX_VERSION_LENGTH = 64
 
 export const CONTROL_PLANE_STATUS_PATH = '/status'
 
@@ -56,29 +63,48 @@ export const CONTROL_PLANE_PROBLEM_CODES = [
 export type ControlPlaneProblemCode = (typeof CONTROL_PLANE_PROBLEM_CODES)[number]
 
 /** The message says what is wrong and what to do. */
-export type ControlPlaneProblem = Readonly<{ code: ControlPlaneProblemCode; message: string }>
+const Problem = v.object({ code: v.picklist(CONTROL_PLANE_PROBLEM_CODES), message: boundedText() })
+export type ControlPlaneProblem = Readonly<v.InferOutput<typeof Problem>>
 
-export type ControlPlaneBackend = Readonly<{
-  address: string
+const Backend = v.object({
+  address: Address,
   /** The name of the member at this address, or null if none is known. */
-  node: string | null
-  state: BackendState
+  node: orElse(Name, null),
+  state: orElse(v.picklist(BACKEND_STATES), 'Unknown'),
   /** Whether this node sends new connections to this backend. */
-  isSelected: boolean
-}>
+  isSelected: Flag,
+})
+export type ControlPlaneBackend = Readonly<v.InferOutput<typeof Backend>>
 
-export type ControlPlaneStatus = Readonly<{
-  version: string
-  node: string
+/** Lists are sorted, so that equal statuses have equal JSON. */
+export const ControlPlaneStatusSchema = v.object({
+  version: boundedText(MAX_VERSION_LENGTH),
+  node: Name,
   /** The VIP in canonical text form. */
-  address: string
+  address: Address,
   /** The ports as in --ports, such as `6443` or `8443:6443`. */
-  ports: readonly string[]
-  phase: ControlPlanePhase
+  ports: boundedList(v.pipe(v.string(), v.regex(/^\d{1,5}(?::\d{1,5})?$/)), MAX_CONTROL_PLANE_PORTS),
+  phase: v.picklist(CONTROL_PLANE_PHASES),
   /** The node that answers ARP or NDP for the VIP according to this node's election, or null if none is known. */
-  owner: string | null
+  owner: orElse(Name, null),
   /** The live members of the memberlist, including this node. */
-  members: readonly Readonly<{ node: string; address: string }>[]
-  backends: readonly ControlPlaneBackend[]
-  problems: readonly ControlPlaneProblem[]
-}>
+  members: boundedList(v.object({ node: Name, address: Address }), MAX_CONTROL_PLANE_NODES, compareAddresses),
+  backends: boundedList(Backend, MAX_CONTROL_PLANE_NODES, compareAddresses),
+  problems: v.pipe(
+    boundedList(Problem, MAX_CONTROL_PLANE_NODES),
+    v.transform((problems): readonly ControlPlaneProblem[] => problems.slice(0, CONTROL_PLANE_PROBLEM_CODES.length)),
+  ),
+})
+export type ControlPlaneStatus = Readonly<v.InferOutput<typeof ControlPlaneStatusSchema>>
+
+/**
+ * Returns the status in untrusted JSON, or null if it lacks a valid node, address or phase. Invalid and excess list
+ * items are dropped, and a backend state of a later version becomes `Unknown`.
+ */
+export function parseControlPlaneStatus(value: unknown): ControlPlaneStatus | null {
+  return parseOrNull(ControlPlaneStatusSchema, value)
+}
+
+function compareAddresses(a: Readonly<{ address: string }>, b: Readonly<{ address: string }>): number {
+  return a.address.length - b.address.length || Number(a.address > b.address) - Number(a.address < b.address)
+}

@@ -32,7 +32,11 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** Maps a directory of src/ to additional directories from which it may import only types. */
-const MAY_IMPORT_TYPES: Readonly<Record<string, readonly string[]>> = { model: PROTOCOLS, plan: PROTOCOLS }
+const MAY_IMPORT_TYPES: Readonly<Record<string, readonly string[]>> = {
+  model: PROTOCOLS,
+  plan: PROTOCOLS,
+  kube: ['model'],
+}
 
 /** The only file outside src/ that src/ may import, because it holds the version. */
 const PACKAGE_JSON = 'package.json'
@@ -40,7 +44,7 @@ const PACKAGE_JSON = 'package.json'
 /** Runtime dependencies. Development dependencies are not included in the container image. */
 const DEPENDENCIES: ReadonlySet<string> = new Set(Object.keys(manifest.dependencies))
 
-/** Libraries that only the CLI may import, because every daemon would pay for them in memory (decision 0027). */
+/** Libraries of which only the CLI may import more than types, because every daemon would pay for them in memory (decision 0027). */
 const CLI_LIBRARIES: ReadonlySet<string> = new Set([
   'commander',
   '@kubernetes/client-node',
@@ -88,7 +92,8 @@ function checkImport(path: string, { specifier, typeOnly }: Import): string | un
   if (specifier === '' && path === SANDBOX_ENTRY) return undefined
   if (specifier === '')
     return 'an import must name its module in quotes, because tools cannot resolve a computed import'
-  if (!specifier.startsWith('.')) return from === undefined ? undefined : checkPackageImport(specifier, from)
+  if (!specifier.startsWith('.'))
+    return from === undefined ? undefined : checkPackageImport({ specifier, typeOnly }, from)
   const target = posix.join(posix.dirname(path), specifier)
   const to = getTopLevelDir(target)
   if (from === undefined) {
@@ -108,10 +113,10 @@ function checkImport(path: string, { specifier, typeOnly }: Import): string | un
   return `imports ${target}, but src/${from} may import from: ${allowedList}`
 }
 
-function checkPackageImport(specifier: string, from: string): string | undefined {
+function checkPackageImport({ specifier, typeOnly }: Import, from: string): string | undefined {
   if (specifier.startsWith('node:')) return undefined
   const name = specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/')
-  if (CLI_LIBRARIES.has(name) && from !== 'cli') return `imports ${name}, which only src/cli may import`
+  if (CLI_LIBRARIES.has(name) && from !== 'cli' && !typeOnly) return `imports ${name}, which only src/cli may import`
   return DEPENDENCIES.has(name) ? undefined : `imports ${name}, which is not listed under dependencies in package.json`
 }
 

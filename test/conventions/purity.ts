@@ -27,10 +27,10 @@ const PURE_FILES = [
   'sorted-map.ts',
 ]
 /**
- * Node.js modules that pure code may import. Hashes and checksums are pure; the random functions are rejected
+ * Modules that pure code may import. Hashes and checksums are pure; the random functions are rejected
  * separately.
  */
-const PURE_MODULES = new Set(['node:assert/strict', 'node:crypto', 'node:util', 'node:zlib'])
+const PURE_MODULES = new Set(['node:assert/strict', 'node:crypto', 'node:util', 'node:zlib', 'valibot'])
 const IMPURE =
   /\b(?:Date\.now|new Date\(\)|Math\.random|performance\.now|setTimeout|setInterval|setImmediate|queueMicrotask|process\.|random(?:Bytes|Int|UUID)\b)/g
 

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The types of API objects as the local API server sends them, which has validated them against their schemas. */
+import type { V1ObjectMeta } from '@kubernetes/client-node'
+
+/**
+ * The JSON form of a model of `@kubernetes/client-node`. The library converts timestamps to Dates, and renames fields
+ * such as `from` to `_from`.
+ */
+export type Json<T> = T extends Date
+  ? string
+  : T extends readonly (infer Item)[]
+    ? readonly Json<Item>[]
+    : T extends object
+      ? { readonly [Key in keyof T as Key extends `_${infer Name}` ? Name : Key]: Json<T[Key]> }
+      : T
+
+/** An object of one of our CRDs. */
+export type CustomResource<Spec, Status = never> = Readonly<{
+  apiVersion?: string
+  kind?: string
+  metadata?: Json<V1ObjectMeta>
+  spec?: Spec
+  status?: Status
+}>

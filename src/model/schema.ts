@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Building blocks for the schemas of what another process has written. That process may be compromised or have another
+ * version, so sizes are bounded, and a missing field counts as an invalid one.
+ */
+import * as v from 'valibot'
+import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+
+export type Schema<T> = v.GenericSchema<unknown, T>
+
+/** Returns a schema whose output is the result of `parse`, which gets null for a missing field and rejects with undefined. */
+export function parsedBy<T>(parse: (value: unknown) => T | undefined) {
+  return v.pipe(
+    v.optional(v.unknown(), null),
+    v.rawTransform<unknown, T>(({ dataset, addIssue, NEVER }) => {
+      const parsed = parse(dataset.value)
+      if (parsed !== undefined) return parsed
+      addIssue()
+      return NEVER
+    }),
+  )
+}
+
+/** Returns the parsed value, or null if it is invalid. */
+export function parseOrNull<T>(schema: Schema<T>, value: unknown): T | null {
+  const result = v.safeParse(schema, value, { abortEarly: true })
+  return result.success ? result.output : null
+}
+
+/** Returns a schema that yields `fallback` for a missing or invalid value. */
+export function orElse<T, const Fallback>(schema: Schema<T>, fallback: Fallback) {
+  return parsedBy<T | Fallback>((value) => parseOrNull(schema, value) ?? fallback)
+}
+
+/** Returns a schema that reads the first `maxItems` items of a list and drops the invalid ones. Anything else is empty. */
+export function boundedList<T>(item: Schema<T>, maxItems: number, compare?: (a: NoInfer<T>, b: NoInfer<T>) => number) {
+  return parsedBy((value): readonly T[] => {
+    const items = (Array.isArray(value) ? value : []).slice(0, maxItems).map((one) => parseOrNull(item, one))
+    const valid = items.filter((one) => one !== null)
+    return compare ? valid.toSorted(compare) : valid
+  })
+}
+
+/** Returns a schema for one line of text that is safe to print, of at most 1,000 characters. Anything else is ''. */
+export function boundedText(maxLength?: number) {
+  return parsedBy((value) => (typeof value === 'string' ? sanitizeStatusMessage(value.slice(0, maxLength)) : ''))
+}
+
+/** False unless it is true. */
+export const Flag = parsedBy((value) => value === true)
+
+/** The name of an object, or `namespace/name`. */
+export const Name = parsedBy((value) => parseObjectNameList([value], 1)[0])
+
+/** An IP address, in canonical text form. */
+export const Address = parsedBy((value) => {
+  const ip = typeof value === 'string' ? parseIp(value) : undefined
+  return ip ? formatIp(ip) : undefined
+})
