@@ -3,18 +3,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import { listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
 import type { AdmissionDecision, AdmissionDenial, AdmissionRequest } from '../kube/admission-review.ts'
-import { type KubeApi, KubeError, type KubeRequest } from '../kube/api.ts'
-import {
-  type ApiResource,
-  BFD_PROFILES,
-  BGP_PEERS,
-  buildResourcePath,
-  COMMUNITIES,
-  NODES,
-  PODS,
-  SECRETS,
-} from '../kube/api-resources.ts'
-import { iterateListPages } from '../kube/list.ts'
+import { type KubeApi, KubeError } from '../kube/api.ts'
+import { type ApiResource, BFD_PROFILES, BGP_PEERS, COMMUNITIES, NODES, PODS, SECRETS } from '../kube/api-resources.ts'
+import { iterateListPages } from '../kube/objects.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { formatProblem } from '../lib/config-problem.ts'
@@ -122,7 +113,7 @@ function replacesOrIsReplaced(object: KubeObject, existing: readonly KubeObject[
 }
 
 /** The resources that an object may reference before they exist, keyed by problem code. */
-const REFERENCED_RESOURCES: ReadonlyMap<string, ApiResource> = new Map([
+const REFERENCED_RESOURCES: ReadonlyMap<string, ApiResource> = new Map<string, ApiResource>([
   ['unknownBfdProfile', BFD_PROFILES],
   ['unknownSecret', SECRETS],
   ['unknownCommunity', COMMUNITIES],
@@ -247,15 +238,14 @@ export async function listFromApiServer(
   namespace: string,
 ): Promise<KubeObject[]> {
   const trimmer = new ObjectTrimmer(resource)
-  const path = buildResourcePath(resource, namespace === '' ? {} : { namespace })
   // Skip Helm releases, which are Secrets of about 100 kB each.
   const selector = resource === SECRETS ? { fieldSelector: 'type!=helm.sh/release.v1' } : {}
-  const request = (): KubeRequest => {
+  const getOptions = () => {
     const timeoutMs = Math.max(1, Math.min(REQUEST_TIMEOUT_MS, deadlineMs - performance.now()))
-    return { method: 'GET', path, query: { limit: String(LIST_PAGE_SIZE), ...selector }, timeoutMs }
+    return { namespace: namespace || undefined, query: { limit: String(LIST_PAGE_SIZE), ...selector }, timeoutMs }
   }
   const objects: KubeObject[] = []
-  for await (const page of iterateListPages(api, request))
+  for await (const page of iterateListPages(api, resource, getOptions))
     objects.push(...page.flatMap((item) => trimmer.trim(item) ?? []))
   return objects
 }

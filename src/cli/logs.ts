@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `logs`, which merges what all Pods of the installation logged about one Service or address. */
 import { type KubeApi, KubeError } from '../kube/api.ts'
-import { buildResourcePath, PODS } from '../kube/api-resources.ts'
+import { PODS } from '../kube/api-resources.ts'
+import { listObjects, streamPodLog } from '../kube/objects.ts'
 import { formatPluralizedCount } from '../lib/plural.ts'
 import { getNestedField, getNestedList, getNestedString, isRecord, tryParseJson } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
-import { listObjects } from './cluster/objects.ts'
 import type { CommandContext } from './command-context.ts'
 import { createUsageError, EXIT_CODE } from './exit-codes-and-output.ts'
 import { joinKindAndName, parseNamespacedName, SERVICE_KIND_NAMES } from './object-arguments.ts'
@@ -82,7 +82,6 @@ async function readMatchingEntries(
   { namespace, pod, name }: Container,
   { subject, since = 0, tail = -1, previous }: LogsOptions & Readonly<{ subject: string }>,
 ): Promise<readonly LogEntry[]> {
-  const path = buildResourcePath(PODS, { namespace, name: pod, subresource: 'log' })
   const query = {
     container: name,
     ...(since > 0 && { sinceSeconds: String(Math.ceil(since / 1000)) }),
@@ -90,7 +89,7 @@ async function readMatchingEntries(
     ...(previous && { previous: 'true' }),
   }
   const entries: LogEntry[] = []
-  for await (const line of splitLines(api.stream({ method: 'GET', path, query }))) {
+  for await (const line of splitLines(streamPodLog(api, { namespace, name: pod, query }))) {
     const record = line.includes(subject) ? tryParseJson(line) : null
     if (!isRecord(record) || !hasValue(record, subject)) continue
     const getField = (key: string): string => getNestedString(record, key).slice(0, MAX_MESSAGE_CHARS)

@@ -8,12 +8,13 @@
 import { SPEAKER_POD_LABEL_SELECTORS } from '../daemon/speaker-pods.ts'
 import { formatRemediation, type Remediation } from '../diagnostics/finding.ts'
 import type { KubeApi } from '../kube/api.ts'
-import { buildResourcePath, EVENTS, PODS } from '../kube/api-resources.ts'
+import { type ApiResource, EVENTS, PODS } from '../kube/api-resources.ts'
+import { listPage } from '../kube/objects.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { EventWrite } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import { getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { getNestedString } from '../lib/unstructured.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 
 /** Time for which the result is cached, because thousands of Services can become unannounced at once. */
@@ -83,20 +84,20 @@ export class PodSecurityCheck {
   async #find(): Promise<PodCreationFailure | null> {
     if (await this.#hasSpeaker()) return null
     const query = { fieldSelector: 'reason=FailedCreate,involvedObject.kind=DaemonSet' }
-    const events = getNestedList(await this.#list(EVENTS, query), 'items')
+    const events = await this.#list(EVENTS, query)
     return findSpeakerCreationFailure(events, this.#options.namespace)
   }
 
   async #hasSpeaker(): Promise<boolean> {
     for (const labelSelector of SPEAKER_POD_LABEL_SELECTORS) {
-      if (getNestedList(await this.#list(PODS, { labelSelector, limit: '1' }), 'items').length > 0) return true
+      if ((await this.#list(PODS, { labelSelector, limit: '1' })).length > 0) return true
     }
     return false
   }
 
-  #list(resource: typeof PODS, query: Readonly<Record<string, string>>): Promise<unknown> {
+  async #list<T>(resource: ApiResource<T>, query: Readonly<Record<string, string>>): Promise<readonly T[]> {
     const { api, namespace } = this.#options
-    return api.request({ method: 'GET', path: buildResourcePath(resource, { namespace }), query })
+    return (await listPage(api, resource, { namespace, query })).items
   }
 }
 

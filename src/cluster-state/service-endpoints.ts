@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fetches the endpoints of one Service on demand. */
 import type { KubeApi } from '../kube/api.ts'
-import { buildResourcePath, ENDPOINT_SLICES } from '../kube/api-resources.ts'
-import { getNestedField, getNestedList } from '../lib/unstructured.ts'
+import { ENDPOINT_SLICES } from '../kube/api-resources.ts'
+import { listPage } from '../kube/objects.ts'
+import { getNestedField } from '../lib/unstructured.ts'
 import { type Endpoint, parseEndpointSlice } from '../model/endpoint-slice.ts'
 import type { Service } from '../model/service.ts'
 
@@ -13,10 +14,9 @@ export async function fetchServiceEndpoints(
   api: Pick<KubeApi, 'request'>,
   service: Pick<Service, 'namespace' | 'name'>,
 ): Promise<readonly Endpoint[]> {
-  const path = buildResourcePath(ENDPOINT_SLICES, { namespace: service.namespace })
   const query = { labelSelector: `${SERVICE_LABEL}=${service.name}` }
-  const response = await api.request({ method: 'GET', path, query })
-  return getNestedList(response, 'items').flatMap((slice) => parseSliceEndpoints(slice, service))
+  const { items } = await listPage(api, ENDPOINT_SLICES, { namespace: service.namespace, query })
+  return items.flatMap((slice) => parseSliceEndpoints(slice, service))
 }
 
 /**

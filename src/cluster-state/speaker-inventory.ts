@@ -9,7 +9,7 @@ import {
   type SpeakerFindingCode,
 } from '../diagnostics/speaker-finding-codes.ts'
 import type { KubeApi } from '../kube/api.ts'
-import { type ApiResource, buildResourcePath, CONFIGURATION_STATES, PODS } from '../kube/api-resources.ts'
+import { type ApiResource, CONFIGURATION_STATES, PODS } from '../kube/api-resources.ts'
 import { listAllObjects } from '../kube/list.ts'
 import type { Clock } from '../lib/clock.ts'
 import { TimeSlicer } from '../lib/time-slicer.ts'
@@ -121,7 +121,8 @@ export class SpeakerInventory {
       api,
       slicer: this.#slicer,
       signal: new AbortController().signal, // Closing the API client aborts the request.
-      path: buildResourcePath(resource, { namespace }),
+      resource,
+      namespace,
       query: {},
       transform(object) {
         read(object)

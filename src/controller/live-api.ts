@@ -9,8 +9,9 @@ import { request as sendHttpsRequest } from 'node:https'
 import { getLeaderPodName } from '../daemon/self-pod.ts'
 import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../daemon/speaker-pods.ts'
 import { TrafficRateSum } from '../diagnostics/traffic-rates.ts'
-import { ignoreNotFound, type KubeApi } from '../kube/api.ts'
-import { buildResourcePath, PODS } from '../kube/api-resources.ts'
+import type { KubeApi } from '../kube/api.ts'
+import { PODS } from '../kube/api-resources.ts'
+import { getObject, listPage } from '../kube/objects.ts'
 import { getErrorMessage } from '../lib/errors.ts'
 import { readStreamText } from '../lib/read-stream.ts'
 import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../lib/unstructured.ts'
@@ -77,7 +78,7 @@ export function createControllerLiveApi(options: ControllerLiveApiOptions): Live
     const isFinalHop = options.isLeader() || getHeader(request, RELAYED_HEADER) !== ''
     const name = isFinalHop ? null : getLeaderPodName(options.leader())
     if (name === null) return await serveAdminEndpoint(endpoints, endpoint, url)
-    const pod = await ignoreNotFound(api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace, name }) }))
+    const pod = await getObject(api, PODS, { namespace, name })
     const token = getHeader(request, TOKEN_HEADER)
     const result = await relayToPod(pod, { url, token, timeoutMs: LEADER_TIMEOUT_MS })
     return buildRelayResponse(`the leading controller ${name}`, result)
@@ -120,8 +121,8 @@ function buildRelayResponse(target: string, result: RelayResult): HttpResponse {
 
 async function findSpeakerPod({ api, namespace }: ControllerLiveApiOptions, node: string): Promise<unknown> {
   const query = { labelSelector: OWN_SPEAKER_LABEL_SELECTOR, fieldSelector: `spec.nodeName=${node}` }
-  const list = await api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace }), query })
-  return getNestedList(list, 'items').find((pod) => isDaemonSetPod(pod) && isSpeakerContainerRunning(pod)) ?? null
+  const { items } = await listPage(api, PODS, { namespace, query })
+  return items.find((pod) => isDaemonSetPod(pod) && isSpeakerContainerRunning(pod)) ?? null
 }
 
 /** Sends a request to the HTTPS port of a Pod. Does not throw. */

@@ -5,8 +5,9 @@ import { RetryErrorLogger } from '../daemon/retry-error-logger.ts'
 import { type ControlPlaneAddress, isDeniedAsVip } from '../ipam/infrastructure-addresses.ts'
 import { ReservedAddressOwnerCache } from '../ipam/reserved-address-owners.ts'
 import { getStatusAddresses, ServiceAddressIndex } from '../ipam/service-address-index.ts'
-import { APPLY_PATCH_CONTENT_TYPE, hasKubeErrorCode } from '../kube/api.ts'
-import { buildResourcePath, CONFIG_MAPS } from '../kube/api-resources.ts'
+import { hasKubeErrorCode } from '../kube/api.ts'
+import { CONFIG_MAPS } from '../kube/api-resources.ts'
+import { applyObject } from '../kube/objects.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { type KubeObject, type ObjectWatchEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
@@ -193,18 +194,13 @@ export class OtherClassAddressApprover {
     const approvals = this.#selectApprovals(stored)
     if (!object || approvals.symmetricDifference(stored).size > 0) {
       // The resourceVersion precondition prevents a former leader from overwriting a newer list.
-      const metadata = {
-        name: APPROVED_ADDRESSES_CONFIG_MAP,
-        namespace,
-        resourceVersion: object?.metadata.resourceVersion,
-      }
+      const metadata = { resourceVersion: object?.metadata.resourceVersion }
       try {
-        await api.request({
-          method: 'PATCH',
-          path: buildResourcePath(CONFIG_MAPS, metadata),
-          query: { fieldManager: 'metallb-controller', force: 'true' },
-          contentType: APPLY_PATCH_CONTENT_TYPE,
-          body: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: formatApprovedAddressesData(approvals) },
+        await applyObject(api, CONFIG_MAPS, {
+          namespace,
+          name: APPROVED_ADDRESSES_CONFIG_MAP,
+          fieldManager: 'metallb-controller',
+          object: { metadata, data: formatApprovedAddressesData(approvals) },
         })
         this.#errorLog.reset()
       } catch (error) {

@@ -12,8 +12,9 @@ import {
   type AccessReport,
   buildAccessFindings,
 } from '../diagnostics/access-problems.ts'
-import { hasKubeErrorCode, type KubeApi, KubeError, MERGE_PATCH_CONTENT_TYPE } from '../kube/api.ts'
-import { buildResourcePath, CONFIGURATION_STATES, EVENTS } from '../kube/api-resources.ts'
+import { hasKubeErrorCode, type KubeApi, KubeError } from '../kube/api.ts'
+import { CONFIGURATION_STATES, EVENTS } from '../kube/api-resources.ts'
+import { createObject, patchObject } from '../kube/objects.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
 
@@ -79,12 +80,11 @@ export class AccessEventWriter {
       lastTimestamp: `${new Date(clock.wallMs()).toISOString().slice(0, 19)}Z`,
     }
     try {
-      const path = buildResourcePath(EVENTS, { namespace, name })
-      await api.request({ method: 'PATCH', path, contentType: MERGE_PATCH_CONTENT_TYPE, body })
+      await patchObject(api, EVENTS, { namespace, name, patch: body })
     } catch (thrown) {
       if (!hasKubeErrorCode(thrown, 'notFound', 'forbidden')) throw thrown
       const created = { ...body, count: 1, firstTimestamp: body.lastTimestamp }
-      await api.request({ method: 'POST', path: buildResourcePath(EVENTS, { namespace }), body: created })
+      await createObject(api, EVENTS, { namespace, object: created })
     }
   }
 }

@@ -6,16 +6,16 @@
 import { type KubeApi, KubeError } from '../kube/api.ts'
 import {
   type ApiResource,
-  buildResourcePath,
   CONFIG_RESOURCES,
   CUSTOM_RESOURCE_DEFINITIONS,
   GLOBAL_SERVICES,
   IP_ADDRESS_POOLS,
   NAMESPACES,
 } from '../kube/api-resources.ts'
+import { getRequiredObject } from '../kube/objects.ts'
 import { computeRetryDelayMs } from '../kube/retry-backoff.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
-import { getNestedString } from '../lib/unstructured.ts'
+import type { CustomResource } from '../lib/kube-json.ts'
 
 export type CrdPresenceOptions = Readonly<{
   api: KubeApi
@@ -32,7 +32,11 @@ export type CrdPresenceOptions = Readonly<{
 export type CascadingDeletionCauseLookup = (kind: string, createdAt: string) => string | null
 
 /** A CRD or namespace whose deletion cascades to configuration objects. */
-type Dependency = Readonly<{ description: string; path: string }>
+type Dependency = Readonly<{
+  description: string
+  resource: ApiResource<CustomResource<unknown, unknown>>
+  name: string
+}>
 /**
  * The observed state of a CRD or namespace. `reason` describes why it is no longer usable, or is null if it is intact.
  */
@@ -80,7 +84,8 @@ export class CrdPresenceChecker {
     this.#options = options
     this.#namespaceDependency = {
       description: `the namespace ${namespace}`,
-      path: buildResourcePath(NAMESPACES, { name: namespace }),
+      resource: NAMESPACES,
+      name: namespace,
     }
   }
 
@@ -129,16 +134,15 @@ export class CrdPresenceChecker {
     return true
   }
 
-  async #read({ description, path }: Dependency): Promise<DependencyState> {
+  async #read({ description, resource, name }: Dependency): Promise<DependencyState> {
     const { api, clock, signal } = this.#options
     for (let failures = 1; !signal.aborted; failures++) {
       try {
-        const object = await api.request({ method: 'GET', path, signal })
-        const isTerminating = getNestedString(object, 'metadata', 'deletionTimestamp') !== ''
+        const { metadata } = await getRequiredObject(api, resource, { name, signal })
         return {
           description,
-          reason: isTerminating ? 'is being deleted' : null,
-          creationTimestamp: getNestedString(object, 'metadata', 'creationTimestamp'),
+          reason: metadata?.deletionTimestamp ? 'is being deleted' : null,
+          creationTimestamp: metadata?.creationTimestamp ?? '',
         }
       } catch (error) {
         if (!(error instanceof KubeError)) throw error
@@ -162,5 +166,5 @@ function getDeletionCause(state: DependencyState | undefined, createdAt: string)
 
 function buildCrdDependency({ plural, group }: ApiResource): Dependency {
   const name = `${plural}.${group}`
-  return { description: `the CRD ${name}`, path: buildResourcePath(CUSTOM_RESOURCE_DEFINITIONS, { name }) }
+  return { description: `the CRD ${name}`, resource: CUSTOM_RESOURCE_DEFINITIONS, name }
 }

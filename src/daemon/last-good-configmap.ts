@@ -5,10 +5,10 @@
  */
 import { promisify } from 'node:util'
 import { gunzip, gzip } from 'node:zlib'
-import { APPLY_PATCH_CONTENT_TYPE, ignoreNotFound, type KubeApi } from '../kube/api.ts'
-import { buildResourcePath, CONFIG_MAPS } from '../kube/api-resources.ts'
+import type { KubeApi } from '../kube/api.ts'
+import { CONFIG_MAPS } from '../kube/api-resources.ts'
+import { applyObject, getObject } from '../kube/objects.ts'
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
-import { getNestedString } from '../lib/unstructured.ts'
 
 export type KubeApiWithNamespace = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>
 
@@ -32,13 +32,15 @@ export async function readLastGoodConfigMap(
   { api, namespace }: KubeApiWithNamespace,
   timeoutMs?: number,
 ): Promise<string | null> {
-  const path = buildResourcePath(CONFIG_MAPS, { namespace, name: LAST_GOOD_CONFIG_MAP })
-  const configMap = await ignoreNotFound(
-    api.request({ method: 'GET', path, ...(timeoutMs === undefined ? {} : { timeoutMs }) }),
-  )
+  const name = LAST_GOOD_CONFIG_MAP
+  const configMap = await getObject(api, CONFIG_MAPS, {
+    namespace,
+    name,
+    ...(timeoutMs !== undefined && { timeoutMs }),
+  })
   if (configMap === null) return null
   try {
-    const bytes = Buffer.from(getNestedString(configMap, 'binaryData', DATA_KEY), 'base64')
+    const bytes = Buffer.from(configMap.binaryData?.[DATA_KEY] ?? '', 'base64')
     return (await promisify(gunzip)(bytes, { maxOutputLength: MAX_DECOMPRESSED_BYTES })).toString()
   } catch (error) {
     const message = `the ConfigMap ${LAST_GOOD_CONFIG_MAP} cannot be read: ${getErrorMessage(error)}`
@@ -52,11 +54,10 @@ export async function readLastGoodConfigMap(
  */
 export async function writeLastGoodConfigMap({ api, namespace }: KubeApiWithNamespace, text: string): Promise<void> {
   const binaryData = { [DATA_KEY]: (await promisify(gzip)(text)).toString('base64') }
-  await api.request({
-    method: 'PATCH',
-    path: buildResourcePath(CONFIG_MAPS, { namespace, name: LAST_GOOD_CONFIG_MAP }),
-    query: { fieldManager: 'metallb-controller', force: 'true' },
-    contentType: APPLY_PATCH_CONTENT_TYPE,
-    body: { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: LAST_GOOD_CONFIG_MAP, namespace }, binaryData },
+  await applyObject(api, CONFIG_MAPS, {
+    namespace,
+    name: LAST_GOOD_CONFIG_MAP,
+    fieldManager: 'metallb-controller',
+    object: { binaryData },
   })
 }

@@ -7,9 +7,9 @@
  * The Lease of the fleet controllers is not used for this, because every renewal would be sent to every speaker and
  * written to its on-disk copy of the watched objects.
  */
-import { APPLY_PATCH_CONTENT_TYPE } from '../kube/api.ts'
-import { buildResourcePath, CONFIG_MAPS } from '../kube/api-resources.ts'
+import { CONFIG_MAPS } from '../kube/api-resources.ts'
 import type { WatchedResource } from '../kube/informer-set.ts'
+import { applyObject } from '../kube/objects.ts'
 import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import { getNestedString } from '../lib/unstructured.ts'
 import type { KubeApiWithNamespace } from './last-good-configmap.ts'
@@ -51,13 +51,11 @@ export async function writePermitIssuer(
   issuer: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const metadata = { name: PERMIT_ISSUER_CONFIG_MAP, namespace }
-  await api.request({
-    method: 'PATCH',
-    path: buildResourcePath(CONFIG_MAPS, metadata),
-    query: { fieldManager: 'metallb-fleet', force: 'true' },
-    contentType: APPLY_PATCH_CONTENT_TYPE,
-    body: { apiVersion: 'v1', kind: CONFIG_MAPS.kind, metadata, data: { issuer } },
+  await applyObject(api, CONFIG_MAPS, {
+    namespace,
+    name: PERMIT_ISSUER_CONFIG_MAP,
+    fieldManager: 'metallb-fleet',
+    object: { data: { issuer } },
     signal,
   })
 }

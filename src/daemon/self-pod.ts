@@ -6,13 +6,14 @@
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { type KubeApi, KubeError } from '../kube/api.ts'
-import { buildResourcePath, PODS } from '../kube/api-resources.ts'
+import { PODS } from '../kube/api-resources.ts'
 import type { LeaseCandidate } from '../kube/leader-election-fsm.ts'
+import { getRequiredObject, listPage } from '../kube/objects.ts'
 import { computeRetryDelayMs } from '../kube/retry-backoff.ts'
 import type { OwnerReference } from '../kube/status-writer.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
-import { getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { getNestedString } from '../lib/unstructured.ts'
 import { isSpeakerPod } from './speaker-pods.ts'
 
 export type SelfPodOptions = Readonly<{
@@ -86,7 +87,7 @@ const POD_NOT_FOUND_MESSAGE =
   'the Pod of this process was not found, so objects written here will not be deleted with it'
 
 function getPod({ api, namespace, podName: name }: SelfPodOptions, signal: AbortSignal): Promise<unknown> {
-  return api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace, name }), signal })
+  return getRequiredObject(api, PODS, { namespace, name, signal })
 }
 
 /**
@@ -96,11 +97,11 @@ function getPod({ api, namespace, podName: name }: SelfPodOptions, signal: Abort
 async function searchPod({ api, namespace, search }: SelfPodOptions, signal: AbortSignal): Promise<unknown> {
   const labelSelector = search?.labels ?? ''
   const query = { fieldSelector: `spec.nodeName=${search?.node}`, ...(labelSelector !== '' && { labelSelector }) }
-  const response = await api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace }), query, signal })
-  const running = getNestedList(response, 'items').filter((pod) => {
-    const hasEnded = ['Failed', 'Succeeded'].includes(getNestedString(pod, 'status', 'phase'))
+  const { items } = await listPage(api, PODS, { namespace, query, signal })
+  const running = items.filter((pod) => {
+    const hasEnded = pod.status?.phase === 'Failed' || pod.status?.phase === 'Succeeded'
     const isMatch = labelSelector !== '' || isSpeakerPod(pod)
-    return isMatch && !hasEnded && getNestedString(pod, 'metadata', 'deletionTimestamp') === ''
+    return isMatch && !hasEnded && !pod.metadata?.deletionTimestamp
   })
   return running.length === 1 ? running[0] : null
 }

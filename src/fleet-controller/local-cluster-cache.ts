@@ -9,13 +9,13 @@ import { buildLocalServiceSummary, countServingEndpoints } from '../fleet/local-
 import type { LocalServiceSummary, MemberProblem } from '../fleet/member-problems.ts'
 import { extractLocalNetworks, findProtectedNetworks, type ProtectedNetwork } from '../fleet/protected-networks.ts'
 import type { KubeApi } from '../kube/api.ts'
-import { type ApiResource, buildResourcePath, ENDPOINT_SLICES, SERVICES } from '../kube/api-resources.ts'
+import { type ApiResource, ENDPOINT_SLICES, SERVICES } from '../kube/api-resources.ts'
+import { listPage } from '../kube/objects.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
 import { setEvictingOldest } from '../lib/bounded-map.ts'
 import type { Clock } from '../lib/clock.ts'
 import { getObjectKey, type KubeObject, type ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import { getNestedList } from '../lib/unstructured.ts'
 import { WorkQueue } from '../lib/workqueue.ts'
 import { type Endpoint, parseEndpointSlice } from '../model/endpoint-slice.ts'
 import { isFleetManaged } from '../model/fleet-annotations.ts'
@@ -231,12 +231,8 @@ export class LocalClusterCache {
     query: Readonly<Record<string, string>>,
   ): Promise<readonly KubeObject[]> {
     const trimmer = new ObjectTrimmer(resource)
-    const response = await this.#options.api.request({
-      method: 'GET',
-      path: buildResourcePath(resource, { namespace }),
-      query,
-    })
-    return getNestedList(response, 'items').flatMap((object) => trimmer.trim(object) ?? [])
+    const { items } = await listPage(this.#options.api, resource, { namespace, query })
+    return items.flatMap((object) => trimmer.trim(object) ?? [])
   }
 }
 

@@ -8,8 +8,9 @@ import {
   type FleetReportContent,
   serializeFleetReport,
 } from '../fleet/fleet-report.ts'
-import { APPLY_PATCH_CONTENT_TYPE, KubeError } from '../kube/api.ts'
-import { buildResourcePath, CONFIG_MAPS } from '../kube/api-resources.ts'
+import { KubeError } from '../kube/api.ts'
+import { CONFIG_MAPS } from '../kube/api-resources.ts'
+import { applyObject } from '../kube/objects.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
 
@@ -61,14 +62,12 @@ async function writeReport(
   report: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const metadata = { name: FLEET_REPORT_CONFIG_MAP, namespace }
   const data = { report, updatedAt: new Date(clock.wallMs()).toISOString() }
-  await api.request({
-    method: 'PATCH',
-    path: buildResourcePath(CONFIG_MAPS, metadata),
-    query: { fieldManager: 'metallb-fleet', force: 'true' },
-    contentType: APPLY_PATCH_CONTENT_TYPE,
-    body: { apiVersion: 'v1', kind: CONFIG_MAPS.kind, metadata, data },
+  await applyObject(api, CONFIG_MAPS, {
+    namespace,
+    name: FLEET_REPORT_CONFIG_MAP,
+    fieldManager: 'metallb-fleet',
+    object: { data },
     signal,
   })
 }

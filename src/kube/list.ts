@@ -2,8 +2,8 @@
 import { OperationalError } from '../lib/errors.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { TimeSlicer } from '../lib/time-slicer.ts'
-import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { formatMethodAndPath, hasKubeErrorCode, type KubeApi, type KubeRequest } from './api.ts'
+import { type ApiResource, buildResourcePath } from './api-resources.ts'
 import { JsonListScanner, type JsonStreamErrorDetails, parseJsonItem } from './json-stream.ts'
 
 /** Maximum idle time while receiving a list. A server under memory pressure can be slow to send the first byte. */
@@ -20,7 +20,8 @@ export type ListOptions = Readonly<{
   api: KubeApi
   slicer: TimeSlicer
   signal: AbortSignal
-  path: string
+  resource: ApiResource
+  namespace?: string | undefined
   /** Query parameters of the list: labelSelector and fieldSelector. */
   query: Readonly<Record<string, string>>
   /** Returns the form of a raw object to cache, or null to drop it. */
@@ -48,7 +49,7 @@ export async function listAllObjects(options: ListOptions): Promise<ListResult> 
  * whole collection. Throws the same errors as `listAllObjects`.
  */
 export async function listFirstPage(options: ListOptions, limit: number): Promise<boolean> {
-  const { continueToken } = await listPage({ ...options, query: { ...options.query, limit: String(limit) } }, '', [])
+  const { continueToken } = await streamPage({ ...options, query: { ...options.query, limit: String(limit) } }, '', [])
   return continueToken === ''
 }
 
@@ -56,14 +57,15 @@ async function listPages(options: ListOptions): Promise<ListResult> {
   const objects: KubeObject[] = []
   let token = ''
   for (;;) {
-    const { resourceVersion, continueToken } = await listPage(options, token, objects)
+    const { resourceVersion, continueToken } = await streamPage(options, token, objects)
     if (continueToken === '') return { objects, resourceVersion }
     token = continueToken
   }
 }
 
-async function listPage(options: ListOptions, token: string, into: KubeObject[]) {
-  const { api, slicer, signal, path } = options
+async function streamPage(options: ListOptions, token: string, into: KubeObject[]) {
+  const { api, slicer, signal, resource } = options
+  const path = buildResourcePath(resource, options)
   const query = { ...options.query, ...(token !== '' && { continue: token }) }
   const request: KubeRequest = { method: 'GET', path, query, timeoutMs: LIST_IDLE_TIMEOUT_MS, signal }
   const scanner = new JsonListScanner(api.maxObjectBytes)
@@ -94,18 +96,4 @@ export function prefixErrorWithRequest(thrown: unknown, request: KubeRequest): u
     `${formatMethodAndPath(request)}: cannot parse the response: ${thrown.message}`,
     thrown,
   )
-}
-
-/**
- * Yields the items of a small collection page by page, without streaming. `request` is called before each page. Throws
- * KubeError.
- */
-export async function* iterateListPages(api: KubeApi, request: () => KubeRequest): AsyncGenerator<readonly unknown[]> {
-  let token = ''
-  do {
-    const { query, ...others } = request()
-    const page = await api.request({ ...others, query: { ...query, ...(token !== '' && { continue: token }) } })
-    yield getNestedList(page, 'items')
-    token = getNestedString(page, 'metadata', 'continue')
-  } while (token !== '')
 }

@@ -127,7 +127,7 @@ export class Reflector implements ObservedInformer {
   constructor(options: ReflectorOptions) {
     const { resource, namespace } = options.watched
     this.#options = options
-    this.#path = buildResourcePath(resource, namespace === undefined ? {} : { namespace })
+    this.#path = buildResourcePath(resource, { namespace })
   }
 
   /**
@@ -197,7 +197,8 @@ export class Reflector implements ObservedInformer {
         api,
         slicer,
         signal: this.#stop.signal,
-        path: this.#path,
+        resource: watched.resource,
+        namespace: watched.namespace,
         query: this.#buildQuery(),
         transform: (object) => (remaining-- > 0 ? this.#transform(object) : null),
       })

@@ -9,10 +9,10 @@ import type { TcpProbeResult } from '../diagnostics/tcp-probe-result.ts'
 import { buildUnknownRates, computeNodeRates } from '../diagnostics/traffic-rates.ts'
 import type { TrafficSnapshot } from '../diagnostics/traffic-response.ts'
 import type { KubeApi } from '../kube/api.ts'
-import { buildResourcePath, SERVICES } from '../kube/api-resources.ts'
+import { SERVICES } from '../kube/api-resources.ts'
+import { listPage } from '../kube/objects.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
-import { getNestedField, getNestedList } from '../lib/unstructured.ts'
 import { type Ip, isSameIp, parseIp } from '../net/ip.ts'
 import { buildWhoHasResponse } from '../server/admin-commands.ts'
 import { type AdminApiHandlers, serveAdminEndpoint } from '../server/admin-endpoints.ts'
@@ -138,8 +138,6 @@ async function isServiceEndpoint(
   // Speakers do not cache the ports of Services, and may list Services but not get them.
   const [namespace = '', name = ''] = key.split('/')
   const query = { fieldSelector: `metadata.name=${name}` }
-  const list = await api.request({ method: 'GET', path: buildResourcePath(SERVICES, { namespace }), query })
-  return getNestedList(getNestedList(list, 'items')[0], 'spec', 'ports').some(
-    (item) => getNestedField(item, 'protocol') === 'TCP' && getNestedField(item, 'port') === port,
-  )
+  const { items } = await listPage(api, SERVICES, { namespace, query })
+  return items[0]?.spec?.ports?.some((item) => item.protocol === 'TCP' && item.port === port) ?? false
 }

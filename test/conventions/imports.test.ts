@@ -26,6 +26,24 @@ const CASES: Readonly<{ name: string; path: string; source: string; expected: Re
     source: "import { Command } from 'commander'",
     expected: null,
   },
+  {
+    name: 'a resource path outside kube',
+    path: 'src/cli/a.ts',
+    source: "get('/apis/apps/v1/deployments')",
+    expected: /^only src\/kube/,
+  },
+  {
+    name: 'a value import of a CLI library from kube',
+    path: 'src/kube/a.ts',
+    source: "import { Watch } from '@kubernetes/client-node'",
+    expected: /only src\/cli may import$/,
+  },
+  {
+    name: 'a type import of a CLI library from kube',
+    path: 'src/kube/a.ts',
+    source: "import type { V1Pod } from '@kubernetes/client-node'",
+    expected: null,
+  },
   { name: 'an import within lib', path: 'src/lib/a.ts', source: "import { b } from './b.ts'", expected: null },
   {
     name: 'an import of model from lib',

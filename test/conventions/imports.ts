@@ -60,6 +60,7 @@ const SANDBOX_ENTRY = 'test/framework/netns/enter-sandbox.ts'
 
 const STATEMENT = /^[ \t]*(?:import|export)\s+(type\s+)?(?:[\w*{}\s,$]+?\s*from\s*)?['"]([^'"\n]+)['"]/gm
 const DYNAMIC = /\bimport\(\s*(?:(['"])([^'"\n]+)\1)?/g
+const RESOURCE_PATH = /\bbuildResourcePath\b|['`]\/apis\b|['`]\/api\/v1\/(?:namespaces|nodes|pods|services)\b/
 const NATIVE = /\bprocess\.dlopen\b|\bcreateRequire\b|\brequire\(/
 
 /**
@@ -84,6 +85,8 @@ export function checkImports(path: string, source: string): string[] {
   const inSource = path.startsWith('src/')
   if (inSource && getTopLevelDir(path) !== 'os' && NATIVE.test(source))
     problems.push('only src/os/ may load native code')
+  if (inSource && getTopLevelDir(path) !== 'kube' && RESOURCE_PATH.test(source))
+    problems.push('only src/kube/ may build resource paths; use the verbs of kube/objects.ts')
   return problems
 }
 

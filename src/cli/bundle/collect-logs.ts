@@ -2,7 +2,7 @@
 /** Reads the most recent log lines of the daemons for a support bundle. */
 import { isMetallbTsPod } from '../../daemon/speaker-pods.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { buildResourcePath, PODS } from '../../kube/api-resources.ts'
+import { streamPodLog } from '../../kube/objects.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { hasControlPlaneLabel } from '../../model/control-plane-pod.ts'
 import { DAEMON_CONTAINERS } from './allowlist.ts'
@@ -68,11 +68,10 @@ function listLogSources(object: unknown): readonly LogSource[] {
 
 /** Returns the end of a log. A line that the size limit cuts is dropped, because half a secret would go unrecognized. */
 async function readLog(api: KubeApi, { namespace, pod, container, previous }: LogSource): Promise<string> {
-  const path = buildResourcePath(PODS, { namespace, name: pod, subresource: 'log' })
   const query = { container, tailLines: String(MAX_LOG_LINES), ...(previous && { previous: 'true' }) }
   const chunks: Buffer[] = []
   let readBytes = 0
-  for await (const chunk of api.stream({ method: 'GET', path, query })) {
+  for await (const chunk of streamPodLog(api, { namespace, name: pod, query })) {
     chunks.push(chunk)
     readBytes += chunk.length
     if (readBytes > MAX_READ_BYTES) break

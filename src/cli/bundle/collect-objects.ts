@@ -5,13 +5,13 @@ import {
   ADDRESS_RESERVATIONS,
   type ApiResource,
   BGP_SESSION_STATES,
-  buildResourcePath,
   CONFIG_RESOURCES,
   CONFIGURATION_STATES,
   DAEMON_SETS,
   DEPLOYMENTS,
   ENDPOINT_SLICES,
   EVENTS,
+  formatApiVersion,
   GLOBAL_SERVICES,
   NAMESPACES,
   NODES,
@@ -20,7 +20,7 @@ import {
   SERVICE_L2_STATUSES,
   SERVICES,
 } from '../../kube/api-resources.ts'
-import { iterateListPages } from '../../kube/list.ts'
+import { iterateListPages } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import {
@@ -129,13 +129,11 @@ function isOurWorkload(object: unknown): boolean {
 
 async function listSelected({ api, selector, omissions }: BundleSource, request: ListRequest): Promise<unknown[]> {
   const { resource, namespace, labelSelector } = request
-  const path = buildResourcePath(resource, namespace === undefined ? {} : { namespace })
-  const apiVersion = resource.group === '' ? resource.version : `${resource.group}/${resource.version}`
+  const apiVersion = formatApiVersion(resource)
   const objects: unknown[] = []
   let [usedChars, dropped] = [0, 0]
-  for await (const page of iterateListPages(api, () => ({
-    method: 'GET',
-    path,
+  for await (const page of iterateListPages(api, resource, () => ({
+    namespace,
     query: { limit: String(PAGE_SIZE), ...(labelSelector && { labelSelector }) },
   }))) {
     for (const object of page) {

@@ -12,13 +12,13 @@ import {
   SERVICE_CIDRS,
   SERVICES,
 } from '../../kube/api-resources.ts'
+import { listObjects } from '../../kube/objects.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
 import { type CompatibilityMode } from '../../model/compatibility.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { listObjects } from '../cluster/objects.ts'
 import { ignoreForbidden } from '../cluster/permissions.ts'
 import { ReadFailures } from '../status/list-cluster-objects.ts'
 import { readControllerState } from '../status/read-controller-state.ts'

@@ -12,6 +12,7 @@ import { after, type TestContext, test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { generateCertificates } from '../../../test/framework/apiserver/credentials.ts'
 import type { KubeRequest } from '../../kube/api.ts'
+import { NODES } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
@@ -108,7 +109,7 @@ test('the client runs an exec credential plugin again after it has failed', asyn
   const failOnce = `if (!fs.existsSync(${marker})) { fs.writeFileSync(${marker}, ''); process.exit(1) }`
   const user = buildPluginUser(`${failOnce}; console.log('%j', {status: {token: 'second'}})`)
   const { api, requests } = await setUp(t, { user })
-  const list = { api, path: GET.path, query: {}, slicer: new TimeSlicer(), signal: t.signal, transform: () => null }
+  const list = { api, resource: NODES, query: {}, slicer: new TimeSlicer(), signal: t.signal, transform: () => null }
   await assert.rejects(listAllObjects(list), { message: /^cannot get credentials .* exited with status 1$/ })
   await api.request(GET)
   assert.equal(requests[0]?.headers.authorization, 'Bearer second')

@@ -3,20 +3,20 @@
  * Finds the namespace in which metallb-ts is installed. Candidates come only from cluster-scoped objects and from the
  * default name. A search for labeled Pods or Leases would also find imitations, which any tenant can create.
  */
-import { type KubeApi } from '../../kube/api.ts'
+import type { KubeApi } from '../../kube/api.ts'
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
   DEPLOYMENTS,
-  defineResource,
+  defineClusterResource,
   NAMESPACES,
   SERVICE_ACCOUNTS,
 } from '../../kube/api-resources.ts'
+import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Cluster } from './cluster.ts'
 import { readLeaderIn } from './installation.ts'
-import { getObject, listObjects } from './objects.ts'
 import { ignoreForbidden } from './permissions.ts'
 import { describeRevertInProgress } from './revert-state.ts'
 
@@ -26,10 +26,11 @@ type NamespaceState = 'installed' | 'unknown' | 'upstream' | 'terminating' | 'em
 export type NotInstalledErrorKind = { code: 'notInstalled'; namespace: string; state: NamespaceState }
 
 const DEFAULT_NAMESPACE = 'metallb-system'
-const CLUSTER_ROLE_BINDINGS = {
-  ...defineResource('rbac.authorization.k8s.io/v1', 'clusterrolebindings', 'ClusterRoleBinding'),
-  namespaced: false,
-}
+const CLUSTER_ROLE_BINDINGS = defineClusterResource(
+  'rbac.authorization.k8s.io/v1',
+  'clusterrolebindings',
+  'ClusterRoleBinding',
+)
 
 /**
  * Returns the namespace of the installation. `override` is the value of `--metallb-namespace`. A namespace into which

@@ -2,11 +2,11 @@
 /** Finds the leading controller of an installation, and describes the controller Pods if there is none. */
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { LEASES, PODS } from '../../kube/api-resources.ts'
+import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Cluster } from './cluster.ts'
-import { getObject, listObjects } from './objects.ts'
 import { ignoreForbidden } from './permissions.ts'
 import { describeRevertInProgress } from './revert-state.ts'
 

@@ -2,8 +2,8 @@
 /** Recognizes an unfinished `revert-to-metallb`, during which the controller is already MetalLB's. */
 import type { KubeApi } from '../../kube/api.ts'
 import { DAEMON_SETS } from '../../kube/api-resources.ts'
+import { listObjects } from '../../kube/objects.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
-import { listObjects } from './objects.ts'
 import { ignoreForbidden } from './permissions.ts'
 
 /** Annotation of the speaker DaemonSet with the checkpoint of an unfinished revert. */

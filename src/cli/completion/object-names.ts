@@ -4,14 +4,13 @@ import { KubeError } from '../../kube/api.ts'
 import {
   type ApiResource,
   BGP_PEERS,
-  buildResourcePath,
   GLOBAL_SERVICES,
   IP_ADDRESS_POOLS,
   NAMESPACES,
   NODES,
   SERVICES,
 } from '../../kube/api-resources.ts'
-import { iterateListPages } from '../../kube/list.ts'
+import { listObjects } from '../../kube/objects.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { SERVICE_KIND_NAMES } from '../object-arguments.ts'
@@ -65,12 +64,8 @@ async function listNamespacedNames(cluster: Cluster, kind: 'service' | 'globalSe
     })
 }
 
-async function list({ api }: Cluster, resource: ApiResource, namespace?: string): Promise<unknown[]> {
-  const path = buildResourcePath(resource, namespace === undefined ? {} : { namespace })
-  const request = { method: 'GET', path, query: { limit: '500' }, timeoutMs: REQUEST_TIMEOUT_MS } as const
-  const objects: unknown[] = []
-  for await (const page of iterateListPages(api, () => request)) objects.push(...page)
-  return objects
+function list({ api }: Cluster, resource: ApiResource, namespace?: string): Promise<unknown[]> {
+  return listObjects(api, resource, { namespace, timeoutMs: REQUEST_TIMEOUT_MS })
 }
 
 function getName(object: unknown): string {

@@ -5,11 +5,11 @@
  */
 
 import { NODES } from '../../kube/api-resources.ts'
+import { patchObject } from '../../kube/objects.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { formatTime } from '../../lib/time-format.ts'
 import { DRAIN_ANNOTATION } from '../../model/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { patchObject } from '../cluster/objects.ts'
 import type { CommandContext } from '../command-context.ts'
 import { pollUntil } from '../poll.ts'
 import { type Announcement, type DrainReport, evaluateHandovers, type Handover, parseDrainReport } from './handover.ts'

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `failback`, which ends the hold-down of nodes that have rejoined (`--l2-failback`). */
 import { CONFIGURATION_STATES } from '../../kube/api-resources.ts'
+import { listObjects } from '../../kube/objects.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { FAILBACK_ANNOTATION } from '../../model/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { listObjects } from '../cluster/objects.ts'
 import type { CommandContext } from '../command-context.ts'
 import type { DryRunMode } from '../commands/define-command.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'

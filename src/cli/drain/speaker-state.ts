@@ -2,10 +2,10 @@
 /** Reads what the speakers report about their nodes. Only speakers can write these objects, whereas Events can be forged. */
 import { reportsAnnouncement } from '../../cluster-state/l2-bgp-status-object-index.ts'
 import { CONFIGURATION_STATES, NODES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
+import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { getObject, listObjects } from '../cluster/objects.ts'
 import { type NodeAnnouncement, PROTOCOLS } from './handover.ts'
 
 /** The name of a speaker's ConfigurationState is this prefix followed by the name of its node. */

@@ -2,9 +2,9 @@
 /** Finds the workloads and the URL for `fleet failover-test`, and checks that the test makes sense. */
 import type { KubeApi } from '../../kube/api.ts'
 import { type ApiResource, DEPLOYMENTS, SERVICES, STATEFUL_SETS } from '../../kube/api-resources.ts'
+import { getObject, listObjects } from '../../kube/objects.ts'
 import { getNestedField, getNestedList, toStringMap } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
-import { getObject, listObjects } from '../cluster/objects.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import type { NamespacedName } from '../object-arguments.ts'
 import {

@@ -3,8 +3,7 @@
  * Implements `fleet failover-test`, which scales the workloads of a GlobalService to 0 in one cluster and measures the
  * failover as a client. The replicas are restored however the test ends.
  */
-import { MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
-import { buildResourcePath } from '../../kube/api-resources.ts'
+import { patchObject } from '../../kube/objects.ts'
 import { sleep } from '../../lib/clock.ts'
 import type { Cluster, ConnectionOptions } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
@@ -222,12 +221,12 @@ async function restoreReplicas(run: FailoverRun): Promise<boolean> {
 
 async function scale({ cluster, options }: FailoverRun, workload: Workload, replicas: number): Promise<void> {
   const { resource, namespace, name } = workload
-  await cluster.api.request({
-    method: 'PATCH',
-    path: buildResourcePath(resource, { namespace, name, subresource: 'scale' }),
+  await patchObject(cluster.api, resource, {
+    namespace,
+    name,
+    subresource: 'scale',
     query: buildWriteQuery(options.dryRun),
-    contentType: MERGE_PATCH_CONTENT_TYPE,
-    body: { spec: { replicas } },
+    patch: { spec: { replicas } },
   })
 }
 

@@ -3,10 +3,10 @@
 import { isValidClusterName } from '../../fleet/global-service-status-codec.ts'
 import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../fleet/kubeconfig-secret.ts'
 import { DEPLOYMENTS, SECRETS } from '../../kube/api-resources.ts'
+import { listObjects } from '../../kube/objects.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { listObjects } from '../cluster/objects.ts'
 import type { FleetMember } from './fleet-members.ts'
 import { createCommandError, createInvalidValueError, readObjectName } from './global-services.ts'
 

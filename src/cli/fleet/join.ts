@@ -4,9 +4,9 @@
  * Running it again completes an interrupted run and renews the credentials.
  */
 import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../../fleet/kubeconfig-secret.ts'
-import { buildResourcePath, SECRETS } from '../../kube/api-resources.ts'
+import { SECRETS } from '../../kube/api-resources.ts'
+import { createObject, getObject, patchObject } from '../../kube/objects.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
-import { getObject, patchObject } from '../cluster/objects.ts'
 import type { CommandContext } from '../command-context.ts'
 import type { DryRunMode } from '../commands/define-command.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
@@ -129,10 +129,10 @@ async function writeSecret({ reader, secret, exists }: SecretWrite, dryRun: DryR
   const { cluster, namespace } = reader
   const { metadata, kubeconfig } = secret
   const data = { kubeconfig: Buffer.from(kubeconfig).toString('base64') }
-  const body = { apiVersion: 'v1', kind: SECRETS.kind, metadata: { ...metadata, namespace }, data }
+  const object = { metadata: { ...metadata, namespace }, data }
   const query = buildWriteQuery(dryRun)
-  if (exists) await patchObject(cluster.api, SECRETS, { namespace, name: metadata.name, patch: body, query })
-  else await cluster.api.request({ method: 'POST', path: buildResourcePath(SECRETS, { namespace }), query, body })
+  if (exists) await patchObject(cluster.api, SECRETS, { namespace, name: metadata.name, patch: object, query })
+  else await createObject(cluster.api, SECRETS, { namespace, query, object })
 }
 
 /** Describes the first cluster that is not known to read all others. Returns '' if there is none. */

@@ -9,11 +9,11 @@ import {
   NAME_SERVER_ANNOTATION,
 } from '../../fleet/kubeconfig-secret.ts'
 import { SECRETS } from '../../kube/api-resources.ts'
+import { getObject } from '../../kube/objects.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import { parseIp } from '../../net/ip.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { getObject } from '../cluster/objects.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { type FleetInstallation, getFlagValues } from './fleet-installation.ts'
 import type { FleetMember } from './fleet-members.ts'

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `fleet leave`, which deletes the credentials that a cluster and the rest of the fleet have for each other. */
 import { ignoreNotFound } from '../../kube/api.ts'
-import { buildResourcePath, SECRETS } from '../../kube/api-resources.ts'
+import { SECRETS } from '../../kube/api-resources.ts'
+import { deleteObject } from '../../kube/objects.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { CommandContext } from '../command-context.ts'
 import type { DryRunMode } from '../commands/define-command.ts'
@@ -79,7 +80,8 @@ async function readLeavingCluster(context: CommandContext, name: string): Promis
 
 async function deleteSecret(member: MemberWithCredentials, secretName: string, dryRun: DryRunMode): Promise<void> {
   if (dryRun === 'client') return
-  const path = buildResourcePath(SECRETS, { namespace: member.namespace, name: secretName })
   const query: Record<string, string> = dryRun === 'server' ? { dryRun: 'All' } : {}
-  await ignoreNotFound(member.cluster.api.request({ method: 'DELETE', path, query }))
+  await ignoreNotFound(
+    deleteObject(member.cluster.api, SECRETS, { namespace: member.namespace, name: secretName, query }),
+  )
 }

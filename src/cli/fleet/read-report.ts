@@ -8,12 +8,12 @@ import {
 } from '../../fleet/fleet-report.ts'
 import type { FleetStatusResponse } from '../../fleet/status-response.ts'
 import { CONFIG_MAPS } from '../../kube/api-resources.ts'
+import { getObject } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeMissingLeader, FLEET_CONTROLLER_LEASE, getClusterTimeMs, readLeader } from '../cluster/installation.ts'
-import { getObject } from '../cluster/objects.ts'
 
 /** The current report, or else why there is none. */
 export type FleetReportResult = Readonly<{ report: FleetReport; problem?: never } | { report: null; problem: string }>

@@ -4,6 +4,7 @@ import { buildServiceRow } from '../../cluster-state/diagnostics/status-and-doct
 import { type DiagnosticInput, findUnreadableReason, type ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { parseServiceStatus } from '../../ipam/service-status.ts'
 import { BGP_SESSION_STATES, IP_ADDRESS_POOLS, NODES, SERVICES } from '../../kube/api-resources.ts'
+import { listObjects } from '../../kube/objects.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { compareStrings } from '../../lib/compare.ts'
@@ -11,7 +12,6 @@ import { OperationalError } from '../../lib/errors.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { listObjects } from '../cluster/objects.ts'
 import { describeMissingPermission, isForbidden } from '../cluster/permissions.ts'
 import type { CommandContext } from '../command-context.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
@@ -98,7 +98,7 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query): Promis
     if (query.kind !== 'service') {
       // If the requested objects are forbidden too, that is the permission to name.
       const namespace = query.kind === 'node' ? {} : { namespace: await cluster.findMetallbNamespace() }
-      await listObjects(cluster.api, PRIMARY_RESOURCES[query.kind], namespace)
+      await listObjects<unknown>(cluster.api, PRIMARY_RESOURCES[query.kind], namespace)
       throw error
     }
     const listing = listServices(await readTenantServiceRows(cluster, query.namespace), query)

@@ -7,7 +7,7 @@ import { after, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
 import { runCommandLine } from '../../../test/framework/fake/cli-command-line.ts'
 import { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
-import { CONFIG_MAPS, DAEMON_SETS, defineResource, SERVICES } from '../../kube/api-resources.ts'
+import { type ApiResource, CONFIG_MAPS, DAEMON_SETS, defineResource, SERVICES } from '../../kube/api-resources.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'import-'))
 after(() => rmSync(directory, { recursive: true }))
@@ -484,7 +484,7 @@ test('import fails if the input has nothing to import', async () => {
 test('import reads a cluster without writing to it or reading its Secrets', async () => {
   const context = new FakeCommandContext()
   const { api } = context.cluster
-  const put = (resource: typeof SERVICES, text: string): void => {
+  const put = (resource: ApiResource, text: string): void => {
     const { metadata, ...rest } = parse(text)
     api.put(resource, { ...rest, metadata: { ...metadata, ...(resource.namespaced && { namespace: 'kube-system' }) } })
   }

@@ -15,6 +15,7 @@ import {
   PODS,
   SERVICES,
 } from '../../kube/api-resources.ts'
+import { listObjects } from '../../kube/objects.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { asRecord, getNestedList, getNestedString } from '../../lib/unstructured.ts'
@@ -22,7 +23,6 @@ import { getApiGroup } from '../../manifests/kinds.ts'
 import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { parseKubeObject } from '../../manifests/type-meta.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
-import { listObjects } from '../cluster/objects.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { loadManifests } from '../load-manifests.ts'
 import { KUBE_VIP_CONFIG_MAP } from './kube-vip-pools.ts'

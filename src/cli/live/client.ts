@@ -6,7 +6,8 @@
 import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../../daemon/speaker-pods.ts'
 import { type OnDemandL2ProbeResult, parseOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { hasKubeErrorCode, KubeError, type KubeRequest } from '../../kube/api.ts'
-import { buildResourcePath, PODS, SERVICES } from '../../kube/api-resources.ts'
+import { PODS, SERVICE_ACCOUNTS, SERVICES } from '../../kube/api-resources.ts'
+import { createObject, getThroughServiceProxy, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { ClusterAdminEndpoint } from '../../server/admin-endpoints.ts'
@@ -25,7 +26,6 @@ import {
   TRAFFIC_PATH,
 } from '../../server/live-protocol.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { listObjects } from '../cluster/objects.ts'
 
 /**
  * Why the live API is unavailable. The error's message is a complete explanation for the user.
@@ -152,9 +152,8 @@ async function requestThroughProxy(cluster: Cluster, request: Omit<KubeRequest, 
   const headers = { ...request.headers, [TOKEN_HEADER]: await getToken(cluster, CONTROLLER_AUDIENCE) }
   const service = await getCached(cluster, 'service', () => findControllerService(cluster, namespace))
   const name = `https:${service}:${LIVE_PORT_NAME}`
-  const path = `${buildResourcePath(SERVICES, { namespace })}/${name}/proxy${request.path}`
   try {
-    return await cluster.api.request({ ...request, method: 'GET', path, headers })
+    return await getThroughServiceProxy(cluster.api, { namespace, name }, { ...request, headers })
   } catch (error) {
     if (!(error instanceof KubeError) || error.kind.code === 'aborted') throw error
     const { code, status } = error.kind
@@ -185,12 +184,16 @@ async function findControllerService({ api }: Cluster, namespace: string): Promi
 function getToken(cluster: Cluster, audience: string): Promise<string> {
   return getCached(cluster, audience, async () => {
     const namespace = await cluster.findMetallbNamespace()
-    const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/serviceaccounts/${LIVE_SERVICE_ACCOUNT}/token`
+    const target = { namespace, name: LIVE_SERVICE_ACCOUNT, subresource: 'token' }
     const spec = { audiences: [audience], expirationSeconds: TOKEN_LIFETIME_SECONDS }
-    const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec }
+    const object = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec }
     const account = `${namespace}/${LIVE_SERVICE_ACCOUNT}`
     try {
-      return getNestedString(await cluster.api.request({ method: 'POST', path, body }), 'status', 'token')
+      return getNestedString(
+        await createObject(cluster.api, SERVICE_ACCOUNTS, { ...target, object }),
+        'status',
+        'token',
+      )
     } catch (error) {
       if (hasKubeErrorCode(error, 'forbidden')) throw createPermissionError('create serviceaccounts/token', account)
       if (!hasKubeErrorCode(error, 'notFound')) throw error

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sends the API requests of `move`. Every write to an existing reservation has a resourceVersion precondition. */
 import { hasKubeErrorCode, type KubeApi } from '../../kube/api.ts'
-import { ADDRESS_RESERVATIONS, buildResourcePath, ENDPOINT_SLICES, SERVICES } from '../../kube/api-resources.ts'
+import { ADDRESS_RESERVATIONS, ENDPOINT_SLICES, SERVICES } from '../../kube/api-resources.ts'
+import { createObject, deleteObject, getObject, listObjects, patchObject } from '../../kube/objects.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
-import { getObject, listObjects, patchObject } from '../cluster/objects.ts'
 import {
   buildRequestObject,
   buildRequestPatch,
@@ -73,13 +73,8 @@ export class MoveClient {
         query,
       })
     }
-    const path = buildResourcePath(ADDRESS_RESERVATIONS, { namespace })
-    return await this.#api.request({
-      method: 'POST',
-      path,
-      query,
-      body: buildRequestObject(request, { namespace, moveId }),
-    })
+    const object = buildRequestObject(request, { namespace, moveId })
+    return await createObject(this.#api, ADDRESS_RESERVATIONS, { namespace, query, object })
   }
 
   /** Restores the reservation to its state before the request, or deletes it if it was created for the request. */
@@ -93,9 +88,8 @@ export class MoveClient {
       await patchObject(this.#api, ADDRESS_RESERVATIONS, { ...name, patch, query })
       return
     }
-    // The API server ignores the query parameters of a DELETE request that has a body.
     const body = { preconditions: { resourceVersion }, ...(isDryRun && { dryRun: ['All'] }) }
-    await this.#api.request({ method: 'DELETE', path: buildResourcePath(ADDRESS_RESERVATIONS, name), query, body })
+    await deleteObject(this.#api, ADDRESS_RESERVATIONS, { ...name, query, body })
   }
 }
 

@@ -2,9 +2,9 @@
 /** Reads and writes the annotation of the speaker DaemonSet that records an unfinished revert, so that a rerun resumes. */
 import type { KubeApi } from '../../kube/api.ts'
 import { DAEMON_SETS } from '../../kube/api-resources.ts'
+import { type ObjectName, patchObject } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
-import { type ObjectName, patchObject } from '../cluster/objects.ts'
 import { isRevertInProgress, REVERT_ANNOTATION } from '../cluster/revert-state.ts'
 
 /** Maximum number of Layer 2 Services that are verified per node. All annotations of an object share 256 KiB. */

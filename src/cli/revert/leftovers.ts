@@ -19,13 +19,13 @@ import {
   SERVICE_L2_STATUSES,
   SERVICES,
 } from '../../kube/api-resources.ts'
+import { getObject, listObjects } from '../../kube/objects.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import { BGP_PASSWORDS_SECRET_NAME } from '../../model/bgp-passwords-secret.ts'
 import { DRAIN_ANNOTATION, FAILBACK_ANNOTATION } from '../../model/node.ts'
 import { APPROVED_ADDRESSES_CONFIG_MAP } from '../../model/other-class-address-allowlist.ts'
 import { CONTROLLER_LEASE, FLEET_CONTROLLER_LEASE } from '../cluster/installation.ts'
-import { getObject, listObjects } from '../cluster/objects.ts'
 import { type Installation, listIfServed } from './read-cluster.ts'
 import { isAtLeast, type RevertTarget } from './target.ts'
 

@@ -18,12 +18,12 @@ import {
   SERVICE_L2_STATUSES,
   SERVICES,
 } from '../../kube/api-resources.ts'
+import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { asRecord, getNestedField, getNestedList, getNestedString, toStringMap } from '../../lib/unstructured.ts'
 import { parseKubeObject } from '../../manifests/type-meta.ts'
 import { describeChartVip } from '../cluster/control-plane-daemon-set.ts'
-import { getObject, listObjects } from '../cluster/objects.ts'
 import { findContainer, type RevertTarget } from './target.ts'
 import { isOwnedBy, type Observation, type PodSummary, summarizePod } from './verification.ts'
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Replaces the speakers one node at a time, and verifies each node before it touches the next. */
 import { hasKubeErrorCode, ignoreNotFound } from '../../kube/api.ts'
-import { BGP_SESSION_STATES, buildResourcePath, PODS } from '../../kube/api-resources.ts'
+import { BGP_SESSION_STATES, PODS } from '../../kube/api-resources.ts'
+import { deleteObject } from '../../kube/objects.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
@@ -124,8 +125,7 @@ export class SpeakerReplacer {
     this.pendingNode = node
     for (const pod of await listDaemonPods(api, daemonSet)) {
       if (pod.node !== node || pod.isUpdated || pod.isTerminating) continue
-      const path = buildResourcePath(PODS, { namespace, name: pod.name })
-      await ignoreNotFound(api.request({ method: 'DELETE', path }))
+      await ignoreNotFound(deleteObject(api, PODS, { namespace, name: pod.name }))
     }
     const { verified, unverified } = skippedNodes.includes(node)
       ? { verified: [], unverified: ['anything, because of --skip-node'] }

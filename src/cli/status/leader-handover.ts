@@ -2,11 +2,11 @@
 /** Tells an orderly change of the leading controller from the lack of a leader. */
 import { isPodInTransition, parseComponentPod } from '../../diagnostics/rollout.ts'
 import { LEASES, PODS } from '../../kube/api-resources.ts'
+import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { CONTROLLER_LEASE } from '../cluster/installation.ts'
-import { getObject, listObjects } from '../cluster/objects.ts'
 
 /** Time for a controller to start and acquire the Lease, and then again for publishing its first report. */
 const HANDOVER_GRACE_MS = 20_000

@@ -9,7 +9,6 @@ import {
   type ApiResource,
   BGP_PEERS,
   BGP_SESSION_STATES,
-  buildResourcePath,
   CONFIG_RESOURCES,
   CONFIGURATION_STATES,
   DAEMON_SETS,
@@ -199,9 +198,8 @@ class Lister {
     { namespace, ...query }: ListScope,
     transform: (object: unknown) => KubeObject | null,
   ): Promise<readonly KubeObject[]> {
-    const path = buildResourcePath(resource, namespace === undefined ? {} : { namespace })
     const { signal } = new AbortController() // Closing the API client aborts the request.
     const { api } = this.#cluster
-    return (await listAllObjects({ api, slicer: this.#slicer, signal, path, query, transform })).objects
+    return (await listAllObjects({ api, slicer: this.#slicer, signal, resource, namespace, query, transform })).objects
   }
 }

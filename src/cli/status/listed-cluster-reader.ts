@@ -13,17 +13,16 @@ import { SpeakerInventoryBuilder } from '../../cluster-state/speaker-inventory.t
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
 import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks/check.ts'
 import { findComponentWorkload, isWithinRolloutGrace, parseComponentPod } from '../../diagnostics/rollout.ts'
-import { buildResourcePath, EVENTS, NETWORK_POLICIES } from '../../kube/api-resources.ts'
+import { EVENTS, NETWORK_POLICIES } from '../../kube/api-resources.ts'
+import { listObjects, listPage } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
 import { isFleetManaged } from '../../model/fleet-annotations.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError } from '../cluster/describe-error.ts'
 import { FLEET_CONTROLLER_LEASE, readLeader } from '../cluster/installation.ts'
-import { listObjects } from '../cluster/objects.ts'
 import { listAccessReports } from './daemon-access.ts'
 import type { ClusterObjects, ReadFailures } from './list-cluster-objects.ts'
 
@@ -80,10 +79,10 @@ const MAX_NETWORK_POLICIES = 100
 
 /** Returns null if the list fails or is too long. A failed probe then remains a finding, so nothing is unknown. */
 async function listNetworkPolicies({ api }: Cluster, namespace: string): Promise<readonly unknown[] | null> {
-  const path = buildResourcePath(NETWORK_POLICIES, { namespace })
   try {
-    const list = await api.request({ method: 'GET', path, query: { limit: String(MAX_NETWORK_POLICIES) } })
-    return getNestedString(list, 'metadata', 'continue') === '' ? getNestedList(list, 'items') : null
+    const query = { limit: String(MAX_NETWORK_POLICIES) }
+    const { items, metadata } = await listPage(api, NETWORK_POLICIES, { namespace, query })
+    return metadata?.continue ? null : items
   } catch (error) {
     if (error instanceof OperationalError) return null
     throw error

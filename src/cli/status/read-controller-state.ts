@@ -8,6 +8,7 @@ import {
   parseControllerReport,
 } from '../../cluster-state/controller-report.ts'
 import { CONFIG_MAPS } from '../../kube/api-resources.ts'
+import { getObject } from '../../kube/objects.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
@@ -15,7 +16,6 @@ import { getNestedList, getNestedString, tryParseJson } from '../../lib/unstruct
 import { VERSION } from '../../lib/version.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeMissingLeader, getClusterTimeMs, type Leader, readLeader } from '../cluster/installation.ts'
-import { getObject } from '../cluster/objects.ts'
 import { requestLiveApi } from '../live/client.ts'
 import { isLeaderChanging } from './leader-handover.ts'
 import type { ReadFailures } from './list-cluster-objects.ts'

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `uninstall`: prints the plan, asks for confirmation, removes the leftovers and waits until they are gone. */
-import { hasKubeErrorCode, ignoreNotFound, type KubeApi, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
-import { BGP_PEERS, buildResourcePath, NODES, SERVICES } from '../../kube/api-resources.ts'
+import { hasKubeErrorCode, ignoreNotFound, type KubeApi } from '../../kube/api.ts'
+import { BGP_PEERS, NODES, SERVICES } from '../../kube/api-resources.ts'
+import { deleteObject, getObject, patchObject } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { findFormerNamespace } from '../cluster/discovery.ts'
-import { getObject, patchObject } from '../cluster/objects.ts'
 import type { CommandContext } from '../command-context.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
 import { pollUntil } from '../poll.ts'
@@ -125,7 +125,7 @@ async function execute(
   for (const name of plan.nodes)
     await ignoreNotFound(patchObject(api, NODES, { name, patch: { metadata: { annotations } } }))
   let remaining = [...plan.objects, ...(plan.namespace ? [plan.namespace] : []), ...plan.crds]
-  for (const deletion of remaining) await deleteObject(api, deletion)
+  for (const deletion of remaining) await deleteIfUnchanged(api, deletion)
   const { outcome } = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS }, async () => {
     const found = await Promise.all(remaining.map((deletion) => getObject(api, deletion.resource, deletion)))
     remaining = remaining.filter(
@@ -143,13 +143,10 @@ async function execute(
 /** Writes only to the version that was examined, because another load balancer may be taking the Service over. */
 async function cleanService(api: KubeApi, planned: ServiceCleanup, hasReplacedMetallb: boolean): Promise<void> {
   const { namespace, name } = planned
-  const path = buildResourcePath(SERVICES, { namespace, name, subresource: 'status' })
   let cleanup: ServiceCleanup | null = planned
   for (let attempt = 1; cleanup; attempt++) {
     try {
-      await ignoreNotFound(
-        api.request({ method: 'PATCH', path, body: cleanup.patch, contentType: MERGE_PATCH_CONTENT_TYPE }),
-      )
+      await ignoreNotFound(patchObject(api, SERVICES, { namespace, name, subresource: 'status', patch: cleanup.patch }))
       return
     } catch (error) {
       if (!hasKubeErrorCode(error, 'conflict') || attempt === MAX_SERVICE_WRITE_ATTEMPTS) throw error
@@ -158,15 +155,14 @@ async function cleanService(api: KubeApi, planned: ServiceCleanup, hasReplacedMe
   }
 }
 
-async function deleteObject(api: KubeApi, { resource, namespace, name, uid }: Deletion): Promise<void> {
+async function deleteIfUnchanged(api: KubeApi, { resource, namespace, name, uid }: Deletion): Promise<void> {
   // The API server cannot delete BGPPeers that are stored as v1beta1 without the conversion webhook, which is gone.
   if (name === `${BGP_PEERS.plural}.${BGP_PEERS.group}`) {
     const patch = { spec: { conversion: { strategy: 'None', webhook: null } } }
     await ignoreNotFound(patchObject(api, resource, { name, patch }))
   }
-  const path = buildResourcePath(resource, { namespace, name })
   try {
-    await api.request({ method: 'DELETE', path, body: { preconditions: { uid } } })
+    await deleteObject(api, resource, { namespace, name, body: { preconditions: { uid } } })
   } catch (error) {
     // A conflict means that the object was replaced since the plan, or that the namespace is already being deleted.
     if (!hasKubeErrorCode(error, 'notFound', 'conflict')) throw error

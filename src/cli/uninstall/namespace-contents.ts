@@ -7,12 +7,12 @@ import { FLEET_REPORT_CONFIG_MAP } from '../../fleet/fleet-report.ts'
 import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../fleet/kubeconfig-secret.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
 import { type ApiResource, defineResource } from '../../kube/api-resources.ts'
+import { discoverGroups, discoverResources, listObjects } from '../../kube/objects.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { BGP_PASSWORDS_SECRET_NAME } from '../../model/bgp-passwords-secret.ts'
 import { APPROVED_ADDRESSES_CONFIG_MAP } from '../../model/other-class-address-allowlist.ts'
 import { hasOurLabels } from '../cluster/discovery.ts'
 import { CONTROLLER_LEASE, FLEET_CONTROLLER_LEASE } from '../cluster/installation.ts'
-import { listObjects } from '../cluster/objects.ts'
 
 /** An object to delete. `namespace` is '' at the cluster scope. */
 export type Deletion = Readonly<{ resource: ApiResource; namespace: string; name: string; uid: string }>
@@ -61,7 +61,7 @@ export async function readNamespaceContents(
   }
   const skipped = new Set(deletedCrds)
   for (const apiVersion of await listApiVersions(api)) {
-    const discovered = await tolerate(apiVersion, discoverResources(api, apiVersion))
+    const discovered = await tolerate(apiVersion, listStoredResources(api, apiVersion))
     const resources = discovered.filter(
       ({ plural, group }) => plural !== 'events' && !skipped.has(`${plural}.${group}`),
     )
@@ -81,25 +81,15 @@ export async function readNamespaceContents(
 
 /** Returns all served versions, each group's preferred one first. A kind may exist only in a version that is not preferred. */
 async function listApiVersions(api: KubeApi): Promise<readonly string[]> {
-  const groups = getNestedList(await api.request({ method: 'GET', path: '/apis' }), 'groups')
-  const versions = groups.flatMap((group) => [
-    getNestedField(group, 'preferredVersion'),
-    ...getNestedList(group, 'versions'),
-  ])
-  return ['v1', ...new Set(versions.map((version) => getNestedString(version, 'groupVersion')))]
+  const versions = (await discoverGroups(api)).flatMap((group) => [group.preferredVersion ?? [], group.versions].flat())
+  return ['v1', ...new Set(versions.map(({ groupVersion }) => groupVersion))]
 }
 
 /** Returns the namespaced resources of an API version that store objects, which excludes reviews and metrics. */
-async function discoverResources(api: KubeApi, apiVersion: string): Promise<readonly ApiResource[]> {
-  const list = await api.request({ method: 'GET', path: apiVersion === 'v1' ? '/api/v1' : `/apis/${apiVersion}` })
-  return getNestedList(list, 'resources').flatMap((resource) => {
-    const verbs = getNestedList(resource, 'verbs')
-    const isStored =
-      getNestedField(resource, 'namespaced') === true && verbs.includes('list') && verbs.includes('delete')
-    return isStored
-      ? defineResource(apiVersion, getNestedString(resource, 'name'), getNestedString(resource, 'kind'))
-      : []
-  })
+async function listStoredResources(api: KubeApi, apiVersion: string): Promise<readonly ApiResource[]> {
+  return (await discoverResources(api, apiVersion))
+    .filter(({ namespaced, verbs }) => namespaced && verbs?.includes('list') && verbs.includes('delete'))
+    .map(({ name, kind }) => defineResource(apiVersion, name, kind))
 }
 
 function isOurs({ resource: { kind }, name }: Deletion, object: unknown): boolean {

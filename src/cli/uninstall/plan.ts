@@ -20,12 +20,12 @@ import {
   SERVICE_L2_STATUSES,
   SERVICES,
 } from '../../kube/api-resources.ts'
+import { getObject, listObjects } from '../../kube/objects.ts'
 import { ACKNOWLEDGED_WARNINGS_ANNOTATION, isAddressRetentionRecord } from '../../lib/kube-object.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { DRAIN_ANNOTATION, FAILBACK_ANNOTATION } from '../../model/node.ts'
 import { hasOurLabels } from '../cluster/discovery.ts'
-import { getObject, listObjects } from '../cluster/objects.ts'
 import { type Deletion, readNamespaceContents, toDeletion } from './namespace-contents.ts'
 import { planServiceCleanup, type ServiceCleanup } from './service-cleanup.ts'
 

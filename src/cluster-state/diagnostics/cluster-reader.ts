@@ -13,14 +13,14 @@ import type {
 } from '../../diagnostics/status-response.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import {
+  type ApiResource,
   BGP_SESSION_STATES,
-  buildResourcePath,
   CONFIGURATION_STATES,
   EVENTS,
   GLOBAL_SERVICES,
   SERVICE_CIDRS,
 } from '../../kube/api-resources.ts'
-import { iterateListPages } from '../../kube/list.ts'
+import { iterateListPages, type RequestOptions } from '../../kube/objects.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -107,21 +107,18 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
     const result = awaitWithTimeout(clock, READ_TIMEOUT_MS, work.catch(ignoreOperationalError))
     return (await result) ?? null
   }
-  const listAll = async (path: string, query: Readonly<Record<string, string>> = {}): Promise<readonly unknown[]> => {
-    const found: unknown[] = []
-    for await (const page of iterateListPages(api, () => ({ method: 'GET', path, query }))) found.push(...page)
+  const listAll = async <T>(resource: ApiResource<T>, options: RequestOptions = {}) => {
+    const found: T[] = []
+    for await (const page of iterateListPages(api, resource, () => options)) found.push(...page)
     return found
   }
-  const listEvents = (reason: string) => listAll(buildResourcePath(EVENTS), { fieldSelector: `reason=${reason}` })
+  const listEvents = (reason: string) => listAll(EVENTS, { query: { fieldSelector: `reason=${reason}` } })
   return {
     speakers: () => asked(speakers.listRunning()),
-    sessions: () =>
-      asked(
-        listAll(buildResourcePath(BGP_SESSION_STATES, { namespace })).then((found) => found.flatMap(parseSessionRow)),
-      ),
+    sessions: () => asked(listAll(BGP_SESSION_STATES, { namespace }).then((found) => found.flatMap(parseSessionRow))),
     conflicts: () =>
       asked(listEvents('AddressConflict').then((found) => parseAddressConflictEvents(found, clock.wallMs()))),
-    states: () => asked(listAll(buildResourcePath(CONFIGURATION_STATES, { namespace }))),
+    states: () => asked(listAll(CONFIGURATION_STATES, { namespace })),
     notRunningSpeakers: () => asked(speakers.listNotRunning()),
     rollout: () => asked(speakers.listComponentPods().then((pods) => ({ pods }))),
     installation: deps.installation,
@@ -131,14 +128,11 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
     networkPolicies: () => Promise.resolve(null),
     serviceCidrs() {
       const trimmer = new ObjectTrimmer(SERVICE_CIDRS)
-      return asked(
-        listAll(buildResourcePath(SERVICE_CIDRS)).then((found) => found.flatMap((one) => trimmer.trim(one) ?? [])),
-      )
+      return asked(listAll(SERVICE_CIDRS).then((found) => found.flatMap((one) => trimmer.trim(one) ?? [])))
     },
     globalServices(one) {
-      const path = buildResourcePath(GLOBAL_SERVICES, one && { namespace: one.namespace })
-      const query = one && { fieldSelector: `metadata.name=${one.name}` }
-      return asked(listAll(path, query).then((found) => found.map(parseGlobalServiceRow)))
+      const options = one && { namespace: one.namespace, query: { fieldSelector: `metadata.name=${one.name}` } }
+      return asked(listAll(GLOBAL_SERVICES, options).then((found) => found.map(parseGlobalServiceRow)))
     },
   }
 }

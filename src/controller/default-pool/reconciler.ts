@@ -3,8 +3,9 @@
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import type { DefaultPoolWarning } from '../../diagnostics/doctor-codes.ts'
 import { createWarningEvent } from '../../ipam/validate-existing-addresses.ts'
-import { type KubeApi, KubeError, type KubeRequest, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
-import { buildResourcePath, IP_ADDRESS_POOLS } from '../../kube/api-resources.ts'
+import { type KubeApi, KubeError } from '../../kube/api.ts'
+import { IP_ADDRESS_POOLS } from '../../kube/api-resources.ts'
+import { createObject, patchObject, type RequestOptions } from '../../kube/objects.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
@@ -99,7 +100,7 @@ class DefaultPoolReconciler {
     const object = `${resource.kind}/${namespace}/${DEFAULT_POOL_NAME}`
     const before = readList(findDefaultObject(view.configuration, resource), 'addresses')
     try {
-      await api.request({ ...buildRequest(write, namespace), timeoutMs: WRITE_TIMEOUT_MS, signal })
+      await writeObject(api, write, { namespace, timeoutMs: WRITE_TIMEOUT_MS, signal })
       log.info(`${resourceVersion === null ? 'created' : 'updated'} from --addresses`, { object, details: spec })
       return null
     } catch (error) {
@@ -141,15 +142,16 @@ class DefaultPoolReconciler {
   }
 }
 
-/** Builds a request that fails if the object has appeared or changed since the plan, so it never hits a user's object. */
-function buildRequest({ resource, spec, resourceVersion }: DefaultPoolWrite, namespace: string): KubeRequest {
+/** Fails if the object has appeared or changed since the plan, so it never overwrites a user's object. */
+function writeObject(
+  api: Pick<KubeApi, 'request'>,
+  write: DefaultPoolWrite,
+  options: RequestOptions,
+): Promise<unknown> {
+  const { resource, spec, resourceVersion } = write
   const name = DEFAULT_POOL_NAME
-  if (resourceVersion !== null) {
-    const path = buildResourcePath(resource, { namespace, name })
-    const body = { metadata: { resourceVersion }, spec }
-    return { method: 'PATCH', path, contentType: MERGE_PATCH_CONTENT_TYPE, body }
-  }
-  const metadata = { namespace, name, labels: { [MANAGED_BY.key]: MANAGED_BY.value } }
-  const body = { apiVersion: `${resource.group}/${resource.version}`, kind: resource.kind, metadata, spec }
-  return { method: 'POST', path: buildResourcePath(resource, { namespace }), body }
+  if (resourceVersion !== null)
+    return patchObject(api, resource, { ...options, name, patch: { metadata: { resourceVersion }, spec } })
+  const metadata = { namespace: options.namespace, name, labels: { [MANAGED_BY.key]: MANAGED_BY.value } }
+  return createObject(api, resource, { ...options, object: { metadata, spec } })
 }

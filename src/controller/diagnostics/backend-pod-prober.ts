@@ -12,7 +12,7 @@ import {
   type TargetPortProbe,
 } from '../../diagnostics/backend-checks.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { buildResourcePath, PODS } from '../../kube/api-resources.ts'
+import { PODS } from '../../kube/api-resources.ts'
 import { copyStringToReleaseParent } from '../../kube/field-size-limiter.ts'
 import { listFirstPage } from '../../kube/list.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
@@ -134,11 +134,11 @@ async function readPods(
     if (pods.length < MAX_PODS) pods.push(truncatePodStrings(parsePodSummary(pod)))
     return null
   }
-  const path = buildResourcePath(PODS, { namespace: metadata.namespace })
+  const source = { api, slicer, resource: PODS, namespace: metadata.namespace }
   const timeout = new AbortController()
   const timer = clock.after(LIST_TIMEOUT_MS, () => timeout.abort())
   try {
-    const isAll = await listFirstPage({ api, slicer, signal: timeout.signal, path, query, transform: onPod }, MAX_PODS)
+    const isAll = await listFirstPage({ ...source, signal: timeout.signal, query, transform: onPod }, MAX_PODS)
     return { selector, pods, isComplete: isAll }
   } catch (error) {
     if (error instanceof OperationalError) return null

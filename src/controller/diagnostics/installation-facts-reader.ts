@@ -4,12 +4,12 @@
 import type { PodSecurityCheck } from '../../cluster-state/pod-security-check.ts'
 import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks/check.ts'
 import { KUBE_PROXY_CONFIG_KEY, KUBE_PROXY_CONFIG_MAP } from '../../diagnostics/kube-proxy-strict-arp.ts'
-import { ignoreNotFound, type KubeApi, MIN_WRITE_TIMEOUT_MS } from '../../kube/api.ts'
-import { buildResourcePath, CONFIG_MAPS } from '../../kube/api-resources.ts'
+import { type KubeApi, MIN_WRITE_TIMEOUT_MS } from '../../kube/api.ts'
+import { CONFIG_MAPS } from '../../kube/api-resources.ts'
+import { getObject } from '../../kube/objects.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
 import { findLegacyConfigMap, findObsoleteCrds } from '../migration/legacy-resources.ts'
 import { probeGuardPolicy } from './guard-probe.ts'
 import { fetchSpeakerAccessProblems } from './speaker-access-lookup.ts'
@@ -91,8 +91,5 @@ async function runLookup<T>(clock: Clock, work: Promise<T>): Promise<FetchedValu
 }
 
 async function fetchKubeProxyConfig(api: KubeApi): Promise<string> {
-  const configMap = await ignoreNotFound(
-    api.request({ method: 'GET', path: buildResourcePath(CONFIG_MAPS, KUBE_PROXY_CONFIG_MAP) }),
-  )
-  return getNestedString(configMap, 'data', KUBE_PROXY_CONFIG_KEY)
+  return (await getObject(api, CONFIG_MAPS, KUBE_PROXY_CONFIG_MAP))?.data?.[KUBE_PROXY_CONFIG_KEY] ?? ''
 }

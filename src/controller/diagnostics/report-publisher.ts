@@ -6,8 +6,9 @@ import {
   REPORT_INTERVAL_MS,
 } from '../../cluster-state/controller-report.ts'
 import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
-import { APPLY_PATCH_CONTENT_TYPE, type KubeApi, KubeError } from '../../kube/api.ts'
-import { buildResourcePath, CONFIG_MAPS } from '../../kube/api-resources.ts'
+import { type KubeApi, KubeError } from '../../kube/api.ts'
+import { CONFIG_MAPS } from '../../kube/api-resources.ts'
+import { applyObject } from '../../kube/objects.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { buildControllerReport, type ReportLookups, type ReportSources, runReportLookups } from './report-builder.ts'
@@ -99,13 +100,13 @@ class ReportWriter {
   }
 
   async #write(text: string): Promise<void> {
-    const metadata = { namespace: this.#options.namespace, name: CONTROLLER_REPORT_CONFIG_MAP }
-    await this.#options.api.request({
-      method: 'PATCH',
-      path: buildResourcePath(CONFIG_MAPS, metadata),
-      query: { fieldManager: 'metallb-controller', force: 'true' },
-      contentType: APPLY_PATCH_CONTENT_TYPE,
-      body: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { [CONTROLLER_REPORT_KEY]: text } },
+    const { api, namespace } = this.#options
+    const object = { data: { [CONTROLLER_REPORT_KEY]: text } }
+    await applyObject(api, CONFIG_MAPS, {
+      namespace,
+      name: CONTROLLER_REPORT_CONFIG_MAP,
+      fieldManager: 'metallb-controller',
+      object,
     })
   }
 }

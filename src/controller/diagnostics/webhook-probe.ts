@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks with a dry-run request whether the API server can call the admission webhooks. */
 import { type KubeApi, KubeError, MIN_WRITE_TIMEOUT_MS } from '../../kube/api.ts'
-import { buildResourcePath, COMMUNITIES } from '../../kube/api-resources.ts'
-import { getNestedList } from '../../lib/unstructured.ts'
+import { COMMUNITIES } from '../../kube/api-resources.ts'
+import { createObject, listPage } from '../../kube/objects.ts'
 import {
   WEBHOOK_CONFIGURATION_NAME,
   WEBHOOK_CONFIGURATION_RESOURCE,
@@ -21,23 +21,17 @@ type WebhookProbeDeps = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: str
  */
 export async function checkWebhookReachability({ api, namespace }: WebhookProbeDeps): Promise<string | null> {
   const query = { fieldSelector: `metadata.name=${WEBHOOK_CONFIGURATION_NAME}` }
-  const registered = await api.request({
-    method: 'GET',
-    path: buildResourcePath(WEBHOOK_CONFIGURATION_RESOURCE),
-    query,
-  })
-  if (getNestedList(registered, 'items').length === 0) return null
-  const { group, version, kind } = COMMUNITIES
+  const registered = await listPage(api, WEBHOOK_CONFIGURATION_RESOURCE, { query })
+  if (registered.items.length === 0) return null
   const metadata = { name: WEBHOOK_PROBE_OBJECT_NAME, namespace }
-  const body = {
-    apiVersion: `${group}/${version}`,
-    kind,
-    metadata,
-    spec: { communities: [{ name: 'wrong', value: 'wrong' }] },
-  }
-  const path = buildResourcePath(COMMUNITIES, { namespace })
+  const object = { metadata, spec: { communities: [{ name: 'wrong', value: 'wrong' }] } }
   try {
-    await api.request({ method: 'POST', path, query: { dryRun: 'All' }, body, timeoutMs: MIN_WRITE_TIMEOUT_MS })
+    await createObject(api, COMMUNITIES, {
+      namespace,
+      query: { dryRun: 'All' },
+      object,
+      timeoutMs: MIN_WRITE_TIMEOUT_MS,
+    })
     return 'it accepted an invalid object in a dry run'
   } catch (error) {
     if (!(error instanceof KubeError)) throw error

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Identifies the competing load balancer controller that writes the addresses of a Service. */
 import type { KubeApi } from '../../kube/api.ts'
-import { buildResourcePath, SERVICES } from '../../kube/api-resources.ts'
+import { SERVICES } from '../../kube/api-resources.ts'
+import { listPage } from '../../kube/objects.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 
@@ -17,10 +18,9 @@ export async function fetchStatusFieldManager(
   api: Pick<KubeApi, 'request'>,
   { metadata }: KubeObject,
 ): Promise<string> {
-  const path = buildResourcePath(SERVICES, { namespace: metadata.namespace })
   const query = { fieldSelector: `metadata.name=${metadata.name}` }
-  const response = await api.request({ method: 'GET', path, query })
-  return findStatusFieldManager(getNestedList(response, 'items')[0])
+  const { items } = await listPage(api, SERVICES, { namespace: metadata.namespace, query })
+  return findStatusFieldManager(items[0])
 }
 
 /**

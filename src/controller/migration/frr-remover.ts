@@ -2,9 +2,10 @@
 /** Removes MetalLB's FRR from the nodes one at a time, as planned by frr-removal-plan.ts, and then deletes its DaemonSet. */
 
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
-import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
-import { buildResourcePath, DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/api-resources.ts'
+import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
+import { DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
+import { deleteObject, getObject, patchObject } from '../../kube/objects.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
@@ -101,10 +102,8 @@ function describeStep(step: FrrRemovalStep): string {
 }
 
 async function fetchDaemonSet({ api, namespace, name }: FrrRemovalOptions, signal: AbortSignal): Promise<unknown> {
-  const found = await ignoreNotFound(
-    api.request({ method: 'GET', path: buildResourcePath(DAEMON_SETS, { namespace, name }), signal }),
-  )
-  return getNestedString(found, 'metadata', 'annotations', RETIRED_BY_ANNOTATION) === '' ? null : found
+  const found = await getObject(api, DAEMON_SETS, { namespace, name, signal })
+  return found?.metadata?.annotations?.[RETIRED_BY_ANNOTATION] ? found : null
 }
 
 type NodePods = Readonly<{
@@ -133,7 +132,8 @@ async function listNodePods(
     api,
     slicer: new TimeSlicer(),
     signal,
-    path: buildResourcePath(PODS, { namespace }),
+    resource: PODS,
+    namespace,
     query: {},
     transform: onPod,
   })
@@ -150,9 +150,8 @@ async function patchDaemonSet(
   body: object,
   signal: AbortSignal,
 ): Promise<void> {
-  const path = buildResourcePath(DAEMON_SETS, { namespace, name })
   try {
-    await api.request({ method: 'PATCH', path, body, contentType: MERGE_PATCH_CONTENT_TYPE, signal })
+    await patchObject(api, DAEMON_SETS, { namespace, name, patch: body, signal })
   } catch (error) {
     if (!hasKubeErrorCode(error, 'conflict')) throw error
   }
@@ -167,19 +166,18 @@ async function deleteFrrResources(
   daemonSet: unknown,
   signal: AbortSignal,
 ): Promise<void> {
-  const [uid, resourceVersion] = ['uid', 'resourceVersion'].map((field) =>
-    getNestedString(daemonSet, 'metadata', field),
-  )
+  const uid = getNestedString(daemonSet, 'metadata', 'uid')
+  const resourceVersion = getNestedString(daemonSet, 'metadata', 'resourceVersion')
   const configNames = [...parseDaemonSetExcludedNodes(daemonSet)].map((node) => `metallb-${node}`)
-  for (const [path, body] of [
-    [buildResourcePath(WEBHOOK_CONFIGURATION_RESOURCE, { name: FRR_WEBHOOK_CONFIGURATION }), {}],
-    ...configNames.map((each) => [buildResourcePath(FRR_CONFIGURATIONS, { namespace, name: each }), {}] as const),
-    [buildResourcePath(DEPLOYMENTS, { namespace, name: `${name}-statuscleaner` }), {}],
-    [buildResourcePath(DAEMON_SETS, { namespace, name }), { preconditions: { uid, resourceVersion } }],
+  for (const [resource, objectName, conditions] of [
+    [WEBHOOK_CONFIGURATION_RESOURCE, FRR_WEBHOOK_CONFIGURATION, {}],
+    ...configNames.map((each) => [FRR_CONFIGURATIONS, each, {}] as const),
+    [DEPLOYMENTS, `${name}-statuscleaner`, {}],
+    [DAEMON_SETS, name, { preconditions: { uid, resourceVersion } }],
   ] as const) {
     try {
-      const options = { apiVersion: 'v1', kind: 'DeleteOptions', propagationPolicy: 'Background', ...body }
-      await api.request({ method: 'DELETE', path, body: options, signal })
+      const body = { apiVersion: 'v1', kind: 'DeleteOptions', propagationPolicy: 'Background', ...conditions }
+      await deleteObject(api, resource, { namespace, name: objectName, body, signal })
     } catch (error) {
       if (!hasKubeErrorCode(error, 'notFound', 'conflict')) throw error
     }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Detects misleading leftovers of earlier MetalLB installations: obsolete CRDs and the legacy ConfigMap. */
 import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
-import { checkObjectExists, ignoreNotFound, type KubeApi, KubeError } from '../../kube/api.ts'
-import { buildResourcePath, CONFIG_MAPS, CUSTOM_RESOURCE_DEFINITIONS } from '../../kube/api-resources.ts'
+import { type KubeApi, KubeError } from '../../kube/api.ts'
+import { CONFIG_MAPS, CUSTOM_RESOURCE_DEFINITIONS } from '../../kube/api-resources.ts'
+import { getObject } from '../../kube/objects.ts'
 import type { Log } from '../../lib/log.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
 
 /**
  * Name of each obsolete CRD, and the warning to show while it exists. The CRDs of frr-k8s are not obsolete: it may still
@@ -21,11 +21,7 @@ const OBSOLETE_CRDS: readonly (readonly [name: string, message: string])[] = [
 export async function findObsoleteCrds(api: Pick<KubeApi, 'request'>): Promise<readonly Remediation[]> {
   const found: Remediation[] = []
   for (const [name, message] of OBSOLETE_CRDS) {
-    if (
-      await checkObjectExists(
-        api.request({ method: 'GET', path: buildResourcePath(CUSTOM_RESOURCE_DEFINITIONS, { name }) }),
-      )
-    )
+    if (await getObject(api, CUSTOM_RESOURCE_DEFINITIONS, { name }))
       found.push({ message, fix: `kubectl delete crd ${name}` })
   }
   return found
@@ -39,10 +35,8 @@ export async function findLegacyConfigMap(
   api: Pick<KubeApi, 'request'>,
   namespace: string,
 ): Promise<readonly Remediation[]> {
-  const configMap = await ignoreNotFound(
-    api.request({ method: 'GET', path: buildResourcePath(CONFIG_MAPS, { namespace, name: 'config' }) }),
-  )
-  if (getNestedString(configMap, 'data', 'config') === '') return []
+  const configMap = await getObject(api, CONFIG_MAPS, { namespace, name: 'config' })
+  if (!configMap?.data?.['config']) return []
   const message =
     'the ConfigMap config is for MetalLB 0.12, and is not read: move its addresses to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement; then'
   return [{ message, fix: `kubectl -n ${namespace} delete configmap config` }]

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import { isDeepStrictEqual } from 'node:util'
 import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
-import { hasKubeErrorCode, type KubeApi, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
-import { buildResourcePath, SECRETS } from '../../kube/api-resources.ts'
+import { hasKubeErrorCode, type KubeApi } from '../../kube/api.ts'
+import { SECRETS } from '../../kube/api-resources.ts'
+import { createObject, patchObject } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject, ObjectSource, ObjectWatchEvent, ObjectWatchListener } from '../../lib/kube-object.ts'
@@ -106,18 +107,9 @@ export class BgpPasswordCopier implements ObjectSource {
       metadata: { resourceVersion: existing?.metadata.resourceVersion },
       data: { ...data, ...Object.fromEntries(removed.map((name) => [name, null])) },
     }
-    const created = { apiVersion: 'v1', kind: 'Secret', type: 'Opaque', metadata: ref, data }
     try {
-      await api.request(
-        existing
-          ? {
-              method: 'PATCH',
-              path: buildResourcePath(SECRETS, ref),
-              body: patch,
-              contentType: MERGE_PATCH_CONTENT_TYPE,
-            }
-          : { method: 'POST', path: buildResourcePath(SECRETS, { namespace }), body: created },
-      )
+      if (existing) await patchObject(api, SECRETS, { ...ref, patch })
+      else await createObject(api, SECRETS, { namespace, object: { type: 'Opaque', metadata: ref, data } })
     } catch (error) {
       // The Secret has changed. The watch will deliver the new version, which triggers another reconcile.
       if (!hasKubeErrorCode(error, 'conflict', 'alreadyExists', 'notFound')) throw error

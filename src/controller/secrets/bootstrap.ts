@@ -7,14 +7,14 @@
 import { randomBytes } from 'node:crypto'
 import type { ControllerFlags } from '../../flags/daemon-flags.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
-import { buildResourcePath, SECRETS } from '../../kube/api-resources.ts'
+import { SECRETS } from '../../kube/api-resources.ts'
+import { createObject, listPage } from '../../kube/objects.ts'
 import { computeRetryDelayMs } from '../../kube/retry-backoff.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { systemClock as clock, sleep } from '../../lib/clock.ts'
 import { generateMtlsKeys } from '../../lib/dns-haproxy-mtls-keys.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
-import { getNestedList } from '../../lib/unstructured.ts'
 
 type SecretDeps = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string; log: Log }>
 type SecretData = Readonly<Record<string, string>>
@@ -75,13 +75,11 @@ async function ensureSecret(
   { name, description, generate }: BootstrapSecret,
   { api, namespace, log }: SecretDeps,
 ): Promise<void> {
-  const path = buildResourcePath(SECRETS, { namespace })
-  const found = await api.request({ method: 'GET', path, query: { fieldSelector: `metadata.name=${name}` } })
-  if (getNestedList(found, 'items').length > 0) return
-  const metadata = { name, namespace }
-  const body = { apiVersion: 'v1', kind: 'Secret', metadata, type: 'Opaque', stringData: await generate() }
+  const found = await listPage(api, SECRETS, { namespace, query: { fieldSelector: `metadata.name=${name}` } })
+  if (found.items.length > 0) return
+  const object = { metadata: { name, namespace }, type: 'Opaque', stringData: await generate() }
   try {
-    await api.request({ method: 'POST', path, body })
+    await createObject(api, SECRETS, { namespace, object })
     log.info(`created ${description}`, { object: `Secret/${namespace}/${name}` })
   } catch (error) {
     if (!hasKubeErrorCode(error, 'alreadyExists')) throw error

@@ -4,7 +4,7 @@
  * Neither has endpoints, but only the first matches the Pod template of a Deployment or StatefulSet with 0 replicas.
  */
 import type { KubeApi } from '../../kube/api.ts'
-import { type ApiResource, buildResourcePath, DEPLOYMENTS, PODS, STATEFUL_SETS } from '../../kube/api-resources.ts'
+import { type ApiResource, DEPLOYMENTS, PODS, STATEFUL_SETS } from '../../kube/api-resources.ts'
 import { copyStringToReleaseParent } from '../../kube/field-size-limiter.ts'
 import { listFirstPage } from '../../kube/list.ts'
 import type { Clock } from '../../lib/clock.ts'
@@ -100,9 +100,9 @@ export class ScaledToZeroDetector {
       read(object)
       return null
     }
-    const path = buildResourcePath(resource, { namespace })
+    const source = { api, slicer: this.#slicer, resource, namespace }
     try {
-      await listFirstPage({ api, slicer: this.#slicer, signal: timeout.signal, path, query, transform }, limit)
+      await listFirstPage({ ...source, signal: timeout.signal, query, transform }, limit)
     } finally {
       timer.cancel()
     }

@@ -5,19 +5,16 @@
  * configurations.
  */
 import { randomBytes } from 'node:crypto'
-import { type ApiResource, CUSTOM_RESOURCE_DEFINITIONS, defineResource } from '../../kube/api-resources.ts'
+import { type ApiResource, CUSTOM_RESOURCE_DEFINITIONS, defineClusterResource } from '../../kube/api-resources.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { isCertificateInBundle } from './certificate-secret.ts'
 
-export const WEBHOOK_CONFIGURATION_RESOURCE: ApiResource = {
-  ...defineResource(
-    'admissionregistration.k8s.io/v1',
-    'validatingwebhookconfigurations',
-    'ValidatingWebhookConfiguration',
-  ),
-  namespaced: false,
-}
+export const WEBHOOK_CONFIGURATION_RESOURCE: ApiResource = defineClusterResource(
+  'admissionregistration.k8s.io/v1',
+  'validatingwebhookconfigurations',
+  'ValidatingWebhookConfiguration',
+)
 /** Names of the webhook configuration and the CRD with a conversion webhook, the same as in MetalLB. */
 export const WEBHOOK_CONFIGURATION_NAME = 'metallb-webhook-configuration'
 export const BGP_PEER_CRD_NAME = 'bgppeers.metallb.io'

@@ -11,14 +11,10 @@
  */
 
 import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
-import {
-  hasKubeErrorCode,
-  type KubeApi,
-  MERGE_PATCH_CONTENT_TYPE,
-  STRATEGIC_MERGE_PATCH_CONTENT_TYPE,
-} from '../../kube/api.ts'
-import { buildResourcePath, CUSTOM_RESOURCE_DEFINITIONS, SECRETS } from '../../kube/api-resources.ts'
+import { hasKubeErrorCode, type KubeApi, STRATEGIC_MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
+import { CUSTOM_RESOURCE_DEFINITIONS, SECRETS } from '../../kube/api-resources.ts'
 import { createInformerSet, type KubeInformerSet } from '../../kube/informer-set.ts'
+import { createObject, patchObject } from '../../kube/objects.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { issueCertificate } from '../../lib/issue-certificate.ts'
@@ -195,17 +191,8 @@ export class CertRotator {
     }
     const patch = { metadata: { resourceVersion: before?.metadata.resourceVersion }, data }
     const query = { fieldManager: FIELD_MANAGER }
-    await api.request(
-      before
-        ? {
-            method: 'PATCH',
-            path: buildResourcePath(SECRETS, ref),
-            query,
-            body: patch,
-            contentType: MERGE_PATCH_CONTENT_TYPE,
-          }
-        : { method: 'POST', path: buildResourcePath(SECRETS, { namespace }), query, body: created },
-    )
+    if (before) await patchObject(api, SECRETS, { ...ref, query, patch })
+    else await createObject(api, SECRETS, { namespace, query, object: created })
     // The watch delivers the same content with the resourceVersion that the next write needs. Keep that version if it
     // has already arrived.
     if (this.#objects.get(SECRETS.kind) !== before) return
@@ -230,9 +217,8 @@ export class CertRotator {
       const patch = object ? buildCaInjectionPatch(object, bundle) : null
       if (!object || patch === null) continue
       const { name } = object.metadata
-      const path = buildResourcePath(resource, { name })
       const query = { fieldManager: FIELD_MANAGER }
-      await api.request({ method: 'PATCH', path, query, body: patch, contentType: STRATEGIC_MERGE_PATCH_CONTENT_TYPE })
+      await patchObject<unknown>(api, resource, { name, query, patch, contentType: STRATEGIC_MERGE_PATCH_CONTENT_TYPE })
       log.debug?.('injected the webhook CA bundle', { object: `${resource.kind}/${name}` })
     }
   }

@@ -14,14 +14,9 @@ import { buildDnsEndpointRecords, type DnsEndpointRecord } from '../../fleet/ext
 import type { GlobalServiceEvaluation } from '../../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem } from '../../fleet/global-service-problems.ts'
 import { checkHostnameConflict, type HostnameClaim, indexHostnameOwners } from '../../fleet/hostname-ownership.ts'
-import {
-  APPLY_PATCH_CONTENT_TYPE,
-  checkObjectExists,
-  hasKubeErrorCode,
-  type KubeApi,
-  KubeError,
-} from '../../kube/api.ts'
-import { buildResourcePath, DNS_ENDPOINTS, GLOBAL_SERVICES } from '../../kube/api-resources.ts'
+import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError } from '../../kube/api.ts'
+import { DNS_ENDPOINTS, formatApiVersion, GLOBAL_SERVICES } from '../../kube/api-resources.ts'
+import { applyObject, deleteObject } from '../../kube/objects.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
@@ -199,22 +194,14 @@ export class ExternalDnsPublisher implements TrafficTargetPublisher {
     const global = local.globalServices.get(key)
     if (!global || !isLeader() || isDeepStrictEqual(found?.records ?? [], records)) return
     const { namespace, name, uid } = global.metadata
-    const metadata = { namespace, name: found?.name ?? `metallb-${name}` }
-    const path = buildResourcePath(DNS_ENDPOINTS, metadata)
-    if (records.length === 0) return void (await checkObjectExists(api.request({ method: 'DELETE', path })))
-    const { group, version, kind } = GLOBAL_SERVICES
-    const owner = { apiVersion: `${group}/${version}`, kind, name, uid }
-    await api.request({
-      method: 'PATCH',
-      path,
-      query: { fieldManager: FIELD_MANAGER, force: 'true' },
-      contentType: APPLY_PATCH_CONTENT_TYPE,
-      body: {
-        apiVersion: `${DNS_ENDPOINTS.group}/${DNS_ENDPOINTS.version}`,
-        kind: DNS_ENDPOINTS.kind,
-        metadata: { ...metadata, labels: { [DNS_ENDPOINT_OWNER_LABEL]: name }, ownerReferences: [owner] },
-        spec: { endpoints: records },
-      },
+    const target = { namespace, name: found?.name ?? `metallb-${name}` }
+    if (records.length === 0) return void (await ignoreNotFound(deleteObject(api, DNS_ENDPOINTS, target)))
+    const owner = { apiVersion: formatApiVersion(GLOBAL_SERVICES), kind: GLOBAL_SERVICES.kind, name, uid }
+    const metadata = { labels: { [DNS_ENDPOINT_OWNER_LABEL]: name }, ownerReferences: [owner] }
+    await applyObject(api, DNS_ENDPOINTS, {
+      ...target,
+      fieldManager: FIELD_MANAGER,
+      object: { metadata, spec: { endpoints: records } },
     })
   }
 

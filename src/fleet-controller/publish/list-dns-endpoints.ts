@@ -10,7 +10,7 @@ import {
 } from '../../fleet/external-dns-conflicts.ts'
 import type { HostnameClaim } from '../../fleet/hostname-ownership.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { buildResourcePath, DNS_ENDPOINTS } from '../../kube/api-resources.ts'
+import { DNS_ENDPOINTS } from '../../kube/api-resources.ts'
 import { copyStringToReleaseParent, FieldSizeLimiter, measureJsonChars } from '../../kube/field-size-limiter.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import { StringInterner } from '../../kube/string-interner.ts'
@@ -60,7 +60,7 @@ export async function listDnsEndpoints(
     api,
     slicer: new TimeSlicer(),
     signal,
-    path: buildResourcePath(DNS_ENDPOINTS),
+    resource: DNS_ENDPOINTS,
     query: {},
     transform: indexEndpoint,
   })

@@ -26,15 +26,9 @@ import {
   selectLeasesToWrite,
   usesDifferentLeaseApiServers,
 } from '../../fleet/single-active-lease-election.ts'
-import {
-  ignoreNotFound,
-  JSON_PATCH_CONTENT_TYPE,
-  type KubeApi,
-  KubeError,
-  type KubeErrorCode,
-  type KubeRequest,
-} from '../../kube/api.ts'
-import { buildResourcePath, LEASES } from '../../kube/api-resources.ts'
+import { JSON_PATCH_CONTENT_TYPE, type KubeApi, KubeError, type KubeErrorCode } from '../../kube/api.ts'
+import { LEASES } from '../../kube/api-resources.ts'
+import { createObject, getObject, patchObject, updateObject } from '../../kube/objects.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
@@ -170,9 +164,9 @@ export class SingleActiveLeaseRenewer {
   }
 
   async #readAndWrite(server: UsableServer): Promise<void> {
-    await this.#send(server, { method: 'GET', path: this.#path })
+    await this.#send(server, 'read', (api) => getObject(api, LEASES, this.#target))
     const previous = this.#findDueLease(server.name)
-    if (previous) await this.#send(server, this.#buildWriteRequest(previous))
+    if (previous) await this.#send(server, 'write', (api) => this.#write(api, previous))
   }
 
   /**
@@ -188,13 +182,13 @@ export class SingleActiveLeaseRenewer {
       { op: 'add', path: '/metadata/annotations', value: annotations },
     ]
     try {
-      await this.#send(server, {
-        method: 'PATCH',
-        path: this.#path,
+      const options = {
+        ...this.#target,
         contentType: JSON_PATCH_CONTENT_TYPE,
-        body,
+        patch: body,
         timeoutMs: RENEWAL_TIMEOUT_MS,
-      })
+      }
+      await this.#send(server, 'write', (api) => patchObject(api, LEASES, options))
       return true
     } catch (error) {
       if (error instanceof KubeError && RENEWAL_REJECTION_CODES.has(error.kind.code)) return false
@@ -259,34 +253,35 @@ export class SingleActiveLeaseRenewer {
    * Sends a request and records the Lease in the response, unless a later request has already completed. Throws
    * KubeError.
    */
-  async #send({ name, api }: UsableServer, request: KubeRequest): Promise<void> {
+  async #send(
+    { name, api }: UsableServer,
+    verb: 'read' | 'write',
+    send: (api: UsableServer['api']) => Promise<unknown>,
+  ): Promise<void> {
     const { bootMs } = this.#options
     const sentMs = bootMs()
-    const isRead = request.method === 'GET'
-    const sending = api.request({ timeoutMs: TIMEOUT_MS, ...request, signal: this.#closing.signal })
-    const lease = parseLease(await (isRead ? ignoreNotFound(sending) : sending))
+    const lease = parseLease(await send(api))
     const timing = { sentMs, receivedMs: bootMs() }
     const before = this.#leases.get(name)
     if (before && sentMs < before.requestedMs) return
-    this.#leases.set(name, isRead ? recordLeaseRead(before, lease, timing) : recordLeaseWrite(lease, timing))
+    this.#leases.set(name, verb === 'read' ? recordLeaseRead(before, lease, timing) : recordLeaseWrite(lease, timing))
   }
 
   /**
-   * Builds the request that creates or acquires a Lease. The API server rejects it if the Lease has changed since it
+   * Creates or acquires a Lease. The API server rejects it if the Lease has changed since it
    * was observed.
    */
-  #buildWriteRequest({ version }: LeaseWithWriteTimeBounds): KubeRequest {
+  #write(api: UsableServer['api'], { version }: LeaseWithWriteTimeBounds): Promise<unknown> {
     const { self } = this.#options
     const { annotations, renewTime } = this.#buildRenewalFields()
-    const body = {
-      apiVersion: `${LEASES.group}/${LEASES.version}`,
-      kind: LEASES.kind,
-      metadata: { name: this.#name, annotations, ...(version !== '' && { resourceVersion: version }) },
+    const { name, ...options } = this.#target
+    const object = {
+      metadata: { name, annotations, ...(version !== '' && { resourceVersion: version }) },
       spec: { holderIdentity: version === '' ? '' : self, leaseDurationSeconds: LEASE_DURATION_MS / 1000, renewTime },
     }
     return version === ''
-      ? { method: 'POST', path: buildResourcePath(LEASES, { namespace: NAMESPACE }), body }
-      : { method: 'PUT', path: this.#path, body }
+      ? createObject(api, LEASES, { ...options, object })
+      : updateObject(api, LEASES, { ...options, name, object })
   }
 
   /** Returns the fields that every write sets. */
@@ -302,12 +297,9 @@ export class SingleActiveLeaseRenewer {
     return this.#options.servers.all.map(({ name }) => name)
   }
 
-  get #name(): string {
-    return this.#service.replace('/', '.')
-  }
-
-  get #path(): string {
-    return buildResourcePath(LEASES, { namespace: NAMESPACE, name: this.#name })
+  get #target() {
+    const name = this.#service.replace('/', '.')
+    return { namespace: NAMESPACE, name, timeoutMs: TIMEOUT_MS, signal: this.#closing.signal }
   }
 }
 

@@ -21,10 +21,11 @@ import {
 import type { MemberProblem } from '../../fleet/member-problems.ts'
 import { computeSpecFingerprints, type SpecFingerprints } from '../../fleet/spec-fingerprint.ts'
 import { KubeError, type KubeRequest } from '../../kube/api.ts'
-import { buildResourcePath, GLOBAL_SERVICES, IP_ADDRESS_POOLS, LEASES } from '../../kube/api-resources.ts'
+import { GLOBAL_SERVICES, IP_ADDRESS_POOLS, LEASES } from '../../kube/api-resources.ts'
 import { createKubeClient } from '../../kube/client.ts'
 import type { KubeConfig } from '../../kube/config.ts'
 import { createInformerSet, type KubeInformerSet } from '../../kube/informer-set.ts'
+import { getRequiredObject, listPage } from '../../kube/objects.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
@@ -269,10 +270,12 @@ export class RemoteCluster {
   async #checkListAccess(): Promise<boolean> {
     const { signal } = this.#closing
     const { namespace } = this.#options
-    const request = { method: 'GET', query: { limit: '1' }, timeoutMs: TIMEOUT_MS, signal } as const
-    const paths = [buildResourcePath(GLOBAL_SERVICES), buildResourcePath(IP_ADDRESS_POOLS, { namespace })]
+    const options = { query: { limit: '1' }, timeoutMs: TIMEOUT_MS, signal }
     try {
-      await Promise.all(paths.map((path) => this.#api.request({ ...request, path })))
+      await Promise.all([
+        listPage(this.#api, GLOBAL_SERVICES, options),
+        listPage(this.#api, IP_ADDRESS_POOLS, { ...options, namespace }),
+      ])
       return true
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown
@@ -285,13 +288,10 @@ export class RemoteCluster {
   }
 
   async #readLease(): Promise<RemoteLeaderLeaseReadResult> {
-    const path = buildResourcePath(LEASES, {
-      namespace: this.#options.namespace,
-      name: FLEET_LEADER_ELECTION_LEASE_NAME,
-    })
+    const target = { namespace: this.#options.namespace, name: FLEET_LEADER_ELECTION_LEASE_NAME }
     const { signal } = this.#closing
     try {
-      const lease = await this.#api.request({ method: 'GET', path, timeoutMs: TIMEOUT_MS, signal })
+      const lease: unknown = await getRequiredObject(this.#api, LEASES, { ...target, timeoutMs: TIMEOUT_MS, signal })
       this.#leaderSince = getNestedString(lease, 'spec', 'acquireTime').slice(0, MAX_TIMESTAMP_LENGTH)
       return { ok: true, renewTime: getNestedString(lease, 'spec', 'renewTime'), wallMs: this.#options.clock.wallMs() }
     } catch (thrown) {

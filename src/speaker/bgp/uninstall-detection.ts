@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type KubeApi, KubeError } from '../../kube/api.ts'
-import { buildResourcePath, DAEMON_SETS, PODS } from '../../kube/api-resources.ts'
+import { DAEMON_SETS, PODS } from '../../kube/api-resources.ts'
+import { getObject, getRequiredObject } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 
 export type DaemonSetLookupOptions = Readonly<{
   api: KubeApi
@@ -65,27 +65,14 @@ async function fetchSuccessor(
   { api, namespace, podName }: DaemonSetLookupOptions,
   signal: AbortSignal,
 ): Promise<Successor> {
-  const pod = await api.request({ method: 'GET', path: buildResourcePath(PODS, { namespace, name: podName }), signal })
-  const owner = getNestedList(pod, 'metadata', 'ownerReferences').find(
-    (one) => getNestedString(one, 'kind') === 'DaemonSet',
-  )
-  const [name, uid] = [getNestedString(owner, 'name'), getNestedString(owner, 'uid')]
-  if (name === '') return 'unknown'
-  try {
-    const found = await api.request({
-      method: 'GET',
-      path: buildResourcePath(DAEMON_SETS, { namespace, name }),
-      signal,
-    })
-    // A new DaemonSet of the same name may already have replaced it and will create its own Pods.
-    const isReplaced = uid !== '' && getNestedString(found, 'metadata', 'uid') !== uid
-    if (!isReplaced && getNestedString(found, 'metadata', 'deletionTimestamp') !== '') return 'none'
-    const containers = ['initContainers', 'containers'].flatMap((kind) =>
-      getNestedList(found, 'spec', 'template', 'spec', kind),
-    )
-    return containers.map((container) => getNestedString(container, 'name'))
-  } catch (thrown) {
-    if (thrown instanceof KubeError && thrown.kind.code === 'notFound') return 'none'
-    throw thrown
-  }
+  const pod = await getRequiredObject(api, PODS, { namespace, name: podName, signal })
+  const owner = pod.metadata?.ownerReferences?.find(({ kind }) => kind === 'DaemonSet')
+  if (!owner?.name) return 'unknown'
+  const found = await getObject(api, DAEMON_SETS, { namespace, name: owner.name, signal })
+  if (!found) return 'none'
+  // A new DaemonSet of the same name may already have replaced it and will create its own Pods.
+  const isReplaced = owner.uid && found.metadata?.uid !== owner.uid
+  if (!isReplaced && found.metadata?.deletionTimestamp) return 'none'
+  const { initContainers = [], containers = [] } = found.spec?.template?.spec ?? {}
+  return [...initContainers, ...containers].map(({ name }) => name)
 }

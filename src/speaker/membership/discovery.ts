@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Discovers the peer speakers to join in the memberlist, from their Pods or from the Nodes. */
 import { type KubeApi, KubeError } from '../../kube/api.ts'
-import { buildResourcePath, PODS } from '../../kube/api-resources.ts'
+import { PODS } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -107,7 +107,8 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
       api,
       slicer: this.#slicer,
       signal: new AbortController().signal, // The client aborts the request when it is closed.
-      path: buildResourcePath(PODS, { namespace }),
+      resource: PODS,
+      namespace,
       query: { labelSelector: labels },
       transform(pod) {
         entries.push(...parsePodAddresses(pod))

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import { omitsAllCapabilities } from '../../bgp/capability-fallback.ts'
-import { checkObjectExists, type KubeApi, KubeError, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
-import { BGP_SESSION_STATES, buildResourcePath } from '../../kube/api-resources.ts'
+import { checkObjectExists, ignoreNotFound, type KubeApi, KubeError } from '../../kube/api.ts'
+import { BGP_SESSION_STATES } from '../../kube/api-resources.ts'
+import { createObject, deleteObject, listPage, patchObject } from '../../kube/objects.ts'
 import type { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import type { OwnerReference } from '../../kube/status-writer.ts'
 import { buildObjectKey } from '../../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Peer } from '../../model/peer.ts'
 import { type BgpSessionStatus, formatPeerLabel } from './bgp-session-state-content.ts'
 import type { SessionStateClient } from './bgp-session-state-reconciler.ts'
@@ -31,23 +31,23 @@ export type SessionStateClientOptions = Readonly<{
 /** Creates the API client for this node's BGPSessionState objects. */
 export function createSessionStateClient(options: SessionStateClientOptions): SessionStateClient {
   const { api, namespace, versions, owner, rateLimiter } = options
-  const { group, version, kind } = BGP_SESSION_STATES
+  const { kind } = BGP_SESSION_STATES
   const create = async (name: string, { node, peer, vrf }: BgpSessionStatus) => {
     const pod = owner()
     const labels = { [STATUS_OBJECT_NODE_LABEL]: node, [PEER_LABEL]: peer, 'metallb.io/vrf': vrf }
     const metadata = { name, namespace, labels, ...(pod ? { ownerReferences: [pod] } : {}) }
-    const body = { apiVersion: `${group}/${version}`, kind, metadata }
-    await api.request({ method: 'POST', path: buildResourcePath(BGP_SESSION_STATES, { namespace }), body })
+    await createObject(api, BGP_SESSION_STATES, { namespace, object: { metadata } })
   }
   const patch = async (name: string, status: BgpSessionStatus) => {
-    const path = buildResourcePath(BGP_SESSION_STATES, { namespace, name, subresource: 'status' })
     // A merge patch keeps omitted fields and removes fields that are null.
     const body = { status: { omittedCapabilities: null, ...status } }
-    const response = await api.request({ method: 'PATCH', path, contentType: MERGE_PATCH_CONTENT_TYPE, body })
-    versions.recordWrite(
-      buildObjectKey(kind, namespace, name),
-      getNestedString(response, 'metadata', 'resourceVersion'),
-    )
+    const { metadata } = await patchObject(api, BGP_SESSION_STATES, {
+      namespace,
+      name,
+      subresource: 'status',
+      patch: body,
+    })
+    versions.recordWrite(buildObjectKey(kind, namespace, name), metadata?.resourceVersion ?? '')
   }
   return {
     async write(name, state) {
@@ -58,9 +58,7 @@ export function createSessionStateClient(options: SessionStateClientOptions): Se
       await patch(name, state)
     },
     async delete(name) {
-      await checkObjectExists(
-        api.request({ method: 'DELETE', path: buildResourcePath(BGP_SESSION_STATES, { namespace, name }) }),
-      )
+      await ignoreNotFound(deleteObject(api, BGP_SESSION_STATES, { namespace, name }))
     },
   }
 }
@@ -79,18 +77,10 @@ export async function hasAcceptedOpenWithoutCapabilities(
 ): Promise<boolean> {
   const query = { ...LIST_LIMIT, labelSelector: `${PEER_LABEL}=${formatPeerLabel(peer)}` }
   try {
-    const page = await api.request({
-      method: 'GET',
-      path: buildResourcePath(BGP_SESSION_STATES, { namespace }),
-      query,
-      timeoutMs: LIST_TIMEOUT_MS,
-    })
-    return getNestedList(page, 'items').some((item) => {
-      return (
-        getNestedString(item, 'status', 'bgpPeer') === peer.name &&
-        omitsAllCapabilities(getNestedList(item, 'status', 'omittedCapabilities'))
-      )
-    })
+    const { items } = await listPage(api, BGP_SESSION_STATES, { namespace, query, timeoutMs: LIST_TIMEOUT_MS })
+    return items.some(
+      ({ status }) => status?.bgpPeer === peer.name && omitsAllCapabilities(status.omittedCapabilities ?? []),
+    )
   } catch (thrown) {
     if (thrown instanceof KubeError) return false
     throw thrown

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-import { checkObjectExists, type KubeApi, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
-import { type ApiResource, buildResourcePath } from '../../kube/api-resources.ts'
-import { iterateListPages } from '../../kube/list.ts'
+import { checkObjectExists, ignoreNotFound, type KubeApi } from '../../kube/api.ts'
+import type { ApiResource } from '../../kube/api-resources.ts'
+import { createObject, deleteObject, iterateListPages, patchObject } from '../../kube/objects.ts'
 import type { OwnerReference } from '../../kube/status-writer.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { asRecord, getNestedField, getNestedString } from '../../lib/unstructured.ts'
@@ -40,21 +40,15 @@ export function createServiceStatusClient<Content>(
       }
       const pod = owner()
       const metadata = { generateName, namespace, labels, ...(pod ? { ownerReferences: [pod] } : {}) }
-      const apiVersion = `${resource.group}/${resource.version}`
-      const body = { apiVersion, kind: resource.kind, metadata, spec: {} }
-      return getNestedString(
-        await api.request({ method: 'POST', path: buildResourcePath(resource, { namespace }), body }),
-        'metadata',
-        'name',
-      )
+      const created = await createObject(api, resource, { namespace, object: { metadata, spec: {} } })
+      return getNestedString(created, 'metadata', 'name')
     },
     async write(service, name, content) {
-      const path = buildResourcePath(resource, { namespace, name, subresource: 'status' })
-      const body = { status: buildServiceStatusBody(statusKind, service, { node, content }) }
-      return checkObjectExists(api.request({ method: 'PATCH', path, contentType: MERGE_PATCH_CONTENT_TYPE, body }))
+      const patch = { status: buildServiceStatusBody(statusKind, service, { node, content }) }
+      return checkObjectExists(patchObject(api, resource, { namespace, name, subresource: 'status', patch }))
     },
     async delete(name) {
-      await checkObjectExists(api.request({ method: 'DELETE', path: buildResourcePath(resource, { namespace, name }) }))
+      await ignoreNotFound(deleteObject(api, resource, { namespace, name }))
     },
     async listOtherNodes(service) {
       const [serviceNamespace = '', serviceName = ''] = service?.split('/') ?? []
@@ -66,9 +60,8 @@ export function createServiceStatusClient<Content>(
         labelSelector: `${STATUS_OBJECT_NODE_LABEL}!=${node}${serviceSelector}`,
         limit: String(PAGE_SIZE),
       }
-      const path = buildResourcePath(resource, { namespace })
       const objects: KubeObject[] = []
-      for await (const page of iterateListPages(api, () => ({ method: 'GET', path, query }))) {
+      for await (const page of iterateListPages(api, resource, () => ({ namespace, query }))) {
         objects.push(...page.map((item) => toMetadataOnly(item, resource)))
       }
       return objects
