@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Interface of the Kubernetes API client: requests, patch content types and errors. client.ts implements it over HTTPS.
+ * Interface of the Kubernetes API client: requests, patch content types and errors. transport.ts implements it.
  */
 import { OperationalError } from '../lib/errors.ts'
 import type { InformerRegistry } from './informer-health.ts'
@@ -35,7 +35,7 @@ export type KubeRequest = Readonly<{
   path: string
   query?: Readonly<Record<string, string>>
   body?: unknown
-  /** Additional HTTP headers. Only the CLI's client sends them. */
+  /** Additional HTTP headers. */
   headers?: Readonly<Record<string, string>>
   /** Content type of the body. Defaults to JSON. */
   contentType?: string

@@ -188,6 +188,11 @@ const ERRORS: readonly Readonly<{ name: string; setup: Setup; request?: KubeRequ
     expected: /^the API server is unreachable or slow: .* within 0\.005 s/,
   },
   {
+    name: 'a user name that is not valid in a header',
+    setup: { options: { as: 'a\nb' } },
+    expected: /Invalid character in header/,
+  },
+  {
     name: 'a missing client certificate',
     setup: { user: { 'client-certificate': 'missing.crt' } },
     expected: /^cannot use context "x": .*missing\.crt/,

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import type { RequestOptions } from 'node:https'
 // The package's index also loads its WebSocket clients, which adds a third to the load time.
 import { KubeConfig } from '@kubernetes/client-node/dist/config.js'
+import type { RequestCredentials } from '../../kube/transport.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
@@ -20,7 +21,7 @@ export type ServerAccess = Readonly<{
   /** URL of the API server as in the kubeconfig, without a trailing slash. */
   server: string
   url: URL
-  getRequestOptions: () => Promise<RequestOptions>
+  getRequestOptions: () => Promise<RequestCredentials>
 }>
 
 /** Reads the kubeconfig without sending a request. Throws an OperationalError with code `badKubeconfig`. */
@@ -96,7 +97,7 @@ async function buildRequestOptions(
   config: KubeConfig,
   { name, user }: ResolvedContext,
   { as = getNestedString(user, 'as'), asGroup = getNestedList(user, 'as-groups').map(String) }: ConnectionOptions,
-): Promise<RequestOptions> {
+): Promise<RequestCredentials> {
   const options: RequestOptions = {}
   try {
     await config.applyToHTTPSOptions(options)

@@ -94,7 +94,7 @@ const CASES: readonly (readonly [string, string, Handler, string, RegExp])[] = [
     'ipaddresspools',
     () => {},
     'clusterUnreachable',
-    /cannot be read: no data received for 1 s$/,
+    /cannot be read: no response from [\d.:]+ within 1 s$/,
   ],
   [
     'the list of pools never ends',

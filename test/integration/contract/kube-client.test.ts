@@ -242,7 +242,12 @@ const BROKEN_RESPONSES: Readonly<{
     code: 'unavailable',
     message: /larger than 8 MiB/,
   },
-  { name: 'a server that never responds', handler: () => {}, code: 'timeout', message: /no data received for 0\.2 s/ },
+  {
+    name: 'a server that never responds',
+    handler: () => {},
+    code: 'timeout',
+    message: /no response from 127\.0\.0\.1:\d+ within 0\.2 s/,
+  },
   {
     name: 'a response that stalls halfway',
     handler: (_, response) => response.write('{"a":'),
@@ -338,6 +343,28 @@ test('Kubernetes client retries both of two concurrent 401s with the rotated tok
   }
   const api = await startClient(context, handler, { file })
   assert.deepEqual(await Promise.all([api.request(GET), api.request(GET)]), [{}, {}])
+})
+
+test('Kubernetes client repeats a read that a reused connection has lost, but neither a watch nor a write', async (context) => {
+  const used = new WeakSet<object>()
+  const api = await startClient(context, ({ socket }, response) => {
+    if (used.has(socket)) socket.destroy()
+    else response.end('{}')
+    used.add(socket)
+  })
+  assert.deepEqual([await api.request(GET), await api.request(GET)], [{}, {}])
+  for (const request of [
+    { ...GET, query: { watch: 'true' } },
+    { ...GET, method: 'DELETE' },
+  ] as const) {
+    assert.match((await captureError(api.request(request))).message, /connection reset/)
+    await api.request(GET)
+  }
+})
+
+test('Kubernetes client sends the headers of a request', async (context) => {
+  const api = await startClient(context, ({ headers }, response) => response.end(headers['x-count']))
+  assert.equal(await api.request({ ...GET, headers: { 'X-Count': '7' } }), 7)
 })
 
 test('Kubernetes client reuses a connection for later requests', async (context) => {

@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * HTTP/1.1 transport to the Kubernetes API server, for the daemons (client.ts) and the CLI. Each request uses one
+ * keep-alive connection. Only the caller knows whether a retry is safe, so the transport repeats a request in just two
+ * cases: after a 401 if the token has changed, and if a read has met a connection that the server had closed.
+ *
+ * `connectTimeoutMs` detects an unreachable server, TCP keepalive detects a broken path within KEEPALIVE_MS plus 10 s,
+ * and `timeoutMs` detects an unresponsive server.
+ */
+import { type ClientRequest, request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http'
+import { request as httpsRequest, type RequestOptions } from 'node:https'
+import type { Socket } from 'node:net'
+import type { Readable } from 'node:stream'
+import { getErrorCode, OperationalError } from '../lib/errors.ts'
+import { readStreamText } from '../lib/read-stream.ts'
+import { tryParseJson } from '../lib/unstructured.ts'
+import { JSON_CONTENT_TYPE, type KubeApi, KubeError, type KubeRequest } from './api.ts'
+import { isCertificateError, parseErrorResponse, wrapConnectionError } from './errors.ts'
+
+/** The agent, the TLS options and the headers that authenticate a request. */
+export type RequestCredentials = Omit<RequestOptions, 'headers'> & Readonly<{ headers: OutgoingHttpHeaders }>
+
+export interface CredentialSource {
+  /** Throws an OperationalError. It may wait for the user to log in, so it runs before the timeout starts. */
+  get(): RequestCredentials | Promise<RequestCredentials>
+  /** Rereads the credentials, after the server has rejected ours or we have rejected its certificate. */
+  reload?(): void
+}
+
+export type TransportOptions = Readonly<{
+  server: URL
+  credentials: CredentialSource
+  /** User-Agent header in the form component/version, which identifies this client to cluster operators. */
+  userAgent: string
+  /** Maximum size in bytes of a non-streaming response. */
+  maxResponseBytes?: number
+  /** Without it, only the timeout of the request limits the time to connect. */
+  connectTimeoutMs?: number
+  /** Returns the decoded body of a response. `sentAtMs` is the wall time of the request. */
+  openBody?(request: KubeRequest, response: IncomingMessage, sentAtMs: number): Readable
+  /** Replaces `parseErrorResponse`. */
+  parseError?(...args: Parameters<typeof parseErrorResponse>): Error
+}>
+
+export const DEFAULT_TIMEOUT_MS = 10_000
+/** Default size limit of a non-streaming response, which is one object or a short list. */
+const MAX_RESPONSE_BYTES = 8 * 2 ** 20
+/** Maximum size of an error response body. Anything beyond it is not read. */
+const MAX_ERROR_BODY_BYTES = 64 * 2 ** 10
+/** Idle time before the first TCP keepalive probe. Node.js sends ten probes, one per second, before it gives up. */
+const KEEPALIVE_MS = 15_000
+
+export class KubeTransport implements KubeApi {
+  readonly #options: TransportOptions
+  readonly #inFlight = new Set<ClientRequest>()
+  #agent: RequestOptions['agent']
+  #closed = false
+
+  constructor(options: TransportOptions) {
+    this.#options = options
+  }
+
+  async request(request: KubeRequest): Promise<unknown> {
+    const { server, credentials, maxResponseBytes = MAX_RESPONSE_BYTES } = this.#options
+    const current = await credentials.get()
+    const deadline = new RequestDeadline(request, server.host)
+    try {
+      const { body } = await this.#open(request, current, deadline)
+      return await readJsonResponse(request, body, maxResponseBytes)
+    } catch (thrown) {
+      throw this.#translateError(request, deadline, thrown)
+    } finally {
+      deadline.end()
+    }
+  }
+
+  async *stream(request: KubeRequest): AsyncGenerator<Buffer> {
+    const current = await this.#options.credentials.get()
+    const deadline = new RequestDeadline(request, this.#options.server.host)
+    let opened: IncomingMessage | null = null
+    try {
+      const { response, body } = await this.#open(request, current, deadline)
+      opened = response
+      response.socket?.setTimeout(0) // Otherwise the agent's idle timer would be restarted for every chunk.
+      request.onOpen?.()
+      deadline.resume()
+      for await (const chunk of body) {
+        deadline.pause()
+        yield chunk
+        deadline.resume()
+      }
+    } catch (thrown) {
+      throw this.#translateError(request, deadline, thrown)
+    } finally {
+      deadline.end()
+      opened?.destroy()
+    }
+  }
+
+  close(): void {
+    this.#closed = true
+    for (const sent of this.#inFlight) sent.destroy()
+    if (typeof this.#agent === 'object') this.#agent.destroy()
+  }
+
+  /** Sends a request and returns the 2xx response. Throws for any other status. */
+  async #open(request: KubeRequest, used: RequestCredentials, deadline: RequestDeadline) {
+    const { credentials, openBody, parseError = parseErrorResponse } = this.#options
+    const sentAtMs = Date.now()
+    let response = await this.#send(request, used, deadline)
+    if (response.statusCode === 401 && credentials.reload) {
+      credentials.reload()
+      // Compare with the token that was sent, because a concurrent request may already have reloaded it.
+      const reloaded = await credentials.get()
+      if (reloaded.headers['Authorization'] !== used.headers['Authorization']) {
+        response.destroy()
+        response = await this.#send(request, reloaded, deadline)
+      }
+    }
+    const body = openBody?.(request, response, sentAtMs) ?? response
+    const { statusCode: status = 0, headers } = response
+    if (status >= 200 && status < 300) return { response, body }
+    throw parseError(request, { status, headers, body: (await readStreamText(body, MAX_ERROR_BODY_BYTES)) ?? '' })
+  }
+
+  #send(request: KubeRequest, credentials: RequestCredentials, deadline: RequestDeadline): Promise<IncomingMessage> {
+    if (this.#closed) throw createAbortError(request, 'the client is closed')
+    const { server, userAgent, connectTimeoutMs } = this.#options
+    const { method, query, contentType = JSON_CONTENT_TYPE } = request
+    const body = request.body === undefined ? undefined : Buffer.from(JSON.stringify(request.body))
+    const headers = {
+      Accept: JSON_CONTENT_TYPE,
+      'User-Agent': userAgent,
+      // Node.js sends the body of a DELETE request without any framing unless the length is given.
+      ...(body && { 'Content-Type': contentType, 'Content-Length': body.length }),
+      ...request.headers,
+      ...credentials.headers,
+    }
+    const suffix = query ? `?${new URLSearchParams(query).toString()}` : ''
+    const path = server.pathname.replace(/\/$/, '') + request.path + suffix
+    const sent = (server.protocol === 'https:' ? httpsRequest : httpRequest)(server, {
+      ...credentials,
+      method,
+      path,
+      headers,
+    })
+    this.#agent = credentials.agent
+    this.#inFlight.add(sent)
+    deadline.attach(sent)
+    sent.on('socket', (socket) => {
+      socket.setKeepAlive(true, KEEPALIVE_MS)
+      if (socket.connecting && connectTimeoutMs) deadline.limitConnectTime(socket, connectTimeoutMs)
+    })
+    sent.on('close', () => this.#inFlight.delete(sent))
+    return new Promise<IncomingMessage>((resolve, reject) => {
+      sent
+        .on('response', resolve)
+        .on('error', reject)
+        .on('close', () => reject(new Error('the connection was closed')))
+      sent.end(body)
+    }).catch((error: unknown) => {
+      // The server or a load balancer may close an idle connection just as it is reused. A watch is not repeated,
+      // because its reflector must learn that the server may have restarted.
+      const isStale = sent.reusedSocket && getErrorCode(error) === 'ECONNRESET'
+      if (!isStale || method !== 'GET' || query?.['watch'] || deadline.error) throw error
+      return this.#send(request, credentials, deadline)
+    })
+  }
+
+  #translateError(request: KubeRequest, deadline: RequestDeadline, thrown: unknown): unknown {
+    if (deadline.error) return deadline.error
+    if (this.#closed) return createAbortError(request, 'the client is closed')
+    if (thrown instanceof OperationalError) return thrown
+    // These errors indicate a bug, unless Node.js has rejected a header or a proxy setting, which gives them a code.
+    if ((thrown instanceof TypeError || thrown instanceof RangeError) && getErrorCode(thrown) === '') return thrown
+    if (isCertificateError(thrown)) this.#options.credentials.reload?.()
+    return wrapConnectionError(request, this.#options.server.host, thrown)
+  }
+}
+
+/** Parses the body of a response, which is null if it is empty. Throws KubeError if it is too large or not JSON. */
+export async function readJsonResponse(
+  request: KubeRequest,
+  body: AsyncIterable<unknown>,
+  maxBytes: number,
+): Promise<unknown> {
+  const text = await readStreamText(body, maxBytes)
+  const value = text ? tryParseJson(text) : null
+  if (text !== null && value !== undefined) return value
+  const reason = text === null ? `the response is larger than ${maxBytes / 2 ** 20} MiB` : 'the response is not JSON'
+  throw new KubeError({ code: 'unavailable', status: 200, retryAfterMs: null }, reason, request)
+}
+
+/** Aborts an API request when it times out or is cancelled, and records the reason. */
+class RequestDeadline {
+  readonly #request: KubeRequest
+  readonly #host: string
+  readonly #timeoutMs: number
+  #hasResponse = false
+  #timer: NodeJS.Timeout | null = null
+  /** Monotonic time from which the timeout is measured: the start of the request or the last chunk. */
+  #idleSinceMs = 0
+  #sent: ClientRequest | null = null
+  #error: KubeError | null = null
+
+  constructor(request: KubeRequest, host: string) {
+    this.#request = request
+    this.#host = host
+    this.#timeoutMs = request.timeoutMs ?? DEFAULT_TIMEOUT_MS
+    request.signal?.addEventListener('abort', this.#onAbort)
+    this.resume()
+  }
+
+  /** The timeout or cancellation error that aborted the request, or null if it was not aborted. */
+  get error(): KubeError | null {
+    return this.#error
+  }
+
+  attach(sent: ClientRequest): void {
+    this.#sent = sent.once('response', () => (this.#hasResponse = true))
+    if (this.#request.signal?.aborted) this.#onAbort()
+  }
+
+  /** Aborts the request if the socket does not connect in time. */
+  limitConnectTime(socket: Socket, timeoutMs: number): void {
+    const connectTimer = setTimeout(() => this.#timeOut(`no connection within ${timeoutMs / 1000} s`), timeoutMs)
+    const end = () => clearTimeout(connectTimer)
+    socket.once('connect', end).once('close', end)
+  }
+
+  /** Suspends the timeout while the consumer processes a chunk. */
+  pause(): void {
+    this.#idleSinceMs = Number.POSITIVE_INFINITY
+  }
+
+  /**
+   * Restarts the timeout. The timer is reused because creating one per chunk would cost more than parsing the chunk.
+   */
+  resume(): void {
+    this.#idleSinceMs = performance.now()
+    this.#timer ??= setTimeout(this.#checkTimeout, this.#timeoutMs)
+  }
+
+  readonly #checkTimeout = (): void => {
+    const leftMs = Math.min(this.#timeoutMs, this.#idleSinceMs + this.#timeoutMs - performance.now())
+    if (leftMs > 0) this.#timer = setTimeout(this.#checkTimeout, Math.ceil(leftMs))
+    else if (this.#hasResponse) this.#timeOut(`no data received for ${this.#timeoutMs / 1000} s`)
+    else this.#timeOut(`no response from ${this.#host} within ${this.#timeoutMs / 1000} s`)
+  }
+
+  end(): void {
+    if (this.#timer) clearTimeout(this.#timer)
+    this.#request.signal?.removeEventListener('abort', this.#onAbort)
+  }
+
+  readonly #onAbort = (): void => this.#stop(createAbortError(this.#request, 'the request was cancelled'))
+
+  #timeOut(reason: string): void {
+    this.#stop(new KubeError({ code: 'timeout', status: 0, retryAfterMs: null }, reason, this.#request))
+  }
+
+  #stop(error: KubeError): void {
+    this.#error ??= error
+    this.#sent?.destroy(error)
+  }
+}
+
+function createAbortError(request: KubeRequest, reason: string): KubeError {
+  return new KubeError({ code: 'aborted', status: 0, retryAfterMs: null }, reason, request)
+}
