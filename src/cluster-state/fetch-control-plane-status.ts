@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fetches the status of one control-plane speaker, for the controller and the CLI. */
-import { get, type IncomingMessage } from 'node:http'
+
 import { CONTROL_PLANE_STATUS_PATH, parseControlPlaneStatus } from '../diagnostics/control-plane-status.ts'
 import type { ControlPlaneObservation } from '../diagnostics/control-plane-summary.ts'
-import { getErrorCode } from '../lib/errors.ts'
-import { readStreamText } from '../lib/read-stream.ts'
+import { getErrorCode, OperationalError } from '../lib/errors.ts'
 import { tryParseJson } from '../lib/unstructured.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
+import { fetchText } from '../server/http-client.ts'
 
 /** `node` is the name of the node at `host`, if the caller knows it. */
 export type ControlPlaneStatusTarget = Readonly<{ host: Ip; port: number; node?: string }>
@@ -24,23 +24,15 @@ export async function fetchControlPlaneStatus(
 ): Promise<ControlPlaneObservation> {
   const endpoint = host.family === 'ipv6' ? `[${formatIp(host)}]:${port}` : `${formatIp(host)}:${port}`
   const fail = (error: string) => ({ endpoint, node: node ?? null, error })
-  const signal = AbortSignal.timeout(timeoutMs)
   try {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const options = { host: formatIp(host), port, path: CONTROL_PLANE_STATUS_PATH, agent: false, signal }
-      const request = get(options, resolve).on('error', reject)
-      // After a protocol upgrade, the request closes with neither a response nor an error.
-      request.on('close', () => reject(new Error('closed')))
-    })
-    const text = await readStreamText(response, MAX_RESPONSE_BYTES)
-    // A body without a length ends normally when the timeout closes the connection.
-    signal.throwIfAborted()
-    if (response.statusCode !== 200) return fail(`HTTP status ${response.statusCode}`)
-    const status = parseControlPlaneStatus(tryParseJson(text ?? ''))
+    const target = { host: formatIp(host), port, path: CONTROL_PLANE_STATUS_PATH }
+    const response = await fetchText({ ...target, timeoutMs, maxBytes: MAX_RESPONSE_BYTES })
+    if (response.status !== 200) return fail(`HTTP status ${response.status}`)
+    const status = parseControlPlaneStatus(tryParseJson(response.text ?? ''))
     if (!status) return fail('the response is not the status of a control-plane speaker')
     return { endpoint, node: node ?? status.node, status }
   } catch (error) {
-    if (signal.aborted) return fail(`no response within ${timeoutMs / 1000} s`)
+    if (error instanceof OperationalError) return fail(error.message)
     const code = getErrorCode(error)
     return fail(code === 'ECONNREFUSED' ? 'connection refused' : `the request failed${code && ` with ${code}`}`)
   }

@@ -5,7 +5,6 @@
  * of several speakers.
  */
 import type { IncomingMessage } from 'node:http'
-import { request as sendHttpsRequest } from 'node:https'
 import { getLeaderPodName } from '../daemon/self-pod.ts'
 import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../daemon/speaker-pods.ts'
 import { TrafficRateSum } from '../diagnostics/traffic-rates.ts'
@@ -13,10 +12,10 @@ import type { KubeApi } from '../kube/api.ts'
 import { PODS } from '../kube/api-resources.ts'
 import { getObject, listPage } from '../kube/objects.ts'
 import { getErrorMessage } from '../lib/errors.ts'
-import { readStreamText } from '../lib/read-stream.ts'
 import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../lib/unstructured.ts'
 import { parseIp } from '../net/ip.ts'
 import { type AdminApiHandlers, CLUSTER_ADMIN_ENDPOINTS, serveAdminEndpoint } from '../server/admin-endpoints.ts'
+import { fetchText } from '../server/http-client.ts'
 import { buildJsonResponse, buildTextResponse, type HttpResponse } from '../server/http-response.ts'
 import { getHeader, type LiveApi } from '../server/live-handler.ts'
 import {
@@ -130,22 +129,16 @@ async function relayToPod(pod: unknown, { url, token, timeoutMs }: RelayRequest)
   const [host, port] = [getNestedString(pod, 'status', 'podIP'), findHttpsPort(pod)]
   if (!parseIp(host)) return fail('has no running Pod')
   if (port === null) return fail(`has no port ${LIVE_PORT_NAME}: set prometheus.secondaryMetricsPort in the chart`)
-  const signal = AbortSignal.timeout(timeoutMs)
   const headers = { [TOKEN_HEADER]: token, [RELAYED_HEADER]: 'true' }
   try {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      // The certificates are self-signed by default. Like the API server's proxy, the relay does not verify them.
-      sendHttpsRequest({ host, port, path: url, headers, signal, agent: false, rejectUnauthorized: false }, resolve)
-        .on('error', reject)
-        .end()
-    })
-    const body = await readStreamText(response, MAX_RELAYED_BYTES)
+    // The certificates are self-signed by default. Like the API server's proxy, the relay does not verify them.
+    const target = { protocol: 'https:', host, port, path: url, rejectUnauthorized: false }
+    const { status, text: body } = await fetchText({ ...target, headers, timeoutMs, maxBytes: MAX_RELAYED_BYTES })
     if (body === null) return fail(`sent more than ${MAX_RELAYED_BYTES / 2 ** 20} MiB`)
-    if (response.statusCode === 200) return { ok: true, body }
-    return fail(`responded with status ${response.statusCode}: ${body.slice(0, MAX_ERROR_CHARS).trim()}`)
+    if (status === 200) return { ok: true, body }
+    return fail(`responded with status ${status}: ${body.slice(0, MAX_ERROR_CHARS).trim()}`)
   } catch (error) {
-    const reason = signal.aborted ? `no response within ${timeoutMs / 1000} s` : getErrorMessage(error)
-    return fail(`is not reachable from the controller at ${host}, TCP port ${port}: ${reason}`)
+    return fail(`is not reachable from the controller at ${host}, TCP port ${port}: ${getErrorMessage(error)}`)
   }
 }
 

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the client that CLI commands use to call a daemon's admin API over its local Unix socket. */
-import { request } from 'node:http'
+
 import type { Socket } from 'node:net'
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
 import { getUnixSocketPeerUid } from '../os/socket-descriptor.ts'
 import { type AdminEndpoint, buildAdminPath } from './admin-endpoints.ts'
 import { isRootOrSameUser, listAdminSocketPaths } from './admin-socket-server.ts'
+import { fetchText } from './http-client.ts'
 
 /**
  * Error codes of the local admin API client. `refused` means that the daemon responded with an error status; the
@@ -19,6 +20,7 @@ type AdminRequest = Readonly<{ method: string; path: string }>
 
 /** Longer than the 5.5 s that the controller may need to find that its webhooks are unreachable. */
 const TIMEOUT_MS = 10_000
+const MAX_RESPONSE_BYTES = 256 * 2 ** 20
 
 /**
  * Fetches an admin API endpoint from a local daemon and returns the JSON text. `query` holds the URL parameters. Any
@@ -63,18 +65,20 @@ async function sendRequest(
   socketPath: string,
   { method, path }: AdminRequest,
 ): Promise<{ status: number; body: string }> {
-  const { promise, resolve, reject } = Promise.withResolvers<{ status: number; body: string }>()
-  const clientRequest = request({ socketPath, method, path, agent: false, timeout: TIMEOUT_MS }, (response) => {
-    let body = ''
-    response.setEncoding('utf8').on('data', (text: string) => (body += text))
-    response.on('end', () => resolve({ status: response.statusCode ?? 0, body })).on('error', reject)
-  })
   // A socket file needs no check, because only the owner of the run directory can create it.
-  if (socketPath.startsWith('\0'))
-    clientRequest.on('socket', (socket) => socket.once('connect', () => verifyPeerUser(socket)))
-  clientRequest.on('timeout', () => clientRequest.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)))
-  clientRequest.on('error', reject).end()
-  return await promise
+  const onSocket = (socket: Socket) => {
+    if (socketPath.startsWith('\0')) socket.once('connect', () => verifyPeerUser(socket))
+  }
+  const { status, text } = await fetchText({
+    socketPath,
+    method,
+    path,
+    onSocket,
+    timeoutMs: TIMEOUT_MS,
+    maxBytes: MAX_RESPONSE_BYTES,
+  })
+  if (text === null) throw new Error(`its response is larger than ${MAX_RESPONSE_BYTES / 2 ** 20} MiB`)
+  return { status, body: text }
 }
 
 function verifyPeerUser(socket: Socket): void {

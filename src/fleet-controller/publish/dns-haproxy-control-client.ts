@@ -10,7 +10,7 @@ import { readStreamText } from '../../lib/read-stream.ts'
 /** TCP port on which PowerDNS and HAProxy Pods accept configuration. It must match control.cfg in the chart. */
 export const DNS_HAPROXY_POD_CONTROL_PORT = 17_473
 /** Maximum size of a response in MiB. It fits a zone with 100,000 records, or 500 balancer ports. */
-const MAX_RESPONSE_MIB = 32
+export const MAX_RESPONSE_MIB = 32
 
 /** Opens mutually authenticated TLS connections to the control port of one PowerDNS or HAProxy Pod. */
 export class DnsOrHaproxyControlClient {

@@ -4,16 +4,17 @@
  * a request.
  */
 
-import { Agent, request } from 'node:http'
+import { Agent } from 'node:http'
 import { Socket } from 'node:net'
 import type { DnsRecordSet } from '../../fleet/dns-zone-records.ts'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
+import { fetchText } from '../../server/http-client.ts'
 import {
   type DnsOrHaproxyControlClient,
   describeControlPortError,
-  readControlPortResponse,
+  MAX_RESPONSE_MIB,
 } from './dns-haproxy-control-client.ts'
 
 type ApiResponse = Readonly<{ status: number; body: unknown }>
@@ -125,24 +126,19 @@ function serializeRecordSet({ name, type, ttlSeconds, contents }: DnsRecordSet):
 type ApiRequest = Readonly<{ method: Method; agent: Agent; path: string; key: string; body: object | undefined }>
 
 async function send({ method, agent, path, key, body }: ApiRequest): Promise<ApiResponse> {
-  const { promise, resolve, reject } = Promise.withResolvers<ApiResponse>()
-  const outgoing = request({
-    agent,
-    method,
-    path: `/api/v1/servers/localhost/zones${path}`,
-    headers: { 'X-API-Key': key, 'Content-Type': 'application/json' },
-    signal: AbortSignal.timeout(TIMEOUT_MS),
-  })
-  outgoing.on('error', reject)
-  outgoing.on('response', (response) => {
-    // Some error responses are plain text.
-    const resolveWithBody = (text: string) =>
-      resolve({ status: response.statusCode ?? 0, body: tryParseJson(text) ?? { error: text } })
-    readControlPortResponse(response).then(resolveWithBody, reject)
-  })
-  outgoing.end(body && JSON.stringify(body))
   try {
-    return await promise
+    const { status, text } = await fetchText({
+      agent,
+      method,
+      path: `/api/v1/servers/localhost/zones${path}`,
+      headers: { 'X-API-Key': key, 'Content-Type': 'application/json' },
+      body: body && JSON.stringify(body),
+      timeoutMs: TIMEOUT_MS,
+      maxBytes: MAX_RESPONSE_MIB * 2 ** 20,
+    })
+    if (text === null) throw new Error(`its response is larger than ${MAX_RESPONSE_MIB} MiB`)
+    // Some error responses are plain text.
+    return { status, body: tryParseJson(text) ?? { error: text } }
   } catch (error) {
     throw createDnsError(`PowerDNS is not responding: ${describeControlPortError(error)}`)
   }
