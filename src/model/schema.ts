@@ -5,6 +5,7 @@
  */
 import * as v from 'valibot'
 import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
+import { asRecord } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 
 export type Schema<T> = v.GenericSchema<unknown, T>
@@ -58,3 +59,11 @@ export const Address = parsedBy((value) => {
   const ip = typeof value === 'string' ? parseIp(value) : undefined
   return ip ? formatIp(ip) : undefined
 })
+
+/** Like `v.object`, but reads a value that is missing or is no object as `{}`, so that each field gets its default. */
+export function lenientObject<const Entries extends v.ObjectEntries>(entries: Entries) {
+  return v.pipe(v.optional(v.unknown(), null), v.transform<unknown, unknown>(asRecord), v.object(entries))
+}
+
+/** A string as it is, which is neither bounded nor safe to print. Anything else is ''. */
+export const RawText = parsedBy((value) => (typeof value === 'string' ? value : ''))
