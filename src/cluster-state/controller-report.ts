@@ -5,17 +5,26 @@
  */
 
 import { createHash } from 'node:crypto'
-import { type AccessProblem, parseAccessProblems } from '../diagnostics/access-problems.ts'
+import * as v from 'valibot'
+import { parseAccessProblems } from '../diagnostics/access-problems.ts'
 import type { PodSummary, ServiceBackends, TargetPortProbe } from '../diagnostics/backend-checks.ts'
-import type { ClusterSnapshot } from '../diagnostics/checks/check.ts'
-import { type ControlPlaneReport, parseControlPlaneReports } from '../diagnostics/control-plane-report.ts'
-import { DEFAULT_POOL_CODES, type DefaultPoolWarning } from '../diagnostics/doctor-codes.ts'
-import type { Remediation } from '../diagnostics/finding.ts'
+import { ControlPlaneReportSchema, MAX_CONTROL_PLANE_VIPS } from '../diagnostics/control-plane-report.ts'
+import { DEFAULT_POOL_CODES } from '../diagnostics/doctor-codes.ts'
 import { BGP_PEERS, CONFIG_MAPS, SECRETS } from '../kube/api-resources.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString, toStringMap } from '../lib/unstructured.ts'
-import { COMPATIBILITY_MODES, type CompatibilityMode } from '../model/compatibility.ts'
+import { getNestedField, getNestedString, toStringMap } from '../lib/unstructured.ts'
+import { COMPATIBILITY_MODES } from '../model/compatibility.ts'
+import {
+  boundedList,
+  Flag,
+  lenientObject,
+  orElse,
+  parsedBy,
+  parseOrNull,
+  RawText,
+  type Schema,
+} from '../model/schema.ts'
 
 export const CONTROLLER_REPORT_CONFIG_MAP = 'metallb-controller-report'
 export const CONTROLLER_REPORT_KEY = 'report.json'
@@ -27,44 +36,104 @@ export const MAX_REPORT_AGE_MS = 2 * REPORT_INTERVAL_MS + 60_000
 /** The result of one of the controller's lookups, or why it failed. */
 export type ReportedLookup<T> = Readonly<{ value: T } | { error: string }>
 
-export type ControllerReport = Readonly<{
-  version: string
+const MAX_TEXT_CHARS = 1000
+export const MAX_LIST_ITEMS = 100
+const SECRET_NAME = /^[a-z0-9][-a-z0-9.]{0,252}$/
+
+/** Unlike `boundedText`, it keeps line breaks. */
+const Text = v.pipe(
+  RawText,
+  v.transform((text) => text.slice(0, MAX_TEXT_CHARS)),
+)
+const Labels = parsedBy(toStringMap)
+const Lookup = lenientObject({ value: v.optional(v.unknown()), error: Text })
+
+const Pod: Schema<PodSummary> = lenientObject({
+  name: Text,
+  address: parsedBy(() => ''),
+  isReady: Flag,
+  waitingReason: Text,
+  schedulingError: Text,
+  nodeSelector: Labels,
+  ports: parsedBy(() => []),
+})
+
+const PortProbe = v.pipe(
+  v.object({
+    target: v.optional(v.union([v.number(), Text]), ''),
+    result: v.picklist(['open', 'refused', 'undeclared', 'timeout']),
+    openPort: orElse(v.number(), null),
+    refusingPod: Text,
+  } satisfies Record<keyof TargetPortProbe, unknown>),
+  v.transform(
+    ({ openPort, refusingPod, ...probe }): TargetPortProbe => ({
+      ...probe,
+      ...(openPort !== null && { openPort }),
+      ...(refusingPod !== '' && { refusingPod }),
+    }),
+  ),
+)
+
+const Backends: Schema<ServiceBackends> = lenientObject({
+  selector: Labels,
+  pods: listOf(Pod),
+  isComplete: Flag,
+  ports: listOf(PortProbe),
+})
+
+const Certificate = v.object({
+  endMs: v.pipe(
+    v.number(),
+    v.check((ms) => !Number.isNaN(new Date(ms).getTime())),
+  ),
+  // The name becomes part of a suggested command.
+  secret: orElse(v.pipe(v.string(), v.regex(SECRET_NAME)), ''),
+})
+
+const Report = v.object({
+  version: v.pipe(Text, v.nonEmpty()),
   /** Time of the lookups and probes (ISO 8601). */
-  at: string
+  at: v.pipe(
+    Text,
+    v.toDate(),
+    v.transform((date) => date.toISOString()),
+  ),
   /** The leader election identity of the leader at that time. */
-  leader: string
+  leader: Text,
   /** The effective value of --lb-class. */
-  loadBalancerClasses: readonly string[]
+  loadBalancerClasses: listOf(Text),
   /** The value of --compatibility. It is absent if that is empty. */
-  compatibility?: readonly CompatibilityMode[]
+  compatibility: v.exactOptional(
+    v.pipe(
+      listOf(Text),
+      v.transform((names) => COMPATIBILITY_MODES.filter((mode) => names.includes(mode))),
+      v.readonly(),
+    ),
+  ),
   /**
    * The BGPPeers, the Secrets that they reference and the ConfigMap bgpextras, with placeholders for all secret values.
    * It is null if they do not fit into the report.
    */
-  redactedObjects: readonly KubeObject[] | null
+  redactedObjects: parsedBy((objects) => (Array.isArray(objects) ? parseRedactedObjects(objects) : null)),
   /** The lines of the kube-proxy configuration that `checkStrictArp` reads. */
-  kubeProxy: ReportedLookup<string>
-  obsoleteKinds: ReportedLookup<readonly Remediation[]>
-  webhookError: ReportedLookup<string | null>
+  kubeProxy: lookupOf('kubeProxy', Text),
+  obsoleteKinds: lookupOf('obsoleteKinds', listOf(lenientObject({ message: Text, fix: Text }))),
+  webhookError: lookupOf('webhookError', v.nullable(Text)),
   /** The missing permission that keeps the speakers from writing their ConfigurationStates, if any. */
-  speakerAccess: ReportedLookup<readonly AccessProblem[]>
+  speakerAccess: lookupOf('speakerAccess', v.pipe(listOf(v.unknown()), v.transform(parseAccessProblems))),
   /** It is absent without --check-guard-policy. */
-  isGuardEnforced?: ReportedLookup<boolean | null>
-  certificate: ClusterSnapshot['certificate']
+  isGuardEnforced: v.exactOptional(lookupOf('isGuardEnforced', v.nullable(Flag))),
+  certificate: orElse(Certificate, null),
   /** Up to MAX_LIST_ITEMS Services for which speakers have long reported nothing. It is absent if there are none. */
-  unconfirmedServices?: readonly string[]
+  unconfirmedServices: v.exactOptional(listOf(Text)),
   /** Why the default pool differs from --addresses. It is absent without that flag. */
-  defaultPoolWarnings?: readonly DefaultPoolWarning[]
+  defaultPoolWarnings: v.exactOptional(listOf(v.object({ code: v.picklist(DEFAULT_POOL_CODES), message: Text }))),
   /** The VIPs of the API server, which the leader checks more often than `at` says. It is absent if there are none. */
-  controlPlane?: readonly ControlPlaneReport[]
+  controlPlane: v.exactOptional(boundedList(ControlPlaneReportSchema, MAX_CONTROL_PLANE_VIPS)),
   /** The Pods of some Services. An entry applies only while the Service has the same `hashBackendSpec`. */
-  backends: readonly Readonly<{ service: string; specHash: string; backends: ServiceBackends }>[]
-}>
-
-const MAX_TEXT_CHARS = 1000
-export const MAX_LIST_ITEMS = 100
-const PROBE_RESULTS = ['open', 'refused', 'undeclared', 'timeout'] as const
-const SECRET_NAME = /^[a-z0-9][-a-z0-9.]{0,252}$/
+  backends: listOf(lenientObject({ service: Text, specHash: Text, backends: Backends })),
+})
+export type ControllerReport = Readonly<v.InferOutput<typeof Report>>
 
 /** Returns a hash of the fields of a Service on which the check of its Pods depends. */
 export function hashBackendSpec({ spec }: KubeObject): string {
@@ -74,103 +143,25 @@ export function hashBackendSpec({ spec }: KubeObject): string {
 
 /** Parses a report, which another version may have written, and bounds its fields. Returns null if it is no report. */
 export function parseControllerReport(report: unknown): ControllerReport | null {
-  const [version, atMs] = [readText(report, 'version'), Date.parse(readText(report, 'at'))]
-  if (version === '' || Number.isNaN(atMs)) return null
-  const objects = getNestedField(report, 'redactedObjects')
-  const unconfirmedServices = readList(report, 'unconfirmedServices').map((key) => readText(key))
-  const compatibility = COMPATIBILITY_MODES.filter((mode) => readList(report, 'compatibility').includes(mode))
-  const controlPlane = parseControlPlaneReports(readList(report, 'controlPlane'))
-  return {
-    version,
-    at: new Date(atMs).toISOString(),
-    leader: readText(report, 'leader'),
-    loadBalancerClasses: readList(report, 'loadBalancerClasses').map((name) => readText(name)),
-    ...(compatibility.length > 0 && { compatibility }),
-    redactedObjects: Array.isArray(objects) ? parseRedactedObjects(objects) : null,
-    kubeProxy: parseLookup(report, 'kubeProxy', (value) => readText(value)),
-    obsoleteKinds: parseLookup(report, 'obsoleteKinds', (value) =>
-      readList(value).map((item) => ({ message: readText(item, 'message'), fix: readText(item, 'fix') })),
-    ),
-    webhookError: parseLookup(report, 'webhookError', (value) => (value === null ? null : readText(value))),
-    speakerAccess: parseLookup(report, 'speakerAccess', (value) => parseAccessProblems(readList(value))),
-    ...(getNestedField(report, 'isGuardEnforced') !== undefined && {
-      isGuardEnforced: parseLookup(report, 'isGuardEnforced', (value) => (value === null ? null : value === true)),
+  return parseOrNull(Report, report)
+}
+
+function listOf<T>(item: Schema<T>) {
+  return boundedList(item, MAX_LIST_ITEMS)
+}
+
+function lookupOf<T>(field: string, schema: Schema<T>) {
+  return v.pipe(
+    Lookup,
+    v.transform(({ value, error }): ReportedLookup<T> => {
+      const result = v.safeParse(schema, value)
+      if (value !== undefined && result.success) return { value: result.output }
+      return { error: error || `the controller's report has no field ${field}` }
     }),
-    certificate: parseCertificate(getNestedField(report, 'certificate')),
-    ...(unconfirmedServices.length > 0 && { unconfirmedServices }),
-    ...(getNestedField(report, 'defaultPoolWarnings') !== undefined && {
-      defaultPoolWarnings: readList(report, 'defaultPoolWarnings').flatMap(parseDefaultPoolWarning),
-    }),
-    ...(controlPlane.length > 0 && { controlPlane }),
-    backends: readList(report, 'backends').map((entry) => ({
-      service: readText(entry, 'service'),
-      specHash: readText(entry, 'specHash'),
-      backends: parseBackends(getNestedField(entry, 'backends')),
-    })),
-  }
-}
-
-function readText(value: unknown, ...path: readonly string[]): string {
-  return getNestedString(value, ...path).slice(0, MAX_TEXT_CHARS)
-}
-
-function readList(value: unknown, ...path: readonly string[]): readonly unknown[] {
-  return getNestedList(value, ...path).slice(0, MAX_LIST_ITEMS)
-}
-
-function parseDefaultPoolWarning(warning: unknown): readonly DefaultPoolWarning[] {
-  const code = DEFAULT_POOL_CODES.find((known) => known === getNestedField(warning, 'code'))
-  return code === undefined ? [] : [{ code, message: readText(warning, 'message') }]
-}
-
-function parseLookup<T>(report: unknown, field: string, parse: (value: unknown) => T): ReportedLookup<T> {
-  const value = getNestedField(report, field, 'value')
-  if (value !== undefined) return { value: parse(value) }
-  return { error: readText(report, field, 'error') || `the controller's report has no field ${field}` }
+  )
 }
 
 function parseRedactedObjects(objects: readonly unknown[]): readonly KubeObject[] {
   const trimmers = new Map([BGP_PEERS, SECRETS, CONFIG_MAPS].map((type) => [type.kind, new ObjectTrimmer(type)]))
   return objects.flatMap((object) => trimmers.get(getNestedString(object, 'kind'))?.trim(object) ?? [])
-}
-
-function parseCertificate(certificate: unknown): ControllerReport['certificate'] {
-  const [endMs, secret] = [getNestedField(certificate, 'endMs'), readText(certificate, 'secret')]
-  if (typeof endMs !== 'number' || Number.isNaN(new Date(endMs).getTime())) return null
-  // The name becomes part of a suggested command.
-  return { endMs, secret: SECRET_NAME.test(secret) ? secret : '' }
-}
-
-const parsePod = (pod: unknown): PodSummary => ({
-  name: readText(pod, 'name'),
-  address: '',
-  isReady: getNestedField(pod, 'isReady') === true,
-  waitingReason: readText(pod, 'waitingReason'),
-  schedulingError: readText(pod, 'schedulingError'),
-  nodeSelector: toStringMap(getNestedField(pod, 'nodeSelector')),
-  ports: [],
-})
-
-function parseBackends(backends: unknown): ServiceBackends {
-  return {
-    selector: toStringMap(getNestedField(backends, 'selector')),
-    pods: readList(backends, 'pods').map(parsePod),
-    isComplete: getNestedField(backends, 'isComplete') === true,
-    ports: readList(backends, 'ports').flatMap(parsePortProbe),
-  }
-}
-
-function parsePortProbe(probe: unknown): readonly TargetPortProbe[] {
-  const [target, openPort] = [getNestedField(probe, 'target'), getNestedField(probe, 'openPort')]
-  const result = PROBE_RESULTS.find((name) => name === getNestedField(probe, 'result'))
-  if (result === undefined) return []
-  const refusingPod = readText(getNestedField(probe, 'refusingPod'))
-  return [
-    {
-      target: typeof target === 'number' ? target : readText(target),
-      result,
-      ...(typeof openPort === 'number' && { openPort }),
-      ...(refusingPod !== '' && { refusingPod }),
-    },
-  ]
 }

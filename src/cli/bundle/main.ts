@@ -97,7 +97,7 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
   const namespace = await tolerateFailure('objects and logs', cluster.findMetallbNamespace(), omissions)
   const source = namespace === null ? null : { api, namespace, selector: new FieldSelector(scrubber), omissions }
   const report = result?.reading.controller.report
-  const mayHaveVip = !report || report.controlPlane !== undefined
+  const mayHaveVip = !report || (report.controlPlane ?? []).length > 0
   const lists: ObjectLists = source
     ? addReportedPeers(await collectObjects(source, { mayHaveVip }), source, result)
     : new Map()
