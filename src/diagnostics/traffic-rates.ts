@@ -3,26 +3,31 @@
  * Computes the traffic rates of `top services`. A speaker subtracts two samples of its counters, a controller sums the
  * rates of a batch of nodes, and the CLI sums the batches. No step holds a value for each Service on each node.
  */
-import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
-import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import * as v from 'valibot'
+import { sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { formatList } from '../model/message-format.ts'
-import type { ServiceTraffic, TrafficSnapshot } from './traffic-response.ts'
+import { boundedList, boundedText, Name, parseOrNull, type Schema } from '../model/schema.ts'
+import type { TrafficSnapshot } from './traffic-response.ts'
 
 export const TRAFFIC_FIELDS = ['bytesIn', 'bytesOut', 'packetsIn', 'packetsOut', 'connections'] as const
 export type TrafficField = (typeof TRAFFIC_FIELDS)[number]
 
-/** The same fields as the totals, but per second. */
-export type ServiceRates = ServiceTraffic
+const Rate = v.pipe(v.number(), v.minValue(0), v.maxValue(Number.MAX_SAFE_INTEGER))
+
+/** The fields of `ServiceTraffic`, but per second. */
+const Rates = v.object({ service: Name, ...v.entriesFromList(TRAFFIC_FIELDS, Rate) })
+export type ServiceRates = Readonly<v.InferOutput<typeof Rates>>
 
 /** The rates of a Service on all nodes that were added. */
-export type SummedServiceRates = ServiceRates &
-  Readonly<{
-    /** The number of nodes on which the Service had traffic. */
-    nodeCount: number
-    /** The node with the most bytes, and its bytes per second in both directions. */
-    busiestNode: string
-    busiestNodeBytes: number
-  }>
+const SummedRates = v.object({
+  ...Rates.entries,
+  /** The number of nodes on which the Service had traffic. */
+  nodeCount: Rate,
+  /** The node with the most bytes, and its bytes per second in both directions. */
+  busiestNode: v.string(),
+  busiestNodeBytes: Rate,
+})
+export type SummedServiceRates = Readonly<v.InferOutput<typeof SummedRates>>
 
 /**
  * Whether the rates of a node are known. Every state except `measured` means that some or all of them are not.
@@ -37,22 +42,28 @@ const NODE_STATES = ['measured', 'partial', 'disabled', 'restarted', 'unreadable
 export type NodeTrafficState = (typeof NODE_STATES)[number]
 
 /** `reason` explains the states `partial`, `unreadable` and `noResponse`, and is otherwise ''. */
-type Outcome = Readonly<{ state: NodeTrafficState; reason: string }>
-export type NodeTrafficOutcome = Outcome & Readonly<{ node: string }>
-
-/** A speaker's response. `services` omits the Services without traffic. */
-export type NodeTrafficRates = Outcome & Readonly<{ services: readonly ServiceRates[] }>
-/** A controller's response for a batch of nodes. */
-export type SummedTrafficRates = Readonly<{
-  nodes: readonly NodeTrafficOutcome[]
-  services: readonly SummedServiceRates[]
-}>
+const Outcome = v.object({ state: v.picklist(NODE_STATES), reason: boundedText() })
+const NodeOutcome = v.object({ node: v.string(), ...Outcome.entries })
+export type NodeTrafficOutcome = Readonly<v.InferOutput<typeof NodeOutcome>>
 
 /** Selects the Services of a namespace, or one of them. An empty field selects all. */
 export type ServiceSelector = Readonly<{ namespace: string; name: string }>
 
 /** Keeps a response below the 8 MiB that a controller relays, even with the longest names. */
 export const MAX_SERVICES_PER_NODE = 20_000
+
+/** A speaker's response. `services` omits the Services without traffic. */
+const NodeResponse = v.object({ ...Outcome.entries, services: completeList(Rates, MAX_SERVICES_PER_NODE) })
+export type NodeTrafficRates = Readonly<v.InferOutput<typeof NodeResponse>>
+
+/** Returns the schema of a controller's response for a batch of nodes. */
+function buildBatchSchema(nodeCount: number) {
+  return v.object({
+    nodes: boundedList(NodeOutcome, Infinity),
+    services: completeList(SummedRates, nodeCount * MAX_SERVICES_PER_NODE),
+  })
+}
+export type SummedTrafficRates = Readonly<v.InferOutput<ReturnType<typeof buildBatchSchema>>>
 
 /** Returns the response of a node whose rates are unknown. */
 export function buildUnknownRates(state: NodeTrafficState, reason = ''): NodeTrafficRates {
@@ -100,34 +111,24 @@ export class TrafficRateSum {
 
   /** Adds the response of a node's speaker, which should be a NodeTrafficRates. */
   addNode(node: string, response: unknown): void {
-    const outcome = parseOutcome(response)
-    const services = parseServices(response, MAX_SERVICES_PER_NODE, (rates) => ({
-      ...rates,
-      nodeCount: 1,
-      busiestNode: node,
-      busiestNodeBytes: roundRate(sumBytes(rates)),
-    }))
-    if (outcome && services) this.#add([{ node, ...outcome }], hasRates(outcome) ? services : [])
-    else this.addFailure([node], 'the speaker sent an invalid response')
+    const parsed = parseOrNull(NodeResponse, response)
+    if (!parsed) {
+      this.addFailure([node], 'the speaker sent an invalid response')
+      return
+    }
+    const { services, ...outcome } = parsed
+    const summed = services.map((rates) =>
+      Object.assign(rates, { nodeCount: 1, busiestNode: node, busiestNodeBytes: roundRate(sumBytes(rates)) }),
+    )
+    this.#add([{ node, ...outcome }], hasRates(outcome) ? summed : [])
   }
 
   /** Adds a controller's response for these nodes, which should be a SummedTrafficRates. */
   addBatch(nodes: readonly string[], response: unknown): void {
-    const items = getNestedList(response, 'nodes')
-    const outcomes = nodes.flatMap((node) => {
-      const outcome = parseOutcome(items.find((item) => getNestedString(item, 'node') === node))
-      return outcome ? [{ node, ...outcome }] : []
-    })
-    const services = parseServices(response, nodes.length * MAX_SERVICES_PER_NODE, (rates, item) => {
-      const [nodeCount, busiestNodeBytes] = [
-        getNestedField(item, 'nodeCount'),
-        getNestedField(item, 'busiestNodeBytes'),
-      ]
-      const busiestNode = nodes.find((node) => node === getNestedString(item, 'busiestNode'))
-      const isValid = isRate(nodeCount) && isRate(busiestNodeBytes) && busiestNode !== undefined
-      return isValid ? { ...rates, nodeCount, busiestNode, busiestNodeBytes } : null
-    })
-    if (outcomes.length === nodes.length && services) this.#add(outcomes, services)
+    const batch = parseOrNull(buildBatchSchema(nodes.length), response)
+    const outcomes = nodes.flatMap((node) => batch?.nodes.find((outcome) => outcome.node === node) ?? [])
+    if (outcomes.length === nodes.length && batch?.services.every(({ busiestNode }) => nodes.includes(busiestNode)))
+      this.#add(outcomes, batch.services)
     else this.addFailure(nodes, 'the controller sent an invalid response')
   }
 
@@ -150,7 +151,7 @@ export class TrafficRateSum {
 }
 
 /** Returns whether a node has contributed to the sums. */
-export function hasRates({ state }: Pick<Outcome, 'state'>): boolean {
+export function hasRates({ state }: Pick<NodeTrafficOutcome, 'state'>): boolean {
   return state === 'measured' || state === 'partial'
 }
 
@@ -184,30 +185,10 @@ function roundRate(rate: number): number {
   return Math.min(Math.round(rate * 1000) / 1000, Number.MAX_SAFE_INTEGER)
 }
 
-function isRate(value: unknown): value is number {
-  return typeof value === 'number' && value >= 0 && value <= Number.MAX_SAFE_INTEGER
-}
-
-function parseOutcome(value: unknown): Outcome | null {
-  const state = NODE_STATES.find((known) => known === getNestedField(value, 'state'))
-  return state === undefined ? null : { state, reason: sanitizeStatusMessage(getNestedString(value, 'reason')) }
-}
-
-/** Returns null if the list is missing or too long, or if any item is invalid, because a partial sum would look complete. */
-function parseServices(
-  response: unknown,
-  maxCount: number,
-  extend: (rates: ServiceRates, item: unknown) => SummedServiceRates | null,
-): readonly SummedServiceRates[] | null {
-  const items = getNestedField(response, 'services')
-  if (!Array.isArray(items) || items.length > maxCount) return null
-  const services = items.map((item: unknown) => {
-    const [service] = parseObjectNameList([getNestedField(item, 'service')], 1)
-    if (service === undefined || !TRAFFIC_FIELDS.every((field) => isRate(getNestedField(item, field)))) return null
-    return extend(
-      buildRates(service, (field) => Number(getNestedField(item, field))),
-      item,
-    )
-  })
-  return services.every((rates) => rates !== null) ? services : null
+/** Rejects a list that is too long or has an invalid item, because a partial sum would look complete. */
+function completeList<T>(item: Schema<T>, maxItems: number): Schema<readonly T[]> {
+  return v.pipe(
+    v.custom<unknown>((items) => Array.isArray(items) && items.length <= maxItems),
+    v.array(item),
+  )
 }
