@@ -3,49 +3,40 @@
  * Defines the result of an on-demand ARP/NDP probe. A speaker sends the probe for `metallb who-has`, and `explain
  * address` evaluates the replies.
  */
-import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import * as v from 'valibot'
+import { tryParseJson } from '../lib/unstructured.ts'
+import { boundedList, Flag, parseOrNull, RawText } from '../model/schema.ts'
 import type { ExplainFact, ExplainStep } from './explain-response.ts'
 import type { ServiceStatusRow } from './status-response.ts'
 
-export type OnDemandL2ProbeResult = Readonly<{
+export const ON_DEMAND_PROBE_STEP_TITLE = 'On the network, just now'
+const MAX_RESPONDERS = 8
+
+/** The name of a node or interface, or a MAC address. */
+const Identifier = v.pipe(v.string(), v.regex(/^[\w.:@-]{1,253}$/))
+
+const Result = v.object({
   /**
    * The node that sent the probe, and its interface. `link` is '' if the node has no interface in the address's subnet.
    */
-  node: string
-  link: string
+  node: Identifier,
+  link: v.pipe(RawText, v.union([v.literal(''), Identifier])),
   /** Whether the probing node announces the address itself. It does not receive its own reply. */
-  isOwner: boolean
+  isOwner: Flag,
   /** No probe was sent: probes are turned off, or the interface has no permanent address. */
-  isSkipped?: boolean
-  nodes: readonly string[]
+  isSkipped: v.exactOptional(Flag),
+  nodes: boundedList(Identifier, MAX_RESPONDERS),
   /** MAC addresses of responders that are not cluster nodes. */
-  externalHosts: readonly string[]
-}>
-
-export const ON_DEMAND_PROBE_STEP_TITLE = 'On the network, just now'
-const NAME_PATTERN = /^[\w.:@-]{1,253}$/
-const MAX_RESPONDERS = 8
+  externalHosts: boundedList(Identifier, MAX_RESPONDERS),
+})
+export type OnDemandL2ProbeResult = Readonly<v.InferOutput<typeof Result>>
 
 /**
  * Parses the JSON output of `metallb who-has`, which may come from a compromised speaker. Returns null if it is
  * invalid.
  */
 export function parseOnDemandL2ProbeResult(json: string): OnDemandL2ProbeResult | null {
-  let parsed: unknown
-  try {
-    parsed = JSON.parse(json)
-  } catch {
-    return null
-  }
-  const [node, link] = [getNestedString(parsed, 'node'), getNestedString(parsed, 'link')]
-  const readNames = (field: string) =>
-    getNestedList(parsed, field)
-      .slice(0, MAX_RESPONDERS)
-      .flatMap((item) => (typeof item === 'string' && NAME_PATTERN.test(item) ? item : []))
-  if (!NAME_PATTERN.test(node) || (link !== '' && !NAME_PATTERN.test(link))) return null
-  const isOwner = getNestedField(parsed, 'isOwner') === true
-  const skipped = getNestedField(parsed, 'isSkipped') === true && { isSkipped: true }
-  return { node, link, isOwner, ...skipped, nodes: readNames('nodes'), externalHosts: readNames('externalHosts') }
+  return parseOrNull(Result, tryParseJson(json))
 }
 
 /**
