@@ -3,42 +3,47 @@
  * Implements `speaker --memberlist-debug`, which prints the members and address leaders known to the speaker on this
  * machine.
  */
+import * as v from 'valibot'
 import { OperationalError } from '../../lib/errors.ts'
 import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
 import { createTableFormatter, type TableRow } from '../../lib/text-table.ts'
-import { getNestedField, getNestedList, getNestedString, isRecord, tryParseJson } from '../../lib/unstructured.ts'
+import { isRecord, tryParseJson } from '../../lib/unstructured.ts'
+import { boundedList, Flag, lenientObject, orElse, parsedBy, RawText } from '../../model/schema.ts'
 import { compareIp, parseIp } from '../../net/ip.ts'
 import { queryLocalDaemon } from '../../server/admin-socket-client.ts'
 
 /** Node names and addresses are ASCII, so the speaker needs no library for display widths. */
 const { formatTableSection } = createTableFormatter((text) => text.length)
 
-/** Response of the speaker's `members` admin API endpoint. */
-export type MembersResponse = Readonly<{
-  /** Whether the memberlist is enabled. If it is not, `members` lists the Nodes with state `-`. */
-  memberlistEnabled: boolean
-  /** The memberlist settings formatted for display, or null if the memberlist is disabled. */
-  settings: Readonly<Record<string, string | number>> | null
-  members: readonly MemberRow[] | Generator<MemberRow>
-  /** The members that take part in elections as seen from this node. Speakers that are still starting are excluded. */
-  announcing?: readonly string[]
-  leaders: readonly AddressLeaderRow[] | Generator<AddressLeaderRow>
-}>
-
-export type MemberRow = Readonly<{
-  name: string
-  address: string
-  port: number
-  state: string
-  incarnation: number
+const Member = lenientObject({
+  name: RawText,
+  address: RawText,
+  port: orElse(v.number(), 0),
+  state: RawText,
+  incarnation: orElse(v.number(), 0),
   /** `metallb-ts` and its version, or `memberlist` for another implementation, such as MetalLB's speaker. */
-  speaker: string
-  /** State of the local BFD session with the member, or '' if no session is expected. */
-  bfd: 'up' | 'down' | 'off' | ''
-}>
+  speaker: RawText,
+  /** State of the local BFD session with the member (`up`, `down` or `off`), or '' if no session is expected. */
+  bfd: RawText,
+})
+export type MemberRow = Readonly<v.InferOutput<typeof Member>>
 
 /** The Layer 2 leader of one Service address. `leader` is null if no node announces the address. */
-export type AddressLeaderRow = Readonly<{ ip: string; service: string; leader: string | null }>
+const AddressLeader = lenientObject({ ip: RawText, service: RawText, leader: v.optional(v.nullable(RawText), null) })
+export type AddressLeaderRow = Readonly<v.InferOutput<typeof AddressLeader>>
+
+/** Response of the speaker's `members` admin API endpoint. Every value is valid. */
+const MembersSchema = lenientObject({
+  /** Whether the memberlist is enabled. If it is not, `members` lists the Nodes with state `-`. */
+  memberlistEnabled: Flag,
+  /** The memberlist settings formatted for display, or null if the memberlist is disabled. */
+  settings: parsedBy((value) => (isRecord(value) ? value : null)),
+  members: boundedList(Member, Infinity),
+  /** The members that take part in elections as seen from this node. Speakers that are still starting are excluded. */
+  announcing: v.exactOptional(boundedList(RawText, Infinity)),
+  leaders: boundedList(AddressLeader, Infinity),
+})
+export type MembersResponse = Readonly<v.InferOutput<typeof MembersSchema>>
 
 /**
  * Queries the local speaker and prints its members and address leaders. Throws OperationalError `noDaemon` if no
@@ -61,9 +66,12 @@ function writeToStdout(text: string): void {
 }
 
 /** Formats a `members` response as tables. Fields that a speaker of another version does not send are left empty. */
-export function formatMemberTables(response: unknown): string {
-  const members = getNestedList(response, 'members').map(formatMemberRow)
-  const leaders = getNestedList(response, 'leaders').toSorted(compareByAddress).map(formatLeaderRow)
+export function formatMemberTables(json: unknown): string {
+  const response = v.parse(MembersSchema, json)
+  const members = response.members.map(formatMemberRow)
+  const leaders = response.leaders
+    .toSorted(compareByAddress)
+    .map(({ ip, service, leader }) => [ip, service, leader || '<none>'])
   return [
     formatSettingsSection(response),
     formatTableSection(
@@ -75,11 +83,9 @@ export function formatMemberTables(response: unknown): string {
   ].join('')
 }
 
-function formatSettingsSection(response: unknown): string {
-  if (getNestedField(response, 'memberlistEnabled') !== true)
-    return 'The memberlist is disabled: all nodes are assumed to run a speaker.\n\n'
-  const settings = getNestedField(response, 'settings')
-  if (!isRecord(settings)) return ''
+function formatSettingsSection({ memberlistEnabled, settings }: MembersResponse): string {
+  if (!memberlistEnabled) return 'The memberlist is disabled: all nodes are assumed to run a speaker.\n\n'
+  if (!settings) return ''
   return formatTableSection(
     'SETTINGS',
     ['NAME', 'VALUE'],
@@ -87,40 +93,23 @@ function formatSettingsSection(response: unknown): string {
   )
 }
 
-function formatMemberRow(member: unknown): TableRow {
-  const [address, port] = [getNestedString(member, 'address'), formatNumberField(member, 'port')]
-  const host = address.includes(':') && port !== '' ? `[${address}]` : address
-  const endpoint = [host, port].filter((part) => part !== '').join(':')
-  const columns = ['bfd', 'speaker'].map((field) => getNestedString(member, field))
-  return [
-    getNestedString(member, 'name'),
-    endpoint,
-    getNestedString(member, 'state'),
-    formatNumberField(member, 'incarnation'),
-    ...columns,
-  ]
+function formatMemberRow({ name, address, port, state, incarnation, bfd, speaker }: MemberRow): TableRow {
+  const host = address.includes(':') && port !== 0 ? `[${address}]` : address
+  const endpoint = [host, formatNumber(port)].filter((part) => part !== '').join(':')
+  return [name, endpoint, state, formatNumber(incarnation), bfd, speaker]
 }
 
-function formatLeaderRow(leader: unknown): TableRow {
-  return [
-    getNestedString(leader, 'ip'),
-    getNestedString(leader, 'service'),
-    getNestedString(leader, 'leader') || '<none>',
-  ]
-}
-
-/** Formats a numeric field. Returns '' if it is missing or 0, which means not applicable. */
-function formatNumberField(value: unknown, field: string): string {
-  const found = getNestedField(value, field)
-  return typeof found === 'number' && found !== 0 ? String(found) : ''
+/** Returns '' for 0, which means missing or not applicable. */
+function formatNumber(value: number): string {
+  return value === 0 ? '' : String(value)
 }
 
 function compareByName([a = '']: TableRow, [b = '']: TableRow): number {
   return a < b ? -1 : 1
 }
 
-function compareByAddress(a: unknown, b: unknown): number {
-  const [first, second] = [parseIp(getNestedString(a, 'ip')), parseIp(getNestedString(b, 'ip'))]
+function compareByAddress(a: AddressLeaderRow, b: AddressLeaderRow): number {
+  const [first, second] = [parseIp(a.ip), parseIp(b.ip)]
   if (!first || !second) return first ? -1 : 1
-  return compareIp(first, second) || (getNestedString(a, 'service') < getNestedString(b, 'service') ? -1 : 1)
+  return compareIp(first, second) || (a.service < b.service ? -1 : 1)
 }

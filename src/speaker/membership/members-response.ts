@@ -43,7 +43,7 @@ export function buildMembersResponse(
 }
 
 /** Maps a BFD session state (RFC 5880) to `up` or `down`, or to `off` if there is no session. */
-function formatBfdState(state: string | null): MemberRow['bfd'] {
+function formatBfdState(state: string | null): 'up' | 'down' | 'off' {
   if (state === null) return 'off'
   return state === 'Up' ? 'up' : 'down'
 }
