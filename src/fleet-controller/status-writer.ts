@@ -8,7 +8,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem } from '../fleet/global-service-problems.ts'
-import { serializeGlobalServiceStatus } from '../fleet/global-service-status-codec.ts'
+import { type GlobalServiceStatusPatch, serializeGlobalServiceStatus } from '../fleet/global-service-status-codec.ts'
 import { findWorstClusterProblem, type MemberProblem } from '../fleet/member-problems.ts'
 import { serializeMemberStates } from '../fleet/member-states.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
@@ -24,6 +24,7 @@ import {
   formatFleetRank,
   parseFleetRouteRankAnnotation,
 } from '../model/fleet-annotations.ts'
+import type { GlobalServiceStatus } from '../model/resources.generated.ts'
 import { formatIp } from '../net/ip.ts'
 import { StatusHeartbeat } from './status-heartbeat.ts'
 
@@ -55,7 +56,7 @@ export type GlobalServiceReconcileResult = Readonly<{
 type StatusProblem = Problem | MemberProblem | GlobalServiceProblem
 
 type StatusContent = Readonly<{
-  fields: UnstructuredObject
+  fields: GlobalServiceStatusPatch
   messageWithoutProbeErrors: string
   problems: readonly StatusProblem[]
   warnings: readonly StatusProblem[]
@@ -180,9 +181,10 @@ export class GlobalServiceStatusWriter {
     const version = object.metadata.resourceVersion ?? ''
     const stored = { ...asRecord(object['status']), lastHeartbeatTime: null }
     const current = queued?.version === version ? queued.value : stored
-    const ready = { type: 'Ready', status: problems.length > 0 ? 'False' : 'True', problems }
-    const warning = warnings.length > 0 ? [{ type: 'Warning', status: 'True', problems: warnings }] : []
-    const status = {
+    const ready: ConditionInput = { type: 'Ready', status: problems.length > 0 ? 'False' : 'True', problems }
+    const warning: ConditionInput[] =
+      warnings.length > 0 ? [{ type: 'Warning', status: 'True', problems: warnings }] : []
+    const status: GlobalServiceStatusPatch = {
       ...fields,
       conditions: [ready, ...warning].map((one) => buildCondition(current, one, clock.wallMs())),
     }
@@ -203,7 +205,7 @@ export class GlobalServiceStatusWriter {
     if (waitMs > 0) return this.#requeueAfter(key, waitMs)
     this.#statuses.set(key, { value: status, version, atMs: nowMs, messageWithoutProbeErrors })
     if (isComplete) this.#heartbeat.recordWrite(key)
-    const heartbeat = isComplete ? { lastHeartbeatTime: formatTimestamp(clock.wallMs()) } : {}
+    const heartbeat: GlobalServiceStatusPatch = isComplete ? { lastHeartbeatTime: formatTimestamp(clock.wallMs()) } : {}
     writer.enqueueStatus({ object: toObjectRef(object), status: { ...status, ...heartbeat }, annotations: {} })
   }
 
@@ -229,7 +231,8 @@ function mustStayWithdrawn({ metadata, status }: KubeObject): boolean {
   )
 }
 
-type ConditionInput = Readonly<{ type: string; status: string; problems: readonly StatusProblem[] }>
+type Condition = NonNullable<GlobalServiceStatus['conditions']>[number]
+type ConditionInput = Readonly<{ type: string; status: 'True' | 'False'; problems: readonly StatusProblem[] }>
 
 /**
  * Builds a status condition, keeping the `lastTransitionTime` in `currentStatus` if its value is unchanged. The message
@@ -239,7 +242,7 @@ function buildCondition(
   currentStatus: UnstructuredObject,
   { type, status, problems }: ConditionInput,
   wallMs: number,
-): UnstructuredObject {
+): Condition {
   const before = getNestedList(currentStatus, 'conditions').find((one) => getNestedString(one, 'type') === type)
   const since = getNestedString(before, 'status') === status ? getNestedString(before, 'lastTransitionTime') : ''
   return {

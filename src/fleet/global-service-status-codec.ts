@@ -4,10 +4,17 @@
  * the other clusters read it.
  */
 
-import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
+import * as v from 'valibot'
+import type { GlobalServiceStatus } from '../model/resources.generated.ts'
+import { boundedList, type EntriesOf, Flag, firstValidStrings, orElse, parseOrNull, RawText } from '../model/schema.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 import type { HealthProbeHistory } from './member-health.ts'
 import { type MemberProblem, parseMemberProblemCode } from './member-problems.ts'
+
+/** A JSON merge patch for the status, in which null removes a field. */
+export type GlobalServiceStatusPatch = { [Key in keyof GlobalServiceStatus]: GlobalServiceStatus[Key] | null }
+/** An entry of `status.members`. */
+export type MemberEntry = NonNullable<GlobalServiceStatus['members']>[number]
 
 export type MemberClusterReport = Readonly<{
   cluster: string
@@ -53,15 +60,45 @@ const PROBE_ADDRESS_PATTERN = /^(?:([\d.]{7,15})|\[([\da-f:.]{2,45})\]):\d{1,5}$
 
 const HEALTH_VALUES = { up: 'Up', down: 'Down', unknown: 'Unknown' } as const
 
+export const ClusterName = v.pipe(v.string(), v.check(isValidClusterName))
+const Count = orElse(v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(MAX_COUNT)), 0)
+/** Truncated and without control characters, because it is copied into the local log and status. */
+const Message = v.pipe(
+  RawText,
+  v.transform((text) => truncate(text, MAX_TEXT_LENGTH).replace(/\p{Cc}+/gu, ' ')),
+)
+
+const Member = v.object({
+  cluster: ClusterName,
+  health: RawText,
+  since: RawText,
+  addresses: firstValidStrings(parseIp, MAX_ADDRESSES),
+  code: RawText,
+  message: Message,
+} satisfies EntriesOf<MemberEntry>)
+
+const Status = v.object({
+  cluster: ClusterName,
+  traffic: RawText,
+  message: Message,
+  endpoints: Count,
+  drained: Flag,
+  announces: Flag,
+  rank: Count,
+  connected: Flag,
+  probeAt: firstValidStrings((text) => parseProbeAddressIp(text) && text, MAX_HEALTH_CHECK_ADDRESSES),
+  members: boundedList(Member, MAX_MEMBERS),
+} satisfies EntriesOf<GlobalServiceStatus>)
+
 /**
- * Returns the `status` fields of a GlobalService as they are written to the API server. A null value removes the field.
+ * Returns the `status` fields of a GlobalService as they are written to the API server.
  * `memberFields` has additional fields for the entries of `members`, keyed by cluster.
  */
 export function serializeGlobalServiceStatus(
   { report, serving, message, probeAt, addresses, problems }: MemberClusterStatus,
-  memberFields?: ReadonlyMap<string, UnstructuredObject>,
-): UnstructuredObject {
-  const members = [...report.observedHealth].map(([cluster, { health, sinceMs, reason }]) => {
+  memberFields?: ReadonlyMap<string, MemberEntry>,
+): GlobalServiceStatusPatch {
+  const members = [...report.observedHealth].map(([cluster, { health, sinceMs, reason }]): MemberEntry => {
     const problem = problems.get(cluster)
     const memberMessage = problem?.message ?? (health === 'down' ? reason : '')
     return {
@@ -70,8 +107,8 @@ export function serializeGlobalServiceStatus(
       since: `${new Date(sinceMs).toISOString().slice(0, 19)}Z`,
       addresses: (addresses.get(cluster) ?? []).map(formatIp),
       ...memberFields?.get(cluster),
-      ...(problem && { code: problem.code }),
-      ...(memberMessage !== '' && { message: memberMessage }),
+      ...(problem && ({ code: problem.code } satisfies MemberEntry)),
+      ...(memberMessage !== '' && ({ message: memberMessage } satisfies MemberEntry)),
     }
   })
   return {
@@ -93,34 +130,29 @@ export function serializeGlobalServiceStatus(
  * fields default to inactive and unknown, and strings and lists are truncated. Returns null if the status has no valid
  * cluster name, as before the first write.
  */
-export function parseGlobalServiceStatus(status: unknown): MemberClusterStatus | null {
-  const cluster = getNestedString(status, 'cluster')
-  if (!isValidClusterName(cluster)) return null
-  const members = getNestedList(status, 'members')
-    .slice(0, MAX_MEMBERS)
-    .filter((member) => isValidClusterName(getNestedString(member, 'cluster')))
-  const rank = readCount(status, 'rank')
-  const report = {
-    cluster,
-    endpoints: readCount(status, 'endpoints') ?? 0,
-    isDrained: getNestedField(status, 'drained') === true,
-    rank: getNestedField(status, 'announces') === true ? (rank ?? 0) : null,
-    isConnected: getNestedField(status, 'connected') === true,
-    observedHealth: new Map(members.map((member) => [getNestedString(member, 'cluster'), parseObservedHealth(member)])),
-  }
+export function parseGlobalServiceStatus(value: unknown): MemberClusterStatus | null {
+  const status = parseOrNull(Status, value)
+  if (!status) return null
+  const { members } = status
   const problems = members.flatMap((member): [string, MemberProblem][] => {
-    const code = parseMemberProblemCode(getNestedString(member, 'code'))
-    return code ? [[getNestedString(member, 'cluster'), { code, message: readSanitizedText(member, 'message') }]] : []
+    const code = parseMemberProblemCode(member.code)
+    return code ? [[member.cluster, { code, message: member.message }]] : []
   })
-  const probeAddresses = getNestedList(status, 'probeAt').filter(isProbeAddress)
   return {
-    report,
-    serving: truncate(getNestedString(status, 'traffic'), MAX_MEMBERS * MAX_NAME_LENGTH)
+    report: {
+      cluster: status.cluster,
+      endpoints: status.endpoints,
+      isDrained: status.drained,
+      rank: status.announces ? status.rank : null,
+      isConnected: status.connected,
+      observedHealth: new Map(members.map((member) => [member.cluster, parseObservedHealth(member)])),
+    },
+    serving: truncate(status.traffic, MAX_MEMBERS * MAX_NAME_LENGTH)
       .split(',', MAX_MEMBERS)
       .filter(isValidClusterName),
-    message: readSanitizedText(status, 'message'),
-    probeAt: probeAddresses.slice(0, MAX_HEALTH_CHECK_ADDRESSES),
-    addresses: new Map(members.map((member) => [getNestedString(member, 'cluster'), parseAddresses(member)])),
+    message: status.message,
+    probeAt: status.probeAt,
+    addresses: new Map(members.map(({ cluster, addresses }) => [cluster, addresses])),
     problems: new Map(problems),
   }
 }
@@ -133,37 +165,17 @@ export function parseProbeAddressIp(probeAddress: unknown): Ip | undefined {
   return parseIp(ipv4 ?? ipv6)
 }
 
-function isProbeAddress(probeAddress: unknown): probeAddress is string {
-  return parseProbeAddressIp(probeAddress) !== undefined
-}
-
-function parseAddresses(member: unknown): readonly Ip[] {
-  const ips = getNestedList(member, 'addresses').flatMap((text) => (typeof text === 'string' && parseIp(text)) || [])
-  return ips.slice(0, MAX_ADDRESSES)
-}
-
-function parseObservedHealth(member: unknown): Pick<HealthProbeHistory, 'health' | 'sinceMs' | 'reason'> {
-  const health =
-    (['up', 'down'] as const).find((one) => HEALTH_VALUES[one] === getNestedString(member, 'health')) ?? 'unknown'
-  const sinceMs = Date.parse(getNestedString(member, 'since').slice(0, MAX_NAME_LENGTH)) || 0
-  return { health, sinceMs, reason: getNestedString(member, 'code') === '' ? readSanitizedText(member, 'message') : '' }
+function parseObservedHealth(
+  member: v.InferOutput<typeof Member>,
+): Pick<HealthProbeHistory, 'health' | 'sinceMs' | 'reason'> {
+  const health = (['up', 'down'] as const).find((one) => HEALTH_VALUES[one] === member.health) ?? 'unknown'
+  const sinceMs = Date.parse(member.since.slice(0, MAX_NAME_LENGTH)) || 0
+  return { health, sinceMs, reason: member.code === '' ? member.message : '' }
 }
 
 /** Returns whether a string is a valid cluster name, which must also be a valid Kubernetes label value. */
 export function isValidClusterName(text: string): boolean {
   return text.length <= MAX_NAME_LENGTH && /^[A-Za-z\d](?:[\w.-]*[A-Za-z\d])?$/.test(text)
-}
-
-function readCount(value: unknown, key: string): number | undefined {
-  const count = getNestedField(value, key)
-  return typeof count === 'number' && Number.isInteger(count) && count >= 0 && count <= MAX_COUNT ? count : undefined
-}
-
-/**
- * Returns a string field truncated and without control characters, because it is copied into the local log and status.
- */
-function readSanitizedText(value: unknown, key: string): string {
-  return truncate(getNestedString(value, key), MAX_TEXT_LENGTH).replace(/\p{Cc}+/gu, ' ')
 }
 
 /** Returns a truncated copy of a string. A plain slice would keep the whole string in memory. */

@@ -3,8 +3,10 @@
  * Derives what a cluster concludes about each member of a GlobalService, and converts it to and from the fields of
  * `status.members`. These fields are for users and the CLI. No fleet controller reads them.
  */
-import { getNestedField, type UnstructuredObject } from '../lib/unstructured.ts'
+import * as v from 'valibot'
+import { type EntriesOf, Flag, orElse, parseOrNull, RawText } from '../model/schema.ts'
 import type { GlobalServiceEvaluation } from './global-service-evaluation-types.ts'
+import type { MemberEntry } from './global-service-status-codec.ts'
 import { MEMBER_IMPAIRMENTS, type MemberImpairment } from './member-impairment.ts'
 import type { FleetMemberSummary } from './status-response.ts'
 
@@ -18,6 +20,12 @@ const STATE_VALUES = {
   withoutEndpoints: 'NoEndpoints',
 } as const
 
+const StateFields = v.object({
+  state: RawText,
+  announces: Flag,
+  endpoints: orElse(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), null),
+} satisfies EntriesOf<MemberEntry>)
+
 /** Returns the state of each member cluster, keyed by name, in order of preference. */
 export function listMemberStates({ candidates, reports }: GlobalServiceEvaluation): ReadonlyMap<string, MemberState> {
   return new Map(
@@ -30,26 +38,25 @@ export function listMemberStates({ candidates, reports }: GlobalServiceEvaluatio
 }
 
 /** Returns the fields `state`, `announces` and `endpoints` of each entry in `status.members`, keyed by cluster. */
-export function serializeMemberStates(evaluation: GlobalServiceEvaluation): ReadonlyMap<string, UnstructuredObject> {
+export function serializeMemberStates(evaluation: GlobalServiceEvaluation): ReadonlyMap<string, MemberEntry> {
   return new Map(
     [...listMemberStates(evaluation)].map(([cluster, { impairment, announces, endpoints }]) => [
       cluster,
-      { state: formatState(impairment), ...(endpoints !== null && { announces, endpoints }) },
+      {
+        state: formatState(impairment),
+        ...(endpoints !== null && ({ announces, endpoints } satisfies MemberEntry)),
+      } satisfies MemberEntry,
     ]),
   )
 }
 
 /** Parses an entry of `status.members`. A missing or unrecognized `state` counts as unknown. */
 export function parseMemberState(member: unknown): MemberState {
-  const impairment = MEMBER_IMPAIRMENTS.find((one) => formatState(one) === getNestedField(member, 'state'))
-  const endpoints = getNestedField(member, 'endpoints')
-  return {
-    impairment: impairment === undefined ? 'unknown' : impairment,
-    announces: getNestedField(member, 'announces') === true,
-    endpoints: typeof endpoints === 'number' && Number.isSafeInteger(endpoints) && endpoints >= 0 ? endpoints : null,
-  }
+  const { state, announces = false, endpoints = null } = parseOrNull(StateFields, member) ?? {}
+  const impairment = MEMBER_IMPAIRMENTS.find((one) => formatState(one) === state)
+  return { impairment: impairment === undefined ? 'unknown' : impairment, announces, endpoints }
 }
 
-function formatState(impairment: MemberImpairment): string {
+function formatState(impairment: MemberImpairment): NonNullable<MemberEntry['state']> {
   return STATE_VALUES[impairment ?? 'available']
 }

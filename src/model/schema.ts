@@ -67,3 +67,22 @@ export function lenientObject<const Entries extends v.ObjectEntries>(entries: En
 
 /** A string as it is, which is neither bounded nor safe to print. Anything else is ''. */
 export const RawText = parsedBy((value) => (typeof value === 'string' ? value : ''))
+/** A string that is neither truncated nor sanitized, for a caller that does so or only compares it. Anything else is ''. */
+export const RawText = parsedBy((value) => (typeof value === 'string' ? value : ''))
+
+/**
+ * Returns a schema that keeps the first `maxItems` strings of a list that `parse` accepts. Unlike in `boundedList`,
+ * invalid items do not count. Anything else is empty.
+ */
+export function firstValidStrings<T>(parse: (text: string) => T | undefined, maxItems: number) {
+  return parsedBy((value): readonly T[] =>
+    Iterator.from(Array.isArray(value) ? value : [])
+      .map((item) => (typeof item === 'string' ? parse(item) : undefined))
+      .filter((item) => item !== undefined)
+      .take(maxItems)
+      .toArray(),
+  )
+}
+
+/** With `satisfies`, checks that the entries of an object schema are named after fields of `T`. */
+export type EntriesOf<T> = Partial<Record<keyof T, unknown>>
