@@ -4,25 +4,26 @@
  * `fleet dns` and `fleet join` need only read access. The report has nothing about individual GlobalServices, whose
  * statuses have those details. Anyone who may view the namespace can read it, so it must never contain credentials.
  */
+import * as v from 'valibot'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString, isRecord, tryParseJson } from '../lib/unstructured.ts'
+import { getNestedList, isRecord, tryParseJson } from '../lib/unstructured.ts'
+import {
+  boundedList,
+  Flag,
+  firstValidStrings,
+  orElse,
+  parsedBy,
+  parseOrNull,
+  RawText,
+  type Schema,
+} from '../model/schema.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
-import { isValidClusterName } from './global-service-status-codec.ts'
+import { ClusterName } from './global-service-status-codec.ts'
 import type { FleetDnsConfig, NameServer } from './name-servers.ts'
-import type { FleetClusterSummary, FleetStatusResponse } from './status-response.ts'
 
 export const FLEET_REPORT_CONFIG_MAP = 'metallb-fleet-report'
 /** Interval at which an unchanged report is written again, so that readers can recognize a stale one. */
 export const FLEET_REPORT_HEARTBEAT_MS = 60_000
-
-export type FleetReportContent = Pick<FleetStatusResponse, 'cluster' | 'witness' | 'clusters'> &
-  Readonly<{
-    /** The `holderIdentity` of the leader election Lease when the report was written. */
-    leader: string
-    /** DNS configuration, or null if the clusters have no DNS servers. */
-    dns: FleetDnsConfig | null
-  }>
-export type FleetReport = FleetReportContent & Readonly<{ updatedAtMs: number }>
 
 // With these limits, a report stays below the 1 MiB of a ConfigMap whatever the remote clusters contain.
 const MAX_CLUSTERS = 100
@@ -34,6 +35,42 @@ const MAX_NAME_SERVER_ADDRESSES = 16
 /** The largest time that a Date can represent. */
 const MAX_TIME_MS = 8.64e15
 const ZONE_PATTERN = /^[\w.-]{1,253}$/
+
+const ClusterSummary = v.object({
+  name: ClusterName,
+  isReachable: Flag,
+  sinceMs: orElse(v.pipe(v.number(), v.minValue(-MAX_TIME_MS), v.maxValue(MAX_TIME_MS)), 0),
+  // The error for an unusable kubeconfig may quote its server URL, which can contain a password.
+  problem: asciiText(MAX_TEXT_LENGTH, (text) => text.slice(0, 10 * MAX_TEXT_LENGTH).replaceAll(/\/\/\S*@/g, '//')),
+  pools: boundedList(asciiText(MAX_POOL_LENGTH), MAX_POOLS),
+})
+const ClusterSummaries = boundedList(ClusterSummary, MAX_CLUSTERS)
+
+/** Accepts only valid names and addresses, because users paste the result into zone files and Corefiles. */
+const DnsConfig: Schema<FleetDnsConfig> = v.object({
+  zones: firstValidStrings((zone) => (ZONE_PATTERN.test(zone) ? zone : undefined), MAX_ZONES),
+  nameServers: boundedList(
+    v.object({ cluster: ClusterName, ips: firstValidStrings(parseIp, MAX_NAME_SERVER_ADDRESSES) }),
+    MAX_CLUSTERS,
+  ),
+})
+
+const Report = v.object({
+  /** The `holderIdentity` of the leader election Lease when the report was written. */
+  leader: RawText,
+  cluster: ClusterName,
+  witness: objectOrNull(v.object({ address: asciiText(MAX_TEXT_LENGTH), isReachable: Flag })),
+  clusters: ClusterSummaries,
+  /** Null if the clusters have no DNS servers. */
+  dns: objectOrNull(DnsConfig),
+})
+export type FleetReportContent = Readonly<v.InferOutput<typeof Report>>
+export type FleetReport = FleetReportContent & Readonly<{ updatedAtMs: number }>
+
+const ConfigMapData = v.object({
+  report: v.string(),
+  updatedAt: v.pipe(v.string(), v.transform(Date.parse), v.finite()),
+})
 
 /** Formats the name and ranges of an IPAddressPool, such as `lan: 192.168.1.0/24`. */
 export function formatPoolRanges({ metadata, spec }: KubeObject): string {
@@ -49,18 +86,23 @@ export function summarizePools(pools: Iterable<KubeObject>, count: number): read
 
 /** Returns the JSON text of a report, for the key `report` of the ConfigMap. */
 export function serializeFleetReport({ leader, cluster, witness, clusters, dns }: FleetReportContent): string {
-  return JSON.stringify({
+  const report: Record<keyof FleetReportContent, unknown> = {
     leader,
     cluster,
     witness,
-    clusters: readClusters(clusters),
-    dns: dns && {
-      zones: dns.zones.slice(0, MAX_ZONES),
-      nameServers: dns.nameServers
-        .slice(0, MAX_CLUSTERS)
-        .map((server) => ({ cluster: server.cluster, ips: server.ips.map(formatIp) })),
-    },
-  })
+    clusters: v.parse(ClusterSummaries, clusters),
+    dns: dns && serializeDnsConfig(dns),
+  }
+  return JSON.stringify(report)
+}
+
+function serializeDnsConfig({ zones, nameServers }: FleetDnsConfig): Record<keyof FleetDnsConfig, unknown> {
+  return {
+    zones: zones.slice(0, MAX_ZONES),
+    nameServers: nameServers
+      .slice(0, MAX_CLUSTERS)
+      .map(({ cluster, ips }): Record<keyof NameServer, unknown> => ({ cluster, ips: ips.map(formatIp) })),
+  }
 }
 
 /**
@@ -68,59 +110,22 @@ export function serializeFleetReport({ leader, cluster, witness, clusters, dns }
  * dropped, and text and lists are truncated. Returns null if the time or the cluster's name is invalid.
  */
 export function parseFleetReport(data: unknown): FleetReport | null {
-  const report = tryParseJson(getNestedString(data, 'report'))
-  const updatedAtMs = Date.parse(getNestedString(data, 'updatedAt'))
-  const cluster = getNestedString(report, 'cluster')
-  if (Number.isNaN(updatedAtMs) || !isValidClusterName(cluster)) return null
-  const [witness, dns] = [getNestedField(report, 'witness'), getNestedField(report, 'dns')]
-  return {
-    updatedAtMs,
-    leader: getNestedString(report, 'leader'),
-    cluster,
-    witness: isRecord(witness)
-      ? { address: boundText(witness['address'], MAX_TEXT_LENGTH), isReachable: witness['isReachable'] === true }
-      : null,
-    clusters: readClusters(getNestedList(report, 'clusters')),
-    dns: isRecord(dns) ? readDnsConfig(dns) : null,
-  }
+  const stored = parseOrNull(ConfigMapData, data)
+  const report = stored && parseOrNull(Report, tryParseJson(stored.report))
+  return report && { updatedAtMs: stored.updatedAt, ...report }
 }
 
-function readClusters(clusters: readonly unknown[]): readonly FleetClusterSummary[] {
-  return clusters.slice(0, MAX_CLUSTERS).flatMap((cluster) => {
-    const [name, sinceMs] = [getNestedString(cluster, 'name'), getNestedField(cluster, 'sinceMs')]
-    if (!isValidClusterName(name)) return []
-    // The error for an unusable kubeconfig may quote its server URL, which can contain a password.
-    const problem = getNestedString(cluster, 'problem')
-      .slice(0, 10 * MAX_TEXT_LENGTH)
-      .replaceAll(/\/\/\S*@/g, '//')
-    return {
-      name,
-      isReachable: getNestedField(cluster, 'isReachable') === true,
-      sinceMs: typeof sinceMs === 'number' && Math.abs(sinceMs) <= MAX_TIME_MS ? sinceMs : 0,
-      problem: boundText(problem, MAX_TEXT_LENGTH),
-      pools: getNestedList(cluster, 'pools')
-        .slice(0, MAX_POOLS)
-        .map((pool) => boundText(pool, MAX_POOL_LENGTH)),
-    }
-  })
-}
-
-/** Accepts only valid names and addresses, because users paste the result into zone files and Corefiles. */
-function readDnsConfig(dns: unknown): FleetDnsConfig {
-  const zones = getNestedList(dns, 'zones').flatMap((zone) =>
-    typeof zone === 'string' && ZONE_PATTERN.test(zone) ? zone : [],
-  )
-  const nameServers = getNestedList(dns, 'nameServers').flatMap((server): NameServer[] => {
-    const cluster = getNestedString(server, 'cluster')
-    const ips = getNestedList(server, 'ips').flatMap((text) => (typeof text === 'string' && parseIp(text)) || [])
-    return isValidClusterName(cluster) ? [{ cluster, ips: ips.slice(0, MAX_NAME_SERVER_ADDRESSES) }] : []
-  })
-  return { zones: zones.slice(0, MAX_ZONES), nameServers: nameServers.slice(0, MAX_CLUSTERS) }
+/** Unlike `orElse`, also yields null for an array, which valibot accepts as an object. */
+function objectOrNull<T>(schema: Schema<T>) {
+  return parsedBy((value) => (isRecord(value) ? parseOrNull(schema, value) : null))
 }
 
 /** Truncates text and reduces it to printable ASCII, so that a character takes at most two bytes in JSON. */
-function boundText(value: unknown, maxLength: number): string {
-  if (typeof value !== 'string') return ''
-  const text = value.length > maxLength ? `${value.slice(0, maxLength - 3)}...` : value
-  return text.replaceAll(/[^ -~]/g, '?')
+function asciiText(maxLength: number, redact = (text: string) => text) {
+  return v.pipe(
+    RawText,
+    v.transform(redact),
+    v.transform((text) => (text.length > maxLength ? `${text.slice(0, maxLength - 3)}...` : text)),
+    v.transform((text) => text.replaceAll(/[^ -~]/g, '?')),
+  )
 }
