@@ -1,14 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads and annotates the GlobalServices of one cluster. Any cluster may be compromised, so all values are validated. */
-import { isValidClusterName, parseGlobalServiceStatus } from '../../fleet/global-service-status-codec.ts'
+import * as v from 'valibot'
+import { ClusterName, type MemberEntry, parseGlobalServiceStatus } from '../../fleet/global-service-status-codec.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { GLOBAL_SERVICES } from '../../kube/api-resources.ts'
 import { getObject, listObjects, patchObject } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedField, getNestedList, getNestedString, toStringMap } from '../../lib/unstructured.ts'
+import { toStringMap } from '../../lib/unstructured.ts'
 import { parseDuration } from '../../model/duration.ts'
 import { formatList, quoteUserString } from '../../model/message-format.ts'
-import { formatIp, parseIp } from '../../net/ip.ts'
+import type { GlobalServiceSpec, GlobalServiceStatus } from '../../model/resources.generated.ts'
+import {
+  Address,
+  boundedList,
+  type EntriesOf,
+  Flag,
+  orElse,
+  parsedBy,
+  parseOrNull,
+  RawText,
+} from '../../model/schema.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { DryRunMode } from '../commands/define-command.ts'
 import type { NamespacedName } from '../object-arguments.ts'
@@ -48,6 +59,32 @@ const MAX_LIST_ITEMS = 100
 const MAX_NAME_LENGTH = 253
 const OBJECT_NAME = /^[a-z\d](?:[-a-z\d.]{0,251}[a-z\d])?$/
 
+const NamedObject = v.object({ metadata: v.object({ namespace: RawText, name: RawText }) })
+
+const Spec = v.object({
+  policy: RawText,
+  address: orElse(Address, ''),
+  hostnames: boundedList(v.string(), MAX_LIST_ITEMS),
+  ttl: RawText,
+  strict: Flag,
+  failback: RawText,
+} satisfies EntriesOf<GlobalServiceSpec>)
+
+const GlobalService = v.object({
+  metadata: v.object({ annotations: parsedBy(toStringMap) }),
+  spec: orElse(Spec, v.parse(Spec, {})),
+  status: v.optional(v.unknown()),
+})
+
+/** What `parseGlobalServiceStatus` drops. A problem code that only a newer version knows must still block a switch. */
+const StatusDetails = v.object({
+  standby: boundedList(ClusterName, MAX_LIST_ITEMS),
+  members: boundedList(
+    v.object({ cluster: ClusterName, code: RawText } satisfies EntriesOf<MemberEntry>),
+    MAX_LIST_ITEMS,
+  ),
+} satisfies EntriesOf<GlobalServiceStatus>)
+
 /** Creates the error for a value that no healthy cluster would return. It does not quote the value. */
 export function createInvalidValueError(what: string, expected: string): OperationalError<{ code: 'invalidValue' }> {
   const message = `${what} is invalid: expected ${expected}. It may have been forged, so inspect it before you continue`
@@ -61,10 +98,7 @@ export function createCommandError(message: string): OperationalError<{ code: 'r
 
 /** Returns the namespace and name of an API object. Throws an OperationalError unless both are safe in a command. */
 export function readObjectName(object: unknown, kind: string): NamespacedName {
-  const [namespace, name] = [
-    getNestedString(object, 'metadata', 'namespace'),
-    getNestedString(object, 'metadata', 'name'),
-  ]
+  const { namespace = '', name = '' } = parseOrNull(NamedObject, object)?.metadata ?? {}
   if (OBJECT_NAME.test(namespace) && OBJECT_NAME.test(name)) return { namespace, name }
   throw createInvalidValueError(`the name of ${kind} ${quoteUserString(`${namespace}/${name}`)}`, 'a DNS subdomain')
 }
@@ -72,21 +106,19 @@ export function readObjectName(object: unknown, kind: string): NamespacedName {
 /** Parses a GlobalService and applies the defaults. Throws an OperationalError if its name is invalid. */
 export function parseGlobalServiceCopy(object: unknown): GlobalServiceCopy {
   const { namespace, name } = readObjectName(object, GLOBAL_SERVICES.kind)
-  const spec = getNestedField(object, 'spec')
-  const address = parseIp(getNestedString(spec, 'address'))
-  const failback = getNestedString(spec, 'failback')
+  const { metadata, spec, status } = v.parse(GlobalService, object)
   return {
     namespace,
     name,
     key: `${namespace}/${name}`,
-    annotations: toStringMap(getNestedField(object, 'metadata', 'annotations')),
-    policy: getNestedString(spec, 'policy').slice(0, MAX_NAME_LENGTH) || 'all',
-    address: address ? formatIp(address) : '',
-    hostnames: readNames(getNestedList(spec, 'hostnames')).map((hostname) => hostname.toLowerCase()),
-    ttlMs: Math.max(0, parseDuration(getNestedString(spec, 'ttl')) ?? DEFAULT_TTL_MS),
-    isStrict: getNestedField(spec, 'strict') === true,
-    hasDelayedFailback: failback === 'manual' || (parseDuration(failback) ?? 0) > 0,
-    status: parseCopyStatus(getNestedField(object, 'status')),
+    annotations: metadata.annotations,
+    policy: spec.policy.slice(0, MAX_NAME_LENGTH) || 'all',
+    address: spec.address,
+    hostnames: spec.hostnames.map((hostname) => hostname.slice(0, MAX_NAME_LENGTH).toLowerCase()),
+    ttlMs: Math.max(0, parseDuration(spec.ttl) ?? DEFAULT_TTL_MS),
+    isStrict: spec.strict,
+    hasDelayedFailback: spec.failback === 'manual' || (parseDuration(spec.failback) ?? 0) > 0,
+    status: parseCopyStatus(status),
   }
 }
 
@@ -94,19 +126,12 @@ function parseCopyStatus(status: unknown): CopyStatus | null {
   const parsed = parseGlobalServiceStatus(status)
   if (!parsed) return null
   const { cluster, endpoints, isDrained, observedHealth } = parsed.report
-  // The codec drops unknown problem codes, but a problem that a newer version reports must still block a switch.
-  const codes = new Map(
-    getNestedList(status, 'members').map((one) => [getNestedString(one, 'cluster'), getNestedString(one, 'code')]),
-  )
+  const { standby, members: entries } = v.parse(StatusDetails, status)
+  const codes = new Map(entries.map((one) => [one.cluster, one.code]))
   const members = [...observedHealth].map(([name, { health }]) => {
     return { cluster: name, health, code: (codes.get(name) ?? '').slice(0, MAX_NAME_LENGTH) }
   })
-  const standby = readNames(getNestedList(status, 'standby')).filter(isValidClusterName)
   return { cluster, endpoints, isDrained, serving: parsed.serving, standby, message: parsed.message, members }
-}
-
-function readNames(list: readonly unknown[]): readonly string[] {
-  return list.slice(0, MAX_LIST_ITEMS).flatMap((one) => (typeof one === 'string' ? one.slice(0, MAX_NAME_LENGTH) : []))
 }
 
 export async function listGlobalServices(api: KubeApi): Promise<readonly GlobalServiceCopy[]> {
