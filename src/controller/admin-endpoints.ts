@@ -19,6 +19,7 @@ import { toLosslessJsonInt64 } from '../lib/stringify-int64.ts'
 import type { UnstructuredObject } from '../lib/unstructured.ts'
 import { VERSION } from '../lib/version.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
+import type { ControllerPeersResponse } from '../server/peers-schema.ts'
 import type { RecentLogBuffer } from '../server/recent-log-buffer.ts'
 import { listPlannedRoutes } from './diagnostics/planned-routes.ts'
 import { buildControllerReport, type ReportSources, runReportLookups } from './diagnostics/report-builder.ts'
@@ -56,7 +57,7 @@ export function createControllerAdminEndpoints(sources: AdminEndpointDeps): Admi
       services: listServiceStates(view),
     }),
     plan: () => ({ writes: listPendingWrites(view) }),
-    peers: () => ({ planned: true, peers: [], routes: listPlannedRoutes(view) }),
+    peers: (): ControllerPeersResponse => ({ planned: true, peers: [], routes: listPlannedRoutes(view) }),
     members: () => ({ members: [] }),
     history: () => history.buildResponse(),
     explain: (query) => {

@@ -256,3 +256,15 @@ for (const { name, args, documents, expected, expectedError } of FAILURES) {
     assert.match(stderr, expectedError)
   })
 }
+
+test('filterResponseByPeer keeps unknown fields and their order, and skips invalid items', () => {
+  const [peer, route] = [
+    { future: 1, name: 'a' },
+    { future: 2, peer: 'a' },
+  ]
+  const response = { future: 3, routes: [null, { peer: 'b' }, route], peers: [7, peer] }
+  assert.equal(
+    JSON.stringify(filterResponseByPeer(response, 'a')),
+    JSON.stringify({ future: 3, routes: [route], peers: [peer], bfd: [], suppressedRoutes: [] }),
+  )
+})

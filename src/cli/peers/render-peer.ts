@@ -3,15 +3,17 @@
 
 import { sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
-import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import { formatTableSection } from '../table.ts'
 import {
-  getNeighborAddressOrInterface,
-  getNumberOrZero,
-  getPeerAsn,
-  getScalarText,
-  joinListField,
-} from './daemon-response.ts'
+  type BfdFields,
+  type PeerEntry,
+  parsePeersResponse,
+  type RouteEntry,
+  type SessionError,
+  type Socket,
+  type SuppressedRouteEntry,
+} from '../../server/peers-schema.ts'
+import { formatTableSection } from '../table.ts'
+import { getNeighborAddressOrInterface, getPeerAsn } from './daemon-response.ts'
 import { formatPeerEndpoint } from './render-table.ts'
 
 /**
@@ -19,26 +21,23 @@ import { formatPeerEndpoint } from './render-table.ts'
  * peer (see `filterResponseByPeer`).
  */
 export function renderPeerDetails(response: unknown, nowMs: number): string {
-  const [peer] = getNestedList(response, 'peers')
+  const { peers, routes, suppressedRoutes } = parsePeersResponse(response)
   return [
-    renderSessionDetails(peer, nowMs),
+    ...peers.slice(0, 1).map((peer) => renderSessionDetails(peer, nowMs)),
     formatTableSection(
       'ROUTES SENT',
       ['PREFIX', 'NEXT HOP', 'AS PATH', 'MED', 'LOCALPREF', 'COMMUNITIES'],
-      buildRouteRows(response),
+      buildRouteRows(routes),
     ),
-    formatTableSection('ROUTES SUPPRESSED', ['PREFIX', 'REASON'], buildSuppressedRows(response)),
+    formatTableSection('ROUTES SUPPRESSED', ['PREFIX', 'REASON'], buildSuppressedRows(suppressedRoutes)),
   ].join('')
 }
 
 /** Renders the session state, timers, capabilities, message counters and BFD state of one BGP peer. */
-export function renderSessionDetails(peer: unknown, nowMs: number): string {
-  const bfd = getNestedField(peer, 'bfd')
+export function renderSessionDetails(peer: PeerEntry, nowMs: number): string {
+  const { bfd } = peer
   return [
-    renderDetailSection(`BGP PEER ${getNestedString(peer, 'name')}`, [
-      ...buildSessionRows(peer, nowMs),
-      ...buildTimerRows(peer),
-    ]),
+    renderDetailSection(`BGP PEER ${peer.name}`, [...buildSessionRows(peer, nowMs), ...buildTimerRows(peer)]),
     renderDetailSection('CAPABILITIES', buildCapabilityRows(peer)),
     formatTableSection('MESSAGES', ['', 'SENT', 'RECEIVED'], buildMessageRows(peer)),
     ...(bfd ? [renderDetailSection('BFD', buildBfdRows(bfd, nowMs))] : []),
@@ -54,94 +53,75 @@ function renderDetailSection(title: string, rows: readonly DetailRow[]): string 
   return `${sanitizeForTerminal(title)}\n${nonEmpty.map(([name, value]) => `  ${name.padEnd(width)}  ${sanitizeForTerminal(value)}\n`).join('')}\n`
 }
 
-function buildSessionRows(peer: unknown, nowMs: number): DetailRow[] {
-  const since = getNestedString(peer, 'since')
-  const [lastDown, error] = [formatLastError(peer, 'lastDown', nowMs), formatLastError(peer, 'lastError', nowMs)]
-  const discoveredAddress =
-    getNestedString(peer, 'interface') === ''
-      ? ''
-      : getNestedString(peer, 'remote', 'address') || getNestedString(peer, 'address')
+function buildSessionRows(peer: PeerEntry, nowMs: number): DetailRow[] {
+  const { since } = peer
+  const [lastDown, error] = [formatLastError(peer.lastDown, nowMs), formatLastError(peer.lastError, nowMs)]
+  const discoveredAddress = peer.interface ? peer.remote?.address || (peer.address ?? '') : ''
   return [
     ['address', formatPeerEndpoint(peer)],
     ['discovered', discoveredAddress === getNeighborAddressOrInterface(peer) ? '' : discoveredAddress],
-    ['AS', `${getPeerAsn(peer)}, local ${getScalarText(peer, 'localAsn')}`],
-    [
-      'state',
-      since === ''
-        ? getNestedString(peer, 'state')
-        : `${getNestedString(peer, 'state')} for ${formatApproximateAge(since, nowMs)}`,
-    ],
+    ['AS', `${getPeerAsn(peer)}, local ${peer.localAsn ?? ''}`],
+    ['state', since === '' ? peer.state : `${peer.state} for ${formatApproximateAge(since, nowMs)}`],
     ['blocked by', formatDialBlocker(peer)],
-    ['conflict', formatDialBlocker(peer) === '' ? getNestedString(peer, 'conflict') : ''],
+    ['conflict', formatDialBlocker(peer) === '' ? (peer.conflict ?? '') : ''],
     ['connection', formatConnection(peer)],
-    [
-      'router ID',
-      [getNestedString(peer, 'peerRouterId'), `local ${getNestedString(peer, 'routerId')}`].filter(Boolean).join(', '),
-    ],
-    ['families', joinListField(peer, 'families')],
-    ['stale', joinListField(peer, 'staleFamilies')],
+    ['router ID', [peer.peerRouterId ?? '', `local ${peer.routerId}`].filter(Boolean).join(', ')],
+    ['families', peer.families.join(', ')],
+    ['stale', peer.staleFamilies.join(', ')],
     ['session lost', lastDown === error ? '' : lastDown],
     ['last error', error],
     ['attempts', formatAttempts(peer)],
-    [
-      'routes',
-      `${getNumberOrZero(peer, 'routes', 'sent')} sent, ${getNumberOrZero(peer, 'routes', 'pending')} pending`,
-    ],
-    [
-      'received',
-      `${getNumberOrZero(peer, 'received', 'announced')} routes, ${getNumberOrZero(peer, 'received', 'withdrawn')} withdrawals (all ignored)`,
-    ],
+    ['routes', `${peer.routes.sent ?? 0} sent, ${peer.routes.pending} pending`],
+    ['received', `${peer.received.announced} routes, ${peer.received.withdrawn} withdrawals (all ignored)`],
   ]
 }
 
-function formatDialBlocker(peer: unknown): string {
-  const reason = getNestedString(peer, 'dialBlocker', 'reason')
-  return reason && `${getNestedString(peer, 'dialBlocker', 'message')} (${reason})`
+function formatDialBlocker({ dialBlocker }: PeerEntry): string {
+  return dialBlocker?.reason ? `${dialBlocker.message} (${dialBlocker.reason})` : ''
 }
 
-function formatConnection(peer: unknown): string {
-  const [local, remote] = ['local', 'remote'].map((side) => formatEndpoint(getNestedField(peer, side)))
+function formatConnection(peer: PeerEntry): string {
+  const [local, remote] = [peer.local, peer.remote].map(formatEndpoint)
   if (!local || !remote) return ''
-  return `${local} to ${remote}, initiated by ${getNestedString(peer, 'initiatedBy')}`
+  return `${local} to ${remote}, initiated by ${peer.initiatedBy ?? ''}`
 }
 
-function formatEndpoint(socket: unknown): string {
-  const address = getNestedString(socket, 'address')
-  return address && `${address.includes(':') ? `[${address}]` : address}:${getNumberOrZero(socket, 'port')}`
+function formatEndpoint(socket: Socket): string {
+  if (!socket) return ''
+  const { address, port } = socket
+  return address && `${address.includes(':') ? `[${address}]` : address}:${port}`
 }
 
-function formatAttempts(peer: unknown): string {
-  const [attempts, flaps] = [getNumberOrZero(peer, 'attempts'), getNumberOrZero(peer, 'flaps')]
+function formatAttempts({ attempts, flaps }: PeerEntry): string {
   const failed = attempts === 0 ? [] : [`${attempts} consecutive failures`]
   return [...failed, ...(flaps === 0 ? [] : [`${flaps} session flaps`])].join(', ')
 }
 
-function buildTimerRows(peer: unknown): DetailRow[] {
-  const remaining = Object.entries(asRecord(getNestedField(peer, 'timers', 'leftMs')))
-  const hold = getNestedField(peer, 'timers', 'holdMs')
-  const negotiated = `hold ${formatSeconds(hold)}, keepalive ${formatSeconds(getNestedField(peer, 'timers', 'keepaliveMs'))}`
-  const peerHoldMs = getNestedField(peer, 'timers', 'peerHoldMs')
+function buildTimerRows(peer: PeerEntry): DetailRow[] {
+  const { leftMs, holdMs, keepaliveMs, peerHoldMs, offeredHoldMs } = peer.timers
+  const remaining = Object.entries(leftMs)
+  const negotiated = `hold ${formatSeconds(holdMs)}, keepalive ${formatSeconds(keepaliveMs)}`
   const offers = [
-    `local ${formatSeconds(getNestedField(peer, 'timers', 'offeredHoldMs'))}`,
+    `local ${formatSeconds(offeredHoldMs)}`,
     ...(typeof peerHoldMs === 'number' ? [`remote ${formatSeconds(peerHoldMs)}`] : []),
   ]
   return [
-    ['timers', typeof hold === 'number' ? negotiated : ''],
+    ['timers', typeof holdMs === 'number' ? negotiated : ''],
     ['hold time', offers.join(', ')],
     ['remaining', remaining.map(([name, ms]) => `${name} ${formatSeconds(ms)}`).join(', ')],
   ]
 }
 
-function formatSeconds(ms: unknown): string {
+function formatSeconds(ms: number | null): string {
   return typeof ms === 'number' ? `${Math.round(ms / 100) / 10} s` : '-'
 }
 
-function buildCapabilityRows(peer: unknown): DetailRow[] {
+function buildCapabilityRows(peer: PeerEntry): DetailRow[] {
   return [
-    ['sent', joinListField(peer, 'capabilities', 'sent')],
-    ['received', joinListField(peer, 'capabilities', 'received')],
-    ['omitted', joinListField(peer, 'capabilities', 'omitted')],
-    ['missing', joinListField(peer, 'capabilities', 'missing')],
+    ['sent', peer.capabilities.sent.join(', ')],
+    ['received', peer.capabilities.received?.join(', ') ?? ''],
+    ['omitted', peer.capabilities.omitted.join(', ')],
+    ['missing', peer.capabilities.missing.join(', ')],
   ]
 }
 
@@ -153,36 +133,32 @@ const MESSAGE_TYPES = [
   ['ROUTE-REFRESH', 'routeRefresh'],
 ] as const
 
-function buildMessageRows(peer: unknown): TableRow[] {
-  const formatCounter = (...path: readonly string[]) => String(getNumberOrZero(peer, 'counters', ...path))
+function buildMessageRows(peer: PeerEntry): TableRow[] {
+  const { sent, received, malformed, updateErrors } = peer.counters
   return [
-    ...MESSAGE_TYPES.map(([label, type]) => [label, formatCounter('sent', type), formatCounter('received', type)]),
-    ['malformed', '', formatCounter('malformed')],
-    ['UPDATE errors', '', formatCounter('updateErrors')],
+    ...MESSAGE_TYPES.map(([label, type]) => [label, String(sent[type]), String(received[type])]),
+    ['malformed', '', String(malformed)],
+    ['UPDATE errors', '', String(updateErrors)],
   ]
 }
 
-function buildBfdRows(session: unknown, nowMs: number): DetailRow[] {
-  const [state, diag] = [getNestedString(session, 'state'), getNestedString(session, 'diag')]
-  const remote = getNestedString(session, 'remoteDiag')
-  const getCounter = (name: string) => getNumberOrZero(session, 'counters', name)
+function buildBfdRows(session: BfdFields, nowMs: number): DetailRow[] {
+  const { state, diag, remoteDiag: remote } = session
+  const getCounter = (name: keyof BfdFields['counters']) => session.counters[name] ?? 0
   return [
-    ['profile', getNestedString(session, 'profile')],
+    ['profile', session.profile],
     [
       'state',
-      `${state} for ${formatApproximateAge(getNestedString(session, 'since'), nowMs)}${diag === 'none' ? '' : `, diagnostic ${diag}`}`,
+      `${state} for ${formatApproximateAge(session.since, nowMs)}${diag === 'none' ? '' : `, diagnostic ${diag}`}`,
     ],
-    ['remote state', `${getNestedString(session, 'remoteState')}${remote === 'none' ? '' : `, diagnostic ${remote}`}`],
-    [
-      'intervals',
-      `transmit every ${getNumberOrZero(session, 'intervalMs')} ms, detection time ${getNumberOrZero(session, 'detectMs')} ms`,
-    ],
+    ['remote state', `${session.remoteState}${remote === 'none' ? '' : `, diagnostic ${remote}`}`],
+    ['intervals', `transmit every ${session.intervalMs} ms, detection time ${session.detectMs} ms`],
     ['control', `${getCounter('controlOut')} packets sent, ${getCounter('controlIn')} received`],
     ['echo', `${getCounter('echoOut')} packets sent, ${getCounter('echoIn')} received`],
-    ['last down', formatLastError(session, 'lastDown', nowMs)],
-    ['port mismatch', getNestedString(session, 'portMismatch')],
-    ['open error', getNestedString(session, 'error')],
-    ['transitions', `${getNumberOrZero(session, 'upEvents')} up, ${getNumberOrZero(session, 'downEvents')} down`],
+    ['last down', formatLastError(session.lastDown, nowMs)],
+    ['port mismatch', session.portMismatch ?? ''],
+    ['open error', session.error ?? ''],
+    ['transitions', `${session.upEvents ?? 0} up, ${session.downEvents ?? 0} down`],
   ]
 }
 
@@ -190,23 +166,21 @@ function buildBfdRows(session: unknown, nowMs: number): DetailRow[] {
  * Formats the reason for a session's last error or last down transition, and how long ago it occurred. Returns '' if
  * there is none.
  */
-function formatLastError(session: unknown, field: 'lastDown' | 'lastError', nowMs: number): string {
-  const reason = getNestedString(session, field, 'reason')
-  const source = getNestedString(session, field, 'source')
-  const age = formatApproximateAge(getNestedString(session, field, 'at'), nowMs)
+function formatLastError(error: SessionError, nowMs: number): string {
+  if (!error) return ''
+  const { reason, at, source = '' } = error
+  const age = formatApproximateAge(at, nowMs)
   return reason && `${reason} (${age} ago${source && `, from ${source}`})`
 }
 
-function buildRouteRows(response: unknown): TableRow[] {
-  return getNestedList(response, 'routes').map((route) => [
-    getNestedString(route, 'prefix'),
-    joinListField(route, 'nextHops'),
-    getNestedString(route, 'asPath'),
-    getScalarText(route, 'med'),
-    getScalarText(route, 'localPref'),
-    [joinListField(route, 'communities'), joinListField(route, 'largeCommunities')]
-      .filter((text) => text !== '')
-      .join(', '),
+function buildRouteRows(routes: readonly RouteEntry[]): TableRow[] {
+  return routes.map((route) => [
+    route.prefix,
+    route.nextHops.join(', '),
+    route.asPath,
+    String(route.med ?? ''),
+    String(route.localPref ?? ''),
+    [route.communities.join(', '), route.largeCommunities.join(', ')].filter((text) => text !== '').join(', '),
   ])
 }
 
@@ -217,11 +191,11 @@ const SUPPRESSION_MESSAGES: Readonly<Record<string, string>> = {
   attributesTooLong: 'the path attributes exceed the maximum message size',
 }
 
-function buildSuppressedRows(response: unknown): TableRow[] {
-  return getNestedList(response, 'suppressedRoutes').map((route) => {
-    const reason = getNestedString(route, 'reason')
+function buildSuppressedRows(routes: readonly SuppressedRouteEntry[]): TableRow[] {
+  return routes.map((route) => {
+    const { reason } = route
     return [
-      getNestedString(route, 'prefix'),
+      route.prefix,
       Object.hasOwn(SUPPRESSION_MESSAGES, reason) ? `${SUPPRESSION_MESSAGES[reason]} (${reason})` : reason,
     ]
   })

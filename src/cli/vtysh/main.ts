@@ -3,10 +3,11 @@
  * Emulates FRR's `vtysh -c "show bgp summary"` for users and scripts, using the looking glass of the daemon in the same
  * container. It is not an interactive shell and supports only a few `show` commands and `debug`.
  */
+
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { buildDebugBgpRequest } from '../../server/admin-commands.ts'
 import { sendLocalCommand } from '../../server/admin-socket-client.ts'
+import { type PeerEntry, type PeersResponse, parsePeersResponse } from '../../server/peers-schema.ts'
 import type { CommandIo } from '../command-context.ts'
 import { EXIT_CODE, formatJsonOutput } from '../exit-codes-and-output.ts'
 import { getNeighborAddressOrInterface, queryPeers } from '../peers/daemon-response.ts'
@@ -14,13 +15,7 @@ import { renderSessionDetails } from '../peers/render-peer.ts'
 import { parseVtyshCommand, SUPPORTED_VTYSH_COMMANDS, type VtyshCommand } from './parse-command.ts'
 import { buildBfdCountersJson, buildBfdPeersJson, renderBfdCounters, renderBfdPeers } from './show-bfd-peers.ts'
 import { buildBgpSummaryJson, buildNeighborsJson, renderBgpSummary } from './show-bgp-neighbors.ts'
-import {
-  buildAdvertisedRoutesJson,
-  buildRoutesJson,
-  isControllerResponse,
-  renderAdvertisedRoutes,
-  renderRoutes,
-} from './show-bgp-routes.ts'
+import { buildAdvertisedRoutesJson, buildRoutesJson, renderAdvertisedRoutes, renderRoutes } from './show-bgp-routes.ts'
 
 export type VtyshOptions = Readonly<{ command: readonly string[]; runDir: string }>
 
@@ -58,10 +53,11 @@ async function runCommand(text: string, runDirectory: string): Promise<string> {
  */
 export function renderShowCommand(
   request: Exclude<VtyshCommand, { what: 'debug' }>,
-  response: unknown,
+  body: unknown,
   nowMs: number,
 ): string {
-  if (isControllerResponse(response) && request.what !== 'routes') {
+  const response = parsePeersResponse(body)
+  if (response.planned && request.what !== 'routes') {
     throw createCommandError(
       'the controller has no BGP sessions and supports only "show ip bgp"; run vtysh in a speaker container',
     )
@@ -97,15 +93,10 @@ export function renderShowCommand(
 /**
  * Returns the peers whose address, interface or name is `neighbor`, or all peers if it is null. Throws if none matches.
  */
-function findPeers(response: unknown, neighbor: string | null): readonly unknown[] {
-  const peers = getNestedList(response, 'peers')
+function findPeers({ peers }: PeersResponse, neighbor: string | null): readonly PeerEntry[] {
   if (neighbor === null) return peers
   const matches = peers.filter((peer) => {
-    return [
-      getNeighborAddressOrInterface(peer),
-      getNestedString(peer, 'address'),
-      getNestedString(peer, 'name'),
-    ].includes(neighbor)
+    return [getNeighborAddressOrInterface(peer), peer.address ?? '', peer.name].includes(neighbor)
   })
   if (matches.length > 0) return matches
   const neighborNames = peers.map(getNeighborAddressOrInterface)

@@ -2,27 +2,26 @@
 /** Implements the vtysh command `show bfd peers`, which lists the BFD sessions with BGP peers. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import { getNumberOrZero, getScalarText, joinListField } from '../peers/daemon-response.ts'
+import type { BfdEntry, PeersResponse } from '../../server/peers-schema.ts'
 import { formatUptimeSince } from '../peers/format-duration.ts'
 import { formatTable } from '../table.ts'
 
 /** Renders `show bfd peers` as a human-readable table. */
-export function renderBfdPeers(response: unknown, nowMs: number): string {
-  const sessions = getNestedList(response, 'bfd')
+export function renderBfdPeers(response: PeersResponse, nowMs: number): string {
+  const sessions = response.bfd
   if (sessions.length === 0)
     return 'no BFD sessions: no BGPPeer of this node has a bfdProfile, or no peer address is known yet\n'
   const table = formatTable(sessions, {
-    Peer: (session) => getNestedString(session, 'address'),
-    Local: (session) => getNestedString(session, 'local'),
-    Interface: (session) => getNestedString(session, 'link'),
+    Peer: (session) => session.address,
+    Local: (session) => session.local,
+    Interface: (session) => session.link ?? '',
     Status: formatStatus,
-    'Up/Down': (session) => formatUptimeSince(getNestedString(session, 'since'), nowMs),
-    Transmit: (session) => `${getNumberOrZero(session, 'intervalMs')} ms`,
-    Detection: (session) => `${getNumberOrZero(session, 'detectMs')} ms`,
-    Diagnostic: (session) => formatDiagnostic(getNestedString(session, 'diag')),
-    Remote: (session) => formatDiagnostic(getNestedString(session, 'remoteDiag')),
-    For: (session) => joinListField(session, 'peers'),
+    'Up/Down': (session) => formatUptimeSince(session.since, nowMs),
+    Transmit: (session) => `${session.intervalMs} ms`,
+    Detection: (session) => `${session.detectMs} ms`,
+    Diagnostic: (session) => formatDiagnostic(session.diag),
+    Remote: (session) => formatDiagnostic(session.remoteDiag),
+    For: (session) => session.peers.join(', '),
   })
   return `${table}\n${formatPluralizedCount(sessions.length, 'session')}\n`
 }
@@ -31,75 +30,73 @@ export function renderBfdPeers(response: unknown, nowMs: number): string {
  * Builds the output of `show bfd peers json` with FRR's field names. The intervals are those configured at each end, in
  * milliseconds.
  */
-export function buildBfdPeersJson(response: unknown, nowMs: number): unknown {
-  return getNestedList(response, 'bfd').map((session) => {
-    const seconds = Math.floor((nowMs - Date.parse(getNestedString(session, 'since'))) / 1000)
+export function buildBfdPeersJson(response: PeersResponse, nowMs: number): unknown {
+  return response.bfd.map((session) => {
+    const seconds = Math.floor((nowMs - Date.parse(session.since)) / 1000)
     return {
       ...buildSessionKeyFields(session),
-      id: getNumberOrZero(session, 'localDiscriminator'),
-      'remote-id': getNumberOrZero(session, 'remoteDiscriminator'),
-      'passive-mode': getNestedField(session, 'timers', 'passive') === true,
+      id: session.localDiscriminator,
+      'remote-id': session.remoteDiscriminator,
+      'passive-mode': session.timers.passive,
       status: formatStatus(session),
       [formatStatus(session) === 'up' ? 'uptime' : 'downtime']: seconds,
-      diagnostic: formatDiagnostic(getNestedString(session, 'diag')),
-      'remote-diagnostic': formatDiagnostic(getNestedString(session, 'remoteDiag')),
-      'receive-interval': getNumberOrZero(session, 'timers', 'receiveMs'),
-      'transmit-interval': getNumberOrZero(session, 'timers', 'transmitMs'),
+      diagnostic: formatDiagnostic(session.diag),
+      'remote-diagnostic': formatDiagnostic(session.remoteDiag),
+      'receive-interval': session.timers.receiveMs,
+      'transmit-interval': session.timers.transmitMs,
       // Multihop sessions do not use the Echo function (RFC 5883 §3).
-      'echo-receive-interval':
-        getNestedString(session, 'link') === '' ? 0 : getNumberOrZero(session, 'timers', 'echoMs'),
-      'echo-transmit-interval': getNumberOrZero(session, 'echo', 'intervalMs'),
-      'detect-multiplier': getNumberOrZero(session, 'timers', 'detectMult'),
-      'remote-receive-interval': getNumberOrZero(session, 'remoteTimers', 'receiveMs'),
-      'remote-transmit-interval': getNumberOrZero(session, 'remoteTimers', 'transmitMs'),
-      'remote-echo-receive-interval': getNumberOrZero(session, 'remoteTimers', 'echoMs'),
-      'remote-detect-multiplier': getNumberOrZero(session, 'remoteTimers', 'detectMult'),
+      'echo-receive-interval': session.link ? (session.timers.echoMs ?? 0) : 0,
+      'echo-transmit-interval': session.echo?.intervalMs ?? 0,
+      'detect-multiplier': session.timers.detectMult,
+      'remote-receive-interval': session.remoteTimers?.receiveMs ?? 0,
+      'remote-transmit-interval': session.remoteTimers?.transmitMs ?? 0,
+      'remote-echo-receive-interval': session.remoteTimers?.echoMs ?? 0,
+      'remote-detect-multiplier': session.remoteTimers?.detectMult ?? 0,
     }
   })
 }
 
-/** BFD session counters: the key in FRR's JSON, the column header, and the path in the `peers` response. */
+/** BFD session counters: the key in FRR's JSON, the column header, and the getter. */
 const COUNTERS = [
-  ['control-packet-input', 'ControlRcvd', ['counters', 'controlIn']],
-  ['control-packet-output', 'ControlSent', ['counters', 'controlOut']],
-  ['echo-packet-input', 'EchoRcvd', ['counters', 'echoIn']],
-  ['echo-packet-output', 'EchoSent', ['counters', 'echoOut']],
-  ['session-up', 'Up', ['upEvents']],
-  ['session-down', 'Down', ['downEvents']],
+  ['control-packet-input', 'ControlRcvd', (session: BfdEntry) => session.counters.controlIn],
+  ['control-packet-output', 'ControlSent', (session: BfdEntry) => session.counters.controlOut],
+  ['echo-packet-input', 'EchoRcvd', (session: BfdEntry) => session.counters.echoIn],
+  ['echo-packet-output', 'EchoSent', (session: BfdEntry) => session.counters.echoOut],
+  ['session-up', 'Up', (session: BfdEntry) => session.upEvents],
+  ['session-down', 'Down', (session: BfdEntry) => session.downEvents],
 ] as const
 
 /** Builds the output of `show bfd peers counters json` with FRR's field names. */
-export function buildBfdCountersJson(response: unknown): unknown {
-  return getNestedList(response, 'bfd').map((session) => {
-    const counts = COUNTERS.map(([name, , path]) => [name, getNumberOrZero(session, ...path)])
+export function buildBfdCountersJson(response: PeersResponse): unknown {
+  return response.bfd.map((session) => {
+    const counts = COUNTERS.map(([name, , getCount]) => [name, getCount(session) ?? 0])
     return { ...buildSessionKeyFields(session), ...Object.fromEntries(counts) }
   })
 }
 
 /** Renders `show bfd peers counters` as a human-readable table. */
-export function renderBfdCounters(response: unknown): string {
+export function renderBfdCounters(response: PeersResponse): string {
   const counts = COUNTERS.map(
-    ([, header, path]) => [header, (session: unknown) => getScalarText(session, ...path)] as const,
+    ([, header, getCount]) => [header, (session: BfdEntry) => String(getCount(session) ?? '')] as const,
   )
-  return formatTable(getNestedList(response, 'bfd'), {
-    Peer: (session) => getNestedString(session, 'address'),
+  return formatTable(response.bfd, {
+    Peer: (session) => session.address,
     ...Object.fromEntries(counts),
   })
 }
 
 /** Returns the FRR JSON fields that identify a BFD session. Undefined fields are omitted during serialization. */
-function buildSessionKeyFields(session: unknown): object {
+function buildSessionKeyFields(session: BfdEntry): object {
   return {
-    multihop: getNestedString(session, 'link') === '',
-    peer: getNestedString(session, 'address'),
-    local: getNestedString(session, 'local') || undefined,
-    vrf: getNestedString(session, 'device') || 'default',
-    interface: getNestedString(session, 'link') || undefined,
+    multihop: !session.link,
+    peer: session.address,
+    local: session.local || undefined,
+    vrf: session.device || 'default',
+    interface: session.link || undefined,
   }
 }
 
-function formatStatus(session: unknown): string {
-  const state = getNestedString(session, 'state')
+function formatStatus({ state }: BfdEntry): string {
   return state === 'AdminDown' ? 'shutdown' : state.toLowerCase()
 }
 

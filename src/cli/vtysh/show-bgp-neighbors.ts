@@ -4,14 +4,8 @@
  * FRR's field names.
  */
 
-import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import {
-  getNeighborAddressOrInterface,
-  getNumberOrZero,
-  getPeerAsn,
-  getScalarText,
-  isEstablished,
-} from '../peers/daemon-response.ts'
+import type { PeerEntry, PeersResponse } from '../../server/peers-schema.ts'
+import { getNeighborAddressOrInterface, getPeerAsn, isEstablished } from '../peers/daemon-response.ts'
 import { formatUptime, formatUptimeSince } from '../peers/format-duration.ts'
 import { formatSessionError } from '../peers/render-table.ts'
 import { formatTable } from '../table.ts'
@@ -23,7 +17,7 @@ const BGP_VERSION = 4
  * Renders `show bgp summary` with one line per neighbor. Received routes are ignored, so an established peer always
  * shows 0 received prefixes.
  */
-export function renderBgpSummary(response: unknown, family: AddressFamilyName | null, nowMs: number): string {
+export function renderBgpSummary(response: PeersResponse, family: AddressFamilyName | null, nowMs: number): string {
   const peers = filterPeersByFamily(response, family)
   const [first] = peers
   if (first === undefined) return 'no BGP neighbors: no BGPPeer selects this node\n'
@@ -34,14 +28,13 @@ export function renderBgpSummary(response: unknown, family: AddressFamilyName | 
     MsgRcvd: (peer) => String(countMessages(peer, 'received')),
     MsgSent: (peer) => String(countMessages(peer, 'sent')),
     'Up/Down': (peer) => formatUpDown(peer, nowMs),
-    'State/PfxRcd': (peer) =>
-      isEstablished(peer) ? '0' : getNestedString(peer, 'dialBlocker', 'reason') || getNestedString(peer, 'state'),
-    PfxSnt: (peer) => String(isEstablished(peer) ? getNumberOrZero(peer, 'routes', 'sent') : 0),
-    Peer: (peer) => getNestedString(peer, 'name'),
+    'State/PfxRcd': (peer) => (isEstablished(peer) ? '0' : peer.dialBlocker?.reason || peer.state),
+    PfxSnt: (peer) => String(isEstablished(peer) ? (peer.routes.sent ?? 0) : 0),
+    Peer: (peer) => peer.name,
   })
-  const localRouter = `router identifier ${getNestedString(first, 'routerId')}, local AS ${getScalarText(first, 'localAsn')}`
+  const localRouter = `router identifier ${first.routerId}, local AS ${first.localAsn ?? ''}`
   const up = peers.filter(isEstablished).length
-  return `node ${getNestedString(response, 'node')}, ${localRouter}\n\n${table}\n${peers.length} neighbors, ${up} established\n`
+  return `node ${response.node}, ${localRouter}\n\n${table}\n${peers.length} neighbors, ${up} established\n`
 }
 
 /**
@@ -49,7 +42,7 @@ export function renderBgpSummary(response: unknown, family: AddressFamilyName | 
  * that family's summary directly, as FRR does.
  */
 export function buildBgpSummaryJson(
-  response: unknown,
+  response: PeersResponse,
   { family, unicast }: Readonly<{ family: AddressFamilyName | null; unicast: boolean }>,
   nowMs: number,
 ): unknown {
@@ -59,12 +52,12 @@ export function buildBgpSummaryJson(
   return Object.fromEntries(families.map((one) => [`${one}Unicast`, buildFamilySummaryJson(response, one, nowMs)]))
 }
 
-function buildFamilySummaryJson(response: unknown, family: AddressFamilyName, nowMs: number): unknown {
+function buildFamilySummaryJson(response: PeersResponse, family: AddressFamilyName, nowMs: number): unknown {
   const peers = filterPeersByFamily(response, family)
   const sent = groupRoutesByPeer(response)
   const entries = peers.map((peer) => {
-    const name = getNestedString(peer, 'name')
-    const upMs = isEstablished(peer) ? nowMs - Date.parse(getNestedString(peer, 'since')) : 0
+    const { name } = peer
+    const upMs = isEstablished(peer) ? nowMs - Date.parse(peer.since) : 0
     const fields = {
       ...buildCommonFields(peer),
       version: BGP_VERSION,
@@ -74,15 +67,15 @@ function buildFamilySummaryJson(response: unknown, family: AddressFamilyName, no
       peerUptimeMsec: upMs,
       pfxRcd: 0,
       pfxSnt: sent.get(`${family} ${name}`)?.length ?? 0,
-      state: getNestedString(peer, 'state'),
+      state: peer.state,
       peerState: 'OK',
       desc: name,
     }
     return [getNeighborKey(peer), fields]
   })
   return {
-    routerId: getNestedString(peers[0], 'routerId'),
-    as: getNumberOrZero(peers[0], 'localAsn'),
+    routerId: peers[0]?.routerId ?? '',
+    as: peers[0]?.localAsn ?? 0,
     vrfName: 'default',
     peerCount: peers.length,
     peers: Object.fromEntries(entries),
@@ -94,15 +87,13 @@ function buildFamilySummaryJson(response: unknown, family: AddressFamilyName, no
 /**
  * Builds the output of `show bgp neighbors json` for the given peers. `response` must include the routes sent to them.
  */
-export function buildNeighborsJson(response: unknown, peers: readonly unknown[], nowMs: number): unknown {
+export function buildNeighborsJson(response: PeersResponse, peers: readonly PeerEntry[], nowMs: number): unknown {
   const sent = groupRoutesByPeer(response)
   const entries = peers.map((peer) => {
-    const families = ADDRESS_FAMILIES.filter((family) => getNestedList(peer, 'families').includes(family)).map(
-      (family) => {
-        const sentPrefixCounter = sent.get(`${family} ${getNestedString(peer, 'name')}`)?.length ?? 0
-        return [`${family}Unicast`, { acceptedPrefixCounter: 0, sentPrefixCounter }]
-      },
-    )
+    const families = ADDRESS_FAMILIES.filter((family) => peer.families.includes(family)).map((family) => {
+      const sentPrefixCounter = sent.get(`${family} ${peer.name}`)?.length ?? 0
+      return [`${family}Unicast`, { acceptedPrefixCounter: 0, sentPrefixCounter }]
+    })
     return [
       getNeighborKey(peer),
       { ...buildNeighborJson(peer, nowMs), addressFamilyInfo: Object.fromEntries(families) },
@@ -112,32 +103,30 @@ export function buildNeighborsJson(response: unknown, peers: readonly unknown[],
 }
 
 /** Builds FRR's JSON for one neighbor. Undefined fields are omitted during serialization. */
-function buildNeighborJson(peer: unknown, nowMs: number): object {
-  const internal =
-    getNestedField(peer, 'peerAsn') === getNestedField(peer, 'localAsn') ||
-    getNestedField(peer, 'expectedAsn') === 'internal'
-  const sinceMs = isEstablished(peer) ? Date.parse(getNestedString(peer, 'since')) : undefined
+function buildNeighborJson(peer: PeerEntry, nowMs: number): object {
+  const internal = peer.peerAsn === peer.localAsn || peer.expectedAsn === 'internal'
+  const sinceMs = isEstablished(peer) ? Date.parse(peer.since) : undefined
   return {
     ...buildCommonFields(peer),
     [internal ? 'nbrInternalLink' : 'nbrExternalLink']: true,
-    nbrDesc: getNestedString(peer, 'name'),
+    nbrDesc: peer.name,
     bgpVersion: BGP_VERSION,
-    remoteRouterId: getNestedString(peer, 'peerRouterId') || '0.0.0.0',
-    localRouterId: getNestedString(peer, 'routerId'),
-    bgpState: getNestedString(peer, 'state'),
+    remoteRouterId: peer.peerRouterId || '0.0.0.0',
+    localRouterId: peer.routerId,
+    bgpState: peer.state,
     bgpTimerUpMsec: sinceMs && nowMs - sinceMs,
     bgpTimerUpString: sinceMs && formatUptime(nowMs - sinceMs),
     bgpTimerUpEstablishedEpoch: sinceMs && Math.floor(sinceMs / 1000),
-    bgpTimerConfiguredHoldTimeMsecs: getNumberOrZero(peer, 'timers', 'offeredHoldMs'),
-    bgpTimerHoldTimeMsecs: getNumberOrZero(peer, 'timers', 'holdMs'),
-    bgpTimerKeepAliveIntervalMsecs: getNumberOrZero(peer, 'timers', 'keepaliveMs'),
+    bgpTimerConfiguredHoldTimeMsecs: peer.timers.offeredHoldMs ?? 0,
+    bgpTimerHoldTimeMsecs: peer.timers.holdMs ?? 0,
+    bgpTimerKeepAliveIntervalMsecs: peer.timers.keepaliveMs ?? 0,
     messageStats: buildMessageStats(peer),
     lastResetDueTo: formatSessionError(peer) || undefined,
-    hostLocal: getNestedString(peer, 'local', 'address') || undefined,
-    portLocal: getNumberOrZero(peer, 'local', 'port') || undefined,
-    hostForeign: getNestedString(peer, 'remote', 'address') || undefined,
-    portForeign: getNumberOrZero(peer, 'remote', 'port') || undefined,
-    peerBfdInfo: getNestedField(peer, 'bfd') ? { status: getNestedString(peer, 'bfd', 'state') } : undefined,
+    hostLocal: peer.local?.address || undefined,
+    portLocal: peer.local?.port || undefined,
+    hostForeign: peer.remote?.address || undefined,
+    portForeign: peer.remote?.port || undefined,
+    peerBfdInfo: peer.bfd ? { status: peer.bfd.state } : undefined,
   }
 }
 
@@ -150,10 +139,10 @@ const MESSAGE_TYPES = [
   ['routeRefresh', 'routeRefresh'],
 ] as const
 
-function buildMessageStats(peer: unknown): object {
+function buildMessageStats(peer: PeerEntry): object {
   const counts = MESSAGE_TYPES.flatMap(([name, type]) => [
-    [`${name}Sent`, getNumberOrZero(peer, 'counters', 'sent', type)],
-    [`${name}Recv`, getNumberOrZero(peer, 'counters', 'received', type)],
+    [`${name}Sent`, peer.counters.sent[type]],
+    [`${name}Recv`, peer.counters.received[type]],
   ])
   return {
     ...Object.fromEntries(counts),
@@ -162,13 +151,13 @@ function buildMessageStats(peer: unknown): object {
   }
 }
 
-function buildCommonFields(peer: unknown): object {
+function buildCommonFields(peer: PeerEntry): object {
   return {
     // This is 0 if the peer's AS number is not known yet.
-    remoteAs: getNumberOrZero(peer, 'peerAsn') || getNumberOrZero(peer, 'expectedAsn'),
-    localAs: getNumberOrZero(peer, 'localAsn'),
-    connectionsEstablished: getNumberOrZero(peer, 'counters', 'ups'),
-    connectionsDropped: getNumberOrZero(peer, 'counters', 'downs'),
+    remoteAs: peer.peerAsn || (typeof peer.expectedAsn === 'number' ? peer.expectedAsn : 0),
+    localAs: peer.localAsn ?? 0,
+    connectionsEstablished: peer.counters.ups,
+    connectionsDropped: peer.counters.downs,
   }
 }
 
@@ -176,28 +165,24 @@ function buildCommonFields(peer: unknown): object {
  * Returns the peers whose session negotiated the address family. For a session that is down, the family of the peer's
  * address is used instead.
  */
-function filterPeersByFamily(response: unknown, family: AddressFamilyName | null): readonly unknown[] {
-  const peers = getNestedList(response, 'peers')
+function filterPeersByFamily({ peers }: PeersResponse, family: AddressFamilyName | null): readonly PeerEntry[] {
   if (family === null) return peers
-  return peers.filter((peer) => {
-    const families = getNestedList(peer, 'families')
+  return peers.filter(({ families, address }) => {
     if (families.length > 0) return families.includes(family)
-    const address = getNestedString(peer, 'address')
-    return address === '' || address.includes(':') === (family === 'ipv6')
+    return !address || address.includes(':') === (family === 'ipv6')
   })
 }
 
-function getNeighborKey(peer: unknown): string {
-  return getNeighborAddressOrInterface(peer) || getNestedString(peer, 'name')
+function getNeighborKey(peer: PeerEntry): string {
+  return getNeighborAddressOrInterface(peer) || peer.name
 }
 
-function formatUpDown(peer: unknown, nowMs: number): string {
-  const wasUp = isEstablished(peer) || getNumberOrZero(peer, 'counters', 'ups') > 0
-  return wasUp ? formatUptimeSince(getNestedString(peer, 'since'), nowMs) : 'never'
+function formatUpDown(peer: PeerEntry, nowMs: number): string {
+  const wasUp = isEstablished(peer) || peer.counters.ups > 0
+  return wasUp ? formatUptimeSince(peer.since, nowMs) : 'never'
 }
 
 /** Returns the total number of BGP messages of all types sent to or received from the peer. */
-function countMessages(peer: unknown, direction: 'sent' | 'received'): number {
-  const counts = asRecord(getNestedField(peer, 'counters', direction))
-  return Object.keys(counts).reduce((sum, type) => sum + getNumberOrZero(counts, type), 0)
+function countMessages(peer: PeerEntry, direction: 'sent' | 'received'): number {
+  return Object.values(peer.counters[direction]).reduce((sum, count) => sum + count, 0)
 }

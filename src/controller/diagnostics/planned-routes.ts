@@ -8,7 +8,6 @@
 import { formatCommunity } from '../../bgp/format.ts'
 import type { BgpRoute } from '../../bgp/route.ts'
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
-import type { UnstructuredObject } from '../../lib/unstructured.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import { listDrainedNodes, type Node } from '../../model/node.ts'
 import { isIbgpPeer, type Peer } from '../../model/peer.ts'
@@ -16,6 +15,7 @@ import type { Service } from '../../model/service.ts'
 import { formatIp } from '../../net/ip.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { type PeerRoute, planBgp } from '../../plan/bgp.ts'
+import type { RouteEntry } from '../../server/peers-schema.ts'
 
 /**
  * Yields the planned BGP routes of each Service and node, or none without a valid configuration. Routes for the same
@@ -24,13 +24,13 @@ import { type PeerRoute, planBgp } from '../../plan/bgp.ts'
 export function* listPlannedRoutes({
   configuration,
   services,
-}: Pick<ClusterView, 'configuration' | 'services'>): Generator<UnstructuredObject> {
+}: Pick<ClusterView, 'configuration' | 'services'>): Generator<Required<RouteEntry>> {
   const { model } = configuration
   if (!model || model.peers.length === 0) return
   for (const { service, readable } of services.values()) if (readable) yield* listServiceRoutes(service, model)
 }
 
-function* listServiceRoutes(service: Service, model: ConfigModel): Generator<UnstructuredObject> {
+function* listServiceRoutes(service: Service, model: ConfigModel): Generator<Required<RouteEntry>> {
   const clusterState = {
     model,
     speakers: new Set(model.nodes.keys()),
@@ -48,7 +48,11 @@ function* listServiceRoutes(service: Service, model: ConfigModel): Generator<Uns
   }
 }
 
-function toRouteJson({ peer: name, route }: PeerRoute, node: Node, { peers }: ConfigModel): UnstructuredObject {
+function toRouteJson(
+  { peer: name, route }: PeerRoute,
+  node: Node,
+  { peers }: ConfigModel,
+): Omit<Required<RouteEntry>, 'service' | 'node'> {
   const peer = peers.find((one) => one.name === name)
   const { prefix, med, localPref, communities, largeCommunities } = route
   return {

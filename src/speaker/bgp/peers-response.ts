@@ -4,31 +4,43 @@
  * with their reasons. Routes are in separate flat lists that name their peer, so that ten thousand of them can be
  * streamed one by one.
  */
+
 import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
 import { formatAsPath, formatCapability, formatCommunity, formatRouterId, getSenderAsn } from '../../bgp/format.ts'
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
 import type { AdvertisedRoute } from '../../bgp/rib.ts'
 import { type BgpSessionStatus, describeMissingCapabilities, type TimestampedError } from '../../bgp/session-status.ts'
-import type { UnstructuredObject } from '../../lib/unstructured.ts'
 import { formatIp } from '../../net/ip.ts'
 import { formatCidr } from '../../net/prefix.ts'
+import type {
+  BfdEntry,
+  BfdFields,
+  NegotiatedFields,
+  PeerEntry,
+  PeerIdentity,
+  RouteEntry,
+  SessionError,
+  SessionFields,
+  SpeakerPeersResponse,
+  SuppressedRouteEntry,
+} from '../../server/peers-schema.ts'
 import type { BgpPeerDisplayConfig, BgpPeerStats } from './peer-stats.ts'
 
 /** Builds the admin API's `peers` response. Its lists are generated lazily, and it contains no secrets. */
-export function buildPeersResponse(stats: BgpPeerStats): UnstructuredObject {
+export function buildPeersResponse(stats: BgpPeerStats): SpeakerPeersResponse {
   const conflictCheckFailure = stats.conflictCheckFailure?.()
   return {
     node: stats.node,
     peers: listPeers(stats),
-    ...(conflictCheckFailure && { conflictCheckFailure }),
+    ...(conflictCheckFailure && ({ conflictCheckFailure } satisfies Partial<SpeakerPeersResponse>)),
     bfd: listBfdSessions(stats),
-    ...(stats.bfdDropped && { bfdDropped: stats.bfdDropped() }),
+    ...(stats.bfdDropped && ({ bfdDropped: stats.bfdDropped() } satisfies Partial<SpeakerPeersResponse>)),
     routes: listSentRoutes(stats),
     suppressedRoutes: listSuppressedRoutes(stats),
   }
 }
 
-function* listPeers({ peers, configured, bfd, conflicts }: BgpPeerStats): Generator<UnstructuredObject> {
+function* listPeers({ peers, configured, bfd, conflicts }: BgpPeerStats): Generator<PeerEntry> {
   const sessions = new Map([...bfd()].flatMap((one) => one.names.map((name) => [name, one] as const)))
   for (const view of peers()) {
     const bfdSession = sessions.get(view.name)
@@ -42,7 +54,7 @@ function* listPeers({ peers, configured, bfd, conflicts }: BgpPeerStats): Genera
 }
 
 /** Returns the fields that identify a peer, from its BGPPeer if that still exists. */
-function toIdentityFields({ name, to }: BgpPeerStatus, peer: BgpPeerDisplayConfig | undefined): UnstructuredObject {
+function toIdentityFields({ name, to }: BgpPeerStatus, peer: BgpPeerDisplayConfig | undefined): PeerIdentity {
   const address = peer?.address ? formatIp(peer.address) : (to?.address ?? null)
   return {
     name,
@@ -57,7 +69,7 @@ function toIdentityFields({ name, to }: BgpPeerStatus, peer: BgpPeerDisplayConfi
   }
 }
 
-function toSessionFields({ session, dialBlocker, routes, received }: BgpPeerStatus): UnstructuredObject {
+function toSessionFields({ session, dialBlocker, routes, received }: BgpPeerStatus): SessionFields {
   const { state, sinceMs, enabled, local, remote, isAccepted, sent, peerAsn, lastError, lastDown } = session
   return {
     state,
@@ -84,7 +96,7 @@ function toSessionFields({ session, dialBlocker, routes, received }: BgpPeerStat
   }
 }
 
-function toNegotiatedFields({ sent, received, families, stale, ...session }: BgpSessionStatus): UnstructuredObject {
+function toNegotiatedFields({ sent, received, families, stale, ...session }: BgpSessionStatus): NegotiatedFields {
   const { holdMs, keepaliveMs, timersMs } = session
   return {
     families,
@@ -105,28 +117,26 @@ function toNegotiatedFields({ sent, received, families, stale, ...session }: Bgp
   }
 }
 
-function* listBfdSessions({ bfd }: BgpPeerStats): Generator<UnstructuredObject> {
+function* listBfdSessions({ bfd }: BgpPeerStats): Generator<BfdEntry> {
   for (const one of bfd()) yield { peers: one.names, ...toBfdFields(one) }
 }
 
-function toBfdFields(session: BfdSessionStatus): UnstructuredObject {
+function toBfdFields(session: BfdSessionStatus): BfdFields {
   const { names: _, sinceMs, lastDown, ...rest } = session
   return { ...rest, since: formatTimestamp(sinceMs), lastDown: toErrorFields(lastDown) }
 }
 
-function toErrorFields(error: TimestampedError | null): UnstructuredObject | null {
-  return (
-    error && { reason: error.reason, at: formatTimestamp(error.atMs), ...(error.source && { source: error.source }) }
-  )
+function toErrorFields(error: TimestampedError | null): SessionError {
+  return error && { reason: error.reason, at: formatTimestamp(error.atMs), source: error.source || undefined }
 }
 
-function* listSentRoutes({ peers, sent }: BgpPeerStats): Generator<UnstructuredObject> {
+function* listSentRoutes({ peers, sent }: BgpPeerStats): Generator<RouteEntry> {
   for (const { name } of peers()) {
     for (const route of sent(name)) yield { peer: name, ...toRouteFields(route) }
   }
 }
 
-function toRouteFields({ prefix, outgoing: { attributes, nextHops } }: AdvertisedRoute): UnstructuredObject {
+function toRouteFields({ prefix, outgoing: { attributes, nextHops } }: AdvertisedRoute): Omit<RouteEntry, 'peer'> {
   const { origin, asPath = [], med = null, localPref = null, communities = [], largeCommunities = [] } = attributes
   return {
     prefix: formatCidr(prefix),
@@ -140,7 +150,7 @@ function toRouteFields({ prefix, outgoing: { attributes, nextHops } }: Advertise
   }
 }
 
-function* listSuppressedRoutes({ peers, suppressed }: BgpPeerStats): Generator<UnstructuredObject> {
+function* listSuppressedRoutes({ peers, suppressed }: BgpPeerStats): Generator<SuppressedRouteEntry> {
   for (const { name } of peers()) {
     for (const { prefix, reason } of suppressed(name)) yield { peer: name, prefix: formatCidr(prefix), reason }
   }
