@@ -7,15 +7,17 @@ import { CONDITION_TYPE_PREFIX } from '../diagnostics/speaker-finding-codes.ts'
 import { buildSpeakerFindingsStatus } from '../diagnostics/speaker-findings.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
+import type { ExactStatus, StatusField, StatusFields } from '../model/configuration-state.ts'
+import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
 
-type Condition = Readonly<Record<'type' | 'status' | 'reason' | 'message', string>>
+type Condition = Omit<StatusField<'conditions'>, 'lastTransitionTime'>
 
 /**
  * The input for building the status of a ConfigurationState. `type` is the type of the main condition. `summary` lists
  * the errors and is '' if there are none. `findings` are the node's findings, at most one per code. `currentStatus` is
  * the status that the object has now.
  */
-type ConfigStatusInput = Readonly<{
+type ConfigStatusInput<Fields> = Readonly<{
   type: string
   summary: string
   findings?: readonly Finding[]
@@ -24,7 +26,7 @@ type ConfigStatusInput = Readonly<{
   /** The daemon's missing CRDs and permissions and its failing informers. They make the result `Invalid`. */
   access?: AccessReport
   /** Additional status fields. Null, undefined and empty lists are omitted. */
-  fields?: UnstructuredObject
+  fields?: ExactStatus<Fields>
   currentStatus: UnstructuredObject | null
   wallMs: number
 }>
@@ -34,21 +36,21 @@ type ConfigStatusInput = Readonly<{
  * `lastTransitionTime` is the time of the transition, whereas MetalLB writes the time of its last check. Each problem
  * found on the node has a condition for as long as it persists.
  */
-export function buildConfigurationStateStatus({
+export function buildConfigurationStateStatus<Fields extends StatusFields>({
   type,
   otherConditions = [],
   summary: configSummary,
   findings: nodeFindings = [],
   access,
-  fields = {},
+  fields,
   currentStatus,
   wallMs,
-}: ConfigStatusInput): UnstructuredObject | null {
+}: ConfigStatusInput<Fields>): UnstructuredObject | null {
   const accessFindings = buildAccessFindings(access ? [access] : [])
   const summary = [...accessFindings.map(({ message }) => message), configSummary].filter(Boolean).join('\n')
   const findings = [...accessFindings, ...nodeFindings]
   const isValid = summary === ''
-  const mainCondition = {
+  const mainCondition: Condition = {
     type,
     status: isValid ? 'True' : 'False',
     reason: isValid ? 'Reconciled' : 'ConfigurationError',
@@ -61,15 +63,18 @@ export function buildConfigurationStateStatus({
     const lastTransitionTime = typeof since === 'string' ? since : `${new Date(wallMs).toISOString().slice(0, 19)}Z`
     return { ...condition, lastTransitionTime }
   })
-  const nonEmptyFields = Object.fromEntries(
-    Object.entries({
-      ...fields,
-      accessProblems: access?.problems,
-      findings: buildSpeakerFindingsStatus(nodeFindings),
-    }).filter(([, value]) => !isEmpty(value)),
-  )
-  const next = { result: isValid ? 'Valid' : 'Invalid', errorSummary: summary, conditions, ...nonEmptyFields }
+  const next = {
+    result: isValid ? 'Valid' : 'Invalid',
+    errorSummary: summary,
+    conditions,
+    ...omitEmptyFields<StatusFields>(fields ?? {}),
+    ...omitEmptyFields({ accessProblems: access?.problems, findings: buildSpeakerFindingsStatus(nodeFindings) }),
+  } satisfies ConfigurationStateStatus
   return isDeepStrictEqual(next, { errorSummary: '', ...currentStatus }) ? null : next
+}
+
+function omitEmptyFields<Fields extends StatusFields>(fields: ExactStatus<Fields>): UnstructuredObject {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)))
 }
 
 function isEmpty(value: unknown): boolean {

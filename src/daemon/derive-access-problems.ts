@@ -4,6 +4,7 @@ import { type AccessProblem, parseAccessProblems } from '../diagnostics/access-p
 import { SERVICE_CIDRS } from '../kube/api-resources.ts'
 import type { InformerHealth } from '../kube/informer-health.ts'
 import { formatRequiredPermission, type RequiredPermission } from '../kube/self-access-review.ts'
+import type { StatusField } from '../model/configuration-state.ts'
 
 export type AccessObservations = Readonly<{
   missingPermissions: readonly RequiredPermission[]
@@ -12,6 +13,9 @@ export type AccessObservations = Readonly<{
   deletedKinds: readonly string[]
 }>
 
+/** A problem whose texts are not bounded yet. */
+type RawProblem = StatusField<'accessProblems'> & Pick<AccessProblem, 'code' | 'subject'>
+
 /** Time for which lists or watches must fail with a transient error, such as a 429 or 500, before they are reported. */
 const MIN_FAILURE_DURATION_MS = 10_000
 
@@ -19,17 +23,19 @@ const MIN_FAILURE_DURATION_MS = 10_000
 export function deriveAccessProblems(observations: AccessObservations): readonly AccessProblem[] {
   const { missingPermissions, informers, deletedKinds } = observations
   const problems = [
-    ...missingPermissions.map((permission) => ({
-      code: 'permissionMissing',
-      subject: formatRequiredPermission(permission),
-      blocksStartup: informers.some((informer) => informer.isAwaited && isDeniedFor(informer, permission)),
-    })),
+    ...missingPermissions.map(
+      (permission): RawProblem => ({
+        code: 'permissionMissing',
+        subject: formatRequiredPermission(permission),
+        blocksStartup: informers.some((informer) => informer.isAwaited && isDeniedFor(informer, permission)),
+      }),
+    ),
     // Several informers may watch one resource. The last problem with a subject is kept, so awaited ones come last.
     ...informers
       .filter((informer) => !missingPermissions.some((permission) => isDeniedFor(informer, permission)))
       .toSorted((a, b) => Number(a.isAwaited) - Number(b.isAwaited))
       .flatMap(describeFailure),
-    ...deletedKinds.map((subject) => ({ code: 'configurationDeleted', subject })),
+    ...deletedKinds.map((subject): RawProblem => ({ code: 'configurationDeleted', subject })),
   ]
   return parseAccessProblems([...new Map(problems.map((problem) => [getProblemKey(problem), problem])).values()])
 }
@@ -45,11 +51,11 @@ function isDeniedFor({ resource, failure }: InformerHealth, permission: Required
   return failure?.code === 'forbidden' && isRead && isSameResource
 }
 
-function describeFailure({ resource: { plural, group }, failure, isAwaited }: InformerHealth) {
+function describeFailure({ resource: { plural, group }, failure, isAwaited }: InformerHealth): readonly RawProblem[] {
   if (!failure) return []
   // Kubernetes has ServiceCIDRs only since 1.33.
   if (failure.code === 'notFound' && plural === SERVICE_CIDRS.plural) return []
-  const common = { subject: `${plural}${group && `.${group}`}`, blocksStartup: isAwaited }
+  const common = { subject: `${plural}${group && `.${group}`}`, blocksStartup: isAwaited } satisfies Partial<RawProblem>
   if (failure.code === 'notFound' && group.endsWith('metallb.io')) return [{ ...common, code: 'crdMissing' }]
   if (failure.durationMs < MIN_FAILURE_DURATION_MS) return []
   return [{ ...common, code: 'informerNotSynced', detail: failure.reason }]

@@ -3,8 +3,11 @@
  * Describes why a daemon cannot use the Kubernetes API as it needs to: a missing CRD, a missing RBAC permission or an
  * informer that is not in sync (docs/dev/decisions/0030-api-access-checks.md). The daemons and the CLI use the same wording.
  */
-import { sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
-import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../lib/unstructured.ts'
+
+import * as v from 'valibot'
+import { tryParseJson } from '../lib/unstructured.ts'
+import { type EntriesOf, parseWithFallbacks, RawText, type StatusField } from '../model/configuration-state.ts'
+import { boundedList, boundedText, Flag, orElse } from '../model/schema.ts'
 import type { Finding } from './finding.ts'
 
 export const ACCESS_PROBLEM_CODES = [
@@ -54,29 +57,45 @@ const MAX_LISTED_SUBJECTS = 12
 const CONFIG_CRD_PATTERN = /^(?:ipaddresspools|(?:l2|bgp)advertisements|bgppeers|bfdprofiles|communities)\./
 const REINSTALL = 'repeat your "helm upgrade" or "kubectl apply"'
 
+const Text = boundedText(MAX_ACCESS_TEXT_LENGTH)
+
+const Problem = v.pipe(
+  v.object({
+    code: v.picklist(ACCESS_PROBLEM_CODES),
+    subject: v.pipe(Text, v.nonEmpty()),
+    detail: Text,
+    blocksStartup: Flag,
+  } satisfies EntriesOf<StatusField<'accessProblems'>>),
+  v.transform(
+    ({ detail, blocksStartup, ...problem }): AccessProblem => ({
+      ...problem,
+      ...(detail !== '' && { detail }),
+      ...(blocksStartup && { blocksStartup }),
+    }),
+  ),
+)
+const Problems = boundedList(Problem, MAX_ACCESS_PROBLEMS)
+
+const AccessEvent = v.object({
+  lastTimestamp: RawText,
+  metadata: orElse(v.object({ annotations: v.object({ [ACCESS_EVENT_ANNOTATION]: v.string() }) }), null),
+  source: orElse(v.object({ component: RawText, host: Text }), { component: '', host: '' }),
+})
+
 /** Parses an untrusted list of access problems, and bounds it. */
-export function parseAccessProblems(entries: readonly unknown[]): readonly AccessProblem[] {
-  return entries.slice(0, MAX_ACCESS_PROBLEMS).flatMap((entry) => {
-    const readText = (field: string) =>
-      sanitizeStatusMessage(getNestedString(entry, field).slice(0, MAX_ACCESS_TEXT_LENGTH))
-    const code = ACCESS_PROBLEM_CODES.find((one) => one === getNestedField(entry, 'code'))
-    const [subject, detail] = [readText('subject'), readText('detail')]
-    if (code === undefined || subject === '') return []
-    const isBlocking = getNestedField(entry, 'blocksStartup') === true
-    return { code, subject, ...(detail !== '' && { detail }), ...(isBlocking && { blocksStartup: true as const }) }
-  })
+export function parseAccessProblems(entries: unknown): readonly AccessProblem[] {
+  return v.parse(Problems, entries)
 }
 
 /** Parses the Events with the reason ACCESS_EVENT_REASON. It skips those that their daemon has stopped renewing. */
 export function parseAccessEvents(events: readonly unknown[], nowMs: number): readonly AccessReport[] {
   return events.flatMap((event) => {
-    if (!(nowMs - Date.parse(getNestedString(event, 'lastTimestamp')) < MAX_EVENT_AGE_MS)) return []
-    const entries = tryParseJson(getNestedString(event, 'metadata', 'annotations', ACCESS_EVENT_ANNOTATION))
-    const source = getNestedString(event, 'source', 'component')
+    const { lastTimestamp, metadata, source } = parseWithFallbacks(AccessEvent, event)
+    if (!(nowMs - Date.parse(lastTimestamp) < MAX_EVENT_AGE_MS)) return []
     return {
-      component: (['speaker', 'fleet'] as const).find((one) => source === `metallb-${one}`) ?? 'controller',
-      node: sanitizeStatusMessage(getNestedString(event, 'source', 'host').slice(0, MAX_ACCESS_TEXT_LENGTH)),
-      problems: parseAccessProblems(getNestedList(entries)),
+      component: (['speaker', 'fleet'] as const).find((one) => source.component === `metallb-${one}`) ?? 'controller',
+      node: source.host,
+      problems: parseAccessProblems(tryParseJson(metadata?.annotations[ACCESS_EVENT_ANNOTATION] ?? '')),
     } as const
   })
 }

@@ -4,8 +4,18 @@
  * it): `status.dataPath` of its ConfigurationState, and the response to an on-demand probe. The size of a report does
  * not depend on the number of Services: it lists a limited number of results, and counts all of them by announcing node.
  */
+
+import * as v from 'valibot'
 import { interleaveByTenant } from '../lib/tenant-fair-share.ts'
-import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
+import {
+  Count,
+  type EntriesOf,
+  getStatusField,
+  parseWithFallbacks,
+  RawText,
+  type StatusField,
+} from '../model/configuration-state.ts'
+import { boundedList, parseOrNull } from '../model/schema.ts'
 import { parseIp } from '../net/ip.ts'
 
 /**
@@ -140,7 +150,7 @@ function countResults(node: string, results: readonly DataPathResult[]): DataPat
 }
 
 /** Builds `status.dataPath`. Returns null if the speaker has nothing to probe. */
-export function buildDataPathStatus({ updatedAtMs, nodes, results }: DataPathReport): UnstructuredObject | null {
+export function buildDataPathStatus({ updatedAtMs, nodes, results }: DataPathReport) {
   if (nodes.length === 0) return null
   return {
     updateTime: formatApiTime(updatedAtMs),
@@ -152,65 +162,74 @@ export function buildDataPathStatus({ updatedAtMs, nodes, results }: DataPathRep
   }
 }
 
+/** An RFC 3339 time, in milliseconds since the epoch. Anything else is 0. */
+const Time = v.pipe(
+  RawText,
+  v.transform((text) => Math.max(0, Date.parse(text) || 0)),
+)
+const NodeName = v.pipe(v.string(), v.regex(NODE_PATTERN))
+
+const Result = v.pipe(
+  v.object({
+    service: v.pipe(v.string(), v.regex(SERVICE_PATTERN)),
+    address: v.pipe(
+      v.string(),
+      v.check((text) => Boolean(parseIp(text))),
+    ),
+    port: v.pipe(Count, v.maxValue(65_535)),
+    protocol: v.picklist(['layer2', 'bgp']),
+    node: NodeName,
+    outcome: v.picklist(OUTCOMES),
+    probeTime: Time,
+  } satisfies EntriesOf<StatusField<'results', StatusField<'dataPath'>>>),
+  v.transform(({ probeTime, ...result }) => ({ ...result, probedAtMs: probeTime })),
+)
+
+const NodeCounts = v.pipe(
+  v.object({
+    node: NodeName,
+    ok: Count,
+    failed: Count,
+    pending: Count,
+    skipped: Count,
+    oldestProbeTime: Time,
+  } satisfies EntriesOf<StatusField<'nodes', StatusField<'dataPath'>>>),
+  v.transform(({ oldestProbeTime, ...counts }) => ({ ...counts, oldestProbeAtMs: oldestProbeTime })),
+)
+
+const Status = v.object({
+  updateTime: Time,
+  nodes: boundedList(NodeCounts, MAX_NODES),
+  results: boundedList(Result, MAX_LISTED_DATA_PATH_FAILURES + MAX_LISTED_OTHER_RESULTS),
+} satisfies EntriesOf<StatusField<'dataPath'>>)
+
+const OnDemandResult = v.object({
+  results: v.pipe(v.custom<unknown>(Array.isArray), boundedList(Result, MAX_ON_DEMAND_DATA_PATH_TARGETS)),
+  omitted: Count,
+})
+
 /** Parses `status.dataPath` of a ConfigurationState, which may come from a compromised node. Skips invalid entries. */
 export function parseDataPathReport(state: unknown): DataPathReport {
-  const status = getNestedField(state, 'status', 'dataPath')
-  const nodes = getNestedList(status, 'nodes')
-    .slice(0, MAX_NODES)
-    .map((item) => ({
-      node: getNestedString(item, 'node'),
-      ok: readCount(item, 'ok'),
-      failed: readCount(item, 'failed'),
-      pending: readCount(item, 'pending'),
-      skipped: readCount(item, 'skipped'),
-      oldestProbeAtMs: readTime(item, 'oldestProbeTime'),
-    }))
-  return {
-    updatedAtMs: readTime(status, 'updateTime'),
-    nodes: nodes.filter(({ node }) => NODE_PATTERN.test(node)),
-    results: parseResults(status, MAX_LISTED_DATA_PATH_FAILURES + MAX_LISTED_OTHER_RESULTS),
-  }
+  const { updateTime, nodes, results } = parseWithFallbacks(Status, getStatusField(state, 'dataPath'))
+  return { updatedAtMs: updateTime, nodes, results }
 }
 
 /** Builds the JSON body with which a speaker responds to an on-demand probe. */
-export function serializeOnDemandDataPathResult({ results, omitted }: OnDemandDataPathResult): UnstructuredObject {
+export function serializeOnDemandDataPathResult({
+  results,
+  omitted,
+}: OnDemandDataPathResult): Record<keyof OnDemandDataPathResult, unknown> {
   return { results: results.map(serializeResult), omitted }
 }
 
 /** Parses the response to an on-demand probe, which may come from a compromised node. Returns null if it is invalid. */
 export function parseOnDemandDataPathResult(body: unknown): OnDemandDataPathResult | null {
-  if (!Array.isArray(getNestedField(body, 'results'))) return null
-  return { results: parseResults(body, MAX_ON_DEMAND_DATA_PATH_TARGETS), omitted: readCount(body, 'omitted') }
+  return parseOrNull(OnDemandResult, body)
 }
 
 function serializeResult({ probedAtMs, service, address, port, protocol, node, outcome }: DataPathResult) {
   const probeTime = probedAtMs > 0 && { probeTime: formatApiTime(probedAtMs) }
   return { service, address, port, protocol, node, outcome, ...probeTime }
-}
-
-function parseResults(parent: unknown, maxCount: number): readonly DataPathResult[] {
-  return getNestedList(parent, 'results')
-    .slice(0, maxCount)
-    .flatMap((item) => parseResult(item) ?? [])
-}
-
-function parseResult(item: unknown): DataPathResult | null {
-  const read = (field: string) => getNestedString(item, field)
-  const [service, address, node, protocol] = [read('service'), read('address'), read('node'), read('protocol')]
-  const outcome = OUTCOMES.find((known) => known === read('outcome'))
-  const port = readCount(item, 'port')
-  if (!outcome || (protocol !== 'layer2' && protocol !== 'bgp') || port > 65_535) return null
-  if (!SERVICE_PATTERN.test(service) || !NODE_PATTERN.test(node) || !parseIp(address)) return null
-  return { service, address, port, protocol, node, outcome, probedAtMs: readTime(item, 'probeTime') }
-}
-
-function readCount(parent: unknown, field: string): number {
-  const count = getNestedField(parent, field)
-  return typeof count === 'number' && Number.isSafeInteger(count) && count > 0 ? count : 0
-}
-
-function readTime(parent: unknown, field: string): number {
-  return Math.max(0, Date.parse(getNestedString(parent, field)) || 0)
 }
 
 function formatApiTime(wallMs: number): string {

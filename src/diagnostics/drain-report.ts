@@ -1,7 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes and reads what a speaker's ConfigurationState says about the maintenance of its drained node. */
-import { findCondition } from '../lib/kube-object.ts'
-import { getNestedField, getNestedString } from '../lib/unstructured.ts'
+import * as v from 'valibot'
+import {
+  Count,
+  type EntriesOf,
+  getStatusField,
+  parseCondition,
+  parseWithFallbacks,
+  type StatusField,
+} from '../model/configuration-state.ts'
 
 /**
  * Type of the condition that exists from the first cordon of a drained node until the drain ends. Its status says
@@ -24,13 +31,13 @@ export function buildCordonedDuringDrainCondition(isCordoned: boolean) {
     status: isCordoned ? 'True' : 'False',
     reason: isCordoned ? 'Cordoned' : 'Uncordoned',
     message: isCordoned ? 'the node is drained and cordoned' : 'the node was uncordoned and is still drained',
-  }
+  } as const
 }
 
 /** Returns when the drained node was uncordoned (RFC 3339), or null if it is cordoned or never was during this drain. */
 export function readUncordonTime(state: unknown): string | null {
-  const condition = findCondition(state, CORDONED_DURING_DRAIN_CONDITION)
-  return condition['status'] === 'False' ? getNestedString(condition, 'lastTransitionTime') : null
+  const condition = parseCondition(state, CORDONED_DURING_DRAIN_CONDITION)
+  return condition.status === 'False' ? condition.lastTransitionTime : null
 }
 
 /**
@@ -38,11 +45,13 @@ export function readUncordonTime(state: unknown): string | null {
  * `nowMs` if it has not reported the end yet, and NaN if there was no drain.
  */
 export function readUndrainTimeMs(state: unknown, nowMs: number): number {
-  if (findCondition(state, 'metallb.io/nodeDrained')['status'] === 'True') return nowMs
-  return Date.parse(getNestedString(findCondition(state, UNDRAINED_CONDITION.type), 'lastTransitionTime'))
+  if (parseCondition(state, 'metallb.io/nodeDrained').status === 'True') return nowMs
+  return Date.parse(parseCondition(state, UNDRAINED_CONDITION.type).lastTransitionTime)
 }
+
+const Drain = v.object({ remaining: Count } satisfies EntriesOf<StatusField<'drain'>>)
 
 /** Returns whether the speaker has reported that it still announces Services although its node is drained. */
 export function isAnnouncingDespiteDrain(state: unknown): boolean {
-  return Number(getNestedField(state, 'status', 'drain', 'remaining')) > 0
+  return parseWithFallbacks(Drain, getStatusField(state, 'drain')).remaining > 0
 }

@@ -3,9 +3,20 @@
  * Writes and reads the results of a speaker's Layer 2 probes: `status.l2Probe` of its ConfigurationState, and the conditions
  * `metallb.io/proxyArp` and `metallb.io/probesSkipped`.
  */
+
+import * as v from 'valibot'
 import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
-import { findCondition } from '../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
+import {
+  Count,
+  type EntriesOf,
+  getStatusField,
+  parseCondition,
+  parseWithFallbacks,
+  RawList,
+  RawText,
+  type StatusField,
+} from '../model/configuration-state.ts'
+import { boundedText, parseOrNull } from '../model/schema.ts'
 import type { Finding } from './finding.ts'
 import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from './speaker-finding-codes.ts'
 
@@ -51,6 +62,7 @@ export const L2_PROBES_SKIPPED_CODE = 'probesSkipped'
 const MAX_FAILED_ADDRESSES = 500
 const MAX_FAILURE_GROUPS = 20
 const MAX_MESSAGE_LENGTH = 500
+const NAMES_FIELD = 'addresses'
 
 /**
  * Returns the `proxyArp` and `probesSkipped` findings from a speaker's ARP/NDP probe results. They are published as
@@ -68,7 +80,7 @@ export function buildL2ProbeFindings({ proxyArpMessage, skipped = '' }: L2ProbeR
  * Builds `status.l2Probe`, in which a speaker reports the results of its ARP/NDP probes. Returns null if the speaker
  * has no address to probe.
  */
-export function buildL2ProbeStatus({ progress, failures, checked }: L2ProbeReport): UnstructuredObject | null {
+export function buildL2ProbeStatus({ progress, failures, checked }: L2ProbeReport) {
   if (Object.values(progress).every((count) => count === 0)) return null
   const failureGroups = PROBE_FAILURE_CODES.flatMap((code) => {
     const matching = [...failures]
@@ -85,36 +97,39 @@ export function buildL2ProbeStatus({ progress, failures, checked }: L2ProbeRepor
     }))
   })
   const { ok, failed, pending, unverified } = progress
-  return { ok, failed, pending, unverified, failures: failureGroups, results: groupNamesByValue(checked, 'addresses') }
+  return { ok, failed, pending, unverified, failures: failureGroups, results: groupNamesByValue(checked, NAMES_FIELD) }
 }
+
+const Status = v.object({
+  ok: Count,
+  failed: Count,
+  pending: Count,
+  unverified: Count,
+  failures: RawList,
+  results: RawList,
+} satisfies EntriesOf<StatusField<'l2Probe'>>)
+
+const Result = v.object({
+  result: v.picklist(['OK', 'Unverified']),
+  node: RawText,
+} satisfies EntriesOf<StatusField<'results', StatusField<'l2Probe'>>>)
+
+const Failure = v.object({
+  code: v.picklist(PROBE_FAILURE_CODES),
+  message: boundedText(MAX_MESSAGE_LENGTH),
+} satisfies EntriesOf<StatusField<'failures', StatusField<'l2Probe'>>>)
 
 /**
  * Parses the ARP/NDP probe results in a speaker's ConfigurationState, which may come from a compromised node. Invalid
  * entries are skipped.
  */
 export function parseL2ProbeReport(state: unknown): L2ProbeReport {
-  const probe = getNestedField(state, 'status', 'l2Probe')
-  const readCount = (field: string) => {
-    const count = getNestedField(probe, field)
-    return typeof count === 'number' && Number.isSafeInteger(count) && count > 0 ? count : 0
-  }
-  const checked = parseNameGroups(getNestedList(probe, 'results'), 'addresses', (group): L2ProbeResult | null => {
-    const result = getNestedString(group, 'result')
-    return result === 'OK' || result === 'Unverified' ? { result, node: getNestedString(group, 'node') } : null
-  })
+  const { failures, results, ...progress } = parseWithFallbacks(Status, getStatusField(state, 'l2Probe'))
   return {
-    progress: {
-      ok: readCount('ok'),
-      failed: readCount('failed'),
-      pending: readCount('pending'),
-      unverified: readCount('unverified'),
-    },
-    failures: parseFailures(getNestedList(probe, 'failures')),
-    checked,
-    proxyArpMessage: getNestedString(findCondition(state, `${CONDITION_TYPE_PREFIX}proxyArp`), 'message').slice(
-      0,
-      MAX_MESSAGE_LENGTH,
-    ),
+    progress,
+    failures: parseFailures(failures),
+    checked: parseNameGroups(results, NAMES_FIELD, (group) => parseOrNull(Result, group)),
+    proxyArpMessage: parseCondition(state, `${CONDITION_TYPE_PREFIX}proxyArp`).message.slice(0, MAX_MESSAGE_LENGTH),
   }
 }
 
@@ -131,10 +146,7 @@ export function parseUnresponsiveAddresses(failures: readonly unknown[]): Readon
 }
 
 function parseFailures(failures: readonly unknown[]): ReadonlyMap<string, L2ProbeFailure> {
-  return parseNameGroups(failures.slice(0, MAX_FAILURE_GROUPS * PROBE_FAILURE_CODES.length), 'addresses', (group) => {
-    const code = PROBE_FAILURE_CODES.find((item) => item === getNestedString(group, 'code'))
-    return code
-      ? { code, message: sanitizeStatusMessage(getNestedString(group, 'message').slice(0, MAX_MESSAGE_LENGTH)) }
-      : null
-  })
+  return parseNameGroups(failures.slice(0, MAX_FAILURE_GROUPS * PROBE_FAILURE_CODES.length), NAMES_FIELD, (group) =>
+    parseOrNull(Failure, group),
+  )
 }

@@ -3,9 +3,12 @@
  * Writes and reads `ConfigurationState.status.notAnnounced`, in which a speaker reports why no node announces a Service.
  * The message has the placeholders `<service>` and `<address>`, so that thousands of Services can share one entry.
  */
+
+import * as v from 'valibot'
 import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
-import { getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
+import { type EntriesOf, RawText, type StatusField } from '../model/configuration-state.ts'
 import { needsAnnouncePermit } from '../model/fleet-annotations.ts'
+import { boundedText, parseOrNull } from '../model/schema.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
 import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import { SKIP_REASONS } from '../plan/skip-reason.ts'
@@ -17,6 +20,14 @@ import { SKIP_REASONS } from '../plan/skip-reason.ts'
 const SPEAKER_REASONS = [...SKIP_REASONS, 'noSpeakerOnEligibleNodes'] as const
 /** The node name becomes an argument of a suggested command, so it must not be a flag or contain shell syntax. */
 const NODE_NAME = /^\w[\w.-]{0,252}$/
+const NAMES_FIELD = 'services'
+
+const Entry = v.pipe(
+  v.object({ reason: v.picklist(SPEAKER_REASONS), message: boundedText(), node: RawText } satisfies EntriesOf<
+    StatusField<'notAnnounced'>
+  >),
+  v.transform(({ node, ...entry }): NotAnnouncedEntry => (NODE_NAME.test(node) ? { ...entry, node } : entry)),
+)
 
 type ServiceIdentity = Pick<SpeakerCachedService, 'key' | 'ingress'>
 
@@ -35,14 +46,13 @@ export function toNotAnnouncedEntry(
   service: ServiceIdentity,
 ): NotAnnouncedEntry {
   const template = message.replaceAll(service.key, '<service>').replaceAll(getFirstAddress(service), '<address>')
-  return { reason, message: sanitizeStatusMessage(template), ...(node !== undefined && { node }) }
+  const entry = { reason, message: sanitizeStatusMessage(template) }
+  return node === undefined ? entry : { ...entry, node }
 }
 
 /** Builds `status.notAnnounced` from entries keyed by Service, grouping Services with identical entries. */
-export function buildNotAnnouncedStatus(
-  entries: ReadonlyMap<string, NotAnnouncedEntry>,
-): readonly UnstructuredObject[] {
-  return groupNamesByValue(entries, 'services')
+export function buildNotAnnouncedStatus(entries: ReadonlyMap<string, NotAnnouncedEntry>) {
+  return groupNamesByValue(entries, NAMES_FIELD)
 }
 
 /**
@@ -50,11 +60,7 @@ export function buildNotAnnouncedStatus(
  * that speakers are not allowed to report.
  */
 export function parseNotAnnouncedStatus(groups: readonly unknown[]): ReadonlyMap<string, NotAnnouncedEntry> {
-  return parseNameGroups(groups, 'services', (group) => {
-    const reason = SPEAKER_REASONS.find((item) => item === getNestedString(group, 'reason'))
-    const [message, node] = [sanitizeStatusMessage(getNestedString(group, 'message')), getNestedString(group, 'node')]
-    return reason ? { reason, message, ...(NODE_NAME.test(node) && { node }) } : null
-  })
+  return parseNameGroups(groups, NAMES_FIELD, (group) => parseOrNull(Entry, group))
 }
 
 /**

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Summarizes which speakers answer ping, and explains whether the addresses of a Service do. */
 
-import { findCondition } from '../lib/kube-object.ts'
-import { getNestedField } from '../lib/unstructured.ts'
 import { mayShareAddress } from '../model/compatibility.ts'
+import { getStatusField, parseCondition } from '../model/configuration-state.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { formatList } from '../model/message-format.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
@@ -17,9 +16,9 @@ import { findUnreadableReason, type NodeStatusRow, type PingSummary, type Status
 
 const PROBLEM_CODES: readonly SpeakerFindingCode[] = ['pingDisabled', 'nftablesAgentMissing']
 
-const isEnabled = (state: unknown) => getNestedField(state, 'status', 'pingEnabled') === true
+const isEnabled = (state: unknown) => getStatusField(state, 'pingEnabled') === true
 const hasProblem = (state: unknown) =>
-  PROBLEM_CODES.some((code) => findCondition(state, CONDITION_TYPE_PREFIX + code)['status'] === 'True')
+  PROBLEM_CODES.some((code) => parseCondition(state, CONDITION_TYPE_PREFIX + code).status === 'True')
 
 /** Reads `status.pingEnabled` from the ConfigurationStates of the running speakers. Returns null if none has it. */
 export function summarizePing(

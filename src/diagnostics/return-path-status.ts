@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Summarizes `status.returnPath` of the speakers' ConfigurationStates, and explains the return path of a Service. */
-import { getNestedField, getNestedList, getNestedString, isRecord } from '../lib/unstructured.ts'
+
+import * as v from 'valibot'
+import { getNestedString, isRecord } from '../lib/unstructured.ts'
+import { type EntriesOf, getStatusField, RawText, type StatusField } from '../model/configuration-state.ts'
 import { formatList } from '../model/message-format.ts'
 import { sanitizeInterfaceName } from '../model/node-network.ts'
 import type { Pool } from '../model/pool.ts'
+import { boundedList, orElse } from '../model/schema.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { ExplainFact, ExplainStep } from './explain-response.ts'
 import { ASYMMETRY_CODES } from './speaker-finding-codes.ts'
@@ -16,6 +20,17 @@ const MAX_REPORTED_GATEWAYS = 32
 const REPORTED_STATES = ['Reachable', 'Unreachable', 'NotOnLink'] as const
 const METHODS = ['Duplicate', 'PolicyRouting'] as const
 const MISSING_RULES_CODES = ['nftablesAgentMissing', 'returnPathDisabled'] as const
+
+const Gateway = v.object({
+  address: v.string(),
+  state: orElse(v.picklist(REPORTED_STATES), 'Unknown'),
+  interface: RawText,
+  method: orElse(v.picklist(METHODS), null),
+} satisfies EntriesOf<StatusField<'gateways', StatusField<'returnPath'>>>)
+
+const ReturnPath = v.object({ gateways: boundedList(Gateway, MAX_REPORTED_GATEWAYS) } satisfies EntriesOf<
+  StatusField<'returnPath'>
+>)
 
 type GatewayReport = Omit<GatewayStatusRow, 'nodes'>
 
@@ -47,19 +62,15 @@ export function listGatewayAddresses({ gateways }: Pool): readonly string[] {
 
 /** Parses what an untrusted ConfigurationState says about one gateway. */
 function parseReport(state: unknown, address: string): GatewayReport {
-  const status = getNestedField(state, 'status', 'returnPath')
+  const status = getStatusField(state, 'returnPath')
   // An outdated CRD prunes the field, so its absence proves nothing.
   if (!isRecord(status)) return { address, state: hasOutdatedCrd(state) ? 'Unknown' : 'Off' }
-  const entry = getNestedList(status, 'gateways')
-    .slice(0, MAX_REPORTED_GATEWAYS)
-    .find((item) => getNestedString(item, 'address') === address)
-  const [name, method] = [getNestedString(entry, 'interface'), getNestedString(entry, 'method')]
-  const knownMethod = METHODS.find((one) => one === method)
+  const entry = v.parse(ReturnPath, status).gateways.find((item) => item.address === address)
   return {
     address,
-    state: REPORTED_STATES.find((one) => one === getNestedString(entry, 'state')) ?? 'Unknown',
-    ...(name !== '' && { interface: sanitizeInterfaceName(name) }),
-    ...(knownMethod && { method: knownMethod }),
+    state: entry?.state ?? 'Unknown',
+    ...(entry && entry.interface !== '' && { interface: sanitizeInterfaceName(entry.interface) }),
+    ...(entry?.method && { method: entry.method }),
     ...(MISSING_RULES_CODES.some((code) => parseSpeakerFinding(state, code)) && { mayLackRules: true }),
   }
 }

@@ -3,9 +3,20 @@
  * Writes and reads the findings of a speaker. Each is a condition `metallb.io/<code>` of its ConfigurationState, whose message is
  * only for display. A finding that has a command or names other objects also has an entry in `status.findings`.
  */
+
+import * as v from 'valibot'
 import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
-import { CRD_OUTDATED_CONDITION, findCondition } from '../lib/kube-object.ts'
-import { getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
+import { CRD_OUTDATED_CONDITION } from '../lib/kube-object.ts'
+import {
+  type EntriesOf,
+  getStatusField,
+  parseCondition,
+  parseWithFallbacks,
+  RawList,
+  RawText,
+  type StatusField,
+} from '../model/configuration-state.ts'
+import { boundedText, orElse, parseOrNull } from '../model/schema.ts'
 import { type Finding, getAffectedObjectNames, SPEAKER_UNREACHABLE_CAUSES } from './finding.ts'
 import { GATEWAY_PATCH_PATTERN } from './gateway-patch.ts'
 import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from './speaker-finding-codes.ts'
@@ -29,40 +40,51 @@ const ALLOWED_COMMANDS: Readonly<Partial<Record<SpeakerFindingCode, RegExp>>> = 
 }
 
 /** Builds `ConfigurationState.status.findings`. Findings that consist only of a message get no entry. */
-export function buildSpeakerFindingsStatus(findings: readonly Finding[]): readonly UnstructuredObject[] {
+export function buildSpeakerFindingsStatus(findings: readonly Finding[]) {
   return findings.flatMap((finding) => {
     const { code, message, fix, cause, pools = [], peerNodes = [] } = finding
-    const lists = Object.entries({ services: getAffectedObjectNames(finding, 'Service'), pools, peerNodes })
+    const services = getAffectedObjectNames(finding, 'Service')
     const details = {
       ...(fix !== '' && fix.length <= MAX_COMMAND_LENGTH && { command: fix }),
       ...(cause && { cause }),
-      ...Object.fromEntries(
-        lists.flatMap(([field, names]) =>
-          names.length > 0 ? [[field, names.slice(0, MAX_OBJECT_NAMES_PER_FINDING)]] : [],
-        ),
-      ),
+      ...(services.length > 0 && { services: services.slice(0, MAX_OBJECT_NAMES_PER_FINDING) }),
+      ...(pools.length > 0 && { pools: pools.slice(0, MAX_OBJECT_NAMES_PER_FINDING) }),
+      ...(peerNodes.length > 0 && { peerNodes: peerNodes.slice(0, MAX_OBJECT_NAMES_PER_FINDING) }),
     }
     return Object.keys(details).length > 0 ? { code, message: sanitizeStatusMessage(message), ...details } : []
   })
 }
+
+const Names = v.pipe(
+  RawList,
+  v.transform((names) => parseObjectNameList(names, MAX_OBJECT_NAMES_PER_FINDING)),
+)
+
+const Details = v.object({
+  message: boundedText(),
+  command: orElse(v.pipe(v.string(), v.maxLength(MAX_COMMAND_LENGTH)), ''),
+  cause: orElse(v.picklist(SPEAKER_UNREACHABLE_CAUSES), null),
+  services: Names,
+  pools: Names,
+  peerNodes: Names,
+} satisfies EntriesOf<StatusField<'findings'>>)
+
+const Code = v.object({ code: RawText } satisfies EntriesOf<StatusField<'findings'>>)
 
 /**
  * Returns the finding with this code from an untrusted ConfigurationState, or null if its condition is not True. If the CRD
  * prunes `status.findings`, the result has only the message of the condition.
  */
 export function parseSpeakerFinding(state: unknown, code: SpeakerFindingCode): Finding | null {
-  const condition = findCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
-  if (condition['status'] !== 'True') return null
-  const details = getNestedList(state, 'status', 'findings').find((entry) => getNestedString(entry, 'code') === code)
-  const readNames = (field: string) => parseObjectNameList(getNestedList(details, field), MAX_OBJECT_NAMES_PER_FINDING)
-  const [services, pools, peerNodes] = [readNames('services'), readNames('pools'), readNames('peerNodes')]
-  const command = getNestedString(details, 'command')
-  const cause = SPEAKER_UNREACHABLE_CAUSES.find((item) => item === getNestedString(details, 'cause'))
+  const condition = parseCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
+  if (condition.status !== 'True') return null
+  const entry = v.parse(RawList, getStatusField(state, 'findings')).find((one) => parseOrNull(Code, one)?.code === code)
+  const { message, command, cause, services, pools, peerNodes } = parseWithFallbacks(Details, entry ?? condition)
   return {
     code,
     severity: SPEAKER_FINDING_SEVERITIES[code],
-    message: sanitizeStatusMessage(getNestedString(details ?? condition, 'message')),
-    fix: command.length <= MAX_COMMAND_LENGTH && ALLOWED_COMMANDS[code]?.test(command) ? command : '',
+    message,
+    fix: ALLOWED_COMMANDS[code]?.test(command) ? command : '',
     ...(code === 'healthCheckNeverPassed' &&
       services.length > 0 && { concerns: services.slice(0, MAX_AFFECTED_SERVICES).map((key) => `Service ${key}`) }),
     ...(pools.length > 0 && { pools }),
@@ -73,5 +95,5 @@ export function parseSpeakerFinding(state: unknown, code: SpeakerFindingCode): F
 
 /** Reports whether the API server has rejected status fields of this ConfigurationState because its CRD lacks them. */
 export function hasOutdatedCrd(state: unknown): boolean {
-  return findCondition(state, CRD_OUTDATED_CONDITION)['status'] === 'True'
+  return parseCondition(state, CRD_OUTDATED_CONDITION).status === 'True'
 }

@@ -24,6 +24,11 @@ const NAME_OVERHEAD = 3
  * value, with its names in `namesField`. The order of the input does not matter. If the list would exceed its size
  * limits, names are dropped from the namespaces that have the most.
  */
+export function groupNamesByValue<Value extends UnstructuredObject, Field extends string>(
+  values: Iterable<readonly [name: string, value: Value]>,
+  namesField: Field,
+): readonly (Value & Readonly<Record<Field, readonly string[]>>)[]
+/** The signature above is an overload, because TypeScript widens a computed key to `string`. */
 export function groupNamesByValue(
   values: Iterable<readonly [name: string, value: UnstructuredObject]>,
   namesField: string,

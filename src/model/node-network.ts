@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the network information that a speaker reports about its node in the status of its ConfigurationState. */
 import { createHash } from 'node:crypto'
-import { getNestedList, getNestedString } from '../lib/unstructured.ts'
+import * as v from 'valibot'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { type Cidr, formatCidr, formatRange, isIpInCidrPrefix, parseCidr } from '../net/prefix.ts'
+import { type EntriesOf, getStatusField, RawList, RawText, type StatusField } from './configuration-state.ts'
 import type { Pool } from './pool.ts'
+import { Address, boundedList, orElse, parsedBy } from './schema.ts'
 
 /**
  * A network to which a speaker's node is attached: an entry of `status.networks`. All addresses are in canonical form
@@ -67,7 +69,7 @@ export const MAX_REPORTED_PROBED_POOLS = 64
  */
 const MAX_NAME_LENGTH = 270
 
-const ROLES = ['nodeAddresses', 'gateways', 'nameServers'] as const
+const ROLES = ['nodeAddresses', 'gateways', 'nameServers'] as const satisfies (keyof ReportedNetwork)[]
 const INTERFACE_NAME = /^[\w.@:+-]{1,15}$/
 const MAC = /^[\da-f]{2}(:[\da-f]{2}){5}$/
 
@@ -87,30 +89,47 @@ export function buildReportedNetwork(
   return { prefix: formatCidr(network), ...Object.fromEntries(lists) }
 }
 
+const ReportedName = v.pipe(v.string(), v.nonEmpty(), v.maxLength(MAX_NAME_LENGTH))
+
+const Network = v.object({
+  prefix: parsedBy((value) => (typeof value === 'string' && parseCidr(value)) || undefined),
+  nodeAddresses: RawList,
+  gateways: RawList,
+  nameServers: RawList,
+} satisfies EntriesOf<StatusField<'networks'>>)
+
+const Host = v.object({
+  address: Address,
+  mac: v.pipe(v.string(), v.regex(MAC)),
+  node: orElse(ReportedName, null),
+} satisfies EntriesOf<StatusField<'externalHosts'>>)
+
+const AddressOnInterface = v.object({
+  address: Address,
+  interface: v.pipe(RawText, v.transform(sanitizeInterfaceName)),
+} satisfies EntriesOf<StatusField<'interfaceAddresses'>>)
+
+function parseList<T>(
+  status: unknown,
+  field: keyof NodeNetworkInfo,
+  item: v.GenericSchema<unknown, T>,
+  maxItems: number,
+): readonly T[] {
+  return v.parse(boundedList(item, maxItems), getStatusField({ status }, field))
+}
+
 /** Parses `status.networks` of a ConfigurationState. Malformed entries are skipped. */
 export function parseReportedNetworks(status: unknown): readonly ReportedNetwork[] {
-  return getNestedList(status, 'networks')
-    .slice(0, MAX_REPORTED_NETWORKS)
-    .flatMap((entry) => {
-      const network = parseCidr(getNestedString(entry, 'prefix'))
-      return network
-        ? buildReportedNetwork(network, (role) => getNestedList(entry, role).slice(0, MAX_ADDRESSES_PER_ROLE))
-        : []
-    })
+  return parseList(status, 'networks', Network, MAX_REPORTED_NETWORKS).map((entry) =>
+    buildReportedNetwork(entry.prefix, (role) => entry[role].slice(0, MAX_ADDRESSES_PER_ROLE)),
+  )
 }
 
 /** Parses `status.externalHosts` of a ConfigurationState. Malformed entries are skipped. */
 export function parseExternalHosts(status: unknown): readonly HostUsingPoolAddress[] {
-  return getNestedList(status, 'externalHosts')
-    .slice(0, MAX_REPORTED_EXTERNAL_HOSTS)
-    .flatMap((entry) => {
-      const [ip, mac, node] = [
-        parseIp(getNestedString(entry, 'address')),
-        getNestedString(entry, 'mac'),
-        getNestedString(entry, 'node'),
-      ]
-      return ip && MAC.test(mac) ? { address: formatIp(ip), mac, ...(isName(node) && { node }) } : []
-    })
+  return parseList(status, 'externalHosts', Host, MAX_REPORTED_EXTERNAL_HOSTS).map(({ node, ...host }) =>
+    node === null ? host : { ...host, node },
+  )
 }
 
 /**
@@ -118,12 +137,7 @@ export function parseExternalHosts(status: unknown): readonly HostUsingPoolAddre
  * with `(unknown)`.
  */
 export function parseInterfaceAddresses(status: unknown): readonly InterfaceAddress[] {
-  return getNestedList(status, 'interfaceAddresses')
-    .slice(0, MAX_REPORTED_INTERFACE_ADDRESSES)
-    .flatMap((entry) => {
-      const [ip, name] = [parseIp(getNestedString(entry, 'address')), getNestedString(entry, 'interface')]
-      return ip ? { address: formatIp(ip), interface: sanitizeInterfaceName(name) } : []
-    })
+  return parseList(status, 'interfaceAddresses', AddressOnInterface, MAX_REPORTED_INTERFACE_ADDRESSES)
 }
 
 /** Returns an interface name that a speaker has reported, or `(unknown)` if it has unusual characters. */
@@ -134,8 +148,8 @@ export function sanitizeInterfaceName(name: string): string {
 /** Parses `status.probedNetworks` and `status.probedPools` of a ConfigurationState. Malformed entries are skipped. */
 export function parseNewPoolProbeProgress(status: unknown): Pick<NodeNetworkInfo, 'probedNetworks' | 'probedPools'> {
   return {
-    probedNetworks: getNestedList(status, 'probedNetworks').slice(0, MAX_REPORTED_NETWORKS).filter(isName),
-    probedPools: getNestedList(status, 'probedPools').slice(0, MAX_REPORTED_PROBED_POOLS).filter(isName),
+    probedNetworks: parseList(status, 'probedNetworks', ReportedName, MAX_REPORTED_NETWORKS),
+    probedPools: parseList(status, 'probedPools', ReportedName, MAX_REPORTED_PROBED_POOLS),
   }
 }
 
@@ -146,8 +160,4 @@ export function parseNewPoolProbeProgress(status: unknown): Pick<NodeNetworkInfo
 export function formatPoolNameWithRangeHash({ name, blocks }: Pick<Pool, 'name' | 'blocks'>): string {
   const ranges = blocks.map(({ range }) => formatRange(range)).join()
   return `${name}/${createHash('sha256').update(ranges).digest('hex').slice(0, 8)}`
-}
-
-function isName(value: unknown): value is string {
-  return typeof value === 'string' && value !== '' && value.length <= MAX_NAME_LENGTH
 }

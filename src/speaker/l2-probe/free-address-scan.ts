@@ -341,11 +341,11 @@ export class FreeAddressScanner {
    */
   #listResponders(): readonly HostUsingPoolAddress[] {
     const counts = this.#countRepliesByMac()
-    return [...this.#results].flatMap(([address, { macs }]) => {
+    return [...this.#results].flatMap(([address, { macs }]): HostUsingPoolAddress | [] => {
       const [mac] = macs.toSorted((a, b) => (counts.get(a) ?? 0) - (counts.get(b) ?? 0))
       if (mac === undefined) return []
       const node = this.#options.macResolver.findNode(mac)
-      return { address, mac, ...(node !== null && { node }) }
+      return node === null ? { address, mac } : { address, mac, node }
     })
   }
 

@@ -41,7 +41,8 @@ export function buildGatewayStatus(gateway: GatewaySnapshot): GatewayStatus {
   const method = route?.method === 'duplicate' ? 'Duplicate' : 'PolicyRouting'
   const known = observation?.state === 'answering' ? 'Reachable' : 'Unreachable'
   const state = observation?.state === 'answering' || observation?.state === 'silent' ? known : 'Unknown'
-  return { address, ...(name !== undefined && { interface: name, ...(route && { method }) }), state }
+  if (name === undefined) return { address, state }
+  return route ? { address, interface: name, method, state } : { address, interface: name, state }
 }
 
 /** Returns the problems of the gateways, with one finding for each code. It describes the first affected gateway. */

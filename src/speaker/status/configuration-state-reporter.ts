@@ -17,6 +17,7 @@ import type { Clock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { findCondition, type ObjectWatchEvent, type StatusWrite } from '../../lib/kube-object.ts'
 import { asRecord, type UnstructuredObject } from '../../lib/unstructured.ts'
+import type { ExactStatus, StatusFields } from '../../model/configuration-state.ts'
 import type { Node } from '../../model/node.ts'
 import { EMPTY_NODE_NETWORK_INFO, type NodeNetworkInfo } from '../../model/node-network.ts'
 import type { DrainResult } from './drain-status.ts'
@@ -37,7 +38,7 @@ export class ConfigurationStateReporter {
   /** Findings by topic. */
   readonly #findings = new Map<string, readonly Finding[]>()
   /** Additional status fields by topic. */
-  readonly #fields = new Map<string, UnstructuredObject>()
+  readonly #fields = new Map<string, StatusFields>()
   #accessProblems: readonly AccessProblem[] = []
   #drained: DrainResult | null = null
   #isUndrained = false
@@ -85,9 +86,13 @@ export class ConfigurationStateReporter {
    * Replaces the findings (at most one per code) and the additional status fields of a topic. The node checks use the
    * default topic, and each other component has a separate one.
    */
-  setFindings(findings: readonly Finding[], topic = 'node', fields: UnstructuredObject = {}): void {
+  setFindings<Fields extends StatusFields>(
+    findings: readonly Finding[],
+    topic = 'node',
+    fields?: ExactStatus<Fields>,
+  ): void {
     this.#findings.set(topic, findings)
-    this.#fields.set(topic, fields)
+    this.#fields.set(topic, fields ?? {})
     this.#sync()
   }
 

@@ -23,7 +23,7 @@ import { filterExcludedLinks, supportsArp, supportsNdp } from '../../l2/interfac
 import type { Clock } from '../../lib/clock.ts'
 import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import type { UnstructuredObject } from '../../lib/unstructured.ts'
+import type { ExactStatus, StatusFields } from '../../model/configuration-state.ts'
 import { getNames } from '../../model/message-format.ts'
 import type { NodeNetworkInfo } from '../../model/node-network.ts'
 import type { LinkMonitor } from '../../net/links.ts'
@@ -270,8 +270,12 @@ export class SpeakerStatusReporter {
    * Replaces the findings (at most one per code) of a topic in the ConfigurationState. The node checks use the default
    * topic, and each other component has a separate one.
    */
-  setFindings(findings: readonly Finding[], topic?: string, fields?: UnstructuredObject): void {
-    this.#state.setFindings(findings, topic, fields)
+  setFindings<Fields extends StatusFields>(
+    findings: readonly Finding[],
+    topic?: string,
+    fields?: ExactStatus<Fields>,
+  ): void {
+    this.#state.setFindings<Fields>(findings, topic, fields)
   }
 
   /** Sets the networks that this speaker reports and the external hosts found in them. */
