@@ -65,8 +65,6 @@ export function lenientObject<const Entries extends v.ObjectEntries>(entries: En
   return v.pipe(v.optional(v.unknown(), null), v.transform<unknown, unknown>(asRecord), v.object(entries))
 }
 
-/** A string as it is, which is neither bounded nor safe to print. Anything else is ''. */
-export const RawText = parsedBy((value) => (typeof value === 'string' ? value : ''))
 /** A string that is neither truncated nor sanitized, for a caller that does so or only compares it. Anything else is ''. */
 export const RawText = parsedBy((value) => (typeof value === 'string' ? value : ''))
 
