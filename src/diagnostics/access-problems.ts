@@ -6,8 +6,8 @@
 
 import * as v from 'valibot'
 import { tryParseJson } from '../lib/unstructured.ts'
-import { type EntriesOf, parseWithFallbacks, RawText, type StatusField } from '../model/configuration-state.ts'
-import { boundedList, boundedText, Flag, orElse } from '../model/schema.ts'
+import { type StatusField } from '../model/configuration-state.ts'
+import { boundedList, boundedText, type EntriesOf, Flag, orElse, parseWithFallbacks, RawText } from '../model/schema.ts'
 import type { Finding } from './finding.ts'
 
 export const ACCESS_PROBLEM_CODES = [

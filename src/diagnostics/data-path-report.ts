@@ -7,15 +7,8 @@
 
 import * as v from 'valibot'
 import { interleaveByTenant } from '../lib/tenant-fair-share.ts'
-import {
-  Count,
-  type EntriesOf,
-  getStatusField,
-  parseWithFallbacks,
-  RawText,
-  type StatusField,
-} from '../model/configuration-state.ts'
-import { boundedList, parseOrNull } from '../model/schema.ts'
+import { getStatusField, type StatusField } from '../model/configuration-state.ts'
+import { boundedList, Count, type EntriesOf, parseOrNull, parseWithFallbacks, RawText } from '../model/schema.ts'
 import { parseIp } from '../net/ip.ts'
 
 /**

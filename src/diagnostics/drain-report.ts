@@ -1,14 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes and reads what a speaker's ConfigurationState says about the maintenance of its drained node. */
 import * as v from 'valibot'
-import {
-  Count,
-  type EntriesOf,
-  getStatusField,
-  parseCondition,
-  parseWithFallbacks,
-  type StatusField,
-} from '../model/configuration-state.ts'
+import { getStatusField, parseCondition, type StatusField } from '../model/configuration-state.ts'
+import { Count, type EntriesOf, parseWithFallbacks } from '../model/schema.ts'
 
 /**
  * Type of the condition that exists from the first cordon of a drained node until the drain ends. Its status says

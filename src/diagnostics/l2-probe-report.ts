@@ -6,17 +6,16 @@
 
 import * as v from 'valibot'
 import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
+import { getStatusField, parseCondition, type StatusField } from '../model/configuration-state.ts'
 import {
+  boundedText,
   Count,
   type EntriesOf,
-  getStatusField,
-  parseCondition,
+  parseOrNull,
   parseWithFallbacks,
   RawList,
   RawText,
-  type StatusField,
-} from '../model/configuration-state.ts'
-import { boundedText, parseOrNull } from '../model/schema.ts'
+} from '../model/schema.ts'
 import type { Finding } from './finding.ts'
 import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from './speaker-finding-codes.ts'
 

@@ -6,9 +6,9 @@
 
 import * as v from 'valibot'
 import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
-import { type EntriesOf, RawText, type StatusField } from '../model/configuration-state.ts'
+import { type StatusField } from '../model/configuration-state.ts'
 import { needsAnnouncePermit } from '../model/fleet-annotations.ts'
-import { boundedText, parseOrNull } from '../model/schema.ts'
+import { boundedText, type EntriesOf, parseOrNull, RawText } from '../model/schema.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
 import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import { SKIP_REASONS } from '../plan/skip-reason.ts'

@@ -3,11 +3,11 @@
 
 import * as v from 'valibot'
 import { getNestedString, isRecord } from '../lib/unstructured.ts'
-import { type EntriesOf, getStatusField, RawText, type StatusField } from '../model/configuration-state.ts'
+import { getStatusField, type StatusField } from '../model/configuration-state.ts'
 import { formatList } from '../model/message-format.ts'
 import { sanitizeInterfaceName } from '../model/node-network.ts'
 import type { Pool } from '../model/pool.ts'
-import { boundedList, orElse } from '../model/schema.ts'
+import { boundedList, type EntriesOf, orElse, RawText } from '../model/schema.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { ExplainFact, ExplainStep } from './explain-response.ts'
 import { ASYMMETRY_CODES } from './speaker-finding-codes.ts'

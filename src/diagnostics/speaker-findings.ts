@@ -7,16 +7,16 @@
 import * as v from 'valibot'
 import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { CRD_OUTDATED_CONDITION } from '../lib/kube-object.ts'
+import { getStatusField, parseCondition, type StatusField } from '../model/configuration-state.ts'
 import {
+  boundedText,
   type EntriesOf,
-  getStatusField,
-  parseCondition,
+  orElse,
+  parseOrNull,
   parseWithFallbacks,
   RawList,
   RawText,
-  type StatusField,
-} from '../model/configuration-state.ts'
-import { boundedText, orElse, parseOrNull } from '../model/schema.ts'
+} from '../model/schema.ts'
 import { type Finding, getAffectedObjectNames, SPEAKER_UNREACHABLE_CAUSES } from './finding.ts'
 import { GATEWAY_PATCH_PATTERN } from './gateway-patch.ts'
 import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from './speaker-finding-codes.ts'

@@ -2,9 +2,9 @@
 /** Ties the writers and readers of a ConfigurationState's status to the type that is generated from its CRD. */
 import * as v from 'valibot'
 import { findCondition } from '../lib/kube-object.ts'
-import { getNestedField, isRecord } from '../lib/unstructured.ts'
+import { getNestedField } from '../lib/unstructured.ts'
 import type { ConfigurationStateStatus } from './resources.generated.ts'
-import { orElse, parsedBy, type Schema } from './schema.ts'
+import { type EntriesOf, parseWithFallbacks, RawText } from './schema.ts'
 
 type Unwrap<T> = T extends readonly (infer Item)[] ? Item : NonNullable<T>
 
@@ -28,27 +28,10 @@ type RejectExcess<T, Shape> = T extends readonly (infer Item)[]
  */
 export type ExactStatus<T> = T & NoInfer<RejectExcess<T, ConfigurationStateStatus>>
 
-/** The entries of an object schema that reads fields of `Shape`. Use it with `satisfies`. */
-export type EntriesOf<Shape> = Partial<Record<keyof Shape, v.GenericSchema>>
-
 /** Returns the unvalidated value of a status field of a ConfigurationState. */
 export function getStatusField(state: unknown, field: keyof ConfigurationStateStatus): unknown {
   return getNestedField(state, 'status', field)
 }
-
-/** Parses an object with a schema in which every field has a fallback. Anything else counts as an empty object. */
-export function parseWithFallbacks<T>(schema: Schema<T>, value: unknown): T {
-  return v.parse(schema, isRecord(value) ? value : {})
-}
-
-/** A string that is neither bounded nor safe to print. Anything else is ''. */
-export const RawText = orElse(v.string(), '')
-
-/** A list whose length and items are not checked yet. Anything else is empty. */
-export const RawList = parsedBy((value): readonly unknown[] => (Array.isArray(value) ? value : []))
-
-/** A positive integer. Anything else is 0. */
-export const Count = orElse(v.pipe(v.number(), v.safeInteger(), v.minValue(1)), 0)
 
 const Condition = v.object({
   status: RawText,

@@ -4,9 +4,9 @@ import { createHash } from 'node:crypto'
 import * as v from 'valibot'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { type Cidr, formatCidr, formatRange, isIpInCidrPrefix, parseCidr } from '../net/prefix.ts'
-import { type EntriesOf, getStatusField, RawList, RawText, type StatusField } from './configuration-state.ts'
+import { getStatusField, type StatusField } from './configuration-state.ts'
 import type { Pool } from './pool.ts'
-import { Address, boundedList, orElse, parsedBy } from './schema.ts'
+import { Address, boundedList, type EntriesOf, orElse, parsedBy, RawList, RawText } from './schema.ts'
 
 /**
  * A network to which a speaker's node is attached: an entry of `status.networks`. All addresses are in canonical form

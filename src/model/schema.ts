@@ -84,3 +84,14 @@ export function firstValidStrings<T>(parse: (text: string) => T | undefined, max
 
 /** With `satisfies`, checks that the entries of an object schema are named after fields of `T`. */
 export type EntriesOf<T> = Partial<Record<keyof T, unknown>>
+
+/** Parses an object with a schema in which every field has a fallback. Anything else counts as an empty object. */
+export function parseWithFallbacks<T>(schema: Schema<T>, value: unknown): T {
+  return v.parse(schema, asRecord(value))
+}
+
+/** A list whose length and items are not checked yet. Anything else is empty. */
+export const RawList = parsedBy((value): readonly unknown[] => (Array.isArray(value) ? value : []))
+
+/** A positive integer. Anything else is 0. */
+export const Count = orElse(v.pipe(v.number(), v.safeInteger(), v.minValue(1)), 0)
