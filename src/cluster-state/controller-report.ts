@@ -6,7 +6,7 @@
 
 import { createHash } from 'node:crypto'
 import * as v from 'valibot'
-import { parseAccessProblems } from '../diagnostics/access-problems.ts'
+import { type AccessProblem, parseAccessProblems } from '../diagnostics/access-problems.ts'
 import type { PodSummary, ServiceBackends, TargetPortProbe } from '../diagnostics/backend-checks.ts'
 import { ControlPlaneReportSchema, MAX_CONTROL_PLANE_VIPS } from '../diagnostics/control-plane-report.ts'
 import { DEFAULT_POOL_CODES } from '../diagnostics/doctor-codes.ts'
@@ -120,7 +120,10 @@ const Report = v.object({
   obsoleteKinds: lookupOf('obsoleteKinds', listOf(lenientObject({ message: Text, fix: Text }))),
   webhookError: lookupOf('webhookError', v.nullable(Text)),
   /** The missing permission that keeps the speakers from writing their ConfigurationStates, if any. */
-  speakerAccess: lookupOf('speakerAccess', v.pipe(listOf(v.unknown()), v.transform(parseAccessProblems))),
+  speakerAccess: lookupOf(
+    'speakerAccess',
+    v.pipe(listOf(v.unknown()), v.transform<readonly unknown[], readonly AccessProblem[]>(parseAccessProblems)),
+  ),
   /** It is absent without --check-guard-policy. */
   isGuardEnforced: v.exactOptional(lookupOf('isGuardEnforced', v.nullable(Flag))),
   certificate: orElse(Certificate, null),
