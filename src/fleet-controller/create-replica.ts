@@ -144,7 +144,7 @@ export function createFleetReplica(
     })
     if (!replica.signal.aborted) await replica.source.start({ onEvents, onProblems: () => {} })
     fleet.start()
-    runInBackground('publishing the report', publishFleetReports({ ...baseDeps, buildReport }, replica.signal))
+    publishFleetReports({ ...baseDeps, buildReport }, replica.signal)
   }
   const stop = async () => {
     replica.beginShutdown()

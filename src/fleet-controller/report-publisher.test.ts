@@ -23,11 +23,8 @@ function startPublisher(t: TestContext) {
   }
   const stop = new AbortController()
   const options = { api: { request }, namespace: 'metallb-system', clock, log: createLog('none') }
-  const done = publishFleetReports({ ...options, buildReport: () => state.report }, stop.signal)
-  t.after(async () => {
-    stop.abort()
-    await done
-  })
+  publishFleetReports({ ...options, buildReport: () => state.report }, stop.signal)
+  t.after(() => stop.abort())
   return { clock, state }
 }
 
