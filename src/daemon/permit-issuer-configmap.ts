@@ -9,10 +9,8 @@
  */
 import { CONFIG_MAPS } from '../kube/api-resources.ts'
 import type { WatchedResource } from '../kube/informer-set.ts'
-import { applyObject } from '../kube/objects.ts'
 import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import { getNestedString } from '../lib/unstructured.ts'
-import type { KubeApiWithNamespace } from './last-good-configmap.ts'
 
 export const PERMIT_ISSUER_CONFIG_MAP = 'metallb-permit-issuer'
 
@@ -40,22 +38,4 @@ export function readPermitIssuer({ type, object }: ObjectWatchEvent, namespace: 
   if (kind !== CONFIG_MAPS.kind || metadata.namespace !== namespace || metadata.name !== PERMIT_ISSUER_CONFIG_MAP)
     return null
   return type === 'applied' ? getNestedString(object['data'], 'issuer') : ''
-}
-
-/**
- * Creates or updates the ConfigMap that names the fleet controller from which speakers request permission to announce a
- * single-active address. Throws a KubeError on failure.
- */
-export async function writePermitIssuer(
-  { api, namespace }: KubeApiWithNamespace,
-  issuer: string,
-  signal: AbortSignal,
-): Promise<void> {
-  await applyObject(api, CONFIG_MAPS, {
-    namespace,
-    name: PERMIT_ISSUER_CONFIG_MAP,
-    fieldManager: 'metallb-fleet',
-    object: { data: { issuer } },
-    signal,
-  })
 }

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import { ConfigMapPublisher } from '../../daemon/configmap-publisher.ts'
+import { Job } from '../../daemon/job.ts'
 import type { KubeApiWithNamespace } from '../../daemon/last-good-configmap.ts'
-import { PERMIT_ISSUER_CONFIG_MAP, readPermitIssuer, writePermitIssuer } from '../../daemon/permit-issuer-configmap.ts'
-import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
-import { KubeError } from '../../kube/api.ts'
-import { runInBackground } from '../../lib/background-task.ts'
-import { type Clock, sleep } from '../../lib/clock.ts'
+import { PERMIT_ISSUER_CONFIG_MAP, readPermitIssuer } from '../../daemon/permit-issuer-configmap.ts'
+import type { Clock } from '../../lib/clock.ts'
 import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 
-const RETRY_MS = 1000
+const WRITE_INTERVAL_MS = 1000
 
 /**
  * Options of the component that publishes which fleet controller replica grants speakers permission to announce.
@@ -24,21 +23,35 @@ export type PermitIssuerPublisherOptions = KubeApiWithNamespace &
  */
 export class PermitIssuerPublisher {
   readonly #options: PermitIssuerPublisherOptions
-  readonly #errorLog: RetryErrorLogger
+  readonly #publisher: ConfigMapPublisher<string>
+  readonly #job: Job
   readonly #closing = new AbortController()
   /**
    * The issuer in the ConfigMap, or null before the initial list. Until then this replica cannot respond to any
    * speaker.
    */
   #stored: string | null = null
-  #isWriting = false
 
   constructor(options: PermitIssuerPublisherOptions) {
     this.#options = options
-    this.#errorLog = new RetryErrorLogger(
-      options.log,
-      `the ConfigMap ${PERMIT_ISSUER_CONFIG_MAP}, which strict GlobalServices need, could not be written`,
-    )
+    const { signal } = this.#closing
+    this.#publisher = new ConfigMapPublisher({
+      ...options,
+      name: PERMIT_ISSUER_CONFIG_MAP,
+      fieldManager: 'metallb-fleet',
+      encode: (issuer) => ({ data: { issuer } }),
+      mayWrite: () => options.isLeader(),
+      signal,
+    })
+    this.#job = new Job({
+      ...options,
+      name: 'publishing the issuer of permits',
+      run: () => this.#write(),
+      failureMessage: `the ConfigMap ${PERMIT_ISSUER_CONFIG_MAP}, which strict GlobalServices need, could not be written`,
+      minIntervalMs: WRITE_INTERVAL_MS,
+      retryMs: WRITE_INTERVAL_MS,
+      signal,
+    })
   }
 
   /** Whether the ConfigMap directs the speakers to this replica. */
@@ -58,31 +71,18 @@ export class PermitIssuerPublisher {
    * becomes the leader.
    */
   reconcile(): void {
-    if (!this.#isWriting && this.#needsWrite) runInBackground('publishing the issuer of permits', this.#write())
+    if (this.#stored !== null && !this.isPublished && this.#options.isLeader()) this.#job.trigger()
   }
 
   close(): void {
     this.#closing.abort()
   }
 
-  get #needsWrite(): boolean {
-    return this.#stored !== null && !this.isPublished && !this.#closing.signal.aborted && this.#options.isLeader()
-  }
-
-  async #write(): Promise<void> {
-    const { issuer, clock } = this.#options
-    const { signal } = this.#closing
-    this.#isWriting = true
-    while (this.#needsWrite) {
-      try {
-        await writePermitIssuer(this.#options, issuer, signal)
-        this.#errorLog.reset()
-      } catch (error) {
-        if (!(error instanceof KubeError)) throw error
-        if (!signal.aborted) this.#errorLog.report(error)
-      }
-      await sleep(clock, RETRY_MS, signal)
-    }
-    this.#isWriting = false
+  async #write(): Promise<boolean> {
+    // Only the watch confirms a write, so the job runs again after each.
+    this.#publisher.stored = this.#stored
+    const hasWritten = await this.#publisher.publish(this.#options.issuer)
+    if (hasWritten) this.#job.trigger()
+    return hasWritten
   }
 }
