@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import { ConfigMapPublisher } from '../daemon/configmap-publisher.ts'
+import { Job } from '../daemon/job.ts'
 import { serializeLastGoodConfig } from '../daemon/last-good-config-codec.ts'
 import {
+  encodeLastGoodConfigMap,
   type KubeApiWithNamespace,
+  LAST_GOOD_CONFIG_MAP,
   readLastGoodConfigMap,
-  writeLastGoodConfigMap,
 } from '../daemon/last-good-configmap.ts'
-import { RetryErrorLogger } from '../daemon/retry-error-logger.ts'
 import { KubeError } from '../kube/api.ts'
 import { computeRetryDelayMs } from '../kube/retry-backoff.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
-import { WorkQueue } from '../lib/workqueue.ts'
 import type { LastGoodConfig } from '../model/merge-last-good.ts'
 
 export type LastGoodConfigWriterOptions = KubeApiWithNamespace &
@@ -20,7 +21,6 @@ export type LastGoodConfigWriterOptions = KubeApiWithNamespace &
 
 /** Minimum interval between two writes, because objects that are applied together arrive one at a time. */
 const MIN_WRITE_INTERVAL_MS = 1000
-const QUEUE_KEY = 'configuration'
 
 /** API error codes that are not worth retrying. */
 const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set(['unauthorized', 'forbidden', 'invalid'])
@@ -31,26 +31,25 @@ const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set(['unauthorized', 'for
  */
 export class LastGoodConfigWriter {
   readonly #options: LastGoodConfigWriterOptions
-  readonly #queue: WorkQueue
+  readonly #publisher: ConfigMapPublisher<string>
+  readonly #job: Job
   readonly #closing = new AbortController()
   #config: LastGoodConfig | null = null
-  /**
-   * The serialized configuration stored in the cluster; null if unknown, because another replica may have been the
-   * leader.
-   */
-  #written: string | null = null
 
   constructor(options: LastGoodConfigWriterOptions) {
     this.#options = options
-    const { clock, log } = options
-    const errorLog = new RetryErrorLogger(log, 'failed to store the last valid configuration for restarts')
-    this.#queue = new WorkQueue({
+    this.#publisher = new ConfigMapPublisher({
+      ...options,
+      name: LAST_GOOD_CONFIG_MAP,
+      fieldManager: 'metallb-controller',
+      encode: encodeLastGoodConfigMap,
+    })
+    this.#job = new Job({
+      ...options,
       name: 'storing the last valid configuration',
-      workers: 1,
-      work: () => this.#write(),
-      onError: (_, error) => errorLog.report(error),
-      clock,
-      random: Math.random,
+      run: () => this.#write(),
+      failureMessage: 'failed to store the last valid configuration for restarts',
+      minIntervalMs: MIN_WRITE_INTERVAL_MS,
     })
   }
 
@@ -78,13 +77,13 @@ export class LastGoodConfigWriter {
   save(config: LastGoodConfig): void {
     if (config === this.#config) return
     this.#config = config
-    this.#queue.add(QUEUE_KEY)
+    this.#job.trigger()
   }
 
   /** Discards the pending write and the cached ConfigMap content. Called when leadership is lost. */
   reset(): void {
     this.#config = null
-    this.#written = null
+    this.#publisher.stored = null
   }
 
   /**
@@ -93,19 +92,14 @@ export class LastGoodConfigWriter {
    */
   async close(): Promise<void> {
     this.#closing.abort()
-    await this.#queue.idle()
-    this.#queue.close()
+    await this.#job.drain()
   }
 
-  async #write(): Promise<void> {
-    const { clock, mayWrite } = this.#options
+  async #write(): Promise<boolean> {
     const text = this.#config && serializeLastGoodConfig(this.#config)
-    if (text === null || !mayWrite()) return
-    this.#written ??= await this.#readStored()
-    if (text === this.#written || !mayWrite()) return
-    await writeLastGoodConfigMap(this.#options, text)
-    this.#written = text
-    await sleep(clock, MIN_WRITE_INTERVAL_MS, this.#closing.signal)
+    if (text === null || !this.#options.mayWrite()) return false
+    this.#publisher.stored ??= await this.#readStored()
+    return this.#publisher.publish(text)
   }
 
   /** Returns the configuration that the previous leader stored, or null if it is unreadable and must be rewritten. */

@@ -7,8 +7,9 @@ import { promisify } from 'node:util'
 import { gunzip, gzip } from 'node:zlib'
 import type { KubeApi } from '../kube/api.ts'
 import { CONFIG_MAPS } from '../kube/api-resources.ts'
-import { applyObject, getObject } from '../kube/objects.ts'
+import { getObject } from '../kube/objects.ts'
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
+import type { ConfigMapContent } from './configmap-publisher.ts'
 
 export type KubeApiWithNamespace = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>
 
@@ -49,15 +50,9 @@ export async function readLastGoodConfigMap(
 }
 
 /**
- * Compresses the serialized last valid configuration and applies it to its ConfigMap. Throws a KubeError on failure,
- * including when the data exceeds the API server's limit of 1 MiB (roughly ten thousand objects).
+ * Compresses the serialized last valid configuration for its ConfigMap. The API server rejects more than 1 MiB (roughly
+ * ten thousand objects).
  */
-export async function writeLastGoodConfigMap({ api, namespace }: KubeApiWithNamespace, text: string): Promise<void> {
-  const binaryData = { [DATA_KEY]: (await promisify(gzip)(text)).toString('base64') }
-  await applyObject(api, CONFIG_MAPS, {
-    namespace,
-    name: LAST_GOOD_CONFIG_MAP,
-    fieldManager: 'metallb-controller',
-    object: { binaryData },
-  })
+export async function encodeLastGoodConfigMap(text: string): Promise<ConfigMapContent> {
+  return { binaryData: { [DATA_KEY]: (await promisify(gzip)(text)).toString('base64') } }
 }

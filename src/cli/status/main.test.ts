@@ -13,7 +13,7 @@ import {
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { CONTROLLER_REPORT_CONFIG_MAP, hashBackendSpec } from '../../cluster-state/controller-report.ts'
 import { serializeLastGoodConfig } from '../../daemon/last-good-config-codec.ts'
-import { writeLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
+import { encodeLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
 import { CONFIG_MAPS, ENDPOINT_SLICES, IP_ADDRESS_POOLS, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { runDoctor } from '../doctor.ts'
@@ -329,7 +329,10 @@ const CASES: readonly Readonly<{
       api.put(CONFIG_MAPS, { metadata: { namespace: NAMESPACE, name: 'metallb-last-valid' } })
       const pools = [buildPoolObject('lan', ['192.0.2.10-192.0.2.19'])]
       const text = serializeLastGoodConfig({ pools, layer2: [], bgp: { partiallyValid: [], lastValid: null } })
-      await writeLastGoodConfigMap({ api, namespace: NAMESPACE }, text)
+      api.put(CONFIG_MAPS, {
+        metadata: { namespace: NAMESPACE, name: 'metallb-last-valid' },
+        ...(await encodeLastGoodConfigMap(text)),
+      })
       api.put(IP_ADDRESS_POOLS, buildPoolObject('lan', ['nonsense']))
     },
     status: 1,
