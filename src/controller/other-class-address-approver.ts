@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import { isDeepStrictEqual } from 'node:util'
+import { ConfigMapPublisher } from '../daemon/configmap-publisher.ts'
+import { Job } from '../daemon/job.ts'
 import type { KubeApiWithNamespace } from '../daemon/last-good-configmap.ts'
-import { RetryErrorLogger } from '../daemon/retry-error-logger.ts'
 import { type ControlPlaneAddress, isDeniedAsVip } from '../ipam/infrastructure-addresses.ts'
 import { ReservedAddressOwnerCache } from '../ipam/reserved-address-owners.ts'
 import { getStatusAddresses, ServiceAddressIndex } from '../ipam/service-address-index.ts'
 import { hasKubeErrorCode } from '../kube/api.ts'
-import { CONFIG_MAPS } from '../kube/api-resources.ts'
-import { applyObject } from '../kube/objects.ts'
-import { type Clock, sleep } from '../lib/clock.ts'
+import type { Clock } from '../lib/clock.ts'
 import { type KubeObject, type ObjectWatchEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import { WorkQueue } from '../lib/workqueue.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import {
   APPROVED_ADDRESSES_CONFIG_MAP,
@@ -49,9 +48,8 @@ const WRITE_INTERVAL_MS = 1000
  */
 export class OtherClassAddressApprover {
   readonly #options: OtherClassAddressApproverOptions
-  readonly #queue: WorkQueue
-  readonly #errorLog: RetryErrorLogger
-  readonly #closing = new AbortController()
+  readonly #publisher: ConfigMapPublisher<ReadonlySet<string>>
+  readonly #job: Job
   readonly #reservations = new ReservedAddressOwnerCache((address) => this.#findClasses(address)?.length !== 0)
   /** Load balancer class and status addresses of each Service of another class, keyed by `namespace/name`. */
   readonly #classes = new Map<string, string>()
@@ -67,17 +65,18 @@ export class OtherClassAddressApprover {
 
   constructor(options: OtherClassAddressApproverOptions) {
     this.#options = options
-    this.#errorLog = new RetryErrorLogger(
-      options.log,
-      `failed to write ConfigMap ${APPROVED_ADDRESSES_CONFIG_MAP} for the speakers`,
-    )
-    this.#queue = new WorkQueue({
+    this.#publisher = new ConfigMapPublisher({
+      ...options,
+      name: APPROVED_ADDRESSES_CONFIG_MAP,
+      fieldManager: 'metallb-controller',
+      encode: (approvals) => ({ data: formatApprovedAddressesData(approvals) }),
+    })
+    this.#job = new Job({
+      ...options,
       name: 'approving addresses',
-      workers: 1,
-      work: () => this.#reconcile(),
-      onError: (_, error) => this.#errorLog.report(error),
-      clock: options.clock,
-      random: Math.random,
+      run: () => this.#reconcile(),
+      failureMessage: `failed to write ConfigMap ${APPROVED_ADDRESSES_CONFIG_MAP} for the speakers`,
+      minIntervalMs: WRITE_INTERVAL_MS,
     })
   }
 
@@ -127,7 +126,7 @@ export class OtherClassAddressApprover {
     if (this.#isLeading && !this.#isStale) return
     this.#isLeading = true
     this.#isStale = false
-    this.#queue.add(APPROVED_ADDRESSES_CONFIG_MAP)
+    this.#job.trigger()
   }
 
   /** Suspends ConfigMap writes until the next call of `publish`. */
@@ -136,8 +135,7 @@ export class OtherClassAddressApprover {
   }
 
   close(): void {
-    this.#queue.close()
-    this.#closing.abort()
+    this.#job.close()
   }
 
   /** Returns spec.announceClasses of the pool that contains the address, or null if no known pool contains it. */
@@ -180,34 +178,21 @@ export class OtherClassAddressApprover {
     return selected
   }
 
-  async #reconcile(): Promise<void> {
-    const { api, namespace, mayWrite, clock } = this.#options
+  async #reconcile(): Promise<boolean> {
     const object = this.#stored
     const isNeeded = object !== null || this.#pools?.pools.some(({ announceClasses }) => announceClasses.length > 0)
-    if (!this.#isLeading || !isNeeded) return
-    if (!mayWrite()) {
-      // Requeue, because the Lease may still be renewed in time and a revocation must not be lost.
-      await sleep(clock, WRITE_INTERVAL_MS, this.#closing.signal)
-      return this.#queue.add(APPROVED_ADDRESSES_CONFIG_MAP)
-    }
-    const stored = object ? parseApprovedAddresses(object) : new Set<string>()
-    const approvals = this.#selectApprovals(stored)
-    if (!object || approvals.symmetricDifference(stored).size > 0) {
+    if (!this.#isLeading || !isNeeded) return false
+    this.#publisher.stored = object && parseApprovedAddresses(object)
+    const approvals = this.#selectApprovals(this.#publisher.stored ?? new Set())
+    try {
       // The resourceVersion precondition prevents a former leader from overwriting a newer list.
-      const metadata = { resourceVersion: object?.metadata.resourceVersion }
-      try {
-        await applyObject(api, CONFIG_MAPS, {
-          namespace,
-          name: APPROVED_ADDRESSES_CONFIG_MAP,
-          fieldManager: 'metallb-controller',
-          object: { metadata, data: formatApprovedAddressesData(approvals) },
-        })
-        this.#errorLog.reset()
-      } catch (error) {
-        // After a conflict, the watch delivers the newer version, which triggers another reconcile.
-        if (!hasKubeErrorCode(error, 'conflict')) throw error
-      }
+      const hasWritten = await this.#publisher.publish(approvals, object?.metadata.resourceVersion)
+      // Requeue, because the Lease may still be renewed in time and a revocation must not be lost.
+      if (!hasWritten && !isDeepStrictEqual(approvals, this.#publisher.stored)) this.#job.trigger()
+    } catch (error) {
+      // After a conflict, the watch delivers the newer version, which triggers another reconcile.
+      if (!hasKubeErrorCode(error, 'conflict')) throw error
     }
-    await sleep(clock, WRITE_INTERVAL_MS, this.#closing.signal)
+    return true
   }
 }
