@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Publishes the leading controller's report in a ConfigMap, when it changes and at a slow heartbeat. */
+
 import {
   CONTROLLER_REPORT_CONFIG_MAP,
   CONTROLLER_REPORT_KEY,
   REPORT_INTERVAL_MS,
 } from '../../cluster-state/controller-report.ts'
+import { ConfigMapPublisher } from '../../daemon/configmap-publisher.ts'
 import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
 import { type KubeApi, KubeError } from '../../kube/api.ts'
-import { CONFIG_MAPS } from '../../kube/api-resources.ts'
-import { applyObject } from '../../kube/objects.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { buildControllerReport, type ReportLookups, type ReportSources, runReportLookups } from './report-builder.ts'
@@ -64,12 +64,18 @@ function hasFailedLookup({
 class ReportWriter {
   readonly #options: ReportPublisherOptions
   readonly #errorLog: RetryErrorLogger
+  readonly #publisher: ConfigMapPublisher<string>
   #writtenInputs: readonly unknown[] = []
-  #writtenText = ''
 
   constructor(options: ReportPublisherOptions) {
     this.#options = options
     this.#errorLog = new RetryErrorLogger(options.log, 'failed to publish the report for the CLI')
+    this.#publisher = new ConfigMapPublisher({
+      ...options,
+      name: CONTROLLER_REPORT_CONFIG_MAP,
+      fieldManager: 'metallb-controller',
+      encode: (text) => ({ data: { [CONTROLLER_REPORT_KEY]: text } }),
+    })
   }
 
   /** Returns false if the API server did not accept the write. */
@@ -87,26 +93,14 @@ class ReportWriter {
     if (!mayWrite() || inputs.every((input, index) => input === this.#writtenInputs[index])) return true
     const text = JSON.stringify(buildControllerReport(this.#options, lookups, controlPlane))
     try {
-      if (text !== this.#writtenText) await this.#write(text)
+      await this.#publisher.publish(text)
     } catch (error) {
       if (!(error instanceof KubeError)) throw error
       if (mayWrite()) this.#errorLog.report(error)
       return false
     }
     this.#errorLog.reset()
-    this.#writtenInputs = inputs
-    this.#writtenText = text
+    if (this.#publisher.stored === text) this.#writtenInputs = inputs
     return true
-  }
-
-  async #write(text: string): Promise<void> {
-    const { api, namespace } = this.#options
-    const object = { data: { [CONTROLLER_REPORT_KEY]: text } }
-    await applyObject(api, CONFIG_MAPS, {
-      namespace,
-      name: CONTROLLER_REPORT_CONFIG_MAP,
-      fieldManager: 'metallb-controller',
-      object,
-    })
   }
 }
