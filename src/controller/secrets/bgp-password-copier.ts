@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import { isDeepStrictEqual } from 'node:util'
-import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
+import { Job } from '../../daemon/job.ts'
 import { hasKubeErrorCode, type KubeApi } from '../../kube/api.ts'
 import { SECRETS } from '../../kube/api-resources.ts'
 import { createObject, patchObject } from '../../kube/objects.ts'
@@ -9,7 +10,6 @@ import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject, ObjectSource, ObjectWatchEvent, ObjectWatchListener } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { asRecord } from '../../lib/unstructured.ts'
-import { WorkQueue } from '../../lib/workqueue.ts'
 import { BGP_PASSWORDS_SECRET_NAME, buildBgpPasswordsSecretData } from '../../model/bgp-passwords-secret.ts'
 import { redactBgpPasswords } from '../../model/redact-bgp-passwords.ts'
 
@@ -32,22 +32,19 @@ export class BgpPasswordCopier implements ObjectSource {
   readonly #options: BgpPasswordCopierOptions
   readonly #peers = new Map<string, KubeObject>()
   readonly #secrets = new Map<string, KubeObject>()
-  readonly #queue: WorkQueue
+  readonly #job: Job
   /** Whether the initial list is complete. Before that, a peer whose Secret has not arrived would lose its password. */
   #hasSynced = false
 
   constructor(source: ObjectSource, options: BgpPasswordCopierOptions) {
-    const { clock, log } = options
     this.#source = source
     this.#options = options
-    const errorLog = new RetryErrorLogger(log, 'failed to copy the BGP peer passwords for the speakers')
-    this.#queue = new WorkQueue({
+    this.#job = new Job({
+      ...options,
       name: 'copying BGP passwords',
-      workers: 1,
-      work: () => this.#reconcile(),
-      onError: (secret, error) => errorLog.report(error, { object: `Secret/${secret}` }),
-      clock,
-      random: Math.random,
+      run: () => this.#reconcile(),
+      failureMessage: 'failed to copy the BGP peer passwords for the speakers',
+      failureFields: { object: `Secret/${BGP_PASSWORDS_SECRET_NAME}` },
     })
   }
 
@@ -70,13 +67,13 @@ export class BgpPasswordCopier implements ObjectSource {
   }
 
   stop(): Promise<void> {
-    this.#queue.close()
+    this.#job.close()
     return this.#source.stop()
   }
 
   /** Schedules a reconcile of the password Secret. A new leader calls this because it skipped writes as a follower. */
   trigger(): void {
-    if (this.#hasSynced) this.#queue.add(BGP_PASSWORDS_SECRET_NAME)
+    if (this.#hasSynced) this.#job.trigger()
   }
 
   /** Returns the cached BGPPeers and the Secrets that they reference, with placeholders instead of passwords. */
@@ -95,12 +92,12 @@ export class BgpPasswordCopier implements ObjectSource {
     if (isRelevant) this.trigger()
   }
 
-  async #reconcile(): Promise<void> {
+  async #reconcile(): Promise<boolean> {
     const { api, namespace, mayWrite } = this.#options
     const existing = this.#secrets.get(BGP_PASSWORDS_SECRET_NAME)
     const before = asRecord(existing?.['data'])
     const data = buildBgpPasswordsSecretData(this.#peers.values(), (name) => this.#secrets.get(name))
-    if (!mayWrite() || isDeepStrictEqual({ ...before }, data)) return
+    if (!mayWrite() || isDeepStrictEqual({ ...before }, data)) return false
     const ref = { namespace, name: BGP_PASSWORDS_SECRET_NAME }
     const removed = Object.keys(before).filter((name) => !Object.hasOwn(data, name))
     const patch = {
@@ -114,5 +111,6 @@ export class BgpPasswordCopier implements ObjectSource {
       // The Secret has changed. The watch will deliver the new version, which triggers another reconcile.
       if (!hasKubeErrorCode(error, 'conflict', 'alreadyExists', 'notFound')) throw error
     }
+    return true
   }
 }
