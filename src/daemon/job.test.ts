@@ -12,7 +12,7 @@ type Case = Readonly<{
   /** Results of the first runs. Later runs return true. */
   results?: readonly (boolean | 'fail')[]
   /** Actions, 100 ms apart. */
-  steps: readonly ('trigger' | 'abort' | 'drain')[]
+  steps: readonly ('start' | 'trigger' | 'abort' | 'drain')[]
   runsAtMs: readonly number[]
 }>
 
@@ -31,7 +31,7 @@ const CASES: readonly Case[] = [
     steps: ['trigger', 'trigger'],
     runsAtMs: [0, 100],
   },
-  { name: 'runs periodically', options: { periodMs: 2000 }, steps: [], runsAtMs: [2000, 4000] },
+  { name: 'runs periodically', options: { periodMs: 2000 }, steps: ['start'], runsAtMs: [2000, 4000] },
   {
     name: 'restarts the period at a trigger',
     options: { periodMs: 3000 },

@@ -47,6 +47,10 @@ export class Job {
     })
     if (signal?.aborted) this.close()
     signal?.addEventListener('abort', () => this.close())
+  }
+
+  /** Starts a periodic job, whose first run is after one period. `trigger` starts it at once. */
+  start(): void {
     this.#schedulePeriodicRun()
   }
 

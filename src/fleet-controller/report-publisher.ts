@@ -63,5 +63,5 @@ export function publishFleetReports(options: FleetReportPublisherOptions, signal
     signal,
     clock,
     log,
-  })
+  }).start()
 }
