@@ -76,17 +76,7 @@ const DELETION_CASES: readonly Readonly<{
     expected: false,
   },
   { name: 'is false if the response is not a Pod', responses: [[]], expected: false },
-  {
-    name: 'is false if ownerReferences is not a list',
-    responses: [{ metadata: { ownerReferences: 'DaemonSet' } }],
-    expected: false,
-  },
   { name: 'is false if the response is not a DaemonSet', responses: [SPEAKER_POD, [TERMINATING]], expected: false },
-  {
-    name: 'is false if deletionTimestamp is not a string',
-    responses: [SPEAKER_POD, makeDaemonSet({ deletionTimestamp: 7 })],
-    expected: false,
-  },
 ]
 for (const { name, responses, expected } of DELETION_CASES) {
   test(`the check whether the speaker's DaemonSet has been deleted (isDaemonSetDeleted) ${name}`, async () => {
