@@ -338,6 +338,8 @@ for (const { name, events, expected } of [
 ]) {
   test(`explain gives a tenant the code ${expected} after ${name}`, () => {
     const objects = Object.entries(events).map(([reason, ageMinutes]) => ({
+      metadata: {},
+      involvedObject: {},
       reason,
       lastTimestamp: new Date(NOW_MS - ageMinutes * 60_000).toISOString(),
     }))

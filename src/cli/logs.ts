@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `logs`, which merges what all Pods of the installation logged about one Service or address. */
+import type { V1Pod } from '@kubernetes/client-node'
 import { type KubeApi, KubeError } from '../kube/api.ts'
 import { PODS } from '../kube/api-resources.ts'
 import { listObjects, streamPodLog } from '../kube/objects.ts'
+import type { Json } from '../lib/kube-json.ts'
 import { formatPluralizedCount } from '../lib/plural.ts'
-import { getNestedField, getNestedList, getNestedString, isRecord, tryParseJson } from '../lib/unstructured.ts'
+import { getNestedString, isRecord, tryParseJson } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { CommandContext } from './command-context.ts'
 import { createUsageError, EXIT_CODE } from './exit-codes-and-output.ts'
@@ -65,15 +67,14 @@ function parseSubject(args: readonly string[], defaultNamespace: string): string
   return `${namespace}/${name}`
 }
 
-function listContainers(pod: unknown, { previous }: LogsOptions): readonly Container[] {
-  const metadata = getNestedField(pod, 'metadata')
+function listContainers(pod: Json<V1Pod>, { previous }: LogsOptions): readonly Container[] {
   const containers = previous
-    ? getNestedList(pod, 'status', 'containerStatuses').filter((one) => getNestedField(one, 'restartCount') !== 0)
-    : getNestedList(pod, 'spec', 'containers')
+    ? (pod.status?.containerStatuses ?? []).filter((one) => one.restartCount !== 0)
+    : (pod.spec?.containers ?? [])
   return containers.map((container) => ({
-    namespace: getNestedString(metadata, 'namespace'),
-    pod: getNestedString(metadata, 'name'),
-    name: getNestedString(container, 'name'),
+    namespace: pod.metadata?.namespace ?? '',
+    pod: pod.metadata?.name ?? '',
+    name: container.name,
   }))
 }
 

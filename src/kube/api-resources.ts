@@ -110,7 +110,7 @@ export const COMMUNITIES = defineResource<CustomResource<crd.CommunitySpec>>(
   'Community',
 )
 /** The MetalLB custom resources that make up the user's configuration. */
-export const CONFIG_RESOURCES: readonly ApiResource[] = [
+export const CONFIG_RESOURCES: readonly ApiResource<CustomResource<object, object>>[] = [
   IP_ADDRESS_POOLS,
   L2_ADVERTISEMENTS,
   BGP_ADVERTISEMENTS,

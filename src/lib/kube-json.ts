@@ -22,3 +22,6 @@ export type CustomResource<Spec, Status = never> = Readonly<{
   spec?: Spec
   status?: Status
 }>
+
+/** An object of any kind. */
+export type AnyObject = Readonly<{ metadata?: Json<V1ObjectMeta> }>

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the most recent log lines of the daemons for a support bundle. */
+import type { V1Pod } from '@kubernetes/client-node'
 import { isMetallbTsPod } from '../../daemon/speaker-pods.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { streamPodLog } from '../../kube/objects.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import { hasControlPlaneLabel } from '../../model/control-plane-pod.ts'
 import { DAEMON_CONTAINERS } from './allowlist.ts'
 import { type BundleSource, tolerateFailure } from './collect-objects.ts'
@@ -24,7 +25,7 @@ type LogSource = Readonly<{ namespace: string; pod: string; container: string; p
  */
 export async function collectLogs(
   source: BundleSource,
-  pods: readonly unknown[],
+  pods: readonly Json<V1Pod>[],
 ): Promise<ReadonlyMap<string, string>> {
   // During a migration, MetalLB's containers have the same names. At the debug level they log whole objects.
   const own = pods.filter(isOwnPod)
@@ -45,22 +46,20 @@ export async function collectLogs(
   return logs
 }
 
-function isOwnPod(pod: unknown): boolean {
+function isOwnPod(pod: Json<V1Pod>): boolean {
   return isMetallbTsPod(pod) || hasControlPlaneLabel(pod)
 }
 
-function listLogSources(object: unknown): readonly LogSource[] {
-  const namespace = getNestedString(object, 'metadata', 'namespace')
-  const pod = getNestedString(object, 'metadata', 'name')
-  const names = getNestedList(object, 'spec', 'containers').map((container) => getNestedString(container, 'name'))
+function listLogSources(object: Json<V1Pod>): readonly LogSource[] {
+  const namespace = object.metadata?.namespace ?? ''
+  const pod = object.metadata?.name ?? ''
+  const names = (object.spec?.containers ?? []).map((container) => container.name)
   return names
     .filter((container) => DAEMON_CONTAINERS.has(container))
     .flatMap((container) => {
-      const status = getNestedList(object, 'status', 'containerStatuses').find(
-        (one) => getNestedString(one, 'name') === container,
-      )
-      const hasRestarted = Number(getNestedField(status, 'restartCount')) > 0
-      const isHealthy = getNestedField(status, 'ready') === true && !hasRestarted
+      const status = (object.status?.containerStatuses ?? []).find((one) => one.name === container)
+      const hasRestarted = Number(status?.restartCount) > 0
+      const isHealthy = status?.ready === true && !hasRestarted
       const rank = ['controller', 'fleet'].includes(container) ? 0 : !isHealthy ? 1 : container === 'speaker' ? 2 : 3
       return (hasRestarted ? [false, true] : [false]).map((previous) => ({ namespace, pod, container, previous, rank }))
     })

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `doctor --bundle`, which writes a support archive that is safe to post in public. */
 
+import type { V1Pod } from '@kubernetes/client-node'
 import { type ApiResource, BGP_PEERS, EVENTS, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
 import { FOREIGN_ADDRESS_ANNOTATIONS } from '../../model/foreign-address-annotations.ts'
@@ -101,7 +103,9 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
   const lists: ObjectLists = source
     ? addReportedPeers(await collectObjects(source, { mayHaveVip }), source, result)
     : new Map()
-  const logs = source ? await collectLogs(source, lists.get(PODS) ?? []) : new Map<string, string>()
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the allowlist keeps the structure of an object
+  const pods = (lists.get(PODS) ?? []) as readonly Json<V1Pod>[]
+  const logs = source ? await collectLogs(source, pods) : new Map<string, string>()
   if (!lists.has(PODS)) omissions.push('logs: the Pods are unknown')
   const server = await tolerateFailure(
     'version of Kubernetes',

@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Recognizes the chart's DaemonSet for the API server's VIP, which the commands that remove a release must not overlook. */
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { V1DaemonSet, V1Deployment } from '@kubernetes/client-node'
+import type { Json } from '../../lib/kube-json.ts'
 import { CONTROL_PLANE_APP_NAME } from '../../model/control-plane.ts'
 
 /** Returns a warning about the loss of the VIP if one of the workloads provides it, or else null. */
-export function describeChartVip(workloads: readonly unknown[]): string | null {
-  const template = ['spec', 'template'] as const
+export function describeChartVip(workloads: readonly Json<V1DaemonSet | V1Deployment>[]): string | null {
   const daemonSet = workloads.find(
-    (one) =>
-      getNestedString(one, ...template, 'metadata', 'labels', 'app.kubernetes.io/name') === CONTROL_PLANE_APP_NAME,
+    (one) => one.spec?.template?.metadata?.labels?.['app.kubernetes.io/name'] === CONTROL_PLANE_APP_NAME,
   )
   if (daemonSet === undefined) return null
-  const args = getNestedList(daemonSet, ...template, 'spec', 'containers').flatMap((one) => getNestedList(one, 'args'))
+  const args = (daemonSet.spec?.template?.spec?.containers ?? []).flatMap((one) => one.args ?? [])
   const address = /--address=([\da-f.:]{2,45})/i.exec(args.join(' '))?.[1]
   return (
     `the release provides the API server's virtual IP${address ? ` ${address}` : ''} (controlPlane.enabled), which ends with it. ` +

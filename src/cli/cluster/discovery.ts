@@ -3,6 +3,7 @@
  * Finds the namespace in which metallb-ts is installed. Candidates come only from cluster-scoped objects and from the
  * default name. A search for labeled Pods or Leases would also find imitations, which any tenant can create.
  */
+import type { V1ClusterRoleBinding } from '@kubernetes/client-node'
 import type { KubeApi } from '../../kube/api.ts'
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
@@ -14,7 +15,7 @@ import {
 import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { AnyObject, Json } from '../../lib/kube-json.ts'
 import type { Cluster } from './cluster.ts'
 import { readLeaderIn } from './installation.ts'
 import { ignoreForbidden } from './permissions.ts'
@@ -26,7 +27,7 @@ type NamespaceState = 'installed' | 'unknown' | 'upstream' | 'terminating' | 'em
 export type NotInstalledErrorKind = { code: 'notInstalled'; namespace: string; state: NamespaceState }
 
 const DEFAULT_NAMESPACE = 'metallb-system'
-const CLUSTER_ROLE_BINDINGS = defineClusterResource(
+const CLUSTER_ROLE_BINDINGS = defineClusterResource<Json<V1ClusterRoleBinding>>(
   'rbac.authorization.k8s.io/v1',
   'clusterrolebindings',
   'ClusterRoleBinding',
@@ -63,13 +64,12 @@ export async function findFormerNamespace(api: KubeApi): Promise<string> {
 
 async function* listCandidates(api: KubeApi): AsyncGenerator<string> {
   const crd = await ignoreForbidden(getObject(api, CUSTOM_RESOURCE_DEFINITIONS, { name: 'bgppeers.metallb.io' }))
-  yield getNestedString(crd, 'spec', 'conversion', 'webhook', 'clientConfig', 'service', 'namespace')
+  yield crd?.spec?.conversion?.webhook?.clientConfig?.service?.namespace ?? ''
   yield DEFAULT_NAMESPACE
   // The CRD may be missing, or may have been installed separately with the default namespace.
   const bindings = await ignoreForbidden(listObjects(api, CLUSTER_ROLE_BINDINGS, { labelSelector: 'app=metallb' }))
   for (const binding of bindings ?? [])
-    if (getNestedString(binding, 'metadata', 'name').endsWith(':controller'))
-      yield getNestedString(getNestedList(binding, 'subjects')[0], 'namespace')
+    if (binding.metadata?.name?.endsWith(':controller')) yield binding.subjects?.[0]?.namespace ?? ''
 }
 
 /** An expired Lease is no evidence of an installation, because `helm uninstall` leaves it behind. */
@@ -79,7 +79,7 @@ async function inspectNamespace(cluster: Cluster, clock: Clock, namespace: strin
     ignoreForbidden(getObject(api, NAMESPACES, { name: namespace })),
     ignoreForbidden(listObjects(api, DEPLOYMENTS, { namespace })),
   ])
-  if (getNestedString(object, 'status', 'phase') === 'Terminating') return 'terminating'
+  if (object?.status?.phase === 'Terminating') return 'terminating'
   if (deployments === null) return 'unknown'
   if (deployments.some(hasOurLabels)) return 'installed'
   if ((await ignoreForbidden(readLeaderIn(cluster, clock, { namespace })))?.isActive) return 'installed'
@@ -90,16 +90,16 @@ async function inspectNamespace(cluster: Cluster, clock: Clock, namespace: strin
 }
 
 /** Returns whether an object has both of our labels. MetalLB's manifests set only the first, and its chart only the second. */
-export function hasOurLabels(object: unknown): boolean {
+export function hasOurLabels(object: AnyObject): boolean {
   return getLabel(object, 'app') === 'metallb' && getLabel(object, 'app.kubernetes.io/name') !== undefined
 }
 
-function hasMetallbLabel(object: unknown): boolean {
+function hasMetallbLabel(object: AnyObject): boolean {
   return getLabel(object, 'app') === 'metallb' || getLabel(object, 'app.kubernetes.io/name') === 'metallb'
 }
 
-function getLabel(object: unknown, key: string): unknown {
-  return getNestedField(object, 'metadata', 'labels', key)
+function getLabel(object: AnyObject, key: string): string | undefined {
+  return object.metadata?.labels?.[key]
 }
 
 function describeState(namespace: string, state: NamespaceState): string {

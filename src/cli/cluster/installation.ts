@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the leading controller of an installation, and describes the controller Pods if there is none. */
+import type { V1Pod } from '@kubernetes/client-node'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { LEASES, PODS } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import type { Cluster } from './cluster.ts'
 import { ignoreForbidden } from './permissions.ts'
 import { describeRevertInProgress } from './revert-state.ts'
@@ -38,11 +39,11 @@ export async function readLeaderIn(
   clock: Clock,
   { namespace, name = CONTROLLER_LEASE }: Readonly<{ namespace: string; name?: string }>,
 ): Promise<Leader | null> {
-  const spec = getNestedField(await getObject(cluster.api, LEASES, { namespace, name }), 'spec')
-  const identity = getNestedString(spec, 'holderIdentity')
+  const spec = (await getObject(cluster.api, LEASES, { namespace, name }))?.spec
+  const identity = spec?.holderIdentity ?? ''
   if (identity === '') return null
-  const renewedAtMs = Date.parse(getNestedString(spec, 'renewTime'))
-  const durationMs = Number(getNestedField(spec, 'leaseDurationSeconds')) * 1000
+  const renewedAtMs = Date.parse(spec?.renewTime ?? '')
+  const durationMs = Number(spec?.leaseDurationSeconds) * 1000
   const isActive = getClusterTimeMs(cluster, clock) - renewedAtMs < durationMs
   return { identity, pod: (getLeaderPodName(identity) ?? '').slice(0, MAX_NAME_CHARS), renewedAtMs, isActive }
 }
@@ -73,20 +74,21 @@ export async function describeMissingLeader(cluster: Cluster, lease = CONTROLLER
     return `${headline}: there are no ${title} Pods. See "kubectl describe deployments -n ${namespace} -l ${labelSelector}"`
   const states = pods
     .slice(0, MAX_DESCRIBED_PODS)
-    .map((pod) => `Pod ${getNestedString(pod, 'metadata', 'name')} is ${describePodState(pod)}`)
+    .map((pod) => `Pod ${pod.metadata?.name ?? ''} is ${describePodState(pod)}`)
   return `${headline}: ${states.join(', ')}. See "kubectl describe pods -n ${namespace} -l ${labelSelector}"`
 }
 
 /** Returns a Pod's phase with the reason why it is not ready, for example `Pending (ImagePullBackOff)`. */
-function describePodState(pod: unknown): string {
-  if (getNestedString(pod, 'metadata', 'deletionTimestamp') !== '') return 'Terminating'
-  const status = getNestedField(pod, 'status')
-  const containerReasons = getNestedList(status, 'containerStatuses').flatMap((container) =>
-    ['waiting', 'terminated'].map((state) => getNestedString(container, 'state', state, 'reason')),
-  )
-  const conditionReasons = getNestedList(status, 'conditions')
-    .filter((condition) => getNestedString(condition, 'status') === 'False')
-    .map((condition) => getNestedString(condition, 'reason'))
-  const reason = [getNestedString(status, 'reason'), ...containerReasons, ...conditionReasons].find(Boolean)
-  return `${getNestedString(status, 'phase') || 'Pending'}${reason ? ` (${reason})` : ''}`.slice(0, MAX_NAME_CHARS)
+function describePodState(pod: Json<V1Pod>): string {
+  if (pod.metadata?.deletionTimestamp) return 'Terminating'
+  const { status } = pod
+  const containerReasons = (status?.containerStatuses ?? []).flatMap(({ state }) => [
+    state?.waiting?.reason,
+    state?.terminated?.reason,
+  ])
+  const conditionReasons = (status?.conditions ?? [])
+    .filter((condition) => condition.status === 'False')
+    .map((condition) => condition.reason)
+  const reason = [status?.reason, ...containerReasons, ...conditionReasons].find(Boolean)
+  return `${status?.phase || 'Pending'}${reason ? ` (${reason})` : ''}`.slice(0, MAX_NAME_CHARS)
 }

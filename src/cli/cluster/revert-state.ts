@@ -1,27 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Recognizes an unfinished `revert-to-metallb`, during which the controller is already MetalLB's. */
+import type { V1DaemonSet } from '@kubernetes/client-node'
 import type { KubeApi } from '../../kube/api.ts'
 import { DAEMON_SETS } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import { ignoreForbidden } from './permissions.ts'
 
 /** Annotation of the speaker DaemonSet with the checkpoint of an unfinished revert. */
 export const REVERT_ANNOTATION = 'metallb.io/revert-to-metallb'
 
 /** Returns whether a DaemonSet leaves it to the user to delete its outdated Pods. */
-export function hasOnDeleteStrategy(daemonSet: unknown): boolean {
-  return getNestedString(daemonSet, 'spec', 'updateStrategy', 'type') === 'OnDelete'
+export function hasOnDeleteStrategy(daemonSet: Json<V1DaemonSet>): boolean {
+  return daemonSet.spec?.updateStrategy?.type === 'OnDelete'
 }
 
 /**
  * Returns whether a revert has changed the speaker DaemonSet and has not finished. The annotation alone does not show
  * that, because it outlasts a failed Helm upgrade and a return to metallb-ts.
  */
-export function isRevertInProgress(daemonSet: unknown): boolean {
-  return (
-    hasOnDeleteStrategy(daemonSet) && getNestedString(daemonSet, 'metadata', 'annotations', REVERT_ANNOTATION) !== ''
-  )
+export function isRevertInProgress(daemonSet: Json<V1DaemonSet>): boolean {
+  return hasOnDeleteStrategy(daemonSet) && Boolean(daemonSet.metadata?.annotations?.[REVERT_ANNOTATION])
 }
 
 /** Says in one line that a revert is in progress. Returns null if none is, or the user may not look. Throws KubeError. */

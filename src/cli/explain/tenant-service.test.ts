@@ -7,7 +7,13 @@ import { buildTenantExplanation, explainServiceAsTenant } from './tenant-service
 
 const NAME = { namespace: 'shop', name: 'web' }
 const LOAD_BALANCER = { ingress: [{ ip: '192.0.2.1' }] }
-const ASSIGNED = { type: 'metallb.io/AddressAssigned', status: 'True', reason: 'Assigned', message: 'from pool lan' }
+const ASSIGNED = {
+  lastTransitionTime: '2026-12-01T12:00:00Z',
+  type: 'metallb.io/AddressAssigned',
+  status: 'True',
+  reason: 'Assigned',
+  message: 'from pool lan',
+}
 const READY = { addresses: ['10.244.0.1'], targetRef: { name: 'web-1' } }
 const HEALTHY_STATUS = { loadBalancer: LOAD_BALANCER, conditions: [ASSIGNED] }
 
@@ -34,7 +40,9 @@ const CASES = [
     name: 'a Service that is not announced',
     status: {
       loadBalancer: LOAD_BALANCER,
-      conditions: [{ type: 'metallb.io/Announced', status: 'False', reason: 'noEndpoints', message: 'no endpoints' }],
+      conditions: [
+        { ...ASSIGNED, type: 'metallb.io/Announced', status: 'False', reason: 'noEndpoints', message: 'no endpoints' },
+      ],
     },
     summary: 'it has 192.0.2.1, but is not announced: no endpoints',
     code: 'noEndpoints',
@@ -53,7 +61,12 @@ const CASES = [
 ]
 for (const { name, spec = { type: 'LoadBalancer' }, status = HEALTHY_STATUS, endpoints = [READY], ...rest } of CASES) {
   test(`buildTenantExplanation explains ${name}`, () => {
-    const view = { service: { spec, status }, endpointSlices: [{ endpoints }], events: [], missingPermissions: [] }
+    const view = {
+      service: { spec, status },
+      endpointSlices: [{ addressType: 'IPv4', endpoints }],
+      events: [],
+      missingPermissions: [],
+    }
     const { summary, code, isUnhealthy } = buildTenantExplanation('shop/web', view, 0)
     assert.deepEqual({ summary, code, isUnhealthy }, { code: null, isUnhealthy: true, ...rest })
   })

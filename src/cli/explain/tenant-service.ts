@@ -3,6 +3,7 @@
  * Explains a Service to a user who may read only its namespace. It reads the Service, its EndpointSlices and its Events,
  * whose messages the daemons have already redacted (model/tenant-redaction.ts), and nothing outside the namespace.
  */
+import type { CoreV1Event, V1Endpoint, V1EndpointSlice, V1Service } from '@kubernetes/client-node'
 import { DATA_PATH_FAILED_CODE, DATA_PATH_PROBE_ANNOTATION } from '../../diagnostics/data-path-messages.ts'
 import { DATA_PATH_EVENT_INTERVAL_MS, DATA_PATH_REPORT_INTERVAL_MS } from '../../diagnostics/data-path-report.ts'
 import type { ExplainFact, ExplainResponse } from '../../diagnostics/explain-response.ts'
@@ -11,7 +12,7 @@ import { type ApiResource, ENDPOINT_SLICES, EVENTS, SERVICES } from '../../kube/
 import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { parseConditionReason } from '../../lib/event-condition-reason.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import { parseIp } from '../../net/ip.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { getClusterTimeMs } from '../cluster/installation.ts'
@@ -20,9 +21,9 @@ import type { NamespacedName } from '../object-arguments.ts'
 
 /** What a tenant can read about a Service. A list is null if the user may not read it. */
 export type TenantView = Readonly<{
-  service: unknown
-  endpointSlices: readonly unknown[] | null
-  events: readonly unknown[] | null
+  service: Json<V1Service> | null
+  endpointSlices: readonly Json<V1EndpointSlice>[] | null
+  events: readonly Json<CoreV1Event>[] | null
   missingPermissions: readonly string[]
 }>
 
@@ -44,7 +45,7 @@ export async function explainServiceAsTenant(
   clock: Clock,
 ): Promise<ExplainResponse> {
   const missingPermissions: string[] = []
-  const list = (resource: ApiResource, selectors: Readonly<{ labelSelector?: string; fieldSelector?: string }>) =>
+  const list = <T>(resource: ApiResource<T>, selectors: Readonly<{ labelSelector?: string; fieldSelector?: string }>) =>
     ignoreForbidden(listObjects(cluster.api, resource, { namespace, ...selectors }), (missing) =>
       missingPermissions.push(missing),
     )
@@ -79,32 +80,32 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
 
 /** Returns the failure of a data path probe, unless a later Event reports a recovery or a new announcing node. */
 function findDataPathFailure({ service, events }: TenantView, nowMs: number): Verdict | null {
-  if (getText(service, 'metadata', 'annotations', DATA_PATH_PROBE_ANNOTATION).toLowerCase() === 'false') return null
+  if (service?.metadata?.annotations?.[DATA_PATH_PROBE_ANNOTATION]?.toLowerCase() === 'false') return null
   const last = (events ?? [])
-    .filter((event) => getNestedString(event, 'involvedObject', 'uid') === getNestedString(service, 'metadata', 'uid'))
-    .filter((event) => ['DataPathFailed', 'DataPathRecovered', 'nodeAssigned'].includes(getText(event, 'reason')))
+    .filter((event) => (event.involvedObject?.uid ?? '') === (service?.metadata?.uid ?? ''))
+    .filter((event) => ['DataPathFailed', 'DataPathRecovered', 'nodeAssigned'].includes(truncate(event.reason)))
     .filter((event) => nowMs - getTimeMs(event) <= DATA_PATH_EVENT_INTERVAL_MS + DATA_PATH_REPORT_INTERVAL_MS)
     .toSorted((a, b) => getTimeMs(a) - getTimeMs(b))
     .at(-1)
-  if (getText(last, 'reason') !== 'DataPathFailed') return null
-  const summary = `a probe failed, and no recovery is reported: ${getText(last, 'message')}`
+  if (last?.reason !== 'DataPathFailed') return null
+  const summary = `a probe failed, and no recovery is reported: ${truncate(last.message)}`
   return { ...createProblem(summary), code: DATA_PATH_FAILED_CODE }
 }
 
-function getTimeMs(event: unknown): number {
-  return Date.parse(getTime(event, 'lastTimestamp') ?? getTime(event, 'eventTime') ?? '')
+function getTimeMs(event: Json<CoreV1Event>): number {
+  return Date.parse(normalizeTime(event.lastTimestamp) ?? normalizeTime(event.eventTime) ?? '')
 }
 
-function evaluateService(service: unknown, endpoints: EndpointCount | null): Verdict {
+function evaluateService(service: Json<V1Service>, endpoints: EndpointCount | null): Verdict {
   const addresses = listAddresses(service).join(', ')
   const assigned = readCondition(service, ADDRESS_ASSIGNED_CONDITION)
   const announced = readCondition(service, ANNOUNCED_CONDITION)
-  const type = getText(service, 'spec', 'type')
+  const type = truncate(service.spec?.type)
   if (type !== 'LoadBalancer')
     return createProblem(`it has type ${type}, but only a LoadBalancer Service gets an address`)
   if (addresses === '') {
     if (assigned?.isTrue === false) return createProblem(`it has no address: ${assigned.message}`, assigned)
-    const className = getText(service, 'spec', 'loadBalancerClass')
+    const className = truncate(service.spec?.loadBalancerClass)
     const cause = className === '' ? 'is running' : `handles its loadBalancerClass ${className}`
     return createProblem(
       `it has no address, and no reason is reported; ask an administrator whether a controller ${cause}`,
@@ -122,7 +123,7 @@ function createProblem(summary: string, condition?: Condition): Verdict {
   return { summary, isUnhealthy: true, code: condition?.code ?? null, since: condition?.since ?? null }
 }
 
-function describeAddress(service: unknown): ExplainFact {
+function describeAddress(service: Json<V1Service>): ExplainFact {
   const addresses = listAddresses(service).join(', ')
   if (addresses === '') return createFact(false, 'none is assigned')
   const assigned = readCondition(service, ADDRESS_ASSIGNED_CONDITION)
@@ -130,7 +131,7 @@ function describeAddress(service: unknown): ExplainFact {
 }
 
 /** The condition is set only after a failure and stays as it is without a controller, so it never proves success. */
-function describeAnnouncement(service: unknown): readonly ExplainFact[] {
+function describeAnnouncement(service: Json<V1Service>): readonly ExplainFact[] {
   if (listAddresses(service).length === 0) return []
   const isFailing = readCondition(service, ANNOUNCED_CONDITION)?.isTrue === false
   return [isFailing ? createFact(false, 'no node announces the address') : createFact(null, 'no failure is reported')]
@@ -142,44 +143,42 @@ function describeEndpoints({ ready, total }: EndpointCount): ExplainFact {
 }
 
 /** A dual-stack Pod is in one slice of each family, and counts once. An unset `ready` means ready. */
-function countEndpoints(slices: readonly unknown[]): EndpointCount {
-  const endpoints = slices.flatMap((slice) => getNestedList(slice, 'endpoints'))
-  const ready = endpoints.filter((one) => getNestedField(one, 'conditions', 'ready') !== false)
+function countEndpoints(slices: readonly Json<V1EndpointSlice>[]): EndpointCount {
+  const endpoints = slices.flatMap((slice) => slice.endpoints ?? [])
+  const ready = endpoints.filter((one) => one.conditions?.ready !== false)
   return { ready: countPods(ready), total: countPods(endpoints) }
 }
 
-function countPods(endpoints: readonly unknown[]): number {
-  return new Set(
-    endpoints.map((one) => getNestedString(one, 'targetRef', 'name') || getNestedList(one, 'addresses')[0]),
-  ).size
+function countPods(endpoints: readonly Json<V1Endpoint>[]): number {
+  return new Set(endpoints.map((one) => one.targetRef?.name || one.addresses?.[0])).size
 }
 
 /** Returns the latest Events, oldest first, without those of a deleted Service of the same name. */
 function listHistory({ service, events }: TenantView): ExplainResponse['history'] {
-  const uids = new Set(['', getNestedString(service, 'metadata', 'uid')])
+  const uids = new Set(['', service?.metadata?.uid ?? ''])
   return (events ?? [])
-    .filter((event) => uids.has(getNestedString(event, 'involvedObject', 'uid')))
+    .filter((event) => uids.has(event.involvedObject?.uid ?? ''))
     .flatMap((event) => {
-      const at = getTime(event, 'lastTimestamp') ?? getTime(event, 'eventTime')
-      return at === null ? [] : { at, message: `${getText(event, 'reason')}: ${getText(event, 'message')}` }
+      const at = normalizeTime(event.lastTimestamp) ?? normalizeTime(event.eventTime)
+      return at === null ? [] : { at, message: `${truncate(event.reason)}: ${truncate(event.message)}` }
     })
     .toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at))
     .slice(-MAX_EVENTS)
 }
 
-function listAddresses(service: unknown): readonly string[] {
-  const ingress = getNestedList(service, 'status', 'loadBalancer', 'ingress').slice(0, MAX_ADDRESSES)
-  return ingress.map((entry) => getNestedString(entry, 'ip')).filter((ip) => parseIp(ip))
+function listAddresses(service: Json<V1Service>): readonly string[] {
+  const ingress = (service.status?.loadBalancer?.ingress ?? []).slice(0, MAX_ADDRESSES)
+  return ingress.map((entry) => entry.ip ?? '').filter((ip) => parseIp(ip))
 }
 
-function readCondition(service: unknown, type: string): Condition | null {
-  const found = getNestedList(service, 'status', 'conditions').find((one) => getNestedString(one, 'type') === type)
+function readCondition(service: Json<V1Service>, type: string): Condition | null {
+  const found = (service.status?.conditions ?? []).find((one) => one.type === type)
   if (found === undefined) return null
   return {
-    isTrue: getNestedString(found, 'status') === 'True',
-    code: parseConditionReason(getText(found, 'reason')),
-    message: getText(found, 'message'),
-    since: getTime(found, 'lastTransitionTime'),
+    isTrue: found.status === 'True',
+    code: parseConditionReason(truncate(found.reason)),
+    message: truncate(found.message),
+    since: normalizeTime(found.lastTransitionTime),
   }
 }
 
@@ -187,11 +186,11 @@ function createFact(ok: boolean | null, text: string): ExplainFact {
   return { ok, subject: '', text }
 }
 
-function getText(value: unknown, ...path: readonly string[]): string {
-  return getNestedString(value, ...path).slice(0, MAX_TEXT_CHARS)
+function truncate(text: string | undefined): string {
+  return (text ?? '').slice(0, MAX_TEXT_CHARS)
 }
 
-function getTime(value: unknown, field: string): string | null {
-  const timeMs = Date.parse(getNestedString(value, field))
+function normalizeTime(time: string | undefined): string | null {
+  const timeMs = Date.parse(time ?? '')
   return Number.isNaN(timeMs) ? null : new Date(timeMs).toISOString()
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the workloads and the URL for `fleet failover-test`, and checks that the test makes sense. */
+import type { V1Deployment, V1StatefulSet } from '@kubernetes/client-node'
 import type { KubeApi } from '../../kube/api.ts'
 import { type ApiResource, DEPLOYMENTS, SERVICES, STATEFUL_SETS } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
-import { getNestedField, getNestedList, toStringMap } from '../../lib/unstructured.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import type { NamespacedName } from '../object-arguments.ts'
@@ -44,11 +45,11 @@ export async function readFailoverTarget(
     )
   if (status.serving.length === 1 && status.standby.length === 0 && !options.force)
     throw createCommandError(`no other cluster can take over: ${status.message}. To test it anyway, add --force`)
-  const spec = getNestedField(await getObject(api, SERVICES, name), 'spec')
-  const workloads = await listWorkloads(api, name.namespace, toStringMap(getNestedField(spec, 'selector')))
+  const spec = (await getObject(api, SERVICES, name))?.spec
+  const workloads = await listWorkloads(api, name.namespace, spec?.selector ?? {})
   if (workloads.length === 0)
     throw createCommandError(`Service ${key} selects the Pods of no Deployment or StatefulSet that has replicas`)
-  const url = options.url ?? buildDefaultUrl(service, getNestedField(getNestedList(spec, 'ports')[0], 'port'))
+  const url = options.url ?? buildDefaultUrl(service, spec?.ports?.[0]?.port)
   if (!/^https?:\/\//.test(url) || !URL.canParse(url))
     throw createUsageError(`invalid URL ${quoteUserString(url)}: pass an http or https URL with --url`)
   return { service, status, workloads, url: new URL(url) }
@@ -62,10 +63,10 @@ async function listWorkloads(
   const required = Object.entries(selector)
   const workloads: Workload[] = []
   for (const resource of required.length > 0 ? [DEPLOYMENTS, STATEFUL_SETS] : []) {
-    for (const object of await listObjects(api, resource, { namespace })) {
-      const labels = getNestedField(object, 'spec', 'template', 'metadata', 'labels')
-      const replicas = getNestedField(object, 'spec', 'replicas')
-      const isSelected = required.every(([label, value]) => getNestedField(labels, label) === value)
+    for (const object of await listObjects<Json<V1Deployment | V1StatefulSet>>(api, resource, { namespace })) {
+      const labels = object.spec?.template?.metadata?.labels
+      const replicas = object.spec?.replicas
+      const isSelected = required.every(([label, value]) => labels?.[label] === value)
       if (isSelected && typeof replicas === 'number' && replicas > 0)
         workloads.push({ namespace, name: readObjectName(object, resource.kind).name, resource, replicas })
     }
@@ -73,7 +74,10 @@ async function listWorkloads(
   return workloads
 }
 
-function buildDefaultUrl({ key, address, hostnames: [hostname = ''] }: GlobalServiceCopy, port: unknown): string {
+function buildDefaultUrl(
+  { key, address, hostnames: [hostname = ''] }: GlobalServiceCopy,
+  port: number | undefined,
+): string {
   if (address === '' && !HOSTNAME_PATTERN.test(hostname))
     throw createCommandError(`${key} has no address or hostname that can be requested; pass a URL with --url`)
   if (typeof port !== 'number') throw createCommandError(`Service ${key} has no port; pass a URL with --url`)

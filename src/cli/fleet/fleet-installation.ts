@@ -4,7 +4,6 @@ import { isValidClusterName } from '../../fleet/global-service-status-codec.ts'
 import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../fleet/kubeconfig-secret.ts'
 import { DEPLOYMENTS, SECRETS } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { FleetMember } from './fleet-members.ts'
@@ -26,10 +25,10 @@ export async function readFleetInstallation(cluster: Cluster): Promise<FleetInst
   const namespace = await cluster.findMetallbNamespace()
   const labelSelector = 'app=metallb,component=fleet'
   const deployments = await listObjects(cluster.api, DEPLOYMENTS, { namespace, labelSelector })
-  const containers = deployments.flatMap((one) => getNestedList(one, 'spec', 'template', 'spec', 'containers'))
+  const containers = deployments.flatMap((one) => one.spec?.template?.spec?.containers ?? [])
   const name = containers
-    .flatMap((container) => getNestedList(container, 'env'))
-    .flatMap((env) => (getNestedString(env, 'name') === 'METALLB_CLUSTER' ? getNestedString(env, 'value') : []))
+    .flatMap((container) => container.env ?? [])
+    .flatMap((env) => (env.name === 'METALLB_CLUSTER' ? (env.value ?? '') : []))
     .join(' ')
   if (name === '') {
     throw createCommandError(
@@ -38,8 +37,8 @@ export async function readFleetInstallation(cluster: Cluster): Promise<FleetInst
   }
   if (!isValidClusterName(name))
     throw createInvalidValueError("METALLB_CLUSTER in the fleet controller's Deployment", 'one cluster name')
-  const args = containers.flatMap((container) => getNestedList(container, 'args'))
-  return { name, cluster, namespace, args: args.filter((arg) => typeof arg === 'string') }
+  const args = containers.flatMap((container) => container.args ?? [])
+  return { name, cluster, namespace, args }
 }
 
 /** Reads a cluster's installation together with its Secrets for other clusters, except those for Leases. */
@@ -49,8 +48,8 @@ export async function readMemberWithCredentials(cluster: Cluster): Promise<Membe
   const secrets = await listObjects(cluster.api, SECRETS, { namespace: installation.namespace, labelSelector })
   const credentials = secrets.map((secret) => ({
     name: readObjectName(secret, SECRETS.kind).name,
-    cluster: getNestedString(secret, 'metadata', 'labels', KUBECONFIG_SECRET_CLUSTER_LABEL),
-    kubeconfig: Buffer.from(getNestedString(secret, 'data', 'kubeconfig'), 'base64').toString(),
+    cluster: secret.metadata?.labels?.[KUBECONFIG_SECRET_CLUSTER_LABEL] ?? '',
+    kubeconfig: Buffer.from(secret.data?.['kubeconfig'] ?? '', 'base64').toString(),
   }))
   return { ...installation, credentials }
 }

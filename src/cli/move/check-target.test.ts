@@ -11,7 +11,7 @@ const buildService = (spec: object = {}, ips = ['192.0.2.1']) => ({
 const buildSlice = (endpoint: object = {}, fields: object = {}) => ({
   addressType: 'IPv4',
   ports: [HTTP],
-  endpoints: [{ nodeName: 'n1', conditions: { ready: true }, ...endpoint }],
+  endpoints: [{ addresses: ['10.244.0.1'], nodeName: 'n1', conditions: { ready: true }, ...endpoint }],
   ...fields,
 })
 const BOTH = ['192.0.2.1', '2001:db8::1']

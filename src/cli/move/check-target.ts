@@ -3,7 +3,8 @@
  * Checks whether the target of a move can serve the clients of the source. Whether it may have the address is not
  * checked here, because the controller decides that.
  */
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { V1Endpoint, V1EndpointSlice, V1Service } from '@kubernetes/client-node'
+import type { Json } from '../../lib/kube-json.ts'
 import { formatList, quoteUserString } from '../../model/message-format.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX } from '../../model/service-annotations.ts'
 import type { Move } from './move-request.ts'
@@ -12,10 +13,10 @@ import { listServiceAddresses } from './plan-move.ts'
 export type TargetCheckInput = Move &
   Readonly<{
     /** The source Service, or null if it has been deleted. */
-    source: unknown
-    target: unknown
+    source: Json<V1Service> | null
+    target: Json<V1Service> | null
     /** The EndpointSlices of the target. */
-    slices: readonly unknown[]
+    slices: readonly Json<V1EndpointSlice>[]
     /** The addresses that the reservation will have. */
     addresses: readonly string[]
   }>
@@ -51,11 +52,11 @@ function listUsedFamilies({ source, addresses }: TargetCheckInput): readonly str
 
 /** The controller's --lb-class is unknown here, so a class counts as handled if the objects suggest that it is. */
 function checkClass({ to, source, target }: TargetCheckInput): readonly string[] {
-  const name = getNestedString(target, 'spec', 'loadBalancerClass')
+  const name = target?.spec?.loadBalancerClass ?? ''
   const poolAnnotation = `${ANNOTATION_PREFIX}${ALLOCATED_FROM_POOL_ANNOTATION_NAME}`
   const isHandled =
-    getNestedString(target, 'metadata', 'annotations', poolAnnotation) !== '' ||
-    name === getNestedString(source, 'spec', 'loadBalancerClass') ||
+    Boolean(target?.metadata?.annotations?.[poolAnnotation]) ||
+    name === (source?.spec?.loadBalancerClass ?? '') ||
     name.startsWith(ANNOTATION_PREFIX)
   if (isHandled) return []
   const described = name === '' ? 'no loadBalancerClass' : `the loadBalancerClass ${quoteUserString(name)}`
@@ -67,34 +68,29 @@ function checkEndpoints(
   family: string,
   ports: readonly Port[],
 ): readonly string[] {
-  const families = getNestedList(target, 'spec', 'ipFamilies')
+  const families = target?.spec?.ipFamilies ?? []
   if (families.length > 0 && !families.includes(family)) return [`${to} lacks ${family} in spec.ipFamilies`]
   const isLocal = getTrafficPolicy(target) === 'Local'
   const serving = slices.filter(
     (slice) =>
-      getNestedString(slice, 'addressType') === family &&
-      getNestedList(slice, 'endpoints').some(
-        (endpoint) => isReady(endpoint) && (!isLocal || getNestedString(endpoint, 'nodeName') !== ''),
-      ),
+      slice.addressType === family &&
+      (slice.endpoints ?? []).some((endpoint) => isReady(endpoint) && (!isLocal || Boolean(endpoint.nodeName))),
   )
   const problem = `${to} has no ready ${family} endpoint`
   if (serving.length === 0) {
     const where = isLocal ? ' on a node, which externalTrafficPolicy Local requires' : ''
-    const hasSelector = getNestedField(target, 'spec', 'selector') !== undefined
+    const hasSelector = target?.spec?.selector !== undefined
     return [`${problem}${where}; ${hasSelector ? 'check its Pods' : 'it has no selector, so check its EndpointSlices'}`]
   }
   // An EndpointSlice omits a port whose named targetPort the Pods do not have.
-  const served = new Set(
-    serving.flatMap((slice) => getNestedList(slice, 'ports').map((port) => getNestedString(port, 'name'))),
-  )
+  const served = new Set(serving.flatMap((slice) => (slice.ports ?? []).map((port) => port.name ?? '')))
   const unreadyPorts = ports.filter(({ name }) => !served.has(name)).map(({ id }) => id)
   return unreadyPorts.length === 0 ? [] : [`${problem} for ${formatPorts(unreadyPorts)}; check the targetPort`]
 }
 
 /** An absent `ready` means ready. A terminating endpoint can be ready, with publishNotReadyAddresses, but not for long. */
-function isReady(endpoint: unknown): boolean {
-  const conditions = getNestedField(endpoint, 'conditions')
-  return getNestedField(conditions, 'ready') !== false && getNestedField(conditions, 'terminating') !== true
+function isReady({ conditions }: Json<V1Endpoint>): boolean {
+  return conditions?.ready !== false && conditions?.terminating !== true
 }
 
 function listWarnings({ from, to, source, target }: TargetCheckInput): readonly string[] {
@@ -108,14 +104,14 @@ function listWarnings({ from, to, source, target }: TargetCheckInput): readonly 
   return [`unlike ${from}, ${to} has externalTrafficPolicy ${policy}: ${effect}`]
 }
 
-function getTrafficPolicy(service: unknown): 'Local' | 'Cluster' {
-  return getNestedString(service, 'spec', 'externalTrafficPolicy') === 'Local' ? 'Local' : 'Cluster'
+function getTrafficPolicy(service: Json<V1Service> | null): 'Local' | 'Cluster' {
+  return service?.spec?.externalTrafficPolicy === 'Local' ? 'Local' : 'Cluster'
 }
 
-function listPorts(service: unknown): readonly Port[] {
-  return getNestedList(service, 'spec', 'ports').map((port) => ({
-    id: `${Number(getNestedField(port, 'port'))}/${getNestedString(port, 'protocol') || 'TCP'}`,
-    name: getNestedString(port, 'name'),
+function listPorts(service: Json<V1Service> | null): readonly Port[] {
+  return (service?.spec?.ports ?? []).map((port) => ({
+    id: `${port.port}/${port.protocol || 'TCP'}`,
+    name: port.name ?? '',
   }))
 }
 

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sends the API requests of `move`. Every write to an existing reservation has a resourceVersion precondition. */
+import type { V1EndpointSlice, V1Service } from '@kubernetes/client-node'
 import { hasKubeErrorCode, type KubeApi } from '../../kube/api.ts'
 import { ADDRESS_RESERVATIONS, ENDPOINT_SLICES, SERVICES } from '../../kube/api-resources.ts'
 import { createObject, deleteObject, getObject, listObjects, patchObject } from '../../kube/objects.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import {
   buildRequestObject,
@@ -41,12 +43,12 @@ export class MoveClient {
   }
 
   /** Returns a Service (`namespace/name`), or null if it does not exist. */
-  async readService(key: string): Promise<unknown> {
+  async readService(key: string): Promise<Json<V1Service> | null> {
     const [namespace = '', name = ''] = key.split('/')
     return await getObject(this.#api, SERVICES, { namespace, name })
   }
 
-  async listTargetSlices(): Promise<unknown[]> {
+  async listTargetSlices(): Promise<Json<V1EndpointSlice>[]> {
     const [namespace = '', name = ''] = this.move.to.split('/')
     const labelSelector = `kubernetes.io/service-name=${name}`
     return await listObjects(this.#api, ENDPOINT_SLICES, { namespace, labelSelector })

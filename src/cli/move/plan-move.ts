@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides what `move` has to write, given the two Services and the AddressReservations. */
+import type { V1Service } from '@kubernetes/client-node'
+import type { Json } from '../../lib/kube-json.ts'
 import { isAddressRetentionRecord, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
@@ -14,7 +16,11 @@ import {
 
 /** The objects that a move concerns. `source` and `target` are null if the Service does not exist. */
 export type MoveState = Move &
-  Readonly<{ source: unknown; target: unknown; reservations: readonly StoredReservation[] }>
+  Readonly<{
+    source: Json<V1Service> | null
+    target: Json<V1Service> | null
+    reservations: readonly StoredReservation[]
+  }>
 
 /**
  * How far a requested move has come. The controller writes the two Services one after the other, and `started` is the

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads and writes the annotation of the speaker DaemonSet that records an unfinished revert, so that a rerun resumes. */
+import type { V1DaemonSet } from '@kubernetes/client-node'
+import * as v from 'valibot'
 import type { KubeApi } from '../../kube/api.ts'
 import { DAEMON_SETS } from '../../kube/api-resources.ts'
 import { type ObjectName, patchObject } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
+import type { Json } from '../../lib/kube-json.ts'
+import { tryParseJson } from '../../lib/unstructured.ts'
+import { boundedList, parsedBy, parseOrNull } from '../../model/schema.ts'
 import { isRevertInProgress, REVERT_ANNOTATION } from '../cluster/revert-state.ts'
 
 /** Maximum number of Layer 2 Services that are verified per node. All annotations of an object share 256 KiB. */
@@ -13,34 +17,37 @@ const MAX_RECORDED_NODES = 500
 const NODE_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/
 const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/
 
-/** What a node announced before its speaker was deleted, and so has to announce again. */
-export type NodeBaseline = Readonly<{
-  node: string
-  /** Number of BGP peers that had an established session and routes. */
-  bgpPeers: number
-  /** Keys (`namespace/name`) of the Services that the node announced on Layer 2. */
-  layer2Services: readonly string[]
-}>
+const NodeName = v.pipe(v.string(), v.regex(NODE_NAME))
 
-/** `pending` is the node whose new speaker is not verified yet. `unverifiedNodes` were passed without verification. */
-export type Checkpoint = Readonly<{ pending: NodeBaseline | null; unverifiedNodes: readonly string[] }>
+const NodeBaselineSchema = v.object({
+  node: NodeName,
+  /** Number of BGP peers that had an established session and routes. */
+  bgpPeers: v.pipe(v.number(), v.integer(), v.minValue(0)),
+  /** Keys (`namespace/name`) of the Services that the node announced on Layer 2. */
+  layer2Services: parsedBy((value): readonly string[] | undefined => {
+    const keys: unknown[] = Array.isArray(value) ? value.slice(0, MAX_RECORDED_SERVICES) : []
+    return keys.every(isServiceKey) ? keys : undefined
+  }),
+})
+
+const CheckpointSchema = v.object({
+  /** The node whose new speaker is not verified yet. */
+  pending: v.nullable(NodeBaselineSchema),
+  /** The nodes that were passed without verification. The size limit of annotations bounds their number. */
+  unverifiedNodes: boundedList(NodeName, Infinity),
+})
+
+/** What a node announced before its speaker was deleted, and so has to announce again. */
+export type NodeBaseline = Readonly<v.InferOutput<typeof NodeBaselineSchema>>
+export type Checkpoint = Readonly<v.InferOutput<typeof CheckpointSchema>>
 
 /** Returns the checkpoint of a revert in progress, or null. Throws an OperationalError with code `badCheckpoint`. */
-export function readCheckpoint(daemonSet: unknown): Checkpoint | null {
+export function readCheckpoint(daemonSet: Json<V1DaemonSet>): Checkpoint | null {
   if (!isRevertInProgress(daemonSet)) return null
-  const stored = tryParseJson(getNestedString(daemonSet, 'metadata', 'annotations', REVERT_ANNOTATION))
-  const pending = getNestedField(stored, 'pending')
-  const unverifiedNodes = getNestedList(stored, 'unverifiedNodes').flatMap((name) =>
-    typeof name === 'string' && NODE_NAME.test(name) ? name : [],
-  )
-  if (pending === null) return { pending, unverifiedNodes }
-  const [node, bgpPeers] = [getNestedString(pending, 'node'), getNestedField(pending, 'bgpPeers')]
-  const keys = getNestedList(pending, 'layer2Services').slice(0, MAX_RECORDED_SERVICES)
-  const layer2Services = keys.filter(isServiceKey)
-  const isValid = NODE_NAME.test(node) && layer2Services.length === keys.length
-  if (isValid && typeof bgpPeers === 'number' && Number.isInteger(bgpPeers) && bgpPeers >= 0)
-    return { pending: { node, bgpPeers, layer2Services }, unverifiedNodes }
-  const name = getNestedString(daemonSet, 'metadata', 'name')
+  const stored = tryParseJson(daemonSet.metadata?.annotations?.[REVERT_ANNOTATION] ?? '')
+  const checkpoint = parseOrNull(CheckpointSchema, stored)
+  if (checkpoint) return checkpoint
+  const name = daemonSet.metadata?.name ?? ''
   const message = `the annotation ${REVERT_ANNOTATION} of DaemonSet ${name} is malformed; remove it and run the command again`
   throw new OperationalError({ code: 'badCheckpoint' }, message)
 }

@@ -6,7 +6,6 @@ import { getErrorCode, OperationalError } from '../../lib/errors.ts'
 import { getNestedString, tryParseJson } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { ConnectionOptions } from '../cluster/cluster.ts'
-import { hasOnDeleteStrategy } from '../cluster/revert-state.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { findContainer } from './target.ts'
 
@@ -121,7 +120,7 @@ export class HelmRelease {
     // Some Helm versions report the download of an OCI chart on stdout, before the JSON document.
     const release = tryParseJson(output.slice(Math.max(0, output.search(/^\{/m))))
     const daemonSet = findSpeakerManifest(getNestedString(release, 'manifest'), 'the chart with these values')
-    if (hasOnDeleteStrategy(daemonSet)) return daemonSet
+    if (getNestedString(daemonSet, 'spec', 'updateStrategy', 'type') === 'OnDelete') return daemonSet
     throw createUsageError(
       'the chart ignores speaker.updateStrategy.type, so Helm would replace all speakers without verification. Upgrade ' +
         "the release yourself with the speakers' update strategy OnDelete, and then run this command without a release",

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb revert-to-metallb`, which replaces metallb-ts with MetalLB one node at a time. */
 import { readFile } from 'node:fs/promises'
+import type { V1DaemonSet } from '@kubernetes/client-node'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { Cluster, ConnectionOptions } from '../cluster/cluster.ts'
@@ -58,7 +60,7 @@ type Revert = Readonly<{
   release: HelmRelease | null
   target: RevertTarget
   /** The speaker DaemonSet when the command started. */
-  daemonSet: unknown
+  daemonSet: Json<V1DaemonSet>
   checkpoint: Checkpoint | null
 }>
 
@@ -127,10 +129,10 @@ async function findNamespace(cluster: Cluster): Promise<string> {
   }
 }
 
-function requireOnDeleteStrategy(daemonSet: unknown): void {
+function requireOnDeleteStrategy(daemonSet: Json<V1DaemonSet>): void {
   if (hasOnDeleteStrategy(daemonSet)) return
   throw createUsageError(
-    `DaemonSet ${getNestedString(daemonSet, 'metadata', 'name')} replaces its Pods by itself. Name a Helm release and ` +
+    `DaemonSet ${daemonSet.metadata?.name} replaces its Pods by itself. Name a Helm release and ` +
       "MetalLB's chart, or first apply MetalLB's manifests with updateStrategy.type OnDelete",
   )
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the objects that the preflight and the verification evaluate. Every function throws KubeError. */
+import type { V1DaemonSet, V1Deployment, V1Pod } from '@kubernetes/client-node'
 import { ignoreNotFound, type KubeApi } from '../../kube/api.ts'
 import {
   ADDRESS_RESERVATIONS,
@@ -20,8 +21,9 @@ import {
 } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { asRecord, getNestedField, getNestedList, getNestedString, toStringMap } from '../../lib/unstructured.ts'
+import { asRecord, getNestedString } from '../../lib/unstructured.ts'
 import { parseKubeObject } from '../../manifests/type-meta.ts'
 import { describeChartVip } from '../cluster/control-plane-daemon-set.ts'
 import { findContainer, type RevertTarget } from './target.ts'
@@ -31,7 +33,7 @@ import { isOwnedBy, type Observation, type PodSummary, summarizePod } from './ve
 export type Installation = Readonly<{ api: KubeApi; namespace: string }>
 
 /** Lists objects, or returns none if their CRD is not installed. Without a namespace, it lists all namespaces. */
-export async function listIfServed(api: KubeApi, resource: ApiResource, namespace?: string): Promise<unknown[]> {
+export async function listIfServed<T>(api: KubeApi, resource: ApiResource<T>, namespace?: string): Promise<T[]> {
   return (await ignoreNotFound(listObjects(api, resource, namespace === undefined ? {} : { namespace }))) ?? []
 }
 
@@ -46,7 +48,7 @@ function toKubeObjects({ group, version, kind }: ApiResource, items: readonly un
 /** Reads the input of the preflight. Of the Secrets, it reads only those that BGPPeers name. */
 export async function readPreflightObjects({ api, namespace }: Installation): Promise<readonly KubeObject[]> {
   const lists = await Promise.all([
-    ...[SERVICES, NODES, NAMESPACES, GLOBAL_SERVICES].map(async (resource) =>
+    ...[SERVICES, NODES, NAMESPACES, GLOBAL_SERVICES].map(async (resource: ApiResource) =>
       toKubeObjects(resource, await listIfServed(api, resource)),
     ),
     ...[...CONFIG_RESOURCES, ADDRESS_RESERVATIONS].map(async (resource) =>
@@ -69,7 +71,7 @@ export async function readPreflightObjects({ api, namespace }: Installation): Pr
  * Reads the speaker DaemonSet. Throws an OperationalError with code `noSpeakers` unless there is exactly one, or with
  * code `providesVip` if the revert would remove the API server's VIP.
  */
-export async function readSpeakerDaemonSet({ api, namespace }: Installation): Promise<unknown> {
+export async function readSpeakerDaemonSet({ api, namespace }: Installation): Promise<Json<V1DaemonSet>> {
   const daemonSets = await listObjects(api, DAEMON_SETS, { namespace })
   const vip = describeChartVip(daemonSets)
   if (vip)
@@ -78,13 +80,16 @@ export async function readSpeakerDaemonSet({ api, namespace }: Installation): Pr
       `${vip}. MetalLB has no such feature, so then set controlPlane.enabled=false`,
     )
   const found = daemonSets.filter((daemonSet) => findContainer(daemonSet, 'speaker') !== undefined)
-  if (found.length === 1) return found[0]
+  if (found[0] && found.length === 1) return found[0]
   const message = `expected one speaker DaemonSet in namespace ${namespace}, but found ${found.length}; check --metallb-namespace`
   throw new OperationalError({ code: 'noSpeakers' }, message)
 }
 
 /** Reads the DaemonSet whose Pods run FRR, which is that of the speakers in frr mode. Returns undefined if none does. */
-export async function readFrrDaemonSet({ api, namespace }: Installation, target: RevertTarget): Promise<unknown> {
+export async function readFrrDaemonSet(
+  { api, namespace }: Installation,
+  target: RevertTarget,
+): Promise<Json<V1DaemonSet> | undefined> {
   const daemonSets = await listObjects(api, DAEMON_SETS, { namespace: target.frrK8sNamespace ?? namespace })
   return daemonSets.find(
     (daemonSet) =>
@@ -94,41 +99,41 @@ export async function readFrrDaemonSet({ api, namespace }: Installation, target:
 }
 
 /** Lists the Pods that the selector of a DaemonSet or Deployment matches. */
-async function listSelectedPods(api: KubeApi, workload: unknown): Promise<unknown[]> {
-  const labels = toStringMap(getNestedField(workload, 'spec', 'selector', 'matchLabels'))
+async function listSelectedPods(api: KubeApi, workload: Json<V1DaemonSet | V1Deployment>): Promise<Json<V1Pod>[]> {
+  const labels = workload.spec?.selector?.matchLabels ?? {}
   const labelSelector = Object.entries(labels)
     .map(([key, value]) => `${key}=${value}`)
     .join(',')
-  return await listObjects(api, PODS, { namespace: getNestedString(workload, 'metadata', 'namespace'), labelSelector })
+  return await listObjects(api, PODS, { namespace: workload.metadata?.namespace ?? '', labelSelector })
 }
 
 /** Lists the Pods of a DaemonSet. */
-export async function listDaemonPods(api: KubeApi, daemonSet: unknown): Promise<readonly PodSummary[]> {
+export async function listDaemonPods(api: KubeApi, daemonSet: Json<V1DaemonSet>): Promise<readonly PodSummary[]> {
   // The API server counts the changes of the Pod template here. metadata.generation also counts those of the strategy.
-  const generation = getNestedString(daemonSet, 'metadata', 'annotations', 'deprecated.daemonset.template.generation')
+  const generation = daemonSet.metadata?.annotations?.['deprecated.daemonset.template.generation'] ?? ''
   const pods = await listSelectedPods(api, daemonSet)
   return pods
-    .filter((pod) => isOwnedBy(pod, getNestedString(daemonSet, 'metadata', 'uid')))
-    .map((pod) =>
-      summarizePod(pod, getNestedField(pod, 'metadata', 'labels', 'pod-template-generation') === generation),
-    )
+    .filter((pod) => isOwnedBy(pod, daemonSet.metadata?.uid ?? ''))
+    .map((pod) => summarizePod(pod, pod.metadata?.labels?.['pod-template-generation'] === generation))
     .filter(({ node }) => node !== '')
 }
 
 /** Returns whether a DaemonSet or Deployment has Pods, and all of them are up to date and ready. */
-export function isRolledOut(workload: unknown): boolean {
-  const getCount = (field: string) => Number(getNestedField(workload, 'status', field) ?? 0)
-  const [desired = 0, ...others] = (
-    getNestedField(workload, 'status', 'desiredNumberScheduled') === undefined
-      ? ['replicas', 'updatedReplicas', 'readyReplicas']
-      : ['desiredNumberScheduled', 'updatedNumberScheduled', 'numberReady']
-  ).map(getCount)
-  const isObserved = getCount('observedGeneration') >= Number(getNestedField(workload, 'metadata', 'generation') ?? 0)
+export function isRolledOut({ metadata, status }: Json<V1DaemonSet | V1Deployment>): boolean {
+  if (!status) return false
+  const [desired = 0, ...others] =
+    'desiredNumberScheduled' in status
+      ? [status.desiredNumberScheduled, status.updatedNumberScheduled, status.numberReady]
+      : [status.replicas, status.updatedReplicas, status.readyReplicas]
+  const isObserved = (status.observedGeneration ?? 0) >= (metadata?.generation ?? 0)
   return isObserved && desired > 0 && others.every((count) => count === desired)
 }
 
 /** Reads the Pods and status objects that show whether MetalLB has taken over. */
-export async function observe({ api, namespace }: Installation, speakerDaemonSet: unknown): Promise<Observation> {
+export async function observe(
+  { api, namespace }: Installation,
+  speakerDaemonSet: Json<V1DaemonSet>,
+): Promise<Observation> {
   const [speakers, controllers, configurationStates, layer2Statuses, bgpStatuses] = await Promise.all([
     listDaemonPods(api, speakerDaemonSet),
     listControllerPods({ api, namespace }, speakerDaemonSet),
@@ -140,10 +145,13 @@ export async function observe({ api, namespace }: Installation, speakerDaemonSet
 }
 
 /** Lists the controller Pods once their rollout is complete. Before that, some of them may be ours. */
-async function listControllerPods({ api, namespace }: Installation, speakerDaemonSet: unknown): Promise<PodSummary[]> {
-  const name = getNestedString(speakerDaemonSet, 'metadata', 'name').replace(/speaker$/, 'controller')
+async function listControllerPods(
+  { api, namespace }: Installation,
+  speakerDaemonSet: Json<V1DaemonSet>,
+): Promise<PodSummary[]> {
+  const name = (speakerDaemonSet.metadata?.name ?? '').replace(/speaker$/, 'controller')
   const deployment = await getObject(api, DEPLOYMENTS, { namespace, name })
-  if (!isRolledOut(deployment)) return []
+  if (!deployment || !isRolledOut(deployment)) return []
   const pods = (await listSelectedPods(api, deployment)).map((pod) => summarizePod(pod, true))
   return pods.filter(({ isReady, isTerminating }) => isReady && !isTerminating)
 }
@@ -152,12 +160,8 @@ async function listControllerPods({ api, namespace }: Installation, speakerDaemo
 export async function listHandledServices(api: KubeApi, target: RevertTarget): Promise<ReadonlySet<string>> {
   const handled = (await listObjects(api, SERVICES)).filter(
     (service) =>
-      (getNestedString(service, 'spec', 'loadBalancerClass') || null) === target.loadBalancerClass &&
-      getNestedList(service, 'status', 'loadBalancer', 'ingress').length > 0,
+      (service.spec?.loadBalancerClass || null) === target.loadBalancerClass &&
+      (service.status?.loadBalancer?.ingress ?? []).length > 0,
   )
-  return new Set(handled.map((service) => getNestedField(service, 'metadata')).map(formatKey))
-}
-
-function formatKey(metadata: unknown): string {
-  return `${getNestedString(metadata, 'namespace')}/${getNestedString(metadata, 'name')}`
+  return new Set(handled.map(({ metadata }) => `${metadata?.namespace}/${metadata?.name}`))
 }

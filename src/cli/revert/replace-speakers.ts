@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Replaces the speakers one node at a time, and verifies each node before it touches the next. */
+import type { V1DaemonSet } from '@kubernetes/client-node'
 import { hasKubeErrorCode, ignoreNotFound } from '../../kube/api.ts'
 import { BGP_SESSION_STATES, PODS } from '../../kube/api-resources.ts'
 import { deleteObject } from '../../kube/objects.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import type { CommandContext } from '../command-context.ts'
 import { pollUntil } from '../poll.ts'
@@ -41,7 +43,7 @@ export type SpeakerReplacerOptions = Readonly<{
   context: CommandContext
   installation: Installation
   /** The live speaker DaemonSet, which already has MetalLB's Pod template and the strategy OnDelete. */
-  daemonSet: unknown
+  daemonSet: Json<V1DaemonSet>
   target: RevertTarget
   execInPod: PodExec
   /** Timeout of each wait in milliseconds. */

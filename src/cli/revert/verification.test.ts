@@ -23,12 +23,13 @@ const NEW: PodSummary = {
 }
 const NEIGHBOR = { ...NEW, name: 'neighbor', uid: 'neighbor', node: 'n2', isUpdated: false }
 
+const POD_TYPE = { apiVersion: 'v1', kind: 'Pod' }
 const buildStatus = (uid: string, node: string, serviceName = 'web') => ({
-  metadata: { ownerReferences: [{ uid }] },
+  metadata: { ownerReferences: [{ ...POD_TYPE, name: uid, uid }] },
   status: { node, serviceNamespace: 'default', serviceName, peers: ['a'] },
 })
 const buildState = (name: string, uid: string, status: object) => ({
-  metadata: { name, ownerReferences: [{ uid }] },
+  metadata: { name, ownerReferences: [{ ...POD_TYPE, name: uid, uid }] },
   status,
 })
 

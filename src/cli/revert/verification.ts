@@ -3,13 +3,18 @@
  * Decides from status objects whether MetalLB has taken over. A ready Pod proves nothing: MetalLB's speaker is ready
  * without a valid configuration and without a BGP session. A status object counts only if the new Pod wrote it.
  */
-import { findCondition } from '../../lib/kube-object.ts'
-import { asRecord, getNestedField, getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
+import type { V1Pod } from '@kubernetes/client-node'
+import type { AnyObject, CustomResource, Json } from '../../lib/kube-json.ts'
+import { asRecord, getNestedField, tryParseJson } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
+import type * as crd from '../../model/resources.generated.ts'
 import { isServiceKey, MAX_RECORDED_SERVICES, type NodeBaseline } from './checkpoint.ts'
 import { isAtLeast, type RevertTarget } from './target.ts'
 
 const MAX_ERROR_SUMMARY_LENGTH = 1000
+
+type StatusObject<Status> = CustomResource<object, Status>
+type ServiceStatus = StatusObject<crd.ServiceL2StatusStatus | crd.ServiceBGPStatusStatus>
 
 export type PodSummary = Readonly<{
   name: string
@@ -22,13 +27,13 @@ export type PodSummary = Readonly<{
   isTerminating: boolean
 }>
 
-/** The Pods and the status objects in MetalLB's namespace at one time. Status objects are unvalidated JSON. */
+/** The Pods and the status objects in MetalLB's namespace at one time. */
 export type Observation = Readonly<{
   speakers: readonly PodSummary[]
   controllers: readonly PodSummary[]
-  configurationStates: readonly unknown[]
-  layer2Statuses: readonly unknown[]
-  bgpStatuses: readonly unknown[]
+  configurationStates: readonly StatusObject<crd.ConfigurationStateStatus>[]
+  layer2Statuses: readonly StatusObject<crd.ServiceL2StatusStatus>[]
+  bgpStatuses: readonly StatusObject<crd.ServiceBGPStatusStatus>[]
 }>
 
 /** What FRR reports on a node: the number of peers to which it has sent routes, or why that is unknown. */
@@ -41,38 +46,40 @@ export type NodeVerdict = Readonly<
 type Check = Readonly<{ type: 'waiting' | 'verified' | 'unverified'; text: string }>
 
 /** Summarizes a Pod. `isUpdated` depends on the kind of its workload. */
-export function summarizePod(pod: unknown, isUpdated: boolean): PodSummary {
+export function summarizePod(pod: Json<V1Pod>, isUpdated: boolean): PodSummary {
   return {
-    name: getNestedString(pod, 'metadata', 'name'),
-    uid: getNestedString(pod, 'metadata', 'uid'),
-    node: getNestedString(pod, 'spec', 'nodeName'),
-    createdMs: Date.parse(getNestedString(pod, 'metadata', 'creationTimestamp')),
+    name: pod.metadata?.name ?? '',
+    uid: pod.metadata?.uid ?? '',
+    node: pod.spec?.nodeName ?? '',
+    createdMs: Date.parse(pod.metadata?.creationTimestamp ?? ''),
     isUpdated,
-    isReady: findCondition(pod, 'Ready')['status'] === 'True',
-    isTerminating: getNestedString(pod, 'metadata', 'deletionTimestamp') !== '',
+    isReady: pod.status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True',
+    isTerminating: Boolean(pod.metadata?.deletionTimestamp),
   }
 }
 
 /** Returns whether one of the ownerReferences of an object has this UID. */
-export function isOwnedBy(object: unknown, uid: string): boolean {
-  return getNestedList(object, 'metadata', 'ownerReferences').some((owner) => getNestedField(owner, 'uid') === uid)
+export function isOwnedBy(object: AnyObject, uid: string): boolean {
+  return (object.metadata?.ownerReferences ?? []).some((owner) => owner.uid === uid)
 }
 
-const isOnNode = (object: unknown, node: string): boolean => getNestedString(object, 'status', 'node') === node
-const getServiceKey = (object: unknown): string =>
-  `${getNestedString(object, 'status', 'serviceNamespace')}/${getNestedString(object, 'status', 'serviceName')}`
+const isOnNode = (object: StatusObject<{ node?: string }>, node: string): boolean => object.status?.node === node
+const getServiceKey = (object: ServiceStatus): string =>
+  `${object.status?.serviceNamespace ?? ''}/${object.status?.serviceName ?? ''}`
 
 /** Returns what a node announces according to the status objects of its speaker and our BGPSessionStates. */
-export function buildBaseline(node: string, observation: Observation, sessions: readonly unknown[]): NodeBaseline {
+export function buildBaseline(
+  node: string,
+  observation: Observation,
+  sessions: readonly StatusObject<crd.BGPSessionStateStatus>[],
+): NodeBaseline {
   const { layer2Statuses, bgpStatuses } = observation
   const advertisedTo = new Set(
-    bgpStatuses.filter((item) => isOnNode(item, node)).flatMap((item) => getNestedList(item, 'status', 'peers')),
+    bgpStatuses.filter((item) => isOnNode(item, node)).flatMap((item) => item.status?.peers ?? []),
   )
   const withRoutes = sessions.filter(
     (item) =>
-      isOnNode(item, node) &&
-      getNestedString(item, 'status', 'bgpStatus') === 'Established' &&
-      advertisedTo.has(getNestedString(item, 'status', 'bgpPeer')),
+      isOnNode(item, node) && item.status?.bgpStatus === 'Established' && advertisedTo.has(item.status?.bgpPeer ?? ''),
   )
   // A node that stood in for the previous one may not have deleted its statuses for that node's Services yet.
   const elsewhere = new Set(layer2Statuses.filter((item) => !isOnNode(item, node)).map(getServiceKey))
@@ -94,14 +101,13 @@ function findConfigurationStatus(
   { configurationStates }: Observation,
   name: string,
   pods: readonly PodSummary[],
-): unknown {
-  const state = configurationStates.find((item) => getNestedString(item, 'metadata', 'name') === name)
+): crd.ConfigurationStateStatus | undefined {
+  const state = configurationStates.find((item) => item.metadata?.name === name)
+  if (!state) return undefined
   // MetalLB 0.15.3 sets no owner, and a new Pod may update the object of its predecessor before that is collected.
-  const changesMs = getNestedList(state, 'status', 'conditions').map((condition) =>
-    Date.parse(getNestedString(condition, 'lastTransitionTime')),
-  )
+  const changesMs = (state.status?.conditions ?? []).map((condition) => Date.parse(condition.lastTransitionTime))
   const isFresh = pods.some(({ uid, createdMs }) => isOwnedBy(state, uid) || changesMs.some((ms) => ms > createdMs))
-  return isFresh ? getNestedField(state, 'status') : undefined
+  return isFresh ? state.status : undefined
 }
 
 /** Returns MetalLB's reason if its controller or one of its speakers reports the configuration as invalid. */
@@ -113,8 +119,8 @@ export function findInvalidConfiguration(observation: Observation): string | nul
   for (const { name, pods } of reporters) {
     const updated = pods.filter(({ isUpdated }) => isUpdated)
     const status = findConfigurationStatus(observation, name, updated)
-    if (getNestedString(status, 'result') === 'Invalid')
-      return `ConfigurationState ${name}: ${getNestedString(status, 'errorSummary').slice(0, MAX_ERROR_SUMMARY_LENGTH)}`
+    if (status?.result === 'Invalid')
+      return `ConfigurationState ${name}: ${(status?.errorSummary ?? '').slice(0, MAX_ERROR_SUMMARY_LENGTH)}`
   }
   return null
 }
@@ -152,8 +158,8 @@ export function evaluateNode(
   return { type: 'done', verified: select('verified'), unverified: select('unverified') }
 }
 
-function checkConfiguration(status: unknown, target: RevertTarget): Check | null {
-  if (getNestedString(status, 'result') === 'Valid') return { type: 'verified', text: 'the configuration is valid' }
+function checkConfiguration(status: crd.ConfigurationStateStatus | undefined, target: RevertTarget): Check | null {
+  if (status?.result === 'Valid') return { type: 'verified', text: 'the configuration is valid' }
   // MetalLB 0.15.3 does not create the object again after that of our Pod has been collected. Older versions have none.
   if (!isAtLeast(target, '0.16.0')) return null
   return { type: 'waiting', text: 'MetalLB has not reported a valid configuration in its ConfigurationState' }
@@ -173,8 +179,7 @@ function checkLayer2(
   if (!reportsLayer2(target))
     return { type: 'unverified', text: `Layer 2 announcements, which MetalLB ${target.version} does not report` }
   const live = new Set(speakers.flatMap(({ uid, isTerminating }) => (isTerminating ? [] : uid)))
-  const isLive = (item: unknown) =>
-    getNestedList(item, 'metadata', 'ownerReferences').some((owner) => live.has(getNestedString(owner, 'uid')))
+  const isLive = (item: AnyObject) => (item.metadata?.ownerReferences ?? []).some((owner) => live.has(owner.uid))
   const announced = new Set(layer2Statuses.filter(isLive).map(getServiceKey))
   const missing = layer2Services.filter((key) => !announced.has(key))
   if (missing.length > 0)

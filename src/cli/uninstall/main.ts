@@ -150,7 +150,8 @@ async function cleanService(api: KubeApi, planned: ServiceCleanup, hasReplacedMe
       return
     } catch (error) {
       if (!hasKubeErrorCode(error, 'conflict') || attempt === MAX_SERVICE_WRITE_ATTEMPTS) throw error
-      cleanup = planServiceCleanup(await getObject(api, SERVICES, { namespace, name }), hasReplacedMetallb)
+      const service = await getObject(api, SERVICES, { namespace, name })
+      cleanup = service && planServiceCleanup(service, hasReplacedMetallb)
     }
   }
 }

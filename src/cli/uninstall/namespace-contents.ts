@@ -8,7 +8,7 @@ import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from 
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
 import { type ApiResource, defineResource } from '../../kube/api-resources.ts'
 import { discoverGroups, discoverResources, listObjects } from '../../kube/objects.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { AnyObject } from '../../lib/kube-json.ts'
 import { BGP_PASSWORDS_SECRET_NAME } from '../../model/bgp-passwords-secret.ts'
 import { APPROVED_ADDRESSES_CONFIG_MAP } from '../../model/other-class-address-allowlist.ts'
 import { hasOurLabels } from '../cluster/discovery.ts'
@@ -36,9 +36,9 @@ const RUNTIME_OBJECTS: Readonly<Record<string, readonly string[]>> = {
 const AUTOMATIC_OBJECTS: ReadonlySet<string> = new Set(['ServiceAccount default', 'ConfigMap kube-root-ca.crt'])
 
 /** Returns the reference with which a listed object is deleted. */
-export function toDeletion(resource: ApiResource, object: unknown): Deletion {
-  const read = (field: string) => getNestedString(object, 'metadata', field)
-  return { resource, namespace: read('namespace'), name: read('name'), uid: read('uid') }
+export function toDeletion(resource: ApiResource, object: AnyObject): Deletion {
+  const { namespace = '', name = '', uid = '' } = object.metadata ?? {}
+  return { resource, namespace, name, uid }
 }
 
 /** Lists every kind of object in a namespace, except the kinds of `deletedCrds` (by CRD name). Throws KubeError. */
@@ -66,7 +66,7 @@ export async function readNamespaceContents(
       ({ plural, group }) => plural !== 'events' && !skipped.has(`${plural}.${group}`),
     )
     for (const { plural, group } of resources) skipped.add(`${plural}.${group}`)
-    const list = async (resource: ApiResource) => {
+    const list = async (resource: ApiResource<AnyObject>) => {
       const objects = await tolerate(resource.plural, listObjects(api, resource, { namespace }))
       return objects.map((object) => ({ resource, object }))
     }
@@ -86,27 +86,27 @@ async function listApiVersions(api: KubeApi): Promise<readonly string[]> {
 }
 
 /** Returns the namespaced resources of an API version that store objects, which excludes reviews and metrics. */
-async function listStoredResources(api: KubeApi, apiVersion: string): Promise<readonly ApiResource[]> {
+async function listStoredResources(api: KubeApi, apiVersion: string): Promise<readonly ApiResource<AnyObject>[]> {
   return (await discoverResources(api, apiVersion))
     .filter(({ namespaced, verbs }) => namespaced && verbs?.includes('list') && verbs.includes('delete'))
     .map(({ name, kind }) => defineResource(apiVersion, name, kind))
 }
 
-function isOurs({ resource: { kind }, name }: Deletion, object: unknown): boolean {
+function isOurs({ resource: { kind }, name }: Deletion, object: AnyObject): boolean {
   if (hasOurLabels(object) || RUNTIME_OBJECTS[kind]?.includes(name)) return true
   if (kind !== 'Secret') return false
   // The memberlist Secret has a configurable name, and `fleet join` stores credentials of other clusters.
-  const managers = getNestedList(object, 'metadata', 'managedFields').map((entry) => getNestedString(entry, 'manager'))
+  const managers = (object.metadata?.managedFields ?? []).map((entry) => entry.manager)
   const labels = [KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL]
   return (
     (managers.length > 0 && managers.every((manager) => manager === 'metallb-controller')) ||
-    labels.some((key) => getNestedField(object, 'metadata', 'labels', key) !== undefined)
+    labels.some((key) => object.metadata?.labels?.[key] !== undefined)
   )
 }
 
 /** An object with an owner in the namespace is either being garbage-collected, or its owner is listed as well. */
-function isDisposable({ resource, name }: Deletion, object: unknown): boolean {
-  const owners = getNestedList(object, 'metadata', 'ownerReferences').map((owner) => getNestedString(owner, 'kind'))
+function isDisposable({ resource, name }: Deletion, object: AnyObject): boolean {
+  const owners = (object.metadata?.ownerReferences ?? []).map((owner) => owner.kind)
   const hasLocalOwner = owners.some((kind) =>
     ['Deployment', 'ReplicaSet', 'DaemonSet', 'Pod', 'Service'].includes(kind),
   )

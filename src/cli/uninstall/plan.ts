@@ -21,6 +21,7 @@ import {
   SERVICES,
 } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
+import type { AnyObject } from '../../lib/kube-json.ts'
 import { ACKNOWLEDGED_WARNINGS_ANNOTATION, isAddressRetentionRecord } from '../../lib/kube-object.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
@@ -61,21 +62,25 @@ const SHARED_RESOURCES = [
 const USER_RESOURCES = [...CONFIG_RESOURCES, ADDRESS_RESERVATIONS, GLOBAL_SERVICES]
 
 /** The cluster-scoped kinds of the chart. They remain if somebody deleted the namespace instead of the release. */
-const CLUSTER_RESOURCES: readonly ApiResource[] = [
-  defineResource(
+const CLUSTER_RESOURCES: readonly ApiResource<AnyObject>[] = [
+  defineResource<AnyObject>(
     'admissionregistration.k8s.io/v1',
     'validatingwebhookconfigurations',
     'ValidatingWebhookConfiguration',
   ),
-  defineResource(
+  defineResource<AnyObject>(
     'admissionregistration.k8s.io/v1',
     'validatingadmissionpolicybindings',
     'ValidatingAdmissionPolicyBinding',
   ),
-  defineResource('admissionregistration.k8s.io/v1', 'validatingadmissionpolicies', 'ValidatingAdmissionPolicy'),
-  defineResource('rbac.authorization.k8s.io/v1', 'clusterrolebindings', 'ClusterRoleBinding'),
-  defineResource('rbac.authorization.k8s.io/v1', 'clusterroles', 'ClusterRole'),
-  defineResource('security.openshift.io/v1', 'securitycontextconstraints', 'SecurityContextConstraints'),
+  defineResource<AnyObject>(
+    'admissionregistration.k8s.io/v1',
+    'validatingadmissionpolicies',
+    'ValidatingAdmissionPolicy',
+  ),
+  defineResource<AnyObject>('rbac.authorization.k8s.io/v1', 'clusterrolebindings', 'ClusterRoleBinding'),
+  defineResource<AnyObject>('rbac.authorization.k8s.io/v1', 'clusterroles', 'ClusterRole'),
+  defineResource<AnyObject>('security.openshift.io/v1', 'securitycontextconstraints', 'SecurityContextConstraints'),
 ].map((resource) => Object.assign(resource, { namespaced: false }))
 
 const getCrdName = ({ plural, group }: ApiResource) => `${plural}.${group}`
@@ -168,8 +173,8 @@ function isMetallbCrd(crd: unknown): boolean {
 
 async function findObjects(
   api: KubeApi,
-  resources: readonly ApiResource[],
-  { keep = () => true, ...filter }: Readonly<{ labelSelector?: string; keep?: (object: unknown) => boolean }> = {},
+  resources: readonly ApiResource<AnyObject>[],
+  { keep = () => true, ...filter }: Readonly<{ labelSelector?: string; keep?: (object: AnyObject) => boolean }> = {},
 ): Promise<readonly Deletion[]> {
   const lists = resources.map(async (resource) => {
     const objects = (await ignoreNotFound(listObjects(api, resource, filter))) ?? []

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Verifies that neither metallb-ts nor MetalLB runs in the cluster. All namespaces count, because they share the CRDs. */
+import type { V1DaemonSet, V1Deployment, V1Pod } from '@kubernetes/client-node'
 import { quoteShellArgument } from '../../diagnostics/suggested-object-edit.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { type ApiResource, DAEMON_SETS, DEPLOYMENTS, PODS } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { AnyObject, Json } from '../../lib/kube-json.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeChartVip } from '../cluster/control-plane-daemon-set.ts'
@@ -18,8 +19,7 @@ import { pollUntil } from '../poll.ts'
 const SELECTORS = ['app=metallb', 'app.kubernetes.io/name=metallb', 'helm.sh/chart']
 const POLL_INTERVAL_MS = 1000
 
-const read = (object: unknown, ...path: readonly string[]) => getNestedString(object, 'metadata', ...path)
-const formatName = (object: unknown) => `${read(object, 'namespace')}/${read(object, 'name')}`
+const formatName = ({ metadata }: AnyObject) => `${metadata?.namespace ?? ''}/${metadata?.name ?? ''}`
 
 /**
  * Waits until the Pods of an uninstalled release have ended. Throws an OperationalError with code `stillRunning` if a
@@ -47,21 +47,22 @@ export async function requireDaemonsStopped(
 }
 
 async function requireNoWorkloads(api: KubeApi, namespace: string): Promise<void> {
-  const lists = await Promise.all([DEPLOYMENTS, DAEMON_SETS].map((resource) => listLabeled(api, resource, SELECTORS)))
-  const workloads = lists.flat().filter((one) => isMetallbWorkload(one) && read(one, 'deletionTimestamp') === '')
+  const lists = await Promise.all([listLabeled(api, DEPLOYMENTS, SELECTORS), listLabeled(api, DAEMON_SETS, SELECTORS)])
+  const workloads = lists.flat().filter((one) => isMetallbWorkload(one) && !one.metadata?.deletionTimestamp)
   const foreign = workloads.find((one) => !hasOurLabels(one))
   if (foreign !== undefined)
     throw refuse(
       `${formatName(foreign)} belongs to MetalLB itself, which needs the CRDs and the addresses of the Services`,
     )
-  if (workloads.length === 0) return
+  const [first] = workloads
+  if (!first) return
   // Tenants can imitate our labels and Helm's annotations, so only our namespace may suggest a command.
-  const ours = workloads.find((one) => read(one, 'namespace') === namespace)
+  const ours = workloads.find((one) => one.metadata?.namespace === namespace)
   if (ours === undefined)
     throw refuse(
-      `${formatName(workloads[0])} has the labels of metallb-ts, but is not in the namespace ${namespace}. If it is an installation, name its namespace with --metallb-namespace. Otherwise remove its labels`,
+      `${formatName(first)} has the labels of metallb-ts, but is not in the namespace ${namespace}. If it is an installation, name its namespace with --metallb-namespace. Otherwise remove its labels`,
     )
-  const release = read(ours, 'annotations', 'meta.helm.sh/release-name')
+  const release = ours.metadata?.annotations?.['meta.helm.sh/release-name'] ?? ''
   const advice =
     release === ''
       ? 'First delete the manifests that you applied'
@@ -70,23 +71,27 @@ async function requireNoWorkloads(api: KubeApi, namespace: string): Promise<void
   throw refuse(`metallb-ts is still installed (${formatName(ours)}). ${advice}${vip ? `. Warning: ${vip}` : ''}`)
 }
 
-async function listLabeled(api: KubeApi, resource: ApiResource, selectors: readonly string[]): Promise<unknown[]> {
+async function listLabeled<T extends AnyObject>(
+  api: KubeApi,
+  resource: ApiResource<T>,
+  selectors: readonly string[],
+): Promise<T[]> {
   const lists = await Promise.all(selectors.map((labelSelector) => listObjects(api, resource, { labelSelector })))
   return [...new Map(lists.flat().map((object) => [formatName(object), object])).values()]
 }
 
-function isMetallbWorkload(workload: unknown): boolean {
-  const names = ['app', 'app.kubernetes.io/name'].map((key) => read(workload, 'labels', key))
-  if (names.includes('metallb') || /^metallb-\d/.test(read(workload, 'labels', 'helm.sh/chart'))) return true
+function isMetallbWorkload(workload: Json<V1DaemonSet | V1Deployment>): boolean {
+  const names = ['app', 'app.kubernetes.io/name'].map((key) => workload.metadata?.labels?.[key])
+  if (names.includes('metallb') || /^metallb-\d/.test(workload.metadata?.labels?.['helm.sh/chart'] ?? '')) return true
   // The alias of a subchart replaces the chart's name in all labels.
-  const containers = getNestedList(workload, 'spec', 'template', 'spec', 'containers')
-  return containers.some((container) => /metallb[/-](?:controller|speaker)\b/.test(getNestedString(container, 'image')))
+  const containers = workload.spec?.template?.spec?.containers ?? []
+  return containers.some((container) => /metallb[/-](?:controller|speaker)\b/.test(container.image ?? ''))
 }
 
 /** The Pod of `helm test` is no daemon, and Helm does not delete it. */
-function isDaemonPod(pod: unknown): boolean {
-  const hasEnded = ['Succeeded', 'Failed'].includes(getNestedString(pod, 'status', 'phase'))
-  return !hasEnded && read(pod, 'labels', 'component') !== 'test'
+function isDaemonPod(pod: Json<V1Pod>): boolean {
+  const hasEnded = ['Succeeded', 'Failed'].includes(pod.status?.phase ?? '')
+  return !hasEnded && pod.metadata?.labels?.['component'] !== 'test'
 }
 
 function refuse(reason: string): OperationalError<{ code: 'stillRunning' }> {

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides what to remove from a Service, without touching what another load balancer has written. */
+import type { V1Service } from '@kubernetes/client-node'
 import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../ipam/converge-service.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
-import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { Json } from '../../lib/kube-json.ts'
+import { getNestedField } from '../../lib/unstructured.ts'
 import { FLEET_ANNOTATIONS } from '../../model/fleet-annotations.ts'
 
 /** `patch` is a merge patch of the status subresource. `addresses` are those that it removes. */
@@ -17,10 +19,10 @@ const POOL_ANNOTATIONS = [ALLOCATED_FROM_POOL_ANNOTATION, 'metallb.universe.tf/i
  * Returns the cleanup of a Service, or null if it has no trace of metallb-ts. `hasReplacedMetallb` says whether the
  * addresses that MetalLB once wrote count as ours.
  */
-export function planServiceCleanup(service: unknown, hasReplacedMetallb: boolean): ServiceCleanup | null {
-  const annotations = asRecord(getNestedField(service, 'metadata', 'annotations'))
-  const conditions = getNestedList(service, 'status', 'conditions')
-  const others = conditions.filter((condition) => !CONDITIONS.has(getNestedString(condition, 'type')))
+export function planServiceCleanup(service: Json<V1Service>, hasReplacedMetallb: boolean): ServiceCleanup | null {
+  const { namespace = '', name = '', resourceVersion = '', annotations = {} } = service.metadata ?? {}
+  const conditions = service.status?.conditions ?? []
+  const others = conditions.filter((condition) => !CONDITIONS.has(condition.type))
   const writers = listAddressWriters(service)
   const hasPool = POOL_ANNOTATIONS.some((key) => key in annotations)
   const isOurWriter = (manager: string) =>
@@ -29,19 +31,18 @@ export function planServiceCleanup(service: unknown, hasReplacedMetallb: boolean
   const ownsAddresses =
     writers.every(isOurWriter) &&
     (writers.includes(OUR_MANAGER) || (hasPool && (writers.length > 0 || hasReplacedMetallb)))
-  const ingress = ownsAddresses ? getNestedList(service, 'status', 'loadBalancer', 'ingress') : []
+  const ingress = ownsAddresses ? (service.status?.loadBalancer?.ingress ?? []) : []
   const removed = [...FLEET_ANNOTATIONS, ...(ownsAddresses || hasReplacedMetallb ? POOL_ANNOTATIONS : [])].filter(
     (key) => key in annotations,
   )
   if (ingress.length === 0 && removed.length === 0 && others.length === conditions.length) return null
-  const read = (field: string) => getNestedString(service, 'metadata', field)
   return {
-    namespace: read('namespace'),
-    name: read('name'),
-    addresses: ingress.map((entry) => getNestedString(entry, 'ip')),
+    namespace,
+    name,
+    addresses: ingress.map((entry) => entry.ip ?? ''),
     patch: {
       metadata: {
-        resourceVersion: read('resourceVersion'),
+        resourceVersion,
         ...(removed.length > 0 && { annotations: Object.fromEntries(removed.map((key) => [key, null])) }),
       },
       status: {
@@ -52,8 +53,8 @@ export function planServiceCleanup(service: unknown, hasReplacedMetallb: boolean
   }
 }
 
-function listAddressWriters(service: unknown): readonly string[] {
-  return getNestedList(service, 'metadata', 'managedFields')
-    .filter((entry) => getNestedField(entry, 'fieldsV1', 'f:status', 'f:loadBalancer', 'f:ingress') !== undefined)
-    .map((entry) => getNestedString(entry, 'manager'))
+function listAddressWriters(service: Json<V1Service>): readonly string[] {
+  return (service.metadata?.managedFields ?? [])
+    .filter((entry) => getNestedField(entry.fieldsV1, 'f:status', 'f:loadBalancer', 'f:ingress') !== undefined)
+    .map((entry) => entry.manager ?? '')
 }
