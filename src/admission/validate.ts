@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { isDeepStrictEqual } from 'node:util'
+import type { V1Pod } from '@kubernetes/client-node'
 import { listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
 import type { AdmissionDecision, AdmissionDenial, AdmissionRequest } from '../kube/admission-review.ts'
 import { type KubeApi, KubeError } from '../kube/api.ts'
@@ -10,6 +11,7 @@ import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { formatProblem } from '../lib/config-problem.ts'
 import type { ScheduleTaskFn } from '../lib/fair-scheduler.ts'
+import type { Json } from '../lib/kube-json.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject, REPLACED_OBJECTS_ANNOTATION } from '../lib/kube-object.ts'
 import { validateAgainstCrdSchema } from '../manifests/validate-against-crd.ts'
 import { type LoadConfigOptions, loadConfig } from '../model/load-config.ts'
@@ -86,7 +88,9 @@ async function validateWithLiveObjects(
   )
   const existing = lists.flat()
   const isPaired = await compute(() => replacesOrIsReplaced(object, existing))
-  const metallbNodes = isPaired ? listUpstreamSpeakerNodes(await listFromApiServer(reader, PODS, namespace)) : []
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- a trimmed Pod has a subset of a Pod's fields
+  const pods = isPaired ? ((await listFromApiServer(reader, PODS, namespace)) as Json<V1Pod>[]) : []
+  const metallbNodes = listUpstreamSpeakerNodes(pods)
   const scope = { namespace, admission: { name: object.metadata.name, metallbNodes } }
   const result = await compute(() => validateWithExistingObjects(object, existing, scope))
   if (result.missing.length > 0 && result.errors.length === 0) {

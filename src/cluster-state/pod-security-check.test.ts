@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { CoreV1Event } from '@kubernetes/client-node'
 import { systemClock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
+import type { Json } from '../lib/kube-json.ts'
 import { createLog } from '../lib/log.ts'
 import { findSpeakerCreationFailure, PodSecurityCheck } from './pod-security-check.ts'
 
@@ -38,7 +41,8 @@ const CASES: readonly Readonly<{ name: string; events: readonly unknown[]; messa
 ]
 for (const { name, events, message } of CASES) {
   test(`findSpeakerCreationFailure uses Events to explain why speaker Pods cannot be created: ${name}`, () => {
-    const found = findSpeakerCreationFailure(events, 'here')
+    // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- one case is malformed on purpose
+    const found = findSpeakerCreationFailure(events as readonly Json<CoreV1Event>[], 'here')
     if (message === null) assert.equal(found, null)
     else assert.match(found?.message ?? '', message)
   })

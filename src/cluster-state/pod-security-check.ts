@@ -5,6 +5,7 @@
  * easy to miss.
  */
 
+import type { CoreV1Event } from '@kubernetes/client-node'
 import { SPEAKER_POD_LABEL_SELECTORS } from '../daemon/speaker-pods.ts'
 import { formatRemediation, type Remediation } from '../diagnostics/finding.ts'
 import type { KubeApi } from '../kube/api.ts'
@@ -12,9 +13,9 @@ import { type ApiResource, EVENTS, PODS } from '../kube/api-resources.ts'
 import { listPage } from '../kube/objects.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
+import type { Json } from '../lib/kube-json.ts'
 import type { EventWrite } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import { getNestedString } from '../lib/unstructured.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 
 /** Time for which the result is cached, because thousands of Services can become unannounced at once. */
@@ -106,16 +107,13 @@ export class PodSecurityCheck {
  * or null if no event concerns a speaker. `hasSpeakers` means that speakers run which were created before the failure.
  */
 export function findSpeakerCreationFailure(
-  events: readonly unknown[],
+  events: readonly Json<CoreV1Event>[],
   namespace: string,
   hasSpeakers = false,
 ): PodCreationFailure | null {
-  const event = events.findLast((one) => getNestedString(one, 'involvedObject', 'name').endsWith('speaker'))
+  const event = events.findLast((one) => one?.involvedObject?.name?.endsWith('speaker'))
   if (event === undefined) return null
-  const [eventMessage, daemonSet] = [
-    getNestedString(event, 'message'),
-    getNestedString(event, 'involvedObject', 'name'),
-  ]
+  const [eventMessage, daemonSet] = [event.message ?? '', event.involvedObject?.name ?? '']
   const isPodSecurity = eventMessage.includes('PodSecurity')
   const effect = hasSpeakers ? 'some nodes have none' : 'no address is announced'
   const remediation = {
@@ -130,6 +128,6 @@ export function findSpeakerCreationFailure(
     message,
     ...(isPodSecurity && { remediation }),
     daemonSet,
-    uid: getNestedString(event, 'involvedObject', 'uid'),
+    uid: event.involvedObject?.uid ?? '',
   }
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the nodes that run a speaker, and the network interface problems that each speaker reports. */
 
+import type { V1Pod } from '@kubernetes/client-node'
 import { isSpeakerContainerRunning, isSpeakerPod, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
 import { type ComponentPod, parseComponentPod } from '../diagnostics/rollout.ts'
 import {
@@ -12,8 +13,9 @@ import type { KubeApi } from '../kube/api.ts'
 import { type ApiResource, CONFIGURATION_STATES, PODS } from '../kube/api-resources.ts'
 import { listAllObjects } from '../kube/list.ts'
 import type { Clock } from '../lib/clock.ts'
+import type { CustomResource, Json } from '../lib/kube-json.ts'
 import { TimeSlicer } from '../lib/time-slicer.ts'
-import { getNestedList, getNestedString } from '../lib/unstructured.ts'
+import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
 
 /** Time for which the speaker list is cached, because thousands of Services can become unannounced at once. */
 const CACHE_TTL_MS = 10_000
@@ -115,7 +117,7 @@ export class SpeakerInventory {
   }
 
   /** Lists a resource in MetalLB's namespace without retaining the objects. */
-  async #forEachObject(resource: ApiResource, read: (object: unknown) => void): Promise<void> {
+  async #forEachObject<T>(resource: ApiResource<T>, read: (object: T) => void): Promise<void> {
     const { api, namespace } = this.#options
     await listAllObjects({
       api,
@@ -139,18 +141,18 @@ export class SpeakerInventoryBuilder {
   readonly #links = new Map<string, SpeakerInterfaceProblems | null>()
   readonly #pods: ComponentPod[] = []
 
-  addPod(pod: unknown): void {
+  addPod(pod: Json<V1Pod>): void {
     const componentPod = parseComponentPod(pod)
     if (componentPod) this.#pods.push(componentPod)
-    const node = isSpeakerPod(pod) ? getNestedString(pod, 'spec', 'nodeName') : ''
+    const node = isSpeakerPod(pod) ? (pod.spec?.nodeName ?? '') : ''
     if (node === '') return
     const state = getPodState(pod)
     if (state === RUNNING) this.#running.set(node, parseSpeakerFlags(pod))
     else this.#notRunning.set(node, state)
   }
 
-  addConfigurationState(state: unknown): void {
-    this.#links.set(getNestedString(state, 'metadata', 'name'), parseLinkFindings(state))
+  addConfigurationState(state: CustomResource<object, ConfigurationStateStatus>): void {
+    this.#links.set(state.metadata?.name ?? '', parseLinkFindings(state))
   }
 
   build(): Inventory {
@@ -168,11 +170,11 @@ export class SpeakerInventoryBuilder {
   }
 }
 
-function parseLinkFindings(state: unknown): SpeakerInterfaceProblems | null {
-  const conditions = getNestedList(state, 'status', 'conditions')
+function parseLinkFindings(state: CustomResource<object, ConfigurationStateStatus>): SpeakerInterfaceProblems | null {
+  const conditions = state.status?.conditions ?? []
   const found = LINK_CODES.flatMap((code) => {
-    const condition = conditions.find((one) => getNestedString(one, 'type') === `${CONDITION_TYPE_PREFIX}${code}`)
-    return condition ? [[code, getNestedString(condition, 'message').slice(0, MAX_FINDING_CHARS)] as const] : []
+    const condition = conditions.find((one) => one.type === `${CONDITION_TYPE_PREFIX}${code}`)
+    return condition ? [[code, (condition.message ?? '').slice(0, MAX_FINDING_CHARS)] as const] : []
   })
   return found.length === 0 ? null : Object.fromEntries(found)
 }
@@ -181,23 +183,17 @@ function parseLinkFindings(state: unknown): SpeakerInterfaceProblems | null {
  * Returns the state of a speaker Pod as one word, as kubectl shows it. The word is validated, because a compromised
  * node can write any text there.
  */
-function getPodState(pod: unknown): string {
+function getPodState(pod: Json<V1Pod>): string {
   if (isSpeakerContainerRunning(pod)) return RUNNING
-  const container = getNestedList(pod, 'status', 'containerStatuses').find(
-    (one) => getNestedString(one, 'name') === SPEAKER,
-  )
-  const phase = getNestedString(pod, 'status', 'phase')
-  const candidates = [
-    getNestedString(container, 'state', 'waiting', 'reason'),
-    getNestedString(container, 'state', 'terminated', 'reason'),
-    phase,
-  ]
+  const container = pod.status?.containerStatuses?.find((one) => one.name === SPEAKER)
+  const phase = pod.status?.phase ?? ''
+  const candidates = [container?.state?.waiting?.reason ?? '', container?.state?.terminated?.reason ?? '', phase]
   return candidates.find((candidate) => candidate !== RUNNING && /^[A-Za-z]{1,40}$/.test(candidate)) ?? 'Pending'
 }
 
-function parseSpeakerFlags(pod: unknown): SpeakerFlags {
-  const speaker = getNestedList(pod, 'spec', 'containers').find((one) => getNestedString(one, 'name') === SPEAKER)
-  const args = getNestedList(speaker, 'args').map(String)
+function parseSpeakerFlags(pod: Json<V1Pod>): SpeakerFlags {
+  const speaker = pod.spec?.containers?.find((one) => one.name === SPEAKER)
+  const args = speaker?.args ?? []
   const isOn = (flag: string) => args.includes(flag) || args.includes(`${flag}=true`)
   const delaysFailback = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
   const isLegacy = listUpstreamSpeakerNodes([pod]).length > 0

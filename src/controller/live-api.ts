@@ -5,6 +5,7 @@
  * of several speakers.
  */
 import type { IncomingMessage } from 'node:http'
+import type { V1Pod } from '@kubernetes/client-node'
 import { getLeaderPodName } from '../daemon/self-pod.ts'
 import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../daemon/speaker-pods.ts'
 import { TrafficRateSum } from '../diagnostics/traffic-rates.ts'
@@ -12,7 +13,8 @@ import type { KubeApi } from '../kube/api.ts'
 import { PODS } from '../kube/api-resources.ts'
 import { getObject, listPage } from '../kube/objects.ts'
 import { getErrorMessage } from '../lib/errors.ts'
-import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../lib/unstructured.ts'
+import type { Json } from '../lib/kube-json.ts'
+import { tryParseJson } from '../lib/unstructured.ts'
 import { parseIp } from '../net/ip.ts'
 import { type AdminApiHandlers, CLUSTER_ADMIN_ENDPOINTS, serveAdminEndpoint } from '../server/admin-endpoints.ts'
 import { fetchText } from '../server/http-client.ts'
@@ -118,15 +120,15 @@ function buildRelayResponse(target: string, result: RelayResult): HttpResponse {
   return buildTextResponse(RELAY_FAILED_STATUS, `${target} ${result.reason}`)
 }
 
-async function findSpeakerPod({ api, namespace }: ControllerLiveApiOptions, node: string): Promise<unknown> {
+async function findSpeakerPod({ api, namespace }: ControllerLiveApiOptions, node: string): Promise<Json<V1Pod> | null> {
   const query = { labelSelector: OWN_SPEAKER_LABEL_SELECTOR, fieldSelector: `spec.nodeName=${node}` }
   const { items } = await listPage(api, PODS, { namespace, query })
   return items.find((pod) => isDaemonSetPod(pod) && isSpeakerContainerRunning(pod)) ?? null
 }
 
 /** Sends a request to the HTTPS port of a Pod. Does not throw. */
-async function relayToPod(pod: unknown, { url, token, timeoutMs }: RelayRequest): Promise<RelayResult> {
-  const [host, port] = [getNestedString(pod, 'status', 'podIP'), findHttpsPort(pod)]
+async function relayToPod(pod: Json<V1Pod> | null, { url, token, timeoutMs }: RelayRequest): Promise<RelayResult> {
+  const [host, port] = [pod?.status?.podIP ?? '', findHttpsPort(pod)]
   if (!parseIp(host)) return fail('has no running Pod')
   if (port === null) return fail(`has no port ${LIVE_PORT_NAME}: set prometheus.secondaryMetricsPort in the chart`)
   const headers = { [TOKEN_HEADER]: token, [RELAYED_HEADER]: 'true' }
@@ -146,11 +148,7 @@ function fail(reason: string): RelayResult {
   return { ok: false, reason }
 }
 
-function findHttpsPort(pod: unknown): number | null {
-  const ports = getNestedList(pod, 'spec', 'containers').flatMap((container) => getNestedList(container, 'ports'))
-  const port = getNestedField(
-    ports.find((item) => getNestedString(item, 'name') === LIVE_PORT_NAME),
-    'containerPort',
-  )
-  return typeof port === 'number' ? port : null
+function findHttpsPort(pod: Json<V1Pod> | null): number | null {
+  const ports = pod?.spec?.containers?.flatMap((container) => container.ports ?? [])
+  return ports?.find(({ name }) => name === LIVE_PORT_NAME)?.containerPort ?? null
 }

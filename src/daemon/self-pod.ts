@@ -5,6 +5,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
+import type { V1Pod } from '@kubernetes/client-node'
 import { type KubeApi, KubeError } from '../kube/api.ts'
 import { PODS } from '../kube/api-resources.ts'
 import type { LeaseCandidate } from '../kube/leader-election-fsm.ts'
@@ -12,8 +13,8 @@ import { getRequiredObject, listPage } from '../kube/objects.ts'
 import { computeRetryDelayMs } from '../kube/retry-backoff.ts'
 import type { OwnerReference } from '../kube/status-writer.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
+import type { Json } from '../lib/kube-json.ts'
 import type { Log } from '../lib/log.ts'
-import { getNestedString } from '../lib/unstructured.ts'
 import { isSpeakerPod } from './speaker-pods.ts'
 
 export type SelfPodOptions = Readonly<{
@@ -86,15 +87,18 @@ export function createOwnPodLookup(options: SelfPodOptions, signal: AbortSignal)
 const POD_NOT_FOUND_MESSAGE =
   'the Pod of this process was not found, so objects written here will not be deleted with it'
 
-function getPod({ api, namespace, podName: name }: SelfPodOptions, signal: AbortSignal): Promise<unknown> {
+function getPod({ api, namespace, podName: name }: SelfPodOptions, signal: AbortSignal): Promise<Json<V1Pod>> {
   return getRequiredObject(api, PODS, { namespace, name, signal })
 }
 
 /**
- * Returns the only matching Pod on the node, or null. Ignores a terminating Pod, which is this Pod's predecessor, and
+ * Returns the only matching Pod on the node, if any. Ignores a terminating Pod, which is this Pod's predecessor, and
  * evicted Pods, which remain for some time.
  */
-async function searchPod({ api, namespace, search }: SelfPodOptions, signal: AbortSignal): Promise<unknown> {
+async function searchPod(
+  { api, namespace, search }: SelfPodOptions,
+  signal: AbortSignal,
+): Promise<Json<V1Pod> | undefined> {
   const labelSelector = search?.labels ?? ''
   const query = { fieldSelector: `spec.nodeName=${search?.node}`, ...(labelSelector !== '' && { labelSelector }) }
   const { items } = await listPage(api, PODS, { namespace, query, signal })
@@ -103,11 +107,11 @@ async function searchPod({ api, namespace, search }: SelfPodOptions, signal: Abo
     const isMatch = labelSelector !== '' || isSpeakerPod(pod)
     return isMatch && !hasEnded && !pod.metadata?.deletionTimestamp
   })
-  return running.length === 1 ? running[0] : null
+  return running.length === 1 ? running[0] : undefined
 }
 
-function toOwnerReference(pod: unknown): OwnerReference | null {
-  const [name, uid] = [getNestedString(pod, 'metadata', 'name'), getNestedString(pod, 'metadata', 'uid')]
+function toOwnerReference(pod: Json<V1Pod> | undefined): OwnerReference | null {
+  const [name, uid] = [pod?.metadata?.name ?? '', pod?.metadata?.uid ?? '']
   return name === '' || uid === '' ? null : { apiVersion: 'v1', kind: 'Pod', name, uid }
 }
 

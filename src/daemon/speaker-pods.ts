@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Identifies speaker Pods by their labels. */
-import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import type { V1Pod } from '@kubernetes/client-node'
+import type { Json } from '../lib/kube-json.ts'
 
 /**
  * Labels that name the component of a Pod. Pods of metallb-ts have both, Pods from MetalLB's manifests have the first,
@@ -13,13 +14,13 @@ const SPEAKER = 'speaker'
 export const SPEAKER_POD_LABEL_SELECTORS: readonly string[] = COMPONENT_LABELS.map((label) => `${label}=${SPEAKER}`)
 
 /** Returns whether a Pod is a speaker of metallb-ts or of upstream MetalLB. */
-export function isSpeakerPod(pod: unknown): boolean {
-  return COMPONENT_LABELS.some((label) => getNestedString(pod, 'metadata', 'labels', label) === SPEAKER)
+export function isSpeakerPod(pod: Json<V1Pod>): boolean {
+  return COMPONENT_LABELS.some((label) => pod.metadata?.labels?.[label] === SPEAKER)
 }
 
 /** Returns whether a Pod of the installation runs metallb-ts, and not upstream MetalLB. */
-export function isMetallbTsPod(pod: unknown): boolean {
-  const [first, second] = COMPONENT_LABELS.map((label) => getNestedString(pod, 'metadata', 'labels', label))
+export function isMetallbTsPod(pod: Json<V1Pod>): boolean {
+  const [first, second] = COMPONENT_LABELS.map((label) => pod.metadata?.labels?.[label] ?? '')
   return first !== '' && first === second
 }
 
@@ -30,34 +31,25 @@ export const OWN_SPEAKER_LABEL_SELECTOR = `component=${SPEAKER}`
  * Returns whether the speaker container of a Pod is running. The Pod's phase does not tell: it stays Pending while a
  * sidecar cannot start, although the speaker announces.
  */
-export function isSpeakerContainerRunning(pod: unknown): boolean {
-  const phase = getNestedString(pod, 'status', 'phase')
-  const container = getNestedList(pod, 'status', 'containerStatuses').find(
-    (one) => getNestedString(one, 'name') === SPEAKER,
-  )
+export function isSpeakerContainerRunning(pod: Json<V1Pod>): boolean {
+  const phase = pod.status?.phase ?? ''
+  const container = pod.status?.containerStatuses?.find((one) => one.name === SPEAKER)
   if (container === undefined) return phase === 'Running'
-  return ['Running', 'Pending'].includes(phase) && getNestedField(container, 'state', 'running') !== undefined
+  return ['Running', 'Pending'].includes(phase) && container.state?.running !== undefined
 }
 
 /** Returns whether a DaemonSet owns the Pod, which is not true of a copy made by `kubectl debug`. */
-export function isDaemonSetPod(pod: unknown): boolean {
-  return getNestedList(pod, 'metadata', 'ownerReferences').some(
-    (owner) => getNestedString(owner, 'kind') === 'DaemonSet',
-  )
+export function isDaemonSetPod(pod: Json<V1Pod>): boolean {
+  return (pod.metadata?.ownerReferences ?? []).some((owner) => owner.kind === 'DaemonSet')
 }
 
 /**
  * Returns the sorted names of the nodes on which one of the given Pods is an upstream MetalLB speaker that has not
  * terminated.
  */
-export function listUpstreamSpeakerNodes(pods: readonly unknown[]): readonly string[] {
+export function listUpstreamSpeakerNodes(pods: readonly Json<V1Pod>[]): readonly string[] {
   const upstreamPods = pods.filter(
-    (pod) =>
-      isSpeakerPod(pod) &&
-      !isMetallbTsPod(pod) &&
-      !['Succeeded', 'Failed'].includes(getNestedString(pod, 'status', 'phase')),
+    (pod) => isSpeakerPod(pod) && !isMetallbTsPod(pod) && !['Succeeded', 'Failed'].includes(pod.status?.phase ?? ''),
   )
-  return [...new Set(upstreamPods.map((pod) => getNestedString(pod, 'spec', 'nodeName')))]
-    .filter((node) => node !== '')
-    .toSorted()
+  return [...new Set(upstreamPods.map((pod) => pod.spec?.nodeName ?? ''))].filter((node) => node !== '').toSorted()
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Diagnoses the backends of a Service: source range restrictions, Pods that are not ready, and closed target ports. */
-import { getNestedField, getNestedList, getNestedString, toStringMap } from '../lib/unstructured.ts'
+import type { V1Pod } from '@kubernetes/client-node'
+import { findPodCondition, isPodReady, type Json } from '../lib/kube-json.ts'
+import { getNestedList } from '../lib/unstructured.ts'
 import type { Labels } from '../model/label-selector.ts'
 import { formatList, quoteUserString, truncateName } from '../model/message-format.ts'
 import type { Node } from '../model/node.ts'
@@ -52,38 +54,23 @@ export type ServiceBackends = Readonly<{
 const MAX_PORTS = 16
 const MAX_REASON_LENGTH = 200
 
-/** Extracts the fields that the checks of a Service's backends need from an unstructured Pod object. */
-export function parsePodSummary(pod: unknown): PodSummary {
-  const findCondition = (type: string) =>
-    getNestedList(pod, 'status', 'conditions').find((item) => getNestedString(item, 'type') === type)
-  const states = ['initContainerStatuses', 'containerStatuses'].flatMap((field) => getNestedList(pod, 'status', field))
-  const containers = ['containers', 'initContainers'].flatMap((field) => getNestedList(pod, 'spec', field))
-  const ports = containers
-    .flatMap((container) => getNestedList(container, 'ports'))
-    .filter((port) => getNestedString(port, 'protocol') === 'TCP')
-  const scheduled = findCondition('PodScheduled')
-  const ready = findCondition('Ready')
-  const isReady =
-    getNestedString(ready, 'status') === 'True' && getNestedString(pod, 'metadata', 'deletionTimestamp') === ''
-  const readySinceMs = Date.parse(getNestedString(ready, 'lastTransitionTime'))
+/** Extracts the fields that the checks of a Service's backends need from a Pod. */
+export function parsePodSummary(pod: Json<V1Pod>): PodSummary {
+  const states = [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])]
+  const containers = [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])]
+  const ports = containers.flatMap((container) => container.ports ?? []).filter(({ protocol }) => protocol === 'TCP')
+  const scheduled = findPodCondition(pod, 'PodScheduled')
+  const isReady = isPodReady(pod) && !pod.metadata?.deletionTimestamp
+  const readySinceMs = Date.parse(findPodCondition(pod, 'Ready')?.lastTransitionTime ?? '')
   return {
-    name: getNestedString(pod, 'metadata', 'name'),
-    address: getNestedString(pod, 'status', 'podIP'),
+    name: pod.metadata?.name ?? '',
+    address: pod.status?.podIP ?? '',
     isReady,
     ...(isReady && readySinceMs > 0 && { readySinceMs }),
-    waitingReason:
-      states.map((item) => /^\w{0,40}/.exec(getNestedString(item, 'state', 'waiting', 'reason'))?.[0]).find(Boolean) ??
-      '',
-    schedulingError:
-      getNestedString(scheduled, 'status') === 'False'
-        ? getNestedString(scheduled, 'message').slice(0, MAX_REASON_LENGTH)
-        : '',
-    nodeSelector: Object.fromEntries(
-      Object.entries(toStringMap(getNestedField(pod, 'spec', 'nodeSelector'))).slice(0, 8),
-    ),
-    ports: ports
-      .slice(0, MAX_PORTS)
-      .map((item) => ({ name: getNestedString(item, 'name'), port: Number(getNestedField(item, 'containerPort')) })),
+    waitingReason: states.map((item) => /^\w{0,40}/.exec(item.state?.waiting?.reason ?? '')?.[0]).find(Boolean) ?? '',
+    schedulingError: scheduled?.status === 'False' ? (scheduled.message ?? '').slice(0, MAX_REASON_LENGTH) : '',
+    nodeSelector: Object.fromEntries(Object.entries(pod.spec?.nodeSelector ?? {}).slice(0, 8)),
+    ports: ports.slice(0, MAX_PORTS).map((item) => ({ name: item.name ?? '', port: item.containerPort })),
   }
 }
 

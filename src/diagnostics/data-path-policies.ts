@@ -3,7 +3,14 @@
  * Recognizes the NetworkPolicies (networking.k8s.io/v1) that reject a data path probe on purpose, because they admit only
  * clients outside the cluster.
  */
-import { getNestedField, getNestedList, getNestedString, toStringMap } from '../lib/unstructured.ts'
+import type {
+  V1IPBlock,
+  V1LabelSelector,
+  V1NetworkPolicy,
+  V1NetworkPolicyPeer,
+  V1NetworkPolicyPort,
+} from '@kubernetes/client-node'
+import type { Json } from '../lib/kube-json.ts'
 import { type LabelRequirement, type Labels, matchesSelector } from '../model/label-selector.ts'
 import type { Ip } from '../net/ip.ts'
 import { isIpInCidrPrefix, parseCidr } from '../net/prefix.ts'
@@ -28,48 +35,51 @@ export type PolicyVerdict =
   | Readonly<{ type: 'noClients' | 'inconclusive' }>
 
 /** Evaluates the NetworkPolicies of a Service's namespace for one probe. */
-export function evaluateNetworkPolicies(policies: readonly unknown[], connection: ProbedConnection): PolicyVerdict {
+export function evaluateNetworkPolicies(
+  policies: readonly Json<V1NetworkPolicy>[],
+  connection: ProbedConnection,
+): PolicyVerdict {
   const { podLabels, targetPort, sources } = connection
   const selections = policies.filter(restrictsIngress).map((policy) => ({
     policy,
-    selection: matchPodSelector(getNestedField(policy, 'spec', 'podSelector'), podLabels),
+    selection: matchPodSelector(policy.spec?.podSelector, podLabels),
   }))
   if (sources.length === 0 || !selections.some(({ selection }) => selection === 'yes')) return { type: 'inconclusive' }
   const rules = selections.flatMap(({ policy, selection }) =>
-    (selection === 'no' ? [] : getNestedList(policy, 'spec', 'ingress'))
-      .filter((rule) => mayAdmitPort(getNestedList(rule, 'ports'), targetPort))
+    (selection === 'no' ? [] : (policy.spec?.ingress ?? []))
+      .filter((rule) => mayAdmitPort(rule.ports ?? [], targetPort))
       .map((rule) => ({
-        name: getNestedString(policy, 'metadata', 'name'),
+        name: policy.metadata?.name ?? '',
         selection,
-        peers: getNestedList(rule, 'from'),
+        peers: rule.from ?? [],
       })),
   )
-  const admitsProbe = (peer: unknown) => sources.some((source) => isInIpBlock(getNestedField(peer, 'ipBlock'), source))
+  const admitsProbe = (peer: Json<V1NetworkPolicyPeer>) => sources.some((source) => isInIpBlock(peer.ipBlock, source))
   if (rules.some(({ peers }) => peers.length === 0 || peers.some(admitsProbe))) return { type: 'inconclusive' }
-  const admitsClients = (peer: unknown) =>
-    parseCidr(getNestedString(peer, 'ipBlock', 'cidr'))?.family === sources[0]?.family
+  const admitsClients = (peer: Json<V1NetworkPolicyPeer>) =>
+    parseCidr(peer.ipBlock?.cidr ?? '')?.family === sources[0]?.family
   const forClients = rules.filter(({ peers }) => peers.some(admitsClients))
   const policy = forClients.find(({ selection }) => selection === 'yes')?.name
   if (policy !== undefined) return { type: 'outsideOnly', policy }
   return { type: forClients.length > 0 ? 'inconclusive' : 'noClients' }
 }
 
-function restrictsIngress(policy: unknown): boolean {
-  const types = getNestedList(policy, 'spec', 'policyTypes')
+function restrictsIngress(policy: Json<V1NetworkPolicy>): boolean {
+  const types = policy.spec?.policyTypes ?? []
   return types.length === 0 || types.includes('Ingress')
 }
 
 /** The result is `maybe` if it depends on labels that are not known. */
-function matchPodSelector(selector: unknown, labels: Labels): 'yes' | 'no' | 'maybe' {
+function matchPodSelector(selector: Json<V1LabelSelector> | undefined, labels: Labels): 'yes' | 'no' | 'maybe' {
   const requirements = [
-    ...Object.entries(toStringMap(getNestedField(selector, 'matchLabels'))).map(
+    ...Object.entries(selector?.matchLabels ?? {}).map(
       ([key, value]): LabelRequirement => ({ key, operator: 'In', values: [value] }),
     ),
-    ...getNestedList(selector, 'matchExpressions').map(
+    ...(selector?.matchExpressions ?? []).map(
       (expression): LabelRequirement => ({
-        key: getNestedString(expression, 'key'),
-        operator: OPERATORS.find((known) => known === getNestedString(expression, 'operator')) ?? 'In',
-        values: getNestedList(expression, 'values').map(String),
+        key: expression.key,
+        operator: OPERATORS.find((known) => known === expression.operator) ?? 'In',
+        values: expression.values ?? [],
       }),
     ),
   ]
@@ -79,21 +89,21 @@ function matchPodSelector(selector: unknown, labels: Labels): 'yes' | 'no' | 'ma
 }
 
 /** A name and a number may be the same port, which only the Pods define. */
-function mayAdmitPort(ports: readonly unknown[], targetPort: number | string): boolean {
-  const matches = (entry: unknown) => {
-    if ((getNestedString(entry, 'protocol') || 'TCP') !== 'TCP') return false
-    const port = getNestedField(entry, 'port')
+function mayAdmitPort(ports: readonly Json<V1NetworkPolicyPort>[], targetPort: number | string): boolean {
+  const matches = (entry: Json<V1NetworkPolicyPort>) => {
+    if ((entry.protocol || 'TCP') !== 'TCP') return false
+    const port = entry.port
     if (typeof port !== 'number' || typeof targetPort !== 'number')
       return typeof port !== typeof targetPort || port === targetPort
-    return targetPort >= port && targetPort <= Number(getNestedField(entry, 'endPort') ?? port)
+    return targetPort >= port && targetPort <= (entry.endPort ?? port)
   }
   return ports.length === 0 || ports.some(matches)
 }
 
-function isInIpBlock(block: unknown, ip: Ip): boolean {
-  const contains = (text: unknown) => {
-    const cidr = typeof text === 'string' ? parseCidr(text) : undefined
+function isInIpBlock(block: Json<V1IPBlock> | undefined, ip: Ip): boolean {
+  const contains = (text: string) => {
+    const cidr = parseCidr(text)
     return cidr !== undefined && isIpInCidrPrefix(cidr, ip)
   }
-  return contains(getNestedField(block, 'cidr')) && !getNestedList(block, 'except').some(contains)
+  return contains(block?.cidr ?? '') && !block?.except?.some(contains)
 }

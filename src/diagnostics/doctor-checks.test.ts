@@ -365,7 +365,9 @@ for (const { containers, expected } of [
   test(`the check of the nftables agents is ${expected} without forwarding, for Pods with ${containers.join(' and ')}`, () => {
     const pod = parseComponentPod({
       metadata: { name: 'speaker-x', labels: { component: 'speaker' } },
-      status: { containerStatuses: containers.map((name) => ({ name })) },
+      status: {
+        containerStatuses: containers.map((name) => ({ name, image: '', imageID: '', ready: true, restartCount: 0 })),
+      },
     })
     const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { rollout: { pods: [pod ?? assert.fail()] } }))
     const getResult = (name: string) => checks.find(({ subject }) => subject === name)?.result

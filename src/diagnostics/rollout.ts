@@ -3,9 +3,16 @@
  * Reads the Pods and workloads of the speakers and controllers, and tells a rollout that makes progress from one that is
  * stuck. The CLI has no memory, so the grace period is computed from the timestamps in these objects.
  */
+
+import type {
+  V1ContainerStateTerminated,
+  V1ContainerStatus,
+  V1DaemonSetStatus,
+  V1DeploymentSpec,
+  V1Pod,
+} from '@kubernetes/client-node'
 import { sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
-import { findCondition } from '../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { findPodCondition, isPodReady, type Json } from '../lib/kube-json.ts'
 import type { Finding } from './finding.ts'
 
 /** Time that a Pod gets for each step of a restart. It is chosen so that a stuck rollout is reported within 30 s. */
@@ -42,6 +49,14 @@ export type RolloutState = Readonly<{
   controllers?: ComponentWorkload | undefined
 }>
 
+type ObjectWithMeta = Json<Pick<V1Pod, 'metadata'>>
+/** The fields that are read of a Deployment or a DaemonSet. */
+export type Workload = ObjectWithMeta &
+  Json<{
+    spec?: Partial<Pick<V1DeploymentSpec, 'replicas' | 'template'>>
+    status?: Partial<Pick<V1DaemonSetStatus, 'conditions' | 'desiredNumberScheduled' | 'observedGeneration'>>
+  }>
+
 /** The reasons for which a container waits during every normal start. */
 const STARTING_REASONS: ReadonlySet<string> = new Set(['', 'ContainerCreating', 'PodInitializing'])
 /** The reasons that a container runtime gives for containers that ended with a reboot of their node. */
@@ -66,57 +81,52 @@ export function buildTransitionNote(message: string, concerns: readonly string[]
 }
 
 /** Parses a Pod of the installation's namespace. Returns null if it has ended, or belongs to none of our daemons. */
-export function parseComponentPod(pod: unknown): ComponentPod | null {
+export function parseComponentPod(pod: Json<V1Pod>): ComponentPod | null {
   const component = getComponent(pod)
-  const deadlineMs = readTimeMs(pod, 'metadata', 'deletionTimestamp')
+  const deadlineMs = parseTimeMs(pod.metadata?.deletionTimestamp)
   const isTerminating = deadlineMs > 0
-  const hasEnded = ['Succeeded', 'Failed'].includes(getNestedString(pod, 'status', 'phase'))
+  const hasEnded = ['Succeeded', 'Failed'].includes(pod.status?.phase ?? '')
   if (!component || (hasEnded && !isTerminating)) return null
-  const containers = ['initContainerStatuses', 'containerStatuses']
-    .flatMap((field) => getNestedList(pod, 'status', field))
-    .slice(0, MAX_CONTAINERS)
-  const deletedMs = deadlineMs - 1000 * Number(getNestedField(pod, 'metadata', 'deletionGracePeriodSeconds') ?? 0)
-  const changeTimesMs = containers.map((container) => getOrderlyChangeMs(container, pod))
-  const startedMs = Math.max(
-    readTimeMs(pod, 'metadata', 'creationTimestamp'),
-    readSandboxChangeMs(pod),
-    ...changeTimesMs,
+  const containers = [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])].slice(
+    0,
+    MAX_CONTAINERS,
   )
-  const [ready, scheduled] = [findCondition(pod, 'Ready')['status'], findCondition(pod, 'PodScheduled')]
-  const isUnschedulable = scheduled['status'] === 'False'
+  const deletedMs = deadlineMs - 1000 * (pod.metadata?.deletionGracePeriodSeconds ?? 0)
+  const changeTimesMs = containers.map((container) => getOrderlyChangeMs(container, pod))
+  const startedMs = Math.max(parseTimeMs(pod.metadata?.creationTimestamp), readSandboxChangeMs(pod), ...changeTimesMs)
+  const [ready, scheduled] = [findPodCondition(pod, 'Ready'), findPodCondition(pod, 'PodScheduled')]
+  const isUnschedulable = scheduled?.status === 'False'
   return {
-    name: readText(pod, 'metadata', 'name'),
+    name: sanitizeText(pod.metadata?.name),
     component,
-    node: getNestedString(pod, 'spec', 'nodeName'),
-    isReady: ready === undefined && scheduled['status'] === undefined ? null : ready === 'True',
+    node: pod.spec?.nodeName ?? '',
+    isReady: ready || scheduled ? isPodReady(pod) : null,
     isTerminating,
     changedMs: isTerminating ? Math.max(deletedMs, startedMs) : startedMs,
     failures: isTerminating ? [] : containers.flatMap((container) => parseFailure(container, pod) ?? []),
-    schedulingError: isUnschedulable ? readText(scheduled, 'message') || 'no node fits' : '',
-    ...(containers.some((one) => getNestedString(one, 'name') === 'connections') && { hasNftablesAgent: true }),
+    schedulingError: isUnschedulable ? sanitizeText(scheduled.message) || 'no node fits' : '',
+    ...(containers.some((one) => one.name === 'connections') && { hasNftablesAgent: true }),
   }
 }
 
 /** Finds the component's Deployment or DaemonSet among the given ones, and parses it. */
 export function findComponentWorkload(
-  objects: readonly unknown[],
+  objects: readonly Workload[],
   component: ComponentPod['component'],
 ): ComponentWorkload | undefined {
-  const object = objects.find((one) => getComponent(getNestedField(one, 'spec', 'template')) === component)
-  if (getNestedField(object, 'status', 'observedGeneration') === undefined) return undefined
-  const failure = findCondition(object, 'ReplicaFailure')
+  const object = objects.find((one) => getComponent(one.spec?.template) === component)
+  if (object?.status?.observedGeneration === undefined) return undefined
+  const failure = object.status.conditions?.find(({ type }) => type === 'ReplicaFailure')
   return {
-    desired: Number(
-      getNestedField(object, 'spec', 'replicas') ?? getNestedField(object, 'status', 'desiredNumberScheduled'),
-    ),
+    desired: Number(object.spec?.replicas ?? object.status.desiredNumberScheduled),
     changedMs: readLastWriteMs(object),
-    creationError: failure['status'] === 'True' ? readText(failure, 'message') : '',
+    creationError: failure?.status === 'True' ? sanitizeText(failure.message) : '',
   }
 }
 
 /** Returns when the spec or status of an object last changed according to its managedFields, or 0 if it has none. */
-export function readLastWriteMs(object: unknown): number {
-  return Math.max(0, ...getNestedList(object, 'metadata', 'managedFields').map((entry) => readTimeMs(entry, 'time')))
+export function readLastWriteMs(object: ObjectWithMeta): number {
+  return Math.max(0, ...(object.metadata?.managedFields ?? []).map((entry) => parseTimeMs(entry.time)))
 }
 
 /** Says which container fails with which image, and what to do. */
@@ -127,8 +137,8 @@ export function describeContainerFailure({ container, image, reason }: Container
   return `${state} with the image ${image}: ${hint}`
 }
 
-function getComponent(pod: unknown): ComponentPod['component'] | undefined {
-  const getLabel = (key: string) => getNestedString(pod, 'metadata', 'labels', key)
+function getComponent(pod: ObjectWithMeta | undefined): ComponentPod['component'] | undefined {
+  const getLabel = (key: string) => pod?.metadata?.labels?.[key]
   if (getLabel('component') === 'speaker' || getLabel('app.kubernetes.io/component') === 'speaker') return 'speaker'
   // Other software in the same namespace may have a component of this name.
   if (getLabel('app') !== 'metallb') return undefined
@@ -136,42 +146,40 @@ function getComponent(pod: unknown): ComponentPod['component'] | undefined {
 }
 
 /** Returns when the Pod last lost or gained its sandbox, which a reboot replaces and the crash of a container does not. */
-function readSandboxChangeMs(pod: unknown): number {
-  return readTimeMs(findCondition(pod, 'PodReadyToStartContainers'), 'lastTransitionTime')
+function readSandboxChangeMs(pod: Json<V1Pod>): number {
+  return parseTimeMs(findPodCondition(pod, 'PodReadyToStartContainers')?.lastTransitionTime)
 }
 
 /** A container that a reboot has killed may have the reason `Error`, but it has ended before its sandbox was replaced. */
-function hasCrashed(terminated: unknown, pod: unknown): boolean {
-  const exitCode = getNestedField(terminated, 'exitCode') ?? 0
-  const isFromEarlierSandbox = readTimeMs(terminated, 'finishedAt') < readSandboxChangeMs(pod)
-  return exitCode !== 0 && !isFromEarlierSandbox && !REBOOT_REASONS.has(getNestedString(terminated, 'reason'))
+function hasCrashed(terminated: Json<V1ContainerStateTerminated> | undefined, pod: Json<V1Pod>): boolean {
+  const exitCode = terminated?.exitCode ?? 0
+  const isFromEarlierSandbox = parseTimeMs(terminated?.finishedAt) < readSandboxChangeMs(pod)
+  return exitCode !== 0 && !isFromEarlierSandbox && !REBOOT_REASONS.has(terminated?.reason ?? '')
 }
 
 /** A start after a crash does not count, because a crash loop would otherwise renew its grace period forever. */
-function getOrderlyChangeMs(container: unknown, pod: unknown): number {
-  const end = getNestedField(container, 'state', 'terminated') ?? getNestedField(container, 'lastState', 'terminated')
+function getOrderlyChangeMs(container: Json<V1ContainerStatus>, pod: Json<V1Pod>): number {
+  const end = container.state?.terminated ?? container.lastState?.terminated
   if (hasCrashed(end, pod)) return 0
-  return Math.max(readTimeMs(container, 'state', 'running', 'startedAt'), readTimeMs(end, 'finishedAt'))
+  return Math.max(parseTimeMs(container.state?.running?.startedAt), parseTimeMs(end?.finishedAt))
 }
 
-function parseFailure(status: unknown, pod: unknown): ContainerFailure | null {
-  const terminated = getNestedField(status, 'state', 'terminated')
-  const reason = hasCrashed(terminated, pod)
-    ? getNestedString(terminated, 'reason') || 'Error'
-    : getNestedString(status, 'state', 'waiting', 'reason')
+function parseFailure(status: Json<V1ContainerStatus>, pod: Json<V1Pod>): ContainerFailure | null {
+  const terminated = status.state?.terminated
+  const reason = hasCrashed(terminated, pod) ? terminated?.reason || 'Error' : (status.state?.waiting?.reason ?? '')
   if (STARTING_REASONS.has(reason)) return null
-  const container = readText(status, 'name')
+  const container = sanitizeText(status.name)
   // The image is taken from the spec, because a node can write any text into the status.
-  const spec = ['containers', 'initContainers']
-    .flatMap((field) => getNestedList(pod, 'spec', field))
-    .find((one) => getNestedString(one, 'name') === container)
-  return { container, image: readText(spec, 'image'), reason: /^[A-Za-z]{1,40}$/.test(reason) ? reason : 'Error' }
+  const spec = [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])].find(
+    ({ name }) => name === container,
+  )
+  return { container, image: sanitizeText(spec?.image), reason: /^[A-Za-z]{1,40}$/.test(reason) ? reason : 'Error' }
 }
 
-function readTimeMs(object: unknown, ...path: readonly string[]): number {
-  return Date.parse(getNestedString(object, ...path)) || 0
+function parseTimeMs(time: string | undefined): number {
+  return Date.parse(time ?? '') || 0
 }
 
-function readText(object: unknown, ...path: readonly string[]): string {
-  return sanitizeStatusMessage(getNestedString(object, ...path).slice(0, MAX_TEXT_CHARS))
+function sanitizeText(text: string | undefined): string {
+  return sanitizeStatusMessage((text ?? '').slice(0, MAX_TEXT_CHARS))
 }

@@ -16,16 +16,16 @@ const MAX_RESTARTS = 3
 
 export type ListResult = Readonly<{ objects: readonly KubeObject[]; resourceVersion: string }>
 
-export type ListOptions = Readonly<{
+export type ListOptions<T = unknown> = Readonly<{
   api: KubeApi
   slicer: TimeSlicer
   signal: AbortSignal
-  resource: ApiResource
+  resource: ApiResource<T>
   namespace?: string | undefined
   /** Query parameters of the list: labelSelector and fieldSelector. */
   query: Readonly<Record<string, string>>
   /** Returns the form of a raw object to cache, or null to drop it. */
-  transform(object: unknown): KubeObject | null
+  transform(object: T): KubeObject | null
 }>
 
 /**
@@ -34,7 +34,7 @@ export type ListOptions = Readonly<{
  * and can serve it from its watch cache (Kubernetes 1.31 and later); paginated responses are still handled. Throws
  * KubeError, or OperationalError for a malformed response.
  */
-export async function listAllObjects(options: ListOptions): Promise<ListResult> {
+export async function listAllObjects<T>(options: ListOptions<T>): Promise<ListResult> {
   for (let restarts = 0; ; restarts++) {
     try {
       return await listPages(options)
@@ -48,12 +48,12 @@ export async function listAllObjects(options: ListOptions): Promise<ListResult> 
  * Passes the first `limit` objects of a Kubernetes collection to `take`, one at a time. Returns whether that was the
  * whole collection. Throws the same errors as `listAllObjects`.
  */
-export async function listFirstPage(options: ListOptions, limit: number): Promise<boolean> {
+export async function listFirstPage<T>(options: ListOptions<T>, limit: number): Promise<boolean> {
   const { continueToken } = await streamPage({ ...options, query: { ...options.query, limit: String(limit) } }, '', [])
   return continueToken === ''
 }
 
-async function listPages(options: ListOptions): Promise<ListResult> {
+async function listPages<T>(options: ListOptions<T>): Promise<ListResult> {
   const objects: KubeObject[] = []
   let token = ''
   for (;;) {
@@ -63,7 +63,7 @@ async function listPages(options: ListOptions): Promise<ListResult> {
   }
 }
 
-async function streamPage(options: ListOptions, token: string, into: KubeObject[]) {
+async function streamPage<T>(options: ListOptions<T>, token: string, into: KubeObject[]) {
   const { api, slicer, signal, resource } = options
   const path = buildResourcePath(resource, options)
   const query = { ...options.query, ...(token !== '' && { continue: token }) }
@@ -72,7 +72,8 @@ async function streamPage(options: ListOptions, token: string, into: KubeObject[
   try {
     for await (const chunk of api.stream(request)) {
       for (const bytes of scanner.feed(chunk)) {
-        const object = options.transform(parseJsonItem(bytes))
+        // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the API server has validated the object
+        const object = options.transform(parseJsonItem(bytes) as T)
         if (object) into.push(object)
         if (slicer.isExhausted) await slicer.waitForNextSlice()
       }

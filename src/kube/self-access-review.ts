@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds out which permissions this client lacks, with the SelfSubjectRulesReview and SelfSubjectAccessReview APIs. */
-import { getNestedField, getNestedList } from '../lib/unstructured.ts'
+import type { V1ResourceRule, V1SelfSubjectAccessReview, V1SelfSubjectRulesReview } from '@kubernetes/client-node'
+import type { Json } from '../lib/kube-json.ts'
 import { hasKubeErrorCode, type KubeApi } from './api.ts'
+import { defineClusterResource } from './api-resources.ts'
+import { createObject } from './objects.ts'
 
 /** One verb on one resource. */
 export type RequiredPermission = Readonly<{
@@ -19,6 +22,16 @@ export type RequiredPermission = Readonly<{
 export const ANY_NAME = '*'
 
 const GROUP = 'authorization.k8s.io'
+const RULES_REVIEWS = defineClusterResource<Json<V1SelfSubjectRulesReview>>(
+  `${GROUP}/v1`,
+  'selfsubjectrulesreviews',
+  'SelfSubjectRulesReview',
+)
+const ACCESS_REVIEWS = defineClusterResource<Json<V1SelfSubjectAccessReview>>(
+  `${GROUP}/v1`,
+  'selfsubjectaccessreviews',
+  'SelfSubjectAccessReview',
+)
 /** Kubernetes grants this to every authenticated user through the ClusterRole system:basic-user. */
 const REVIEW_PERMISSION = { namespace: '', group: GROUP, resource: 'selfsubjectrulesreviews', verb: 'create', name: '' }
 
@@ -44,9 +57,9 @@ export async function findMissingPermissions(
   try {
     for (const [scope, permissions] of byNamespace) {
       const namespace = scope || unrelated
-      const status = await createReview(api, 'SelfSubjectRulesReview', { namespace })
-      const rules = getNestedList(status, 'resourceRules')
-      const isComplete = getNestedField(status, 'incomplete') !== true
+      const { status } = await createObject(api, RULES_REVIEWS, { object: { spec: { namespace } } })
+      const rules = status?.resourceRules ?? []
+      const isComplete = status?.incomplete !== true
       for (const permission of permissions.filter((one) => !rules.some((rule) => isGrantedBy(rule, one))))
         if (isComplete || !(await isAllowed(api, { ...permission, namespace }))) missing.push(permission)
     }
@@ -58,27 +71,24 @@ export async function findMissingPermissions(
 }
 
 /** Matches a rule as the RBAC authorizer does. */
-function isGrantedBy(rule: unknown, { verb, group, resource, name }: RequiredPermission): boolean {
-  const lists = (field: string, ...values: readonly string[]) =>
-    getNestedList(rule, field).some((item) => item === '*' || values.some((value) => item === value))
-  const names = getNestedList(rule, 'resourceNames')
+function isGrantedBy(rule: Json<V1ResourceRule>, { verb, group, resource, name }: RequiredPermission): boolean {
+  const names = rule.resourceNames ?? []
   return (
-    lists('verbs', verb) &&
-    lists('apiGroups', group) &&
-    lists('resources', resource, resource.replace(/^.*\//, '*/')) &&
+    matchesAny(rule.verbs, verb) &&
+    matchesAny(rule.apiGroups, group) &&
+    matchesAny(rule.resources, resource, resource.replace(/^.*\//, '*/')) &&
     (names.length === 0 || name === ANY_NAME || names.includes(name))
   )
+}
+
+function matchesAny(items: readonly string[] | undefined, ...values: readonly string[]): boolean {
+  return (items ?? []).some((item) => item === '*' || values.includes(item))
 }
 
 async function isAllowed(api: Pick<KubeApi, 'request'>, permission: RequiredPermission): Promise<boolean> {
   const [resource, subresource = ''] = permission.resource.split('/')
   const name = permission.name === ANY_NAME ? '' : permission.name
   const resourceAttributes = { ...permission, resource, subresource, name }
-  return getNestedField(await createReview(api, 'SelfSubjectAccessReview', { resourceAttributes }), 'allowed') === true
-}
-
-async function createReview(api: Pick<KubeApi, 'request'>, kind: string, spec: object): Promise<unknown> {
-  const path = `/apis/${GROUP}/v1/${kind.toLowerCase()}s`
-  const response = await api.request({ method: 'POST', path, body: { apiVersion: `${GROUP}/v1`, kind, spec } })
-  return getNestedField(response, 'status')
+  const { status } = await createObject(api, ACCESS_REVIEWS, { object: { spec: { resourceAttributes } } })
+  return status?.allowed === true
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The types of API objects as the local API server sends them, which has validated them against their schemas. */
-import type { V1ObjectMeta } from '@kubernetes/client-node'
+import type { V1ObjectMeta, V1Pod, V1PodCondition } from '@kubernetes/client-node'
 
 /**
  * The JSON form of a model of `@kubernetes/client-node`. The library converts timestamps to Dates, and renames fields
@@ -25,3 +25,12 @@ export type CustomResource<Spec, Status = never> = Readonly<{
 
 /** An object of any kind. */
 export type AnyObject = Readonly<{ metadata?: Json<V1ObjectMeta> }>
+/** Returns the entry of a Pod's `status.conditions` with the given type. */
+export function findPodCondition(pod: Json<V1Pod>, type: string): Json<V1PodCondition> | undefined {
+  return pod.status?.conditions?.find((condition) => condition.type === type)
+}
+
+/** Reports whether a Pod's Ready condition is True, which it may still be while the Pod terminates. */
+export function isPodReady(pod: Json<V1Pod>): boolean {
+  return findPodCondition(pod, 'Ready')?.status === 'True'
+}

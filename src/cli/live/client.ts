@@ -3,12 +3,14 @@
  * Calls the live API of the daemons through the API server's service proxy (docs/dev/decisions/0028-live-api.md). The
  * daemons receive only short-lived tokens of a ServiceAccount without permissions, never the user's credentials.
  */
+import type { V1Pod } from '@kubernetes/client-node'
 import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../../daemon/speaker-pods.ts'
 import { type OnDemandL2ProbeResult, parseOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { hasKubeErrorCode, KubeError, type KubeRequest } from '../../kube/api.ts'
 import { PODS, SERVICE_ACCOUNTS, SERVICES } from '../../kube/api-resources.ts'
 import { createObject, getThroughServiceProxy, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { ClusterAdminEndpoint } from '../../server/admin-endpoints.ts'
 import {
@@ -113,7 +115,7 @@ export async function requireLiveApiToken(cluster: Cluster): Promise<void> {
 /** Returns the sorted names of the nodes whose speaker Pod matches, by default because it is running. Throws KubeError. */
 export async function listSpeakerNodes(
   cluster: Cluster,
-  matches: (pod: unknown) => boolean = isSpeakerContainerRunning,
+  matches: (pod: Json<V1Pod>) => boolean = isSpeakerContainerRunning,
 ): Promise<readonly string[]> {
   const namespace = await cluster.findMetallbNamespace()
   const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: OWN_SPEAKER_LABEL_SELECTOR })

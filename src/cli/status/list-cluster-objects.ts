@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the API objects that the diagnostics need, in parallel and once each, and records what could not be read. */
+import type { CoreV1Event, V1Pod } from '@kubernetes/client-node'
 import { AnnouncementIndex } from '../../cluster-state/announcement-index.ts'
 import { ACCESS_EVENT_REASON } from '../../diagnostics/access-problems.ts'
+import type { Workload } from '../../diagnostics/rollout.ts'
 import type { DiagnosticInput } from '../../diagnostics/status-response.ts'
 import { hasKubeErrorCode, type KubeError } from '../../kube/api.ts'
 import {
@@ -28,8 +30,10 @@ import { listAllObjects } from '../../kube/list.ts'
 import type { ObjectStore } from '../../kube/reflector-store.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import type { CustomResource, Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
+import type * as crd from '../../model/resources.generated.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError, findMissingCrd } from '../cluster/describe-error.ts'
 
@@ -76,15 +80,15 @@ export type ClusterObjects = Readonly<{
   peers: readonly KubeObject[] | null
   serviceCidrs: readonly KubeObject[] | null
   announcements: AnnouncementIndex | null
-  pods: readonly unknown[] | null
+  pods: readonly Json<V1Pod>[] | null
   /** The Deployments and DaemonSets of the installation's namespace that could be read. */
-  workloads: readonly unknown[]
-  configurationStates: readonly unknown[] | null
-  sessionStates: readonly unknown[] | null
-  conflictEvents: readonly unknown[] | null
+  workloads: readonly Workload[]
+  configurationStates: readonly CustomResource<object, crd.ConfigurationStateStatus>[] | null
+  sessionStates: readonly CustomResource<object, crd.BGPSessionStateStatus>[] | null
+  conflictEvents: readonly Json<CoreV1Event>[] | null
   accessEvents: readonly unknown[] | null
   serviceAccounts: readonly unknown[] | null
-  globalServices: readonly unknown[] | null
+  globalServices: readonly CustomResource<crd.GlobalServiceSpec, crd.GlobalServiceStatus>[] | null
 }>
 
 type ListScope = Readonly<{ namespace?: string; fieldSelector?: string }>
@@ -132,7 +136,7 @@ export async function listClusterObjects(
       failures.tolerate('Namespace', lister.listTrimmed(NAMESPACES)),
       failures.tolerate('AddressReservation', lister.listTrimmed(ADDRESS_RESERVATIONS, own)),
     ])
-  const workloads = (await workloadLists).flatMap((objects) => objects ?? [])
+  const workloads = (await workloadLists).flatMap<Workload>((objects) => objects ?? [])
   const [accessEvents, serviceAccounts, globalServices] = await others
   const lists = (await required).map((result) => {
     if (result.status === 'rejected') throw result.reason
@@ -176,8 +180,8 @@ class Lister {
     return this.#list(resource, scope, (object) => trimmer.trim(object))
   }
 
-  async listRaw(resource: ApiResource, scope: ListScope): Promise<readonly unknown[]> {
-    const objects: unknown[] = []
+  async listRaw<T>(resource: ApiResource<T>, scope: ListScope): Promise<readonly T[]> {
+    const objects: T[] = []
     await this.#list(resource, scope, (object) => {
       objects.push(object)
       return null
@@ -193,10 +197,10 @@ class Lister {
     return store
   }
 
-  async #list(
-    resource: ApiResource,
+  async #list<T>(
+    resource: ApiResource<T>,
     { namespace, ...query }: ListScope,
-    transform: (object: unknown) => KubeObject | null,
+    transform: (object: T) => KubeObject | null,
   ): Promise<readonly KubeObject[]> {
     const { signal } = new AbortController() // Closing the API client aborts the request.
     const { api } = this.#cluster

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the diagnostics' ClusterReader with objects that are already listed, and with the controller's report. */
+import type { V1NetworkPolicy } from '@kubernetes/client-node'
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import { type ControllerReport, hashBackendSpec, type ReportedLookup } from '../../cluster-state/controller-report.ts'
 import {
@@ -17,6 +18,7 @@ import { EVENTS, NETWORK_POLICIES } from '../../kube/api-resources.ts'
 import { listObjects, listPage } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
 import { isFleetManaged } from '../../model/fleet-annotations.ts'
@@ -78,7 +80,10 @@ export async function createListedClusterReader(cluster: Cluster, inputs: Reader
 const MAX_NETWORK_POLICIES = 100
 
 /** Returns null if the list fails or is too long. A failed probe then remains a finding, so nothing is unknown. */
-async function listNetworkPolicies({ api }: Cluster, namespace: string): Promise<readonly unknown[] | null> {
+async function listNetworkPolicies(
+  { api }: Cluster,
+  namespace: string,
+): Promise<readonly Json<V1NetworkPolicy>[] | null> {
   try {
     const query = { limit: String(MAX_NETWORK_POLICIES) }
     const { items, metadata } = await listPage(api, NETWORK_POLICIES, { namespace, query })

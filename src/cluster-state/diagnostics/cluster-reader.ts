@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads from the API server, on demand, the data that diagnostics need and the controller does not cache. */
 
+import type { CoreV1Event, V1NetworkPolicy } from '@kubernetes/client-node'
 import { formatAddressConflict, parseConflictEvent } from '../../diagnostics/address-conflict-event.ts'
 import type { ServiceBackends } from '../../diagnostics/backend-checks.ts'
 import type { InstallationState } from '../../diagnostics/checks/check.ts'
@@ -24,9 +25,10 @@ import { iterateListPages, type RequestOptions } from '../../kube/objects.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import type { CustomResource, Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
+import type { BGPSessionStateStatus, GlobalServiceSpec, GlobalServiceStatus } from '../../model/resources.generated.ts'
 import type { Service } from '../../model/service.ts'
 import { fetchServiceEndpoints } from '../service-endpoints.ts'
 import type { RunningSpeakers, SpeakerInventory } from '../speaker-inventory.ts'
@@ -50,7 +52,7 @@ export type ClusterReader = Readonly<{
   sessions(): Promise<readonly BgpSessionStatusRow[] | null>
   conflicts(): Promise<readonly AddressConflictRow[] | null>
   /** Lists the ConfigurationStates, in which speakers report their findings and probe results. */
-  states(): Promise<readonly unknown[] | null>
+  states(): Promise<readonly CustomResource<object, object>[] | null>
   /**
    * Reads the facts about the installation, or null without Kubernetes. They are cached for up to 10 s unless `refresh`
    * is set.
@@ -62,7 +64,7 @@ export type ClusterReader = Readonly<{
   /** Lists the ServiceCIDRs. Also resolves with null before Kubernetes 1.33, which does not have them. */
   serviceCidrs(): Promise<readonly KubeObject[] | null>
   /** Lists the NetworkPolicies of a namespace. Only the CLI has the permission; the controller resolves with null. */
-  networkPolicies(namespace: string): Promise<readonly unknown[] | null>
+  networkPolicies(namespace: string): Promise<readonly Json<V1NetworkPolicy>[] | null>
   /** Lists all GlobalServices, or only the one for the given Service. */
   globalServices(service?: Pick<Service, 'namespace' | 'name'>): Promise<readonly GlobalServiceStatusRow[] | null>
 }>
@@ -138,13 +140,13 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
 }
 
 /** Parses the `AddressConflict` events of Services and returns the conflicts that were reported recently. */
-export function parseAddressConflictEvents(events: readonly unknown[], nowMs: number): readonly AddressConflictRow[] {
+export function parseAddressConflictEvents(
+  events: readonly Json<CoreV1Event>[],
+  nowMs: number,
+): readonly AddressConflictRow[] {
   return events.flatMap((event) => {
-    const [name, namespace] = [
-      getNestedString(event, 'involvedObject', 'name'),
-      getNestedString(event, 'involvedObject', 'namespace'),
-    ]
-    const lastSeen = getNestedString(event, 'lastTimestamp')
+    const [name, namespace] = [event.involvedObject?.name ?? '', event.involvedObject?.namespace ?? '']
+    const lastSeen = event.lastTimestamp ?? ''
     const conflict = parseConflictEvent(event)
     if (!(nowMs - Date.parse(lastSeen) < CONFLICT_TTL_MS) || !conflict) return []
     return [
@@ -152,7 +154,7 @@ export function parseAddressConflictEvents(events: readonly unknown[], nowMs: nu
         service: `${namespace}/${name}`,
         address: conflict.address,
         message: formatAddressConflict(conflict),
-        since: getNestedString(event, 'firstTimestamp') || null,
+        since: event.firstTimestamp || null,
         lastSeen,
       },
     ]
@@ -165,11 +167,11 @@ const MAX_MOVES = 500
  * Parses the `nodeAssigned` events with which speakers report that they start announcing a Service. Returns the latest
  * first.
  */
-export function parseNodeAssignedEvents(events: readonly unknown[]): readonly AnnouncerChangeRow[] {
+export function parseNodeAssignedEvents(events: readonly Json<CoreV1Event>[]): readonly AnnouncerChangeRow[] {
   const all = events.flatMap((event) => {
-    const match = /^announcing from node "([^"]+)" with protocol "(layer2|bgp)"/.exec(getNestedString(event, 'message'))
-    const service = `${getNestedString(event, 'involvedObject', 'namespace')}/${getNestedString(event, 'involvedObject', 'name')}`
-    const at = getNestedString(event, 'lastTimestamp')
+    const match = /^announcing from node "([^"]+)" with protocol "(layer2|bgp)"/.exec(event.message ?? '')
+    const service = `${event.involvedObject?.namespace ?? ''}/${event.involvedObject?.name ?? ''}`
+    const at = event.lastTimestamp ?? ''
     const [, node = '', protocol] = match ?? []
     return match && at !== '' ? ({ at, service, node, protocol: protocol === 'bgp' ? 'bgp' : 'layer2' } as const) : []
   })
@@ -180,31 +182,25 @@ export function parseNodeAssignedEvents(events: readonly unknown[]): readonly An
  * Parses a BGPSessionState into a row. Its `bgpPeer` field is the BGPPeer name, and its `peer` field identifies the
  * router.
  */
-export function parseSessionRow(object: unknown): readonly BgpSessionStatusRow[] {
-  const status = getNestedField(object, 'status')
-  const [node, peer, state] = [
-    getNestedString(status, 'node'),
-    getNestedString(status, 'bgpPeer'),
-    getNestedString(status, 'bgpStatus'),
-  ]
+export function parseSessionRow(object: CustomResource<object, BGPSessionStateStatus>): readonly BgpSessionStatusRow[] {
+  const status = object.status
+  const [node, peer, state] = [status?.node ?? '', status?.bgpPeer ?? '', status?.bgpStatus ?? '']
   if (node === '' || peer === '') return []
-  const [vrf, bfd, message] = [
-    getNestedString(status, 'vrf'),
-    getNestedString(status, 'bfdStatus'),
-    getNestedString(status, 'message'),
-  ]
+  const [vrf, bfd, message] = [status?.vrf ?? '', status?.bfdStatus ?? '', status?.message ?? '']
   const bfdDownMs = state === 'Established' && bfd === 'down' ? readLastWriteMs(object) : 0
-  const row = { node, peer, router: getNestedString(status, 'peer'), vrf, state, bfd, message }
+  const row = { node, peer, router: status?.peer ?? '', vrf, state, bfd, message }
   return [{ ...row, ...(bfdDownMs > 0 && { bfdDownSince: new Date(bfdDownMs).toISOString() }) }]
 }
 
 /** Parses a GlobalService into a row of the status response. */
-export function parseGlobalServiceRow(object: unknown): GlobalServiceStatusRow {
+export function parseGlobalServiceRow(
+  object: CustomResource<GlobalServiceSpec, GlobalServiceStatus>,
+): GlobalServiceStatusRow {
   return {
-    service: `${getNestedString(object, 'metadata', 'namespace')}/${getNestedString(object, 'metadata', 'name')}`,
-    address: getNestedString(object, 'spec', 'address'),
-    traffic: getNestedString(object, 'status', 'traffic'),
-    message: getNestedString(object, 'status', 'message'),
+    service: `${object.metadata?.namespace ?? ''}/${object.metadata?.name ?? ''}`,
+    address: object.spec?.address ?? '',
+    traffic: object.status?.traffic ?? '',
+    message: object.status?.message ?? '',
   }
 }
 

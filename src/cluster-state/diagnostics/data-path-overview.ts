@@ -26,6 +26,7 @@ import {
   type ObservedDataPathResult,
 } from '../../diagnostics/status-response.ts'
 import { ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
+import type { CustomResource } from '../../lib/kube-json.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { getTenantOfKey } from '../../lib/tenant-fair-share.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
@@ -41,7 +42,7 @@ type Sources = Readonly<{
   cluster: Pick<ClusterReader, 'networkPolicies'>
   rollout: RolloutState | null
   /** The ConfigurationStates, or null if they could not be read. */
-  states: readonly unknown[] | null
+  states: readonly CustomResource<object, object>[] | null
   backends: ReadonlyMap<string, ServiceBackends>
   nowMs: number
   onDemand: OnDemandDataPathProbes | undefined
@@ -164,7 +165,7 @@ function listStalledProbes(
   const speakerStates = (states ?? []).filter((state) =>
     getNestedString(state, 'metadata', 'name').startsWith('speaker-'),
   )
-  const isSettledWithoutReport = (state: unknown) => {
+  const isSettledWithoutReport = (state: CustomResource<object, object>) => {
     const writtenMs = readLastWriteMs(state)
     return writtenMs > 0 && nowMs - writtenMs > REPORT_HANDOVER_MS && parseDataPathReport(state).updatedAtMs === 0
   }

@@ -4,6 +4,7 @@
  * uses the Pod addresses that kubelets report, never those of EndpointSlices, which a tenant may be able to write.
  */
 import { connect, isIP } from 'node:net'
+import type { V1Pod } from '@kubernetes/client-node'
 import type { BackendPodProber } from '../../cluster-state/diagnostics/cluster-reader.ts'
 import {
   type PodSummary,
@@ -17,6 +18,7 @@ import { copyStringToReleaseParent } from '../../kube/field-size-limiter.ts'
 import { listFirstPage } from '../../kube/list.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import { getNestedField, getNestedList, getNestedString, toStringMap } from '../../lib/unstructured.ts'
@@ -130,7 +132,7 @@ async function readPods(
     fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
   }
   const pods: PodSummary[] = []
-  const onPod = (pod: unknown) => {
+  const onPod = (pod: Json<V1Pod>) => {
     if (pods.length < MAX_PODS) pods.push(truncatePodStrings(parsePodSummary(pod)))
     return null
   }

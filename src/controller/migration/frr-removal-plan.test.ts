@@ -110,7 +110,7 @@ for (const { name, frr, speakers, sinceLastExclusionMs = 10_000, step } of CASES
 
 /** Returns the patch that excludes `node` from a DaemonSet with the given affinity. */
 function buildPatch(node: string, affinity: object = {}): object {
-  const spec = { template: { spec: { affinity } } }
+  const spec = { selector: {}, template: { spec: { containers: [], affinity } } }
   return buildNodeExclusionPatch({ metadata: { resourceVersion: '7' }, spec }, node)
 }
 
@@ -146,6 +146,12 @@ test('buildNodeExclusionPatch adds the node exclusion to every nodeSelectorTerm 
 
 test("parseSpeakerPodMigrationState recognizes MetalLB's speakers by their termination grace period of 0", () => {
   const status = { conditions: [{ type: 'Ready', status: 'True' }] }
-  assert.deepEqual(parseSpeakerPodMigrationState({ spec: { terminationGracePeriodSeconds: 0 }, status }), SPEAKERS.old)
-  assert.deepEqual(parseSpeakerPodMigrationState({ spec: { terminationGracePeriodSeconds: 10 } }), SPEAKERS.new)
+  assert.deepEqual(
+    parseSpeakerPodMigrationState({ spec: { containers: [], terminationGracePeriodSeconds: 0 }, status }),
+    SPEAKERS.old,
+  )
+  assert.deepEqual(
+    parseSpeakerPodMigrationState({ spec: { containers: [], terminationGracePeriodSeconds: 10 } }),
+    SPEAKERS.new,
+  )
 })

@@ -4,8 +4,8 @@
  * separate DaemonSet. A router accepts one session per node, so a metallb-ts speaker can only connect after FRR has
  * left its node. Nodes are migrated one at a time, so that the others keep their routes.
  */
-import { findCondition } from '../../lib/kube-object.ts'
-import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { V1DaemonSet, V1NodeSelectorTerm, V1Pod } from '@kubernetes/client-node'
+import { isPodReady, type Json } from '../../lib/kube-json.ts'
 
 /**
  * The FRR and speaker Pods on each node, keyed by node name. This is the input for planning the next FRR removal step.
@@ -73,22 +73,21 @@ function isReady(speakers: FrrRemovalState['speakers'], node: string): boolean {
  * Returns whether a speaker Pod belongs to metallb-ts and whether it is ready. MetalLB's speakers are recognized by
  * their termination grace period of 0.
  */
-export function parseSpeakerPodMigrationState(pod: unknown): SpeakerPodMigrationState {
+export function parseSpeakerPodMigrationState(pod: Json<V1Pod>): SpeakerPodMigrationState {
   return {
-    isMetallbTs: getNestedField(pod, 'spec', 'terminationGracePeriodSeconds') !== 0,
-    isReady: findCondition(pod, 'Ready')['status'] === 'True',
+    isMetallbTs: pod.spec?.terminationGracePeriodSeconds !== 0,
+    isReady: isPodReady(pod),
   }
 }
 
-const AFFINITY = ['affinity', 'nodeAffinity'] as const
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution'
 const NAME = 'metadata.name'
 
 /** Returns the nodes that a DaemonSet's node affinity excludes by name. */
-export function parseDaemonSetExcludedNodes(daemonSet: unknown): ReadonlySet<string> {
+export function parseDaemonSetExcludedNodes(daemonSet: Json<V1DaemonSet>): ReadonlySet<string> {
   const [term] = getNodeSelectorTerms(daemonSet)
-  const fields = getNestedList(term, 'matchFields').filter((one) => getNestedString(one, 'operator') === 'NotIn')
-  return new Set(fields.flatMap((one) => getNestedList(one, 'values')).map(String))
+  const fields = (term?.matchFields ?? []).filter((one) => one.operator === 'NotIn')
+  return new Set(fields.flatMap((one) => one.values ?? []))
 }
 
 /**
@@ -96,21 +95,21 @@ export function parseDaemonSetExcludedNodes(daemonSet: unknown): ReadonlySet<str
  * the `OnDelete` update strategy, because the template change would otherwise restart the other Pods. Each node needs a
  * separate `matchFields` entry, which accepts only one value.
  */
-export function buildNodeExclusionPatch(daemonSet: unknown, node: string): object {
+export function buildNodeExclusionPatch(daemonSet: Json<V1DaemonSet>, node: string): object {
   const requirement = { key: NAME, operator: 'NotIn', values: [node] }
-  const existing = getNodeSelectorTerms(daemonSet).map(asRecord)
-  const terms = existing.length === 0 ? [{}] : existing
+  const existing = getNodeSelectorTerms(daemonSet)
+  const terms: typeof existing = existing.length === 0 ? [{}] : existing
   const nodeSelectorTerms = terms.map((term) => ({
     ...term,
-    matchFields: [...getNestedList(term, 'matchFields'), requirement],
+    matchFields: [...(term.matchFields ?? []), requirement],
   }))
   const affinity = { nodeAffinity: { [REQUIRED]: { nodeSelectorTerms } } }
   return {
-    metadata: { resourceVersion: getNestedString(daemonSet, 'metadata', 'resourceVersion') },
+    metadata: { resourceVersion: daemonSet.metadata?.resourceVersion ?? '' },
     spec: { updateStrategy: { type: 'OnDelete', rollingUpdate: null }, template: { spec: { affinity } } },
   }
 }
 
-function getNodeSelectorTerms(daemonSet: unknown): readonly unknown[] {
-  return getNestedList(daemonSet, 'spec', 'template', 'spec', ...AFFINITY, REQUIRED, 'nodeSelectorTerms')
+function getNodeSelectorTerms(daemonSet: Json<V1DaemonSet>): readonly Json<V1NodeSelectorTerm>[] {
+  return daemonSet.spec?.template?.spec?.affinity?.nodeAffinity?.[REQUIRED]?.nodeSelectorTerms ?? []
 }

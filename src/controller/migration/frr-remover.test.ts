@@ -34,7 +34,7 @@ class FakeCluster implements KubeApi {
   }
 
   async *stream(): AsyncIterable<Buffer> {
-    const excluded = parseDaemonSetExcludedNodes(this.daemonSet)
+    const excluded = parseDaemonSetExcludedNodes(this.daemonSet ?? {})
     const items = NODES.flatMap((nodeName) => {
       const status = { conditions: [{ type: 'Ready', status: 'True' }] }
       // MetalLB's manifests and its Helm chart label the speaker Pods differently.
@@ -71,9 +71,9 @@ test("removeLegacyFrr removes MetalLB's FRR from one node at a time, waits for t
   const api = new FakeCluster()
   const { clock, finished, lines } = start(api)
   await clock.advance(9500)
-  assert.deepEqual(parseDaemonSetExcludedNodes(api.daemonSet), new Set(['a']))
+  assert.deepEqual(parseDaemonSetExcludedNodes(api.daemonSet ?? {}), new Set(['a']))
   await clock.advance(10_000)
-  assert.deepEqual(parseDaemonSetExcludedNodes(api.daemonSet), new Set(['a', 'b']))
+  assert.deepEqual(parseDaemonSetExcludedNodes(api.daemonSet ?? {}), new Set(['a', 'b']))
   await clock.advance(25_000)
   await finished
   assert.deepEqual(api.done, [...Array<string>(3).fill(`PATCH ${NAME}`), ...CLEANUP_REQUESTS])
@@ -102,7 +102,7 @@ test('removeLegacyFrr logs and retries API errors, and resumes under the next le
   assert.match(first.lines.at(-1) ?? '', /will be retried/)
   api.isUnavailable = false
   await first.clock.advance(6000)
-  assert.deepEqual(parseDaemonSetExcludedNodes(api.daemonSet), new Set(['a']))
+  assert.deepEqual(parseDaemonSetExcludedNodes(api.daemonSet ?? {}), new Set(['a']))
   first.ended.abort()
   await first.finished
   const next = start(api)

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Removes MetalLB's FRR from the nodes one at a time, as planned by frr-removal-plan.ts, and then deletes its DaemonSet. */
 
+import type { V1DaemonSet, V1Pod } from '@kubernetes/client-node'
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
 import { DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import { deleteObject, getObject, patchObject } from '../../kube/objects.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import type { Log } from '../../lib/log.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { WEBHOOK_CONFIGURATION_RESOURCE } from '../webhooks/ca-injection.ts'
 import {
   buildNodeExclusionPatch,
@@ -101,7 +102,10 @@ function describeStep(step: FrrRemovalStep): string {
   return step.type === 'exclude' ? `removing it from ${step.node}` : 'removed from all nodes, deleting its DaemonSet'
 }
 
-async function fetchDaemonSet({ api, namespace, name }: FrrRemovalOptions, signal: AbortSignal): Promise<unknown> {
+async function fetchDaemonSet(
+  { api, namespace, name }: FrrRemovalOptions,
+  signal: AbortSignal,
+): Promise<Json<V1DaemonSet> | null> {
   const found = await getObject(api, DAEMON_SETS, { namespace, name, signal })
   return found?.metadata?.annotations?.[RETIRED_BY_ANNOTATION] ? found : null
 }
@@ -114,17 +118,16 @@ type NodePods = Readonly<{
 
 async function listNodePods(
   { api, namespace }: FrrRemovalOptions,
-  daemonSet: unknown,
+  daemonSet: Json<V1DaemonSet>,
   signal: AbortSignal,
 ): Promise<NodePods> {
-  const uid = getNestedString(daemonSet, 'metadata', 'uid')
+  const uid = daemonSet.metadata?.uid ?? ''
   const running = new Set<string>()
   const speakers = new Map<string, SpeakerPodMigrationState>()
-  const onPod = (pod: unknown) => {
-    const node = getNestedString(pod, 'spec', 'nodeName')
+  const onPod = (pod: Json<V1Pod>) => {
+    const node = pod.spec?.nodeName ?? ''
     if (node === '') return null
-    if (getNestedList(pod, 'metadata', 'ownerReferences').some((one) => getNestedString(one, 'uid') === uid))
-      running.add(node)
+    if (pod.metadata?.ownerReferences?.some((one) => one.uid === uid)) running.add(node)
     else if (isSpeakerPod(pod) && !isTerminating(pod)) speakers.set(node, parseSpeakerPodMigrationState(pod))
     return null
   }
@@ -140,8 +143,8 @@ async function listNodePods(
   return { running, excluded: parseDaemonSetExcludedNodes(daemonSet), speakers }
 }
 
-function isTerminating(pod: unknown): boolean {
-  return getNestedField(pod, 'metadata', 'deletionTimestamp') !== undefined
+function isTerminating(pod: Json<V1Pod>): boolean {
+  return pod.metadata?.deletionTimestamp !== undefined
 }
 
 /** Patches the FRR DaemonSet. A conflict is ignored, because the next poll reads the new version. */
@@ -163,11 +166,11 @@ async function patchDaemonSet(
  */
 async function deleteFrrResources(
   { api, namespace, name }: FrrRemovalOptions,
-  daemonSet: unknown,
+  daemonSet: Json<V1DaemonSet>,
   signal: AbortSignal,
 ): Promise<void> {
-  const uid = getNestedString(daemonSet, 'metadata', 'uid')
-  const resourceVersion = getNestedString(daemonSet, 'metadata', 'resourceVersion')
+  const uid = daemonSet.metadata?.uid ?? ''
+  const resourceVersion = daemonSet.metadata?.resourceVersion ?? ''
   const configNames = [...parseDaemonSetExcludedNodes(daemonSet)].map((node) => `metallb-${node}`)
   for (const [resource, objectName, conditions] of [
     [WEBHOOK_CONFIGURATION_RESOURCE, FRR_WEBHOOK_CONFIGURATION, {}],

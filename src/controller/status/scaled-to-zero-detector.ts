@@ -3,14 +3,16 @@
  * Tells a Service whose workload is scaled to 0 on purpose from one whose selector is wrong or whose Pods are broken.
  * Neither has endpoints, but only the first matches the Pod template of a Deployment or StatefulSet with 0 replicas.
  */
+
+import type { V1Deployment, V1StatefulSet } from '@kubernetes/client-node'
 import type { KubeApi } from '../../kube/api.ts'
 import { type ApiResource, DEPLOYMENTS, PODS, STATEFUL_SETS } from '../../kube/api-resources.ts'
 import { copyStringToReleaseParent } from '../../kube/field-size-limiter.ts'
 import { listFirstPage } from '../../kube/list.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
-import { getNestedField, getNestedString, toStringMap } from '../../lib/unstructured.ts'
 import type { Labels } from '../../model/label-selector.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { Service } from '../../model/service.ts'
@@ -66,9 +68,13 @@ export class ScaledToZeroDetector {
     if (cached) return cached
     const workloads: Workload[] = []
     const lists = [DEPLOYMENTS, STATEFUL_SETS].map((resource) =>
-      this.#list(resource, { namespace, limit: MAX_WORKLOADS_PER_KIND }, (object) => {
-        workloads.push(parseWorkload(resource.kind, object))
-      }),
+      this.#list<Json<V1Deployment | V1StatefulSet>>(
+        resource,
+        { namespace, limit: MAX_WORKLOADS_PER_KIND },
+        (object) => {
+          workloads.push(parseWorkload(resource.kind, object))
+        },
+      ),
     )
     const listing = Promise.all(lists)
       .then(() => workloads.toSorted((a, b) => a.title.localeCompare(b.title)))
@@ -86,17 +92,17 @@ export class ScaledToZeroDetector {
     }
     let isActive = false
     await this.#list(PODS, { namespace, limit: MAX_PODS, query }, (pod) => {
-      isActive ||= getNestedString(pod, 'metadata', 'deletionTimestamp') === ''
+      isActive ||= !pod.metadata?.deletionTimestamp
     })
     return isActive
   }
 
-  async #list(resource: ApiResource, request: ListRequest, read: (object: unknown) => void): Promise<void> {
+  async #list<T>(resource: ApiResource<T>, request: ListRequest, read: (object: T) => void): Promise<void> {
     const { api, clock } = this.#deps
     const { namespace, limit, query = {} } = request
     const timeout = new AbortController()
     const timer = clock.after(LIST_TIMEOUT_MS, () => timeout.abort())
-    const transform = (object: unknown) => {
+    const transform = (object: T) => {
       read(object)
       return null
     }
@@ -109,11 +115,11 @@ export class ScaledToZeroDetector {
   }
 }
 
-function parseWorkload(kind: string, object: unknown): Workload {
-  const labels = Object.entries(toStringMap(getNestedField(object, 'spec', 'template', 'metadata', 'labels')))
+function parseWorkload(kind: string, object: Json<V1Deployment | V1StatefulSet>): Workload {
+  const labels = Object.entries(object.spec?.template?.metadata?.labels ?? {})
   return {
-    title: `${kind} ${truncate(getNestedString(object, 'metadata', 'name'))}`,
-    isScaledToZero: getNestedField(object, 'spec', 'replicas') === 0,
+    title: `${kind} ${truncate(object.metadata?.name ?? '')}`,
+    isScaledToZero: object.spec?.replicas === 0,
     labels: Object.fromEntries(labels.slice(0, MAX_LABELS).map(([key, value]) => [truncate(key), truncate(value)])),
   }
 }
