@@ -25,6 +25,7 @@ export type CustomResource<Spec, Status = never> = Readonly<{
 
 /** An object of any kind. */
 export type AnyObject = Readonly<{ metadata?: Json<V1ObjectMeta> }>
+
 /** Returns the entry of a Pod's `status.conditions` with the given type. */
 export function findPodCondition(pod: Json<V1Pod>, type: string): Json<V1PodCondition> | undefined {
   return pod.status?.conditions?.find((condition) => condition.type === type)
