@@ -32,7 +32,7 @@ const POOL_FULL_FINDING = {
 
 const DRAINED_NOTE = {
   concerns: ['Node node-2'],
-  code: 'drained',
+  code: 'nodeDrained',
   severity: 'note',
   message: 'it is drained',
   fix: '',
@@ -77,7 +77,7 @@ test('renderDoctorReport prints errors, warnings, unknown checks, notes and what
 
 Notes:
   node-2
-      Note: it is drained (drained)
+      Note: it is drained (nodeDrained)
 
 Not checked:
   - UDP ports

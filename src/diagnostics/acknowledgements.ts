@@ -7,7 +7,7 @@ import { type Finding, getAffectedObjectNames } from './finding.ts'
 import { quoteShellArgument } from './suggested-object-edit.ts'
 
 /** The part of a finding or of a configuration problem that decides whether it is acknowledged. */
-export type Warning = Pick<Finding, 'code' | 'severity' | 'concerns' | 'pools'>
+export type Warning = Pick<Finding, 'severity' | 'concerns' | 'pools'> & Readonly<{ code: string }>
 
 /** Maximum number of objects in one suggested command. After it has run, the next ones are suggested. */
 const MAX_ANNOTATED_OBJECTS = 20

@@ -8,7 +8,7 @@ import { getNames } from '../model/message-format.ts'
 import { CONTROL_PLANE_LABELS, EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
 import { selectPools } from '../model/resolve-selectors.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
-import type { CauseReference, Finding } from './finding.ts'
+import { adoptFindingCode, type CauseReference, type Finding } from './finding.ts'
 import { type LintContext, listMetallbObjects, NOOP_PROBLEM_REPORTER } from './lint/lint-context.ts'
 import { excludeInfrastructureAddresses } from './lint/pool-overlaps.ts'
 import { applyObjectEdit, quoteShellArgument } from './suggested-object-edit.ts'
@@ -17,7 +17,8 @@ import { buildTypoPatch } from './typo-corrections.ts'
 /** Converts configuration problems to findings with fix commands. */
 export function configProblemsToFindings(problems: Iterable<Problem>, context: LintContext): readonly Finding[] {
   return [...problems].flatMap((problem) => {
-    const { code, severity, object } = problem
+    const { severity, object } = problem
+    const code = adoptFindingCode(problem.code)
     const concerns = object.kind === '' ? [] : [`${object.kind} ${object.name}`]
     const finding = {
       code,
@@ -58,8 +59,8 @@ function indexAdvertisementCauses(context: LintContext): ReadonlyMap<string, rea
       const { spec } = applyObjectEdit({ object, patch: buildTypoPatch(object, context.objects) ?? {} })
       for (const { name } of selectPools(asRecord(spec), model.pools, NOOP_PROBLEM_REPORTER)) {
         const codes = [
-          ...(found?.pools.some((pool) => pool.name === name) ? [] : ['unknownPool', 'advertisesNoPool']),
-          ...(found?.advertisement.nodes.size === 0 ? ['unknownLabel', 'selectsNoNode'] : []),
+          ...(found?.pools.some((pool) => pool.name === name) ? [] : (['unknownPool', 'advertisesNoPool'] as const)),
+          ...(found?.advertisement.nodes.size === 0 ? (['unknownLabel', 'selectsNoNode'] as const) : []),
         ]
         const objects = [`${kind} ${object.metadata.name}`]
         causes.set(name, [...(causes.get(name) ?? []), ...codes.map((code) => ({ code, objects }))])
@@ -71,7 +72,7 @@ function indexAdvertisementCauses(context: LintContext): ReadonlyMap<string, rea
 
 /** Returns a kubectl command that fixes a configuration problem, or '' if the message explains what to do. */
 function buildFixCommand(problem: Problem, context: LintContext): string {
-  switch (problem.code) {
+  switch (adoptFindingCode(problem.code)) {
     case 'allNodesExcluded':
       // kubeadm excludes the control plane on purpose, so those nodes keep the label.
       return `kubectl label nodes -l '!${CONTROL_PLANE_LABELS.join(',!')}' ${EXCLUDE_FROM_LB_LABEL}-`

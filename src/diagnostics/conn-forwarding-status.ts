@@ -31,7 +31,7 @@ export function summarizeConnectionForwarding(
   const byName = new Map(states.map((state) => [getNestedString(state, 'metadata', 'name'), state]))
   const reports = nodes.flatMap(({ name, ready, speaker }) => {
     const state = byName.get(`speaker-${name}`)
-    const has = (code: string) => findCondition(state, CONDITION_TYPE_PREFIX + code)['status'] === 'True'
+    const has = (code: SpeakerFindingCode) => findCondition(state, CONDITION_TYPE_PREFIX + code)['status'] === 'True'
     const count = getNestedField(state, 'status', 'forwardedConnections')
     const forwarded = typeof count === 'number' && Number.isSafeInteger(count) && count >= 0 ? count : undefined
     return ready && speaker !== false

@@ -5,6 +5,19 @@
  */
 
 import type { Diagnostic } from '../lib/diagnostic.ts'
+import type { L2_PROBES_SKIPPED_CODE } from './l2-probe-report.ts'
+import type { FINDING_CODES } from './lint/acknowledged-codes.ts'
+
+/** The codes of findings. See docs/errors.md. */
+export type FindingCode = (typeof FINDING_CODES)[number] | typeof L2_PROBES_SKIPPED_CODE
+
+/**
+ * Passes on a code that is not checked at compile time, such as the reason of a condition. Another version may have
+ * written it, and an unknown code is still shown, so never assume that a lookup by `FindingCode` succeeds.
+ */
+export function adoptFindingCode(code: string): FindingCode {
+  return code as FindingCode
+}
 
 export type Remediation = Readonly<{
   /** Human-readable description of the problem. If there is no fix command, it also explains what to do. */
@@ -27,10 +40,10 @@ export const SPEAKER_UNREACHABLE_CAUSES = ['NoResponse', 'KeyMismatch', 'UDPBloc
 export type Severity = 'error' | 'warning' | 'note'
 
 /** Selects the findings that have this code and concern all of `objects` (each as kind and name). */
-export type CauseReference = Readonly<{ code: string; objects?: readonly string[] }>
+export type CauseReference = Readonly<{ code: FindingCode; objects?: readonly string[] }>
 
 /** A problem that a diagnostic check detected, with its severity, affected objects and remediation. */
-export type Finding = Diagnostic &
+export type Finding = Diagnostic<FindingCode> &
   Remediation &
   Readonly<{
     severity: Severity

@@ -5,7 +5,7 @@ import { getNestedList } from '../lib/unstructured.ts'
 import type { ClusterSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
 import { OTHER_LOAD_BALANCER_REASON } from './doctor-codes.ts'
-import { type CauseReference, type Finding, getAffectedObjectNames } from './finding.ts'
+import { type CauseReference, type Finding, type FindingCode, getAffectedObjectNames } from './finding.ts'
 import { parseL2ProbeReports } from './l2-probe-summary.ts'
 import { type NotAnnouncedEntry, parseNotAnnouncedStatus } from './not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
@@ -14,7 +14,7 @@ import type { ServiceStatusRow } from './status-response.ts'
 type CauseFields = Pick<Finding, 'causedBy' | 'sharedMessage' | 'mergeKey'>
 
 /** The codes that each speaker reports from its own point of view, naming the other speakers or its own networks. */
-const PER_SPEAKER_CODES: ReadonlySet<string> = new Set([
+const PER_SPEAKER_CODES: ReadonlySet<FindingCode> = new Set([
   'speakerUnreachable',
   'speakerBfdDown',
   'gossipPortBlocked',
@@ -26,7 +26,7 @@ const PER_SPEAKER_CODES: ReadonlySet<string> = new Set([
   'poolInsideNetwork',
 ])
 /** The codes whose message continues with a diagnosis of the Service's own Pods, if those were read. */
-const POD_CODES: ReadonlySet<string> = new Set(['noEndpoints', 'noLocalEndpoints'])
+const POD_CODES: ReadonlySet<FindingCode> = new Set(['noEndpoints', 'noLocalEndpoints'])
 const SPEAKERS_FORBIDDEN: readonly CauseReference[] = [{ code: 'speakersForbidden' }]
 
 /** Derives the cause fields of findings from the rows and reports of a snapshot. Fields that a check has set are kept. */
@@ -57,10 +57,10 @@ export class CauseLinker {
     return { ...(row?.code === finding.code ? this.#linkService(row, finding.code) : linkNode(finding)), ...finding }
   }
 
-  #linkService(row: ServiceStatusRow, code: string): CauseFields {
+  #linkService(row: ServiceStatusRow, code: FindingCode): CauseFields {
     const probed = row.addresses.flatMap((ip) => this.#probeMessages.get(`${code} ${ip}`) ?? [])[0]
     if (probed !== undefined) {
-      const causes = code === 'duplicateResponder' ? ['leftoverAddress'] : []
+      const causes: readonly FindingCode[] = code === 'duplicateResponder' ? ['leftoverAddress'] : []
       return { sharedMessage: probed, causedBy: referTo(causes, [`Service ${row.service}`]) }
     }
     if (code === OTHER_LOAD_BALANCER_REASON) return { mergeKey: '' }
@@ -75,7 +75,7 @@ export class CauseLinker {
   }
 
   /** Lists what can keep the Services of a pool from being announced for the given reason. */
-  #listCauses(reason: string, pool: string, entry: NotAnnouncedEntry | undefined): readonly CauseReference[] {
+  #listCauses(reason: FindingCode, pool: string, entry: NotAnnouncedEntry | undefined): readonly CauseReference[] {
     const { overview, lintContext } = this.#snapshot
     const { l2ByPool, bgpByPool } = lintContext.draft.model
     const [l2, bgp] = [l2ByPool.get(pool) ?? [], bgpByPool.get(pool) ?? []]
@@ -91,7 +91,7 @@ export class CauseLinker {
           bgp.some(({ nodes, peers }) => nodes.has(node) && (peers.size === 0 || peers.has(peer))),
         )
         return sessions.flatMap(({ node, peer }) =>
-          ['noSession', 'nodeLost', 'speakerMissing'].map((code) => ({
+          (['noSession', 'nodeLost', 'speakerMissing'] as const).map((code) => ({
             code,
             objects: [`Node ${node}`, `BGPPeer ${peer}`],
           })),
@@ -125,7 +125,7 @@ function linkNode(finding: Finding): CauseFields {
   return code === 'speakerMissing' ? { causedBy: SPEAKERS_FORBIDDEN } : {}
 }
 
-function referTo(codes: readonly string[], objects: readonly string[]): readonly CauseReference[] {
+function referTo(codes: readonly FindingCode[], objects: readonly string[]): readonly CauseReference[] {
   return codes.flatMap((code) => objects.map((object) => ({ code, objects: [object] })))
 }
 

@@ -2,18 +2,18 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Finding } from './finding.ts'
+import { adoptFindingCode, type Finding } from './finding.ts'
 import { mergeFindings } from './merge-findings.ts'
 
 const build = (code: string, object: string, fields: Partial<Finding> = {}): Finding => ({
-  code,
+  code: adoptFindingCode(code),
   severity: 'warning',
   message: 'm',
   fix: '',
   concerns: [object],
   ...fields,
 })
-const BY_N1 = { causedBy: [{ code: 'cause', objects: ['Node n1'] }] }
+const BY_N1: Partial<Finding> = { causedBy: [{ code: adoptFindingCode('cause'), objects: ['Node n1'] }] }
 const ACKNOWLEDGED = { acknowledgedBy: 'Node n1' }
 
 const CASES: readonly Readonly<{ name: string; findings: readonly Finding[]; expected: readonly string[] }>[] = [
@@ -52,7 +52,10 @@ const CASES: readonly Readonly<{ name: string; findings: readonly Finding[]; exp
   },
   {
     name: 'keeps two findings that name each other as the cause',
-    findings: [build('symptom', 'Node n2', BY_N1), build('cause', 'Node n1', { causedBy: [{ code: 'symptom' }] })],
+    findings: [
+      build('symptom', 'Node n2', BY_N1),
+      build('cause', 'Node n1', { causedBy: [{ code: adoptFindingCode('symptom') }] }),
+    ],
     expected: ['warning symptom [Node n2] m', 'warning cause [Node n1] m'],
   },
   {

@@ -6,6 +6,7 @@ import {
   type CauseReference,
   compareFindings,
   type Finding,
+  type FindingCode,
   getAffectedObjectNames,
   needsAttention,
 } from './finding.ts'
@@ -16,7 +17,7 @@ export type MergedFinding = Readonly<{ finding: Finding; members: readonly Findi
 type Group = Readonly<{ members: [Finding, ...Finding[]]; symptoms: Finding[] }>
 
 /** The sessions with one BGPPeer are one finding, but may be down for different reasons, so several are shown. */
-const MAX_MESSAGES_BY_CODE: ReadonlyMap<string, number> = new Map([['noSession', 3]])
+const MAX_MESSAGES_BY_CODE: ReadonlyMap<FindingCode, number> = new Map([['noSession', 3]])
 
 /** Groups findings by cause, in the order of their first report. A symptom whose cause is not found is kept. */
 export function mergeFindings(findings: readonly Finding[]): readonly MergedFinding[] {

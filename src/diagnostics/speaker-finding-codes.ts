@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Finding } from './finding.ts'
+import type { Severity } from './finding.ts'
 
 /**
  * Severity of each problem that only a speaker can detect on its node. The speaker reports it in its
@@ -41,9 +41,11 @@ export const SPEAKER_FINDING_SEVERITIES = {
   gatewayAmbiguous: 'warning',
   gatewayNotChecked: 'note',
   nftablesAgentMissing: 'warning',
-} as const satisfies Record<string, Finding['severity']>
+} as const satisfies Record<string, Severity>
 
 export type SpeakerFindingCode = keyof typeof SPEAKER_FINDING_SEVERITIES
+
+export const SPEAKER_FINDING_CODES = Object.keys(SPEAKER_FINDING_SEVERITIES) as readonly SpeakerFindingCode[]
 
 /**
  * Finding codes that indicate a blocked memberlist port between live speakers. Speakers report them immediately, and

@@ -30,7 +30,13 @@ test("parseSpeakerFinding still reports a speaker's diagnostic finding whose det
 
 test("the details of a speaker's diagnostic finding stay within the size limits of the CRD", () => {
   const pools = Array.from({ length: 1000 }, (_, at) => `p${at}`)
-  const huge = { ...WARNING, code: 'poolInsideNetwork', message: 'x'.repeat(5000), fix: 'y'.repeat(5000), pools }
+  const huge: Finding = {
+    ...WARNING,
+    code: 'poolInsideNetwork',
+    message: 'x'.repeat(5000),
+    fix: 'y'.repeat(5000),
+    pools,
+  }
   assert.deepEqual(buildSpeakerFindingsStatus([huge]), [
     { code: huge.code, message: 'x'.repeat(1000), pools: pools.slice(0, MAX_OBJECT_NAMES_PER_FINDING) },
   ])

@@ -2,7 +2,7 @@
 /** Derives findings from the Service, node and BGP session rows of the status response. */
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
 import { LAST_RESORT_PHRASES } from '../plan/last-resort.ts'
-import { type Finding, getAffectedObjectNames } from './finding.ts'
+import { adoptFindingCode, type Finding, type FindingCode, getAffectedObjectNames } from './finding.ts'
 import { formatSpeakerPodHint } from './remediation-hints.ts'
 import { buildTransitionNote } from './rollout.ts'
 import {
@@ -16,7 +16,11 @@ import {
 export function buildServiceFinding(row: ServiceStatusRow): Finding {
   const { service, code, message, remediation } = row
   const severity = row.state === 'RequestRejected' && row.lacksSecondAddress ? 'warning' : 'error'
-  const base = { code: code ?? 'noIPAllocated', severity, concerns: [`Service ${service}`] } as const
+  const base = {
+    code: code === null ? 'noIPAllocated' : adoptFindingCode(code),
+    severity,
+    concerns: [`Service ${service}`],
+  } as const
   return {
     ...base,
     message: message || 'the leading controller has not given it an address yet',
@@ -50,7 +54,7 @@ export function checkNodeStatus(node: NodeStatusRow): Finding | null {
 }
 
 function findNodeProblem(node: NodeStatusRow): Finding | null {
-  const buildFinding = (code: string, message: string, severity: Finding['severity'] = 'error'): Finding => {
+  const buildFinding = (code: FindingCode, message: string, severity: Finding['severity'] = 'error'): Finding => {
     return { code, severity, message, fix: '', concerns: [`Node ${node.name}`] }
   }
   if (!node.ready)

@@ -72,7 +72,7 @@ test('the annotation that acknowledges warnings accepts every code that a findin
     OTHER_LISTS.has(name) ? [] : list,
   )
   assert.deepEqual(
-    codes.filter((code) => !FINDING_CODES.includes(code)),
+    codes.filter((code) => !FINDING_CODES.some((known) => known === code)),
     [],
   )
 })

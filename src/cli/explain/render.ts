@@ -55,7 +55,7 @@ function hasRootCause({ findings, code }: ExplainResponse): boolean {
 
 /** Joins steps with the same title, and replaces each fact that restates a printed problem by a reference to it. */
 function condenseSteps({ steps, findings, code }: ExplainResponse): readonly ExplainStep[] {
-  const printed = new Set(findings.map((finding) => finding.code))
+  const printed = new Set<string>(findings.map((finding) => finding.code))
   const errors = findings.filter(({ severity }) => severity === 'error')
   // A root cause replaces the finding that has the response's own code.
   const rootCauses = [...new Set(errors.map((finding) => finding.code))].join(', ') || 'the summary'

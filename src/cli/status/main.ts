@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `status`, which shows an overview of the cluster. */
+
+import type { FindingCode } from '../../diagnostics/finding.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import { sleep } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -23,7 +25,7 @@ const MIN_WATCH_INTERVAL_MS = 2000
 const WATCH_PAUSE_PER_READ_TIME = 3
 const NOT_LEADER_WARNING = 'this controller is not the leader and does not know which nodes announce'
 /** The findings whose text may come from the published report, and can thus outlast their fix by minutes. */
-const REPORTED_CODES: ReadonlySet<string> = new Set([
+const REPORTED_CODES: ReadonlySet<FindingCode> = new Set([
   'webhookUnreachable',
   'guardPolicyInactive',
   'strictArpOff',

@@ -191,7 +191,9 @@ function summarizeNodes({ nodes: rows, findings, configured, unreadable }: Statu
   // Without a valid configuration, the response has no rows for the Nodes.
   if (unreadable?.Node !== undefined || (!configured && rows.length === 0))
     return { title: 'NODES', summary: 'unknown' }
-  const optOuts = findings.filter(({ code }) => ['nodeDrained', 'undrainForgotten', 'nodeNotReady'].includes(code))
+  const optOuts = findings.filter(
+    ({ code }) => code === 'nodeDrained' || code === 'undrainForgotten' || code === 'nodeNotReady',
+  )
   const described = new Set(optOuts.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))
   const rest = rows.flatMap((row) => {
     const reasons = listNodeOptOutReasons(

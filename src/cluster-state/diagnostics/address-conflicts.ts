@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds Services that use pool addresses which this controller did not allocate to them. */
 
-import type { Finding } from '../../diagnostics/finding.ts'
+import { adoptFindingCode, type Finding, type FindingCode } from '../../diagnostics/finding.ts'
 import {
   checkOtherClassService,
   explainOtherClassServicePending,
@@ -30,7 +30,7 @@ export async function findAddressConflicts(view: ClusterView): Promise<readonly 
   const listConflictFindings = (service: Service, isForeign: boolean) => {
     return checker
       .getWarnings({ service, isForeign })
-      .map(({ reason, message }) => buildWarning(service, reason, message))
+      .map(({ reason, message }) => buildWarning(service, adoptFindingCode(reason), message))
   }
   const announcers = view.listAnnouncers()
   const listForeignClassFindings = (service: Service) => {
@@ -52,6 +52,6 @@ export async function findAddressConflicts(view: ClusterView): Promise<readonly 
   ]
 }
 
-function buildWarning({ key }: Service, code: string, message: string): Finding {
+function buildWarning({ key }: Service, code: FindingCode, message: string): Finding {
   return { code, severity: 'warning', message, fix: '', concerns: [`Service ${key}`] }
 }

@@ -135,7 +135,7 @@ function checkConnectionForwarding(snapshot: ClusterSnapshot): CheckOutcome {
   const { nodes, connectionForwarding } = snapshot.overview
   const isRollingOut = nodes.some(({ maintenance }) => maintenance === 'restarting')
   // A Pod that cannot start stops the rolling update, which leaves the other speakers without forwarding.
-  const causedBy = ['containerFailing', 'speakerNotReady', 'speakerMissing'].map((code) => ({ code }))
+  const causedBy = (['containerFailing', 'speakerNotReady', 'speakerMissing'] as const).map((code) => ({ code }))
   const unconfigured = findSpeakersWithoutForwarding(connectionForwarding).map((finding) =>
     isRollingOut
       ? buildTransitionNote('connection forwarding is not active yet while the speakers are replaced', finding.concerns)

@@ -4,7 +4,7 @@
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { ACCESS_PROBLEM_CODES, DAEMON_TITLES } from '../access-problems.ts'
-import type { Finding } from '../finding.ts'
+import type { Finding, FindingCode } from '../finding.ts'
 import {
   buildTransitionNote,
   type ComponentPod,
@@ -52,7 +52,7 @@ function listPods({ rollout }: ClusterSnapshot, wanted: ComponentPod['component'
   return rollout?.pods.filter(({ component }) => component === wanted) ?? []
 }
 
-function buildWarning(code: string, message: string, concerns: readonly string[]): Finding {
+function buildWarning(code: FindingCode, message: string, concerns: readonly string[]): Finding {
   return { code, severity: 'warning', message, fix: '', concerns }
 }
 
@@ -135,7 +135,7 @@ function checkControllerPod(
     schedulingError === ''
       ? 'read the events and the log of the Pod that is not'
       : `the scheduler says ${JSON.stringify(schedulingError)}`
-  const causedBy = [...ACCESS_CAUSES, { code: 'nodeLost', objects: [`Node ${node}`] }]
+  const causedBy = [...ACCESS_CAUSES, { code: 'nodeLost', objects: [`Node ${node}`] } as const]
   return [{ ...buildWarning('controllerNotReady', `${count}; ${cause}`, concerns), causedBy }]
 }
 

@@ -65,7 +65,7 @@ function addNotOnLinkCause(finding: Finding, gateways: readonly PoolGateway[]): 
   const [node = ''] = finding.code === 'returnPathDisabled' ? getAffectedObjectNames(finding, 'Node') : []
   const causedBy = gateways
     .filter(({ nodes }) => nodes.NotOnLink.includes(node))
-    .map(({ pool }) => ({ code: 'gatewayNotOnLink', objects: [`IPAddressPool ${pool.name}`] }))
+    .map(({ pool }) => ({ code: 'gatewayNotOnLink', objects: [`IPAddressPool ${pool.name}`] }) as const)
   return causedBy.length === 0 ? finding : { ...finding, causedBy }
 }
 

@@ -31,7 +31,7 @@ import {
  */
 const ALLOCATION_GRACE_MS = 30_000
 
-const UNCONFIRMED_CAUSES = [...ACCESS_PROBLEM_CODES, 'speakerConfigInvalid'].map((code) => ({ code }))
+const UNCONFIRMED_CAUSES = [...ACCESS_PROBLEM_CODES, 'speakerConfigInvalid' as const].map((code) => ({ code }))
 
 const NO_SERVICES = { notApplicable: 'no Service has the type LoadBalancer' }
 

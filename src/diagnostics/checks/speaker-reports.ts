@@ -83,9 +83,9 @@ export function listSkippedProbes(snapshot: ClusterSnapshot): readonly string[] 
 }
 
 /** The findings that any node can have while some speaker restarts. */
-const ROLLOUT_CODES: ReadonlySet<string> = new Set<SpeakerFindingCode>(['forwardingDisabled', 'forwardingResetRisk'])
+const ROLLOUT_CODES: ReadonlySet<SpeakerFindingCode> = new Set(['forwardingDisabled', 'forwardingResetRisk'])
 /** The findings that a node can have while its own speaker restarts, or while it is drained for work on it. */
-const MAINTENANCE_CODES: ReadonlySet<string> = new Set<SpeakerFindingCode>([
+const MAINTENANCE_CODES: ReadonlySet<SpeakerFindingCode> = new Set([
   'nftablesAgentMissing',
   'hostPortInUse',
   'noCarrier',

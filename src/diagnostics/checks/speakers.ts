@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that the speakers are created and reach each other. */
 
+import { adoptFindingCode } from '../finding.ts'
 import { GOSSIP_BLOCKED_CODES } from '../speaker-finding-codes.ts'
 import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
 import { createSpeakerCheck, listLiveSpeakerStates } from './speaker-reports.ts'
@@ -23,9 +24,9 @@ export const SPEAKER_CHECKS: readonly DoctorCheck[] = [
 function checkSpeakerCreation({ speakerCreationError }: ClusterSnapshot): CheckOutcome {
   const creationError = speakerCreationError()
   if (!creationError) return { findings: [], summary: 'no error reported' }
-  const { reason: code, message, remediation } = creationError
+  const { reason, message, remediation } = creationError
   return {
-    findings: [{ code, severity: 'error', message, fix: '', ...remediation }],
+    findings: [{ code: adoptFindingCode(reason), severity: 'error', message, fix: '', ...remediation }],
     summary: 'Pods cannot be created',
   }
 }

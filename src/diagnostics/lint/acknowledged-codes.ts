@@ -12,23 +12,23 @@ import { CONFIG_PROBLEM_CODES } from '../../model/problem-codes.ts'
 import { NOT_ANNOUNCED_REASONS } from '../../plan/not-announced-reason.ts'
 import { SKIP_REASONS } from '../../plan/skip-reason.ts'
 import { DOCTOR_FINDING_CODES, OTHER_LOAD_BALANCER_REASON } from '../doctor-codes.ts'
-import { SPEAKER_FINDING_SEVERITIES } from '../speaker-finding-codes.ts'
+import { SPEAKER_FINDING_CODES } from '../speaker-finding-codes.ts'
 import { LINT_CODES } from './codes.ts'
 import { buildLintWarning, type LintContext } from './lint-context.ts'
 
 /** The codes that findings about a cluster can have. */
-export const FINDING_CODES: readonly string[] = [
+export const FINDING_CODES = [
   ...CONFIG_PROBLEM_CODES,
   ...LINT_CODES,
   ...DOCTOR_FINDING_CODES,
-  ...Object.keys(SPEAKER_FINDING_SEVERITIES),
+  ...SPEAKER_FINDING_CODES,
   ...ALLOCATION_ERROR_CODES,
   ...SKIP_REASONS,
   ...NOT_ANNOUNCED_REASONS,
   INFRASTRUCTURE_ADDRESS_PROBLEM_CODE,
   OTHER_LOAD_BALANCER_REASON,
   'unknownField',
-]
+] as const
 
 const FIELD = formatFieldPath(['metadata', 'annotations', ACKNOWLEDGED_WARNINGS_ANNOTATION])
 const MAX_WARNINGS_PER_OBJECT = 3
@@ -37,7 +37,7 @@ const MAX_WARNINGS_PER_OBJECT = 3
 export function* lintAcknowledgedCodes({ objects }: LintContext): Iterable<Problem> {
   for (const object of objects) {
     if (object.kind !== 'Node' && !object.apiVersion.startsWith('metallb.io/')) continue
-    const unknown = listAcknowledgedCodes(object).filter((code) => !FINDING_CODES.includes(code))
+    const unknown = listAcknowledgedCodes(object).filter((code) => !FINDING_CODES.some((known) => known === code))
     for (const code of unknown.slice(0, MAX_WARNINGS_PER_OBJECT)) {
       const suggestion = findClosestMatch(code, FINDING_CODES)
       const hint =

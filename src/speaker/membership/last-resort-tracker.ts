@@ -168,8 +168,8 @@ export class LastResortTracker {
 
   /** Logs and reports the findings, given by code, if they have changed. */
   #report(messages: Readonly<Record<'lastResort' | 'notReadyIgnored', string | false>>): void {
-    const findings = Object.entries(messages).flatMap(([code, message]): Finding[] =>
-      message ? [{ code, severity: 'note', message, fix: '' }] : [],
+    const findings = (['lastResort', 'notReadyIgnored'] as const).flatMap((code): Finding[] =>
+      messages[code] ? [{ code, severity: 'note', message: messages[code], fix: '' }] : [],
     )
     if (JSON.stringify(findings) === JSON.stringify(this.#findings)) return
     this.#findings = findings

@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
+import type { FindingCode } from '../../diagnostics/finding.ts'
 import { NodeCheckRunner } from './runner.ts'
 
 /** Creates a check runner whose runs return findings with the codes in `state.found`. */
 function createFixture() {
   const clock = new SimClock()
-  const state = { found: [] as string[], peerNodes: [] as string[], runs: 0, reported: '' }
+  const state = { found: [] as FindingCode[], peerNodes: [] as string[], runs: 0, reported: '' }
   const check = new NodeCheckRunner({
     clock,
     runChecks: () => {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { Finding } from '../../diagnostics/finding.ts'
-import type { SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
+import type { Finding, FindingCode } from '../../diagnostics/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 
 /** Debounce delay, so that changes within this time share one check run. */
@@ -17,7 +16,7 @@ const SLOW_POLL_INTERVAL_MS = 30_000
  * Codes of the node problems whose resolution triggers no event, with the interval at which the node checks are polled
  * while one of them is present.
  */
-const POLL_INTERVALS_MS: ReadonlyMap<string, number> = new Map<SpeakerFindingCode, number>([
+const POLL_INTERVALS_MS: ReadonlyMap<FindingCode, number> = new Map([
   ['reversePathFilter', MIN_FINDING_AGE_MS],
   ['hostPortInUse', MIN_FINDING_AGE_MS],
   ['speakerBfdDown', MIN_FINDING_AGE_MS],
