@@ -263,7 +263,7 @@ async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promi
   }
   assert.doesNotMatch(doctor.checks.find(({ subject }) => subject === 'Announcements')?.summary ?? '', /^[1-9]/)
   for (const [at, explanation] of explanations.entries()) {
-    const related = status.findings.filter(({ concerns }) => concerns?.includes(subjects[at]?.[2] ?? ''))
+    const related = status.findings.filter(({ concerns }) => concerns?.some((one) => one === subjects[at]?.[2]))
     assert.ok(
       related.length === 0 || explanation.isUnhealthy,
       `expected explain to report a problem for ${explanation.name}`,

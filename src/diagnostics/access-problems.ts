@@ -121,7 +121,7 @@ export function buildAccessFindings(
     const isShared = code === 'crdMissing' || code === 'configurationDeleted'
     return Array.from(Map.groupBy(matching, ({ component }) => isShared || component).values(), (group): Finding => {
       const nodes = new Set(isShared ? [] : group.flatMap(({ node }) => node || []))
-      const concerns = [...nodes].toSorted().map((node) => `Node ${node}`)
+      const concerns = [...nodes].toSorted().map((node) => `Node ${node}` as const)
       return { code, severity: 'error', message: describeProblems(code, group), fix: '', concerns }
     })
   })

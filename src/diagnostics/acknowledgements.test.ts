@@ -18,7 +18,7 @@ const annotate = (object: KubeObject, value = 'other, some', namespace = object.
 const [LAN, WAN] = [buildPoolObject('lan', ['192.0.2.0/28']), buildPoolObject('wan', ['192.0.2.16/28'])]
 const [N1, N2, TOR] = [buildNodeObject('n1'), buildNodeObject('n2'), buildPeerObject('tor')]
 const SERVICE: KubeObject = { apiVersion: 'v1', kind: 'Service', metadata: { ...LAN.metadata, name: 'web' } }
-const WEB = [`Service ${NAMESPACE}/web`]
+const WEB = [`Service ${NAMESPACE}/web`] as const
 const create = (objects: readonly KubeObject[]) => new Acknowledgements(objects, NAMESPACE, () => 'lan')
 const warn = (fields: Partial<Warning>): Warning => ({ code: 'some', severity: 'warning', ...fields })
 
@@ -73,7 +73,7 @@ for (const { name, objects, warning, expected } of CASES)
   test(`Acknowledgements.find ${name}`, () => assert.equal(create(objects).find(warn(warning)), expected))
 
 test('Acknowledgements.buildCommand prefers the pool to the Nodes, and keeps the codes that it lists', () => {
-  const warnings = ['Node n1', 'Node n2'].map((node) => warn({ concerns: [node], pools: ['lan'] }))
+  const warnings = (['Node n1', 'Node n2'] as const).map((node) => warn({ concerns: [node], pools: ['lan'] }))
   assert.equal(
     create([N1, N2, annotate(LAN, 'other')]).buildCommand(warnings),
     'kubectl -n metallb-system annotate --overwrite ipaddresspool lan metallb.io/acknowledged-warnings=other,some',

@@ -166,7 +166,7 @@ export function findClosedTargetPorts(service: string, { ports }: ServiceBackend
   return ports.flatMap((port) => {
     const { ok, text: message } = buildPortFact(port)
     const severity = port.result === 'open' ? 'warning' : 'error'
-    const concerns = [`Service ${service}`]
+    const concerns = [`Service ${service}`] as const
     return ok === false ? { code: 'targetPortClosed', severity, message, fix: '', concerns } : []
   })
 }

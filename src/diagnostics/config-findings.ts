@@ -8,7 +8,7 @@ import { getNames } from '../model/message-format.ts'
 import { CONTROL_PLANE_LABELS, EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
 import { selectPools } from '../model/resolve-selectors.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
-import { adoptFindingCode, type CauseReference, type Finding } from './finding.ts'
+import { adoptFindingCode, type CauseReference, type Finding, formatObjectLabel } from './finding.ts'
 import { type LintContext, listMetallbObjects, NOOP_PROBLEM_REPORTER } from './lint/lint-context.ts'
 import { excludeInfrastructureAddresses } from './lint/pool-overlaps.ts'
 import { applyObjectEdit, quoteShellArgument } from './suggested-object-edit.ts'
@@ -19,7 +19,7 @@ export function configProblemsToFindings(problems: Iterable<Problem>, context: L
   return [...problems].flatMap((problem) => {
     const { severity, object } = problem
     const code = adoptFindingCode(problem.code)
-    const concerns = object.kind === '' ? [] : [`${object.kind} ${object.name}`]
+    const concerns = object.kind === '' ? [] : [formatObjectLabel(object)]
     const finding = {
       code,
       severity,
@@ -62,7 +62,7 @@ function indexAdvertisementCauses(context: LintContext): ReadonlyMap<string, rea
           ...(found?.pools.some((pool) => pool.name === name) ? [] : (['unknownPool', 'advertisesNoPool'] as const)),
           ...(found?.advertisement.nodes.size === 0 ? (['unknownLabel', 'selectsNoNode'] as const) : []),
         ]
-        const objects = [`${kind} ${object.metadata.name}`]
+        const objects = [`${kind} ${object.metadata.name}`] as const
         causes.set(name, [...(causes.get(name) ?? []), ...codes.map((code) => ({ code, objects }))])
       }
     }

@@ -45,7 +45,7 @@ export function buildControlPlaneFinding(
   message: string,
   nodes: readonly string[] = [],
 ): Finding {
-  return { code, severity, message, fix: '', concerns: nodes.map((node) => `Node ${node}`) }
+  return { code, severity, message, fix: '', concerns: nodes.map((node) => `Node ${node}` as const) }
 }
 
 function checkOwner(summary: ControlPlaneSummary, active: readonly ControlPlaneStatus[]): readonly Finding[] {

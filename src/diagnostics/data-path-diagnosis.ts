@@ -93,7 +93,7 @@ function buildNodeFinding(failures: readonly Failure[], successes: Successes): r
     count === 1
       ? `${first.address}: ${describeDataPathFailure(first, outcome, from)}`
       : `${scope} through ${node} (${DATA_PATH_FAILURE_LABELS[outcome]}, probed from ${from})`
-  const concerns = [`Node ${node}`, ...new Set(failures.map(({ service }) => `Service ${service}`))]
+  const concerns = [`Node ${node}` as const, ...new Set(failures.map(({ service }) => `Service ${service}` as const))]
   // Nodes that fail in the same way share a finding, because the cause is then likely to be the same.
   const sharedMessage = `Services do not connect through these nodes (${DATA_PATH_FAILURE_LABELS[outcome]}); ${describeLikelyCauses(outcome, 'each')}`
   return [{ ...BASE, message: `${symptom}; ${describeLikelyCauses(outcome, node)}`, sharedMessage, concerns }]
@@ -122,7 +122,7 @@ function buildServiceFinding(
       ? `the last probes of other ports or Services succeeded, so check first whether a NetworkPolicy blocks the Pods (${DATA_PATH_OPT_OUT_HINT}); otherwise ${describeNodeCauses(where)}`
       : describeLikelyCauses(outcome, where)
   const mayBeIntended = outcome === 'timeout' && facts.mayAdmitOnlyClients(service)
-  const concerns = [`Service ${service}`]
+  const concerns = [`Service ${service}`] as const
   return [
     {
       ...BASE,

@@ -4,6 +4,7 @@
  * formats share these types.
  */
 
+import type { ObjectRef } from '../lib/config-problem.ts'
 import type { Diagnostic } from '../lib/diagnostic.ts'
 import type { L2_PROBES_SKIPPED_CODE } from './l2-probe-report.ts'
 import type { FINDING_CODES } from './lint/acknowledged-codes.ts'
@@ -39,8 +40,26 @@ export const SPEAKER_UNREACHABLE_CAUSES = ['NoResponse', 'KeyMismatch', 'UDPBloc
  */
 export type Severity = 'error' | 'warning' | 'note'
 
-/** Selects the findings that have this code and concern all of `objects` (each as kind and name). */
-export type CauseReference = Readonly<{ code: FindingCode; objects?: readonly string[] }>
+type ObjectKind =
+  | 'AddressReservation'
+  | 'BGPAdvertisement'
+  | 'BGPPeer'
+  | 'IPAddressPool'
+  | 'L2Advertisement'
+  | 'Node'
+  | 'Pod'
+  | 'Service'
+
+/** An object as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
+export type ObjectLabel = `${ObjectKind} ${string}`
+
+/** Formats the object of a configuration problem, whose kind was read from a manifest and may be any. */
+export function formatObjectLabel({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): ObjectLabel {
+  return `${kind as ObjectKind} ${name}`
+}
+
+/** Selects the findings that have this code and concern all of `objects`. */
+export type CauseReference = Readonly<{ code: FindingCode; objects?: readonly ObjectLabel[] }>
 
 /** A problem that a diagnostic check detected, with its severity, affected objects and remediation. */
 export type Finding = Diagnostic<FindingCode> &
@@ -66,8 +85,8 @@ export type Finding = Diagnostic<FindingCode> &
     mergeKey?: string
     /** The command that acknowledges this warning. */
     acknowledgeCommand?: string
-    /** The affected objects, each as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
-    concerns?: readonly string[]
+    /** The affected objects. */
+    concerns?: readonly ObjectLabel[]
     /** Group of the check that produced the finding. It selects the section in the CLI output. */
     group?: string
     /** The IPAddressPools that do not match the node's networks. */
@@ -101,7 +120,10 @@ export function formatFindingMessage({ severity, acknowledgedBy, message, code }
 }
 
 /** Returns the names of the objects of the given kind that a finding affects. */
-export function getAffectedObjectNames({ concerns = [] }: Pick<Finding, 'concerns'>, kind: string): readonly string[] {
+export function getAffectedObjectNames(
+  { concerns = [] }: Pick<Finding, 'concerns'>,
+  kind: ObjectKind,
+): readonly string[] {
   return concerns.flatMap((item) => (item.startsWith(`${kind} `) ? item.slice(kind.length + 1) : []))
 }
 

@@ -5,7 +5,13 @@ import { getNestedList } from '../lib/unstructured.ts'
 import type { ClusterSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
 import { OTHER_LOAD_BALANCER_REASON } from './doctor-codes.ts'
-import { type CauseReference, type Finding, type FindingCode, getAffectedObjectNames } from './finding.ts'
+import {
+  type CauseReference,
+  type Finding,
+  type FindingCode,
+  getAffectedObjectNames,
+  type ObjectLabel,
+} from './finding.ts'
 import { parseL2ProbeReports } from './l2-probe-summary.ts'
 import { type NotAnnouncedEntry, parseNotAnnouncedStatus } from './not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
@@ -83,7 +89,7 @@ export class CauseLinker {
       case 'speakersForbidden':
         return SPEAKERS_FORBIDDEN
       case 'noSpeakerOnEligibleNodes': {
-        const reported = entry?.node === undefined ? [] : [`Node ${entry.node}`]
+        const reported = entry?.node === undefined ? [] : [`Node ${entry.node}` as const]
         return referTo(['speakerMissing', 'nodeLost'], entry ? reported : listNodes([...l2, ...bgp]))
       }
       case 'noSession': {
@@ -105,7 +111,7 @@ export class CauseLinker {
       case 'noPeer':
         return referTo(
           ['reachesNoPeer'],
-          bgp.map(({ name }) => `BGPAdvertisement ${name}`),
+          bgp.map(({ name }) => `BGPAdvertisement ${name}` as const),
         )
       case 'announceFailed':
         return referTo(['interfaceMissing'], listNodes(l2))
@@ -125,10 +131,10 @@ function linkNode(finding: Finding): CauseFields {
   return code === 'speakerMissing' ? { causedBy: SPEAKERS_FORBIDDEN } : {}
 }
 
-function referTo(codes: readonly FindingCode[], objects: readonly string[]): readonly CauseReference[] {
+function referTo(codes: readonly FindingCode[], objects: readonly ObjectLabel[]): readonly CauseReference[] {
   return codes.flatMap((code) => objects.map((object) => ({ code, objects: [object] })))
 }
 
-function listNodes(ads: readonly Readonly<{ nodes: ReadonlySet<string> }>[]): readonly string[] {
-  return [...new Set(ads.flatMap(({ nodes }) => [...nodes]))].map((node) => `Node ${node}`)
+function listNodes(ads: readonly Readonly<{ nodes: ReadonlySet<string> }>[]): readonly ObjectLabel[] {
+  return [...new Set(ads.flatMap(({ nodes }) => [...nodes]))].map((node) => `Node ${node}` as const)
 }

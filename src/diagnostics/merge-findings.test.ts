@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { adoptFindingCode, type Finding } from './finding.ts'
+import { adoptFindingCode, type Finding, type ObjectLabel } from './finding.ts'
 import { mergeFindings } from './merge-findings.ts'
 
-const build = (code: string, object: string, fields: Partial<Finding> = {}): Finding => ({
+const build = (code: string, object: ObjectLabel, fields: Partial<Finding> = {}): Finding => ({
   code: adoptFindingCode(code),
   severity: 'warning',
   message: 'm',

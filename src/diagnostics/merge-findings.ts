@@ -51,8 +51,8 @@ function createCauseFinder(findings: readonly Finding[]): (causes?: readonly Cau
   )
   const index = Map.groupBy(entries, ({ key }) => key)
   const cache = new Map<readonly CauseReference[], readonly Finding[]>()
-  const lookUp = ({ code, objects: [first = '', ...others] = [] }: CauseReference) =>
-    (index.get(`${code} ${first}`) ?? [])
+  const lookUp = ({ code, objects: [first, ...others] = [] }: CauseReference) =>
+    (index.get(`${code} ${first ?? ''}`) ?? [])
       .map(({ finding }) => finding)
       .filter(({ concerns = [] }) => others.every((object) => concerns.includes(object)))
   return (causes) => {
@@ -68,7 +68,7 @@ function combine({ members, symptoms }: Group): Finding {
   const all = [...members, ...symptoms]
   const worst = all.reduce((a, b) => (compareFindings(b, a) < 0 ? b : a))
   const { causedBy: _causes, sharedMessage: _shared, mergeKey: _key, acknowledgedBy: _by, ...first } = members[0]
-  const collect = (select: (finding: Finding) => readonly string[] | undefined, from: readonly Finding[] = members) => [
+  const collect = <T>(select: (finding: Finding) => readonly T[] | undefined, from: readonly Finding[] = members) => [
     ...new Set(from.flatMap((finding) => select(finding) ?? [])),
   ]
   const acknowledgers = collect(({ acknowledgedBy }) => (acknowledgedBy === undefined ? [] : [acknowledgedBy]), all)

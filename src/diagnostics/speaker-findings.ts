@@ -86,7 +86,9 @@ export function parseSpeakerFinding(state: unknown, code: SpeakerFindingCode): F
     message,
     fix: ALLOWED_COMMANDS[code]?.test(command) ? command : '',
     ...(code === 'healthCheckNeverPassed' &&
-      services.length > 0 && { concerns: services.slice(0, MAX_AFFECTED_SERVICES).map((key) => `Service ${key}`) }),
+      services.length > 0 && {
+        concerns: services.slice(0, MAX_AFFECTED_SERVICES).map((key) => `Service ${key}` as const),
+      }),
     ...(pools.length > 0 && { pools }),
     ...(peerNodes.length > 0 && { peerNodes }),
     ...(cause && { cause }),

@@ -43,7 +43,7 @@ export function stripFixCommand(row: ServiceStatusRow): ServiceStatusRow {
  */
 export function checkNodeStatus(node: NodeStatusRow): Finding | null {
   const { name, drained, maintenance } = node
-  const concerns = [`Node ${name}`]
+  const concerns = [`Node ${name}`] as const
   const note = { code: 'nodeDrained', severity: 'note', fix: '', concerns } as const
   if (maintenance === 'down')
     return { ...note, message: `${name} is ${drained === null ? 'being deleted' : 'drained'} and down` }
@@ -86,7 +86,7 @@ function findNodeProblem(node: NodeStatusRow): Finding | null {
 export function checkBgpSession(row: BgpSessionStatusRow, nodeFinding: Finding | null): Finding | null {
   const { node, peer, router, vrf, state, message } = row
   if (state === 'Established') return null
-  const concerns = [`Node ${node}`, `BGPPeer ${peer}`]
+  const concerns = [`Node ${node}`, `BGPPeer ${peer}`] as const
   if (state === UNKNOWN_SESSION_STATE && nodeFinding) return { ...nodeFinding, concerns }
   // The message omits the session state, which changes between connection attempts.
   const down = `the session with ${router}${vrf === '' ? '' : ` in VRF ${vrf}`} is ${state === UNKNOWN_SESSION_STATE ? 'in an unknown state' : 'down'}`

@@ -5,6 +5,7 @@
  */
 
 import { Acknowledgements } from '../../diagnostics/acknowledgements.ts'
+import { formatObjectLabel } from '../../diagnostics/finding.ts'
 import { lintAcknowledgedCodes } from '../../diagnostics/lint/acknowledged-codes.ts'
 import { lintAdvertisements } from '../../diagnostics/lint/advertisements.ts'
 import type { ClusterNetwork, LintContext, LintRule } from '../../diagnostics/lint/lint-context.ts'
@@ -112,7 +113,7 @@ function markAcknowledged(problems: readonly Problem[], context: LintContext, na
   const acknowledgements = new Acknowledgements(context.objects, namespace, (key) => pools.get(key) ?? null)
   return problems.map((problem) => {
     const { kind, namespace: own, name } = problem.object
-    const concerns = [kind === 'Service' ? `Service ${own}/${name}` : `${kind} ${name}`]
+    const concerns = [formatObjectLabel({ kind, name: kind === 'Service' ? `${own}/${name}` : name })]
     const acknowledgedBy = acknowledgements.find({ ...problem, concerns })
     return acknowledgedBy === undefined ? problem : { ...problem, acknowledgedBy }
   })

@@ -122,7 +122,7 @@ function listServiceCauseReferences({ services: rows, findings, at }: StatusResp
     const subject =
       affected.length === 1
         ? formatServiceState(first, at)
-        : formatFindingSubject({ ...finding, concerns: affected.map(({ service }) => `Service ${service}`) })
+        : formatFindingSubject({ ...finding, concerns: affected.map(({ service }) => `Service ${service}` as const) })
     return `${subject}: see ${code} under ${group.toUpperCase()}`
   })
   return [...new Set(lines)].slice(0, MAX_LISTED_ROWS)

@@ -4,6 +4,7 @@
 import { ROUTER_POLICY_NOT_CHECKED } from '../../diagnostics/data-path-messages.ts'
 import { isDataPathFailure } from '../../diagnostics/data-path-report.ts'
 import { type ExplainFact, type ExplainStep, NOT_CHECKED_STEP_TITLE } from '../../diagnostics/explain-response.ts'
+import { formatObjectLabel } from '../../diagnostics/finding.ts'
 import { explainOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { explainPoolReturnPath } from '../../diagnostics/return-path-status.ts'
 import {
@@ -63,9 +64,9 @@ export function explainAddress(ip: string, { view, status, probeReplies }: Expla
     ...EMPTY_EXPLANATION,
     summary: `it is ${poolClause}, and ${holderClause}${extraClauses.join('')}`,
     concerns: [
-      ...holders.map((key) => `Service ${key}`),
-      ...reservations.map(({ name }) => `AddressReservation ${name}`),
-      ...(pool && excluded?.kind === 'node' ? [`IPAddressPool ${pool.name}`] : []),
+      ...holders.map((key) => `Service ${key}` as const),
+      ...reservations.map(({ name }) => `AddressReservation ${name}` as const),
+      ...(pool && excluded?.kind === 'node' ? [`IPAddressPool ${pool.name}` as const] : []),
     ],
     network: users[0],
     steps: [
@@ -83,8 +84,8 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
   const { ipv4, ipv6, next = [] } = status.pools.find(({ name }) => name === pool.name) ?? {}
   const { model } = view.configuration
   const ads = [
-    ...(model?.l2ByPool.get(pool.name) ?? []).map((ad) => ({ kind: 'L2Advertisement', ...ad })),
-    ...(model?.bgpByPool.get(pool.name) ?? []).map((ad) => ({ kind: 'BGPAdvertisement', ...ad })),
+    ...(model?.l2ByPool.get(pool.name) ?? []).map((ad) => ({ kind: 'L2Advertisement' as const, ...ad })),
+    ...(model?.bgpByPool.get(pool.name) ?? []).map((ad) => ({ kind: 'BGPAdvertisement' as const, ...ad })),
   ]
   const { services } = status
   const assigned = services.filter((row) => row.pool === pool.name)
@@ -129,8 +130,8 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
     summary: clauses.filter(Boolean).join('; '),
     concerns: [
       `IPAddressPool ${pool.name}`,
-      ...ads.flatMap(({ kind, name, nodes }) => (nodes.size === 0 ? `${kind} ${name}` : [])),
-      ...waiting.map(({ service }) => `Service ${service}`),
+      ...ads.flatMap(({ kind, name, nodes }) => (nodes.size === 0 ? (`${kind} ${name}` as const) : [])),
+      ...waiting.map(({ service }) => `Service ${service}` as const),
     ],
     network: { pool: pool.name },
     steps: [
@@ -174,7 +175,7 @@ export function explainPeer({ name, nodes, overlapsWith }: Peer, { status }: Exp
   return {
     ...EMPTY_EXPLANATION,
     summary: nodes.size === 0 ? 'it selects no node' : summary,
-    concerns: [`BGPPeer ${name}`, ...Array.from(unreported, (node) => `Node ${node}`)],
+    concerns: [`BGPPeer ${name}`, ...Array.from(unreported, (node) => `Node ${node}` as const)],
     steps: [...(facts.length > 0 ? [{ title: 'Sessions', facts }] : []), ...(up > 0 ? [IMPORT_POLICY_STEP] : [])],
   }
 }
@@ -198,7 +199,7 @@ export function explainInvalidObject(
   return {
     ...EMPTY_EXPLANATION,
     summary: `it exists, but is not in use because of a problem in ${own.length > 0 ? 'it' : 'another object'}`,
-    concerns: causes.map(({ object }) => `${object.kind} ${object.name}`),
+    concerns: causes.map(({ object }) => formatObjectLabel(object)),
     steps: [],
   }
 }
@@ -235,7 +236,7 @@ export function explainNode({ name }: Node, { status }: ExplainContext): Explana
       row && canNodeAnnounce(row)
         ? `it can announce${limit}${announcesClause}${failureClause}`
         : `nothing new is announced from it${reason}`,
-    concerns: [`Node ${name}`, ...failing.map((service) => `Service ${service}`)],
+    concerns: [`Node ${name}`, ...failing.map((service) => `Service ${service}` as const)],
     steps: services.length === 0 ? [] : [{ title: 'Services', facts: buildServiceFacts(services) }],
   }
 }

@@ -31,7 +31,7 @@ export async function explainOtherClassService(
 ): Promise<Explanation> {
   const { model } = view.configuration
   const summary = `it has ${describeLoadBalancerClass(service)}, so another controller assigns its address`
-  const common = { ...EMPTY_EXPLANATION, summary, concerns: [`Service ${service.key}`] }
+  const common = { ...EMPTY_EXPLANATION, summary, concerns: [`Service ${service.key}`] as const }
   if (view.unreadable?.LoadBalancerClasses !== undefined)
     return {
       ...common,

@@ -111,7 +111,7 @@ export async function explainService(
     : []
   return {
     ...summarize(row, status.findings),
-    concerns: [`Service ${service.key}`, ...(networkSteps.length > 0 ? [`IPAddressPool ${row.pool}`] : [])],
+    concerns: [`Service ${service.key}`, ...(networkSteps.length > 0 ? [`IPAddressPool ${row.pool}` as const] : [])],
     network: row,
     code: row.code,
     since: row.since,

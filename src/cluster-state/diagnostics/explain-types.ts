@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Input and result types shared by the modules that implement `metallb explain`. */
+
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
+import type { ObjectLabel } from '../../diagnostics/finding.ts'
 import type { OnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import type { ServiceAnnouncer, StatusResponse } from '../../diagnostics/status-response.ts'
 import type { RecentLogBuffer } from '../../server/recent-log-buffer.ts'
@@ -28,7 +30,7 @@ export type Explanation = Pick<
   ExplainResponse,
   'summary' | 'headline' | 'code' | 'since' | 'steps' | 'history' | 'remediation'
 > &
-  Readonly<{ concerns: readonly string[]; network?: ExplainedObjectPool | undefined }>
+  Readonly<{ concerns: readonly ObjectLabel[]; network?: ExplainedObjectPool | undefined }>
 
 /** The pool of the object that `metallb explain` describes and, optionally, the nodes that announce its addresses. */
 export type ExplainedObjectPool = Readonly<{ pool: string | null; announcers?: readonly ServiceAnnouncer[] | null }>

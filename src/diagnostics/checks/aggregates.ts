@@ -72,7 +72,7 @@ export function findAggregatedLocalServices(
       severity: 'warning',
       message: `${formatList(nodes)} ${nodes.length === 1 ? 'announces' : 'announce'} ${prefix} without an endpoint of every Service in it that has externalTrafficPolicy Local, so some connections are dropped; advertise host routes (remove the aggregation length from BGPAdvertisement ${ad.name}), or use the policy Cluster`,
       fix: '',
-      concerns: [`BGPAdvertisement ${ad.name}`, ...affected.map(({ service }) => `Service ${service}`)],
+      concerns: [`BGPAdvertisement ${ad.name}`, ...affected.map(({ service }) => `Service ${service}` as const)],
     }
   })
 }

@@ -52,7 +52,7 @@ function checkSession(
   const nodeFinding = node ? checkNodeStatus(node) : null
   const finding = checkBgpSession(row, nodeFinding)
   if (!finding || !node || (row.state === UNKNOWN_SESSION_STATE && nodeFinding)) return finding
-  const concerns = [`Node ${row.node}`, `BGPPeer ${row.peer}`]
+  const concerns = [`Node ${row.node}`, `BGPPeer ${row.peer}`] as const
   if (listNodeOptOutReasons(node).length > 0) return null
   if (node.maintenance === undefined && row.state === 'Active' && workingPeers.has(row.peer))
     return { ...finding, message: `${finding.message}; ${NEIGHBOR_HINT}` }
@@ -66,7 +66,7 @@ function checkBfdSessions({ overview: { sessions, nodes }, nowMs }: ClusterSnaps
   const settling = new Set(nodes.flatMap(({ name, maintenance }) => (maintenance ? name : [])))
   const down = withBfd.filter(({ bfd }) => bfd === 'down')
   const findings = down.map(({ node, peer, router, bfdDownSince = '' }): Finding => {
-    const concerns = [`Node ${node}`, `BGPPeer ${peer}`]
+    const concerns = [`Node ${node}`, `BGPPeer ${peer}`] as const
     return settling.has(node) || nowMs - Date.parse(bfdDownSince) < BFD_DOWN_GRACE_MS
       ? buildTransitionNote('the BFD session is not up yet', concerns)
       : { code: 'bfdDown', severity: 'warning', message: describeBfdDown(router), fix: '', concerns }

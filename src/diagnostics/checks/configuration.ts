@@ -71,7 +71,7 @@ function findRejection(state: unknown, nowMs: number): Finding | null {
     (code) => findCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)['status'] === 'True',
   )
   if (getNestedString(state, 'status', 'result') !== 'Invalid' || hasAccessProblem) return null
-  const concerns = [`Node ${getSpeakerNodeName(state)}`]
+  const concerns = [`Node ${getSpeakerNodeName(state)}`] as const
   const sinceMs = Date.parse(getNestedString(findCondition(state, 'configReconcilerValid'), 'lastTransitionTime'))
   const summary = sanitizeStatusMessage(getNestedString(state, 'status', 'errorSummary'))
   const message = `the speaker cannot use its configuration: ${summary}`

@@ -53,7 +53,7 @@ export function findServicesClaimingVip(
           'warning',
           `${address} is the VIP of the API server; ${advice}`,
         ),
-        concerns: [`Service ${key}`],
+        concerns: [`Service ${key}` as const],
       }))
   return [
     ...[...handled, ...foreign].flatMap((service) =>

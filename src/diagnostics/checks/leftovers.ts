@@ -74,7 +74,7 @@ function buildPatchFix(
     const words = ['kubectl', '-n', namespace, 'patch', 'service', ...names, ...flags, '-p', JSON.stringify(patch)]
     return words.map(quoteShellArgument).join(' ')
   })
-  return { fix: commands.join(' && '), concerns: sorted.map((object) => `Service ${formatKey(object)}`) }
+  return { fix: commands.join(' && '), concerns: sorted.map((object) => `Service ${formatKey(object)}` as const) }
 }
 
 function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
@@ -100,7 +100,7 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
     // `ip address del` would need the prefix length, which speakers do not report.
     const commands = found.map((one) => `ip address flush dev ${quoteShellArgument(one.interface)} to ${one.address}`)
     const services = new Set(found.flatMap(({ address }) => usesByAddress.get(address) ?? []).map((use) => use.service))
-    const concerns = [`Node ${node}`, ...services.values().map((service) => `Service ${service}`)]
+    const concerns = [`Node ${node}` as const, ...services.values().map((service) => `Service ${service}` as const)]
     return [{ code: 'leftoverAddress', severity: 'warning', message, fix: commands.join(' && '), concerns }]
   })
 }

@@ -4,7 +4,7 @@
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { ACCESS_PROBLEM_CODES, DAEMON_TITLES } from '../access-problems.ts'
-import type { Finding, FindingCode } from '../finding.ts'
+import type { Finding, FindingCode, ObjectLabel } from '../finding.ts'
 import {
   buildTransitionNote,
   type ComponentPod,
@@ -52,7 +52,7 @@ function listPods({ rollout }: ClusterSnapshot, wanted: ComponentPod['component'
   return rollout?.pods.filter(({ component }) => component === wanted) ?? []
 }
 
-function buildWarning(code: FindingCode, message: string, concerns: readonly string[]): Finding {
+function buildWarning(code: FindingCode, message: string, concerns: readonly ObjectLabel[]): Finding {
   return { code, severity: 'warning', message, fix: '', concerns }
 }
 
@@ -68,7 +68,7 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
   const findings = pods.flatMap((pod): readonly Finding[] => {
     const { node, failures, isReady, isTerminating } = pod
     if (node === '' || unresponsive.has(node)) return []
-    const concerns = [`Node ${node}`]
+    const concerns = [`Node ${node}`] as const
     if (failures.length > 0)
       return failures.map((failure) => buildWarning('containerFailing', describeContainerFailure(failure), concerns))
     if ((isReady && !isTerminating) || isPodInTransition(pod, nowMs) || excused.has(node)) return []
@@ -119,7 +119,7 @@ function checkControllerPod(
 ): readonly Finding[] {
   const { name, node, failures, schedulingError } = pod
   const title = DAEMON_TITLES[pod.component]
-  const concerns = [`Pod ${name}`]
+  const concerns = [`Pod ${name}`] as const
   if (failures.length > 0)
     return failures.map((failure) => buildWarning('containerFailing', describeContainerFailure(failure), concerns))
   if (isPodInTransition(pod, nowMs)) return [buildTransitionNote(`a ${title} is starting`, concerns)]

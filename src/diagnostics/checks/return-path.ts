@@ -99,7 +99,7 @@ function findSpeakersWithoutReturnPath(
   const affected = gateways.filter(({ nodes }) => nodes.Off.length > 0)
   if (affected.length === 0) return []
   const pools = [...new Set(affected.map(({ pool }) => pool.name))]
-  const concerns = [...new Set(affected.flatMap(({ nodes }) => nodes.Off))].map((node) => `Node ${node}`)
+  const concerns = [...new Set(affected.flatMap(({ nodes }) => nodes.Off))].map((node) => `Node ${node}` as const)
   const isEnabledElsewhere = snapshot.overview.gateways?.some(({ state }) => state !== 'Off')
   if (isEnabledElsewhere && snapshot.overview.nodes.some(({ maintenance }) => maintenance === 'restarting'))
     return [buildTransitionNote('the gateways of pools are not used yet while the speakers are replaced', concerns)]
@@ -118,7 +118,7 @@ function checkOnLink(gateway: PoolGateway, snapshot: ClusterSnapshot): Finding |
   const reason = isReported ? 'is on no link of the nodes that announce the pool' : compareNetworks(gateway, snapshot)
   if (reason === null) return null
   const message = `gateway ${formatIp(ip)} of pool ${pool.name} ${reason}, so replies cannot be sent to it; correct spec.gateways, or name the gateway's interface in spec.interfaces of an L2Advertisement if the nodes have no address there`
-  const concerns = [`IPAddressPool ${pool.name}`]
+  const concerns = [`IPAddressPool ${pool.name}`] as const
   return { code: 'gatewayNotOnLink', severity: 'warning', message, fix: '', concerns, pools: [pool.name] }
 }
 

@@ -104,7 +104,7 @@ function classifyNodes({ overview: { nodes }, states }: ClusterSnapshot): NodeCl
 
 function readFindings(state: unknown, codes: readonly SpeakerFindingCode[], nodes: NodeClasses): readonly Finding[] {
   const node = getSpeakerNodeName(state)
-  const concerns = [`Node ${node}`]
+  const concerns = [`Node ${node}`] as const
   return codes.flatMap((code) => {
     const finding = parseSpeakerFinding(state, code)
     if (!finding || isAboutAbsentSpeakers(finding, nodes)) return []

@@ -251,7 +251,7 @@ export class HealthCheckRunner {
     const message =
       `the health check of ${services.join(', ')} has passed on no node, so it ` +
       'is ignored; make the port in the healthCheckNodePort annotation return HTTP 200, or remove the annotation'
-    const concerns = services.map((key) => `Service ${key}`)
+    const concerns = services.map((key) => `Service ${key}` as const)
     const finding = { code: 'healthCheckNeverPassed', severity: 'warning', message, fix: '', concerns } as const
     this.#options.reportFindings?.(this.#ignored.size > 0 ? [finding] : [])
   }
