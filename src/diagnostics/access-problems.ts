@@ -6,17 +6,16 @@
 
 import * as v from 'valibot'
 import { tryParseJson } from '../lib/unstructured.ts'
+
+
 import { type StatusField } from '../model/configuration-state.ts'
 import { boundedList, boundedText, type EntriesOf, Flag, orElse, parseWithFallbacks, RawText } from '../model/schema.ts'
+
+import { ACCESS_PROBLEM_CODES } from './doctor-codes.ts'
+
+
 import type { Finding } from './finding.ts'
 
-export const ACCESS_PROBLEM_CODES = [
-  'crdMissing',
-  'configurationDeleted',
-  'permissionMissing',
-  'serviceAccountMissing',
-  'informerNotSynced',
-] as const
 export type AccessProblemCode = (typeof ACCESS_PROBLEM_CODES)[number]
 
 /** One entry of `ConfigurationState.status.accessProblems`. */

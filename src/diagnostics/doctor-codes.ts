@@ -1,5 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-import { ACCESS_PROBLEM_CODES } from './access-problems.ts'
+
+export const ACCESS_PROBLEM_CODES = [
+  'crdMissing',
+  'configurationDeleted',
+  'permissionMissing',
+  'serviceAccountMissing',
+  'informerNotSynced',
+] as const
 
 /** The codes with which the controller says why the default pool differs from `--addresses`. */
 export const DEFAULT_POOL_CODES = ['defaultPoolNotApplied', 'defaultPoolRangeInUse'] as const

@@ -6,17 +6,17 @@
 
 import type { ObjectRef } from '../lib/config-problem.ts'
 import type { Diagnostic } from '../lib/diagnostic.ts'
-import type { L2_PROBES_SKIPPED_CODE } from './l2-probe-report.ts'
 import type { FINDING_CODES } from './lint/acknowledged-codes.ts'
 
 /** The codes of findings. See docs/errors.md. */
-export type FindingCode = (typeof FINDING_CODES)[number] | typeof L2_PROBES_SKIPPED_CODE
+export type FindingCode = (typeof FINDING_CODES)[number] | 'probesSkipped'
 
 /**
  * Passes on a code that is not checked at compile time, such as the reason of a condition. Another version may have
  * written it, and an unknown code is still shown, so never assume that a lookup by `FindingCode` succeeds.
  */
 export function adoptFindingCode(code: string): FindingCode {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- unknown codes must pass
   return code as FindingCode
 }
 
@@ -55,6 +55,7 @@ export type ObjectLabel = `${ObjectKind} ${string}`
 
 /** Formats the object of a configuration problem, whose kind was read from a manifest and may be any. */
 export function formatObjectLabel({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): ObjectLabel {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- unknown kinds must pass
   return `${kind as ObjectKind} ${name}`
 }
 

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Severity } from './finding.ts'
 
 /**
  * Severity of each problem that only a speaker can detect on its node. The speaker reports it in its
@@ -41,10 +40,11 @@ export const SPEAKER_FINDING_SEVERITIES = {
   gatewayAmbiguous: 'warning',
   gatewayNotChecked: 'note',
   nftablesAgentMissing: 'warning',
-} as const satisfies Record<string, Severity>
+} as const
 
 export type SpeakerFindingCode = keyof typeof SPEAKER_FINDING_SEVERITIES
 
+// oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the keys of a literal
 export const SPEAKER_FINDING_CODES = Object.keys(SPEAKER_FINDING_SEVERITIES) as readonly SpeakerFindingCode[]
 
 /**

@@ -3,7 +3,8 @@
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
-import { ACCESS_PROBLEM_CODES, DAEMON_TITLES } from '../access-problems.ts'
+import { DAEMON_TITLES } from '../access-problems.ts'
+import { ACCESS_PROBLEM_CODES } from '../doctor-codes.ts'
 import type { Finding, FindingCode, ObjectLabel } from '../finding.ts'
 import {
   buildTransitionNote,

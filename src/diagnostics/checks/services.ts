@@ -2,9 +2,8 @@
 /** Checks that Services have their addresses, are announced, and are the only users of those addresses. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { ACCESS_PROBLEM_CODES } from '../access-problems.ts'
 import { findClosedTargetPorts } from '../backend-checks.ts'
-import { OTHER_LOAD_BALANCER_REASON } from '../doctor-codes.ts'
+import { ACCESS_PROBLEM_CODES, OTHER_LOAD_BALANCER_REASON } from '../doctor-codes.ts'
 import { type Finding, getAffectedObjectNames } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
