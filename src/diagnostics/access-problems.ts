@@ -7,12 +7,10 @@
 import * as v from 'valibot'
 import { tryParseJson } from '../lib/unstructured.ts'
 
-
 import { type StatusField } from '../model/configuration-state.ts'
 import { boundedList, boundedText, type EntriesOf, Flag, orElse, parseWithFallbacks, RawText } from '../model/schema.ts'
 
 import { ACCESS_PROBLEM_CODES } from './doctor-codes.ts'
-
 
 import type { Finding } from './finding.ts'
 
