@@ -42,7 +42,9 @@ function createCredentialSource(config: KubeConfig): CredentialSource {
       const { authorization, tlsEpoch } = files
       // Running watches stay on the connections of the old agent.
       if (tlsEpoch !== current.tlsEpoch) current = { agent: createAgent(), tlsEpoch }
-      return { agent: current.agent, headers: authorization === null ? {} : { Authorization: authorization } }
+      const headers = authorization === null ? {} : { Authorization: authorization }
+      // A user name and password in the server's URL are not sent.
+      return { agent: current.agent, headers, auth: null }
     },
     reload: () => void files.reload(performance.now()),
   }

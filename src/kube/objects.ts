@@ -40,7 +40,7 @@ export function getRequiredObject<T>(api: Api, resource: ApiResource<T>, options
 /** Sends one list request. list.ts streams the collections that may be large. */
 export async function listPage<T>(api: Api, resource: ApiResource<T>, options: RequestOptions): Promise<ObjectList<T>> {
   const list = await send<Partial<ObjectList<T>> | null>(api, buildRequest('GET', resource, options))
-  return { ...list, items: Array.isArray(list?.items) ? list.items : [] }
+  return { items: Array.isArray(list?.items) ? list.items : [], ...(list?.metadata && { metadata: list.metadata }) }
 }
 
 /** Yields the items of a collection page by page. `getOptions` is called before each request. */

@@ -81,7 +81,9 @@ export async function readNamespaceContents(
 
 /** Returns all served versions, each group's preferred one first. A kind may exist only in a version that is not preferred. */
 async function listApiVersions(api: KubeApi): Promise<readonly string[]> {
-  const versions = (await discoverGroups(api)).flatMap((group) => [group.preferredVersion ?? [], group.versions].flat())
+  const versions = (await discoverGroups(api)).flatMap((group) =>
+    [group.preferredVersion ?? [], group.versions ?? []].flat(),
+  )
   return ['v1', ...new Set(versions.map(({ groupVersion }) => groupVersion))]
 }
 
