@@ -9,6 +9,7 @@ import { CONTROLLER_FLAGS, FLEET_FLAGS, IGNORED_ENV_VARIABLES, SPEAKER_FLAGS } f
 import { type DaemonCommand, defineCommand } from './flags/define-subcommand.ts'
 import { runInBackground } from './lib/background-task.ts'
 import { ignoreStdioWriteErrors } from './lib/terminal-escape.ts'
+import { SPEAKER_FEATURES } from './speaker/features.ts'
 
 const DAEMONS: Readonly<Record<string, DaemonCommand>> = {
   controller: defineCommand({
@@ -21,7 +22,7 @@ const DAEMONS: Readonly<Record<string, DaemonCommand>> = {
   }),
   speaker: defineCommand({
     description: 'Announces Service addresses from this node with ARP, NDP or BGP. Run one per node.',
-    flags: SPEAKER_FLAGS,
+    flags: { ...SPEAKER_FLAGS, ...Object.fromEntries(SPEAKER_FEATURES.flatMap(({ flags }) => Object.entries(flags))) },
     run: async ({ values, warnings }) => {
       if (values['memberlist-debug']) {
         const { printMembers } = await import('./speaker/membership/memberlist-debug.ts')

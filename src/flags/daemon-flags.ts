@@ -214,36 +214,6 @@ export const SPEAKER_FLAGS = {
     help: 'send ARP and NDP probes to check which hosts reply for pool addresses',
     defaultValue: true,
   }),
-  'data-path-probes': defineBooleanFlag({
-    help: 'send TCP SYNs to Services through the nodes that announce them, to check that clients get through',
-    defaultValue: true,
-    env: 'METALLB_DATA_PATH_PROBES',
-  }),
-  ping: defineBooleanFlag({
-    help: 'answer ping for announced addresses that have a ready endpoint; needs the nftables agent',
-    defaultValue: false,
-  }),
-  'return-path': defineBooleanFlag({
-    help: 'send replies through the spec.gateways of their IPAddressPool; needs the nftables agent',
-    defaultValue: false,
-  }),
-  'reject-unused-ports': defineBooleanFlag({
-    help: 'reject packets for ports of an announced address that no Service has; needs the nftables agent',
-    defaultValue: false,
-  }),
-  'connection-forwarding': defineBooleanFlag({
-    help: 'keep TCP connections open when their address moves to another node; needs the nftables agent',
-    defaultValue: false,
-  }),
-  'traffic-metrics': defineBooleanFlag({
-    help: 'count the packets, bytes and connections of each Service; needs the nftables agent',
-    defaultValue: false,
-  }),
-  'connection-mode': defineEnumFlag({
-    help: 'shorthand: reject sets --reject-unused-ports, and forward also sets --connection-forwarding',
-    defaultValue: 'off',
-    choices: ['off', 'reject', 'forward'],
-  }),
   'nftables-agent-socket': defineStringFlag({
     help: 'path of the Unix socket of the nftables agent',
     defaultValue: '/run/metallb-connections/socket',

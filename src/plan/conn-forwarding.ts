@@ -14,17 +14,16 @@
  */
 
 import type { Endpoint } from '../model/endpoint-slice.ts'
-import { matchesAnySelector, type Selector } from '../model/label-selector.ts'
 import { getExcludeLabelEffect } from '../model/node.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
-import { resolveAssignedAddresses } from './eligibility.ts'
+import { findServiceAdvertisements, resolveAssignedAddresses } from './eligibility.ts'
 import { type CurrentAndFormerAnnouncerNodes, updateFormerAnnouncerNodes } from './former-announcer-nodes.ts'
 import { planL2ForAllNodes } from './l2.ts'
 import { createOutranksPredicate, type ElectionInput, rankL2Candidates } from './l2-election.ts'
 import type { OnLinkNode, OnLinkNodeSet } from './on-link-nodes.ts'
 import { DEPENDS_ON_ALL_NODES, sampleMatchingNodes } from './plan-node-dependencies.ts'
-import type { ClusterState, PlanContext } from './planner-input.ts'
+import type { PlanContext } from './planner-input.ts'
 import { findNodesWithOnlyTerminatingEndpoints } from './terminating-endpoints.ts'
 
 /** Maximum number of nodes that a forwarded packet visits, including the ingress node. */
@@ -225,18 +224,6 @@ function isLikelyOwner(
  */
 function updateOwnerHistory(before: readonly string[], owner: string | undefined): readonly string[] {
   return owner === undefined ? before : [...new Set([owner, ...before])].slice(0, 2 * MAX_NODES_PER_FORWARDED_PACKET)
-}
-
-/** Returns the L2Advertisements and BGPAdvertisements of a pool that select a Service. */
-export function findServiceAdvertisements(
-  { labels }: SpeakerCachedService,
-  pool: string,
-  { model }: Pick<ClusterState, 'model'>,
-) {
-  const selects = (ad: Readonly<{ serviceSelectors: readonly Selector[] }>) =>
-    matchesAnySelector(ad.serviceSelectors, labels)
-  const routed = model.peers.length > 0 ? model.bgpByPool.get(pool) : undefined
-  return { l2: model.l2ByPool.get(pool)?.filter(selects) ?? [], bgp: routed?.filter(selects) ?? [] }
 }
 
 /** Returns the nodes of all endpoints, because a terminating or unready Pod still has its connections. */

@@ -14,6 +14,7 @@ import type { L2Advertisement } from '../model/advertisement.ts'
 import { mayShareAddress } from '../model/compatibility.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
+import { matchesAnySelector, type Selector } from '../model/label-selector.ts'
 import { formatList, quoteUserString } from '../model/message-format.ts'
 import { isNodeExcluded, OUT_OF_SERVICE_TAINT } from '../model/node.ts'
 import type { Pool } from '../model/pool.ts'
@@ -321,4 +322,16 @@ export function findInterfacesWithoutCarrier(
 
 function hasNoCarrier(node: string, name: string, { noCarrier, hasLegacySpeaker }: ClusterState): boolean {
   return !hasLegacySpeaker && noCarrier?.get(node)?.has(name) === true
+}
+
+/** Returns the L2Advertisements and BGPAdvertisements of a pool that select a Service. */
+export function findServiceAdvertisements(
+  { labels }: SpeakerCachedService,
+  pool: string,
+  { model }: Pick<ClusterState, 'model'>,
+) {
+  const selects = (ad: Readonly<{ serviceSelectors: readonly Selector[] }>) =>
+    matchesAnySelector(ad.serviceSelectors, labels)
+  const routed = model.peers.length > 0 ? model.bgpByPool.get(pool) : undefined
+  return { l2: model.l2ByPool.get(pool)?.filter(selects) ?? [], bgp: routed?.filter(selects) ?? [] }
 }

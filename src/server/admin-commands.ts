@@ -16,7 +16,7 @@ export type AdminCommands = Readonly<{
    * Sends an ARP or NDP probe to find the hosts that use the address. Resolves with the response body, or with null on
    * timeout.
    */
-  whoHas?(ip: Ip): Promise<object | null>
+  whoHas?: ((ip: Ip) => Promise<object | null>) | undefined
 }>
 
 const DEBUG_BGP_PATH = '/api/v1/debug/bgp/neighbor/'

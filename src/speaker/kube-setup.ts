@@ -18,8 +18,6 @@ import { buildPermitIssuerWatch } from '../daemon/permit-issuer-configmap.ts'
 import { listSpeakerPermissions } from '../daemon/required-permissions.ts'
 import { createOwnPodLookup } from '../daemon/self-pod.ts'
 import type { AccessProblem } from '../diagnostics/access-problems.ts'
-import { buildDataPathStatus } from '../diagnostics/data-path-report.ts'
-import { buildL2ProbeFindings, buildL2ProbeStatus } from '../diagnostics/l2-probe-report.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { ENDPOINT_SLICES, SECRETS, SERVICES } from '../kube/api-resources.ts'
@@ -39,17 +37,12 @@ import { isDaemonSetDeleted, willReplacementPodLackContainer } from './bgp/unins
 import { CheckpointFile } from './checkpoint/checkpoint-file.ts'
 import { CheckpointHealth } from './checkpoint/checkpoint-health.ts'
 import { CheckpointingObjectSource } from './checkpoint/checkpointing-object-source.ts'
-import { DrainConnectionCounter } from './conn-forwarding/drain-connection-counter.ts'
-import type { ConnectionForwarding } from './conn-forwarding/setup.ts'
+import type { SpeakerComponents, SpeakerContext } from './feature.ts'
 import { createFreeAddressScanner } from './l2-probe/free-address-scan-setup.ts'
 import { type SpeakerDiscovery, type SpeakerDiscoveryOptions, SpeakerPodDiscovery } from './membership/discovery.ts'
-import { getServiceTrimOptions } from './nftables/enabled-features.ts'
-import { reportNftablesStatus } from './nftables/status.ts'
 import { collectNodeFindings } from './node-checks/collect-findings.ts'
 import { checkGossipPort } from './node-checks/gossip-port-check.ts'
 import { NodeCheckRunner } from './node-checks/runner.ts'
-import type { Speaker } from './reconciler.ts'
-import type { SpeakerComponents } from './reported-component-types.ts'
 import { hasAcceptedOpenWithoutCapabilities } from './status/bgp-session-state-client.ts'
 import { reportStartupError } from './status/startup-error.ts'
 import { SpeakerStatusReporter } from './status/status-reporter.ts'
@@ -85,14 +78,18 @@ export type SpeakerEnvironment = Readonly<{
    * Creates the reporter that writes the state of the components to the API server. Start it once the speaker
    * announces.
    */
-  createReporter?: (components: SpeakerComponents) => Startable
+  createReporter?: (components: SpeakerComponents) => Startable & Pick<SpeakerContext, 'status'>
 }>
 
 /**
  * Creates the Kubernetes client, informers and status reporter of a speaker. No request is sent until the source is
  * started. Throws OperationalError if the credentials cannot be read.
  */
-export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonContext): Promise<SpeakerEnvironment> {
+export async function createKubeEnvironment(
+  flags: SpeakerFlags,
+  daemon: DaemonContext,
+  serviceTrimOptions: ServiceTrimOptions,
+): Promise<SpeakerEnvironment> {
   const { log } = daemon
   const { api: client, namespace } = await createDaemonKubeClient('speaker', flags)
   const access = new AccessMonitor({
@@ -119,7 +116,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
     ...daemon,
     health,
     onFresh,
-    serviceTrimOptions: getServiceTrimOptions(flags),
+    serviceTrimOptions,
   })
   const stopping = new AbortController()
   const { signal } = stopping
@@ -130,14 +127,15 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
   const podQuery = { node, labels: flags['ml-labels'] }
   const getOwner = createOwnPodLookup({ ...kubeOptions, podName, search: podQuery }, signal)
 
-  const createReporter = (components: SpeakerComponents): Startable => {
+  const createReporter = (components: SpeakerComponents) => {
     const { speaker, nftables } = components
-    let nftablesTimer: Timer | null = null
+    let nftablesTimer: Timer | undefined
     const reporter = createStatusReporter(components, { ...kubeOptions, kube, flags })
-    health.onFindings((findings) => reporter.setFindings(findings, 'checkpoint'))
-    const check = startNodeCheck(components, reporter, { ...daemon, namespace })
-    const freeAddressScan = createFreeAddressScanner(components, (networkInfo) => reporter.setNetworkInfo(networkInfo))
-    const drainCounter = nftables?.forwarding && createDrainCounter(speaker, nftables.forwarding, reporter)
+    health.onFindings((findings) => reporter.state.setFindings(findings, 'checkpoint'))
+    const check = startNodeCheck(components, reporter, daemon)
+    const freeAddressScan = createFreeAddressScanner(components, (networkInfo) =>
+      reporter.state.setNetworkInfo(networkInfo),
+    )
     // This cannot wait for `start`, which is not called until the informers have synced.
     const hooks = {
       report: createAccessReporter(reporter, getOwner, { ...kubeOptions, node, podName }),
@@ -154,26 +152,17 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
       podName = owner?.name ?? podName
       if (signal.aborted) return
       freeAddressScan.start()
-      nftablesTimer =
-        nftables &&
-        reportNftablesStatus(clock, nftables.read, (found, forwardedConnections) =>
-          reporter.setFindings(found, 'connections', {
-            forwardedConnections,
-            pingEnabled: flags.ping || null,
-            returnPath: nftables.returnPath && { gateways: nftables.returnPath.listGateways() },
-          }),
-        )
+      nftablesTimer = nftables?.report(reporter.state)
       await reporter.start(owner)
     }
     const stop = async () => {
       stopping.abort()
       check.close()
       nftablesTimer?.cancel()
-      drainCounter?.close()
       freeAddressScan.close()
       await reporter.stop()
     }
-    return { start, stop }
+    return { start, stop, status: reporter }
   }
   return {
     api,
@@ -241,34 +230,11 @@ function createStatusReporter(
     )
   })
   conflicts.onEvent((event) => reporter.event(event))
-  components.l2Prober.listen({
-    probeReport: (probeReport) =>
-      reporter.setFindings(buildL2ProbeFindings(probeReport), 'l2Probe', { l2Probe: buildL2ProbeStatus(probeReport) }),
-    event: (event) => reporter.event(event),
-  })
-  components.dataPathReporter.setSink({
-    report: (report) => reporter.setFindings([], 'dataPath', { dataPath: buildDataPathStatus(report) }),
-    event: (event) => reporter.event(event),
-  })
-  components.membership?.onFindings((findings) => reporter.setFindings(findings, 'health'))
-  components.membership?.failback?.onFindings((findings) => reporter.setFindings(findings, 'failback'))
-  components.membership?.lastResort.onFindings((findings) => reporter.setFindings(findings, 'lastResort'))
+  membership?.onFindings((findings) => reporter.state.setFindings(findings, 'health'))
+  membership?.failback?.onFindings((findings) => reporter.state.setFindings(findings, 'failback'))
+  membership?.lastResort.onFindings((findings) => reporter.state.setFindings(findings, 'lastResort'))
   bgpAnnouncer.onStatsChange(() => reporter.onSessionsChange())
   return reporter
-}
-
-function createDrainCounter(
-  speaker: Speaker,
-  connections: ConnectionForwarding,
-  reporter: SpeakerStatusReporter,
-): DrainConnectionCounter {
-  const counter = new DrainConnectionCounter({
-    clock,
-    count: () => connections.countOpenConnections(),
-    onCount: (count) => reporter.setOpenConnections(count),
-  })
-  speaker.observe({ onDrainChanged: (result) => counter.setDrained(result !== null) })
-  return counter
 }
 
 /**
@@ -277,13 +243,13 @@ function createDrainCounter(
 function startNodeCheck(
   components: SpeakerComponents,
   reporter: SpeakerStatusReporter,
-  { portConflicts, namespace }: DaemonContext & Readonly<{ namespace: string }>,
+  { portConflicts }: DaemonContext,
 ): NodeCheckRunner {
   const { speaker, membership, bgpAnnouncer, links } = components
   const check = new NodeCheckRunner({
     clock,
-    runChecks: () => collectNodeFindings(components, portConflicts(), namespace),
-    report: (findings) => reporter.setFindings(findings),
+    runChecks: () => collectNodeFindings(components, portConflicts()),
+    report: (findings) => reporter.state.setFindings(findings),
   })
   speaker.observe(reporter.observer)
   speaker.observe({ onConfigProblems: () => check.trigger() })

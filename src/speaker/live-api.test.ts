@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { IncomingMessage } from 'node:http'
 import { Socket } from 'node:net'
@@ -9,7 +10,10 @@ import type { NodeTrafficRates } from '../diagnostics/traffic-rates.ts'
 import { SERVICES } from '../kube/api-resources.ts'
 import { createLog } from '../lib/log.ts'
 import { createLiveHandler } from '../server/live-handler.ts'
+import { createDataPathProbeHandler } from './data-path-probe/setup.ts'
+import { createWhoHasHandler } from './l2-probe/prober-setup.ts'
 import { createSpeakerLiveApi, type SpeakerLiveApiOptions } from './live-api.ts'
+import { measureTraffic } from './traffic/live-endpoint.ts'
 
 const RESULT = { attempts: 100, failed: 0, longestOutageMs: 0 }
 const SERVICE = {
@@ -41,13 +45,12 @@ function createClient(overrides: Partial<SpeakerLiveApiOptions> = {}, clock = ne
       members: returnEmpty,
       history: returnEmpty,
     },
-    whoHas: () => Promise.resolve({}),
     getIngress: (key) => (key === TARGET.service ? SERVICE.ingress : []),
     probeTcp: () => Promise.resolve(RESULT),
-    probeDataPath: () => Promise.resolve({ results: [], omitted: 0 }),
-    traffic: null,
-    clock,
-    stopping: new AbortController().signal,
+    featureEndpoints: {
+      'who-has': createWhoHasHandler(() => Promise.resolve({})),
+      traffic: (params) => measureTraffic(null, params, { clock, signal: new AbortController().signal }),
+    },
     ...overrides,
   })
   const handle = createLiveHandler({
@@ -102,7 +105,7 @@ test("the speaker's live API runs one TCP probe at a time", async () => {
 
 test('the live API handles at most eight requests at a time', async () => {
   const reply = Promise.withResolvers<object>()
-  const send = createSender({ whoHas: () => reply.promise })
+  const send = createSender({ featureEndpoints: { 'who-has': createWhoHasHandler(() => reply.promise) } })
   const pending = Array.from({ length: 8 }, () => send('n1/who-has'))
   assert.equal(await send('n1/who-has'), 429)
   reply.resolve({})
@@ -121,13 +124,14 @@ test('the live API limits the rate of authenticated requests, which others canno
 
 test("the speaker's live API runs one on-demand data path probe at a time", async () => {
   const [started, finished] = [Promise.withResolvers<string | null>(), Promise.withResolvers<void>()]
-  const send = createSender({
-    async probeDataPath({ service }) {
+  const handler = createDataPathProbeHandler({
+    async probeOnDemand({ service }) {
       started.resolve(service)
       await finished.promise
       return { results: [], omitted: 0 }
     },
   })
+  const send = createSender({ featureEndpoints: { 'data-path-probe': handler } })
   const first = send('n1/data-path-probe', { service: 'default/web' })
   assert.equal(await started.promise, 'default/web')
   assert.equal(await send('n1/data-path-probe', {}), 429)
@@ -149,7 +153,9 @@ for (const { name, isDisabled, isStopping, state, bytesOut = [] } of TRAFFIC_CAS
       const services = ['a/web', 'b/web'].map((service) => ({ service, ...totals }))
       return Promise.resolve({ ok: true, startedAtMs: 1, readAtMs, services } as const)
     }
-    const send = createClient({ traffic: isDisabled ? null : { read }, stopping: stopping.signal }, clock)
+    const traffic = (params: URLSearchParams) =>
+      measureTraffic(isDisabled ? null : { read }, params, { clock, signal: stopping.signal })
+    const send = createClient({ featureEndpoints: { traffic } }, clock)
     const responding = send('n1/traffic', { intervalMs: '2000', namespace: 'a' })
     await clock.advance(1000)
     if (isStopping) stopping.abort()

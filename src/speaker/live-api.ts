@@ -1,20 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements the speaker's part of the live API: its BGP sessions and traffic rates, and on-demand ARP/NDP and TCP probes. */
-import {
-  type OnDemandDataPathRequest,
-  type OnDemandDataPathResult,
-  serializeOnDemandDataPathResult,
-} from '../diagnostics/data-path-report.ts'
+/** Implements the speaker's part of the live API: its BGP sessions, on-demand TCP probes, and the endpoints of the features. */
 import type { TcpProbeResult } from '../diagnostics/tcp-probe-result.ts'
-import { buildUnknownRates, computeNodeRates } from '../diagnostics/traffic-rates.ts'
-import type { TrafficSnapshot } from '../diagnostics/traffic-response.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { SERVICES } from '../kube/api-resources.ts'
 import { listPage } from '../kube/objects.ts'
-import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { type Ip, isSameIp, parseIp } from '../net/ip.ts'
-import { buildWhoHasResponse } from '../server/admin-commands.ts'
 import { type AdminApiHandlers, serveAdminEndpoint } from '../server/admin-endpoints.ts'
 import { buildJsonResponse, buildTextResponse, type HttpResponse } from '../server/http-response.ts'
 import type { LiveApi } from '../server/live-handler.ts'
@@ -22,86 +13,49 @@ import {
   getSpeakerAudience,
   MAX_TCP_PROBE_SECONDS,
   parseSpeakerLivePath,
-  parseTrafficIntervalMs,
+  type SpeakerLiveEndpoint,
 } from '../server/live-protocol.ts'
+
+/** Request handlers by endpoint. Each gets the query parameters. */
+export type LiveEndpoints = { [Name in SpeakerLiveEndpoint]?: (params: URLSearchParams) => Promise<HttpResponse> }
 
 export type SpeakerLiveApiOptions = Readonly<{
   api: KubeApi
   node: string
   namespace: string
   endpoints: AdminApiHandlers
-  whoHas(ip: Ip): Promise<object | null>
-  probeDataPath(request: OnDemandDataPathRequest): Promise<OnDemandDataPathResult>
+  featureEndpoints: LiveEndpoints
   /** Returns the addresses that speakers may announce for the LoadBalancer Service with the key NAMESPACE/NAME. */
   getIngress: (key: string) => readonly Readonly<{ ip: string }>[]
   /** Throws an OperationalError if the probe cannot measure anything. */
   probeTcp(target: Readonly<{ ip: Ip; port: number; durationMs: number }>): Promise<TcpProbeResult>
-  /** Null if traffic metrics are off. */
-  traffic: Readonly<{ read(): Promise<TrafficSnapshot> }> | null
-  clock: Clock
-  /** Aborts when the speaker begins to stop. */
-  stopping: AbortSignal
 }>
+
+export const BAD_ADDRESS_RESPONSE = buildTextResponse(400, 'the parameter address must be an IP address')
 
 export function createSpeakerLiveApi(options: SpeakerLiveApiOptions): LiveApi {
   const { node, namespace, endpoints } = options
-  const handleTcpProbe = createTcpProbeHandler(options)
-  const handleDataPathProbe = createDataPathProbeHandler(options)
+  const handlers: LiveEndpoints = { ...options.featureEndpoints, 'tcp-probe': createTcpProbeHandler(options) }
   return {
     namespace,
     audience: getSpeakerAudience(node),
     async handle({ url = '' }, path) {
       const route = parseSpeakerLivePath(path)
-      if (route?.node !== node) return buildTextResponse(404, 'the speaker has no such live API endpoint')
-      if (route.endpoint === 'peers') return await serveAdminEndpoint(endpoints, 'peers', url)
-      const params = new URLSearchParams(url.slice(path.length))
-      if (route.endpoint === 'data-path-probe') return await handleDataPathProbe(params.get('service') || null)
-      if (route.endpoint === 'traffic') return await measureTraffic(options, params)
-      const ip = parseIp(params.get('address') ?? '')
-      if (!ip) return buildTextResponse(400, 'the parameter address must be an IP address')
-      return route.endpoint === 'who-has'
-        ? buildWhoHasResponse(await options.whoHas(ip))
-        : await handleTcpProbe(ip, params)
+      const endpoint = route?.node === node ? route.endpoint : null
+      if (endpoint === 'peers') return await serveAdminEndpoint(endpoints, 'peers', url)
+      const handle = endpoint && handlers[endpoint]
+      if (!handle) return buildTextResponse(404, 'the speaker has no such live API endpoint')
+      return await handle(new URLSearchParams(url.slice(path.length)))
     },
   }
 }
 
-/** Takes both samples within one request, so that the response omits idle Services and no state outlives it. */
-async function measureTraffic(
-  { traffic, clock, stopping }: SpeakerLiveApiOptions,
-  params: URLSearchParams,
-): Promise<HttpResponse> {
-  const intervalMs = parseTrafficIntervalMs(params)
-  if (intervalMs === null) return buildTextResponse(400, 'the parameter intervalMs is missing or out of range')
-  if (!traffic) return buildJsonResponse(buildUnknownRates('disabled'))
-  const first = await traffic.read()
-  if (!first.ok) return buildJsonResponse(buildUnknownRates('unreadable', first.reason))
-  await sleep(clock, intervalMs, stopping)
-  if (stopping.aborted) return buildJsonResponse(buildUnknownRates('restarted'))
-  const selector = { namespace: params.get('namespace') ?? '', name: params.get('name') ?? '' }
-  return buildJsonResponse(computeNodeRates(first, await traffic.read(), selector))
-}
-
-/** Runs one request at a time. The prober selects the targets, so a client cannot choose an address or a port. */
-function createDataPathProbeHandler(options: SpeakerLiveApiOptions): (service: string | null) => Promise<HttpResponse> {
-  let isProbing = false
-  return async (service) => {
-    if (isProbing) return buildTextResponse(429, 'another on-demand data path probe is running on this node')
-    isProbing = true
-    try {
-      return buildJsonResponse(serializeOnDemandDataPathResult(await options.probeDataPath({ service })))
-    } finally {
-      isProbing = false
-    }
-  }
-}
-
 /** Runs one probe at a time, and only against a LoadBalancer Service, so that the speaker is not a port scanner. */
-function createTcpProbeHandler(
-  options: SpeakerLiveApiOptions,
-): (ip: Ip, params: URLSearchParams) => Promise<HttpResponse> {
+function createTcpProbeHandler(options: SpeakerLiveApiOptions): (params: URLSearchParams) => Promise<HttpResponse> {
   let isProbing = false
-  return async (ip, params) => {
+  return async (params) => {
+    const ip = parseIp(params.get('address') ?? '')
+    if (!ip) return BAD_ADDRESS_RESPONSE
     const [port, seconds] = [Number(params.get('port')), Number(params.get('seconds'))]
     if (!(seconds >= 1 && seconds <= MAX_TCP_PROBE_SECONDS))
       return buildTextResponse(400, `the parameter seconds must be between 1 and ${MAX_TCP_PROBE_SECONDS}`)

@@ -17,7 +17,7 @@ import { systemClock as clock, getTimeSinceBootMs } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 import { formatIp } from '../net/ip.ts'
-import type { Link } from '../net/links.ts'
+import { SERVICE_TABLES } from '../nftables-agent/agent-protocol.ts'
 import { readCpuLimitMillicores } from '../os/cpu-limit.ts'
 import { lookUpNeighborMac } from '../os/procfs.ts'
 import type { AdminCommands } from '../server/admin-commands.ts'
@@ -26,32 +26,23 @@ import { createAnnouncePermitClient } from './announce-permit-client.ts'
 import { registerPeerMetrics } from './bgp/metrics.ts'
 import { areAllBgpSessionsDown } from './bgp/readiness.ts'
 import { getBgpFlags, startBgpSessions } from './bgp/setup.ts'
-import { createDataPathProber } from './data-path-probe/setup.ts'
+import type { FeatureRequirements, SpeakerComponents, SpeakerContext } from './feature.ts'
+import { SPEAKER_FEATURES } from './features.ts'
 import type { SpeakerEnvironment } from './kube-setup.ts'
-import { probeAddressOnDemand } from './l2-probe/on-demand-probe.ts'
-import { createL2Prober, doesKernelReply } from './l2-probe/prober-setup.ts'
 import { createProbeReplySenderIdentifier } from './l2-probe/reply-sender-identifier-setup.ts'
 import { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
 import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
 import { ProbeSenderAddressPolicy } from './layer2/probe-sender-policy.ts'
 import { createLayer2Responder } from './layer2/setup.ts'
-import { createSpeakerLiveApi, type SpeakerLiveApiOptions } from './live-api.ts'
+import { createSpeakerLiveApi } from './live-api.ts'
 import { waitForAddressChange } from './membership/address-change.ts'
 import { type MemberlistConfig, readMemberlistConfig } from './membership/config.ts'
 import { createNodeDiscovery } from './membership/discovery.ts'
 import { buildMembersResponse } from './membership/members-response.ts'
 import { createSpeakerMembership, getProcessPauseThresholdMs } from './membership/setup.ts'
-import {
-  registerDataPathMetrics,
-  registerL2ProbeMetrics,
-  registerMemberlistMetrics,
-  registerSpeakerMetrics,
-} from './metrics.ts'
-import { getEnabledNftablesFeatures } from './nftables/enabled-features.ts'
-import { createNftablesComponents } from './nftables/setup.ts'
+import { registerMemberlistMetrics, registerSpeakerMetrics } from './metrics.ts'
+import { NftablesFeatureHost } from './nftables/feature-host.ts'
 import { Speaker } from './reconciler.ts'
-import type { SpeakerComponents } from './reported-component-types.ts'
-import { DataPathReporter } from './status/data-path-reporter.ts'
 
 /**
  * Runs the speaker until SIGTERM, SIGINT or a change of the node's address, then withdraws all announcements. Throws
@@ -67,17 +58,27 @@ export async function main(flags: SpeakerFlags, warnings: readonly string[]): Pr
   const { log, readiness, isInCluster } = daemon
   const waitReason = isInCluster ? 'waiting for the initial sync with the API server' : 'reading the manifest directory'
   readiness.markNotReady('objects', waitReason)
-  const environment = await waitForUsableFiles(() => createEnvironment(flags, daemon), daemon)
+  const requirements = SPEAKER_FEATURES.flatMap((feature) => feature.getRequirements?.(flags) ?? [])
+  const environment = await waitForUsableFiles(() => createEnvironment(flags, daemon, requirements), daemon)
   const onStartupError = environment?.reportStartupError
   const settings =
     environment && (await waitForUsableFiles(() => readSettings(flags, log), { ...daemon, onNotReady: onStartupError }))
   if (settings) {
-    const components = await createComponents(flags, { ...environment, ...settings }, log)
+    const components = await createComponents(flags, { ...environment, ...settings, requirements }, daemon)
     const reporter = environment.createReporter?.(components)
-    registerObservability(components, environment, daemon)
+    const stopping = new AbortController()
+    const context = {
+      ...components,
+      metrics: daemon.metrics,
+      status: reporter?.status ?? null,
+      signal: stopping.signal,
+    }
+    for (const feature of SPEAKER_FEATURES) await feature.setUp(context, flags)
+    registerObservability(context, environment, daemon)
     const stops = [daemon.stopped]
     if (settings.config) stops.push(waitForNewAddress(settings.config.bind.address, components, log))
-    await runUntilStopped({ ...daemon, stopped: Promise.race(stops) }, createAnnouncer(components, reporter, daemon))
+    const announcer = createAnnouncer({ ...components, reporter, stopping }, daemon)
+    await runUntilStopped({ ...daemon, stopped: Promise.race(stops) }, announcer)
   }
   environment?.api?.close()
   await daemon.close()
@@ -95,32 +96,21 @@ function waitForNewAddress(bound: string, { speaker, links }: SpeakerComponents,
 
 /** Registers the readiness conditions, metrics and admin API endpoints of the speaker's components. */
 function registerObservability(
-  components: SpeakerComponents,
+  { speaker, membership, bgpAnnouncer, links, extensions, signal }: SpeakerContext,
   { api, namespace }: SpeakerEnvironment,
-  { readiness, metrics, flightRecorder, exposed, stopped }: DaemonContext,
+  { readiness, metrics, flightRecorder, exposed }: DaemonContext,
 ): void {
-  const { speaker, membership, bgpAnnouncer } = components
   readiness.setCheck('configuration', () => checkConfigReady(speaker))
   readiness.setCheck('name', () => membership?.speakerList.nameConflictReason ?? null)
   readiness.setCheck('sessions', () => bgpAnnouncer.notReadyReason)
   const { view } = speaker
   const { stats: peers } = bgpAnnouncer
-  const buildWhoHasInput = () => ({
-    view,
-    memberlist: membership?.view() ?? null,
-    macResolver: components.macResolver,
-    doesKernelReply: (ip: string, link: Link) => doesKernelReply(ip, link, components.links.list()),
-    clock,
-  })
-  const commands: Required<AdminCommands> = {
+  const commands: AdminCommands = {
     debugBgp: (neighbor, on) => bgpAnnouncer.adminCommands.debugBgp(neighbor, on),
-    whoHas: (ip) => probeAddressOnDemand(ip, buildWhoHasInput()),
+    whoHas: extensions.whoHas,
   }
   registerSpeakerMetrics(metrics, view)
   if (membership) registerMemberlistMetrics(metrics, view.node, membership.speakerList)
-  registerL2ProbeMetrics(metrics, components.l2Prober)
-  registerDataPathMetrics(metrics, () => components.dataPathReporter.report)
-  components.nftables?.registerMetrics(metrics)
   registerK8sClientMetrics(metrics, view)
   registerPeerMetrics(metrics, peers)
   const endpoints = createSpeakerEndpoints({
@@ -129,42 +119,21 @@ function registerObservability(
     members: () => buildMembersResponse(view, membership),
     peers,
   })
-  const sources = { whoHas: commands.whoHas, ...createLiveApiSources(components, stopped) }
-  const liveApi = api && createSpeakerLiveApi({ api, node: view.node, namespace, endpoints, clock, ...sources })
+  const liveApi =
+    api &&
+    createSpeakerLiveApi({
+      api,
+      node: view.node,
+      namespace,
+      endpoints,
+      featureEndpoints: extensions.liveEndpoints,
+      getIngress: (key) => speaker.services.get(key)?.service.ingress ?? [],
+      async probeTcp(target) {
+        const { probeTcpEndpoint } = await import('../daemon/tcp-probe/tcp-probe.ts')
+        return await probeTcpEndpoint({ ...target, intervalMs: 10, links: links.list(), signal })
+      },
+    })
   Object.assign(exposed, { adminHandlers: endpoints, adminCommands: commands, liveApi, api })
-}
-
-function createDataPathReporter(prober: SpeakerComponents['dataPathProber'], speaker: Speaker): DataPathReporter {
-  const reporter = new DataPathReporter({
-    node: speaker.view.node,
-    buildReport: () => prober.report(),
-    getUid: (service) => speaker.services.get(service)?.uid,
-    clock,
-  })
-  prober.listen((previous, current) => reporter.onChange(previous, current))
-  return reporter
-}
-
-/**
- * Connects the live API to the traffic counters and the TCP probes. The probe of `failover-test` is loaded on first use
- * and ends when the speaker stops.
- */
-function createLiveApiSources(
-  { speaker, links, dataPathProber, nftables }: SpeakerComponents,
-  stopped: Promise<void>,
-): Pick<SpeakerLiveApiOptions, 'getIngress' | 'probeTcp' | 'probeDataPath' | 'traffic' | 'stopping'> {
-  const stopping = new AbortController()
-  void stopped.then(() => stopping.abort())
-  return {
-    traffic: nftables?.traffic ?? null,
-    stopping: stopping.signal,
-    getIngress: (key) => speaker.services.get(key)?.service.ingress ?? [],
-    probeDataPath: (request) => dataPathProber.probeOnDemand(request),
-    async probeTcp(target) {
-      const { probeTcpEndpoint } = await import('../daemon/tcp-probe/tcp-probe.ts')
-      return await probeTcpEndpoint({ ...target, intervalMs: 10, links: links.list(), signal: stopping.signal })
-    },
-  }
 }
 
 /**
@@ -172,16 +141,19 @@ function createLiveApiSources(
  * the API server.
  */
 function createAnnouncer(
-  { speaker, l2Prober, dataPathProber, dataPathReporter, nftables }: SpeakerComponents,
-  reporter: Startable | undefined,
+  {
+    speaker,
+    nftables,
+    extensions,
+    reporter,
+    stopping,
+  }: SpeakerComponents & Readonly<{ reporter: Startable | undefined; stopping: AbortController }>,
   { log, readiness }: DaemonContext,
 ): Startable {
-  let isStopping = false
   const start = async () => {
     await speaker.start()
-    if (isStopping) return // The stop interrupted the initial sync.
-    l2Prober.start()
-    dataPathProber.start()
+    if (stopping.signal.aborted) return // The stop interrupted the initial sync.
+    for (const listener of extensions.onStart) listener()
     if (reporter) runInBackground('reporting', reporter.start())
     readiness.markReady('objects')
     const reason = checkConfigReady(speaker)
@@ -190,18 +162,25 @@ function createAnnouncer(
     log.info('ready', { node: speaker.view.node })
   }
   const stop = async () => {
-    isStopping = true
-    l2Prober.stop()
-    dataPathProber.stop()
-    dataPathReporter.close()
+    stopping.abort()
     await reporter?.stop() // Stop reporting first, or every restart would emit Events.
     await (nftables ? nftables.stop(() => speaker.stop()) : speaker.stop())
   }
   return { start, stop }
 }
 
-async function createEnvironment(flags: SpeakerFlags, daemon: DaemonContext): Promise<SpeakerEnvironment> {
-  if (flags.manifests === '') return await (await import('./kube-setup.ts')).createKubeEnvironment(flags, daemon)
+async function createEnvironment(
+  flags: SpeakerFlags,
+  daemon: DaemonContext,
+  requirements: readonly FeatureRequirements[],
+): Promise<SpeakerEnvironment> {
+  if (flags.manifests === '') {
+    const { createKubeEnvironment } = await import('./kube-setup.ts')
+    return await createKubeEnvironment(flags, daemon, {
+      keepsPorts: requirements.some(({ keepsPorts }) => keepsPorts),
+      keepsAllProtocols: requirements.some(({ keepsAllProtocols }) => keepsAllProtocols),
+    })
+  }
   const { createDirectoryStore } = await import('../manifests/store/directory-store.ts')
   const namespace = flags.namespace || DEFAULT_NAMESPACE
   const source = createDirectoryStore(flags.manifests, { namespace, log: daemon.log, role: 'speaker' })
@@ -209,7 +188,9 @@ async function createEnvironment(flags: SpeakerFlags, daemon: DaemonContext): Pr
 }
 
 type FileSettings = Readonly<{ excludeInterfaces: readonly InterfaceNamePattern[]; config: MemberlistConfig | null }>
-type ConfiguredEnvironment = SpeakerEnvironment & FileSettings
+type ConfiguredEnvironment = SpeakerEnvironment &
+  FileSettings &
+  Readonly<{ requirements: readonly FeatureRequirements[] }>
 
 /** Reads the speaker's configuration files: the excluded interfaces and the memberlist settings. */
 async function readSettings(flags: SpeakerFlags, log: Log): Promise<FileSettings> {
@@ -221,7 +202,7 @@ async function readSettings(flags: SpeakerFlags, log: Log): Promise<FileSettings
 async function createComponents(
   flags: SpeakerFlags,
   environment: ConfiguredEnvironment,
-  log: Log,
+  { log, metrics }: DaemonContext,
 ): Promise<SpeakerComponents> {
   const {
     namespace,
@@ -279,14 +260,10 @@ async function createComponents(
     isMember: (mac) => membership?.speakerList.hasMac(mac) ?? false,
   })
   responder.onConflict((conflict) => conflicts.recordConflict(conflict))
-  const nftables = createNftablesComponents({
-    ...common,
-    responder,
-    enabled: getEnabledNftablesFeatures(flags),
-    socketPath: flags['nftables-agent-socket'],
-    membership,
-    isLastAgent,
-  })
+  const tables = SERVICE_TABLES.filter((table) => environment.requirements.some((required) => required.table === table))
+  const socketPath = flags['nftables-agent-socket']
+  const nftables =
+    tables.length > 0 ? new NftablesFeatureHost({ tables, socketPath, isLastAgent, metrics, clock, log }) : null
   const speaker = new Speaker({
     source,
     responder,
@@ -295,7 +272,7 @@ async function createComponents(
     membership,
     bgpAnnouncer,
     conflicts,
-    ...nftables?.hooks,
+    planHooks: nftables?.hooks,
     permits: createAnnouncePermitClient({
       namespace,
       trustsAnnotations: environment.api === null,
@@ -314,31 +291,29 @@ async function createComponents(
     drainOnCordon,
   })
   probeSources.setSpeaker(speaker)
-  const { macResolver, probeQueue: queries } = createProbeReplySenderIdentifier({
+  const { macResolver, probeQueue } = createProbeReplySenderIdentifier({
     ...common,
     view: speaker.view,
     membership,
   })
-  const probeDeps = { speaker, probeQueue: queries, macResolver, links, clock, log }
-  const l2Prober = createL2Prober({ ...probeDeps, membership })
-  const dataPathProber = createDataPathProber({ ...probeDeps, probeSources, isEnabled: flags['data-path-probes'] })
   // The kernel's neighbor table already has the MACs of the Nodes that the join loop contacts, before any probe has
   // resolved them.
   const isMissingPeerMac = (mac: string) =>
     membership?.speakerList.listMissing().some((ip) => lookUpNeighborMac(ip) === mac) ?? false
   conflicts.suppressReports((mac) => macResolver.isNodeOrProxy(mac) || isMissingPeerMac(mac))
   return {
+    ...common,
     ...layer2,
+    namespace,
     speaker,
     membership,
     bgpAnnouncer,
     conflicts,
     nftables,
+    probeQueue,
     macResolver,
-    l2Prober,
-    dataPathProber,
-    dataPathReporter: createDataPathReporter(dataPathProber, speaker),
-    excludeInterfaces,
+    clock,
+    extensions: { nodeChecks: [], liveEndpoints: {}, onStart: [] },
   }
 }
 

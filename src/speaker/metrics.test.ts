@@ -8,14 +8,10 @@ import { RecentLogBuffer } from '../server/recent-log-buffer.ts'
 import { prepareRunDirectory } from '../server/run-directory.ts'
 import { createSpeakerEndpoints } from './admin-endpoints.ts'
 import type { BgpPeerStats } from './bgp/peer-stats.ts'
+import { registerForwardingMetrics } from './conn-forwarding/setup.ts'
+import { registerL2ProbeMetrics } from './l2-probe/prober-setup.ts'
 import { buildMembersResponse } from './membership/members-response.ts'
-import {
-  registerForwardingMetrics,
-  registerL2ProbeMetrics,
-  registerMemberlistMetrics,
-  registerNftablesAgentMetrics,
-  registerSpeakerMetrics,
-} from './metrics.ts'
+import { registerMemberlistMetrics, registerNftablesAgentMetrics, registerSpeakerMetrics } from './metrics.ts'
 import type { SpeakerStateView } from './read-only-state-view.ts'
 
 const ARP_DROPS = { operation: 1, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 2 }
@@ -46,8 +42,7 @@ const VIEW: SpeakerStateView = {
   leaders: () => [],
   reportsBgp: () => false,
   findOtherBgpSender: () => null,
-  listProbeTargets: () => [],
-  listDataPathAssignments: () => [],
+  query: () => null,
   isOnLink: () => false,
   findNotAnnouncedReason: () => null,
   members: () => new Set(['iris2', 'iris1']),

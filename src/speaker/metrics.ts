@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the speaker's Prometheus metrics, under MetalLB's names: announced addresses and ARP/NDP activity. */
 
-import { type DataPathReport, isDataPathFailure } from '../diagnostics/data-path-report.ts'
 import type { MetricRegistry } from '../lib/metric-registry.ts'
 import type { MetricSample } from '../lib/metric-types.ts'
 import { ANNOUNCE_PROTOCOLS } from './announce-decision-log.ts'
-import type { ForwardingStatus } from './conn-forwarding/status.ts'
-import type { L2Prober } from './l2-probe/prober.ts'
 import { isLiveMember } from './membership/join-loop.ts'
 import type { SpeakerList } from './membership/speaker-list.ts'
 import type { SpeakerStateView } from './read-only-state-view.ts'
@@ -52,65 +49,6 @@ export function registerMemberlistMetrics(
       ['node'],
     )
     .setCollector(() => [[{ node }, speakerList.listMissing().length + countBfdOnlyMembers()]])
-}
-
-/** Registers gauges for the results of this speaker's ARP/NDP probes of announced addresses. */
-export function registerL2ProbeMetrics(metrics: MetricRegistry, prober: Pick<L2Prober, 'report'>): void {
-  metrics
-    .gauge('metallb_layer2_probed_addresses', 'Addresses that this speaker probes with ARP/NDP, by result.', ['result'])
-    .setCollector(() => Object.entries(prober.report().progress).map(([result, count]) => [{ result }, count]))
-  metrics
-    .gauge('metallb_layer2_probe_failed', 'Addresses whose ARP/NDP probe failed, by failure code. Always 1.', [
-      'ip',
-      'code',
-    ])
-    .setCollector(() => [...prober.report().failures].map(([ip, { code }]) => [{ ip, code }, 1]))
-}
-
-/** Registers gauges for the results of this speaker's data path probes. The report limits the number of series. */
-export function registerDataPathMetrics(metrics: MetricRegistry, getReport: () => DataPathReport): void {
-  metrics
-    .gauge('metallb_data_path_probes', 'Data paths that this speaker probes with TCP, by result.', ['result'])
-    .setCollector(() =>
-      (['ok', 'failed', 'pending', 'skipped'] as const).map((result) => [
-        { result },
-        getReport().nodes.reduce((sum, counts) => sum + counts[result], 0),
-      ]),
-    )
-  metrics
-    .gauge('metallb_data_path_probe_failed', 'The first 100 data paths whose TCP probe failed. Always 1.', [
-      'service',
-      'ip',
-      'port',
-      'protocol',
-      'announcing_node',
-      'outcome',
-    ])
-    .setCollector(function* () {
-      for (const { service, address, port, protocol, node, outcome } of getReport().results) {
-        if (isDataPathFailure(outcome))
-          yield [{ service, ip: address, port: String(port), protocol, announcing_node: node, outcome }, 1]
-      }
-    })
-}
-
-/** Registers the metrics of the nftables agent and the counters of its rules on this node. */
-export function registerForwardingMetrics(
-  metrics: MetricRegistry,
-  { read }: Readonly<{ read(): ForwardingStatus }>,
-): void {
-  metrics
-    .counter(
-      'metallb_forwarded_connections_total',
-      'Connections to this node whose packets were forwarded by another node.',
-      [],
-    )
-    .setCollector(() => [[{}, read().counters.found]])
-  metrics
-    .counter('metallb_forwarding_packets_total', 'Packets of unknown connections, by result.', ['result'])
-    .setCollector(() =>
-      (['passed', 'limited', 'blocked'] as const).map((result) => [{ result }, read().counters[result]]),
-    )
 }
 
 /** Registers `metallb_nftables_agent_up`. `getError` returns why the agent cannot write its rules, or null. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Defines the two hooks through which an optional data plane, such as connection forwarding, takes part in the
+ * Defines the hooks through which an optional data plane, such as connection forwarding, takes part in the
  * speaker's planning of announcements.
  */
 import type { ClusterState, PlanContext } from '../plan/planner-input.ts'
@@ -17,19 +17,17 @@ export interface PlanObserver {
   /** Reports that the Service with the key `namespace/name` was deleted, or is no longer handled by this speaker. */
   onServiceDeleted(key: string): void
   /** Reports that every Service is planned. It is not called before the speaker has joined the memberlist. */
-  onAllPlanned(cluster: ClusterState): void
+  onAllPlanned?(cluster: ClusterState): void
   /** Registers a listener that replans all Services. The observer calls it when one of its inputs has changed. */
-  onReplanNeeded(listener: () => void): void
+  onReplanNeeded?(listener: () => void): void
 }
 
 /**
- * A condition that keeps the speaker from announcing at startup. When the condition is met, the component that provides
- * it must request that Services are planned again.
+ * An observer that also keeps the speaker from announcing at startup. When it opens, it must request that Services are
+ * planned again.
  */
-export interface StartupAnnouncementGate {
+export interface PlanHooks extends Required<PlanObserver> {
   isOpen(): boolean
-  /** Resolves when the gate is open. Resolves immediately before the first `onAllPlanned`, so startup cannot hang. */
+  /** Resolves when `isOpen` holds. Resolves immediately before the first `onAllPlanned`, so startup cannot hang. */
   waitUntilOpen(): Promise<void>
 }
-
-export type PlanHooks = Readonly<{ planObserver: PlanObserver; readinessGate: StartupAnnouncementGate }>

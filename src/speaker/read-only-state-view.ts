@@ -4,11 +4,9 @@ import type { ConfigStore } from '../daemon/config-store.ts'
 import { type NotAnnouncedEntry, toNotAnnouncedEntry } from '../diagnostics/not-announced-report.ts'
 import type { L2Responder } from '../l2/responder.ts'
 import type { Ip } from '../net/ip.ts'
-import { assignDataPathProbes, type DataPathAssignment } from '../plan/data-path-targets.ts'
 import type { PlanDependencyIndex } from '../plan/dependency-index.ts'
 import { findOtherBgpAnnouncer, isBgpStatusReporter } from '../plan/elect-bgp-status-writer.ts'
 import { runL2Election } from '../plan/l2.ts'
-import { assignProbeTargets, type L2ProbeTarget } from '../plan/l2-probe-node-assignment.ts'
 import {
   getNotAnnouncedDependencies,
   getNotAnnouncedReport,
@@ -47,10 +45,11 @@ export type SpeakerStateView = Readonly<{
   reportsBgp(service: string): boolean
   /** Returns another node that is known to advertise the Service's routes to a BGP peer, or null if there is none. */
   findOtherBgpSender(service: string): string | null
-  /** Returns the Service's addresses that this node probes with ARP/NDP. It runs two elections. */
-  listProbeTargets(service: string): readonly L2ProbeTarget[]
-  /** Returns the announcements of the Service whose data path this node probes. */
-  listDataPathAssignments(service: string): readonly DataPathAssignment[]
+  /**
+   * Runs a plan query for the Service with this key, or returns null if the Service is unknown. The query's dependencies
+   * are recorded, so the Service is replanned when the result may change.
+   */
+  query<Result>(service: string, query: PlanQuery<Result>): Result | null
   /** Returns whether an address lies in one of the networks that a node has published in the memberlist. */
   isOnLink(node: string, ip: Ip): boolean
   /**
@@ -80,22 +79,14 @@ export function createPlanQueries(
   getState: () => SpeakerState,
 ): Pick<
   SpeakerStateView,
-  | 'members'
-  | 'leaders'
-  | 'reportsBgp'
-  | 'findOtherBgpSender'
-  | 'listProbeTargets'
-  | 'listDataPathAssignments'
-  | 'isOnLink'
-  | 'findNotAnnouncedReason'
+  'members' | 'leaders' | 'reportsBgp' | 'findOtherBgpSender' | 'query' | 'isOnLink' | 'findNotAnnouncedReason'
 > {
   return {
     members: () => getState().cluster?.speakers ?? new Set(),
     leaders: () => listLeaders(getState()),
     reportsBgp: (key) => runQuery(key, isBgpStatusReporter, getState()) ?? false,
     findOtherBgpSender: (key) => runQuery(key, findOtherBgpAnnouncer, getState()),
-    listProbeTargets: (key) => runQuery(key, assignProbeTargets, getState()) ?? [],
-    listDataPathAssignments: (key) => runQuery(key, assignDataPathProbes, getState()) ?? [],
+    query: (key, query) => runQuery(key, query, getState()),
     isOnLink: (node, ip) => getState().cluster?.networks?.createContainsPredicate(ip)(node) ?? false,
     findNotAnnouncedReason: (key, links) => runQuery(key, createNotAnnouncedQuery(links), getState()),
   }
@@ -112,10 +103,6 @@ function* listLeaders({ cluster, serviceCache }: SpeakerState): Generator<Addres
 
 type PlanQuery<Result> = (...args: Parameters<typeof isBgpStatusReporter>) => Result
 
-/**
- * Runs a plan query for the Service with this key, or returns null if the Service is unknown. The query's dependencies
- * are recorded, so the Service is replanned when the result may change.
- */
 function runQuery<Result>(
   key: string,
   query: PlanQuery<Result>,

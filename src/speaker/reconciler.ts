@@ -78,8 +78,8 @@ export type SpeakerOptions = Readonly<{
   permits?: AnnouncePermitClient
   /** Tracks other hosts that claim addresses which this node announces. */
   conflicts?: AddressConflictStats & Pick<AnnounceDecisionObserver, 'onPlanned'>
+  planHooks?: PlanHooks | undefined
 }> &
-  Partial<PlanHooks> &
   ServiceCacheOptions
 
 /**
@@ -140,7 +140,7 @@ export class Speaker {
     responder.onSuspended((pausedMs) => runInBackground('planning after a pause', this.#recoverFromPause(pausedMs)))
     membership?.onChange(() => this.#onMembersChanged())
     options.permits?.onChange((key) => this.#requeue([key]))
-    options.planObserver?.onReplanNeeded(() => this.#requeue(this.#serviceCache.keys()))
+    options.planHooks?.onReplanNeeded(() => this.#requeue(this.#serviceCache.keys()))
     bgpAnnouncer?.onChange(() => {
       this.#clusterStale = true
       this.#loop.trigger()
@@ -176,7 +176,7 @@ export class Speaker {
     this.#dispatch({ type: 'joined' })
     this.#onMembersChanged()
     await this.#loop.idle()
-    await this.#options.readinessGate?.waitUntilOpen()
+    await this.#options.planHooks?.waitUntilOpen()
     await this.#loop.idle()
     await membership?.waitForClaims()
   }
@@ -318,8 +318,8 @@ export class Speaker {
       this.#plan(key, this.#cluster)
       yield
     }
-    if (this.#lifecycle.phase === 'running') this.#options.planObserver?.onAllPlanned(this.#cluster)
-    if (this.#options.readinessGate?.isOpen() === false) return
+    if (this.#lifecycle.phase === 'running') this.#options.planHooks?.onAllPlanned(this.#cluster)
+    if (this.#options.planHooks?.isOpen() === false) return
     const { node, responder } = this.#options
     const isConfigured = (protocol: AnnounceProtocol) => this.#configuration.getBlockingError(node, [protocol]) === null
     const configuredProtocols = this.#lifecycle.pendingProtocols.filter(isConfigured)
@@ -405,7 +405,7 @@ export class Speaker {
   }
 
   #plan(key: string, cluster: ClusterState): void {
-    const { membership, bgpAnnouncer, planObserver, readinessGate } = this.#options
+    const { membership, bgpAnnouncer, planHooks } = this.#options
     const responder = membership?.claims ?? this.#options.responder
     const cached = this.#serviceCache.get(key)
     this.#options.permits?.track(key, getPermitAnnotation(cached?.service))
@@ -414,15 +414,15 @@ export class Speaker {
       responder.set(key, [])
       bgpAnnouncer?.set(key, [])
       this.#planner.forget(key)
-      planObserver?.onServiceDeleted(key)
+      planHooks?.onServiceDeleted(key)
       for (const decisions of Object.values(this.#decisions)) decisions.recordDeletion(key)
       this.#notifyPlanned({ key, uid: '', l2: null, bgp: null, healthCheck: null })
       return
     }
     const context = this.#dependencies.createContext(key, cluster)
     const { l2, bgp } = this.#planner.plan(cached, context)
-    planObserver?.onServicePlanned(cached, { l2, bgp }, context)
-    if (readinessGate?.isOpen() === false) return
+    planHooks?.onServicePlanned(cached, { l2, bgp }, context)
+    if (planHooks?.isOpen() === false) return
     responder.set(key, l2.announce ? l2.claims : [])
     bgpAnnouncer?.set(key, bgp?.announce ? bgp.routes : [])
     // The sessions receive all routes. The log and the observers omit BGP peers with which this node cannot have a

@@ -17,11 +17,11 @@ import { MetricRegistry } from '../../src/lib/metric-registry.ts'
 import { registerProcessMetrics } from '../../src/server/process-metrics.ts'
 import { registerPeerMetrics } from '../../src/speaker/bgp/metrics.ts'
 import { CheckpointHealth } from '../../src/speaker/checkpoint/checkpoint-health.ts'
+import { registerForwardingMetrics } from '../../src/speaker/conn-forwarding/setup.ts'
 import { registerControlPlaneMetrics } from '../../src/speaker/control-plane/metrics.ts'
+import { registerDataPathMetrics } from '../../src/speaker/data-path-probe/setup.ts'
+import { registerL2ProbeMetrics } from '../../src/speaker/l2-probe/prober-setup.ts'
 import {
-  registerDataPathMetrics,
-  registerForwardingMetrics,
-  registerL2ProbeMetrics,
   registerMemberlistMetrics,
   registerNftablesAgentMetrics,
   registerSpeakerMetrics,
@@ -81,8 +81,7 @@ function listRegisteredMetrics(daemon: DaemonName | 'control-plane-speaker'): st
       counters: failIfCalled,
       reportsBgp: failIfCalled,
       findOtherBgpSender: failIfCalled,
-      listProbeTargets: failIfCalled,
-      listDataPathAssignments: failIfCalled,
+      query: failIfCalled,
       isOnLink: failIfCalled,
       findNotAnnouncedReason: failIfCalled,
     }

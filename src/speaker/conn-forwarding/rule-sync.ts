@@ -15,10 +15,9 @@ import type { ForwardingEntry, ServiceForwardingRules } from '../../nftables-age
 import {
   type AddressForwardingTargets,
   type ConnectionResetRisk,
-  findServiceAdvertisements,
   planConnectionForwarding,
 } from '../../plan/conn-forwarding.ts'
-import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
+import { findServiceAdvertisements, resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { OnLinkNodeSet } from '../../plan/on-link-nodes.ts'
 import type { ClusterState, PlanContext } from '../../plan/planner-input.ts'
 import type { ServicePlans } from '../planner.ts'

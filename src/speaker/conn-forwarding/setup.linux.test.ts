@@ -38,7 +38,6 @@ for (const { name, noDup, connectionForwarding, expected } of CASES) {
     const forwarding = createConnectionForwarding({
       node: 'a',
       agent,
-      clock,
       log: createLog('none'),
       links: new SimLinks([buildNodeLink(0, '10.0.0.1/24')]),
       excludeInterfaces: [],

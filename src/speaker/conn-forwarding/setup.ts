@@ -3,24 +3,28 @@
 
 import { awaitWithTimeout, systemClock as clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
+import type { MetricRegistry } from '../../lib/metric-registry.ts'
+import type { StatusFields } from '../../model/configuration-state.ts'
 import type { Node } from '../../model/node.ts'
-import { formatIp, parseIp } from '../../net/ip.ts'
+import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
+import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
 import { createLinuxSocketFactory } from '../../os/memberlist-sockets.ts'
 import { hasStrictRpFilter, readDefaultRouteInterface } from '../../os/procfs.ts'
+import type { SpeakerContext } from '../feature.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
 import type { MembershipComponents } from '../membership/setup.ts'
-import { registerForwardingMetrics } from '../metrics.ts'
-import type { EnabledNftablesFeatures } from '../nftables/enabled-features.ts'
-import type { NftablesFeature, NftablesFeatureContext } from '../nftables/feature.ts'
+import type { NftablesFeature } from '../nftables/feature.ts'
+import { DrainConnectionCounter } from './drain-connection-counter.ts'
 import { NodeReachability } from './node-reachability.ts'
 import { ForwardingRuleSync, type ForwardingRuleSyncOptions } from './rule-sync.ts'
-import type { ForwardingStatus } from './status.ts'
+import { countForwardedConnections, type ForwardingStatus, listForwardingFindings } from './status.ts'
 
-export type ConnectionForwardingOptions = NftablesFeatureContext &
+export type ConnectionForwardingOptions = Pick<SpeakerContext, 'node' | 'links' | 'excludeInterfaces' | 'log'> &
   Pick<ForwardingRuleSyncOptions, 'findGatewayLink'> &
   Readonly<{
-    enabled: Pick<EnabledNftablesFeatures, 'connectionForwarding' | 'rejectUnusedPorts'>
+    agent: NftablesAgentClient
+    enabled: Readonly<{ connectionForwarding: boolean; rejectUnusedPorts: boolean }>
     /** The speaker's memberlist. If null, every Node is assumed to forward established connections. */
     membership: MembershipComponents | null
   }>
@@ -43,12 +47,33 @@ const COUNT_TIMEOUT_MS = 10_000
 /** Interval for polling rp_filter, because no event reports its changes. */
 const REFRESH_INTERVAL_MS = 10_000
 
+/** Adds connection forwarding to the speaker, and reports the open connections while the node is drained. */
+export function setUpConnectionForwarding(
+  context: SpeakerContext,
+  enabled: ConnectionForwardingOptions['enabled'],
+): void {
+  const { nftables, extensions, speaker, status, signal } = context
+  const findGatewayLink = (ip: Ip) => extensions.gateways?.findLink(ip) ?? null
+  const forwarding = nftables?.add((agent) =>
+    createConnectionForwarding({ ...context, agent, enabled, findGatewayLink }),
+  )
+  if (!forwarding || !status) return
+  const counter = new DrainConnectionCounter({
+    clock,
+    count: () => forwarding.countOpenConnections(),
+    onCount: (openConnections) => status.state.setFindings([], 'openConnections', { openConnections }),
+  })
+  speaker.observe({ onDrainChanged: (result) => counter.setDrained(result !== null) })
+  signal.addEventListener('abort', () => counter.close())
+}
+
 /** Creates and starts connection forwarding and the rejection of unused ports, as far as they are enabled. */
 export function createConnectionForwarding(options: ConnectionForwardingOptions): ConnectionForwarding {
   const { node, enabled, agent: rules, links, excludeInterfaces, membership, log } = options
   const { connectionForwarding: isForwardingEnabled, rejectUnusedPorts: rejectsUnusedPorts } = enabled
   let hasRules = false
   let isRemovingRules = false
+  let lastPolled: ForwardingStatus | undefined
   const explainDisabled = () => ruleSync.disabledReason ?? (isForwardingEnabled ? explainMissingDup(options) : null)
   const isForwarding = () => isForwardingEnabled && hasRules && !isRemovingRules && explainDisabled() === null
   const publishMetadata = () => {
@@ -109,6 +134,13 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
       if (code === 'writing' || code === 'failing') hasRules = code === 'writing'
       publishMetadata()
     },
+    pollStatus() {
+      const now = read()
+      const before = lastPolled ?? now
+      lastPolled = now
+      const fields = { forwardedConnections: countForwardedConnections(before, now) } satisfies StatusFields
+      return { findings: listForwardingFindings(before, now), fields }
+    },
     registerMetrics: (metrics) => registerForwardingMetrics(metrics, { read }),
     async countOpenConnections() {
       return isForwarding()
@@ -129,7 +161,7 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
 }
 
 /** Returns a reason if the kernel lacks `dup` for an IP family in which the node has an address, and otherwise null. */
-function explainMissingDup({ agent, links }: NftablesFeatureContext): string | null {
+function explainMissingDup({ agent, links }: ConnectionForwardingOptions): string | null {
   const family = agent.familiesWithoutDup.find((one) =>
     links.list().some(({ addresses }) => addresses.some(({ address }) => parseIp(address)?.family === one)),
   )
@@ -188,4 +220,23 @@ function updateReachability(
     })),
     withoutSpeaker,
   )
+}
+
+/** Registers the counters of the forwarding rules on this node. */
+export function registerForwardingMetrics(
+  metrics: MetricRegistry,
+  { read }: Readonly<{ read(): ForwardingStatus }>,
+): void {
+  metrics
+    .counter(
+      'metallb_forwarded_connections_total',
+      'Connections to this node whose packets were forwarded by another node.',
+      [],
+    )
+    .setCollector(() => [[{}, read().counters.found]])
+  metrics
+    .counter('metallb_forwarding_packets_total', 'Packets of unknown connections, by result.', ['result'])
+    .setCollector(() =>
+      (['passed', 'limited', 'blocked'] as const).map((result) => [{ result }, read().counters[result]]),
+    )
 }

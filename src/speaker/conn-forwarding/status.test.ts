@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { listNftablesFindings } from '../nftables/status.ts'
-import { countForwardedConnections, type ForwardingStatus } from './status.ts'
+import { countForwardedConnections, type ForwardingStatus, listForwardingFindings } from './status.ts'
 
 const counters = { found: 12, passed: 90, limited: 0, blocked: 0 }
 const HEALTHY: ForwardingStatus = {
@@ -14,11 +13,6 @@ const HEALTHY: ForwardingStatus = {
 }
 const RISK = { resetRisk: { service: 'shop/web', cause: 'tooManyNodes' } } as const
 const withBlocked = (count: number) => ({ counters: { ...counters, blocked: count } })
-const buildSnapshot = (changes: Partial<ForwardingStatus>) => ({
-  agentError: changes.agentError ?? null,
-  findings: [],
-  forwarding: { ...HEALTHY, ...changes },
-})
 
 const CASES: readonly Readonly<{
   name: string
@@ -41,10 +35,10 @@ const CASES: readonly Readonly<{
   },
   { name: 'ignores an agent restart', before: {}, after: { agentError: 'absent' }, expected: /^12 forwarded$/ },
   {
-    name: 'reports an agent that stays unavailable',
+    name: 'is empty while the agent stays unavailable',
     before: { agentError: 'absent' },
     after: { agentError: 'absent' },
-    expected: /^nftablesAgentMissing absent$/,
+    expected: /^$/,
   },
   {
     name: 'reports a firewall that drops forwarded packets',
@@ -80,7 +74,7 @@ const CASES: readonly Readonly<{
 ]
 for (const { name, before, after, expected } of CASES) {
   test(`the status that a speaker reports for connection forwarding ${name}`, () => {
-    const findings = listNftablesFindings(buildSnapshot(before), buildSnapshot(after))
+    const findings = listForwardingFindings({ ...HEALTHY, ...before }, { ...HEALTHY, ...after })
     const count = countForwardedConnections({ ...HEALTHY, ...before }, { ...HEALTHY, ...after })
     const parts = findings.map(({ code, message }) => `${code} ${message}`)
     assert.match([...(count === null ? [] : [`${count} forwarded`]), ...parts].join(), expected)

@@ -53,7 +53,7 @@ export class ControlPlaneSpeaker {
     this.#resources = resources
     this.#source = new MemberObjectSource(settings.address)
     this.#speaker = new Speaker({
-      ...this.#gate.hooks,
+      planHooks: this.#gate.hooks,
       source: this.#source,
       responder,
       membership,

@@ -8,13 +8,12 @@ export class StartupGate {
   readonly #opened = Promise.withResolvers<void>()
 
   readonly hooks: PlanHooks = {
-    readinessGate: { isOpen: () => this.#isOpen, waitUntilOpen: () => this.#opened.promise },
-    planObserver: {
-      onServicePlanned() {},
-      onServiceDeleted() {},
-      onAllPlanned() {},
-      onReplanNeeded: (listener) => (this.#replan = listener),
-    },
+    isOpen: () => this.#isOpen,
+    waitUntilOpen: () => this.#opened.promise,
+    onServicePlanned() {},
+    onServiceDeleted() {},
+    onAllPlanned() {},
+    onReplanNeeded: (listener) => (this.#replan = listener),
   }
 
   get isOpen(): boolean {

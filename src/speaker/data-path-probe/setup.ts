@@ -1,17 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Creates the data path prober and subscribes it to the speaker's plans. */
+
 import { crc32 } from 'node:zlib'
+import {
+  buildDataPathStatus,
+  type DataPathReport,
+  isDataPathFailure,
+  serializeOnDemandDataPathResult,
+} from '../../diagnostics/data-path-report.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
+import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import type { Link, LinkMonitor } from '../../net/links.ts'
-import { isAllowedSource, selectDataPathPorts } from '../../plan/data-path-targets.ts'
+import { assignDataPathProbes, isAllowedSource, selectDataPathPorts } from '../../plan/data-path-targets.ts'
 import { MAX_SPEAKERS_FOR_FULL_ELECTION } from '../../plan/plan-node-dependencies.ts'
+import { buildJsonResponse, buildTextResponse, type HttpResponse } from '../../server/http-response.ts'
+import type { SpeakerContext } from '../feature.ts'
 import type { ProbeQueue } from '../l2-probe/probe-queue.ts'
 import type { ProbeReplySenderIdentifier } from '../l2-probe/reply-sender-identifier.ts'
 import type { ProbeSenderAddressPolicy } from '../layer2/probe-sender-policy.ts'
 import type { Speaker } from '../reconciler.ts'
 import type { CachedService } from '../service-cache.ts'
+import { DataPathReporter } from '../status/data-path-reporter.ts'
 import { DataPathProber } from './prober.ts'
 import { SynSender } from './syn-sender.ts'
 import type { DataPathTargetSpec } from './target-table.ts'
@@ -21,7 +32,7 @@ export type DataPathProberDeps = Readonly<{
   /** The value of --data-path-probes. */
   isEnabled: boolean
   speaker: Readonly<{
-    view: Pick<Speaker['view'], 'listDataPathAssignments' | 'isOnLink' | 'members'>
+    view: Pick<Speaker['view'], 'query' | 'isOnLink' | 'members'>
     services: Speaker['services']
     observe: Speaker['observe']
   }>
@@ -35,6 +46,28 @@ export type DataPathProberDeps = Readonly<{
 
 /** Delay of the update of all targets after a membership change in a large cluster, which replans only some Services. */
 const FULL_SYNC_DELAY_MS = 60_000
+
+/** Adds the data path probes to the speaker, with their status, Events, metrics and live API endpoint. */
+export function setUpDataPathProbes(context: SpeakerContext, isEnabled: boolean): void {
+  const { node, speaker, status, extensions, metrics, signal, clock } = context
+  const prober = createDataPathProber({ ...context, isEnabled })
+  const reporter = new DataPathReporter({
+    node,
+    buildReport: () => prober.report(),
+    getUid: (service) => speaker.services.get(service)?.uid,
+    publish: (report) => status?.state.setFindings([], 'dataPath', { dataPath: buildDataPathStatus(report) }),
+    event: (event) => status?.event(event),
+    clock,
+  })
+  prober.listen((previous, current) => reporter.onChange(previous, current))
+  registerDataPathMetrics(metrics, () => reporter.report)
+  extensions.liveEndpoints['data-path-probe'] = createDataPathProbeHandler(prober)
+  extensions.onStart.push(() => prober.start())
+  signal.addEventListener('abort', () => {
+    prober.stop()
+    reporter.close()
+  })
+}
 
 /** Creates the prober. It opens no socket and sends nothing until `start` is called. */
 export function createDataPathProber(deps: DataPathProberDeps): DataPathProber {
@@ -82,7 +115,7 @@ function createTargetLister(
     const cached = services.get(key)
     if (!cached) return []
     const { service, endpoints } = cached
-    return view.listDataPathAssignments(key).flatMap((assignment): readonly DataPathTargetSpec[] => {
+    return (view.query(key, assignDataPathProbes) ?? []).flatMap((assignment): readonly DataPathTargetSpec[] => {
       const skip = (outcome: DataPathTargetSpec['outcome']) => [{ ...assignment, port: 0, revision: 0, outcome }]
       // Without ARP and NDP probes, the MAC address of the announcing node is unknown.
       if (!isEnabled || !probeQueue.isEnabled) return skip('turnedOff')
@@ -118,4 +151,52 @@ function computeRevision({ uid, service, endpoints }: CachedService): number {
   for (const { nodeName, canServe, isTerminating } of endpoints)
     if (canServe) revision = (revision + crc32(`${nodeName}/${isTerminating}`)) | 0
   return revision
+}
+
+/**
+ * Creates the live API's endpoint `data-path-probe`, which runs one request at a time. The prober selects the targets, so
+ * a client cannot choose an address or a port.
+ */
+export function createDataPathProbeHandler(
+  prober: Pick<DataPathProber, 'probeOnDemand'>,
+): (params: URLSearchParams) => Promise<HttpResponse> {
+  let isProbing = false
+  return async (params) => {
+    if (isProbing) return buildTextResponse(429, 'another on-demand data path probe is running on this node')
+    isProbing = true
+    try {
+      return buildJsonResponse(
+        serializeOnDemandDataPathResult(await prober.probeOnDemand({ service: params.get('service') || null })),
+      )
+    } finally {
+      isProbing = false
+    }
+  }
+}
+
+/** Registers gauges for the results of this speaker's data path probes. The report limits the number of series. */
+export function registerDataPathMetrics(metrics: MetricRegistry, getReport: () => DataPathReport): void {
+  metrics
+    .gauge('metallb_data_path_probes', 'Data paths that this speaker probes with TCP, by result.', ['result'])
+    .setCollector(() =>
+      (['ok', 'failed', 'pending', 'skipped'] as const).map((result) => [
+        { result },
+        getReport().nodes.reduce((sum, counts) => sum + counts[result], 0),
+      ]),
+    )
+  metrics
+    .gauge('metallb_data_path_probe_failed', 'The first 100 data paths whose TCP probe failed. Always 1.', [
+      'service',
+      'ip',
+      'port',
+      'protocol',
+      'announcing_node',
+      'outcome',
+    ])
+    .setCollector(function* () {
+      for (const { service, address, port, protocol, node, outcome } of getReport().results) {
+        if (isDataPathFailure(outcome))
+          yield [{ service, ip: address, port: String(port), protocol, announcing_node: node, outcome }, 1]
+      }
+    })
 }

@@ -3,9 +3,9 @@ import { filterExcludedLinks, isUsableWithCarrier } from '../../l2/interface-fil
 import { systemClock as clock } from '../../lib/clock.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import { readGatewaysAndNameServers } from '../../os/procfs.ts'
+import type { SpeakerComponents } from '../feature.ts'
 import { listInterfaceAddresses } from '../node-checks/interface-addresses.ts'
 import { buildNetworksStatus, isAmongFirstNodesByName } from '../node-checks/local-networks.ts'
-import type { SpeakerComponents } from '../reported-component-types.ts'
 import { FreeAddressScanner, type FreeAddressScannerOptions, memoizeWithExpiry } from './free-address-scan.ts'
 
 /**

@@ -1,15 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
+
+import { buildL2ProbeFindings, buildL2ProbeStatus } from '../../diagnostics/l2-probe-report.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import { formatIp } from '../../net/ip.ts'
+import type { MetricRegistry } from '../../lib/metric-registry.ts'
+import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import type { Link, LinkMonitor } from '../../net/links.ts'
 import { isArpAnsweredForOtherLinks } from '../../os/procfs.ts'
-import type { L2ProbeTarget } from '../../plan/l2-probe-node-assignment.ts'
+import { assignProbeTargets, type L2ProbeTarget } from '../../plan/l2-probe-node-assignment.ts'
+import { buildWhoHasResponse } from '../../server/admin-commands.ts'
+import type { SpeakerContext } from '../feature.ts'
+import { BAD_ADDRESS_RESPONSE, type LiveEndpoints } from '../live-api.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
 import type { MembershipComponents } from '../membership/setup.ts'
 import type { Speaker } from '../reconciler.ts'
 import type { OtherSpeakerKindAndLiveness } from './classify-replies.ts'
+import { probeAddressOnDemand } from './on-demand-probe.ts'
 import type { ProbeQueue } from './probe-queue.ts'
 import { L2Prober } from './prober.ts'
 import type { ProbeReplySenderIdentifier } from './reply-sender-identifier.ts'
@@ -24,6 +31,36 @@ type L2ProberDeps = Readonly<{
   log: Log
 }>
 
+/** Adds the periodic probes to the speaker, with their status, Events and metrics, and the on-demand probe `who-has`. */
+export function setUpL2Probes(context: SpeakerContext): void {
+  const { speaker, membership, links, status, extensions, metrics, signal } = context
+  const prober = createL2Prober(context)
+  prober.listen({
+    probeReport: (report) =>
+      status?.state.setFindings(buildL2ProbeFindings(report), 'l2Probe', { l2Probe: buildL2ProbeStatus(report) }),
+    event: (event) => status?.event(event),
+  })
+  registerL2ProbeMetrics(metrics, prober)
+  extensions.whoHas = (ip) =>
+    probeAddressOnDemand(ip, {
+      ...context,
+      view: speaker.view,
+      memberlist: membership?.view() ?? null,
+      doesKernelReply: (address, link) => doesKernelReply(address, link, links.list()),
+    })
+  extensions.liveEndpoints['who-has'] = createWhoHasHandler(extensions.whoHas)
+  extensions.onStart.push(() => prober.start())
+  signal.addEventListener('abort', () => prober.stop())
+}
+
+/** Creates the live API's endpoint `who-has`. `probe` resolves to null on timeout. */
+export function createWhoHasHandler(probe: (ip: Ip) => Promise<object | null>): NonNullable<LiveEndpoints['who-has']> {
+  return async (params) => {
+    const ip = parseIp(params.get('address') ?? '')
+    return ip ? buildWhoHasResponse(await probe(ip)) : BAD_ADDRESS_RESPONSE
+  }
+}
+
 /**
  * Creates the prober that verifies announced addresses with ARP/NDP, and subscribes it to the speaker's announcement
  * plans. It sends no probes until `start` is called.
@@ -37,7 +74,7 @@ export function createL2Prober({
   clock,
   log,
 }: L2ProberDeps): L2Prober {
-  const { node, configuration, listProbeTargets: listTargets } = speaker.view
+  const { node, configuration, query } = speaker.view
   const listNodeAddresses = (name: string) => configuration.model?.nodes.get(name)?.addresses.map(formatIp) ?? []
   const getSpeakerState = (name: string): OtherSpeakerKindAndLiveness => {
     if (!membership) return 'none'
@@ -64,7 +101,7 @@ export function createL2Prober({
     macResolver,
     isEnabled,
     memberlist,
-    listTargets,
+    listTargets: (key) => query(key, assignProbeTargets) ?? [],
     findLink,
     doesKernelReply: (ip, link) => doesKernelReply(ip, link, links.list()),
     clock,
@@ -78,7 +115,20 @@ export function createL2Prober({
  * Returns whether this node's kernel replies for an address on `link`. For IPv4 it may also do so for the addresses of
  * other interfaces, and kube-proxy in IPVS mode assigns all Service addresses to one on every node.
  */
-export function doesKernelReply(ip: string, link: Link, links: readonly Link[]): boolean {
+function doesKernelReply(ip: string, link: Link, links: readonly Link[]): boolean {
   const hasAddress = ({ addresses }: Link) => addresses.some(({ address }) => address === ip)
   return hasAddress(link) || (!ip.includes(':') && links.some(hasAddress) && isArpAnsweredForOtherLinks(link.name))
+}
+
+/** Registers gauges for the results of this speaker's ARP/NDP probes of announced addresses. */
+export function registerL2ProbeMetrics(metrics: MetricRegistry, prober: Pick<L2Prober, 'report'>): void {
+  metrics
+    .gauge('metallb_layer2_probed_addresses', 'Addresses that this speaker probes with ARP/NDP, by result.', ['result'])
+    .setCollector(() => Object.entries(prober.report().progress).map(([result, count]) => [{ result }, count]))
+  metrics
+    .gauge('metallb_layer2_probe_failed', 'Addresses whose ARP/NDP probe failed, by failure code. Always 1.', [
+      'ip',
+      'code',
+    ])
+    .setCollector(() => [...prober.report().failures].map(([ip, { code }]) => [{ ip, code }, 1]))
 }

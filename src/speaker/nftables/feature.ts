@@ -1,23 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines what a feature that writes nftables rules receives from the speaker, and what it provides. */
+/** Defines what a feature that writes nftables rules provides to the speaker. */
+
 import type { Finding } from '../../diagnostics/finding.ts'
 import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
-import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
-import type { Clock } from '../../lib/clock.ts'
-import type { Log } from '../../lib/log.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
-import type { LinkMonitor } from '../../net/links.ts'
-import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
+import type { StatusFields } from '../../model/configuration-state.ts'
 import type { PlanObserver } from '../plan-hooks.ts'
-
-export type NftablesFeatureContext = Readonly<{
-  node: string
-  agent: NftablesAgentClient
-  links: LinkMonitor
-  excludeInterfaces: readonly InterfaceNamePattern[]
-  clock: Clock
-  log: Log
-}>
 
 /** One feature of the nftables agent. It turns the speaker's plans into entries, and depends on no other feature. */
 export interface NftablesFeature extends PlanObserver {
@@ -25,8 +13,8 @@ export interface NftablesFeature extends PlanObserver {
   waitUntilReady?(): Promise<void>
   /** Called when the state of the agent or of one of its tables has changed. */
   onAgentChange?(): void
-  /** Returns the feature's current problems. The speaker polls them for its ConfigurationState. */
-  listFindings?(): readonly Finding[]
+  /** Returns the feature's part of the speaker's ConfigurationState. It is called every 10 s. */
+  pollStatus(): Readonly<{ findings: readonly Finding[]; fields?: StatusFields }>
   registerMetrics?(metrics: MetricRegistry): void
   /** Called before the speaker withdraws its announcements, if the rules are removed afterwards. */
   prepareRemoval?(): void

@@ -14,8 +14,6 @@ import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { filterUnusableInterfaces, listPoolLinks, listPoolNeighborProtocols } from '../../plan/l2-usable-interfaces.ts'
-import type { GatewayStatus } from '../return-path/status.ts'
-import { type AsymmetricPool, describeAsymmetricPools } from './asymmetric-pools.ts'
 
 /** The state of another speaker in the memberlist, as input for the node checks. */
 export type OtherSpeakerConnectivity = Readonly<{
@@ -27,6 +25,14 @@ export type OtherSpeakerConnectivity = Readonly<{
   isBfdUp: boolean | null
   /** Whether the speaker responds to memberlist probes over TCP but not over UDP. */
   isUdpBlocked: boolean
+}>
+
+/** An item of `status.returnPath.gateways`. */
+export type GatewayStatus = Readonly<{
+  address: string
+  interface?: string
+  method?: 'Duplicate' | 'PolicyRouting'
+  state: 'Reachable' | 'Unreachable' | 'NotOnLink' | 'Unknown'
 }>
 
 /** Input of the node checks: the node's configuration, interfaces, memberlist state and kernel settings. */
@@ -55,8 +61,6 @@ export type NodeCheckInput = Readonly<{
     hasKeyMismatch?: boolean
   }> | null
   kernel: RpFilterAndDefaultRoute
-  /** The pools whose replies leave by the wrong interface, and their namespace. Defaults to none. */
-  asymmetry?: Readonly<{ namespace: string; pools: readonly AsymmetricPool[] }>
   /** Messages about other BGP daemons' sessions between the same addresses, by the name of the conflicting session. */
   bgpConflicts: ReadonlyMap<string, string>
   /** The reason why the speaker cannot check for conflicting BGP sessions; null if it can. */
@@ -86,8 +90,6 @@ const CHECKS: readonly (readonly [SpeakerFindingCode, (input: NodeCheckInput) =>
   ['speakerUnreachable', checkSpeakersReachable],
   ['speakerBfdDown', checkSpeakerBfd],
   ['reversePathFilter', checkReversePathFilter],
-  ['asymmetricReturnPath', (input) => checkReturnPath(input, true)],
-  ['poolOnSecondaryInterface', (input) => checkReturnPath(input, false)],
   ['mtuMismatch', checkMtu],
   ['bgpSessionConflict', findBgpSessionConflict],
   ['bgpSessionsNotChecked', ({ bgpConflictCheckFailure: message }) => (message === null ? null : { message })],
@@ -149,16 +151,6 @@ function checkSpeakerBfd({ memberlist }: NodeCheckInput): NodeCheckFailure | nul
   const names = formatList(bfdDown.map(({ name }) => name))
   const message = `no BFD packets arrive from ${names}, so detecting their failure takes seconds longer; open port ${memberlist.bfdPort}/UDP between the nodes`
   return { message, peerNodes: bfdDown.map(({ name }) => name) }
-}
-
-/**
- * Checks for pools whose replies leave by another interface than their requests arrive on: those where this affects all
- * clients, or the others.
- */
-function checkReturnPath({ asymmetry }: NodeCheckInput, affectsAll: boolean): NodeCheckFailure | null {
-  if (!asymmetry) return null
-  const pools = asymmetry.pools.filter(({ paths }) => paths.some((path) => path.affectsAllClients) === affectsAll)
-  return describeAsymmetricPools(pools, asymmetry.namespace)
 }
 
 /**

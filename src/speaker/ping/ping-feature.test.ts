@@ -65,8 +65,8 @@ function createFixture(initialLinks: readonly Link[]) {
     },
     formatFindings: () =>
       feature
-        .listFindings()
-        .map(({ code, message }) => `${code}: ${message}`)
+        .pollStatus()
+        .findings.map(({ code, message }) => `${code}: ${message}`)
         .join('\n'),
   }
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the ping table of the nftables agent in sync with the speaker's plans. */
 import { isDeepStrictEqual } from 'node:util'
-import type { Finding } from '../../diagnostics/finding.ts'
 import type { Log } from '../../lib/log.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import { formatIp, type Ip, type IpFamily } from '../../net/ip.ts'
@@ -72,12 +71,10 @@ export class PingFeature implements NftablesFeature {
     this.#logProblems()
   }
 
-  /** Does nothing, because the index has all that is needed to rewrite the entries. */
-  onReplanNeeded(): void {}
-
-  listFindings(): readonly Finding[] {
+  pollStatus(): ReturnType<NftablesFeature['pollStatus']> {
     const problems = this.#listProblems()
-    return problems.length > 0 ? [createFinding('pingDisabled', problems.join('; '))] : []
+    const findings = problems.length > 0 ? [createFinding('pingDisabled', problems.join('; '))] : []
+    return { findings, fields: { pingEnabled: true } }
   }
 
   registerMetrics(metrics: MetricRegistry): void {

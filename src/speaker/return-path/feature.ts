@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the entries of the nftables agent's return path table in sync with the pools, the Services and the gateways. */
+
 import { isDeepStrictEqual } from 'node:util'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { AddressClaim } from '../../l2/claimed-address-table.ts'
@@ -15,13 +16,13 @@ import {
   listGatewayEntries,
   MAX_GATEWAYS_PER_FAMILY,
 } from '../../nftables-agent/return-path-entries.ts'
-import { findServiceAdvertisements } from '../../plan/conn-forwarding.ts'
-import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
+import { findServiceAdvertisements, resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import type { ClusterState, PlanContext } from '../../plan/planner-input.ts'
 import { listPoolGateways, type PoolGateway } from '../../plan/return-path.ts'
 import type { GatewayResults } from '../membership/last-resort-tracker.ts'
 import { findUnsupportedDataPlane } from '../nftables/data-plane.ts'
 import { createFinding, type NftablesFeature } from '../nftables/feature.ts'
+import type { GatewayStatus } from '../node-checks/checks.ts'
 import type { ServicePlans } from '../planner.ts'
 import type { CachedService } from '../service-cache.ts'
 import { Gateway, type GatewayOptions } from './gateway.ts'
@@ -30,7 +31,6 @@ import {
   buildGatewayStatus,
   findGatewayProblem,
   type GatewaySnapshot,
-  type GatewayStatus,
   listGatewayFindings,
   MAX_REPORTED_GATEWAYS,
 } from './status.ts'
@@ -109,6 +109,10 @@ export class ReturnPath implements NftablesFeature {
   /** Returns `status.returnPath.gateways` of the speaker's ConfigurationState. */
   listGateways(): readonly GatewayStatus[] {
     return this.#readGateways().slice(0, MAX_REPORTED_GATEWAYS).map(buildGatewayStatus)
+  }
+
+  pollStatus(): ReturnType<NftablesFeature['pollStatus']> {
+    return { findings: this.listFindings(), fields: { returnPath: { gateways: this.listGateways() } } }
   }
 
   listFindings(): readonly Finding[] {

@@ -6,6 +6,7 @@ import type { ConfigModel } from '../../model/config-model.ts'
 import { formatIp, type Ip, type IpFamily } from '../../net/ip.ts'
 import type { Link, RouteEgress } from '../../net/links.ts'
 import { getNeighborProtocol } from '../../net/neighbor-fast-path.ts'
+import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
 import { isNftSafeInterfaceName } from '../../nftables-agent/agent-protocol.ts'
 import type { GatewayRoute } from '../../nftables-agent/return-path-entries.ts'
 import {
@@ -14,7 +15,7 @@ import {
   type PoolGateway,
   placeGateway,
 } from '../../plan/return-path.ts'
-import type { NftablesFeatureContext } from '../nftables/feature.ts'
+import type { SpeakerContext } from '../feature.ts'
 import { GatewayMonitor } from './gateway-monitor.ts'
 import { GatewayProbeSender, type GatewayProbeSenderOptions } from './gateway-probe-sender.ts'
 import type { GatewaySnapshot } from './status.ts'
@@ -27,10 +28,10 @@ export type ReturnPathKernel = Readonly<{
   listPermanentNeighbors(ip: Ip): ReadonlyMap<number, string>
 }>
 
-export type GatewayOptions = Omit<NftablesFeatureContext, 'agent'> &
+export type GatewayOptions = Pick<SpeakerContext, 'node' | 'links' | 'excludeInterfaces' | 'clock' | 'log'> &
   Pick<GatewayProbeSenderOptions, 'responder' | 'probeSources' | 'openSocket'> &
   Readonly<{
-    agent: Pick<NftablesFeatureContext['agent'], 'familiesWithoutDup'>
+    agent: Pick<NftablesAgentClient, 'familiesWithoutDup'>
     kernel: ReturnPathKernel
     countSpeakers(): number
     onChange(): void

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Turns the state of the gateways into `status.returnPath` and the findings of the ConfigurationState. No I/O. */
+
 import type { Finding } from '../../diagnostics/finding.ts'
 import { formatList } from '../../model/message-format.ts'
 import { getNeighborProtocol } from '../../net/neighbor-fast-path.ts'
 import { type GatewayRoute, MAX_GATEWAYS_PER_FAMILY } from '../../nftables-agent/return-path-entries.ts'
 import { createFinding } from '../nftables/feature.ts'
+import type { GatewayStatus } from '../node-checks/checks.ts'
 import type { GatewayObservation } from './gateway-monitor.ts'
 
 /** The state of one gateway on this node. */
@@ -20,14 +22,6 @@ export type GatewaySnapshot = Readonly<{
   observation: GatewayObservation | null
   /** Null if no rules are needed or possible. */
   route: GatewayRoute | null
-}>
-
-/** An item of `status.returnPath.gateways`. */
-export type GatewayStatus = Readonly<{
-  address: string
-  interface?: string
-  method?: 'Duplicate' | 'PolicyRouting'
-  state: 'Reachable' | 'Unreachable' | 'NotOnLink' | 'Unknown'
 }>
 
 /** The limit of the CRD. */

@@ -45,7 +45,6 @@ export class ConfigurationStateReporter {
   #node: Pick<Node, 'drain' | 'cordoned'> | null = null
   /** Whether the node has been cordoned during its current drain. While null, the stored status decides. */
   #wasCordoned: boolean | null = null
-  #openConnections: number | null = null
   #networkInfo: NodeNetworkInfo = EMPTY_NODE_NETWORK_INFO
   /** The status that the object has or that is being written. */
   #current: UnstructuredObject | null = null
@@ -124,12 +123,6 @@ export class ConfigurationStateReporter {
     this.#sync()
   }
 
-  /** Sets `status.openConnections`; null removes the field. */
-  setOpenConnections(count: number | null): void {
-    this.#openConnections = count
-    this.#sync()
-  }
-
   /** Enables writes. Must be called after the existing object has been read. */
   start(): void {
     this.#isStarted = true
@@ -166,7 +159,6 @@ export class ConfigurationStateReporter {
         ...lists,
         externalHosts,
         drain: this.#drained?.status,
-        openConnections: this.#openConnections,
       },
       currentStatus: this.#current,
       wallMs: clock.wallMs(),

@@ -22,9 +22,10 @@ function createFixture() {
     node: 'node-1',
     buildReport: () => buildDataPathReport(results.values(), clock.wallMs()),
     getUid: () => 'u',
+    publish: (report) => void reports.push(report),
+    event: (event) => void events.push(event),
     clock,
   })
-  reporter.setSink({ report: (report) => void reports.push(report), event: (event) => void events.push(event) })
   const setOutcome = (service: string, outcome: DataPathOutcome | null) => {
     const [previous, current] = [results.get(service) ?? null, outcome && { ...TARGET, service, outcome }]
     if (current) results.set(service, current)

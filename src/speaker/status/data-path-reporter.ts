@@ -19,11 +19,10 @@ export type DataPathReporterOptions = Readonly<{
   buildReport(): DataPathReport
   /** Returns the UID of a Service (`namespace/name`), if it is known. */
   getUid(service: string): string | undefined
+  publish(report: DataPathReport): void
+  event(event: EventWrite): void
   clock: Clock
 }>
-
-/** Writes to the API server. A speaker that reads a directory of manifests has none. */
-export type DataPathReportSink = Readonly<{ report(report: DataPathReport): void; event(event: EventWrite): void }>
 
 /**
  * When a change is published: `delayMs` after it, so that changes that come together share a write, and at least
@@ -43,7 +42,6 @@ export class DataPathReporter {
    * targets of a Service whose endpoints change.
    */
   readonly #lastEventMs = new Map<string, number>()
-  #sink: DataPathReportSink | null = null
   #report: DataPathReport = { updatedAtMs: 0, nodes: [], results: [] }
   #publishedAtMs = Number.NEGATIVE_INFINITY
   #next: Readonly<{ dueMs: number; timer: Timer }> | null = null
@@ -56,10 +54,6 @@ export class DataPathReporter {
   /** The last published report. Metrics read it, so that a scrape does not iterate over all Services. */
   get report(): DataPathReport {
     return this.#report
-  }
-
-  setSink(sink: DataPathReportSink): void {
-    this.#sink = sink
   }
 
   /** Handles a target that is added (`previous` is null), is removed (`current` is null) or has another outcome. */
@@ -88,12 +82,12 @@ export class DataPathReporter {
     // Tenants read Events, so the message draws no conclusion from the results of other Services.
     const symptom = describeDataPathFailure(result, outcome, this.#options.node)
     const message = `${address}: ${symptom}; ${describeLikelyCauses(outcome, node)}`
-    this.#sink?.event({ ...this.#buildEventTarget(service), type: 'Warning', reason: 'dataPathFailed', message })
+    this.#options.event({ ...this.#buildEventTarget(service), type: 'Warning', reason: 'dataPathFailed', message })
   }
 
   #emitRecovery({ service, address, port, node }: DataPathResult): void {
     const message = `${address}: port ${port} connects through ${node} again (probed from ${this.#options.node})`
-    this.#sink?.event({ ...this.#buildEventTarget(service), type: 'Normal', reason: 'dataPathRecovered', message })
+    this.#options.event({ ...this.#buildEventTarget(service), type: 'Normal', reason: 'dataPathRecovered', message })
   }
 
   #buildEventTarget(service: string): Pick<EventWrite, 'object' | 'uid'> {
@@ -116,7 +110,7 @@ export class DataPathReporter {
     this.#next = null
     this.#publishedAtMs = clock.monotonicMs()
     this.#report = buildReport()
-    this.#sink?.report(this.#report)
+    this.#options.publish(this.#report)
     for (const [key, atMs] of this.#lastEventMs)
       if (this.#publishedAtMs - atMs >= DATA_PATH_EVENT_INTERVAL_MS) this.#lastEventMs.delete(key)
     for (const result of this.#report.results) this.#emitFailure(result)

@@ -55,17 +55,17 @@ test('SpeakerStatusReporter does not let a rate-limited ConfigurationState write
   await clock.advance(61_000)
   written.length = 0
 
-  reporter.setFindings([FINDING])
+  reporter.state.setFindings([FINDING])
   await clock.advance(10)
   assert.equal(written.length, 0, 'the first write waits for the rate limit')
-  reporter.setNetworkInfo(PROBED)
+  reporter.state.setNetworkInfo(PROBED)
   await clock.advance(100)
   assert.equal(written.at(-1), 1, 'the urgent write is sent at once')
   const { length } = written
   await clock.advance(60_000)
   assert.deepEqual(written.slice(length), [], 'no older status follows it')
 
-  reporter.setFindings([])
+  reporter.state.setFindings([])
   await clock.advance(10)
   assert.equal(written.length, length, 'later writes are rate-limited again')
   await clock.advance(60_000)

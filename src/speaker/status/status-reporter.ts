@@ -23,9 +23,7 @@ import { filterExcludedLinks, supportsArp, supportsNdp } from '../../l2/interfac
 import type { Clock } from '../../lib/clock.ts'
 import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import type { ExactStatus, StatusFields } from '../../model/configuration-state.ts'
 import { getNames } from '../../model/message-format.ts'
-import type { NodeNetworkInfo } from '../../model/node-network.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import type { AnnounceDecisionObserver } from '../announce-decision-observer.ts'
 import type { BgpSessionEvent } from '../bgp/bgp-announcer.ts'
@@ -82,6 +80,8 @@ export type SpeakerStatusReporterOptions = Readonly<{
 export class SpeakerStatusReporter {
   /** Receives the speaker's plans and state changes. */
   readonly observer: AnnounceDecisionObserver
+  /** The speaker's ConfigurationState. */
+  readonly state: ConfigurationStateReporter
   readonly #writer: StatusWriteQueue
   /** Writer for Events that a user is waiting for. It bypasses the rate limit, whose next slot may be minutes away. */
   readonly #urgentWriter: StatusWriteQueue
@@ -97,7 +97,6 @@ export class SpeakerStatusReporter {
   readonly #peers: BgpPeerStats
   readonly #sessionStates: SessionStateReconciler
   readonly #notAnnounced: NotAnnouncedReporter
-  readonly #state: ConfigurationStateReporter
   readonly #informers: ObjectSource
   readonly #node: string
   #owner: OwnerReference | null = null
@@ -162,7 +161,7 @@ export class SpeakerStatusReporter {
       isWritten: (service) => this.#bgpStatuses.has(service),
       publish: (service, content) => this.#bgpStatuses.set(service, content),
     })
-    this.#state = new ConfigurationStateReporter({
+    this.state = new ConfigurationStateReporter({
       clock,
       namespace,
       node,
@@ -188,7 +187,7 @@ export class SpeakerStatusReporter {
       explainNotAnnounced: (service) =>
         options.explainNotAnnounced(service, { interfaces: local(), arpInterfaces: answering() }),
       publish: (entries) =>
-        this.#state.setFindings([], 'notAnnounced', { notAnnounced: buildNotAnnouncedStatus(entries) }),
+        this.state.setFindings([], 'notAnnounced', { notAnnounced: buildNotAnnouncedStatus(entries) }),
     })
     this.#announcements = new AnnouncementReporter({
       clock,
@@ -209,10 +208,10 @@ export class SpeakerStatusReporter {
         this.#notAnnounced.onServicePlanned(planned.key)
       },
       onMembersChanged: () => this.#sampler.updateMode(),
-      onLocalNode: (localNode) => this.#state.setNode(localNode),
-      onConfigProblems: (problems) => this.#state.setProblems(problems),
+      onLocalNode: (localNode) => this.state.setNode(localNode),
+      onConfigProblems: (problems) => this.state.setProblems(problems),
       onDrainChanged: (result) => {
-        this.#state.setDrainResult(result)
+        this.state.setDrainResult(result)
         if (!result) return
         const object = { kind: 'Node', namespace: '', name: node }
         this.#urgentWriter.enqueueEvent({
@@ -248,7 +247,7 @@ export class SpeakerStatusReporter {
       onEvents: (events) => {
         for (const event of events) {
           const isHandled = [this.#l2Statuses, this.#bgpStatuses, this.#sessionStates].some((one) => one.onEvent(event))
-          if (!isHandled) this.#state.onEvent(event)
+          if (!isHandled) this.state.onEvent(event)
         }
       },
       onProblems: () => {},
@@ -257,38 +256,13 @@ export class SpeakerStatusReporter {
     this.#bgpStatuses.start()
     this.#bgpUpdates.start()
     this.#sessionStates.start()
-    this.#state.start()
+    this.state.start()
   }
 
   /** Replaces the access problems in the ConfigurationState. It may be called before `start`, and so needs `owner`. */
   setAccessProblems(problems: readonly AccessProblem[], owner: OwnerReference | null): void {
     this.#owner ??= owner
-    this.#state.setAccessProblems(problems)
-  }
-
-  /**
-   * Replaces the findings (at most one per code) of a topic in the ConfigurationState. The node checks use the default
-   * topic, and each other component has a separate one.
-   */
-  setFindings<Fields extends StatusFields>(
-    findings: readonly Finding[],
-    topic?: string,
-    fields?: ExactStatus<Fields>,
-  ): void {
-    this.#state.setFindings<Fields>(findings, topic, fields)
-  }
-
-  /** Sets the networks that this speaker reports and the external hosts found in them. */
-  setNetworkInfo(networkInfo: NodeNetworkInfo): void {
-    this.#state.setNetworkInfo(networkInfo)
-  }
-
-  /**
-   * Sets the number of connections that still pass through this drained node; null if it is not drained or the number
-   * is unknown.
-   */
-  setOpenConnections(count: number | null): void {
-    this.#state.setOpenConnections(count)
+    this.state.setAccessProblems(problems)
   }
 
   /** Sets the findings about blocked gossip paths to other speakers, and emits a Node Event for each new one. */
@@ -298,7 +272,7 @@ export class SpeakerStatusReporter {
     )
     if (added.length === 0 && findings.length === this.#gossipFindings.length) return
     this.#gossipFindings = findings
-    this.#state.setFindings(findings, 'memberlist')
+    this.state.setFindings(findings, 'memberlist')
     const object = { kind: 'Node', namespace: '', name: this.#node }
     for (const { code: reason, message } of added) {
       this.#writer.enqueueEvent({ object, uid: this.#node, type: 'Warning', reason, message })

@@ -55,7 +55,7 @@ function start(tableState: NftablesAgentState = { code: 'writing' }) {
     return Object.fromEntries(snapshot.services.map(({ service, packetsIn }) => [service, packetsIn]))
   }
   const scrape = async () => (await metrics.render()).match(/^metallb.*/gm)
-  const listFindings = () => fixture.feature.listFindings?.().map(({ code, message }) => `${code}: ${message}`)
+  const listFindings = () => fixture.feature.pollStatus().findings.map(({ code, message }) => `${code}: ${message}`)
   return { ...fixture, clock, entries, overQuota, reads, read, readPackets, scrape, listFindings }
 }
 
@@ -183,7 +183,7 @@ test('traffic metrics do not report Services as idle while the agent cannot writ
 
 test('traffic metrics are off while the node has an IPVS interface', async () => {
   const { entries, feature, listFindings, plan, read, readPackets, setLinks } = start()
-  feature.onReplanNeeded(() => plan({}))
+  feature.onReplanNeeded?.(() => plan({}))
   setLinks([buildLink({ name: 'kube-ipvs0' })])
   assert.match(JSON.stringify(await (await read(buildReading(0))).snapshot), /off, because kube-proxy is in IPVS mode/)
   assert.match(String(listFindings()), /^trafficMetricsDisabled: /)

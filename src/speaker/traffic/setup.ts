@@ -79,13 +79,13 @@ export function createTrafficMetrics({ agent, links, clock, log }: TrafficMetric
       totals.deleteService(key)
       withTooManyPorts.delete(key)
     },
-    onAllPlanned() {},
     onReplanNeeded: (listener) => replanListeners.push(listener),
     onAgentChange: () => poller.request(),
-    listFindings: () =>
-      disabledReason
+    pollStatus: () => ({
+      findings: disabledReason
         ? [createFinding('trafficMetricsDisabled', disabledReason)]
         : listIncompleteFindings(withTooManyPorts, agent.listOverQuota('traffic')),
+    }),
     registerMetrics: (metrics) => registerTrafficMetrics(metrics, () => (poller.current.ok ? totals.list() : null)),
     async read() {
       const result = await poller.refresh()

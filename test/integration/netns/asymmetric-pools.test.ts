@@ -10,7 +10,7 @@ import type { KubeObject } from '../../../src/lib/kube-object.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { findAsymmetricPools } from '../../../src/speaker/node-checks/asymmetric-pools.ts'
 import { runNodeChecks } from '../../../src/speaker/node-checks/checks.ts'
-import { readRouting } from '../../../src/speaker/node-checks/collect-findings.ts'
+import { listAsymmetryFindings, readRouting } from '../../../src/speaker/return-path/node-check.ts'
 import {
   buildBgpAdvertisement,
   buildL2Advertisement,
@@ -195,14 +195,17 @@ function checkNode(objects: readonly KubeObject[]) {
   const { model, problems } = loadTestConfig(buildNodeObject('n1'), ...objects)
   assert.ok(model, JSON.stringify(problems))
   const node = { node: 'n1', model, links: listLinks() }
-  return runNodeChecks({
+  const findings = runNodeChecks({
     ...node,
     memberlist: null,
     kernel: { strictLinks: new Set(), defaultLink: 'eth0' },
-    asymmetry: { namespace: NAMESPACE, pools: findAsymmetricPools({ ...node, routing: readRouting(monitor) }) },
     bgpConflicts: new Map(),
     bgpConflictCheckFailure: null,
   })
+  return [
+    ...listAsymmetryFindings(findAsymmetricPools({ ...node, routing: readRouting(monitor) }), NAMESPACE),
+    ...findings,
+  ]
 }
 
 for (const { name, objects, ipv4 = [], ipv6 = [], expected, message } of CASES) {

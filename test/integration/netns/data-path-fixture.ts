@@ -12,7 +12,6 @@ import { parseIp } from '../../../src/net/ip.ts'
 import { type Link, type LinkMonitor, listAttachedNetworks } from '../../../src/net/links.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { openArpNdpProbeSocket } from '../../../src/os/packet-sockets.ts'
-import { assignDataPathProbes } from '../../../src/plan/data-path-targets.ts'
 import { NodeSubnetIndex } from '../../../src/plan/node-subnet-index.ts'
 import type { DataPathProber } from '../../../src/speaker/data-path-probe/prober.ts'
 import { createDataPathProber } from '../../../src/speaker/data-path-probe/setup.ts'
@@ -135,7 +134,7 @@ export function createProberForServices(
     isEnabled: true,
     speaker: {
       view: {
-        listDataPathAssignments: (key) => assignDataPathProbes(getService(key), endpoints, context),
+        query: (key, query) => query(getService(key), endpoints, context),
         isOnLink: (node, ip) => networks.createContainsPredicate(ip)(node),
         members,
       },

@@ -11,7 +11,7 @@ import {
   type ForwardingRuleSyncOptions,
 } from '../../../../src/speaker/conn-forwarding/rule-sync.ts'
 import type { NftablesFeature } from '../../../../src/speaker/nftables/feature.ts'
-import { createFeatureHooks } from '../../../../src/speaker/nftables/feature-hooks.ts'
+import { FeaturePlanHooks } from '../../../../src/speaker/nftables/feature-plan-hooks.ts'
 import { Speaker } from '../../../../src/speaker/reconciler.ts'
 import { buildLink } from '../../fake/link-builder.ts'
 import { MemoryApiServer } from '../../fake/memory-api-server.ts'
@@ -95,13 +95,15 @@ export function createForwardingFixture(
     drainOnCordon: false,
   }
   const otherFeatures = createFeatures?.({ links, responder, log }) ?? []
+  const planHooks = new FeaturePlanHooks(rules, clock)
+  for (const feature of [...otherFeatures, finder]) planHooks.add(feature)
   const speaker = new Speaker({
     ...settings,
     source: objects.createClient(),
     responder,
     bgpAnnouncer: IDLE_BGP_ANNOUNCER,
     log,
-    ...createFeatureHooks([...otherFeatures, finder], rules, clock),
+    planHooks,
   })
   return { objects, links, strictLinks, finder, otherFeatures, speaker }
 }

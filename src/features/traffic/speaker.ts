@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+import { defineBooleanFlag } from '../../flags/flag-types.ts'
+import type { SpeakerFeature } from '../../speaker/feature.ts'
+
+const FLAGS = {
+  'traffic-metrics': defineBooleanFlag({
+    help: 'count the packets, bytes and connections of each Service; needs the nftables agent',
+    defaultValue: false,
+  }),
+}
+
+/** Counts the traffic of each Service, for the metrics and for `top`. */
+export const TRAFFIC: SpeakerFeature<typeof FLAGS> = {
+  flags: FLAGS,
+  getRequirements: (flags) => (flags['traffic-metrics'] ? { table: 'traffic', keepsAllProtocols: true } : {}),
+  async setUp(context, flags) {
+    const { measureTraffic } = await import('../../speaker/traffic/live-endpoint.ts')
+    const setup = flags['traffic-metrics'] ? await import('../../speaker/traffic/setup.ts') : null
+    const traffic = setup && context.nftables?.add((agent) => setup.createTrafficMetrics({ ...context, agent }))
+    context.extensions.liveEndpoints.traffic = (params) => measureTraffic(traffic ?? null, params, context)
+  },
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Connects the features that write nftables rules to the nftables agent (the `connections` container) and to the speaker. */
+import { type Clock, type Timer } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import type { MetricRegistry } from '../../lib/metric-registry.ts'
+import type { StatusFields } from '../../model/configuration-state.ts'
+import { NftablesAgentClient, type NftablesAgentClientOptions } from '../../nftables-agent/agent-client.ts'
+import { registerNftablesAgentMetrics } from '../metrics.ts'
+import type { ConfigurationStateReporter } from '../status/configuration-state-reporter.ts'
+import { createFinding, type NftablesFeature } from './feature.ts'
+import { FeaturePlanHooks } from './feature-plan-hooks.ts'
+import { type ShutdownContext, stopFeatures } from './shutdown.ts'
+
+export type NftablesFeatureHostOptions = Pick<NftablesAgentClientOptions, 'socketPath' | 'tables'> &
+  Pick<ShutdownContext, 'isLastAgent'> &
+  Readonly<{ metrics: MetricRegistry; clock: Clock; log: Log }>
+
+/** Interval for polling the status, which limits how often a changed count is written to the API server. */
+const POLL_INTERVAL_MS = 10_000
+
+/** Runs the features of the nftables agent. If the agent is missing, the speaker continues without it and retries. */
+export class NftablesFeatureHost {
+  readonly hooks: FeaturePlanHooks
+  readonly #options: NftablesFeatureHostOptions
+  readonly #agent: NftablesAgentClient
+  readonly #features: NftablesFeature[] = []
+
+  constructor(options: NftablesFeatureHostOptions) {
+    const { metrics, clock, log } = options
+    this.#options = options
+    this.#agent = new NftablesAgentClient({
+      ...options,
+      onChange: ({ code }) => {
+        if (code === 'writing') log.info('the nftables agent (container "connections") has written its rules')
+        // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
+        else if (code !== 'starting') log[this.hooks.isOpen() ? 'warn' : 'info'](this.#agentError ?? '')
+        for (const feature of this.#features) feature.onAgentChange?.()
+      },
+    })
+    this.hooks = new FeaturePlanHooks(this.#agent, clock)
+    registerNftablesAgentMetrics(metrics, () => this.#agentError)
+  }
+
+  /** Creates a feature and passes it every plan. It must be called before the speaker starts. */
+  add<Feature extends NftablesFeature>(create: (agent: NftablesAgentClient) => Feature): Feature {
+    const feature = create(this.#agent)
+    this.#features.push(feature)
+    this.hooks.add(feature)
+    feature.registerMetrics?.(this.#options.metrics)
+    return feature
+  }
+
+  /** Reports the status of the agent and the features now and after each poll, until the returned timer is cancelled. */
+  report(state: Pick<ConfigurationStateReporter, 'setFindings'>): Timer {
+    let timer: Timer
+    const poll = (errorBefore: string | null) => {
+      const error = this.#agentError
+      // An agent that merely restarts between two polls is not reported.
+      const own = error !== null && errorBefore !== null ? [createFinding('nftablesAgentMissing', error)] : []
+      const statuses = this.#features.map((feature) => feature.pollStatus())
+      const fields = statuses.reduce<StatusFields>((all, status) => Object.assign(all, status.fields), {})
+      state.setFindings([...own, ...statuses.flatMap(({ findings }) => findings)], 'connections', fields)
+      timer = this.#options.clock.after(POLL_INTERVAL_MS, () => poll(error))
+    }
+    poll(this.#agentError)
+    return { cancel: () => timer.cancel() }
+  }
+
+  /**
+   * Runs `withdraw` and stops updating the rules. They stay installed for the next speaker on this node, or are removed
+   * if there will be none.
+   */
+  stop(withdraw: () => Promise<void>): Promise<void> {
+    return stopFeatures(this.#features, withdraw, { ...this.#options, agent: this.#agent })
+  }
+
+  get #agentError(): string | null {
+    return 'reason' in this.#agent.state ? this.#agent.state.reason : null
+  }
+}

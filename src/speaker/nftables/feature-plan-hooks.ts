@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
+import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
+import type { ClusterState } from '../../plan/planner-input.ts'
+import type { PlanHooks, PlanObserver } from '../plan-hooks.ts'
+import type { NftablesFeature } from './feature.ts'
+
+type Feature = PlanObserver & Pick<NftablesFeature, 'waitUntilReady'>
+type Agent = Pick<NftablesAgentClient, 'start' | 'waitUntilWritten'>
+
+/**
+ * Maximum time that the speaker delays announcing until the first rules are written. A node without rules would reset
+ * the connections of an address that it takes over, or send their replies to the wrong gateway.
+ */
+const FIRST_RULES_TIMEOUT_MS = 2000
+
+/**
+ * Passes the speaker's plans to the features of the nftables agent. The first rules are sent once all Services are
+ * planned. The speaker may start announcing when they are written or that write times out.
+ */
+export class FeaturePlanHooks implements PlanHooks {
+  readonly #agent: Agent
+  readonly #clock: Clock
+  readonly #features: Feature[] = []
+  #replan: (() => void) | undefined
+  #onPlanned: (() => void) | undefined
+  #written: Promise<void> | undefined
+  #isOpen = false
+  #isReplanPending = false
+
+  constructor(agent: Agent, clock: Clock) {
+    this.#agent = agent
+    this.#clock = clock
+  }
+
+  add(feature: Feature): void {
+    this.#features.push(feature)
+    feature.onReplanNeeded?.(() => {
+      this.#isReplanPending = true
+      this.#replan?.()
+    })
+  }
+
+  onServicePlanned(...planned: Parameters<PlanObserver['onServicePlanned']>): void {
+    for (const feature of this.#features) feature.onServicePlanned(...planned)
+  }
+
+  onServiceDeleted(key: string): void {
+    for (const feature of this.#features) feature.onServiceDeleted(key)
+  }
+
+  onAllPlanned(cluster: ClusterState): void {
+    this.#isReplanPending = false
+    this.#onPlanned?.()
+    for (const feature of this.#features) feature.onAllPlanned?.(cluster)
+    this.#written ??= this.#writeFirstRules()
+  }
+
+  onReplanNeeded(listener: () => void): void {
+    this.#replan = listener
+  }
+
+  isOpen(): boolean {
+    return this.#isOpen
+  }
+
+  waitUntilOpen(): Promise<void> {
+    return this.#written ?? Promise.resolve()
+  }
+
+  async #writeFirstRules(): Promise<void> {
+    await Promise.all(this.#features.flatMap((feature) => feature.waitUntilReady?.() ?? []))
+    // A feature that has just become ready may have requested a replan, without which its entries are incomplete.
+    if (this.#isReplanPending) await new Promise<void>((resolve) => (this.#onPlanned = resolve))
+    this.#agent.start()
+    await awaitWithTimeout(this.#clock, FIRST_RULES_TIMEOUT_MS, this.#agent.waitUntilWritten())
+    this.#isOpen = true
+    this.#replan?.()
+  }
+}
