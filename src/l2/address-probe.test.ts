@@ -109,7 +109,12 @@ test('AddressProbe returns ARP replies and neighbour advertisements and ignores 
 })
 
 test('AddressProbe opens sockets lazily, and skips links that have no address or fail to open', () => {
-  const links = [LINK, { ...LINK, name: 'pod', addresses: [] }, { ...LINK, name: 'down' }, { ...LINK, name: 'eth1' }]
+  const links = [
+    LINK,
+    { ...LINK, index: 11, name: 'pod', addresses: [] },
+    { ...LINK, index: 12, name: 'down' },
+    { ...LINK, index: 13, name: 'eth1' },
+  ]
   const { probe, sent, opened } = createFixture(links, 'down')
   assert.deepEqual(opened, [])
   probe.sendProbe({ ip: '10.0.0.9', to: null })

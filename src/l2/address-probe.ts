@@ -38,25 +38,30 @@ const ZERO_MAC = '00:00:00:00:00:00'
 
 /** Probes IP addresses with ARP requests and neighbour solicitations on a set of links, and collects the replies. */
 export class AddressProbe {
+  readonly links: readonly Link[]
+  /** Why a socket last failed to open. */
+  openError: Error | null = null
   readonly #options: AddressProbeOptions
-  readonly #links: readonly Link[]
-  /** Sockets by link, each opened for the first probe on that link. Null records that opening failed. */
-  readonly #sockets = { arp: new Map<Link, ArpNdpProbeSocket | null>(), ndp: new Map<Link, ArpNdpProbeSocket | null>() }
+  /** Sockets by interface index, each opened for the first probe on that link. Null records that opening failed. */
+  readonly #sockets = {
+    arp: new Map<number, ArpNdpProbeSocket | null>(),
+    ndp: new Map<number, ArpNdpProbeSocket | null>(),
+  }
 
   constructor(options: AddressProbeOptions) {
     this.#options = options
-    this.#links = [...options.links].filter(({ addresses }) => addresses.length > 0)
+    this.links = [...options.links].filter(({ addresses }) => addresses.length > 0)
   }
 
   /** Sends a probe on each link that has a source address for it. Returns whether there was such a link. */
-  sendProbe(probe: AddressProbeRequest): boolean {
+  sendProbe(probe: AddressProbeRequest, links = this.links): boolean {
     const protocol = getNeighborProtocol(probe.ip)
     let isSent = false
-    for (const link of this.#links) {
-      const source = NEIGHBOR_PROTOCOL_OPS[protocol].supportsLink(link)
-        ? this.#options.selectSource(link, probe.ip)
-        : null
-      const socket = source === null ? null : this.#openOnce(protocol, link)
+    for (const link of links) {
+      const hasFailed = this.#sockets[protocol].get(link.index) === null
+      if (hasFailed || !NEIGHBOR_PROTOCOL_OPS[protocol].supportsLink(link)) continue
+      const source = this.#options.selectSource(link, probe.ip)
+      const socket = source === null ? null : this.listen(protocol, link)
       if (source === null || !socket) continue
       socket.send(encodeProbe(link, source, probe))
       isSent = true
@@ -64,31 +69,37 @@ export class AddressProbe {
     return isSent
   }
 
-  /** Yields the replies received since the last call. */
-  *readReplies(): Generator<ProbeReply> {
+  /** Starts collecting the replies on any link, and returns its socket. Returns null if that cannot be opened now. */
+  listen(protocol: NeighborProtocol, link: Link): ArpNdpProbeSocket | null {
+    const socket = this.#sockets[protocol].get(link.index) ?? this.#open(protocol, link)
+    this.#sockets[protocol].set(link.index, socket)
+    return socket
+  }
+
+  /** Yields the replies received since the last call, on one link or on all. */
+  *readReplies(link?: Link): Generator<ProbeReply> {
     for (const protocol of ['arp', 'ndp'] as const) {
-      for (const socket of this.#sockets[protocol].values()) {
+      const sockets = this.#sockets[protocol]
+      for (const socket of link ? [sockets.get(link.index)] : sockets.values()) {
         for (let remaining = MAX_REPLIES_PER_READ; remaining > 0; remaining--) {
           const frame = socket?.receive()
           if (!frame) break
-          const reply = parseProbeReply(protocol, frame)
+          const reply = protocol === 'arp' ? parseArpReply(frame) : parseNdpReply(frame)
           if (reply) yield reply
         }
       }
     }
   }
 
-  close(): void {
+  /** Closes the sockets of all interfaces except the given ones. */
+  close(keptLinks: readonly Link[] = []): void {
     for (const sockets of Object.values(this.#sockets)) {
-      for (const socket of sockets.values()) socket?.close()
-      sockets.clear()
+      for (const [index, socket] of sockets) {
+        if (keptLinks.some((link) => link.index === index)) continue
+        socket?.close()
+        sockets.delete(index)
+      }
     }
-  }
-
-  #openOnce(protocol: NeighborProtocol, link: Link): ArpNdpProbeSocket | null {
-    const sockets = this.#sockets[protocol]
-    if (!sockets.has(link)) sockets.set(link, this.#open(protocol, link))
-    return sockets.get(link) ?? null
   }
 
   #open(protocol: NeighborProtocol, link: Link): ArpNdpProbeSocket | null {
@@ -96,6 +107,7 @@ export class AddressProbe {
       return this.#options.openSocket(protocol, link)
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
+      this.openError = thrown
       this.#options.log.debug?.('cannot open a probe socket; skipping the interface', {
         interface: link.name,
         error: thrown.message,
@@ -108,11 +120,6 @@ export class AddressProbe {
 /** Encodes the ARP request or neighbour solicitation that probes for an address, with `source` as the sender. */
 export function encodeProbe(link: Link, source: string, probe: AddressProbeRequest): Uint8Array {
   return (getNeighborProtocol(probe.ip) === 'arp' ? encodeArpProbe : encodeNdpProbe)(link, source, probe)
-}
-
-/** Parses an ARP reply or a neighbour advertisement. Returns null for any other frame, including a malformed one. */
-export function parseProbeReply(protocol: NeighborProtocol, frame: Uint8Array): ProbeReply | null {
-  return protocol === 'arp' ? parseArpReply(frame) : parseNdpReply(frame)
 }
 
 /**

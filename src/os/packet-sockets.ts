@@ -69,19 +69,6 @@ export function openNeighborReplySocket(ip: Ip, link: Link): ArpNdpProbeSocket {
   ])
 }
 
-/**
- * Opens a packet socket that receives all TCP packets from an IPv4 address, given as a 32-bit number. Throws an
- * OperationalError with code `noCapability`, `noLink`, `linkDown` or `system`.
- */
-export function openTcpCaptureSocket(from: number, link: Link): ArpNdpProbeSocket {
-  const isTcp = [buildBpfStatement(BPF_LOAD_BYTE, 23), ...buildBpfValueInListCheck(6)]
-  return openPacketSocket(link, 0x0800, [
-    ...isTcp,
-    buildBpfStatement(BPF_LOAD_WORD, 26),
-    ...buildBpfValueInListCheck(from),
-  ])
-}
-
 /** Byte offsets in a frame without IP options or extension headers. */
 const SYN_REPLY_LAYOUTS = {
   ipv4: { etherType: 0x0800, protocolAt: 23, icmp: 1, acknowledgmentAt: 42, quotedSequenceAt: 66 },

@@ -2,18 +2,12 @@
 /** Entry point of `metallb speaker`. It creates the components in dependency order and wires them together. */
 
 import { registerK8sClientMetrics } from '../daemon/k8s-client-metrics.ts'
-import {
-  type DaemonContext,
-  DEFAULT_NAMESPACE,
-  initializeDaemon,
-  runUntilStopped,
-  type Startable,
-} from '../daemon/lifecycle.ts'
+import { DEFAULT_NAMESPACE, type DaemonContext, type Startable, initializeDaemon, runUntilStopped } from '../daemon/lifecycle.ts'
 import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { InterfaceNamePattern } from '../l2/interface-filter.ts'
 import { runInBackground } from '../lib/background-task.ts'
-import { systemClock as clock, getTimeSinceBootMs } from '../lib/clock.ts'
+import { getTimeSinceBootMs, systemClock as clock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 import { formatIp } from '../net/ip.ts'
@@ -96,7 +90,7 @@ function waitForNewAddress(bound: string, { speaker, links }: SpeakerComponents,
 
 /** Registers the readiness conditions, metrics and admin API endpoints of the speaker's components. */
 function registerObservability(
-  { speaker, membership, bgpAnnouncer, links, extensions, signal }: SpeakerContext,
+  { speaker, membership, bgpAnnouncer, links, excludeInterfaces, extensions, signal }: SpeakerContext,
   { api, namespace }: SpeakerEnvironment,
   { readiness, metrics, flightRecorder, exposed }: DaemonContext,
 ): void {
@@ -130,7 +124,7 @@ function registerObservability(
       getIngress: (key) => speaker.services.get(key)?.service.ingress ?? [],
       async probeTcp(target) {
         const { probeTcpEndpoint } = await import('../daemon/tcp-probe/tcp-probe.ts')
-        return await probeTcpEndpoint({ ...target, intervalMs: 10, links: links.list(), signal })
+        return await probeTcpEndpoint({ ...target, intervalMs: 10, links: links.list(), excludeInterfaces, signal })
       },
     })
   Object.assign(exposed, { adminHandlers: endpoints, adminCommands: commands, liveApi, api })

@@ -19,7 +19,13 @@ export async function main(endpoint: string, options: ProbeOptions): Promise<voi
   const monitor = startLinkMonitor()
   const links = monitor.list()
   monitor.close()
-  const result = await probeTcpEndpoint({ ...target, durationMs: options.for * 1000, intervalMs: options.every, links })
+  const result = await probeTcpEndpoint({
+    ...target,
+    durationMs: options.for * 1000,
+    intervalMs: options.every,
+    links,
+    excludeInterfaces: [],
+  })
   writeTerminalSafeOutput(options.output === 'json' ? formatJsonOutput(result) : `${formatTcpProbeResult(result)}\n`)
 }
 

@@ -4,17 +4,20 @@
  * netfilter: on a cluster node, kube-proxy would route a normal connection directly to the Pods, so it would succeed
  * even if no node announced the address.
  */
+import assert from 'node:assert/strict'
 import { setInterval } from 'node:timers/promises'
 import type { TcpProbeResult } from '../../diagnostics/tcp-probe-result.ts'
-import { ipv4ToNumber } from '../../l2/neighbor-protocols.ts'
+import { AddressProbe } from '../../l2/address-probe.ts'
+import { filterExcludedLinks, type InterfaceNamePattern } from '../../l2/interface-filter.ts'
+import { selectProbeSource } from '../../l2/probe-sender-address.ts'
+import { systemClock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { formatIp, type Ip } from '../../net/ip.ts'
-import { encodeIpToBytes } from '../../net/ip-bytes.ts'
+import { createLog } from '../../lib/log.ts'
+import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
-import type { ArpNdpProbeSocket } from '../../net/neighbor-fast-path.ts'
-import { openTcpCaptureSocket } from '../../os/packet-sockets.ts'
-import { type NextHopMacTracker, resolveNextHop } from './next-hop.ts'
-import { encodeTcpSegment, parseTcpSynReply, type TcpEndpoint } from './tcp-syn.ts'
+import { openArpNdpProbeSocket } from '../../os/packet-sockets.ts'
+import { type NextHop, readLatestMac, resolveNextHop } from './next-hop.ts'
+import { SynSender } from './syn-sender.ts'
 
 export type TcpProbeOptions = Readonly<{
   /** An IPv4 address. */
@@ -23,104 +26,76 @@ export type TcpProbeOptions = Readonly<{
   durationMs: number
   intervalMs: number
   links: readonly Link[]
+  excludeInterfaces: readonly InterfaceNamePattern[]
   signal?: AbortSignal
 }>
 
-/**
- * Time within which a SYN that the probe sends must be acknowledged. After it, a client would give up or
- * retransmit the SYN, which would hide the loss.
- */
-const CONNECT_TIMEOUT_MS = 1000
-/** Bounds the work per interval, so that a flood from the probed address cannot block a speaker's event loop. */
-const MAX_FRAMES_PER_INTERVAL = 1000
-const FIRST_SOURCE_PORT = 32_768
-const SOURCE_PORT_COUNT = 28_000
+/** Time without a reply after which the next hop is resolved again, as a client's neighbour cache would do. */
+const ARP_RETRY_MS = 1000
+/** So many that at 100 attempts a second, conntrack has forgotten a port before it is used again. */
+const SOURCE_PORTS = { first: 32_768, count: 28_000 }
 
 /**
  * One TCP connection attempt of the probe: when it was sent, in milliseconds on an arbitrary clock, and whether
  * it was accepted.
  */
-export type TcpProbeAttempt = { readonly atMs: number; isAccepted: boolean }
+export type TcpProbeAttempt = Readonly<{ atMs: number; isAccepted: boolean }>
 
 /** Runs a TCP probe. Throws an OperationalError if no attempt succeeds, or if the signal aborts it. */
 export async function probeTcpEndpoint(options: TcpProbeOptions): Promise<TcpProbeResult> {
-  const to = { ip: encodeIpToBytes(options.ip), port: options.port }
+  const address = formatIp(options.ip)
   // In a speaker Pod, the memberlist bind address is the node's address.
-  const nextHop = await resolveNextHop(
-    Number(options.ip.bits),
-    options.links,
-    process.env['METALLB_ML_BIND_ADDR'] ?? null,
-  )
-  let tcp: ArpNdpProbeSocket | undefined
+  const hints = { nodeAddress: process.env['METALLB_ML_BIND_ADDR'] ?? null, isServiceAddress: () => false }
+  const selectSource = (link: Link, target: string) => selectProbeSource(link, target, hints)
+  const links = filterExcludedLinks(options.links, options.excludeInterfaces).values()
+  const log = createLog('none')
+  const arp = new AddressProbe({ links, selectSource, openSocket: openArpNdpProbeSocket, log })
+  const sender = new SynSender({ clock: systemClock, log, sourcePorts: SOURCE_PORTS })
   try {
-    tcp = openTcpCaptureSocket(Number(options.ip.bits), nextHop.link)
-    const source = encodeIpToBytes({ family: 'ipv4', bits: BigInt(ipv4ToNumber(nextHop.source)) })
-    const from = { mac: nextHop.link.mac ?? '', ip: source }
-    const attempts = await sendSynProbes({ nextHop, tcp, from, to }, options)
+    const nextHop = await resolveNextHop(arp, address)
+    arp.close([nextHop.link])
+    const source = parseIp(selectSource(nextHop.link, nextHop.ip) ?? '')
+    assert(source, 'an ARP reply was read on a link without a source address')
+    const attempts = await sendSynProbes({ arp, sender, nextHop, source }, options)
     const failed = attempts.filter(({ isAccepted }) => !isAccepted).length
     if (failed < attempts.length)
       return { attempts: attempts.length, failed, longestOutageMs: computeLongestOutageMs(attempts) }
-    throw new OperationalError(
-      { code: 'refused' },
-      `all connection attempts to ${formatIp(options.ip)}:${to.port} failed`,
-    )
+    throw new OperationalError({ code: 'refused' }, `all connection attempts to ${address}:${options.port} failed`)
   } finally {
-    tcp?.close()
-    nextHop.close()
+    sender.closeSockets()
+    arp.close()
   }
 }
 
-type ProbeContext = Readonly<{
-  nextHop: NextHopMacTracker
-  tcp: ArpNdpProbeSocket
-  from: Omit<TcpEndpoint, 'port'>
-  to: Omit<TcpEndpoint, 'mac'>
-}>
+type ProbeContext = Readonly<{ arp: AddressProbe; sender: SynSender; nextHop: NextHop; source: Ip }>
 
+/** Returns the attempts in the order of sending. A SYN that could not be sent is no attempt. */
 async function sendSynProbes(
-  { nextHop, tcp, from, to }: ProbeContext,
-  options: TcpProbeOptions,
+  { arp, sender, nextHop, source }: ProbeContext,
+  { ip, port, durationMs, intervalMs, signal }: TcpProbeOptions,
 ): Promise<readonly TcpProbeAttempt[]> {
-  const attempts: TcpProbeAttempt[] = []
-  const encode = (type: 'open' | 'reset', port: number) =>
-    encodeTcpSegment(type, { from: { ...from, port }, to: { ...to, mac: nextHop.mac }, sequence: port << 8 })
-  const untilMs = performance.now() + options.durationMs
-  let [lastReplyMs, lastArpRequestMs] = [performance.now(), 0]
-  for await (const _ of setInterval(options.intervalMs)) {
-    if (options.signal?.aborted) throw new OperationalError({ code: 'aborted' }, 'the probe was interrupted')
-    const nowMs = performance.now()
-    for (let count = 0; count < MAX_FRAMES_PER_INTERVAL; count++) {
-      const frame = tcp.receive()
-      if (!frame) break
-      const reply = parseTcpSynReply(frame)
-      const port = reply?.type === 'synAck' ? reply.localPort : null
-      const attempt = port === null ? undefined : attempts[findAttemptIndex(port, attempts.length)]
-      if (port !== null) tcp.send(encode('reset', port))
-      if (!attempt || nowMs - attempt.atMs > CONNECT_TIMEOUT_MS) continue
-      attempt.isAccepted = true
-      lastReplyMs = nowMs
-    }
-    nextHop.processArpUpdates()
-    if (nowMs - lastReplyMs > CONNECT_TIMEOUT_MS && nowMs - lastArpRequestMs > CONNECT_TIMEOUT_MS) {
-      nextHop.sendArpRequest()
-      lastArpRequestMs = nowMs
-    }
-    if (nowMs > untilMs + CONNECT_TIMEOUT_MS) break
-    if (nowMs > untilMs) continue // Stop sending, but wait for the replies that are still in flight.
-    const port = FIRST_SOURCE_PORT + (attempts.length % SOURCE_PORT_COUNT)
-    attempts.push({ atMs: nowMs, isAccepted: false })
-    tcp.send(encode('open', port))
+  const { link } = nextHop
+  let { mac } = nextHop
+  const untilMs = performance.now() + durationMs
+  let arpDueMs = performance.now() + ARP_RETRY_MS
+  const connect = async (atMs: number): Promise<readonly TcpProbeAttempt[]> => {
+    const { type } = await sender.send({ link, source, mac, ip, port })
+    if (type === 'synAck') arpDueMs = Math.max(arpDueMs, atMs + ARP_RETRY_MS)
+    return type === 'notSent' ? [] : [{ atMs, isAccepted: type === 'synAck' }]
   }
-  return attempts
-}
-
-/**
- * Returns the index of the latest connection attempt of the probe that used the given source port, out of `count`
- * attempts so far.
- */
-function findAttemptIndex(port: number, count: number): number {
-  const first = port - FIRST_SOURCE_PORT
-  return first + Math.floor((count - 1 - first) / SOURCE_PORT_COUNT) * SOURCE_PORT_COUNT
+  const attempts = []
+  for await (const _ of setInterval(intervalMs)) {
+    if (signal?.aborted) throw new OperationalError({ code: 'aborted' }, 'the probe was interrupted')
+    const nowMs = performance.now()
+    if (nowMs > untilMs) break
+    mac = readLatestMac(arp, nextHop) ?? mac
+    if (nowMs > arpDueMs) {
+      arp.sendProbe({ ip: nextHop.ip, to: null }, [link])
+      arpDueMs = nowMs + ARP_RETRY_MS
+    }
+    attempts.push(connect(nowMs))
+  }
+  return (await Promise.all(attempts)).flat()
 }
 
 /**
@@ -128,7 +103,7 @@ function findAttemptIndex(port: number, count: number): number {
  * attempt before a loss to the next accepted attempt. Losses at the start or end are measured to the first or last
  * attempt. Returns 0 if no attempt was lost.
  */
-export function computeLongestOutageMs(attempts: readonly Readonly<TcpProbeAttempt>[]): number {
+export function computeLongestOutageMs(attempts: readonly TcpProbeAttempt[]): number {
   let longest = 0
   let sinceMs = attempts[0]?.atMs ?? 0
   let hasLost = false

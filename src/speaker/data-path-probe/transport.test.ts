@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { buildLink } from '../../../test/framework/fake/link-builder.ts'
+import type { SynResult } from '../../daemon/tcp-probe/syn-sender.ts'
 import { parseIp } from '../../net/ip.ts'
-import type { SynResult } from './syn-sender.ts'
 import { type DataPathAttemptOutcome, DataPathTransport } from './transport.ts'
 
 const TARGET = { address: '10.0.0.1', port: 80, node: 'a', nextHop: '192.168.1.1' }

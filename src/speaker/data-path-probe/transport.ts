@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sends a data path probe through an announcing node: selects the link and the source, and resolves the node's MAC. */
+
+import type { SynSender } from '../../daemon/tcp-probe/syn-sender.ts'
 import type { DataPathFailure } from '../../diagnostics/data-path-report.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
@@ -7,7 +9,6 @@ import type { Link } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
 import type { DataPathAssignment } from '../../plan/data-path-targets.ts'
 import type { ProbeQueue } from '../l2-probe/probe-queue.ts'
-import type { SynSender } from './syn-sender.ts'
 
 export type DataPathTransportOptions = Readonly<{
   probeQueue: Pick<ProbeQueue, 'links' | 'probe' | 'waitForSlot'>

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Selects the sender address of the ARP and NDP probes for one gateway, sends them, and reads the replies. */
-import { encodeProbe, parseProbeReply } from '../../l2/address-probe.ts'
+import { AddressProbe, encodeProbe } from '../../l2/address-probe.ts'
 import type { AddressClaim } from '../../l2/claimed-address-table.ts'
 import { explainUnusableLink } from '../../l2/interface-filter.ts'
 import type { L2Responder } from '../../l2/responder.ts'
-import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import type { Link, LinkMonitor } from '../../net/links.ts'
@@ -26,31 +25,38 @@ export type GatewayProbeSenderOptions = Readonly<{
   log: Log
 }>
 
-/** Any host can send any number of replies, so both the work and the memory for them are bounded. */
-const MAX_FRAMES_PER_READ = 512
+/** Any host can send any number of replies, so the memory for them is bounded. */
 const MAX_MACS_PER_PROBE = 8
 
 export class GatewayProbeSender implements GatewayProbeTransport {
   readonly #options: GatewayProbeSenderOptions
   readonly #address: string
-  /** The socket of each interface, by index, and the MAC addresses that have answered the last probe there. */
-  readonly #ports = new Map<number, Readonly<{ socket: ArpNdpProbeSocket; macs: Set<string> }>>()
+  readonly #probe: AddressProbe
+  /** The MAC addresses that have answered the last probe, by interface index. */
+  readonly #macs = new Map<number, Set<string>>()
 
   constructor(options: GatewayProbeSenderOptions) {
     this.#options = options
     this.#address = formatIp(options.gateway)
+    this.#probe = new AddressProbe({
+      links: [], // `send` is given the link, which may have no address.
+      selectSource: options.probeSources.select,
+      openSocket: (_, link) => options.openSocket(options.gateway, link),
+      log: options.log,
+    })
   }
 
   send(link: Link, to: string | null): boolean {
     const { isOnLink, probeSources, responder } = this.#options
-    const isUsable = explainUnusableLink(link, getNeighborProtocol(this.#address)) === null
+    const protocol = getNeighborProtocol(this.#address)
+    const isUsable = explainUnusableLink(link, protocol) === null
     const permanent = isOnLink() && isUsable ? probeSources.select(link, this.#address) : null
     // Without an address of its own the kernel cannot resolve the gateway, so --l2-probes does not apply there.
     const sender = permanent ?? (isOnLink() && !probeSources.isEnabled ? null : this.#findAnnouncedAddress(link))
     this.readReplies(link)
-    this.#ports.get(link.index)?.macs.clear() // An earlier reply must not count for this probe.
+    this.#macs.delete(link.index) // An earlier reply must not count for this probe.
     if (!link.carrier && (sender !== null || isOnLink())) return true // A probe would be lost.
-    const socket = sender === null ? null : this.#openOnce(link)
+    const socket = sender === null ? null : this.#probe.listen(protocol, link)
     if (sender === null || !socket) return false
     const frame = encodeProbe(link, sender, { ip: this.#address, to })
     if (permanent === null) return responder.sendAs(sender, link.name, frame)
@@ -58,25 +64,18 @@ export class GatewayProbeSender implements GatewayProbeTransport {
     return true
   }
 
-  readReplies({ index }: Link): readonly string[] {
-    const port = this.#ports.get(index)
-    if (!port) return []
-    for (let count = 0; count < MAX_FRAMES_PER_READ; count++) {
-      const frame = port.socket.receive()
-      if (!frame) break
-      const reply = port.macs.size < MAX_MACS_PER_PROBE && parseProbeReply(getNeighborProtocol(this.#address), frame)
-      if (reply && reply.ip === this.#address && this.#isOtherHost(reply.mac)) port.macs.add(reply.mac)
-    }
-    return [...port.macs]
+  readReplies(link: Link): readonly string[] {
+    const macs = this.#macs.get(link.index) ?? new Set()
+    for (const { ip, mac } of this.#probe.readReplies(link))
+      if (macs.size < MAX_MACS_PER_PROBE && ip === this.#address && this.#isOtherHost(mac))
+        this.#macs.set(link.index, macs.add(mac))
+    return [...macs]
   }
 
   /** Closes the sockets of all interfaces except the given ones. */
   closeSockets(keptLinks: readonly Link[] = []): void {
-    for (const [index, { socket }] of this.#ports) {
-      if (keptLinks.some((link) => link.index === index)) continue
-      socket.close()
-      this.#ports.delete(index)
-    }
+    this.#probe.close(keptLinks)
+    for (const index of this.#macs.keys()) if (!keptLinks.some((link) => link.index === index)) this.#macs.delete(index)
   }
 
   #findAnnouncedAddress({ name }: Link): string | null {
@@ -88,18 +87,5 @@ export class GatewayProbeSender implements GatewayProbeTransport {
   #isOtherHost(mac: string): boolean {
     const isUnicast = Number.parseInt(mac.slice(0, 2), 16) % 2 === 0 && mac !== '00:00:00:00:00:00'
     return isUnicast && !this.#options.links.list().some((link) => link.mac === mac)
-  }
-
-  #openOnce(link: Link): ArpNdpProbeSocket | null {
-    const { gateway, openSocket, log } = this.#options
-    try {
-      const port = this.#ports.get(link.index) ?? { socket: openSocket(gateway, link), macs: new Set<string>() }
-      this.#ports.set(link.index, port)
-      return port.socket
-    } catch (thrown) {
-      if (!(thrown instanceof OperationalError)) throw thrown
-      log.debug?.('cannot open a socket to probe a gateway', { interface: link.name, error: thrown.message })
-      return null
-    }
   }
 }

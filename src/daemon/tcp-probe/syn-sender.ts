@@ -5,13 +5,6 @@
  * node's netfilter rules.
  */
 import { randomInt } from 'node:crypto'
-import {
-  encodeTcpSegment,
-  isReplyToHandshake,
-  parseTcpSynReply,
-  type TcpHandshake,
-  type TcpSynReply,
-} from '../../daemon/tcp-probe/tcp-syn.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
@@ -21,6 +14,13 @@ import type { Link } from '../../net/links.ts'
 import type { ArpNdpProbeSocket } from '../../net/neighbor-fast-path.ts'
 import { openTcpSynReplySocket } from '../../os/packet-sockets.ts'
 import { reserveSourcePort } from '../../os/source-port-reservation.ts'
+import {
+  encodeTcpSegment,
+  isReplyToHandshake,
+  parseTcpSynReply,
+  type TcpHandshake,
+  type TcpSynReply,
+} from './tcp-syn.ts'
 
 /** `mac` is the destination of the frame, and `source` a permanent address of `link`. `ttl` defaults to 64. */
 export type SynRequest = Readonly<{ link: Link; source: Ip; mac: string; ip: Ip; port: number; ttl?: number }>
@@ -32,27 +32,28 @@ export type SynResult = Pick<TcpSynReply, 'type' | 'senderMac'> | Readonly<{ typ
  * its SYN-ACK. The sum is the timeout, after which a client would have retransmitted its SYN.
  */
 const READ_DELAYS_MS = [100, 900]
-/** The source ports lie above Linux's default range of ephemeral ports, and above the default range of NodePorts. */
-const FIRST_SOURCE_PORT = 61_000
-const SOURCE_PORT_COUNT = 65_536 - FIRST_SOURCE_PORT
+/** These ports lie above Linux's default range of ephemeral ports, and above the default range of NodePorts. */
+const DEFAULT_SOURCE_PORTS = { first: 61_000, count: 65_536 - 61_000 }
 const MAX_PORT_ATTEMPTS = 8
 /** Bounds the work per read, so that a flood cannot block the event loop. */
 const MAX_FRAMES_PER_READ = 256
+
+export type SynSenderOptions = Readonly<{ clock: Clock; log: Log; sourcePorts?: typeof DEFAULT_SOURCE_PORTS }>
 
 type PendingSyn = { readonly handshake: TcpHandshake; result: SynResult | null }
 
 /** Sends SYN probes and matches their replies. It has no rate limit of its own. */
 export class SynSender {
-  readonly #options: Readonly<{ clock: Clock; log: Log }>
+  readonly #options: SynSenderOptions
   /** The upper 16 bits of all sequence numbers, by which the socket filter tells replies from the node's traffic. */
   readonly #sequencePrefix = randomInt(0x1_0000)
   /** The sockets by interface index and IP family. */
   readonly #sockets = new Map<string, ArpNdpProbeSocket>()
   /** The probes in flight by source port. */
   readonly #pending = new Map<number, PendingSyn>()
-  #portCounter = randomInt(SOURCE_PORT_COUNT)
+  #portCounter = randomInt(0x1_0000)
 
-  constructor(options: Readonly<{ clock: Clock; log: Log }>) {
+  constructor(options: SynSenderOptions) {
     this.#options = options
   }
 
@@ -96,9 +97,10 @@ export class SynSender {
 
   #openSockets({ link, source }: SynRequest) {
     const key = formatSocketKey(link, source.family)
+    const { first, count } = this.#options.sourcePorts ?? DEFAULT_SOURCE_PORTS
     for (let attempt = 0; attempt < MAX_PORT_ATTEMPTS; attempt++) {
       // Each probe needs a new port: conntrack on the announcing node would repeat its NAT decision for a known one.
-      const sourcePort = FIRST_SOURCE_PORT + (this.#portCounter++ % SOURCE_PORT_COUNT)
+      const sourcePort = first + (this.#portCounter++ % count)
       try {
         const socket = this.#sockets.get(key) ?? openTcpSynReplySocket(link, source.family, this.#sequencePrefix)
         this.#sockets.set(key, socket)
