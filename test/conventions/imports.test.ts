@@ -33,6 +33,18 @@ const CASES: Readonly<{ name: string; path: string; source: string; expected: Re
     expected: /^only src\/kube/,
   },
   {
+    name: 'a ConfigMap write outside the publisher',
+    path: 'src/controller/a.ts',
+    source: 'await patchObject<unknown>(\n  this.#api,\n  CONFIG_MAPS,\n  request,\n)',
+    expected: /^only src\/daemon\/configmap-publisher/,
+  },
+  {
+    name: 'a ConfigMap read outside the publisher',
+    path: 'src/controller/a.ts',
+    source: 'await getObject(api, CONFIG_MAPS, name)',
+    expected: null,
+  },
+  {
     name: 'a value import of a CLI library from kube',
     path: 'src/kube/a.ts',
     source: "import { Watch } from '@kubernetes/client-node'",

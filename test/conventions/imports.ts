@@ -61,6 +61,8 @@ const SANDBOX_ENTRY = 'test/framework/netns/enter-sandbox.ts'
 const STATEMENT = /^[ \t]*(?:import|export)\s+(type\s+)?(?:[\w*{}\s,$]+?\s*from\s*)?['"]([^'"\n]+)['"]/gm
 const DYNAMIC = /\bimport\(\s*(?:(['"])([^'"\n]+)\1)?/g
 const RESOURCE_PATH = /\bbuildResourcePath\b|['`]\/apis\b|['`]\/api\/v1\/(?:namespaces|nodes|pods|services)\b/
+const CONFIG_MAP_WRITE = /\b(?:apply|create|patch|replace|update)Object(?:<[^(]*>)?\(\s*[^,]+,\s*CONFIG_MAPS\b/
+const CONFIG_MAP_PUBLISHER = 'src/daemon/configmap-publisher.ts'
 const NATIVE = /\bprocess\.dlopen\b|\bcreateRequire\b|\brequire\(/
 
 /**
@@ -87,6 +89,8 @@ export function checkImports(path: string, source: string): string[] {
     problems.push('only src/os/ may load native code')
   if (inSource && getTopLevelDir(path) !== 'kube' && RESOURCE_PATH.test(source))
     problems.push('only src/kube/ may build resource paths; use the verbs of kube/objects.ts')
+  if (inSource && getTopLevelDir(path) !== 'cli' && path !== CONFIG_MAP_PUBLISHER && CONFIG_MAP_WRITE.test(source))
+    problems.push(`only ${CONFIG_MAP_PUBLISHER} may write ConfigMaps in a daemon`)
   return problems
 }
 
