@@ -2,17 +2,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../test/framework/fake/clock.ts'
+import type { Clock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { createLog } from '../lib/log.ts'
 import { Job, type JobOptions } from './job.ts'
 
 type Case = Readonly<{
   name: string
-  options: Partial<JobOptions>
+  options: Pick<JobOptions, 'minIntervalMs' | 'periodMs'> & { retryMs?: number }
   /** Results of the first runs. Later runs return true. */
   results?: readonly (boolean | 'fail')[]
-  /** Actions, 100 ms apart. */
-  steps: readonly ('start' | 'trigger' | 'abort' | 'drain')[]
+  /** Actions, 100 ms apart. A number is the delay of `triggerAfter`. */
+  steps: readonly (number | 'start' | 'trigger' | 'abort' | 'drain')[]
   runsAtMs: readonly number[]
 }>
 
@@ -31,6 +32,11 @@ const CASES: readonly Case[] = [
     steps: ['trigger', 'trigger'],
     runsAtMs: [0, 100],
   },
+  { name: 'does not postpone a delayed trigger', options: {}, steps: [500, 500], runsAtMs: [500] },
+  { name: 'brings a delayed trigger forward', options: {}, steps: [500, 50], runsAtMs: [150] },
+  { name: 'drops a delayed trigger at an earlier run', options: {}, steps: [500, 'trigger'], runsAtMs: [100] },
+  { name: 'drops a delayed trigger at its signal', options: {}, steps: [500, 'abort', 0], runsAtMs: [] },
+  { name: 'ignores an infinite delay', options: {}, steps: [Number.POSITIVE_INFINITY], runsAtMs: [] },
   { name: 'runs periodically', options: { periodMs: 2000 }, steps: ['start'], runsAtMs: [2000, 4000] },
   {
     name: 'restarts the period at a trigger',
@@ -83,9 +89,29 @@ for (const { name, options, results = [], steps, runsAtMs } of CASES)
     })
     for (const step of steps) {
       if (step === 'abort') stop.abort()
+      else if (typeof step === 'number') job.triggerAfter(step)
       else await job[step]()
       await clock.advance(100)
     }
     await clock.advance(5000)
     assert.deepEqual(actual, runsAtMs)
   })
+
+test('Job can pause after each run for as long as the run took', async () => {
+  const idle = new SimClock()
+  let busyMs = 0
+  const clock: Clock = {
+    monotonicMs: () => idle.monotonicMs() + busyMs,
+    wallMs: () => idle.wallMs(),
+    after: (delayMs, fire) => idle.after(delayMs, fire),
+  }
+  const run = () => {
+    busyMs += 200
+    if (busyMs < 10_000) job.triggerAfter(0)
+  }
+  const job: Job = new Job({ name: 'busy', run, minIntervalMs: (runMs) => runMs, clock })
+  job.triggerAfter(0)
+  job.triggerAfter(0)
+  await idle.advance(900)
+  assert.equal(busyMs, 5 * 200)
+})

@@ -1,47 +1,53 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type Clock, sleep, type Timer } from '../lib/clock.ts'
+import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 import type { LogFields } from '../lib/log-fields.ts'
 import { WorkQueue } from '../lib/workqueue.ts'
 import { RetryErrorLogger } from './retry-error-logger.ts'
 
-export type JobOptions = Readonly<{
-  /** Names the job in the error that ends the process if `run` throws anything but an OperationalError. */
-  name: string
-  /** Does the work once, and returns false if there was none. An OperationalError is logged and retried. */
-  run(): Promise<boolean>
+/** Makes a job log and retry an OperationalError. */
+type RetryOptions = Readonly<{
+  log: Log
   failureMessage: string
   failureFields?: LogFields
-  /** Pause after a run that returned true. A trigger waits for its end. */
-  minIntervalMs?: number
-  /** Time without a run after which the job triggers itself. */
-  periodMs?: number
   /** Pause after a failure. A trigger waits for its end. Default: the backoff of WorkQueue, which a trigger skips. */
   retryMs?: number
+}>
+
+export type JobOptions = Readonly<{
+  /** Names the job in the error that ends the process if `run` throws something that is not retried. */
+  name: string
+  /** Does the work once, and returns false if there was none. */
+  run(): Promise<boolean> | Promise<void> | void
+  /** Pause after a run that had work, or a function of the run's duration. A trigger waits for its end. */
+  minIntervalMs?: number | ((runMs: number) => number)
+  /** Time without a run after which the job triggers itself. */
+  periodMs?: number
   /** Ends the job. A run in progress completes. */
   signal?: AbortSignal
   clock: Clock
-  log: Log
-}>
+}> &
+  (RetryOptions | Partial<Record<keyof RetryOptions, never>>)
 
-/** Runs one piece of background work on request or periodically, never concurrently, and retries it until it succeeds. */
+const KEY = 'job'
+
+/** Runs one piece of background work on request, after a delay or periodically, and never concurrently. */
 export class Job {
   readonly #options: JobOptions
   readonly #queue: WorkQueue
-  readonly #errorLog: RetryErrorLogger
+  readonly #errorLog: RetryErrorLogger | undefined
   readonly #ending = new AbortController()
-  #periodTimer: Timer | undefined
 
   constructor(options: JobOptions) {
     const { name, clock, signal } = options
     this.#options = options
-    this.#errorLog = new RetryErrorLogger(options.log, options.failureMessage)
+    this.#errorLog = options.log && new RetryErrorLogger(options.log, options.failureMessage)
     this.#queue = new WorkQueue({
       name,
       workers: 1,
       work: () => this.#run(),
-      onError: (_, error) => this.#logFailure(error),
+      ...(this.#errorLog && { onError: (_: string, error: Error) => this.#logFailure(error) }),
       clock,
       random: Math.random,
     })
@@ -51,52 +57,50 @@ export class Job {
 
   /** Starts a periodic job, whose first run is after one period. `trigger` starts it at once. */
   start(): void {
-    this.#schedulePeriodicRun()
+    const { periodMs } = this.#options
+    if (periodMs) this.triggerAfter(periodMs)
   }
 
   /** Starts a run now if the job is idle. All other triggers are coalesced into one further run. */
   trigger(): void {
-    this.#queue.add('job')
+    this.#queue.add(KEY)
+  }
+
+  /** Triggers the job after a delay, by the rules of `WorkQueue.addAfter`. Any run that begins earlier replaces it. */
+  triggerAfter(delayMs: number): void {
+    if (!this.#ending.signal.aborted) this.#queue.addAfter(KEY, delayMs)
   }
 
   /** Ends the job, as its signal does. */
   close(): void {
     this.#queue.close()
-    this.#stopTimers()
+    this.#ending.abort()
   }
 
   /** Skips the minimum interval, awaits the triggered runs and their retries with the default backoff, and ends the job. */
   async drain(): Promise<void> {
-    this.#stopTimers()
+    this.#ending.abort()
     await this.#queue.idle()
     this.close()
   }
 
-  #stopTimers(): void {
-    this.#ending.abort()
-    this.#periodTimer?.cancel()
-  }
-
-  #schedulePeriodicRun(): void {
-    const { clock, periodMs } = this.#options
-    if (periodMs && !this.#ending.signal.aborted) this.#periodTimer = clock.after(periodMs, () => this.trigger())
-  }
-
   #logFailure(error: Error): void {
     const { signal, failureFields } = this.#options
-    if (!signal?.aborted) this.#errorLog.report(error, failureFields)
+    if (!signal?.aborted) this.#errorLog?.report(error, failureFields)
   }
 
   async #run(): Promise<void> {
     const { run, clock, minIntervalMs, retryMs } = this.#options
     const { signal } = this.#ending
-    this.#periodTimer?.cancel()
+    const startMs = clock.monotonicMs()
     try {
-      if (await run()) {
-        this.#errorLog.reset()
-        if (minIntervalMs) await sleep(clock, minIntervalMs, signal)
+      if ((await run()) !== false) {
+        this.#errorLog?.reset()
+        const pauseMs =
+          typeof minIntervalMs === 'function' ? minIntervalMs(clock.monotonicMs() - startMs) : minIntervalMs
+        if (pauseMs) await sleep(clock, pauseMs, signal)
       }
-      this.#schedulePeriodicRun()
+      this.start()
     } catch (error) {
       if (!retryMs || !(error instanceof OperationalError)) throw error
       this.#logFailure(error)

@@ -5,6 +5,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
+import { Job } from '../daemon/job.ts'
 import { evaluateGlobalService } from '../fleet/evaluate-global-service.ts'
 import type { GlobalService } from '../fleet/global-service.ts'
 import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput } from '../fleet/global-service-evaluation-types.ts'
@@ -43,7 +44,6 @@ import type { ClusterConnectivityTracker } from './remote/connectivity.ts'
 import { listRemoteGlobalServiceCopies, readRemoteMemberStatuses } from './remote/read-member-status.ts'
 import type { RemoteClusterReader } from './remote/remote-cluster-manager.ts'
 import type { GlobalServiceStatusWriter } from './status-writer.ts'
-import { ThrottledTask } from './throttled-task.ts'
 
 export type GlobalServiceReconcilerOptions = Readonly<{
   /** Name of the local cluster. */
@@ -90,6 +90,8 @@ type Entry = {
  * time.
  */
 const TICK_MS = 1000
+/** Maximum pause after a sync, which also appears long if the process was suspended during it. */
+const MAX_PAUSE_MS = 1000
 
 /**
  * Reconciles all GlobalServices of the fleet. Every replica evaluates them, and only the leader writes to the API
@@ -104,7 +106,7 @@ export class GlobalServiceReconciler {
   #dirty = new Set<string>()
   /** Whether the next sync must reconcile all GlobalServices and compare the pools. */
   #needsFullSync = false
-  readonly #task: ThrottledTask
+  readonly #syncJob: Job
   #isStarted = false
 
   constructor(options: GlobalServiceReconcilerOptions) {
@@ -112,7 +114,14 @@ export class GlobalServiceReconciler {
     this.#unreachableBackends = new UnreachableHaproxyBackendTracker(options.namespace, (key) =>
       options.local.globalServices.has(key),
     )
-    this.#task = new ThrottledTask(options.clock, () => this.#sync())
+    this.#syncJob = new Job({
+      name: 'reconciling GlobalServices',
+      run: () => this.#sync(),
+      // A remote cluster can trigger a full reconcile with each change, so half of the time is kept for Lease renewals
+      // and for responses to speakers.
+      minIntervalMs: (runMs) => Math.min(runMs, MAX_PAUSE_MS),
+      clock: options.clock,
+    })
   }
 
   /** Latest evaluations of the local GlobalServices, keyed by `namespace/name`. */
@@ -162,7 +171,7 @@ export class GlobalServiceReconciler {
   enqueue(key: string | null): void {
     if (key === null) this.#needsFullSync = true
     else this.#dirty.add(key)
-    this.#task.schedule()
+    this.#syncJob.triggerAfter(0)
   }
 
   #tick(): void {

@@ -3,8 +3,9 @@
  * Schedules the refresh of `status.lastHeartbeatTime` for GlobalServices whose status does not change, so that readers
  * can distinguish a current status from one that a dead or frozen fleet controller left behind.
  */
+import { Job } from '../daemon/job.ts'
 import { HEARTBEAT_PERIOD_MS, MIN_HEARTBEAT_GAP_MS } from '../fleet/status-staleness.ts'
-import type { Clock, Timer } from '../lib/clock.ts'
+import type { Clock } from '../lib/clock.ts'
 
 /** Rate-limited scheduler of heartbeat writes for unchanged GlobalService statuses. */
 export class StatusHeartbeat {
@@ -13,12 +14,13 @@ export class StatusHeartbeat {
   /** Monotonic time at which each status was last written or became due, keyed by `namespace/name`, oldest first. */
   readonly #writtenMs = new Map<string, number>()
   readonly #due = new Set<string>()
-  #timer: Timer | null = null
+  readonly #job: Job
 
   /** `onDue` requests a reconcile of the GlobalService `namespace/name`. */
   constructor(clock: Clock, onDue: (key: string) => void) {
     this.#clock = clock
     this.#onDue = onDue
+    this.#job = new Job({ name: 'the status heartbeat', run: () => this.#tick(), clock })
   }
 
   /**
@@ -41,18 +43,18 @@ export class StatusHeartbeat {
   }
 
   close(): void {
-    this.#timer?.cancel()
+    this.#job.close()
   }
 
   #schedule(key: string): void {
     this.#writtenMs.delete(key)
     this.#writtenMs.set(key, this.#clock.monotonicMs())
-    this.#timer ??= this.#clock.after(MIN_HEARTBEAT_GAP_MS, () => this.#tick())
+    this.#job.triggerAfter(MIN_HEARTBEAT_GAP_MS)
   }
 
   #tick(): void {
     const [oldest] = this.#writtenMs
-    this.#timer = oldest ? this.#clock.after(MIN_HEARTBEAT_GAP_MS, () => this.#tick()) : null
+    if (oldest) this.#job.triggerAfter(MIN_HEARTBEAT_GAP_MS)
     if (!oldest || this.#clock.monotonicMs() - oldest[1] < HEARTBEAT_PERIOD_MS) return
     const [key] = oldest
     this.#schedule(key)

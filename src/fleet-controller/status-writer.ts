@@ -6,17 +6,20 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
+import type { V1ServiceStatus } from '@kubernetes/client-node'
 import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem } from '../fleet/global-service-problems.ts'
 import { type GlobalServiceStatusPatch, serializeGlobalServiceStatus } from '../fleet/global-service-status-codec.ts'
 import { findWorstClusterProblem, type MemberProblem } from '../fleet/member-problems.ts'
 import { serializeMemberStates } from '../fleet/member-states.ts'
-import type { Clock, Timer } from '../lib/clock.ts'
+import type { Clock } from '../lib/clock.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { formatProblem } from '../lib/config-problem.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
+import type { Json } from '../lib/kube-json.ts'
 import { type KubeObject, type StatusWrite, toObjectRef } from '../lib/kube-object.ts'
-import { asRecord, getNestedList, getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import { WorkQueue } from '../lib/workqueue.ts'
 import {
   FLEET_ADDRESS_ANNOTATION,
   FLEET_PERMIT_REQUIRED_ANNOTATION,
@@ -63,9 +66,9 @@ type StatusContent = Readonly<{
 }>
 
 /** The value last queued for writing to an object, and the object's resourceVersion at that time. */
-type QueuedWrite = Readonly<{ value: UnstructuredObject; version: string; atMs: number }>
+type QueuedWrite<Value> = Readonly<{ value: Value; version: string; atMs: number }>
 
-type QueuedStatus = QueuedWrite & Pick<StatusContent, 'messageWithoutProbeErrors'>
+type QueuedStatus = QueuedWrite<GlobalServiceStatusPatch> & Pick<StatusContent, 'messageWithoutProbeErrors'>
 
 const MIN_WRITE_INTERVAL_MS = 200
 const MIN_MESSAGE_WRITE_INTERVAL_MS = 30_000
@@ -74,18 +77,27 @@ const MIN_MESSAGE_WRITE_INTERVAL_MS = 30_000
 export class GlobalServiceStatusWriter {
   readonly #options: GlobalServiceStatusWriterOptions
   readonly #statuses = new Map<string, QueuedStatus>()
-  readonly #annotations = new Map<string, QueuedWrite>()
-  /** Timers of the GlobalServices whose next write is delayed by the rate limit. */
-  readonly #due = new Map<string, Readonly<{ atMs: number; timer: Timer }>>()
+  readonly #annotations = new Map<string, QueuedWrite<UnstructuredObject>>()
+  /** The GlobalServices whose next write is delayed by the rate limit. */
+  readonly #delayed: WorkQueue
   readonly #heartbeat: StatusHeartbeat
   #leaderSince = ''
 
   constructor(options: GlobalServiceStatusWriterOptions) {
+    const { clock, onDue } = options
     this.#options = options
-    this.#heartbeat = new StatusHeartbeat(options.clock, options.onDue)
+    this.#delayed = new WorkQueue({
+      name: 'requeueing the status',
+      workers: 1,
+      work: onDue,
+      clock,
+      random: Math.random,
+    })
+    this.#heartbeat = new StatusHeartbeat(clock, onDue)
   }
 
   close(): void {
+    this.#delayed.close()
     this.#heartbeat.close()
   }
 
@@ -123,7 +135,7 @@ export class GlobalServiceStatusWriter {
       ? []
       : [{ code: 'noClusterServes', message: status.message }]
     const allProblems = [...problems, ...publishProblems, ...(worst ? [worst[1]] : []), ...notServing]
-    const leaderSince = (isConfirmed && this.#leaderSince) || getNestedString(object['status'], 'leaderSince') || null
+    const leaderSince = (isConfirmed && this.#leaderSince) || getStoredStatus(object)?.leaderSince || null
     this.#writeStatus(key, object, {
       fields: {
         ...serializeGlobalServiceStatus(status, serializeMemberStates(evaluation)),
@@ -179,7 +191,7 @@ export class GlobalServiceStatusWriter {
     if (!isLeader()) return
     const queued = this.#statuses.get(key)
     const version = object.metadata.resourceVersion ?? ''
-    const stored = { ...asRecord(object['status']), lastHeartbeatTime: null }
+    const stored = { ...getStoredStatus(object), lastHeartbeatTime: null }
     const current = queued?.version === version ? queued.value : stored
     const ready: ConditionInput = { type: 'Ready', status: problems.length > 0 ? 'False' : 'True', problems }
     const warning: ConditionInput[] =
@@ -202,33 +214,24 @@ export class GlobalServiceStatusWriter {
       (queued?.atMs ?? Number.NEGATIVE_INFINITY) +
       (isSignificant ? MIN_WRITE_INTERVAL_MS : MIN_MESSAGE_WRITE_INTERVAL_MS) -
       nowMs
-    if (waitMs > 0) return this.#requeueAfter(key, waitMs)
+    if (waitMs > 0) return this.#delayed.addAfter(key, waitMs)
     this.#statuses.set(key, { value: status, version, atMs: nowMs, messageWithoutProbeErrors })
     if (isComplete) this.#heartbeat.recordWrite(key)
     const heartbeat: GlobalServiceStatusPatch = isComplete ? { lastHeartbeatTime: formatTimestamp(clock.wallMs()) } : {}
     writer.enqueueStatus({ object: toObjectRef(object), status: { ...status, ...heartbeat }, annotations: {} })
   }
+}
 
-  #requeueAfter(key: string, waitMs: number): void {
-    const { clock, onDue } = this.#options
-    const atMs = clock.monotonicMs() + waitMs
-    const due = this.#due.get(key)
-    if (due && due.atMs <= atMs) return
-    due?.timer.cancel()
-    const timer = clock.after(waitMs, () => {
-      this.#due.delete(key)
-      onDue(key)
-    })
-    this.#due.set(key, { atMs, timer })
-  }
+function getStoredStatus({ status }: KubeObject): GlobalServiceStatus | undefined {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the local API server has validated the object
+  return status as GlobalServiceStatus | undefined
 }
 
 function mustStayWithdrawn({ metadata, status }: KubeObject): boolean {
-  const isShared = (entry: unknown) => getNestedString(entry, 'ip') === metadata.annotations[FLEET_ADDRESS_ANNOTATION]
-  return (
-    !parseFleetRouteRankAnnotation(metadata).announces &&
-    getNestedList(status, 'loadBalancer', 'ingress').some(isShared)
-  )
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the local API server has validated the object
+  const ingress = (status as Json<V1ServiceStatus> | undefined)?.loadBalancer?.ingress ?? []
+  const hasSharedAddress = ingress.some(({ ip = '' }) => ip === metadata.annotations[FLEET_ADDRESS_ANNOTATION])
+  return !parseFleetRouteRankAnnotation(metadata).announces && hasSharedAddress
 }
 
 type Condition = NonNullable<GlobalServiceStatus['conditions']>[number]
@@ -239,12 +242,12 @@ type ConditionInput = Readonly<{ type: string; status: 'True' | 'False'; problem
  * has one line per problem, and the code of the first problem is the reason.
  */
 function buildCondition(
-  currentStatus: UnstructuredObject,
+  currentStatus: GlobalServiceStatusPatch,
   { type, status, problems }: ConditionInput,
   wallMs: number,
 ): Condition {
-  const before = getNestedList(currentStatus, 'conditions').find((one) => getNestedString(one, 'type') === type)
-  const since = getNestedString(before, 'status') === status ? getNestedString(before, 'lastTransitionTime') : ''
+  const before = currentStatus.conditions?.find((one) => one.type === type)
+  const since = before?.status === status ? before.lastTransitionTime : ''
   return {
     type,
     status,

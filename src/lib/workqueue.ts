@@ -28,8 +28,9 @@ export type WorkQueueOptions = Readonly<{
   name: string
   /** Maximum number of keys that are processed concurrently. */
   workers: number
-  work(key: string): Promise<void>
-  onError(key: string, error: Error, retryMs: number): void
+  work(key: string): Promise<void> | void
+  /** Without it, nothing is retried, and an OperationalError ends the process like any other. */
+  onError?(key: string, error: Error, retryMs: number): void
   clock: Clock
   /** Returns a random number in [0, 1), used for jitter. */
   random(): number
@@ -45,10 +46,8 @@ export class WorkQueue {
   /** Keys that were added again while being processed, mapped to whether they were expedited. */
   readonly #requeued = new Map<string, boolean>()
   readonly #failures = new Map<string, number>()
-  /**
-   * Backoff timers of failed keys. Each key has at most one, even if it is added again and fails again in the meantime.
-   */
-  readonly #retryTimers = new Map<string, Timer>()
+  /** Timers of `addAfter` and of the retry backoff. Each key has at most one. */
+  readonly #delayed = new Map<string, Readonly<{ dueMs: number; timer: Timer }>>()
   #closed = false
   #idleWaiters: (() => void)[] = []
 
@@ -60,6 +59,22 @@ export class WorkQueue {
     if (this.#processing.has(key)) this.#requeued.set(key, this.#requeued.get(key) ?? false)
     else if (!this.#expedited.has(key)) this.#ready.add(getTenantOfKey(key), key)
     this.#startWorkers()
+  }
+
+  /**
+   * Adds a key after a delay, unless its processing begins earlier. A further call can only shorten the wait, and an
+   * infinite delay does nothing.
+   */
+  addAfter(key: string, delayMs: number): void {
+    const { clock } = this.#options
+    const dueMs = clock.monotonicMs() + delayMs
+    if (this.#closed || dueMs >= (this.#delayed.get(key)?.dueMs ?? Number.POSITIVE_INFINITY)) return
+    this.#cancelDelay(key)
+    const timer = clock.after(delayMs, () => {
+      this.#delayed.delete(key)
+      this.add(key)
+    })
+    this.#delayed.set(key, { dueMs, timer })
   }
 
   /**
@@ -76,7 +91,7 @@ export class WorkQueue {
     return this.#ready.count(getTenantOfKey(key))
   }
 
-  /** Resolves when all keys added so far have been processed successfully. */
+  /** Resolves when all keys added so far have been processed successfully. It does not wait for `addAfter`. */
   idle(): Promise<void> {
     if (this.#isIdle()) return Promise.resolve()
     return new Promise((resolve) => this.#idleWaiters.push(resolve))
@@ -85,12 +100,16 @@ export class WorkQueue {
   /** Stops starting new work. Work in progress runs to completion. */
   close(): void {
     this.#closed = true
+    for (const key of this.#delayed.keys()) this.#cancelDelay(key)
+  }
+
+  #cancelDelay(key: string): void {
+    this.#delayed.get(key)?.timer.cancel()
+    this.#delayed.delete(key)
   }
 
   #isIdle(): boolean {
-    return (
-      this.#ready.isEmpty && this.#expedited.size === 0 && this.#processing.size === 0 && this.#retryTimers.size === 0
-    )
+    return this.#ready.isEmpty && this.#expedited.size === 0 && this.#processing.size === 0 && this.#failures.size === 0
   }
 
   #startWorkers(): void {
@@ -104,13 +123,12 @@ export class WorkQueue {
   }
 
   async #run(key: string): Promise<void> {
-    this.#retryTimers.get(key)?.cancel()
-    this.#retryTimers.delete(key)
+    this.#cancelDelay(key)
     try {
       await this.#options.work(key)
       this.#failures.delete(key)
     } catch (thrown) {
-      if (!(thrown instanceof OperationalError)) throw thrown
+      if (!(thrown instanceof OperationalError) || !this.#options.onError) throw thrown
       this.#scheduleRetry(key, thrown)
     }
     this.#processing.delete(key)
@@ -126,11 +144,7 @@ export class WorkQueue {
     this.#failures.set(key, failures + 1)
     const backoffMs = computeBackoffMs(failures, { initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS })
     const retryMs = applyJitter(backoffMs, this.#options.random())
-    this.#options.onError(key, error, retryMs)
-    const timer = this.#options.clock.after(retryMs, () => {
-      this.#retryTimers.delete(key)
-      this.add(key)
-    })
-    this.#retryTimers.set(key, timer)
+    this.#options.onError?.(key, error, retryMs)
+    this.addAfter(key, retryMs)
   }
 }

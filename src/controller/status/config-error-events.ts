@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Clock, Timer } from '../../lib/clock.ts'
+import { Job } from '../../daemon/job.ts'
+import type { Clock } from '../../lib/clock.ts'
 import type { ObjectRef, Problem } from '../../lib/config-problem.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 
@@ -28,10 +29,11 @@ export class ConfigErrorEventRecorder {
   readonly #options: ConfigErrorEventOptions
   #events: ReadonlyMap<string, EventWrite> = new Map()
   #recorded: ReadonlySet<string> = new Set()
-  #timer: Timer | null = null
+  readonly #job: Job
 
   constructor(options: ConfigErrorEventOptions) {
     this.#options = options
+    this.#job = new Job({ name: 'recording configuration errors', run: () => this.#flush(), clock: options.clock })
   }
 
   /** Sets the complete list of configuration problems. A persistent error is recorded only once. */
@@ -41,14 +43,12 @@ export class ConfigErrorEventRecorder {
       errors.flatMap((problem) => this.#buildEvent(problem)).map((event) => [formatEventKey(event), event]),
     )
     this.#recorded = this.#recorded.intersection(this.#events)
-    if (this.#recorded.size === this.#events.size || this.#timer) return
-    this.#timer = this.#options.clock.after(DEBOUNCE_MS, () => this.#flush())
+    if (this.#recorded.size < this.#events.size) this.#job.triggerAfter(DEBOUNCE_MS)
   }
 
   /** Cancels all pending events. */
   close(): void {
-    this.#timer?.cancel()
-    this.#events = new Map()
+    this.#job.close()
   }
 
   #buildEvent({ object, field, code, message }: Problem): readonly EventWrite[] {
@@ -59,7 +59,6 @@ export class ConfigErrorEventRecorder {
   }
 
   #flush(): void {
-    this.#timer = null
     const unrecorded = [...this.#events].filter(([key]) => !this.#recorded.has(key))
     for (const [, event] of unrecorded.slice(0, MAX_EVENTS_PER_BATCH)) this.#options.recordEvent(event)
     this.#recorded = new Set(this.#events.keys())

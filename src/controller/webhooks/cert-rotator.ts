@@ -16,7 +16,7 @@ import { CUSTOM_RESOURCE_DEFINITIONS, SECRETS } from '../../kube/api-resources.t
 import { createInformerSet, type KubeInformerSet } from '../../kube/informer-set.ts'
 import { createObject, patchObject } from '../../kube/objects.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
-import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Clock } from '../../lib/clock.ts'
 import { issueCertificate } from '../../lib/issue-certificate.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
@@ -84,7 +84,6 @@ export class CertRotator {
   #deletedSecretMetadata: Pick<KubeObject['metadata'], 'labels' | 'annotations'> = { labels: {}, annotations: {} }
   #serving: ServingCertificate | null = null
   readonly #queue: WorkQueue
-  #timer: Timer | null = null
 
   constructor(options: CertRotatorOptions) {
     const { api, clock, random, log, namespace, secretName } = options
@@ -127,7 +126,6 @@ export class CertRotator {
 
   async stop(): Promise<void> {
     this.#queue.close()
-    this.#timer?.cancel()
     await this.#source.stop()
   }
 
@@ -144,9 +142,8 @@ export class CertRotator {
   }
 
   async #reconcile(): Promise<void> {
-    const { clock, onState, secretName } = this.#options
-    this.#timer?.cancel()
-    this.#timer = clock.after(RESYNC_INTERVAL_MS, () => this.#queue.add(QUEUE_KEY))
+    const { onState, secretName } = this.#options
+    this.#queue.addAfter(QUEUE_KEY, RESYNC_INTERVAL_MS)
     try {
       if (secretName !== '') await this.#refreshSecret()
       // Inject the CA first, so that API servers trust the certificate before it is served.

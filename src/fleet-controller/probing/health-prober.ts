@@ -7,6 +7,7 @@
  * delay the others. Free slots go to tenants round-robin, and each tenant has a few reserved slots beyond these limits.
  */
 
+import { Job } from '../../daemon/job.ts'
 import { parseListenAddress } from '../../flags/flag-types.ts'
 import type { HealthCheckConfig } from '../../fleet/global-service.ts'
 import {
@@ -16,7 +17,7 @@ import {
   recordProbeResult,
 } from '../../fleet/member-health.ts'
 import { sendHealthProbe } from '../../health/probe.ts'
-import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Clock } from '../../lib/clock.ts'
 import { FairQueue, TenantQuota } from '../../lib/tenant-fair-share.ts'
 import { formatIp } from '../../net/ip.ts'
 
@@ -90,10 +91,11 @@ export class MemberHealthProber {
   readonly #inFlight = { slow: 0, quick: 0 }
   /** Offset of the next new member's probes within its interval, from 0 to 1. */
   #phase: number
-  #timer: Timer | null = null
+  readonly #job: Job
 
   constructor(options: MemberHealthProberOptions) {
     this.#options = options
+    this.#job = new Job({ name: 'probing members', run: () => this.#tick(), clock: options.clock })
     this.#phase = options.random()
   }
 
@@ -108,7 +110,7 @@ export class MemberHealthProber {
       this.#dequeue(state)
     }
     for (const [key, member] of members) if (member.probeAddresses.length > 0) this.#upsert(key, member)
-    if (this.#states.size > 0) this.#timer ??= this.#scheduleTick()
+    if (this.#states.size > 0) this.#job.triggerAfter(TICK_MS)
   }
 
   /** Returns the probe history of a member, or undefined if it is not probed. */
@@ -119,8 +121,7 @@ export class MemberHealthProber {
   /** Stops probing. The results of probes in progress are ignored. */
   close(): void {
     this.set(new Map())
-    this.#timer?.cancel()
-    this.#timer = null
+    this.#job.close()
   }
 
   #upsert(key: string, member: ProbedMember): void {
@@ -144,12 +145,10 @@ export class MemberHealthProber {
     for (const lane of LANES) this.#waiting[lane].delete(state.member.tenant, state)
   }
 
-  #scheduleTick(): Timer {
-    return this.#options.clock.after(TICK_MS, () => {
-      this.#timer = this.#states.size > 0 ? this.#scheduleTick() : null
-      this.#enqueueDue(this.#options.clock.monotonicMs())
-      this.#startQueuedProbes()
-    })
+  #tick(): void {
+    if (this.#states.size > 0) this.#job.triggerAfter(TICK_MS)
+    this.#enqueueDue(this.#options.clock.monotonicMs())
+    this.#startQueuedProbes()
   }
 
   #enqueueDue(nowMs: number): void {

@@ -17,7 +17,7 @@ import { checkHostnameConflict, type HostnameClaim, indexHostnameOwners } from '
 import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError } from '../../kube/api.ts'
 import { DNS_ENDPOINTS, formatApiVersion, GLOBAL_SERVICES } from '../../kube/api-resources.ts'
 import { applyObject, deleteObject } from '../../kube/objects.ts'
-import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
@@ -69,7 +69,6 @@ export class ExternalDnsPublisher implements TrafficTargetPublisher {
    */
   readonly #unobservedSinceMs = new Map<string, number>()
   readonly #closing = new AbortController()
-  #timer: Timer | null = null
 
   constructor(options: ExternalDnsPublisherOptions) {
     const { clock, log } = options
@@ -107,7 +106,6 @@ export class ExternalDnsPublisher implements TrafficTargetPublisher {
   }
 
   close(): void {
-    this.#timer?.cancel()
     this.#queue.close()
     this.#closing.abort()
   }
@@ -132,10 +130,8 @@ export class ExternalDnsPublisher implements TrafficTargetPublisher {
   }
 
   async #sync(): Promise<void> {
-    const { clock, isLeader } = this.#options
-    this.#timer?.cancel()
-    this.#timer = clock.after(RESYNC_INTERVAL_MS, () => this.#queue.add(QUEUE_KEY))
-    if (!isLeader()) return
+    this.#queue.addAfter(QUEUE_KEY, RESYNC_INTERVAL_MS)
+    if (!this.#options.isLeader()) return
     const services = new Map([...this.#desired].map(([key, { service }]) => [key, service]))
     await this.#reconcileEndpoints(services, await this.#list(services))
   }

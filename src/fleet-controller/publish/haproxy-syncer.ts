@@ -3,10 +3,11 @@
  * Syncs one HAProxy Pod through its runtime API: reads the server state and sends only the differences. It does so
  * after each change, and every second, because HAProxy loses its state when it restarts.
  */
+
 import type { Socket } from 'node:net'
+import { Job } from '../../daemon/job.ts'
 import { type HaproxyBackend, parseHaproxyBackends } from '../../fleet/haproxy-backend.ts'
-import { runInBackground } from '../../lib/background-task.ts'
-import { type Clock, sleep } from '../../lib/clock.ts'
+import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { describeControlPortError, readControlPortResponse } from './dns-haproxy-control-client.ts'
@@ -40,33 +41,29 @@ export class HaproxySyncer implements DnsOrHaproxyPodSyncer {
    * GlobalService.
    */
   #backends: readonly HaproxyBackend[] = []
-  /** Aborts the pause before the next sync. */
-  #wake = new AbortController()
+  readonly #job: Job
 
   constructor(options: HaproxySyncerOptions) {
     this.#options = options
-    runInBackground('the balancer', this.#run())
+    this.#job = new Job({ name: 'the balancer', run: () => this.#run(), periodMs: INTERVAL_MS, clock: options.clock })
+    this.#job.trigger()
   }
 
   /** Triggers an immediate sync after the desired state has changed. */
   wake(): void {
-    this.#wake.abort()
+    this.#job.trigger()
   }
 
   close(): void {
     this.#isClosed = true
-    this.wake()
+    this.#job.close()
   }
 
   async #run(): Promise<void> {
-    while (!this.#isClosed) {
-      this.#wake = new AbortController()
-      this.failure = await this.#sync().catch((error: unknown) => {
-        if (error instanceof OperationalError) return error.message
-        throw error
-      })
-      await sleep(this.#options.clock, INTERVAL_MS, this.#wake.signal)
-    }
+    this.failure = await this.#sync().catch((error: unknown) => {
+      if (error instanceof OperationalError) return error.message
+      throw error
+    })
   }
 
   /**

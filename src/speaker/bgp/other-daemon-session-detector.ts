@@ -4,9 +4,10 @@
  * each connection that the speaker dials or accepts, and also polls, because the kernel does not report new
  * connections.
  */
+
 import type { BgpDialOptions, BgpPeerConfig, BgpPeerStatus } from '../../bgp/peer-config.ts'
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
-import type { Timer } from '../../lib/clock.ts'
+import { Job } from '../../daemon/job.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { BgpSockets, BgpStream, OtherProcessTcpConnection } from '../../net/bgp-sockets.ts'
 import { parseIp } from '../../net/ip.ts'
@@ -56,11 +57,15 @@ export class OtherDaemonBgpSessionDetector {
   #unconfirmed: ReadonlySet<string> = new Set()
   #failure: string | null = null
   #hasChanged = false
-  #timer: Timer | null = null
-  #dueMs = Number.POSITIVE_INFINITY
+  readonly #job: Job
 
   constructor(options: OtherDaemonBgpSessionDetectorOptions) {
     this.#options = options
+    this.#job = new Job({
+      name: 'looking for other BGP daemons',
+      run: () => this.#checkAndReport(),
+      clock: options.clock,
+    })
   }
 
   /** The message for each BGP session that conflicts with another daemon's, by session name. */
@@ -117,8 +122,7 @@ export class OtherDaemonBgpSessionDetector {
   }
 
   close(): void {
-    this.#timer?.cancel()
-    this.#dueMs = Number.NEGATIVE_INFINITY
+    this.#job.close()
   }
 
   #isUnchanged(name: string, before: ReadonlyMap<string, Target>): boolean {
@@ -172,28 +176,17 @@ export class OtherDaemonBgpSessionDetector {
     this.#conflicts = conflicts
     this.#unconfirmed = unconfirmed
     const isUrgent = unconfirmed.size > 0 || conflicts.keys().some((name) => !established.has(name))
-    if (this.#hasChanged) this.#schedule(0)
-    else if (this.#targets.size > 0) this.#schedule(isUrgent ? CONFLICT_POLL_MS : IDLE_POLL_MS)
+    if (this.#hasChanged) this.#job.triggerAfter(0)
+    else if (this.#targets.size > 0) this.#job.triggerAfter(isUrgent ? CONFLICT_POLL_MS : IDLE_POLL_MS)
     return connections
   }
 
-  /**
-   * Schedules the next check. Changes are reported from the timer, because a check may run while the sessions are being
-   * configured.
-   */
-  #schedule(delayMs: number): void {
-    const { clock, onChange } = this.#options
-    const dueMs = clock.monotonicMs() + delayMs
-    if (dueMs >= this.#dueMs) return
-    this.#timer?.cancel()
-    this.#dueMs = dueMs
-    this.#timer = clock.after(delayMs, () => {
-      this.#dueMs = Number.POSITIVE_INFINITY
-      const hasChanged = this.#hasChanged
-      this.#hasChanged = false
-      this.#check()
-      if (hasChanged) onChange()
-    })
+  /** Only the job reports changes, because other checks may run while the sessions are being configured. */
+  #checkAndReport(): void {
+    const hasChanged = this.#hasChanged
+    this.#hasChanged = false
+    this.#check()
+    if (hasChanged) this.#options.onChange()
   }
 
   #listConnections(): readonly OtherProcessTcpConnection[] {

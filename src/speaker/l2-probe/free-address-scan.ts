@@ -5,12 +5,14 @@
  * gateways and name servers, and probes the next free addresses of the Layer 2 pools with ARP/NDP: in one burst when a
  * pool is new (new-pool-probe-burst-planner.ts), and afterwards under the rate limit shared by all probes.
  */
+
 import { isDeepStrictEqual } from 'node:util'
+import { Job } from '../../daemon/job.ts'
 import { AllocationTable } from '../../ipam/allocation-table.ts'
 import { buildExcludedAddresses } from '../../ipam/infrastructure-addresses.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { runInBackground } from '../../lib/background-task.ts'
-import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Clock } from '../../lib/clock.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import {
@@ -106,15 +108,16 @@ export class FreeAddressScanner {
   readonly #dirty = new Set<string>()
   /** Probe results by address, for the next free addresses and for free addresses that replied. */
   readonly #results = new Map<string, ScanResult>()
-  #scanTimer: Timer | null = null
-  #resyncTimer: Timer | null = null
-  #syncTimer: Timer | null = null
+  readonly #scanJob: Job
+  readonly #syncJob: Job
   #isBursting = false
-  #isRunning = false
   #isStarted = false
 
   constructor(options: FreeAddressScannerOptions) {
+    const { clock } = options
     this.#options = options
+    this.#scanJob = new Job({ name: 'scanning free addresses', run: () => this.#run(), clock })
+    this.#syncJob = new Job({ name: 'selecting the scanned networks', run: () => this.#syncNetworks(), clock })
   }
 
   /** Reports the node's networks immediately and starts scanning. */
@@ -125,7 +128,7 @@ export class FreeAddressScanner {
 
   /** Schedules a resync of the scanned networks and pools. Must be called when the links or the memberlist change. */
   requestSync(): void {
-    if (this.#isStarted) this.#syncTimer ??= this.#options.clock.after(SYNC_DEBOUNCE_MS, () => this.#syncNetworks())
+    if (this.#isStarted) this.#syncJob.triggerAfter(SYNC_DEBOUNCE_MS)
   }
 
   /** Schedules a resync if the configuration has changed. */
@@ -137,21 +140,13 @@ export class FreeAddressScanner {
   onServicePlanned(key: string): void {
     if (!this.#allocations) return
     this.#dirty.add(key)
-    this.#scheduleScan()
+    this.#scanJob.triggerAfter(SCAN_DEBOUNCE_MS)
   }
 
   close(): void {
     this.#isStarted = false
-    this.#scanTimer?.cancel()
-    this.#syncTimer?.cancel()
-    this.#resyncTimer?.cancel()
-  }
-
-  #scheduleScan(): void {
-    if (!this.#isStarted || this.#isRunning) return
-    this.#scanTimer ??= this.#options.clock.after(SCAN_DEBOUNCE_MS, () =>
-      runInBackground('scanning free addresses', this.#run()),
-    )
+    this.#scanJob.close()
+    this.#syncJob.close()
   }
 
   /**
@@ -159,8 +154,6 @@ export class FreeAddressScanner {
    * reveals proxy ARP.
    */
   async #run(): Promise<void> {
-    this.#scanTimer = null
-    this.#isRunning = true
     while (this.#isStarted) {
       await this.#syncAllocations()
       const due = this.#listDueAddresses().slice(0, PROBED_FREE_ADDRESSES_PER_POOL)
@@ -168,15 +161,12 @@ export class FreeAddressScanner {
       if (due.length === 0) break
       await Promise.all(due.map((address) => this.#probe(address)))
     }
-    this.#isRunning = false
-    if (this.#dirty.size > 0) this.#scheduleScan()
   }
 
   /** Determines the networks and pools that this speaker scans. */
   #syncNetworks(): void {
-    const { node, networks, listInterfaceAddresses, mayBurst, services, clock } = this.#options
+    const { node, networks, listInterfaceAddresses, mayBurst, services } = this.#options
     const model = this.#options.model()
-    this.#syncTimer = null
     this.#model = model
     this.#networks = model ? networks(model) : []
     this.#interfaceAddresses = model ? listInterfaceAddresses(model) : []
@@ -199,15 +189,10 @@ export class FreeAddressScanner {
     this.#bursts.setPools(
       pools.filter((pool) => this.#burstNetworks.some((network) => doesPoolOverlapNetwork(pool, network))),
     )
-    if (this.#networks.length > 0) {
-      this.#resyncTimer ??= clock.after(RESYNC_INTERVAL_MS, () => {
-        this.#resyncTimer = null
-        this.requestSync()
-      })
-    }
+    if (this.#networks.length > 0) this.#syncJob.triggerAfter(RESYNC_INTERVAL_MS + SYNC_DEBOUNCE_MS)
     this.#report()
     if (!this.#isBursting) runInBackground('probing new pools', this.#probeNewPools())
-    this.#scheduleScan()
+    this.#scanJob.triggerAfter(SCAN_DEBOUNCE_MS)
   }
 
   /** Probes new pools in bursts. Runs concurrently with `#run`, whose rate-limited probes can take many seconds. */
@@ -228,7 +213,7 @@ export class FreeAddressScanner {
       await Promise.all(probes)
       this.#bursts.complete(burst)
       this.#report()
-      this.#scheduleScan()
+      this.#scanJob.triggerAfter(SCAN_DEBOUNCE_MS)
     }
     this.#isBursting = false
   }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import { Job } from '../../daemon/job.ts'
 import type { Finding, FindingCode } from '../../diagnostics/finding.ts'
-import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Clock } from '../../lib/clock.ts'
 
 /** Debounce delay, so that changes within this time share one check run. */
 const DEBOUNCE_MS = 2500
@@ -37,49 +38,38 @@ export type NodeCheckRunnerOptions = Readonly<{
  */
 export class NodeCheckRunner {
   readonly #options: NodeCheckRunnerOptions
-  #timer: Timer | null = null
-  #dueMs = Number.POSITIVE_INFINITY
+  readonly #job: Job
   /** The time at which each finding of the last run was first observed. */
   #sinceMs: ReadonlyMap<string, number> = new Map()
   #reported: readonly Finding[] = []
 
   constructor(options: NodeCheckRunnerOptions) {
     this.#options = options
+    this.#job = new Job({ name: 'checking the node', run: () => this.#run(), clock: options.clock })
   }
 
   /** Schedules a check run because an input has changed. Further calls never postpone a scheduled run. */
   trigger(): void {
-    this.#scheduleRun(this.#options.clock.monotonicMs() + DEBOUNCE_MS)
+    this.#job.triggerAfter(DEBOUNCE_MS)
   }
 
   close(): void {
-    this.#timer?.cancel()
-    this.#dueMs = Number.NEGATIVE_INFINITY
-  }
-
-  #scheduleRun(dueMs: number): void {
-    if (dueMs >= this.#dueMs) return
-    const { clock } = this.#options
-    this.#timer?.cancel()
-    this.#dueMs = dueMs
-    this.#timer = clock.after(Math.max(0, Math.ceil(dueMs - clock.monotonicMs())), () => this.#run())
+    this.#job.close()
   }
 
   #run(): void {
     const { clock, runChecks, report } = this.#options
     const nowMs = clock.monotonicMs()
     const findings = runChecks()
-    this.#dueMs = Number.POSITIVE_INFINITY
     this.#sinceMs = new Map(findings.map(getFindingKey).map((key) => [key, this.#sinceMs.get(key) ?? nowMs]))
     this.#reported = findings.flatMap((finding) => {
       const confirmedMs = (this.#sinceMs.get(getFindingKey(finding)) ?? nowMs) + MIN_FINDING_AGE_MS
       if (confirmedMs <= nowMs) return finding
-      this.#scheduleRun(confirmedMs)
+      this.#job.triggerAfter(Math.ceil(confirmedMs - nowMs))
       return this.#reported.filter(({ code }) => code === finding.code)
     })
     report(this.#reported)
-    for (const { code } of findings)
-      this.#scheduleRun(nowMs + (POLL_INTERVALS_MS.get(code) ?? Number.POSITIVE_INFINITY))
+    for (const { code } of findings) this.#job.triggerAfter(POLL_INTERVALS_MS.get(code) ?? Number.POSITIVE_INFINITY)
   }
 }
 

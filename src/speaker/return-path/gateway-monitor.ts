@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks with ARP or NDP whether one gateway answers, on which interface, and with which MAC address. */
+
 import { isDeepStrictEqual } from 'node:util'
-import { runInBackground } from '../../lib/background-task.ts'
-import { type Clock, sleep, type Timer } from '../../lib/clock.ts'
+import { Job } from '../../daemon/job.ts'
+import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Link } from '../../net/links.ts'
 
 /** The interface on which a gateway has answered, and its MAC address. */
@@ -63,16 +64,16 @@ export function getProbeIntervalMs(speakerCount: number): number {
 export class GatewayMonitor {
   observation: GatewayObservation
   readonly #options: GatewayMonitorOptions
-  /** The timer of the next round, or null during a round. */
-  #timer: Timer | null = null
-  #dueMs = Number.POSITIVE_INFINITY
+  readonly #job: Job
+  #isProbing = false
   #lastSentMs = Number.NEGATIVE_INFINITY
   #isClosed = false
 
   constructor(options: GatewayMonitorOptions) {
     this.#options = options
+    this.#job = new Job({ name: 'probing a gateway', run: () => this.#runRound(), clock: options.clock })
     this.observation = options.previous ? { ...UNKNOWN, state: 'kept', location: options.previous } : UNKNOWN
-    this.#schedule(0)
+    this.#job.triggerAfter(0)
   }
 
   /**
@@ -82,13 +83,13 @@ export class GatewayMonitor {
   probeSoon(): void {
     const { clock } = this.#options
     this.#forgetImpossibleLocation()
-    if (this.observation.state === 'answering' || !this.#timer) return
-    this.#schedule(Math.max(0, this.#lastSentMs + MIN_ROUND_GAP_MS - clock.monotonicMs()))
+    if (this.observation.state === 'answering' || this.#isProbing) return
+    this.#job.triggerAfter(Math.max(0, this.#lastSentMs + MIN_ROUND_GAP_MS - clock.monotonicMs()))
   }
 
   close(): void {
     this.#isClosed = true
-    this.#timer?.cancel()
+    this.#job.close()
   }
 
   #forgetImpossibleLocation(): void {
@@ -96,25 +97,16 @@ export class GatewayMonitor {
     if (location && !this.#options.listLinks().some(({ name }) => name === location.link)) this.observation = UNKNOWN
   }
 
-  #schedule(delayMs: number): void {
-    const { clock } = this.#options
-    const dueMs = clock.monotonicMs() + delayMs
-    if (this.#isClosed || dueMs >= this.#dueMs) return
-    this.#timer?.cancel()
-    this.#dueMs = dueMs
-    this.#timer = clock.after(delayMs, () => runInBackground('probing a gateway', this.#runRound()))
-  }
-
   async #runRound(): Promise<void> {
     const { countSpeakers, onChange } = this.#options
-    this.#timer = null
-    this.#dueMs = Number.POSITIVE_INFINITY
+    this.#isProbing = true
     const next = await this.#probe()
+    this.#isProbing = false
     if (this.#isClosed) return
     const previous = this.observation
     this.observation = next
     this.#forgetImpossibleLocation() // The interfaces may have changed during the round.
-    this.#schedule(getProbeIntervalMs(countSpeakers()))
+    this.#job.triggerAfter(getProbeIntervalMs(countSpeakers()))
     if (!isDeepStrictEqual(this.observation, previous)) onChange()
   }
 

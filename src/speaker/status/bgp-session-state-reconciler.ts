@@ -2,7 +2,8 @@
 /**
  * Reconciles this node's BGPSessionState objects. Only changes are written, and the sessions never wait for the writes.
  */
-import type { Clock, Timer } from '../../lib/clock.ts'
+import { Job } from '../../daemon/job.ts'
+import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
@@ -47,13 +48,13 @@ export class SessionStateReconciler {
   readonly #options: SessionStateReconcilerOptions
   readonly #entries = new Map<string, Entry>()
   readonly #queue: WorkQueue
-  #timer: Timer | undefined
-  #resyncTimer: Timer | undefined
+  readonly #syncJob: Job
   #isStarted = false
 
   constructor(options: SessionStateReconcilerOptions) {
     const { clock, log } = options
     this.#options = options
+    this.#syncJob = new Job({ name: 'reading the BGP session states', run: () => this.requestSync(), clock })
     this.#queue = new WorkQueue({
       name: 'BGPSessionState',
       workers: 1,
@@ -98,18 +99,14 @@ export class SessionStateReconciler {
       entry.desired = states.get(name) ?? null
       if (wasInSync) entry.sinceMs = this.#options.clock.monotonicMs()
     }
-    this.#resyncTimer?.cancel()
-    if (states.values().some(({ bfdStatus }) => bfdStatus === 'up')) {
-      this.#resyncTimer = this.#options.clock.after(BFD_RESYNC_MS, () => this.requestSync())
-    }
+    if (states.values().some(({ bfdStatus }) => bfdStatus === 'up')) this.#syncJob.triggerAfter(BFD_RESYNC_MS)
     this.#enqueueDue()
   }
 
   /** Stops all BGPSessionState writes. */
   close(): void {
     this.#isStarted = false
-    this.#timer?.cancel()
-    this.#resyncTimer?.cancel()
+    this.#syncJob.close()
     this.#queue.close()
   }
 
@@ -121,21 +118,16 @@ export class SessionStateReconciler {
     return entry
   }
 
-  /** Enqueues the writes that are due, and sets one timer for the remaining ones. */
+  /** Enqueues the writes that are due, and schedules a sync for the remaining ones. */
   #enqueueDue(): void {
     if (!this.#isStarted) return
-    const { clock } = this.#options
-    const nowMs = clock.monotonicMs()
-    let nextMs = Number.POSITIVE_INFINITY
+    const nowMs = this.#options.clock.monotonicMs()
     for (const [name, entry] of this.#entries) {
       const atMs = getNextSessionStateWriteMs(entry)
       if (atMs <= nowMs) this.#queue.add(name)
-      else nextMs = Math.min(nextMs, atMs)
+      else this.#syncJob.triggerAfter(atMs - nowMs)
       if (entry.desired === null && entry.written === null) this.#entries.delete(name)
     }
-    this.#timer?.cancel()
-    this.#timer =
-      nextMs === Number.POSITIVE_INFINITY ? undefined : clock.after(nextMs - nowMs, () => this.#enqueueDue())
   }
 
   async #write(name: string): Promise<void> {

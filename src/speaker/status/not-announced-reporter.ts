@@ -3,9 +3,11 @@
  * Reports why no node announces a Service. Every speaker can compute the plans of all nodes, and one speaker per
  * Service does so. The leading controller copies the reason into the Service condition `metallb.io/Announced`.
  */
+
 import { isDeepStrictEqual } from 'node:util'
+import { Job } from '../../daemon/job.ts'
 import type { NotAnnouncedEntry } from '../../diagnostics/not-announced-report.ts'
-import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Clock } from '../../lib/clock.ts'
 import { LastValueInterner } from './service-status-kinds.ts'
 
 export type NotAnnouncedReporterOptions = Readonly<{
@@ -53,31 +55,25 @@ export class NotAnnouncedReporter {
   readonly #published = new Map<string, NotAnnouncedEntry>()
   #hasChanged = false
   #nextPublishMs = Number.NEGATIVE_INFINITY
-  #timer: Timer | null = null
-  #isClosed = false
+  readonly #job: Job
 
   constructor(options: NotAnnouncedReporterOptions) {
     this.#options = options
+    this.#job = new Job({ name: 'reporting unannounced Services', run: () => this.#work(), clock: options.clock })
   }
 
   /** Schedules a check of the Service. Must be called whenever it was planned. */
   onServicePlanned(service: string): void {
     this.#planned.set(service, Math.ceil(this.#options.clock.monotonicMs()) + DEBOUNCE_MS)
-    this.#schedule(DEBOUNCE_MS)
+    this.#job.triggerAfter(DEBOUNCE_MS)
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
-  }
-
-  #schedule(delayMs: number): void {
-    if (!this.#isClosed) this.#timer ??= this.#options.clock.after(delayMs, () => this.#work())
+    this.#job.close()
   }
 
   #work(): void {
     const nowMs = this.#options.clock.monotonicMs()
-    this.#timer = null
     for (const [service, dueMs] of this.#planned.entries().take(BATCH_SIZE))
       this.#checkService(service, Math.min(dueMs, nowMs))
     for (const [service, { entry, sinceMs }] of this.#unconfirmed) {
@@ -92,8 +88,8 @@ export class NotAnnouncedReporter {
       this.#nextPublishMs = nowMs + DEBOUNCE_MS + this.#published.size * DELAY_PER_ENTRY_MS
       this.#options.publish(this.#published)
     }
-    if (this.#planned.size > 0) this.#schedule(BATCH_INTERVAL_MS)
-    else if (this.#unconfirmed.size > 0 || this.#hasChanged) this.#schedule(DEBOUNCE_MS)
+    if (this.#planned.size > 0) this.#job.triggerAfter(BATCH_INTERVAL_MS)
+    else if (this.#unconfirmed.size > 0 || this.#hasChanged) this.#job.triggerAfter(DEBOUNCE_MS)
   }
 
   #checkService(service: string, sinceMs: number): void {

@@ -7,7 +7,7 @@
  * all of them. For a kind with only one object per Service, the node lists other nodes' objects when it starts
  * announcing: with one request for all Services taken over at that time, or one per Service if there are few.
  */
-import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
@@ -67,7 +67,6 @@ export class ServiceStatusReconciler<Answer> {
   readonly #pendingLookups = new Set<string>()
   readonly #lookupQueue: WorkQueue
   readonly #interner: LastValueInterner<Answer>
-  #lookupTimer: Timer | undefined
   #isStarted = false
   #lastErrorLogMs = Number.NEGATIVE_INFINITY
 
@@ -129,7 +128,6 @@ export class ServiceStatusReconciler<Answer> {
 
   /** Stops all status writes and lookups. */
   close(): void {
-    this.#lookupTimer?.cancel()
     this.#lookupQueue.close()
     this.#queue.close()
   }
@@ -151,10 +149,7 @@ export class ServiceStatusReconciler<Answer> {
 
   #scheduleLookup(service: string): void {
     this.#pendingLookups.add(service)
-    this.#lookupTimer ??= this.#options.clock.after(LOOKUP_DEBOUNCE_MS, () => {
-      this.#lookupTimer = undefined
-      this.#lookupQueue.add('all')
-    })
+    this.#lookupQueue.addAfter('all', LOOKUP_DEBOUNCE_MS)
   }
 
   async #lookUpOtherNodes(): Promise<void> {
