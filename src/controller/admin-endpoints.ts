@@ -12,7 +12,6 @@ import {
   buildStatusResponse,
   type StatusSources,
 } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
-import { parseOnDemandL2ProbeResult } from '../diagnostics/on-demand-l2-probe-result.ts'
 import type { ServiceStatusFields } from '../ipam/service-status.ts'
 import type { Clock } from '../lib/clock.ts'
 import { toLosslessJsonInt64 } from '../lib/stringify-int64.ts'
@@ -62,10 +61,7 @@ export function createControllerAdminEndpoints(sources: AdminEndpointDeps): Admi
     history: () => history.buildResponse(),
     explain: (query) => {
       const [kind, name] = [query.get('kind') ?? '', query.get('name') ?? '']
-      return explain(
-        { ...sources, probeReplies: parseOnDemandL2ProbeResult(query.get('whoHasResult') ?? '') },
-        { kind, name, nowMs: clock.wallMs() },
-      )
+      return explain(sources, { kind, name, nowMs: clock.wallMs() })
     },
     moves: async () => ({ at: new Date(clock.wallMs()).toISOString(), version: VERSION, moves: await cluster.moves() }),
     status: async () => {

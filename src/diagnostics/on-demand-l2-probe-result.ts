@@ -32,7 +32,7 @@ const Result = v.object({
 export type OnDemandL2ProbeResult = Readonly<v.InferOutput<typeof Result>>
 
 /**
- * Parses the JSON output of `metallb who-has`, which may come from a compromised speaker. Returns null if it is
+ * Parses the JSON response to `who-has`, which may come from a compromised speaker. Returns null if it is
  * invalid.
  */
 export function parseOnDemandL2ProbeResult(json: string): OnDemandL2ProbeResult | null {

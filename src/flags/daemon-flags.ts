@@ -3,28 +3,9 @@
  * Defines the flags and environment variables of the daemons: those of MetalLB 0.13 to 0.16, with the same meanings,
  * and those that metallb-ts adds.
  */
+
 import { LOG_LEVELS } from '../lib/log-levels.ts'
-import {
-  defineBooleanFlag,
-  defineDomainListFlag,
-  defineDurationFlag,
-  defineEnumFlag,
-  defineEnumListFlag,
-  defineFailbackFlag,
-  defineIntegerFlag,
-  defineListenAddressFlag,
-  defineListenPortFlag,
-  defineNameCidrPairListFlag,
-  defineNameIpPairListFlag,
-  defineOptionalAddressFlag,
-  defineOptionalBooleanFlag,
-  defineOptionalDurationFlag,
-  defineOptionalListenPortFlag,
-  defineOptionalPortFlag,
-  defineRemoteEndpointFlag,
-  defineStringFlag,
-  defineStringListFlag,
-} from './flag-types.ts'
+import { defineBooleanFlag, defineDomainListFlag, defineDurationFlag, defineEnumFlag, defineEnumListFlag, defineFailbackFlag, defineIntegerFlag, defineListenAddressFlag, defineListenPortFlag, defineNameCidrPairListFlag, defineNameIpPairListFlag, defineOptionalAddressFlag, defineOptionalBooleanFlag, defineOptionalDurationFlag, defineOptionalListenPortFlag, defineOptionalPortFlag, defineRemoteEndpointFlag, defineStringFlag, defineStringListFlag } from './flag-types.ts'
 import { LEADER_ELECTION_FLAGS } from './leader-election-flags.ts'
 import type { FlagValues } from './parse.ts'
 

@@ -260,11 +260,6 @@ const REJECTED: Readonly<{ name: string; values: string; error: RegExp }>[] = [
     error: /fleet.*balancer.*ports.*pattern/s,
   },
   {
-    name: '"on" as the connection mode, which YAML parses as true',
-    values: 'speaker: {connectionMode: on}',
-    error: /speaker.*connectionMode.*reject.*forward/s,
-  },
-  {
     name: 'a mark mask with too few bits',
     values: '{speaker: {returnPath: true}, connections: {markMask: "0x100"}}',
     error: /connections.markMask is 0x100; expected exactly six bits/,
@@ -325,8 +320,6 @@ const AGENT_FEATURE_CASES = [
   { values: 'speaker: {trafficMetrics: true}', flags: ['--traffic-metrics'] },
   { values: 'speaker: {rejectUnusedPorts: true}', flags: ['--reject-unused-ports'] },
   { values: 'speaker: {connectionForwarding: true}', flags: ['--connection-forwarding'] },
-  { values: 'speaker: {connectionMode: reject}', flags: ['--connection-mode=reject'] },
-  { values: 'speaker: {connectionMode: forward}', flags: ['--connection-mode=forward'] },
   {
     values: '{speaker: {returnPath: true}, connections: {markMask: "0x03F00000"}}',
     flags: ['--return-path'],
@@ -366,18 +359,11 @@ for (const { values, flags, agentFlags = [] } of AGENT_FEATURE_CASES) {
 
 test('the chart adds neither the nftables agent nor NET_ADMIN while all features of the agent are off', () => {
   const { text, containers } = renderSpeakerPod(`
-    speaker: {ping: false, returnPath: null, trafficMetrics: false, rejectUnusedPorts: false, connectionMode: off}
+    speaker: {ping: false, returnPath: null, trafficMetrics: false, rejectUnusedPorts: false}
     connections: {pingsPerSecond: 50, markMask: "0x3f00"}`)
   assert.equal(containers.length, 1)
   assert.doesNotMatch(text, /NET_ADMIN/)
   assert.ok(text === renderSpeakerPod('').text)
-})
-
-test('the chart says which values speaker.connectionMode overrides', () => {
-  assert.match(
-    renderChart('speaker: {connectionMode: forward, connectionForwarding: false}'),
-    /^# speaker.connectionMode works; it turns on speaker.rejectUnusedPorts and speaker.connectionForwarding\./m,
-  )
 })
 
 test('the chart escapes line breaks in a key that it prints in a notice comment', () => {

@@ -335,9 +335,6 @@ speaker:
   # Keep TCP connections open when their address moves to another node (docs/guides/connections.md).
   # Alpha. Adds the nftables agent.
   connectionForwarding: false
-  # A shorthand: `reject` turns on `speaker.rejectUnusedPorts`, and `forward` also turns on `speaker.connectionForwarding`,
-  # even if these values are false.
-  connectionMode: "off"
   extraContainers: []
 
 connections:

@@ -99,7 +99,6 @@ function defineExplainCommand(): DocumentedCommand {
     .argument('[name]', 'name of the object; a Service may also be named NAMESPACE/NAME')
     .addOption(createStructuredOutputOption('wide'))
     .addOption(createLocalDaemonOption())
-    .option('--who-has-result <json>', 'output of who-has, to include when a local controller explains an address')
     .action((...[, , , command]: [string, string | undefined, unknown, Command]) =>
       runCommand(command, async (context) => {
         const runDir = findLocalRunDirectory(command, 'controller')

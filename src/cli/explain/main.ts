@@ -12,7 +12,7 @@ import { type ExplainResult, explainFromCluster } from './explain-from-cluster.t
 import { type ExplainTarget, parseExplainTarget } from './parse-target.ts'
 import { renderErrorCodeDocs, renderExplanation } from './render.ts'
 
-export type ExplainOptions = DiagnosticOptions & Readonly<{ namespace?: string; whoHasResult?: string }>
+export type ExplainOptions = DiagnosticOptions & Readonly<{ namespace?: string }>
 
 /** Runs `explain`. Returns 1 if the object has a problem or no controller leads, else 2 if an input is unreadable. */
 export async function runExplain(
@@ -27,7 +27,7 @@ export async function runExplain(
   const { response, warnings, statusIfHealthy } =
     runDir === undefined
       ? await explainFromCluster(await context.connect(), clock, target)
-      : await explainFromLocalController(runDir, target, options)
+      : await explainFromLocalController(runDir, target)
   if (!response.found) {
     for (const warning of warnings) io.warn(`Warning: ${warning}`)
     throw createUsageError(response.summary)
@@ -37,13 +37,8 @@ export async function runExplain(
   return response.isUnhealthy ? EXIT_CODE.problemsFound : statusIfHealthy
 }
 
-async function explainFromLocalController(
-  runDir: string,
-  target: ExplainTarget,
-  { whoHasResult }: ExplainOptions,
-): Promise<ExplainResult> {
-  const params = { ...target, ...(whoHasResult && { whoHasResult }) }
-  const response = await queryController<ExplainResponse>(runDir, 'explain', params)
+async function explainFromLocalController(runDir: string, target: ExplainTarget): Promise<ExplainResult> {
+  const response = await queryController<ExplainResponse>(runDir, 'explain', target)
   return { response, warnings: [], statusIfHealthy: EXIT_CODE.ok }
 }
 

@@ -31,21 +31,17 @@ import { findContainer, getContainerFlag, isAtLeast, type RevertTarget } from '.
 /** Something that stops working. `names` are the affected objects of one kind, and `effect` is the text that follows them. */
 export type Loss = Readonly<{ kind: string; names: readonly string[]; effect: string }>
 
-const UNUSED_PORTS_EFFECT = 'packets for ports without a Service loop between node and router'
-const FORWARDING_EFFECT = 'established connections break when their address moves'
-/** What stops working for each value of the shorthand --connection-mode. */
-const CONNECTION_MODE_EFFECTS: ReadonlyMap<string | null, string> = new Map([
-  ['reject', UNUSED_PORTS_EFFECT],
-  ['forward', `${FORWARDING_EFFECT}, and ${UNUSED_PORTS_EFFECT}`],
-])
-
 /** Speaker flags for features that MetalLB lacks, with the values that turn them off. */
 const SPEAKER_FEATURES = [
   { flag: 'ping', off: 'false', effect: 'the addresses of Services no longer answer pings' },
   { flag: 'return-path', off: 'false', effect: "replies leave by the node's routes instead of a pool's gateway" },
   { flag: 'traffic-metrics', off: 'false', effect: 'the traffic of Services is no longer counted' },
-  { flag: 'reject-unused-ports', off: 'false', effect: UNUSED_PORTS_EFFECT },
-  { flag: 'connection-forwarding', off: 'false', effect: FORWARDING_EFFECT },
+  {
+    flag: 'reject-unused-ports',
+    off: 'false',
+    effect: 'packets for ports without a Service loop between node and router',
+  },
+  { flag: 'connection-forwarding', off: 'false', effect: 'established connections break when their address moves' },
   { flag: 'l2-failback', off: 'immediate', effect: 'a recovered node takes its addresses back at once' },
   { flag: 'drain-on-cordon', off: 'false', effect: 'cordoned nodes announce' },
   { flag: 'bgp-listen', off: '', effect: 'routers cannot open BGP sessions to the nodes' },
@@ -233,8 +229,5 @@ function findSpeakerLosses(speakers: unknown): readonly Loss[] {
   const container = findContainer(speakers, 'speaker')
   const names = [getNestedString(speakers, 'metadata', 'name')]
   const used = SPEAKER_FEATURES.filter(({ flag, off }) => (getContainerFlag(container, flag) ?? off) !== off)
-  const modeEffect = CONNECTION_MODE_EFFECTS.get(getContainerFlag(container, 'connection-mode'))
-  return [...(modeEffect ? [{ flag: 'connection-mode', effect: modeEffect }] : []), ...used].map(
-    ({ flag, effect }) => ({ kind: 'DaemonSet', names, effect: `--${flag} is dropped, so ${effect}` }),
-  )
+  return used.map(({ flag, effect }) => ({ kind: 'DaemonSet', names, effect: `--${flag} is dropped, so ${effect}` }))
 }

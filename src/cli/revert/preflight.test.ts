@@ -318,12 +318,10 @@ const SPEAKER_FLAG_CASES = [
   { flag: '--traffic-metrics=true', expected: /--traffic-metrics is dropped, so .* counted$/ },
   { flag: '--reject-unused-ports', expected: /--reject-unused-ports is dropped, so packets .* loop/ },
   { flag: '--connection-forwarding', expected: /--connection-forwarding is dropped, so established .* moves$/ },
-  { flag: '--connection-mode=reject', expected: /--connection-mode is dropped, so packets .* loop/ },
-  { flag: '--connection-mode=forward', expected: /--connection-mode is dropped, so established .* loop/ },
 ]
 for (const { flag, expected } of SPEAKER_FLAG_CASES) {
   test(`findLosses reports ${flag}, but no speaker flag that is turned off`, () => {
-    const args = ['--l2-failback=immediate', '--connection-mode=off', '--ping=false', flag]
+    const args = ['--l2-failback=immediate', '--ping=false', flag]
     const containers = [{ name: 'speaker', args }]
     const speakers = { metadata: { name: 'speaker' }, spec: { template: { spec: { containers } } } }
     assertResults(findLosses({ objects: [], namespace, target: TARGET }, speakers).map(formatLoss), expected)

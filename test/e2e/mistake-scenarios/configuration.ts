@@ -68,10 +68,10 @@ const COMMAND_SCENARIOS: readonly MistakeScenario[] = [
     injectOutput: { contains: [/denied .*spec\.retainFor.*168h for a week/] },
   },
   {
-    name: 'helm template rejects true as the connection mode, and lists the allowed values',
+    name: 'helm template rejects an unknown log level, and lists the allowed values',
     inject: async (admin) =>
-      (await admin.run('helm template m deploy/helm/metallb --set speaker.connectionMode=true; echo exit=$?')).text,
-    injectOutput: { contains: [/connectionMode.*off.*reject.*forward/, /exit=1 $/] },
+      (await admin.run('helm template m deploy/helm/metallb --set speaker.logLevel=verbose; echo exit=$?')).text,
+    injectOutput: { contains: [/logLevel.*debug.*info.*warn/, /exit=1 $/] },
   },
 ]
 

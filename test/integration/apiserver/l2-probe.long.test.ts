@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import { after, before, test } from 'node:test'
+import { parseOnDemandL2ProbeResult } from '../../../src/diagnostics/on-demand-l2-probe-result.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
@@ -67,13 +68,10 @@ test("status, explain and doctor report an external host that responds for a Ser
   const runWhoHas = (node: NodeName) =>
     execFileSync(LAUNCHER, ['who-has', address, '--run-dir', fixture.getRunDirectory(node)], { encoding: 'utf8' })
   assert.equal(runWhoHas('node-1'), '{"instead":"node-2"}\n', 'the owner cannot receive its own reply')
-  const expectedProbe = `node-2:? sent a probe on interface eth0 ✓ node-1:? answers ✗ ${fixture.client.config.mac}:? answers, and is not a Node`
-  await waitForCliOutput(
-    new RegExp(expectedProbe),
-    'explain',
-    'address',
-    address,
-    `--who-has-result=${runWhoHas('node-2')}`,
+  const replies = parseOnDemandL2ProbeResult(runWhoHas('node-2'))
+  assert.deepEqual(
+    [replies?.node, replies?.nodes, replies?.externalHosts],
+    ['node-2', ['node-1'], [fixture.client.config.mac]],
   )
   await fixture.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
   await waitForCliOutput(/SERVICES 1 Announced LAYER 2 1 verified by ARP\/NDP/, 'status')

@@ -273,7 +273,6 @@ speaker.returnPath: false
 speaker.trafficMetrics: false
 speaker.rejectUnusedPorts: false
 speaker.connectionForwarding: false
-speaker.connectionMode: off
 speaker.extraContainers: []
 connections.packetsPerSecond: 100000
 connections.pingsPerSecond: 1000

@@ -326,7 +326,6 @@ speaker:
   trafficMetrics:
   rejectUnusedPorts:
   connectionForwarding:
-  connectionMode:
   logLevel:
   command:
   extraArgs:

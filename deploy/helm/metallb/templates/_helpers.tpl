@@ -160,9 +160,6 @@ have any name. So a repository is ours only if it has metallb-ts in its name, or
 {{- range $value := list "ping" "returnPath" "trafficMetrics" "rejectUnusedPorts" "connectionForwarding" }}
 {{- if get $.Values.speaker $value }}{{ $flags = append $flags (print "--" (kebabcase $value)) }}{{ end }}
 {{- end }}
-{{- if has .Values.speaker.connectionMode (list "reject" "forward") }}{{/* YAML reads `off` without quotes as false. */}}
-{{- $flags = append $flags (print "--connection-mode=" .Values.speaker.connectionMode) }}
-{{- end }}
 {{- with $flags }}{{ toYaml . }}{{ end }}
 {{- end }}
 

@@ -114,9 +114,6 @@ serviceMonitor has no effect now: there is no Prometheus operator. Upgrade the r
 {{- if and (compact .Values.addresses) (not (include "metallb.addresses" .)) }}
 addresses has no effect: no controller allocates addresses with these values.
 {{- end }}
-{{- if has .Values.speaker.connectionMode (list "reject" "forward") }}
-speaker.connectionMode works; it turns on speaker.rejectUnusedPorts{{ if eq .Values.speaker.connectionMode "forward" }} and speaker.connectionForwarding{{ end }}. To switch each feature by its own value, set speaker.connectionMode=off.
-{{- end }}
 {{- if and .Values.controlPlane.peers (not .Values.controlPlane.enabled) }}
 controlPlane.peers has no effect: set controlPlane.enabled=true, or remove it if static Pods provide the VIP.
 {{- end }}
