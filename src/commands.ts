@@ -4,15 +4,17 @@
  * the modules of the other daemons or of the CLI.
  */
 
-import { CONTROL_PLANE_FLAGS } from './flags/control-plane-flags.ts'
-import { CONTROLLER_FLAGS, FLEET_FLAGS, IGNORED_ENV_VARIABLES, SPEAKER_FLAGS } from './flags/daemon-flags.ts'
+import { FEATURE_DAEMONS } from './features.ts'
+import { CONTROLLER_FLAGS, IGNORED_ENV_VARIABLES, SPEAKER_FLAGS } from './flags/daemon-flags.ts'
 import { type DaemonCommand, defineCommand } from './flags/define-subcommand.ts'
 import { runInBackground } from './lib/background-task.ts'
 import { ignoreStdioWriteErrors } from './lib/terminal-escape.ts'
 import { SPEAKER_FEATURES } from './speaker/features.ts'
 
-const DAEMONS: Readonly<Record<string, DaemonCommand>> = {
-  controller: defineCommand({
+/** All daemons, in the order of `--help`. */
+export const DAEMONS: readonly DaemonCommand[] = [
+  defineCommand({
+    name: 'controller',
     description: 'Allocates IP addresses to Services of type LoadBalancer. Replicas elect a leader.',
     flags: CONTROLLER_FLAGS,
     run: async ({ values, warnings }) => {
@@ -20,7 +22,8 @@ const DAEMONS: Readonly<Record<string, DaemonCommand>> = {
       await main(values, [...warnings, ...listIgnoredEnvWarnings()])
     },
   }),
-  speaker: defineCommand({
+  defineCommand({
+    name: 'speaker',
     description: 'Announces Service addresses from this node with ARP, NDP or BGP. Run one per node.',
     flags: { ...SPEAKER_FLAGS, ...Object.fromEntries(SPEAKER_FEATURES.flatMap(({ flags }) => Object.entries(flags))) },
     run: async ({ values, warnings }) => {
@@ -32,26 +35,17 @@ const DAEMONS: Readonly<Record<string, DaemonCommand>> = {
       await main(values, [...warnings, ...listIgnoredEnvWarnings()])
     },
   }),
-  'control-plane-speaker': defineCommand({
-    description: 'Provides a virtual IP for the Kubernetes API server. Run one per control-plane node.',
-    flags: CONTROL_PLANE_FLAGS,
-    run: async ({ values, warnings }) => await (await import('./speaker/control-plane/main.ts')).main(values, warnings),
-  }),
-  'fleet-controller': defineCommand({
-    description: 'Decides which clusters announce a multi-cluster address. Replicas in each cluster elect a leader.',
-    flags: FLEET_FLAGS,
-    run: async ({ values, warnings }) => await (await import('./fleet-controller/main.ts')).main(values, warnings),
-  }),
-}
+  ...FEATURE_DAEMONS,
+]
 
 /** Runs the daemon or CLI subcommand that `argv` names. `argv` has the format of `process.argv`. */
 export function dispatchCommand(argv: readonly string[]): void {
   const [, , name = '', ...args] = argv[2] === 'help' ? [...argv.toSpliced(2, 1), '--help'] : argv
   // bin/metallb is also linked as the kubectl plugin, which offers no daemons.
   const isPlugin = process.env['METALLB_PROGRAM']?.startsWith('kubectl') ?? false
-  const daemon = !isPlugin && Object.hasOwn(DAEMONS, name) ? DAEMONS[name] : undefined
+  const daemon = isPlugin ? undefined : DAEMONS.find((one) => one.name === name)
   if (daemon) ignoreStdioWriteErrors()
-  runInBackground('metallb', daemon ? exitWhenDone(daemon.start(name, args)) : runCliCommand(argv))
+  runInBackground('metallb', daemon ? exitWhenDone(daemon.start(args)) : runCliCommand(argv))
 }
 
 /**

@@ -10,7 +10,7 @@ const help = new CommandHelpFormatter()
 
 const INTRODUCTION = `# Commands
 
-<!-- Generated from src/cli/commands/ by tools/generate.ts: do not edit. Change the definitions and run \`make generate\`. -->
+<!-- Generated from src/cli/commands/ and src/features/ by tools/generate.ts: do not edit. Change the definitions and run \`make generate\`. -->
 
 One program serves as \`metallb\` and as the kubectl plugin \`kubectl metallb\`. [Install it](guides/install-cli.md), or run
 it in a container of the controller or the speaker. \`--help\` shows the same text as this page. The daemons have

@@ -3,6 +3,7 @@
  * Parses the GlobalServices in a set of manifests and applies their addresses to Services, as the fleet controller
  * would.
  */
+
 import type { GlobalService } from '../fleet/global-service.ts'
 import { parseGlobalService } from '../fleet/parse-global-service.ts'
 import type { Problem } from '../lib/config-problem.ts'
@@ -10,8 +11,9 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../model/fleet-annotations.ts'
 import type { Service } from '../model/service.ts'
 import { formatIp } from '../net/ip.ts'
+import type { ManifestEffects } from './feature.ts'
 
-export type ParsedGlobalServices = Readonly<{
+type ParsedGlobalServices = Readonly<{
   /** Valid GlobalServices by `namespace/name`, which is also the key of the corresponding Service. */
   valid: ReadonlyMap<string, GlobalService>
   problems: readonly Problem[]
@@ -30,9 +32,13 @@ export function parseGlobalServices(objects: Iterable<KubeObject>): ParsedGlobal
   return { valid, problems }
 }
 
-/** Returns the Service annotated with the address that its GlobalService requests, or unchanged if there is none. */
-export function applyGlobalServiceAddress(service: Service, { valid }: ParsedGlobalServices): Service {
-  const address = valid.get(service.key)?.address
-  if (!address) return service
-  return { ...service, annotations: { ...service.annotations, [FLEET_ADDRESS_ANNOTATION]: formatIp(address) } }
+/** Validates the GlobalServices among `objects`. Their Services get an annotation with the requested address. */
+export function evaluateGlobalServices(objects: readonly KubeObject[]): ManifestEffects {
+  const { valid, problems } = parseGlobalServices(objects)
+  const mutateService = (service: Service): Service => {
+    const address = valid.get(service.key)?.address
+    if (!address) return service
+    return { ...service, annotations: { ...service.annotations, [FLEET_ADDRESS_ANNOTATION]: formatIp(address) } }
+  }
+  return { problems, mutateService }
 }

@@ -15,7 +15,7 @@ const COMPLETION_EXECUTABLE = 'kubectl_complete-metallb'
  * Runs a command line and sets the exit status. `argv` has the format of `process.argv`. `daemons` are listed by
  * `metallb --help`; the caller starts them itself.
  */
-export async function runCli(argv: readonly string[], daemons: DaemonSummaries = {}): Promise<void> {
+export async function runCli(argv: readonly string[], daemons: DaemonSummaries = []): Promise<void> {
   snapshotProcessEnv()
   for (const stream of [process.stdout, process.stderr]) stream.on('error', handleOutputError)
   const [, script = '', ...args] = argv

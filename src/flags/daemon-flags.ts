@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Defines the flags and environment variables of the daemons: those of MetalLB 0.13 to 0.16, with the same meanings,
- * and those that metallb-ts adds.
+ * Defines the flags and environment variables of the controller and the speaker: those of MetalLB 0.13 to 0.16, with
+ * the same meanings, and those that metallb-ts adds.
  */
 
 import { LOG_LEVELS } from '../lib/log-levels.ts'
-import { defineBooleanFlag, defineDomainListFlag, defineDurationFlag, defineEnumFlag, defineEnumListFlag, defineFailbackFlag, defineIntegerFlag, defineListenAddressFlag, defineListenPortFlag, defineNameCidrPairListFlag, defineNameIpPairListFlag, defineOptionalAddressFlag, defineOptionalBooleanFlag, defineOptionalDurationFlag, defineOptionalListenPortFlag, defineOptionalPortFlag, defineRemoteEndpointFlag, defineStringFlag, defineStringListFlag } from './flag-types.ts'
+import { defineBooleanFlag, defineDurationFlag, defineEnumFlag, defineEnumListFlag, defineFailbackFlag, defineIntegerFlag, defineListenAddressFlag, defineListenPortFlag, defineOptionalBooleanFlag, defineOptionalDurationFlag, defineOptionalListenPortFlag, defineOptionalPortFlag, defineStringFlag, defineStringListFlag } from './flag-types.ts'
 import { LEADER_ELECTION_FLAGS } from './leader-election-flags.ts'
 import type { FlagValues } from './parse.ts'
 
@@ -283,62 +283,6 @@ export const SPEAKER_FLAGS = {
   }),
 }
 
-export const FLEET_FLAGS = {
-  ...COMMON_FLAGS,
-  cluster: defineStringFlag({
-    help: 'name of this cluster, as used by the other clusters and in GlobalServices',
-    defaultValue: '',
-    env: 'METALLB_CLUSTER',
-  }),
-  witness: defineRemoteEndpointFlag({
-    help: 'address outside all clusters, such as a router, that is probed to detect whether this cluster is isolated; the port defaults to 179',
-    port: 179,
-    env: 'METALLB_WITNESS',
-  }),
-  'pod-ip': defineOptionalAddressFlag({
-    help: 'IP address of this Pod; speakers request permits to announce strict GlobalServices on its UDP port 7948',
-    env: 'METALLB_POD_IP',
-  }),
-  'cluster-networks': defineNameCidrPairListFlag({
-    help: 'networks allowed for the Service addresses of other clusters, such as b=198.51.100.0/24; default: all except the networks of this cluster',
-    defaultValue: [],
-    env: 'METALLB_CLUSTER_NETWORKS',
-  }),
-  'cluster-node-networks': defineNameCidrPairListFlag({
-    help: 'node networks of other clusters, which health checks may also target, such as b=10.2.0.0/16',
-    defaultValue: [],
-    env: 'METALLB_CLUSTER_NODE_NETWORKS',
-  }),
-  'dns-zones': defineDomainListFlag({
-    help: 'comma-separated DNS zones that the PowerDNS Pods serve, such as lb.example.com; default: none',
-    defaultValue: [],
-  }),
-  'dns-name-servers': defineNameIpPairListFlag({
-    help: 'addresses of the DNS servers of all clusters, such as a=192.0.2.53,b=198.51.100.53',
-    defaultValue: [],
-  }),
-  'dns-resolver': defineRemoteEndpointFlag({
-    help: 'resolver used to check that the zones are delegated; the port defaults to 53; default: the system resolver',
-    port: 53,
-  }),
-  balancer: defineBooleanFlag({
-    help: 'configure the HAProxy Pods with the clusters to which they send clients',
-    defaultValue: false,
-  }),
-  'control-keys': defineStringFlag({
-    help: 'directory with the keys for the control ports of PowerDNS and HAProxy',
-    defaultValue: '/etc/metallb/control',
-  }),
-  'external-dns': defineBooleanFlag({
-    help: 'write a DNSEndpoint, which ExternalDNS reads, for each GlobalService with hostnames',
-    defaultValue: false,
-  }),
-  'external-dns-annotation-prefix': defineStringFlag({
-    help: 'value of the --annotation-prefix flag of ExternalDNS; before version 0.22, its default was external-dns.alpha.kubernetes.io/',
-    defaultValue: 'external-dns.kubernetes.io/',
-  }),
-}
-
 /**
  * MetalLB environment variables that have no effect in metallb-ts, each with the reason. A warning is logged for each
  * one that is set.
@@ -353,4 +297,3 @@ export const IGNORED_ENV_VARIABLES: Readonly<Record<string, string>> = {
 export type CommonFlags = FlagValues<typeof COMMON_FLAGS>
 export type ControllerFlags = FlagValues<typeof CONTROLLER_FLAGS>
 export type SpeakerFlags = FlagValues<typeof SPEAKER_FLAGS>
-export type FleetFlags = FlagValues<typeof FLEET_FLAGS>

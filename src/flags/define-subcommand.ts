@@ -6,13 +6,16 @@ import type { Flag } from './flag-types.ts'
 import { type FlagSet, type ParsedArguments, parseFlags } from './parse.ts'
 
 export type DaemonCommand = Readonly<{
+  name: string
   /** A one-line description for `--help`. */
   description: string
-  /** Runs the command. `name` is the command name as the user typed it, and `args` are the arguments after it. */
-  start(name: string, args: readonly string[]): Promise<void>
+  flags: FlagSet
+  /** Runs the command with the arguments after its name. */
+  start(args: readonly string[]): Promise<void>
 }>
 
 type CommandSpec<F extends FlagSet> = Readonly<{
+  name: string
   description: string
   flags: F
   run(parsed: ParsedArguments<F>): Promise<void>
@@ -29,10 +32,10 @@ const HELP_FLAGS: ReadonlySet<string> = new Set(['--help', '-help', '-h', '--h']
  * stderr and the exit status is set.
  */
 export function defineCommand<F extends FlagSet>(spec: CommandSpec<F>): DaemonCommand {
-  const { description, flags, run } = spec
-  const start = async (name: string, args: readonly string[]): Promise<void> => {
+  const { name, description, flags, run } = spec
+  const start = async (args: readonly string[]): Promise<void> => {
     if (args.some(isHelpFlag)) {
-      writeTerminalSafeOutput(formatHelp(name, spec))
+      writeTerminalSafeOutput(formatHelp(spec))
       return
     }
     try {
@@ -45,7 +48,7 @@ export function defineCommand<F extends FlagSet>(spec: CommandSpec<F>): DaemonCo
       process.exitCode = isFlagError ? EXIT_USAGE : EXIT_FAILURE
     }
   }
-  return { description, start }
+  return { name, description, flags, start }
 }
 
 /** Returns whether the argument is `--help`, `-h` or another spelling of them. */
@@ -54,7 +57,7 @@ function isHelpFlag(arg: string): boolean {
 }
 
 /** Formats the --help output of a subcommand. */
-export function formatHelp(name: string, { description, flags }: Omit<CommandSpec<FlagSet>, 'run'>): string {
+export function formatHelp({ name, description, flags }: Omit<CommandSpec<FlagSet>, 'run'>): string {
   const rows = Object.entries(flags).map(
     ([flag, definition]) => [formatFlagSyntax(flag, definition), describeFlag(definition)] as const,
   )

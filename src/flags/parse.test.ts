@@ -312,7 +312,7 @@ test('parseFlags lists the accepted formats when --bgp-listen is invalid', () =>
 })
 
 test('formatHelp shows defaults and environment variables, and marks flags that have no effect', () => {
-  const help = formatHelp('greet', { description: 'Greets.', flags: FLAGS })
+  const help = formatHelp({ name: 'greet', description: 'Greets.', flags: FLAGS })
   assert.match(help, /^Usage: metallb greet \[flags\]\n/)
   assert.match(help, /--count VALUE {2,}how many \(default 3, env COUNT\)\n/)
   assert.match(help, /--pause VALUE {2,}how long \(default 1\.5s, env PAUSE\)\n/)

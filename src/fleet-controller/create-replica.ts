@@ -10,8 +10,7 @@ import type { DaemonContext, Startable } from '../daemon/lifecycle.ts'
 import { buildPermitIssuerWatch } from '../daemon/permit-issuer-configmap.ts'
 import { getLeaderPodName } from '../daemon/self-pod.ts'
 import { StatusWriteQueue } from '../daemon/status-write-queue.ts'
-import type { FleetFlags } from '../flags/daemon-flags.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../fleet/kubeconfig-secret.ts'
+import type { FleetFlags } from '../features/fleet/flags.ts'
 import {
   BGP_ADVERTISEMENTS,
   BGP_SESSION_STATES,
@@ -30,6 +29,7 @@ import { runInBackground } from '../lib/background-task.ts'
 import { awaitWithTimeout, type Clock, getTimeSinceBootMs } from '../lib/clock.ts'
 import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import { asRecord } from '../lib/unstructured.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../model/fleet-objects.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
 import { buildFleetReport, createFleetAdminEndpoints } from './admin-endpoints.ts'

@@ -7,7 +7,7 @@ import { createDaemonKubeClient, type DaemonKubeClient } from '../daemon/kube-cl
 import { type DaemonContext, initializeDaemon, runUntilStopped, SHUTDOWN_TIMEOUT_MS } from '../daemon/lifecycle.ts'
 import { listFleetPermissions } from '../daemon/required-permissions.ts'
 import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
-import type { FleetFlags } from '../flags/daemon-flags.ts'
+import type { FleetFlags } from '../features/fleet/flags.ts'
 import { isValidClusterName } from '../fleet/global-service-status-codec.ts'
 import { runInBackground } from '../lib/background-task.ts'
 import { awaitWithTimeout } from '../lib/clock.ts'

@@ -4,14 +4,10 @@
 import { ConfigMapPublisher } from '../daemon/configmap-publisher.ts'
 import { Job } from '../daemon/job.ts'
 import type { KubeApiWithNamespace } from '../daemon/last-good-configmap.ts'
-import {
-  FLEET_REPORT_CONFIG_MAP,
-  FLEET_REPORT_HEARTBEAT_MS,
-  type FleetReportContent,
-  serializeFleetReport,
-} from '../fleet/fleet-report.ts'
+import { FLEET_REPORT_HEARTBEAT_MS, type FleetReportContent, serializeFleetReport } from '../fleet/fleet-report.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
+import { FLEET_REPORT_CONFIG_MAP } from '../model/fleet-objects.ts'
 
 /**
  * Interval at which the report is compared with the last one written. Polling keeps the report out of the reconcile

@@ -21,7 +21,6 @@ import { formatIp, parseIp } from '../net/ip.ts'
 import { ClusterName } from './global-service-status-codec.ts'
 import type { FleetDnsConfig, NameServer } from './name-servers.ts'
 
-export const FLEET_REPORT_CONFIG_MAP = 'metallb-fleet-report'
 /** Interval at which an unchanged report is written again, so that readers can recognize a stale one. */
 export const FLEET_REPORT_HEARTBEAT_MS = 60_000
 

@@ -3,11 +3,13 @@
  * Checks that docs/flags.md lists exactly the flags and environment variables that the code defines, with the same
  * defaults, and that the guides give the Helm value of each flag that they mention.
  */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import { CONTROL_PLANE_FLAGS } from '../../src/flags/control-plane-flags.ts'
-import { CONTROLLER_FLAGS, FLEET_FLAGS, IGNORED_ENV_VARIABLES, SPEAKER_FLAGS } from '../../src/flags/daemon-flags.ts'
+import { CONTROL_PLANE_FLAGS } from '../../src/features/control-plane/flags.ts'
+import { FLEET_FLAGS } from '../../src/features/fleet/flags.ts'
+import { CONTROLLER_FLAGS, IGNORED_ENV_VARIABLES, SPEAKER_FLAGS } from '../../src/flags/daemon-flags.ts'
 import type { Flag } from '../../src/flags/flag-types.ts'
 import { LAN_GOSSIP_CONFIG, WAN_GOSSIP_CONFIG } from '../../src/gossip/config.ts'
 import { asRecord } from '../../src/lib/unstructured.ts'

@@ -4,8 +4,7 @@
  * a new field cannot leak by default. A test fails if the spec of a CRD gets a field that is missing here.
  */
 
-import { CONTROL_PLANE_FLAGS } from '../../flags/control-plane-flags.ts'
-import { CONTROLLER_FLAGS, FLEET_FLAGS, SPEAKER_FLAGS } from '../../flags/daemon-flags.ts'
+import { CONTROLLER_FLAGS, SPEAKER_FLAGS } from '../../flags/daemon-flags.ts'
 import type { FlagSet } from '../../flags/parse.ts'
 import {
   CILIUM_CROSS_NAMESPACE_ANNOTATIONS,
@@ -13,6 +12,7 @@ import {
   KUBE_VIP_IGNORE_ANNOTATION,
 } from '../../model/compatibility.ts'
 import { FOREIGN_ADDRESS_ANNOTATIONS } from '../../model/foreign-address-annotations.ts'
+import { CLI_FEATURES } from '../features.ts'
 
 /** Returns the space-separated `names` as paths below `parent`. */
 function below(parent: string, names: string): readonly string[] {
@@ -159,9 +159,11 @@ export const ALLOWED_LABELS: ReadonlySet<string> = new Set([
   ),
 ])
 
-const DAEMON_FLAGS = [CONTROL_PLANE_FLAGS, CONTROLLER_FLAGS, SPEAKER_FLAGS, FLEET_FLAGS].flatMap((flags: FlagSet) =>
-  Object.entries(flags),
-)
+const DAEMON_FLAGS = [
+  CONTROLLER_FLAGS,
+  SPEAKER_FLAGS,
+  ...CLI_FEATURES.map(({ daemonFlags }) => daemonFlags ?? {}),
+].flatMap((flags: FlagSet) => Object.entries(flags))
 
 /** The daemons read every secret from a file or a Secret, so the values of their own flags and variables are safe. */
 export const ALLOWED_FLAGS: ReadonlyMap<string, Readonly<{ isBoolean: boolean }>> = new Map(DAEMON_FLAGS)

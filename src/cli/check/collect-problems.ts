@@ -24,12 +24,12 @@ import { validateReservationObject } from '../../model/reservation.ts'
 import { isHandledLoadBalancerClass, parseService, type Service } from '../../model/service.ts'
 import { getAnnotation } from '../../model/service-annotations.ts'
 import { addNamespaceDefaults } from '../api-server-defaults.ts'
-import { applyGlobalServiceAddress, parseGlobalServices } from '../global-service-manifests.ts'
+import { evaluateFeatureManifests } from '../feature-manifests.ts'
+import { CLI_FEATURES } from '../features.ts'
 import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../unrendered-templates.ts'
 import { checkAddressConflicts } from './address-conflicts.ts'
 import { checkDeprecations } from './deprecations.ts'
 import { checkEmbeddedAnnotations } from './embedded-annotations.ts'
-import { checkGlobalServices } from './global-services.ts'
 import { listMissingFacts, resolveIpFamilies } from './missing-facts.ts'
 import { checkAddressRequests } from './unsatisfiable-address-requests.ts'
 
@@ -39,7 +39,7 @@ const RULES: readonly LintRule[] = [
   lintNodeSelectors,
   lintAcknowledgedCodes,
   checkDeprecations,
-  checkGlobalServices,
+  ...CLI_FEATURES.flatMap(({ lintRule }) => lintRule ?? []),
   checkAddressRequests,
   checkAddressConflicts,
 ]
@@ -74,13 +74,13 @@ export function collectProblems(
   const unusable = new Set([...findUnusableKinds(files), ...(options.unreadKinds ?? [])])
   const draft = loadConfig(addNamespaceDefaults(objects), { namespace: options.namespace })
   const parsed = parseServices(objects, options)
-  const globalServices = parseGlobalServices(objects)
+  const features = evaluateFeatureManifests(objects)
   const isHandled = (service: Service) =>
     service.type === 'LoadBalancer' && isHandledLoadBalancerClass(options.classes, service)
   const others = parsed.services.filter((service) => !isHandled(service))
   const services = parsed.services
     .filter(isHandled)
-    .map((service) => applyGlobalServiceAddress(service, globalServices))
+    .map(features.mutateService)
     .toSorted((a, b) => Number(a.ingress.length === 0) - Number(b.ingress.length === 0) || (a.key < b.key ? -1 : 1))
   const networks = [...options.networks, ...findClusterNetworks(objects)]
   const taken = [...buildExcludedAddresses(draft.model).values()]
@@ -95,7 +95,7 @@ export function collectProblems(
   const reservations = objects.flatMap((one) =>
     one.kind === RESERVATION_KIND ? validateReservationObject(one, options.namespace) : [],
   )
-  const found = [...configProblems, ...reservations, ...parsed.problems, ...globalServices.problems, ...warnings]
+  const found = [...configProblems, ...reservations, ...parsed.problems, ...features.problems, ...warnings]
   const marked = markAcknowledged(found, subject, options.namespace)
   // Locate the problems one object at a time, because locating reparses the YAML document and only the last one is
   // cached.

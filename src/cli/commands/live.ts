@@ -1,55 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines `top`, `ui` and `failover-test`, which need running daemons. */
+/** Defines `ui` and `failover-test`, which need running daemons. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { MAX_TRAFFIC_INTERVAL_MS, MIN_TRAFFIC_INTERVAL_MS } from '../../server/live-protocol.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import type { FailoverTestOptions } from '../live/failover-test.ts'
 import type { ServeUiOptions } from '../live/serve-ui.ts'
-import type { TopOptions } from '../top/main.ts'
 import { createDryRunOption, DocumentedCommand, parseDurationArgument, runCommand } from './define-command.ts'
 import { createLocalDaemonOption, findLocalRunDirectory } from './local-daemon.ts'
-import { createStructuredOutputOption } from './output-option.ts'
 
 const MAX_PORT = 65_535
 
 export function defineLiveCommands(): DocumentedCommand[] {
-  return [defineTopCommand(), defineUiCommand(), defineFailoverTestCommand()]
-}
-
-function defineTopCommand(): DocumentedCommand {
-  const sortBy = new Option('--sort-by <field>', 'sort by name, or with the busiest Service first')
-    .choices(['name', 'bytes', 'packets', 'connections'] satisfies TopOptions['sortBy'][])
-    .default('name')
-  const interval = new Option('--interval <duration>', 'time between the two samples, from 1s to 30s')
-    .argParser(parseTrafficInterval)
-    .default(2000, '2s')
-  return new DocumentedCommand('top', {
-    summary: 'Show the current traffic of Services',
-    description:
-      'Show the bytes, packets and new connections per second of LoadBalancer Services, summed over all nodes. IN is ' +
-      'from the clients to the Service. -o wide adds the addresses and the node with the most bytes.\n\nEach speaker ' +
-      'samples its counters twice. This needs the Helm value speaker.trafficMetrics, the operator role and a running ' +
-      'controller. If the traffic of a node is unknown, a warning names it, and a Service without traffic on the other ' +
-      'nodes shows <unknown> instead of 0.',
-    exitStatus:
-      '0 if all nodes were measured, 1 if the named Service does not exist or has no address, 2 if the traffic of a ' +
-      'node is unknown or on any error.',
-    examples: [
-      { comment: 'Show the busiest Services of all namespaces first', args: 'top services -A --sort-by bytes' },
-      { comment: 'Measure one Service for ten seconds', args: 'top svc/web -n shop --interval 10s -o wide' },
-    ],
-    kindArguments: ['services'],
-  })
-    .argument('<kind>', "services; kubectl's short name svc and KIND/NAME are accepted")
-    .argument('[name]', 'name of one Service')
-    .addOption(createStructuredOutputOption('wide'))
-    .option('-A, --all-namespaces', 'show the Services of all namespaces')
-    .addOption(sortBy)
-    .addOption(interval)
-    .option('--no-headers', 'omit the header line of the table')
-    .action((...[, , options, command]: [string, string | undefined, TopOptions, Command]) =>
-      runCommand(command, async (context) => (await import('../top/main.ts')).runTop(context, command.args, options)),
-    )
+  return [defineUiCommand(), defineFailoverTestCommand()]
 }
 
 function defineUiCommand(): DocumentedCommand {
@@ -125,14 +86,6 @@ function defineFailoverTestCommand(): DocumentedCommand {
 function parseSnapshotPath(text: string): string {
   if (!/^(?:table|wide|name|json|yaml|jsonpath=.*)$/.test(text)) return text
   throw new InvalidArgumentError('Expected the name of an HTML file, such as cluster.html, or - for stdout.')
-}
-
-function parseTrafficInterval(text: string): number {
-  const intervalMs = parseDurationArgument(text)
-  if (intervalMs >= MIN_TRAFFIC_INTERVAL_MS && intervalMs <= MAX_TRAFFIC_INTERVAL_MS) return intervalMs
-  throw new InvalidArgumentError(
-    `Expected a duration from ${MIN_TRAFFIC_INTERVAL_MS / 1000}s to ${MAX_TRAFFIC_INTERVAL_MS / 1000}s.`,
-  )
 }
 
 function parsePort(text: string): number {

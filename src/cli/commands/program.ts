@@ -1,51 +1,55 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Assembles the CLI from its command definitions. Implementations are imported on demand, so that `--help` is fast. */
+
 import { type Command, Option } from 'commander'
 import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
+import { HELP_GROUP } from '../feature.ts'
+import { CLI_FEATURES } from '../features.ts'
 import { defineCheckCommand } from './check.ts'
-import { defineControlPlaneCommand } from './control-plane.ts'
 import { appendValue, createDurationOption, DocumentedCommand } from './define-command.ts'
 import { defineDiagnosticCommands } from './diagnostics.ts'
-import { defineFleetMembershipCommands } from './fleet-membership.ts'
-import { defineFleetTrafficCommands } from './fleet-traffic.ts'
 import { CommandHelpFormatter, getCommandPath } from './help.ts'
 import { defineCompletionCommand, defineHelpCommand } from './help-and-completion.ts'
-import { defineImportCommand } from './import.ts'
 import { defineLogsCommand, defineVersionCommand } from './installation.ts'
 import { defineLiveCommands } from './live.ts'
 import { defineMoveCommands } from './move.ts'
 import { defineNodeCommands } from './node.ts'
-import { defineNodeLocalCommands } from './node-local.ts'
+import { defineVtyshCommand } from './node-local.ts'
 import { defineOfflineCommands } from './offline.ts'
-import { defineRevertCommands } from './revert.ts'
 import { defineUninstallCommand } from './uninstall.ts'
 
 export const PLUGIN_NAME = 'kubectl metallb'
 
-/** The daemons that the binary contains, by name. They have their own flag parser (src/flags/). */
-export type DaemonSummaries = Readonly<Record<string, Readonly<{ description: string }>>>
+/** The daemons that the binary contains. They have their own flag parser (src/flags/). */
+export type DaemonSummaries = readonly Readonly<{ name: string; description: string }>[]
 
 /**
  * Creates the command tree. `name` is `metallb` or `kubectl metallb`. Parsing throws a CommanderError after it has
  * printed the help or a usage error, and never exits the process.
  */
-export function createProgram(name: string, daemons: DaemonSummaries = {}): Command {
+export function createProgram(name: string, daemons: DaemonSummaries = []): Command {
   const program = defineRootCommand(name)
   const add = (heading: string, commands: readonly Command[], hidden = false): void => {
     for (const command of commands) program.addCommand(command.helpGroup(heading), { hidden })
   }
   const isPlugin = name === PLUGIN_NAME
-  add('Troubleshooting:', [...defineDiagnosticCommands(), ...defineLiveCommands(), defineLogsCommand()])
-  add('Operations:', [
+  const { troubleshooting, operations, manifests, node } = HELP_GROUP
+  add(troubleshooting, [
+    ...defineDiagnosticCommands(),
+    ...defineFeatureCommands(troubleshooting),
+    ...defineLiveCommands(),
+    defineLogsCommand(),
+  ])
+  add(operations, [
     ...defineNodeCommands(),
     ...defineMoveCommands(),
-    ...defineRevertCommands(),
+    ...defineFeatureCommands(operations),
     defineUninstallCommand(),
   ])
-  add('Multiple clusters:', [defineFleetCommand()])
-  add('Virtual IP for the API server:', [defineControlPlaneCommand()])
-  add('Manifests:', [defineCheckCommand({ isPlugin }), ...defineOfflineCommands(), defineImportCommand()])
-  add('On a node:', defineNodeLocalCommands(), isPlugin)
+  for (const { helpGroup, defineCommands } of CLI_FEATURES)
+    if (!Object.values(HELP_GROUP).includes(helpGroup)) add(helpGroup, defineCommands())
+  add(manifests, [defineCheckCommand({ isPlugin }), ...defineOfflineCommands(), ...defineFeatureCommands(manifests)])
+  add(node, [defineVtyshCommand(), ...defineFeatureCommands(node)], isPlugin)
   add('Daemons:', defineDaemonEntries(daemons))
   add('Other commands:', [
     ...(isPlugin ? [] : [defineCompletionCommand()]),
@@ -87,14 +91,8 @@ function defineRootCommand(name: string): Command {
     .addOption(metallbNamespace.env('METALLB_NAMESPACE'))
 }
 
-function defineFleetCommand(): Command {
-  const fleet = new DocumentedCommand('fleet', {
-    summary: 'Manage several clusters that serve the same GlobalServices',
-    description: 'Manage several clusters that serve the same GlobalServices.',
-    examples: [{ comment: 'Show which clusters serve each GlobalService', args: 'fleet status' }],
-  })
-  for (const command of [...defineFleetMembershipCommands(), ...defineFleetTrafficCommands()]) fleet.addCommand(command)
-  return fleet
+function defineFeatureCommands(heading: string): Command[] {
+  return CLI_FEATURES.flatMap(({ helpGroup, defineCommands }) => (helpGroup === heading ? defineCommands() : []))
 }
 
 /**
@@ -102,7 +100,7 @@ function defineFleetCommand(): Command {
  * run only if a flag precedes the name.
  */
 function defineDaemonEntries(daemons: DaemonSummaries): Command[] {
-  return Object.entries(daemons).map(([name, { description }]) => {
+  return daemons.map(({ name, description }) => {
     const entry = new DocumentedCommand(name, { summary: description, description, examples: [], globalFlags: [] })
     return entry
       .allowUnknownOption()

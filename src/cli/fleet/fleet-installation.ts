@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads how the fleet controller of a cluster is installed, and which other clusters it has credentials for. */
 import { isValidClusterName } from '../../fleet/global-service-status-codec.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../fleet/kubeconfig-secret.ts'
 import { DEPLOYMENTS, SECRETS } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../model/fleet-objects.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { FleetMember } from './fleet-members.ts'

@@ -3,10 +3,11 @@
  * Implements `fleet join`, which gives clusters the credentials to read each other. All reads precede the first write.
  * Running it again completes an interrupted run and renews the credentials.
  */
-import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../../fleet/kubeconfig-secret.ts'
+
 import { SECRETS } from '../../kube/api-resources.ts'
 import { createObject, getObject, patchObject } from '../../kube/objects.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../../model/fleet-objects.ts'
 import type { CommandContext } from '../command-context.ts'
 import type { DryRunMode } from '../commands/define-command.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'

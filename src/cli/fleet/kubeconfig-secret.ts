@@ -3,14 +3,15 @@
  * Builds the Secrets with which other clusters access a cluster. An administrator applies them to those clusters, so
  * every value that comes from the cluster is validated.
  */
+
+import { SECRETS } from '../../kube/api-resources.ts'
+import { getObject } from '../../kube/objects.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
 import {
   KUBECONFIG_SECRET_CLUSTER_LABEL,
   KUBECONFIG_SECRET_LEASES_LABEL,
   NAME_SERVER_ANNOTATION,
-} from '../../fleet/kubeconfig-secret.ts'
-import { SECRETS } from '../../kube/api-resources.ts'
-import { getObject } from '../../kube/objects.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+} from '../../model/fleet-objects.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import { parseIp } from '../../net/ip.ts'
 import type { Cluster } from '../cluster/cluster.ts'

@@ -1,17 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the report of a cluster's leading fleet controller, and decides whether it is current. */
-import {
-  FLEET_REPORT_CONFIG_MAP,
-  FLEET_REPORT_HEARTBEAT_MS,
-  type FleetReport,
-  parseFleetReport,
-} from '../../fleet/fleet-report.ts'
+
+import { FLEET_REPORT_HEARTBEAT_MS, type FleetReport, parseFleetReport } from '../../fleet/fleet-report.ts'
 import type { FleetStatusResponse } from '../../fleet/status-response.ts'
 import { CONFIG_MAPS } from '../../kube/api-resources.ts'
 import { getObject } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
+import { FLEET_REPORT_CONFIG_MAP } from '../../model/fleet-objects.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeMissingLeader, FLEET_CONTROLLER_LEASE, getClusterTimeMs, readLeader } from '../cluster/installation.ts'
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { defineRevertCommands } from '../commands/revert.ts'
+import { REVERT_CLI } from '../../features/revert/cli.ts'
 import { buildHelmConnectionFlags, HelmRelease, validateHelmUpgrade } from './helm.ts'
 
 const UPGRADE = { release: 'lb', chart: 'chart', flags: ['--values=old'] }
@@ -34,7 +34,7 @@ test('validateHelmUpgrade accepts a dash that does not name a file', () => {
 
 for (const args of [['--timeout'], ['--timeout', 'soon']]) {
   test(`revert-to-metallb rejects the arguments ${args.join(' ')}`, () => {
-    const command = defineRevertCommands()[0]
+    const command = REVERT_CLI.defineCommands()[0]
       ?.exitOverride()
       .configureOutput({ writeErr: () => {} })
     assert.throws(() => command?.parse(args, { from: 'user' }), /--timeout <duration>/)

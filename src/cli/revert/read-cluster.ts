@@ -25,7 +25,7 @@ import type { Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { asRecord, getNestedString } from '../../lib/unstructured.ts'
 import { parseKubeObject } from '../../manifests/type-meta.ts'
-import { describeChartVip } from '../cluster/control-plane-daemon-set.ts'
+import { describeChartVip } from '../cluster/chart-vip.ts'
 import { findContainer, type RevertTarget } from './target.ts'
 import { isOwnedBy, type Observation, type PodSummary, summarizePod } from './verification.ts'
 

@@ -10,7 +10,6 @@ import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
 import { type CompatibilityOptions, parseService, type Service } from '../../model/service.ts'
 import { addNamespaceDefaults } from '../api-server-defaults.ts'
-import { applyGlobalServiceAddress, type ParsedGlobalServices } from '../global-service-manifests.ts'
 
 /**
  * An object in the simulated cluster and the manifests it came from. `service` is the parsed Service, or null for other
@@ -106,18 +105,13 @@ export function listConfigErrors({ documentProblems }: SimulatedCluster): readon
   })
 }
 
-/** Returns the simulated cluster with the address annotations that the fleet controller would write to the Services. */
-export function applyGlobalServiceAddresses(
-  cluster: SimulatedCluster,
-  globalServices: ParsedGlobalServices,
-): SimulatedCluster {
+/** Returns the simulated cluster with `mutate` applied to each Service. */
+export function mutateServices(cluster: SimulatedCluster, mutate: (service: Service) => Service): SimulatedCluster {
   const objects = [...cluster.objects].map(([key, stored]): [string, SimulatedObject] => {
-    return [
-      key,
-      stored.service ? { ...stored, service: applyGlobalServiceAddress(stored.service, globalServices) } : stored,
-    ]
+    const service = stored.service && mutate(stored.service)
+    return [key, service === stored.service ? stored : { ...stored, service }]
   })
-  return globalServices.valid.size === 0 ? cluster : { ...cluster, objects: new Map(objects) }
+  return { ...cluster, objects: new Map(objects) }
 }
 
 /**

@@ -21,7 +21,7 @@ import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import { listNamespacesWithUnknownLabels, NAMESPACE_DEPENDENT_ERROR_CODES } from '../api-server-defaults.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
-import { parseGlobalServices } from '../global-service-manifests.ts'
+import { evaluateFeatureManifests } from '../feature-manifests.ts'
 import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../unrendered-templates.ts'
 import { AllocationSimulator, type SimulatedService, type SimulatedServicesByKey } from './allocation.ts'
 import { AnnouncementSimulator } from './announcements.ts'
@@ -29,7 +29,6 @@ import type { ObjectDeletion, SimulateArguments } from './arguments.ts'
 import { type Assumption, listAssumptions } from './assumptions.ts'
 import {
   addProblemSourcePosition,
-  applyGlobalServiceAddresses,
   applyManifests,
   EMPTY_CLUSTER,
   listClusterObjects,
@@ -37,6 +36,7 @@ import {
   listGivenObjects,
   listInvalidObjects,
   listNodeNames,
+  mutateServices,
   removeObjects,
   type SimulatedCluster,
 } from './cluster.ts'
@@ -91,7 +91,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   let cluster = EMPTY_CLUSTER
   let activeConfig: ConfigWithLastGoodFallback = EMPTY_MERGED_CONFIG
   let configErrors: readonly Problem[] = []
-  let globalServices = parseGlobalServices([])
+  let featureProblems: readonly Problem[] = []
   for (const { objects, deletions } of steps) {
     cluster = applyDeletions(applyManifests(cluster, objects, settings), deletions)
     for (const node of listNodeNames(cluster)) nodes.add(node)
@@ -100,10 +100,11 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     activeConfig = mergeWithLastGoodConfig(configInput, activeConfig.lastGood, settings)
     const { model } = activeConfig
     const blockingError = formatStaleConfigCause('pools', [...configErrors, ...activeConfig.problems])
-    globalServices = parseGlobalServices(listClusterObjects(cluster))
-    const withFleet = applyGlobalServiceAddresses(cluster, globalServices)
+    const features = evaluateFeatureManifests(listClusterObjects(cluster))
+    featureProblems = features.problems
+    const mutated = mutateServices(cluster, features.mutateService)
     snapshots.push(
-      buildSnapshot(withFleet, { model, assignment: allocator.step(withFleet, { model, blockingError }), settings }),
+      buildSnapshot(mutated, { model, assignment: allocator.step(mutated, { model, blockingError }), settings }),
     )
   }
   validateNodeNames(settings, nodes)
@@ -119,7 +120,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   })
   const problems = collectProblems(cluster, [
     ...modelProblems,
-    ...globalServices.problems,
+    ...featureProblems,
     ...allocator.getReservationProblems(),
   ])
   return {

@@ -3,13 +3,16 @@
 import { CONTROLLER_REPORT_CONFIG_MAP } from '../../cluster-state/controller-report.ts'
 import { LAST_GOOD_CONFIG_MAP } from '../../daemon/last-good-configmap.ts'
 import { PERMIT_ISSUER_CONFIG_MAP } from '../../daemon/permit-issuer-configmap.ts'
-import { FLEET_REPORT_CONFIG_MAP } from '../../fleet/fleet-report.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../fleet/kubeconfig-secret.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
 import { type ApiResource, defineResource } from '../../kube/api-resources.ts'
 import { discoverGroups, discoverResources, listObjects } from '../../kube/objects.ts'
 import type { AnyObject } from '../../lib/kube-json.ts'
 import { BGP_PASSWORDS_SECRET_NAME } from '../../model/bgp-passwords-secret.ts'
+import {
+  FLEET_REPORT_CONFIG_MAP,
+  KUBECONFIG_SECRET_CLUSTER_LABEL,
+  KUBECONFIG_SECRET_LEASES_LABEL,
+} from '../../model/fleet-objects.ts'
 import { APPROVED_ADDRESSES_CONFIG_MAP } from '../../model/other-class-address-allowlist.ts'
 import { hasOurLabels } from '../cluster/discovery.ts'
 import { CONTROLLER_LEASE, FLEET_CONTROLLER_LEASE } from '../cluster/installation.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { FleetFlags } from '../../flags/daemon-flags.ts'
+import type { FleetFlags } from '../../features/fleet/flags.ts'
 import type { GlobalServiceEvaluation } from '../../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem } from '../../fleet/global-service-problems.ts'
 import { type FleetDnsConfig, mergeFlagAndRemoteNameServers } from '../../fleet/name-servers.ts'

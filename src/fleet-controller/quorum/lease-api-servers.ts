@@ -4,7 +4,6 @@
  * their kubeconfigs.
  */
 import { isValidClusterName } from '../../fleet/global-service-status-codec.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../fleet/kubeconfig-secret.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { createKubeClient } from '../../kube/client.ts'
 import { parseKubeconfig } from '../../kube/kubeconfig.ts'
@@ -13,6 +12,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../model/fleet-objects.ts'
 
 /** Maximum size of a response in bytes. A Lease has a few hundred. */
 const MAX_RESPONSE_BYTES = 2 ** 16

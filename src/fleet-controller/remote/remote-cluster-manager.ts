@@ -6,13 +6,13 @@
  */
 
 import { isValidClusterName } from '../../fleet/global-service-status-codec.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL, NAME_SERVER_ANNOTATION } from '../../fleet/kubeconfig-secret.ts'
 import type { MemberProblem } from '../../fleet/member-problems.ts'
 import { parseKubeconfig } from '../../kube/kubeconfig.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL, NAME_SERVER_ANNOTATION } from '../../model/fleet-objects.ts'
 import { RemoteCluster, type RemoteClusterOptions } from './remote-cluster.ts'
 
 const KUBECONFIG_KEY = 'kubeconfig'

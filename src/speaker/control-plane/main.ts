@@ -7,7 +7,7 @@
 import { hostname } from 'node:os'
 import { type DaemonContext, initializeDaemon, runUntilStopped } from '../../daemon/lifecycle.ts'
 import type { ControlPlaneProblem, ControlPlaneStatus } from '../../diagnostics/control-plane-status.ts'
-import type { ControlPlaneFlags } from '../../flags/control-plane-flags.ts'
+import type { ControlPlaneFlags } from '../../features/control-plane/flags.ts'
 import { COMMON_FLAGS } from '../../flags/daemon-flags.ts'
 import { parseFlags } from '../../flags/parse.ts'
 import { sleep } from '../../lib/clock.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Acquires what the control-plane speaker needs from its node: the key, a network for the VIP, and its ports. */
 import type { ControlPlaneProblem } from '../../diagnostics/control-plane-status.ts'
-import type { ControlPlaneFlags } from '../../flags/control-plane-flags.ts'
+import type { ControlPlaneFlags } from '../../features/control-plane/flags.ts'
 import { LAN_GOSSIP_CONFIG } from '../../gossip/config.ts'
 import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import { OperationalError } from '../../lib/errors.ts'

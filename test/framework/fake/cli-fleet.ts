@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds GlobalServices and reports for the tests of the CLI's `fleet` commands. */
+
 import { FLEET_CONTROLLER_LEASE } from '../../../src/cli/cluster/installation.ts'
-import {
-  FLEET_REPORT_CONFIG_MAP,
-  type FleetReportContent,
-  serializeFleetReport,
-} from '../../../src/fleet/fleet-report.ts'
+import { type FleetReportContent, serializeFleetReport } from '../../../src/fleet/fleet-report.ts'
 import type { FleetClusterSummary } from '../../../src/fleet/status-response.ts'
 import { CONFIG_MAPS } from '../../../src/kube/api-resources.ts'
 import {
@@ -13,6 +10,7 @@ import {
   SWITCH_ORDER_ANNOTATION,
   SWITCHED_TO_ANNOTATION,
 } from '../../../src/model/fleet-annotations.ts'
+import { FLEET_REPORT_CONFIG_MAP } from '../../../src/model/fleet-objects.ts'
 import type { FakeCluster } from './cli-context.ts'
 
 /** Set-title and clear-screen sequences, a carriage return, a backspace and a right-to-left override. */

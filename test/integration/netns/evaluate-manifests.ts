@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Evaluates manifests without a network, by combining the pure configuration, allocation and announcement logic. */
 
-import { applyGlobalServiceAddress, parseGlobalServices } from '../../../src/cli/global-service-manifests.ts'
+import { evaluateGlobalServices } from '../../../src/cli/global-service-manifests.ts'
 import { AllocationTable } from '../../../src/ipam/allocation-table.ts'
 import { convergeService } from '../../../src/ipam/converge-service.ts'
 import type { Problem } from '../../../src/lib/config-problem.ts'
@@ -40,11 +40,11 @@ export function evaluateManifests(...files: readonly string[]): ManifestEvaluati
   })
   const objects = read.flatMap(({ entries }) => entries.flatMap(({ object }) => object ?? []))
   const { model, problems } = loadTestConfig(...objects)
-  const globalServices = parseGlobalServices(objects)
+  const globalServices = evaluateGlobalServices(objects)
   const all = [...read.flatMap((file) => file.problems), ...problems, ...globalServices.problems]
   const services = objects
     .filter(({ kind }) => kind === 'Service')
-    .map((object) => applyGlobalServiceAddress(toService(object), globalServices))
+    .map((object) => globalServices.mutateService(toService(object)))
   if (!model) return { problems: all, model, addresses: {}, announcements: {}, routes: [] }
   const results = allocateAddresses(model, services)
   const addresses = Object.fromEntries(results.map(({ service, text }) => [service.key, text]))

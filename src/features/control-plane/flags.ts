@@ -1,19 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the flags of the control-plane speaker, which provides a virtual IP (VIP) for the Kubernetes API server. */
-import {
-  CONTROL_PLANE_KEY_DIRECTORY,
-  CONTROL_PLANE_PORTS,
-  CONTROL_PLANE_STATE_DIRECTORY,
-} from '../model/control-plane.ts'
-import { COMMON_FLAGS, SPEAKER_FLAGS } from './daemon-flags.ts'
+
+import { COMMON_FLAGS, SPEAKER_FLAGS } from '../../flags/daemon-flags.ts'
 import {
   defineBooleanFlag,
   defineIntegerFlag,
   defineListenPortFlag,
   defineStringFlag,
   defineStringListFlag,
-} from './flag-types.ts'
-import type { FlagValues } from './parse.ts'
+} from '../../flags/flag-types.ts'
+import type { FlagValues } from '../../flags/parse.ts'
+import {
+  CONTROL_PLANE_KEY_DIRECTORY,
+  CONTROL_PLANE_PORTS,
+  CONTROL_PLANE_STATE_DIRECTORY,
+} from '../../model/control-plane.ts'
 
 export const CONTROL_PLANE_FLAGS = {
   address: defineStringFlag({ help: 'the VIP: an unused IP address in the network of the nodes', defaultValue: '' }),

@@ -1,11 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the `fleet` commands that add and remove clusters, and compare their pools. */
 import type { Command } from 'commander'
-import { OUTPUT_FORMATS } from '../check/report.ts'
-import type { FleetCheckOptions } from '../fleet/check-pool-overlaps.ts'
-import type { FleetJoinOptions } from '../fleet/join.ts'
-import type { FleetLeaveOptions } from '../fleet/leave.ts'
-import type { FleetSecretOptions } from '../fleet/secret.ts'
+import { OUTPUT_FORMATS } from '../../cli/check/report.ts'
 import {
   createDryRunOption,
   createDurationOption,
@@ -13,8 +9,12 @@ import {
   DocumentedCommand,
   getOfflineNamespace,
   runCommand,
-} from './define-command.ts'
-import { appendNames, appendServer, parseClusterName } from './fleet-arguments.ts'
+} from '../../cli/commands/define-command.ts'
+import type { FleetCheckOptions } from '../../cli/fleet/check-pool-overlaps.ts'
+import type { FleetJoinOptions } from '../../cli/fleet/join.ts'
+import type { FleetLeaveOptions } from '../../cli/fleet/leave.ts'
+import type { FleetSecretOptions } from '../../cli/fleet/secret.ts'
+import { appendNames, appendServer, parseClusterName } from './cli-arguments.ts'
 
 export function defineFleetMembershipCommands(): DocumentedCommand[] {
   return [defineJoinCommand(), defineLeaveCommand(), defineSecretCommand(), defineCheckCommand()]
@@ -47,7 +47,9 @@ function defineJoinCommand(): DocumentedCommand {
     .addOption(createDurationOption('--timeout <duration>', 'how long to wait for the clusters', '2m'))
     .addOption(createDryRunOption('only list the Secrets that would be written'))
     .action((name: string, options: FleetJoinOptions, command: Command) =>
-      runCommand(command, async (context) => (await import('../fleet/join.ts')).runFleetJoin(context, name, options)),
+      runCommand(command, async (context) =>
+        (await import('../../cli/fleet/join.ts')).runFleetJoin(context, name, options),
+      ),
     )
 }
 
@@ -68,7 +70,9 @@ function defineLeaveCommand(): DocumentedCommand {
     .option('--force', 'do not contact the leaving cluster, and skip clusters that --with does not name')
     .addOption(createDryRunOption('only list the Secrets that would be deleted'))
     .action((name: string, options: FleetLeaveOptions, command: Command) =>
-      runCommand(command, async (context) => (await import('../fleet/leave.ts')).runFleetLeave(context, name, options)),
+      runCommand(command, async (context) =>
+        (await import('../../cli/fleet/leave.ts')).runFleetLeave(context, name, options),
+      ),
     )
 }
 
@@ -90,7 +94,7 @@ function defineSecretCommand(): DocumentedCommand {
     .addOption(createOutputOption(['yaml', 'json']))
     .action((name: string, options: FleetSecretOptions, command: Command) =>
       runCommand(command, async (context) =>
-        (await import('../fleet/secret.ts')).runFleetSecret(context, name, options),
+        (await import('../../cli/fleet/secret.ts')).runFleetSecret(context, name, options),
       ),
     )
 }
@@ -114,7 +118,7 @@ function defineCheckCommand(): DocumentedCommand {
     .addOption(createOutputOption(OUTPUT_FORMATS))
     .action((paths: string[], options: FleetCheckOptions, command: Command) =>
       runCommand(command, async (context) => {
-        const { runFleetCheck } = await import('../fleet/check-pool-overlaps.ts')
+        const { runFleetCheck } = await import('../../cli/fleet/check-pool-overlaps.ts')
         return await runFleetCheck(context, paths, { ...options, namespace: getOfflineNamespace(command) })
       }),
     )

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the `control-plane` commands, which set up and inspect the API server's virtual IP without a kubeconfig. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander'
+import { type CommandHelp, DocumentedCommand, runCommand } from '../../cli/commands/define-command.ts'
+import { createStructuredOutputOption } from '../../cli/commands/output-option.ts'
+import type { ManifestOptions } from '../../cli/control-plane/manifest.ts'
+import type { ControlPlaneStatusOptions } from '../../cli/control-plane/status.ts'
+import type { CliFeature } from '../../cli/feature.ts'
 import { splitCommaList } from '../../flags/flag-types.ts'
 import { VERSION } from '../../lib/version.ts'
 import { CONTROL_PLANE_KEY_DIRECTORY, CONTROL_PLANE_PORTS } from '../../model/control-plane.ts'
-import type { ManifestOptions } from '../control-plane/manifest.ts'
-import type { ControlPlaneStatusOptions } from '../control-plane/status.ts'
-import { type CommandHelp, DocumentedCommand, runCommand } from './define-command.ts'
-import { createStructuredOutputOption } from './output-option.ts'
+import { CONTROL_PLANE_FLAGS } from './flags.ts'
 
 /** tools/bundle.ts defines it in a build. */
 declare const RELEASE_REGISTRY: string | undefined
@@ -35,7 +38,13 @@ const MANIFEST_HELP: CommandHelp = {
   globalFlags: [],
 }
 
-export function defineControlPlaneCommand(): Command {
+export const CONTROL_PLANE_CLI: CliFeature = {
+  helpGroup: 'Virtual IP for the API server:',
+  defineCommands: () => [defineControlPlaneCommand()],
+  daemonFlags: CONTROL_PLANE_FLAGS,
+}
+
+function defineControlPlaneCommand(): Command {
   return new DocumentedCommand('control-plane', {
     summary: 'Set up and inspect a virtual IP for the API server',
     description: 'Set up and inspect a virtual IP (VIP) for the Kubernetes API server. No kubeconfig is needed. Alpha.',
@@ -60,7 +69,7 @@ function defineKeyCommand(): Command {
   })
     .option('--key-dir <directory>', 'directory of the file secretkey', CONTROL_PLANE_KEY_DIRECTORY)
     .action(({ keyDir }: { keyDir: string }, command: Command) =>
-      runCommand(command, async ({ io }) => (await import('../control-plane/key.ts')).runKey(io, keyDir)),
+      runCommand(command, async ({ io }) => (await import('../../cli/control-plane/key.ts')).runKey(io, keyDir)),
     )
 }
 
@@ -89,7 +98,9 @@ function defineManifestCommand(): Command {
       new Option('--log-level <level>', 'log level').choices(['debug', 'info', 'warn', 'error']).default('info'),
     )
     .action((options: ManifestOptions, command: Command) =>
-      runCommand(command, async ({ io }) => (await import('../control-plane/manifest.ts')).runManifest(io, options)),
+      runCommand(command, async ({ io }) =>
+        (await import('../../cli/control-plane/manifest.ts')).runManifest(io, options),
+      ),
     )
 }
 
@@ -113,7 +124,7 @@ function defineStatusCommand(): Command {
     .addOption(createStructuredOutputOption())
     .action((options: ControlPlaneStatusOptions, command: Command) =>
       runCommand(command, async ({ io }) =>
-        (await import('../control-plane/status.ts')).runControlPlaneStatus(io, options),
+        (await import('../../cli/control-plane/status.ts')).runControlPlaneStatus(io, options),
       ),
     )
 }

@@ -1,10 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines `import`, which translates the configuration of another load balancer. */
-import type { ImportOptions } from '../import/main.ts'
-import { createOutputOption, DocumentedCommand, getOfflineNamespace, runCommand } from './define-command.ts'
 
-/** Defines `import`. */
-export function defineImportCommand(): DocumentedCommand {
+import {
+  createOutputOption,
+  DocumentedCommand,
+  getOfflineNamespace,
+  runCommand,
+} from '../../cli/commands/define-command.ts'
+import { type CliFeature, HELP_GROUP } from '../../cli/feature.ts'
+import type { ImportOptions } from '../../cli/import/main.ts'
+
+export const IMPORT_CLI: CliFeature = { helpGroup: HELP_GROUP.manifests, defineCommands: () => [defineImportCommand()] }
+
+function defineImportCommand(): DocumentedCommand {
   return new DocumentedCommand('import', {
     summary: 'Translate the configuration of Cilium, kube-vip or k3s ServiceLB (alpha)',
     description: `Read the pools, announcement policies, BGP settings and Services of Cilium, kube-vip or k3s ServiceLB, and print the equivalent pools, advertisements and BGP peers. Without a path, read the current cluster. This changes nothing and reads no Secrets, but needs permission to list Services, EndpointSlices, Nodes, Namespaces, DaemonSets, Deployments, ConfigMaps, the resources of cilium.io, metallb.io and ipam.metallb.io, and the Pods in kube-system.
@@ -24,7 +32,7 @@ The manifests go to stdout. stderr lists the Helm values to set, the settings th
     .addOption(createOutputOption(['yaml', 'json']))
     .action((paths: string[], { output }: Pick<ImportOptions, 'output'>, command: DocumentedCommand) =>
       runCommand(command, async (context) => {
-        const { runImportCommand } = await import('../import/main.ts')
+        const { runImportCommand } = await import('../../cli/import/main.ts')
         return await runImportCommand(context, paths, { output, namespace: getOfflineNamespace(command) })
       }),
     )

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines `revert-to-metallb`. */
-import type { ConnectionOptions } from '../cluster/cluster.ts'
+
+import type { ConnectionOptions } from '../../cli/cluster/cluster.ts'
 import {
   type CommandHelp,
   createDryRunOption,
@@ -8,7 +9,8 @@ import {
   DocumentedCommand,
   type DryRunMode,
   runCommand,
-} from './define-command.ts'
+} from '../../cli/commands/define-command.ts'
+import { type CliFeature, HELP_GROUP } from '../../cli/feature.ts'
 
 type RevertFlags = Readonly<{
   values?: readonly string[]
@@ -51,7 +53,12 @@ const HELP: CommandHelp = {
 
 const collect = (value: string, values: readonly string[] = []): string[] => [...values, value]
 
-export function defineRevertCommands(): DocumentedCommand[] {
+export const REVERT_CLI: CliFeature = {
+  helpGroup: HELP_GROUP.operations,
+  defineCommands: () => [defineRevertCommand()],
+}
+
+function defineRevertCommand(): DocumentedCommand {
   const command = new DocumentedCommand('revert-to-metallb', HELP)
     .argument('[release]', 'name of the Helm release')
     .argument('[chart]', "MetalLB's chart, as for helm upgrade")
@@ -65,7 +72,7 @@ export function defineRevertCommands(): DocumentedCommand[] {
     .addOption(createDryRunOption('only print the checks and the plan'))
     .option('-y, --yes', 'accept what stops working or cannot be verified')
     .action(() => runRevertCommand(command))
-  return [command]
+  return command
 }
 
 function runRevertCommand(command: DocumentedCommand): Promise<void> {
@@ -78,7 +85,7 @@ function runRevertCommand(command: DocumentedCommand): Promise<void> {
   ]
   const usesHelm = command.args.length > 0 || helmFlags.length > 0
   return runCommand(command, async (context) =>
-    (await import('../revert/main.ts')).runRevert(context, {
+    (await import('../../cli/revert/main.ts')).runRevert(context, {
       connection: command.optsWithGlobals<ConnectionOptions>(),
       upgrade: usesHelm ? { release, chart, flags: helmFlags } : null,
       checkManifests,

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the `fleet` commands that show and move the traffic of GlobalServices. */
 import type { Command } from 'commander'
-import type { FleetDrainOptions } from '../fleet/drain.ts'
-import type { FleetFailoverTestOptions } from '../fleet/failover.ts'
-import type { FleetSwitchOptions } from '../fleet/switch.ts'
-import type { DiagnosticOptions } from '../print-diagnostics.ts'
 import {
   type CommandHelp,
   createDryRunOption,
   createDurationOption,
   DocumentedCommand,
   runCommand,
-} from './define-command.ts'
-import { appendClusterNames, appendNames, parseClusterName } from './fleet-arguments.ts'
-import { createLocalDaemonOption, findLocalRunDirectory } from './local-daemon.ts'
-import { createStructuredOutputOption } from './output-option.ts'
+} from '../../cli/commands/define-command.ts'
+import { createLocalDaemonOption, findLocalRunDirectory } from '../../cli/commands/local-daemon.ts'
+import { createStructuredOutputOption } from '../../cli/commands/output-option.ts'
+import type { FleetDrainOptions } from '../../cli/fleet/drain.ts'
+import type { FleetFailoverTestOptions } from '../../cli/fleet/failover.ts'
+import type { FleetSwitchOptions } from '../../cli/fleet/switch.ts'
+import type { DiagnosticOptions } from '../../cli/print-diagnostics.ts'
+import { appendClusterNames, appendNames, parseClusterName } from './cli-arguments.ts'
 
 export function defineFleetTrafficCommands(): DocumentedCommand[] {
   return [
@@ -44,7 +44,7 @@ function defineStatusCommand(): DocumentedCommand {
     .addOption(createLocalDaemonOption())
     .action(({ output }: DiagnosticOptions, command: Command) =>
       runCommand(command, async (context) =>
-        (await import('../fleet/status.ts')).runFleetStatus(context, {
+        (await import('../../cli/fleet/status.ts')).runFleetStatus(context, {
           output,
           runDir: findLocalRunDirectory(command, 'fleet'),
         }),
@@ -65,7 +65,7 @@ function defineDnsCommand(): DocumentedCommand {
     .addOption(createLocalDaemonOption())
     .action(({ output }: DiagnosticOptions, command: Command) =>
       runCommand(command, async (context) =>
-        (await import('../fleet/print-dns-delegation.ts')).runFleetDns(context, {
+        (await import('../../cli/fleet/print-dns-delegation.ts')).runFleetDns(context, {
           output,
           runDir: findLocalRunDirectory(command, 'fleet'),
         }),
@@ -94,7 +94,9 @@ function defineDrainCommand(): DocumentedCommand {
     )
     .addOption(createDryRunOption('only list what the cluster serves'))
     .action((name: string, options: FleetDrainOptions, command: Command) =>
-      runCommand(command, async (context) => (await import('../fleet/drain.ts')).runFleetDrain(context, name, options)),
+      runCommand(command, async (context) =>
+        (await import('../../cli/fleet/drain.ts')).runFleetDrain(context, name, options),
+      ),
     )
 }
 
@@ -110,7 +112,7 @@ function defineUndrainCommand(): DocumentedCommand {
     .addOption(createDryRunOption('change nothing'))
     .action((name: string, options: FleetDrainOptions, command: Command) =>
       runCommand(command, async (context) =>
-        (await import('../fleet/drain.ts')).runFleetUndrain(context, name, options),
+        (await import('../../cli/fleet/drain.ts')).runFleetUndrain(context, name, options),
       ),
     )
 }
@@ -145,7 +147,7 @@ function defineSwitchCommand(): DocumentedCommand {
     .addOption(createDryRunOption('only print the plan'))
     .action((names: string[], _options: FleetSwitchOptions, command: Command) =>
       runCommand(command, async (context) =>
-        (await import('../fleet/switch.ts')).runFleetSwitch(context, names, command.optsWithGlobals()),
+        (await import('../../cli/fleet/switch.ts')).runFleetSwitch(context, names, command.optsWithGlobals()),
       ),
     )
 }
@@ -178,7 +180,7 @@ function defineFailoverTestCommand(): DocumentedCommand {
     .addOption(createDryRunOption('only list what would be scaled'))
     .action((name: string, _options: FleetFailoverTestOptions, command: Command) =>
       runCommand(command, async (context) =>
-        (await import('../fleet/failover.ts')).runFleetFailoverTest(context, name, command.optsWithGlobals()),
+        (await import('../../cli/fleet/failover.ts')).runFleetFailoverTest(context, name, command.optsWithGlobals()),
       ),
     )
 }

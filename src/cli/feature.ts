@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines what an optional feature can add to the CLI. features.ts lists the features. */
+import type { Command } from 'commander'
+import type { LintRule } from '../diagnostics/lint/lint-context.ts'
+import type { FlagSet } from '../flags/parse.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import type { Service } from '../model/service.ts'
+
+/** The headings in `--help` under which features may list commands next to those of the core. */
+export const HELP_GROUP = {
+  troubleshooting: 'Troubleshooting:',
+  operations: 'Operations:',
+  manifests: 'Manifests:',
+  node: 'On a node:',
+}
+
+/** The effect that a feature's objects would have in a cluster. */
+export type ManifestEffects = Readonly<{
+  problems: readonly Problem[]
+  /** Returns the Service as the feature's controller would change it, or the same object if it would not. */
+  mutateService(service: Service): Service
+}>
+
+/** The export of src/features/NAME/cli.ts. `--help` loads that file, so its commands import their code on demand. */
+export type CliFeature = Readonly<{
+  /** One of `HELP_GROUP`, or a heading of the feature's own. */
+  helpGroup: string
+  defineCommands(): Command[]
+  /** Evaluates the feature's objects for `check` and `simulate`. */
+  evaluateManifests?(objects: readonly KubeObject[]): ManifestEffects
+  /** An additional rule of `check`. */
+  lintRule?: LintRule
+  /** The flags of the feature's daemon, whose values a support bundle may contain. */
+  daemonFlags?: FlagSet
+}>

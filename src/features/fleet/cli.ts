@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the `fleet` commands, and adds GlobalServices to `check` and `simulate`. */
+import type { Command } from 'commander'
+import { checkGlobalServices } from '../../cli/check/global-services.ts'
+import { DocumentedCommand } from '../../cli/commands/define-command.ts'
+import type { CliFeature } from '../../cli/feature.ts'
+import { evaluateGlobalServices } from '../../cli/global-service-manifests.ts'
+import { defineFleetMembershipCommands } from './cli-membership-commands.ts'
+import { defineFleetTrafficCommands } from './cli-traffic-commands.ts'
+import { FLEET_FLAGS } from './flags.ts'
+
+export const FLEET_CLI: CliFeature = {
+  helpGroup: 'Multiple clusters:',
+  defineCommands: () => [defineFleetCommand()],
+  evaluateManifests: evaluateGlobalServices,
+  lintRule: checkGlobalServices,
+  daemonFlags: FLEET_FLAGS,
+}
+
+function defineFleetCommand(): Command {
+  const fleet = new DocumentedCommand('fleet', {
+    summary: 'Manage several clusters that serve the same GlobalServices',
+    description: 'Manage several clusters that serve the same GlobalServices.',
+    examples: [{ comment: 'Show which clusters serve each GlobalService', args: 'fleet status' }],
+  })
+  for (const command of [...defineFleetMembershipCommands(), ...defineFleetTrafficCommands()]) fleet.addCommand(command)
+  return fleet
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines `who-has` and `probe-address`. */
+import { type Command, InvalidArgumentError } from 'commander'
+import { createOutputOption, DocumentedCommand, runCommand } from '../../cli/commands/define-command.ts'
+import { createRunDirOption } from '../../cli/commands/node-local.ts'
+import { type CliFeature, HELP_GROUP } from '../../cli/feature.ts'
+import type { ProbeOptions } from '../../cli/probe-address/main.ts'
+
+const MAX_PROBE_SETTING = 3600
+
+export const L2_PROBE_CLI: CliFeature = {
+  helpGroup: HELP_GROUP.node,
+  defineCommands: () => [defineWhoHasCommand(), defineProbeAddressCommand()],
+}
+
+function defineWhoHasCommand(): DocumentedCommand {
+  return new DocumentedCommand('who-has', {
+    summary: "Probe this node's network for hosts that reply for an address",
+    description: 'Have the local speaker send an ARP or NDP probe for an address, and print the replies as JSON.',
+    exitStatus: '0 if the speaker responded, otherwise 2.',
+    examples: [{ comment: 'Find the hosts that reply for an address', args: 'who-has 192.0.2.10' }],
+    globalFlags: [],
+  })
+    .argument('<address>', 'IPv4 or IPv6 address')
+    .addOption(createRunDirOption())
+    .action((address: string, { runDir }: { runDir: string }, command: Command) =>
+      runCommand(command, async ({ io }) => (await import('../../cli/who-has.ts')).main(io, address, runDir)),
+    )
+}
+
+function defineProbeAddressCommand(): DocumentedCommand {
+  return new DocumentedCommand('probe-address', {
+    summary: 'Connect to an address repeatedly and report the longest outage',
+    description:
+      'Open TCP connections to an address as an external client would, bypassing kube-proxy, and report the longest ' +
+      'outage. It needs Linux, the native addon and the NET_RAW capability.',
+    exitStatus: '0 if at least one connection was accepted, otherwise 2.',
+    examples: [{ comment: 'Probe a web server for 30 seconds', args: 'probe-address 192.0.2.10:80 --for 30' }],
+    globalFlags: [],
+  })
+    .argument('<address:port>', 'IPv4 address and TCP port')
+    .option('--for <seconds>', 'duration of the probe', parseProbeSetting, 10)
+    .option('--every <milliseconds>', 'interval between connection attempts', parseProbeSetting, 10)
+    .addOption(createOutputOption(['text', 'json']))
+    .action((endpoint: string, options: ProbeOptions, command: Command) =>
+      runCommand(command, async () => {
+        await (await import('../../cli/probe-address/main.ts')).main(endpoint, options)
+        return 0
+      }),
+    )
+}
+
+function parseProbeSetting(text: string): number {
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= MAX_PROBE_SETTING) return Number(text)
+  throw new InvalidArgumentError(`Expected an integer from 1 to ${MAX_PROBE_SETTING}.`)
+}
