@@ -19,6 +19,7 @@ const GENERATED = [
   VALIDATORS,
   REFERENCE_DOC,
   'docs/commands.md',
+  'docs/flags.md',
   'docs/helm-values.md',
   'docs/dev/guides-tested.md',
 ]

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Generates TypeScript types, schema data and validators from the chart's CRDs, the configuration, command and Helm values references and the
- * list of tested guides for the docs.
+ * Generates TypeScript types, schema data and validators from the chart's CRDs, the configuration, command, flag and
+ * Helm values references and the list of tested guides for the docs.
  *
  * `node tools/generate.ts` writes the files. With `--check` it writes nothing, lists the files that are out of date,
  * and exits with 1 if there are any.
@@ -14,6 +14,7 @@ import { emitConfigurationReference } from './emit-configuration-reference.ts'
 import { emitCrdSchemas } from './emit-crd-schemas.ts'
 import { emitCrdTypes } from './emit-crd-types.ts'
 import { emitCrdValidators } from './emit-crd-validators.ts'
+import { emitFlagsReference } from './emit-flags-reference.ts'
 import { emitHelmValuesReference } from './emit-helm-values-reference.ts'
 import { emitTestedGuidesDoc } from './emit-tested-guides.ts'
 import { readCrds } from './read-crds.ts'
@@ -35,6 +36,7 @@ function generate(root: string): ReadonlyMap<string, string> {
       emitConfigurationReference(crds, readFileSync(join(root, 'docs/configuration.yaml'), 'utf8')),
     ],
     ['docs/commands.md', emitCommandReference()],
+    ['docs/flags.md', emitFlagsReference()],
     [
       'docs/helm-values.md',
       emitHelmValuesReference(readChartFile('values.yaml'), JSON.parse(readChartFile('values.schema.json'))),

@@ -1,99 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Checks that docs/flags.md lists exactly the flags and environment variables that the code defines, with the same
- * defaults, and that the guides give the Helm value of each flag that they mention.
- */
+/** Checks the hand-written parts of docs/flags.md, and that the guides give the Helm value of each flag that they mention. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import { CONTROL_PLANE_FLAGS } from '../../src/features/control-plane/flags.ts'
-import { FLEET_FLAGS } from '../../src/features/fleet/flags.ts'
-import { CONTROLLER_FLAGS, IGNORED_ENV_VARIABLES, SPEAKER_FLAGS } from '../../src/flags/daemon-flags.ts'
-import type { Flag } from '../../src/flags/flag-types.ts'
 import { LAN_GOSSIP_CONFIG, WAN_GOSSIP_CONFIG } from '../../src/gossip/config.ts'
 import { asRecord } from '../../src/lib/unstructured.ts'
-import { formatMemberlistDuration, MEMBERLIST_ENV_VARIABLES } from '../../src/speaker/membership/config.ts'
 import { parseMemberlistConfigFile } from '../../src/speaker/membership/config-file.ts'
-import { checkHelmValuesOfFlags, parseFlagRows } from './flag-docs.ts'
+import { listFlagRows } from '../../tools/emit-flags-reference.ts'
 import { findViolations, readRepoFile } from './repo-files.ts'
 
 const FLAGS_DOC = readRepoFile('docs/flags.md')
-const VARIABLE = /^\| `([A-Z_]+)` \| both \| (.+) \|$/gm
+const FLAG_ROWS = listFlagRows()
+/**
+ * Matches a flag at the start of a code span, or as an entry of a YAML list. After the name of a command, a flag such
+ * as --port belongs to that command.
+ */
+const MENTION = /(?<=`|^ *- "?)--([\w-]+)/gm
 
-const NO_EFFECT_PREFIX = 'no effect: '
-const flagRows = parseFlagRows(FLAGS_DOC)
-const rows = flagRows.map(({ name, daemons, initial, variable, description }) => ({
-  shown: formatFlagSummary({
-    name,
-    initial,
-    variable,
-    idle: description.startsWith(NO_EFFECT_PREFIX) ? description.slice(NO_EFFECT_PREFIX.length) : '',
-  }),
-  daemons,
-}))
-
-type FlagSummary = Readonly<{ name: string; initial: string; variable: string; idle: string }>
-
-function formatFlagSummary({ name, initial, variable, idle }: FlagSummary): string {
-  return `--${name}, default '${initial}', variable '${variable}', ${idle === '' ? 'has an effect' : idle}`
-}
-
-function formatDeclaredFlag([name, { defaultValue, env = '', noEffectReason = '', ...flag }]: readonly [
-  string,
-  Flag<unknown>,
-]): string {
-  const value: unknown = Array.isArray(defaultValue) ? defaultValue.join() : defaultValue
-  const text = flag.defaultText ?? (typeof value === 'string' ? value : JSON.stringify(value))
-  return formatFlagSummary({
-    name,
-    initial: text === 'null' ? '' : text,
-    variable: env,
-    idle: noEffectReason,
+/** Returns a message for each flag whose Helm value the page has neither as a dotted path nor as nested YAML keys. */
+function checkHelmValuesOfFlags(markdown: string): string[] {
+  const mentioned = new Set([...markdown.matchAll(MENTION)].map(([, name]) => name))
+  const hasValue = (path: string) =>
+    new RegExp(`(?<![\\w-])${path.replaceAll('.', '(?:\\.|:[^`]*?\\b)')}\\b`).test(markdown)
+  return [...mentioned].flatMap((name) => {
+    // Several daemons can have a flag of the same name.
+    const helmValues = FLAG_ROWS.flatMap((flag) => (flag.name === name ? flag.helmValues : []))
+    if (helmValues.length === 0 || helmValues.some(hasValue)) return []
+    return `mentions --${name}, but not its Helm value ${helmValues.join(' or ')}`
   })
 }
-
-const DAEMONS: readonly Readonly<{ daemon: string; flags: Readonly<Record<string, Flag<unknown>>> }>[] = [
-  { daemon: 'controller', flags: CONTROLLER_FLAGS },
-  { daemon: 'speaker', flags: SPEAKER_FLAGS },
-  { daemon: 'fleet', flags: FLEET_FLAGS },
-  { daemon: 'controlPlane', flags: CONTROL_PLANE_FLAGS },
-]
-for (const { daemon, flags } of DAEMONS) {
-  test(`docs/flags.md lists every ${daemon} flag with its default and environment variable`, () => {
-    const listed = rows.filter(({ daemons }) => daemons.includes(daemon))
-    assert.deepEqual(
-      listed.map((row) => row.shown).toSorted(),
-      Object.entries(flags).map(formatDeclaredFlag).toSorted(),
-    )
-  })
-}
-
-test('every flag row of docs/flags.md has the format that this test parses', () => {
-  assert.equal(rows.length, [...FLAGS_DOC.matchAll(/^\| `-/gm)].length)
-})
-
-test('docs/flags.md lists the environment variables that have no flag and no effect', () => {
-  const listed = [...FLAGS_DOC.matchAll(VARIABLE)].map(([, name = '', meaning = '']) => `${name}: ${meaning}`)
-  const known = Object.entries(IGNORED_ENV_VARIABLES).map(([name, reason]) => `${name}: ${NO_EFFECT_PREFIX}${reason}`)
-  assert.deepEqual(listed.toSorted(), known.toSorted())
-})
-
-function formatMemberlistRow(variable: (typeof MEMBERLIST_ENV_VARIABLES)[number]): string {
-  const [lan, wan] = [LAN_GOSSIP_CONFIG, WAN_GOSSIP_CONFIG].map(({ [variable.field]: value }) =>
-    variable.zero === null ? String(value) : formatMemberlistDuration(value),
-  )
-  return `${variable.name} LAN \`${lan}\`, WAN \`${wan}\`${variable.zero === 'off' ? ', `0` is off' : ''}`
-}
-
-test('docs/flags.md lists the MEMBERLIST_* variables with their LAN and WAN defaults', () => {
-  const listed = [...FLAGS_DOC.matchAll(/^\| `(\w+)` \| speaker \| .+; (LAN .+) \|$/gm)]
-  assert.deepEqual(
-    listed.map(([, name, defaults]) => `${name} ${defaults}`),
-    MEMBERLIST_ENV_VARIABLES.map(formatMemberlistRow),
-  )
-  assert.equal(listed.length, [...FLAGS_DOC.matchAll(/^\| `MEMBERLIST_/gm)].length)
-})
 
 test('the memberlist config file in docs/flags.md equals the LAN preset, and the documented overrides yield the WAN preset', () => {
   const [, text = '', after = ''] = /^```json\n([\s\S]*?)^```\n([\s\S]*)/m.exec(FLAGS_DOC) ?? []
@@ -114,7 +50,7 @@ test('the memberlist config file in docs/flags.md equals the LAN preset, and the
 test("every Helm value in docs/flags.md is in the chart's schema", () => {
   const keys: unknown = parse(readRepoFile('deploy/helm/metallb/files/keys.yaml'))
   const exists = (path: string) => path.split('.').reduce((node, key) => asRecord(node)[key], keys) !== undefined
-  const values = flagRows.flatMap(({ helmValues }) => helmValues)
+  const values = FLAG_ROWS.flatMap(({ helmValues }) => helmValues)
   assert.ok(values.length > 30)
   assert.deepEqual(
     values.filter((path) => !exists(path)),
@@ -128,7 +64,7 @@ const isGuideForHelm = (path: string) =>
 
 test('every daemon flag in a tutorial, guide or runbook comes with its Helm value', () => {
   assert.deepEqual(
-    findViolations((_path, text) => checkHelmValuesOfFlags(text, flagRows), isGuideForHelm),
+    findViolations((_path, text) => checkHelmValuesOfFlags(text), isGuideForHelm),
     [],
   )
 })
@@ -149,6 +85,6 @@ const MENTION_CASES: Readonly<{ name: string; text: string; isValid: boolean }>[
 ]
 for (const { name, text, isValid } of MENTION_CASES) {
   test(`checkHelmValuesOfFlags ${isValid ? 'accepts' : 'rejects'} ${name}`, () => {
-    assert.equal(checkHelmValuesOfFlags(text, flagRows).length, isValid ? 0 : 1)
+    assert.equal(checkHelmValuesOfFlags(text).length, isValid ? 0 : 1)
   })
 }

@@ -55,6 +55,8 @@ const CLI_LIBRARIES: ReadonlySet<string> = new Set([
 
 /** The command reference is generated from the CLI's definitions. */
 const COMMAND_REFERENCE_GENERATOR = 'tools/emit-command-reference.ts'
+/** The flag reference is generated from the daemons' definitions. */
+const FLAGS_REFERENCE_GENERATOR = 'tools/emit-flags-reference.ts'
 /** Imports the test file that has imported it, whichever that is. */
 const SANDBOX_ENTRY = 'test/framework/netns/enter-sandbox.ts'
 
@@ -104,6 +106,7 @@ function checkImport(path: string, { specifier, typeOnly }: Import): string | un
   const target = posix.join(posix.dirname(path), specifier)
   const to = getTopLevelDir(target)
   if (from === undefined) {
+    if (path === FLAGS_REFERENCE_GENERATOR) return undefined
     if (path === COMMAND_REFERENCE_GENERATOR && target.startsWith('src/cli/commands/')) return undefined
     return [...COMPONENTS, ...SHARED].includes(to ?? '')
       ? `imports ${target}, but components must be started as processes, not imported`
