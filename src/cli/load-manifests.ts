@@ -4,8 +4,11 @@
  * positions. Any content, even malformed or malicious, yields either a Problem or an object. See manifests/ for the
  * size limits.
  */
+
 import { basename, dirname, join, normalize } from 'node:path'
+import type { Problem } from '../lib/config-problem.ts'
 import { getNestedList, isRecord } from '../lib/unstructured.ts'
+import { comparePaths } from '../manifests/find-files.ts'
 import { isKindReadByMetallb } from '../manifests/kinds.ts'
 import {
   createUnreadableManifest,
@@ -131,4 +134,9 @@ function runToCompletion<T>(steps: Generator<void, T>): T {
     const step = steps.next()
     if (step.done) return step.value
   }
+}
+
+/** Compares two problems by file, line and column, which is the order in which they are displayed. */
+export function compareByPosition(a: Problem, b: Problem): number {
+  return comparePaths(a.file ?? '', b.file ?? '') || (a.line ?? 0) - (b.line ?? 0) || (a.column ?? 0) - (b.column ?? 0)
 }

@@ -16,7 +16,6 @@ import { buildExcludedAddresses } from '../../ipam/infrastructure-addresses.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import { comparePaths } from '../../manifests/find-files.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { type CompatibilityMode } from '../../model/compatibility.ts'
 import { loadConfig } from '../../model/load-config.ts'
@@ -26,6 +25,7 @@ import { getAnnotation } from '../../model/service-annotations.ts'
 import { addNamespaceDefaults } from '../api-server-defaults.ts'
 import { evaluateFeatureManifests } from '../feature-manifests.ts'
 import { CLI_FEATURES } from '../features.ts'
+import { compareByPosition } from '../load-manifests.ts'
 import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../unrendered-templates.ts'
 import { checkAddressConflicts } from './address-conflicts.ts'
 import { checkDeprecations } from './deprecations.ts'
@@ -176,9 +176,4 @@ function deduplicate(problems: readonly Problem[]): Problem[] {
     }),
   )
   return [...byIdentity.values()]
-}
-
-/** Compares two problems by file, line and column, which is the order in which they are displayed. */
-export function compareByPosition(a: Problem, b: Problem): number {
-  return comparePaths(a.file ?? '', b.file ?? '') || (a.line ?? 0) - (b.line ?? 0) || (a.column ?? 0) - (b.column ?? 0)
 }

@@ -12,8 +12,8 @@ import { type CompatibilityMode } from '../../model/compatibility.ts'
 import { convertCidrToRange, parseCidr } from '../../net/prefix.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type CommandOutput, createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
-import { DEFAULT_METALLB_NAMESPACE, loadManifests } from '../load-manifests.ts'
-import { collectProblems, compareByPosition } from './collect-problems.ts'
+import { compareByPosition, DEFAULT_METALLB_NAMESPACE, loadManifests } from '../load-manifests.ts'
+import { collectProblems } from './collect-problems.ts'
 import {
   downgradeCrossDirectoryOverlaps,
   downgradeCrossFileDuplicates,

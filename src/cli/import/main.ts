@@ -9,7 +9,7 @@ import { type ImportResult, importObjects } from './import-objects.ts'
 import { readCluster, readFiles } from './read-input.ts'
 import type { ImportNote } from './translation.ts'
 
-export type ImportOptions = Readonly<{ output: 'yaml' | 'json'; namespace: string | undefined }>
+type ImportOptions = Readonly<{ output: 'yaml' | 'json'; namespace: string | undefined }>
 
 const TOOL_NAMES = { cilium: 'Cilium', 'kube-vip': 'kube-vip', k3s: 'k3s ServiceLB' }
 const GUIDE_NAMES = { cilium: 'cilium', 'kube-vip': 'kube-vip', k3s: 'servicelb' }

@@ -8,7 +8,6 @@ import {
   runCommand,
 } from '../../cli/commands/define-command.ts'
 import { type CliFeature, HELP_GROUP } from '../../cli/feature.ts'
-import type { ImportOptions } from '../../cli/import/main.ts'
 
 export const IMPORT_CLI: CliFeature = { helpGroup: HELP_GROUP.manifests, defineCommands: () => [defineImportCommand()] }
 
@@ -30,7 +29,7 @@ The manifests go to stdout. stderr lists the Helm values to set, the settings th
   })
     .argument('[path...]', 'manifest file, directory, or - for stdin (default: the current cluster)')
     .addOption(createOutputOption(['yaml', 'json']))
-    .action((paths: string[], { output }: Pick<ImportOptions, 'output'>, command: DocumentedCommand) =>
+    .action((paths: string[], { output }: { output: 'yaml' | 'json' }, command: DocumentedCommand) =>
       runCommand(command, async (context) => {
         const { runImportCommand } = await import('../../cli/import/main.ts')
         return await runImportCommand(context, paths, { output, namespace: getOfflineNamespace(command) })
