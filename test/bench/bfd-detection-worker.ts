@@ -7,7 +7,7 @@
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LoggedProcess } from '../framework/netns/logged-process.ts'
-import { pollUntil } from '../framework/netns/poll.ts'
+import { pollUntil, SLOW_POLLING } from '../framework/netns/poll.ts'
 import type { RouterKind, TestRouter } from '../framework/routers/router.ts'
 import {
   buildBfdProfile,
@@ -25,7 +25,6 @@ import {
   type SpeakerLogEntry,
   waitForLogEvent,
 } from '../integration/interop/bfd-fixture.ts'
-import { pollUntilDefined } from '../integration/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -130,10 +129,10 @@ async function measureDetection({ disconnect, reconnect }: LinkFailure): Promise
   const times: { speaker: number[]; router: number[] } = { speaker: [], router: [] }
   for (let round = 0; round < rounds; round++) {
     const [name] = ROUTERS[round % ROUTERS.length] ?? ['']
-    await pollUntilDefined(
+    await pollUntil(
       () => isReady(name),
       async () => `${name} is not ready: ${JSON.stringify([hasRoute(name), (await fetchSpeakerPeers('node')).peers])}`,
-      60_000,
+      { ...SLOW_POLLING, timeoutMs: 60_000 },
     )
     const atMs = disconnect(name)
     await pollUntil(

@@ -6,6 +6,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LoggedProcess } from '../framework/netns/logged-process.ts'
+import { pollUntil, SLOW_POLLING } from '../framework/netns/poll.ts'
 import {
   buildBfdProfile,
   buildBfdTimers,
@@ -14,7 +15,6 @@ import {
   NODE_ASN,
   ROUTER_ASN,
 } from '../integration/interop/bfd-config-builders.ts'
-import { pollUntilDefined } from '../integration/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -80,12 +80,13 @@ await Promise.all(NODES.map(startNode))
 /** Waits until BGP and BFD are up on all nodes and the router has a next hop for each. */
 async function waitForEcmpRoutes(): Promise<void> {
   await Promise.all(NODES.map((name) => testbed.waitForAllSessionsUp(name, 1)))
-  await pollUntilDefined(
+  await pollUntil(
     async () => {
       const routes = await router.host.run(['ip', 'route', 'show', ADDRESS])
       return NODES.every((name) => routes.includes(`via ${fixture.ipv4(name)} `)) ? true : undefined
     },
     async () => `${router.describe()} ${await router.host.run(['ip', 'route'])}`,
+    SLOW_POLLING,
   )
 }
 

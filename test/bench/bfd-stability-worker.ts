@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pollUntil, SLOW_POLLING } from '../framework/netns/poll.ts'
 import { FrrRouter } from '../framework/routers/frr.ts'
 import type { TestRouter } from '../framework/routers/router.ts'
 import {
@@ -19,7 +20,6 @@ import {
   ROUTER_ASN,
 } from '../integration/interop/bfd-config-builders.ts'
 import { fetchRouterBfdStatus, fetchSpeakerPeers } from '../integration/interop/bfd-fixture.ts'
-import { pollUntilDefined } from '../integration/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -106,9 +106,10 @@ async function readSessionEndpoints(index: number): Promise<readonly BfdEndpoint
   const [name, router] = [NODES[index], routers[index]]
   assert(name && router instanceof FrrRouter)
   await testbed.waitForAllSessionsUp(name, 1)
-  await pollUntilDefined(
+  await pollUntil(
     async () => (await fetchRouterBfdStatus(router, fixture.ipv4(name))).isUp || undefined,
     async () => `${name}: the router has ${(await fetchRouterBfdStatus(router, fixture.ipv4(name))).text}`,
+    SLOW_POLLING,
   )
   const { bfd } = await fetchSpeakerPeers(name)
   const sessions: readonly FrrSession[] = JSON.parse(await router.runDaemonCommand('bfdd', 'show bfd peers json'))

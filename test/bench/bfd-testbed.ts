@@ -5,13 +5,14 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LoggedProcess } from '../framework/netns/logged-process.ts'
+import { pollUntil, SLOW_POLLING } from '../framework/netns/poll.ts'
 import { SEARCH_PATH } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 import { FrrRouter } from '../framework/routers/frr.ts'
 import type { RouterKind, RouterNeighborConfig, TestRouter } from '../framework/routers/router.ts'
 import { ROUTER_ASN } from '../integration/interop/bfd-config-builders.ts'
 import { fetchSpeakerPeers, isBgpAndBfdUp, type SpeakerPeerStatus } from '../integration/interop/bfd-fixture.ts'
-import { BgpFixture, pollUntilDefined } from '../integration/interop/bgp-fixture.ts'
+import { BgpFixture } from '../integration/interop/bgp-fixture.ts'
 
 const READY_TIMEOUT_MS = 60_000
 const TIMEOUT_MS = 60_000
@@ -96,14 +97,14 @@ export class BfdTestbed {
   /** Waits until the node has `count` sessions, all with BFD and BGP up. */
   async waitForAllSessionsUp(node: string, count: number): Promise<readonly SpeakerPeerStatus[]> {
     let peerStates: readonly SpeakerPeerStatus[] = []
-    return await pollUntilDefined(
+    return await pollUntil(
       async () => {
         peerStates = (await fetchSpeakerPeers(node)).peers
         return peerStates.length === count && peerStates.every(isBgpAndBfdUp) ? peerStates : undefined
       },
       () =>
         `${peerStates.filter(isBgpAndBfdUp).length} of ${count} are up on ${node}: ${JSON.stringify(peerStates.find((peerState) => !isBgpAndBfdUp(peerState)))}`,
-      TIMEOUT_MS,
+      { ...SLOW_POLLING, timeoutMs: TIMEOUT_MS },
     )
   }
 

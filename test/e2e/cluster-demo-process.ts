@@ -7,7 +7,7 @@ import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { waitUntil } from '../framework/netns/poll.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const CGROUPS = '/sys/fs/cgroup'
@@ -101,7 +101,5 @@ function readFileOrEmpty(file: string): string {
 }
 
 export async function eventually(description: string, condition: () => boolean): Promise<void> {
-  for (const deadline = performance.now() + TIMEOUT_MS; !condition(); await sleep(50)) {
-    assert.ok(performance.now() < deadline, `timed out after ${TIMEOUT_MS / 1000} s waiting until: ${description}`)
-  }
+  await waitUntil(condition, description, { timeoutMs: TIMEOUT_MS, intervalMs: 50 })
 }

@@ -6,7 +6,6 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ApiClient } from '../../framework/apiserver/api-client.ts'
 import { buildApiServerFlags, buildEtcdFlags, formatFlags, GOGC_ENV } from '../../framework/apiserver/api-server.ts'
 import { ManagedChildProcess } from '../../framework/apiserver/child-process.ts'
@@ -22,7 +21,7 @@ import { ensureKubernetesBinaries } from '../../framework/apiserver/kubernetes-b
 import { buildKubeProxyCommand, type KubeProxyMode } from '../../framework/cluster/cluster-node.ts'
 import { buildNetwork } from '../../framework/netns/bridge-network.ts'
 import type { NetnsHost } from '../../framework/netns/netns-host.ts'
-import { createExpectationError, type FailureDescriber } from '../../framework/netns/poll.ts'
+import { type FailureDescriber, pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 
 export type Family = 'IPv4' | 'IPv6'
@@ -50,14 +49,14 @@ type SharedFiles = Readonly<{
 
 /** Polls until the condition holds. A condition that throws does not hold. */
 export async function waitFor(condition: () => boolean | Promise<boolean>, describe: FailureDescriber): Promise<void> {
-  for (const endMs = performance.now() + TIMEOUT_MS; performance.now() < endMs; await sleep(POLL_INTERVAL_MS)) {
+  const probe = async () => {
     try {
-      if (await condition()) return
+      return (await condition()) || undefined
     } catch {
-      // The server is not listening yet.
+      return undefined // The server is not listening yet.
     }
   }
-  throw createExpectationError(await describe())
+  await pollUntil(probe, describe, { timeoutMs: TIMEOUT_MS, intervalMs: POLL_INTERVAL_MS })
 }
 
 export class ControlPlaneNode {

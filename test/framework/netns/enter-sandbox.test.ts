@@ -6,7 +6,7 @@ import { existsSync, readlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { createScratchDirectory } from '../apiserver/scratch-directory.ts'
-import { waitUntil } from './network-namespace.ts'
+import { waitUntil } from './poll.ts'
 
 // With NODE_TEST_CONTEXT, the inner run would report in Node's internal format.
 const { NODE_TEST_CONTEXT: _, ...env } = process.env

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { decodeHex, encodeHex } from '../../../src/net/mac-and-hex.ts'
-import { DEFAULT_TIMEOUT_MS } from './poll.ts'
+import { DEFAULT_TIMEOUT_MS, waitUntil } from './poll.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 
@@ -120,19 +120,6 @@ export class EthernetTap {
     const exited = once(this.#process, 'exit')
     this.#process.stdin?.end()
     await exited
-  }
-}
-
-/** Polls until the condition holds. Throws with `description` after `timeoutMs`. */
-export async function waitUntil(
-  condition: () => boolean,
-  description: string,
-  timeoutMs = DEFAULT_TIMEOUT_MS,
-): Promise<void> {
-  const deadline = performance.now() + timeoutMs
-  while (!condition()) {
-    if (performance.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms waiting for ${description}`)
-    await sleep(5)
   }
 }
 

@@ -9,6 +9,10 @@ export type ExpectationError = OperationalError<{ code: 'notObserved' }>
 export const DEFAULT_TIMEOUT_MS = 20_000
 const POLL_INTERVAL_MS = 5
 
+export type PollTiming = Readonly<{ timeoutMs: number; intervalMs: number }>
+/** For probes that spawn a process or send a request. */
+export const SLOW_POLLING: PollTiming = { timeoutMs: 30_000, intervalMs: 100 }
+
 /** Builds the message for a timeout: what did not happen and which component to check. It may run diagnostics first. */
 export type FailureDescriber = () => string | Promise<string>
 
@@ -18,19 +22,34 @@ export function createExpectationError(message: string): ExpectationError {
 }
 
 /**
- * Calls `probe` every few milliseconds and returns its first defined result. On timeout, throws an `ExpectationError`
- * with the message from `describeFailure`.
+ * Calls `probe` repeatedly and returns its first defined result. On timeout, throws an `ExpectationError` with the
+ * message from `describeFailure`. `timing` may be just the timeout in milliseconds, to poll every few milliseconds.
  */
 export async function pollUntil<T>(
   probe: () => T | undefined | Promise<T | undefined>,
   describeFailure: FailureDescriber,
-  timeoutMs: number = DEFAULT_TIMEOUT_MS,
+  timing: PollTiming | number = DEFAULT_TIMEOUT_MS,
 ): Promise<T> {
+  const { timeoutMs, intervalMs } =
+    typeof timing === 'number' ? { timeoutMs: timing, intervalMs: POLL_INTERVAL_MS } : timing
   const deadlineMs = performance.now() + timeoutMs
   for (;;) {
     const result = await probe()
     if (result !== undefined) return result
     if (performance.now() >= deadlineMs) throw createExpectationError(await describeFailure())
-    await sleep(POLL_INTERVAL_MS)
+    await sleep(intervalMs)
   }
+}
+
+/** Calls `pollUntil` for a boolean condition. `description` names the condition in the error. */
+export async function waitUntil(
+  condition: () => boolean | Promise<boolean>,
+  description: string,
+  timing?: PollTiming | number,
+): Promise<void> {
+  await pollUntil(
+    async () => (await condition()) || undefined,
+    () => `timed out waiting for: ${description}`,
+    timing,
+  )
 }

@@ -3,19 +3,16 @@
  * Waits for BGP state on the routers and for the speakers' view of their peers. Each function polls until its condition
  * holds.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReceivedRoute } from '../routers/router.ts'
 import type { BackendResponse } from './backend-pods.ts'
 import { type DemoFixture, getRunDirectory, METALLB_BINARY } from './demo-fixture.ts'
-import { type FailureDescriber, pollUntil } from './poll.ts'
+import { pollUntil } from './poll.ts'
 import { run } from './run-command.ts'
 import type { UplinkRouter } from './uplink-router.ts'
 import { CLUSTER_ASN } from './uplink-router-config.ts'
 
-/** Allows for a second connection attempt and for a busy machine. */
-const TIMEOUT_MS = 10_000
-/** Each router query spawns a process, so polling is slow. */
-const POLL_INTERVAL_MS = 50
+/** The timeout allows for a second connection attempt and for a busy machine. Each router query spawns a process. */
+const POLL_TIMING = { timeoutMs: 10_000, intervalMs: 50 }
 
 /** BGP and BFD state of a peer as reported by a speaker, with the last error. */
 export type SpeakerPeerState = Readonly<{ state: string; bfd: string; reason: string }>
@@ -36,9 +33,10 @@ export async function waitForSessionsUp({ nodes, speakers }: DemoFixture, uplink
   }
   const describeComponents = () =>
     [uplink.router, ...speakers].map((component) => component.describe().replaceAll(/\n */g, '\n    ')).join('\n    ')
-  await pollSlowly(
+  await pollUntil(
     checkSessions,
     () => `${uplink.name}: expected sessions with all nodes, got: ${last}. Check:\n    ${describeComponents()}`,
+    POLL_TIMING,
   )
 }
 
@@ -49,13 +47,14 @@ export async function waitForPaths(
   isExpected: (paths: readonly ReceivedRoute[]) => boolean,
 ): Promise<readonly ReceivedRoute[]> {
   let last = ''
-  return await pollSlowly(
+  return await pollUntil(
     async () => {
       const paths = (await uplink.router.listRoutes()).filter((route) => route.prefix === prefix)
       last = paths.map((path) => `from ${path.peer} ${describePath(uplink, path)}`).join('; ')
       return isExpected(paths) ? paths : undefined
     },
     () => `${uplink.name}: unexpected paths for ${prefix}: ${last || 'no paths'}. ${uplink.router.describe()}`,
+    POLL_TIMING,
   )
 }
 
@@ -75,13 +74,14 @@ export function describePath({ config }: UplinkRouter, { asPath, med, localPref,
 /** Waits until the router's kernel has `count` next hops for a prefix. */
 export async function waitForNextHops(uplink: UplinkRouter, prefix: string, count: number): Promise<void> {
   let last: readonly string[] = []
-  await pollSlowly(
+  await pollUntil(
     async () => {
       last = await uplink.listNextHops(prefix)
       return last.length === count ? true : undefined
     },
     () =>
       `The kernel of ${uplink.name} has ${last.length} next hops for ${prefix}, expected ${count}. ${uplink.router.describe()}`,
+    POLL_TIMING,
   )
 }
 
@@ -93,13 +93,14 @@ export async function waitForPeerState(
 ): Promise<SpeakerPeerState> {
   let last = ''
   const command = [METALLB_BINARY, 'peers', router, '-o', 'json', '--run-dir', getRunDirectory(manifests, node)]
-  return await pollSlowly(
+  return await pollUntil(
     async () => {
       const peer = parsePeerState(await run(command))
       last = peer ? `${peer.state}, BFD ${peer.bfd}` : 'nothing'
       return peer && isExpected(peer) ? peer : undefined
     },
     () => `The speaker on ${node} did not report the expected state for ${router}, got: ${last}.`,
+    POLL_TIMING,
   )
 }
 
@@ -122,13 +123,4 @@ export function findIngressNode({ nodes }: DemoFixture, { client, node }: Backen
 export async function findGateway({ client, uplinks }: DemoFixture, address: string): Promise<string> {
   const routes: { gateway?: string }[] = JSON.parse(await client.run(['ip', '-j', 'route', 'get', address]))
   return uplinks.find(({ config }) => config.clientLink?.router === routes[0]?.gateway)?.name ?? 'none'
-}
-
-async function pollSlowly<T>(probe: () => Promise<T | undefined>, describeFailure: FailureDescriber): Promise<T> {
-  const probeWithDelay = async (): Promise<T | undefined> => {
-    const result = await probe()
-    if (result === undefined) await sleep(POLL_INTERVAL_MS)
-    return result
-  }
-  return await pollUntil(probeWithDelay, describeFailure, TIMEOUT_MS)
 }

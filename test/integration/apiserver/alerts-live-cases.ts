@@ -2,17 +2,21 @@
 /** Tests an alert that Prometheus evaluates live, while the failure is active. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
 import { fixture } from './alerts-shared-fixture.ts'
-import { waitUntilTrue } from './routers-assertions.ts'
 import { NODE_NAMES } from './routers-fixture.ts'
 
 const { prometheus, routers } = fixture
 
 async function waitForFiringAlerts(count: number): Promise<void> {
-  await waitUntilTrue(`${count} alerts fire`, async () => {
-    const alerts = await prometheus.listAlerts()
-    return alerts.filter(({ state }) => state === 'firing').length === count
-  })
+  await waitUntil(
+    async () => {
+      const alerts = await prometheus.listAlerts()
+      return alerts.filter(({ state }) => state === 'firing').length === count
+    },
+    `${count} alerts fire`,
+    SLOW_POLLING,
+  )
 }
 
 /** Returns the first time after `startS` at which an alert was in this state. Both times are Unix seconds. */

@@ -5,9 +5,9 @@ import { isDeepStrictEqual } from 'node:util'
 import { renderChart } from '../../../tools/render-chart.ts'
 import { readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { startPrometheus } from '../../framework/netns/prometheus.ts'
 import { buildScrapeConfigs } from '../../framework/netns/service-monitors.ts'
-import { pollUntilDefined } from '../interop/bgp-fixture.ts'
 import { parseYamlDocuments } from './alerts-rules.ts'
 import { fixture } from './alerts-shared-fixture.ts'
 import { readGuideBlock, replaceOrFail } from './guide-text.ts'
@@ -40,7 +40,7 @@ async function assertScrapedTargets(
     return isDeepStrictEqual(seen, expected) ? true : undefined
   }
   try {
-    await pollUntilDefined(probe, () => `the targets are ${seen.join(', ')}`)
+    await pollUntil(probe, () => `the targets are ${seen.join(', ')}`, SLOW_POLLING)
   } finally {
     await prometheus.stop()
   }

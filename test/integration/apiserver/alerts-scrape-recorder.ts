@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Records the series that Prometheus scrapes before, during and after a failure. */
+
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import type { Prometheus, PrometheusSeries } from '../../framework/netns/prometheus.ts'
-import { pollUntilDefined } from '../interop/bgp-fixture.ts'
 import { ALERT_RULE_SETS } from './alerts-rules.ts'
 
 /**
@@ -44,11 +45,15 @@ export class ScrapeRecorder {
       seen = series?.values.length ?? 0
       return seen === STEADY_SCRAPE_COUNT ? scrapes : undefined
     }
-    return await pollUntilDefined(probe, async () => {
-      const down = await this.#prometheus.query(DOWN_SELECTOR)
-      const names = down.map(({ metric }) => `${metric['__name__']} ${metric['pod']}`)
-      return `'${expr}' held at ${seen} of the last ${STEADY_SCRAPE_COUNT} scrapes; series with value 0: ${names.join(', ')}`
-    })
+    return await pollUntil(
+      probe,
+      async () => {
+        const down = await this.#prometheus.query(DOWN_SELECTOR)
+        const names = down.map(({ metric }) => `${metric['__name__']} ${metric['pod']}`)
+        return `'${expr}' held at ${seen} of the last ${STEADY_SCRAPE_COUNT} scrapes; series with value 0: ${names.join(', ')}`
+      },
+      SLOW_POLLING,
+    )
   }
 
   /** Returns all series that were recorded between the first and the last of these scrapes. */

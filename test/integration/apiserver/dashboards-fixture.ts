@@ -14,8 +14,8 @@ import {
   buildService,
 } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { type Prometheus, startPrometheus } from '../../framework/netns/prometheus.ts'
-import { pollUntilDefined } from '../interop/bgp-fixture.ts'
 import { CONTROL_PLANE_ADDRESS } from './guide-fixture.ts'
 import { NODE_NAMES, type NodeName, ROUTER_NAMES, RoutersFixture } from './routers-fixture.ts'
 import { buildChartScrapeConfigs, startSpeakerPod } from './routers-speaker-pods.ts'
@@ -128,7 +128,7 @@ export async function startDashboardFixture(): Promise<DashboardFixture> {
       const values = expr.split(' and ').map(async (part) => await prometheus.query(part.replace(/ == .*/, '')))
       return `the expression never had a value: ${expr}; ${JSON.stringify(await Promise.all(values))}`
     }
-    return await pollUntilDefined(probe, describeFailure)
+    return await pollUntil(probe, describeFailure, SLOW_POLLING)
   }
   const startS = await waitForExpr('sum(metallb_bgp_session_up) == 6')
   const endpoints = SERVICES.map(({ metadata }) => buildEndpointSlice(metadata.name, NODE_NAMES))

@@ -22,7 +22,8 @@ import {
   buildService,
 } from '../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
-import { EthernetTap, waitUntil } from '../../framework/netns/network-namespace.ts'
+import { EthernetTap } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { getsArpReply, waitForArpReplyState } from './arp-client.ts'
 import {
   formatCondition,

@@ -21,7 +21,7 @@ import { createNode } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
 import { createVethPairWithoutIpv6, runIp } from '../../framework/netns/network-namespace.ts'
-import { pollUntilDefined } from '../interop/bgp-fixture.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { formatCondition, getIngressIp } from './controller-fixture.ts'
 
 const INSTALLATION = join(import.meta.dirname, '../../../deploy/manifests/metallb-native.yaml')
@@ -229,7 +229,11 @@ export class GuideClusterFixture {
           : errorText !== '' && substrings.every((substring) => errorText.includes(substring))
       return matches || undefined
     }
-    await pollUntilDefined(probe, () => `the configuration is not ${result} (${substrings.join(', ')}): ${errorText}`)
+    await pollUntil(
+      probe,
+      () => `the configuration is not ${result} (${substrings.join(', ')}): ${errorText}`,
+      SLOW_POLLING,
+    )
   }
 
   /** Waits until exactly these pools exist and report these numbers of available IPv4 addresses. */

@@ -20,7 +20,8 @@ import {
   createNode,
 } from '../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
-import { EthernetTap, runIp, waitUntil } from '../../framework/netns/network-namespace.ts'
+import { EthernetTap, runIp } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { getsArpReply, waitForArpReplyState } from './arp-client.ts'
 import { formatCondition, SERVICES_PATH, waitForAddress } from './controller-fixture.ts'
 import { NODE_NAME, startInstalledCluster, startPod } from './installation-fixture.ts'

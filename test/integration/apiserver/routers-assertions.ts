@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Provides helpers that query the test routers and wait for their BGP sessions, BFD sessions and routes. */
 import assert from 'node:assert/strict'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import type { ReceivedRoute } from '../../framework/routers/router.ts'
-import { pollUntilDefined } from '../interop/bgp-fixture.ts'
 import { NODE_NAMES, type NodeName, ROUTER_NAMES, type RouterName, type RoutersFixture } from './routers-fixture.ts'
 
 export type ExpectedSessions = Readonly<Partial<Record<RouterName, readonly NodeName[]>>>
@@ -17,9 +17,10 @@ export async function waitForBgpSessions(fixture: RoutersFixture, expected: Expe
     seen = JSON.stringify(Object.fromEntries(all))
     return seen === wanted ? true : undefined
   }
-  await pollUntilDefined(
+  await pollUntil(
     probe,
     async () => `sessions are ${seen}, expected ${wanted}\n${await formatSpeakerPeers(fixture)}`,
+    SLOW_POLLING,
   )
 }
 
@@ -68,7 +69,7 @@ export async function waitForRoutes(
     }
     const describeMismatch = async () =>
       `${name} has ${JSON.stringify(seen)}, expected ${JSON.stringify(wanted)}\n${await formatSpeakerPeers(fixture)}`
-    await pollUntilDefined(probe, describeMismatch)
+    await pollUntil(probe, describeMismatch, SLOW_POLLING)
   }
 }
 
@@ -85,9 +86,10 @@ export async function waitForBfdSessions(
     const up = seen.filter(({ status }) => status === 'up').map(({ peer }) => peer)
     return up.toSorted().join() === wanted ? true : undefined
   }
-  await pollUntilDefined(
+  await pollUntil(
     probe,
     () => `${name} has the BFD sessions ${JSON.stringify(seen)}, expected sessions with ${wanted}`,
+    SLOW_POLLING,
   )
   return seen.filter(({ status }) => status === 'up')
 }
@@ -138,14 +140,6 @@ export async function cutRouterLink(
   ]
   await fixture.host(name).run(['nft', '-f', '-'], `${rules.join('\n')}\n`)
   return async () => void (await fixture.host(name).run(['nft', 'delete', 'table', 'ip', 'cut']))
-}
-
-/** Polls until the predicate is true. `what` describes the condition in the timeout error. */
-export async function waitUntilTrue(what: string, holds: () => Promise<boolean>): Promise<void> {
-  await pollUntilDefined(
-    async () => ((await holds()) ? true : undefined),
-    () => `timed out waiting until ${what}`,
-  )
 }
 
 /** Runs kubectl, asserts that it succeeds, and returns its stdout. */

@@ -6,14 +6,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildEndpointSlice } from '../../framework/apiserver/object-builders.ts'
+import { SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
 import { readGuideBlock, replaceOrFail } from './guide-text.ts'
-import {
-  getBgpSessionId,
-  waitForBfdSessions,
-  waitForBgpSessions,
-  waitForRoutes,
-  waitUntilTrue,
-} from './routers-assertions.ts'
+import { getBgpSessionId, waitForBfdSessions, waitForBgpSessions, waitForRoutes } from './routers-assertions.ts'
 import { NODE_NAMES } from './routers-fixture.ts'
 import { fixture } from './routers-shared-fixture.ts'
 
@@ -62,13 +57,17 @@ test("0.9, 0.12: in a guide's setup, both routers have a session with password a
     }
   }
   await waitForRoutes(fixture, buildExpectedRoutes('64500:100'))
-  await waitUntilTrue('both routers return BFD echo packets', async () => {
-    const { '10.0.0.1': first = 0, '10.0.0.2': second = 0 } = await fixture.readPeerMetric(
-      'node-1',
-      'metallb_bfd_echo_packet_input',
-    )
-    return first > 0 && second > 0
-  })
+  await waitUntil(
+    async () => {
+      const { '10.0.0.1': first = 0, '10.0.0.2': second = 0 } = await fixture.readPeerMetric(
+        'node-1',
+        'metallb_bfd_echo_packet_input',
+      )
+      return first > 0 && second > 0
+    },
+    'both routers return BFD echo packets',
+    SLOW_POLLING,
+  )
 })
 
 test("0.5, 0.9: in a third-party guide's setup, the address that is advertised over BGP also gets ARP replies", async () => {

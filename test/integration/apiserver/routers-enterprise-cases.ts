@@ -5,6 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
 import { readGuideBlock, selectYamlDocuments } from './guide-text.ts'
 import {
   getBgpSessionId,
@@ -13,7 +14,6 @@ import {
   waitForBfdSessions,
   waitForBgpSessions,
   waitForRoutes,
-  waitUntilTrue,
 } from './routers-assertions.ts'
 import type { NodeName } from './routers-fixture.ts'
 import * as guideSetup from './routers-guide-setup.ts'
@@ -172,10 +172,14 @@ test("4.10: in a third-party guide's setup, changing the password in a Secret re
     '-p',
     JSON.stringify({ stringData }),
   )
-  await waitUntilTrue('the session is re-established', async () => {
-    const now = await getBgpSessionId(fixture, 'router-2', 'node-2')
-    return now !== '' && now !== second
-  })
+  await waitUntil(
+    async () => {
+      const now = await getBgpSessionId(fixture, 'router-2', 'node-2')
+      return now !== '' && now !== second
+    },
+    'the session is re-established',
+    SLOW_POLLING,
+  )
   await waitForRoutes(fixture, {
     'router-1': [formatExpectedRoute('node-1')],
     'router-2': [formatExpectedRoute('node-2')],

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildEndpointSlice } from '../../framework/apiserver/object-builders.ts'
+import { SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
 import { readGuideBlock, replaceOrFail } from './guide-text.ts'
 import {
   configureFrr,
@@ -12,7 +13,6 @@ import {
   listEstablishedNodes,
   waitForBgpSessions,
   waitForRoutes,
-  waitUntilTrue,
 } from './routers-assertions.ts'
 import { NODE_NAMES, type RouterName } from './routers-fixture.ts'
 import * as guideSetup from './routers-guide-setup.ts'
@@ -101,9 +101,13 @@ test("2.20, 4.2: in a third-party guide's setup, an FRR route map sets the local
   const policy = buildRouteMapConfig(fixture.getAddress('node-1'))
   assert.deepEqual(await getLocalPrefs('router-1'), [null])
   await configureFrr(fixture, 'router-1', policy)
-  await waitUntilTrue('router-1 prefers the route', async () => (await getLocalPrefs('router-1')).join() === '150')
+  await waitUntil(
+    async () => (await getLocalPrefs('router-1')).join() === '150',
+    'router-1 prefers the route',
+    SLOW_POLLING,
+  )
   await configureFrr(fixture, 'router-1', replaceOrFail(policy, /^ {2}neighbor/m, '  no neighbor'))
-  await waitUntilTrue('router-1 has no policy', async () => (await getLocalPrefs('router-1')).join() === '')
+  await waitUntil(async () => (await getLocalPrefs('router-1')).join() === '', 'router-1 has no policy', SLOW_POLLING)
 })
 
 test("2.21: in a third-party guide's setup, a pinned Service is announced only by nodes that have one of its endpoints", async () => {
@@ -129,9 +133,10 @@ test("2.17, 2.18: in a guide's setup, a filtered advertisement sends the labelle
   await kubectlOrFail(fixture, 'delete', 'bgpadvertisement', 'production-advertisement', ...NAMESPACE_ARGS)
   await guideSetup.createPlainService('unlabelled')
   await waitForRoutes(fixture, { ...expectedRoutes, 'router-3': [] })
-  await waitUntilTrue(
-    'node-1 reports noMatchingAdvertisement',
+  await waitUntil(
     async () => (await getSkipReason('unlabelled')) === 'noMatchingAdvertisement',
+    'node-1 reports noMatchingAdvertisement',
+    SLOW_POLLING,
   )
   await waitForRoutes(fixture, { ...expectedRoutes, 'router-3': [] })
 })
@@ -170,11 +175,12 @@ const getInstalledNextHops = async () => {
 test("2.11: in a third-party guide's setup, FRR with maximum-paths installs three ECMP next hops", async () => {
   const text = readGuideBlock('2.11-ecmp.conf')
   await configureFrr(fixture, 'router-1', replaceOrFail(text, 'maximum-paths 4', 'maximum-paths 1'))
-  await waitUntilTrue('router-1 has one next hop', async () => (await getInstalledNextHops()).length === 1)
+  await waitUntil(async () => (await getInstalledNextHops()).length === 1, 'router-1 has one next hop', SLOW_POLLING)
   await configureFrr(fixture, 'router-1', text)
   const wanted = NODE_NAMES.map((node) => fixture.getAddress(node)).join()
-  await waitUntilTrue(
-    `router-1 has the next hops ${wanted}`,
+  await waitUntil(
     async () => (await getInstalledNextHops()).toSorted().join() === wanted,
+    `router-1 has the next hops ${wanted}`,
+    SLOW_POLLING,
   )
 })

@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { buildEndpointSlice } from '../../framework/apiserver/object-builders.ts'
+import { SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
 import { readGuideBlock, replaceOrFail } from './guide-text.ts'
 import {
   cutRouterLink,
@@ -18,7 +19,6 @@ import {
   waitForBfdSessions,
   waitForBgpSessions,
   waitForRoutes,
-  waitUntilTrue,
 } from './routers-assertions.ts'
 import { NODE_NAMES, type NodeName } from './routers-fixture.ts'
 import * as guideSetup from './routers-guide-setup.ts'
@@ -81,9 +81,9 @@ test("2.12: in a third-party guide's setup, with graceful restart, the router ke
     const now = await getBgpSessionId(fixture, 'router-1', 'node-1')
     return now !== '' && now !== session
   }
-  await waitUntilTrue('the new speaker has a session', isBack)
+  await waitUntil(isBack, 'the new speaker has a session', SLOW_POLLING)
   await starting
-  await waitUntilTrue('its routes are no longer stale', isFresh)
+  await waitUntil(isFresh, 'its routes are no longer stale', SLOW_POLLING)
   assert.deepEqual(await listRoutes(fixture, 'router-1'), paths)
 })
 
@@ -155,12 +155,16 @@ test("1.15: in a third-party guide's setup, the speaker exports metrics for each
   await waitForBfdSessions(fixture, 'router-1', NODE_NAMES)
   await waitForBfdSessions(fixture, 'router-2', NODE_NAMES)
   const bgp = { '192.168.1.1:179': 1, '192.168.1.2:179': 1 }
-  await waitUntilTrue('BGP is up', async () =>
-    isDeepStrictEqual(await fixture.readPeerMetric('node-1', 'metallb_bgp_session_up'), bgp),
+  await waitUntil(
+    async () => isDeepStrictEqual(await fixture.readPeerMetric('node-1', 'metallb_bgp_session_up'), bgp),
+    'BGP is up',
+    SLOW_POLLING,
   )
   const bfd = { '192.168.1.1': 1, '192.168.1.2': 1 }
-  await waitUntilTrue('BFD is up', async () =>
-    isDeepStrictEqual(await fixture.readPeerMetric('node-1', 'metallb_bfd_session_up'), bfd),
+  await waitUntil(
+    async () => isDeepStrictEqual(await fixture.readPeerMetric('node-1', 'metallb_bfd_session_up'), bfd),
+    'BFD is up',
+    SLOW_POLLING,
   )
   const logged = fixture.speaker('node-1').lines.map((line) => JSON.stringify(line))
   assert.ok(logged.some((line) => /BGP|peer|session/.test(line)))

@@ -4,15 +4,10 @@ import assert from 'node:assert/strict'
 import { delimiter, join } from 'node:path'
 import { test } from 'node:test'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
 import { createFakeSleep } from './guide-fake-sleep.ts'
 import { readGuideBlock } from './guide-text.ts'
-import {
-  getBgpSessionId,
-  kubectlOrFail,
-  waitForBgpSessions,
-  waitForRoutes,
-  waitUntilTrue,
-} from './routers-assertions.ts'
+import { getBgpSessionId, kubectlOrFail, waitForBgpSessions, waitForRoutes } from './routers-assertions.ts'
 import type { HostName } from './routers-fixture.ts'
 import * as guideSetup from './routers-guide-setup.ts'
 import { runGuideScript } from './routers-kubectl-wrapper.ts'
@@ -94,20 +89,25 @@ test("2.22: the client is served while a third-party guide's failover script poi
         .host('client')
         .run(curl)
         .catch(() => '')) === 'page'
-    await waitUntilTrue('the client is served', isServed)
+    await waitUntil(isServed, 'the client is served', SLOW_POLLING)
     const [others, first] = [await getOtherSessionIds(), await getBgpSessionId(fixture, 'router-1', 'node-1')]
     const sleep = createFakeSleep(createScratchDirectory('sleep'))
     const script = `PATH=$0${delimiter}$PATH exec bash "$1"`
     const byClient = ['ip', 'netns', 'exec', 'client', 'bash', '-c', script, sleep.directory]
     const running = cluster.run([...byClient, join(SCRIPTS, '2.22-failover.sh')])
-    await waitUntilTrue('the script has changed the address of router-1', async () => sleep.hasLongSleepStarted(1))
+    await waitUntil(
+      async () => sleep.hasLongSleepStarted(1),
+      'the script has changed the address of router-1',
+      SLOW_POLLING,
+    )
     await waitForBgpSessions(fixture, { 'router-1': [], 'router-2': ['node-1'] })
-    await waitUntilTrue('router-1 falls back', async () => (await getNextHop()).includes('via 192.168.1.2 '))
+    await waitUntil(async () => (await getNextHop()).includes('via 192.168.1.2 '), 'router-1 falls back', SLOW_POLLING)
     assert.ok(await isServed())
     const sleepsBefore = sleep.countShortSleeps()
-    await waitUntilTrue(
-      'the script has sent requests over the fallback path',
+    await waitUntil(
       async () => sleep.countShortSleeps() >= sleepsBefore + 2,
+      'the script has sent requests over the fallback path',
+      SLOW_POLLING,
     )
     const downLine = fixture
       .speaker('node-1')
@@ -118,9 +118,13 @@ test("2.22: the client is served while a third-party guide's failover script poi
       /NOTIFICATION: received from neighbor 192\.168\.1\.10 6\/\d+ \(Cease/,
     )
     sleep.endLongSleep(1)
-    await waitUntilTrue('the script has restored the address', async () => sleep.hasLongSleepStarted(2))
+    await waitUntil(async () => sleep.hasLongSleepStarted(2), 'the script has restored the address', SLOW_POLLING)
     await waitForBgpSessions(fixture, { 'router-1': ['node-1'] })
-    await waitUntilTrue('router-1 has its own route', async () => (await getNextHop()).includes('via 192.168.1.10 '))
+    await waitUntil(
+      async () => (await getNextHop()).includes('via 192.168.1.10 '),
+      'router-1 has its own route',
+      SLOW_POLLING,
+    )
     sleep.endLongSleep(2)
     const { status, stdout } = await running
     assert.equal(status, 0)

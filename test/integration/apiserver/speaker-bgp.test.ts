@@ -22,7 +22,8 @@ import {
   createNode,
 } from '../../framework/apiserver/object-builders.ts'
 import { type ObjectsByName, waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
-import { runIp, waitUntil } from '../../framework/netns/network-namespace.ts'
+import { runIp } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { NODE_NAME, startInstalledCluster, startPod } from './installation-fixture.ts'
 import { StubBgpRouter } from './stub-bgp-router.ts'
 

@@ -30,7 +30,8 @@ import {
   createNode,
 } from '../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
-import { createVethPairWithoutIpv6, EthernetTap, runIp, waitUntil } from '../../framework/netns/network-namespace.ts'
+import { createVethPairWithoutIpv6, EthernetTap, runIp } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { getsArpReply, waitForArpReplyState } from './arp-client.ts'
 
 const METALLB_API_PATH = '/apis/metallb.io/v1beta1/namespaces/metallb-system'

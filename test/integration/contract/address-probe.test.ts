@@ -16,8 +16,8 @@ import {
   readInterfaceMac,
   runIp,
   sleep,
-  waitUntil,
 } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 
 const selectSource: ProbeSourceSelector = (link, target) =>
   selectProbeSource(link, target, { nodeAddress: null, isServiceAddress: () => false })

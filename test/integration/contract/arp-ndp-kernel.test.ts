@@ -10,8 +10,8 @@ import {
   enableIpv6,
   runIp,
   sleep,
-  waitUntil,
 } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { defineArpAndLinkTests, type LinkFixture } from './arp-and-links-suite.ts'
 import { defineNdpTests } from './ndp-suite.ts'
 

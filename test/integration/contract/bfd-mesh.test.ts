@@ -13,6 +13,7 @@ import { BfdMeshSessions } from '../../../src/bfd/mesh-sessions.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import { decodeHex } from '../../../src/net/mac-and-hex.ts'
 import { startBfdFastPath } from '../../../src/os/bfd-fast-path.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 
 execFileSync(join(import.meta.dirname, '../../../tools/build-native'))
 
@@ -67,14 +68,6 @@ type MeshFixture = Readonly<{
   peerAddress: string
 }>
 
-async function waitUntil(condition: () => boolean, description: string, limitMs = TIMEOUT_MS): Promise<void> {
-  const endMs = performance.now() + limitMs
-  while (!condition()) {
-    if (performance.now() > endMs) assert.fail(`timed out after ${limitMs} ms waiting until ${description}`)
-    await sleep(5)
-  }
-}
-
 function defineTest(title: string, body: (fixture: MeshFixture) => Promise<void>, otherKey = KEY): void {
   void test(title, async () => {
     const [localAddress, peerAddress] = [allocateAddress(), allocateAddress()]
@@ -104,14 +97,14 @@ function defineTest(title: string, body: (fixture: MeshFixture) => Promise<void>
 }
 
 const waitForBothUp = ({ mesh, other }: MeshFixture) =>
-  waitUntil(() => mesh.isUp('other') && other.lines.includes('up'), 'both sessions are Up')
+  waitUntil(() => mesh.isUp('other') && other.lines.includes('up'), 'both sessions are Up', TIMEOUT_MS)
 
 defineTest('BFD mesh reports a killed peer as lost after the detection time', async (fixture) => {
   await waitForBothUp(fixture)
   await sleep(300)
   fixture.other.kill('SIGKILL')
   const sinceMs = performance.now()
-  await waitUntil(() => fixture.reports.length > 1, 'the peer is lost')
+  await waitUntil(() => fixture.reports.length > 1, 'the peer is lost', TIMEOUT_MS)
   const elapsedMs = performance.now() - sinceMs
   assert.deepEqual(fixture.reports, ['up', 'lost'])
   // The detection time is 4 × 100 ms. The upper bound leaves twice that as slack for a loaded machine.
@@ -124,7 +117,7 @@ defineTest('BFD mesh stays Up while both event loops are blocked for a second', 
   fixture.other.sendCommand('busy')
   const endMs = performance.now() + 1000
   while (performance.now() < endMs);
-  await waitUntil(() => fixture.other.lines.includes('done'), "the peer's event loop runs again")
+  await waitUntil(() => fixture.other.lines.includes('done'), "the peer's event loop runs again", TIMEOUT_MS)
   await sleep(600)
   assert.deepEqual([fixture.reports, fixture.other.reports.filter((line) => line !== 'paused')], [['up'], ['up']])
   assert.equal(fixture.mesh.isUp('other'), true)
@@ -139,7 +132,7 @@ defineTest(
     await sleep(2000)
     assert.deepEqual(fixture.reports, ['up', 'lost'])
     fixture.other.kill('SIGCONT')
-    await waitUntil(() => fixture.mesh.isUp('other'), 'the session is Up again')
+    await waitUntil(() => fixture.mesh.isUp('other'), 'the session is Up again', TIMEOUT_MS)
     await sleep(600)
     assert.ok(fixture.other.reports.includes('paused'))
     assert.deepEqual(fixture.other.reports.filter((line) => line !== 'paused').slice(0, 2), ['up', 'up'])
@@ -151,12 +144,16 @@ test('BFD mesh stays Up when both speakers are suspended and resumed together', 
   const [localAddress, peerAddress] = [allocateAddress(), allocateAddress()]
   const both = [new PeerProcess(localAddress, peerAddress), new PeerProcess(peerAddress, localAddress)]
   try {
-    await waitUntil(() => both.every(({ lines }) => lines.includes('up')), 'both sessions are Up')
+    await waitUntil(() => both.every(({ lines }) => lines.includes('up')), 'both sessions are Up', TIMEOUT_MS)
     await sleep(300)
     for (const peer of both) peer.kill('SIGSTOP')
     await sleep(1500)
     for (const peer of both) peer.kill('SIGCONT')
-    await waitUntil(() => both.every(({ lines }) => lines.includes('paused')), 'both speakers detect the pause')
+    await waitUntil(
+      () => both.every(({ lines }) => lines.includes('paused')),
+      'both speakers detect the pause',
+      TIMEOUT_MS,
+    )
     await sleep(1000)
     for (const { reports } of both)
       assert.deepEqual(
@@ -171,7 +168,7 @@ test('BFD mesh stays Up when both speakers are suspended and resumed together', 
 defineTest('BFD mesh does not report a peer that shuts down gracefully as lost', async (fixture) => {
   await waitForBothUp(fixture)
   fixture.other.sendCommand('close')
-  await waitUntil(() => !fixture.mesh.isUp('other'), 'the session is down')
+  await waitUntil(() => !fixture.mesh.isUp('other'), 'the session is down', TIMEOUT_MS)
   await sleep(1000)
   assert.deepEqual(fixture.reports, ['up'])
 })
@@ -179,7 +176,7 @@ defineTest('BFD mesh does not report a peer that shuts down gracefully as lost',
 defineTest(
   'BFD mesh never comes Up with a peer that has another key, and counts its packets',
   async ({ mesh, reports, other }) => {
-    await waitUntil(() => mesh.counters().authFailed > 0, 'unauthenticated packets arrive')
+    await waitUntil(() => mesh.counters().authFailed > 0, 'unauthenticated packets arrive', TIMEOUT_MS)
     await sleep(300)
     assert.deepEqual([mesh.isUp('other'), reports, other.reports], [false, [], []])
   },
@@ -196,9 +193,14 @@ defineTest('BFD mesh accepts a restarted peer once its new instance ID is known'
     await waitUntil(
       () => fixture.mesh.counters().authFailed > 0 && !fixture.mesh.isUp('other'),
       "the restarted peer's packets are rejected",
+      TIMEOUT_MS,
     )
     fixture.mesh.set([{ name: 'other', address: fixture.peerAddress, port: 7947, start }])
-    await waitUntil(() => fixture.mesh.isUp('other') && restarted.lines.includes('up'), 'the session is Up again')
+    await waitUntil(
+      () => fixture.mesh.isUp('other') && restarted.lines.includes('up'),
+      'the session is Up again',
+      TIMEOUT_MS,
+    )
     assert.deepEqual(fixture.reports, ['up', 'lost', 'up'])
   } finally {
     await restarted.stop()
@@ -236,9 +238,9 @@ defineTest('a process exits cleanly while its BFD mesh is open', async (fixture)
 test('terminating a worker with an open BFD mesh stops the native thread', async () => {
   for (let times = 0; times < 3; times++) {
     const worker = new Worker(PEER_SCRIPT, { argv: [allocateAddress(), allocateAddress(), KEY] })
-    await waitUntil(() => listThreads('bfd-fast-path').length === 1, 'the native thread runs')
+    await waitUntil(() => listThreads('bfd-fast-path').length === 1, 'the native thread runs', TIMEOUT_MS)
     await worker.terminate()
-    await waitUntil(() => listThreads('bfd-fast-path').length === 0, 'the native thread has exited')
+    await waitUntil(() => listThreads('bfd-fast-path').length === 0, 'the native thread has exited', TIMEOUT_MS)
   }
 })
 
@@ -248,7 +250,7 @@ test('the native BFD thread does not wake up while idle and exits on close()', a
     assert.equal(listThreads('bfd-fast-path').length, 1)
     fastPath.close()
     // The thread may remain in /proc for a moment after it has been joined.
-    await waitUntil(() => listThreads('bfd-fast-path').length === 0, 'the native thread has exited')
+    await waitUntil(() => listThreads('bfd-fast-path').length === 0, 'the native thread has exited', TIMEOUT_MS)
   }
   const fastPath = startBfdFastPath()
   fastPath.openSocket({ address: allocateAddress(), port: 7947 }, { ttl: 255 })

@@ -8,13 +8,13 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { HealthCheckConfig } from '../../../src/fleet/global-service.ts'
 import type { HealthProbeHistory } from '../../../src/fleet/member-health.ts'
 import { MemberHealthProber, type ProbedMember } from '../../../src/fleet-controller/probing/health-prober.ts'
 import { WitnessProbe } from '../../../src/fleet-controller/probing/witness-probe.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
 import { SimClock } from '../../framework/fake/clock.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
 
 const HTTP: HealthCheckConfig = {
   probe: { type: 'http', path: '/health', host: null, port: null },
@@ -65,8 +65,11 @@ function createProber(context: TestContext, members: Readonly<Record<string, Pro
 }
 
 async function waitUntil(condition: () => boolean): Promise<void> {
-  for (const endMs = performance.now() + TIMEOUT_MS; !condition(); await sleep(10))
-    assert.ok(performance.now() < endMs, `timed out after ${TIMEOUT_MS} ms`)
+  await pollUntil(
+    () => condition() || undefined,
+    () => `timed out after ${TIMEOUT_MS} ms`,
+    TIMEOUT_MS,
+  )
 }
 
 async function waitForResult(

@@ -12,7 +12,8 @@ import { decodeHex, parseMac } from '../../../src/net/mac-and-hex.ts'
 import type { RouterDiscovery } from '../../../src/net/router-discovery.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { createRouterDiscovery } from '../../../src/os/router-discovery.ts'
-import { enableIpv6, runIp, waitUntil } from '../../framework/netns/network-namespace.ts'
+import { enableIpv6, runIp } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 
 /**
  * Empty network namespace with its own PID namespace. Everything in it is killed by `close`, or when this process exits

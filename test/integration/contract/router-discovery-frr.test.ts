@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import type { BgpStream } from '../../../src/net/bgp-sockets.ts'
 import { createBgpSocketFactory } from '../../../src/os/bgp-sockets.ts'
-import { waitUntil } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import {
   createRouterDiscoveryFixture,
   createVethPair,

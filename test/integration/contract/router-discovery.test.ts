@@ -6,7 +6,8 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, test } from 'node:test'
-import { EthernetTap, enableIpv6, runIp, waitUntil } from '../../framework/netns/network-namespace.ts'
+import { EthernetTap, enableIpv6, runIp } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import {
   buildIcmpv6Frame,
   collectStdoutLines,

@@ -8,7 +8,7 @@ import { getErrorMessage } from '../../../src/lib/errors.ts'
 import { dialTcp, type TcpDialOptions as TcpDial } from '../../../src/os/bgp-tcp-dial.ts'
 import { type BgpTcpListener, type BgpTcpListenOptions, listenForBgpPeers } from '../../../src/os/bgp-tcp-listen.ts'
 import type { TcpStream } from '../../../src/os/tcp-stream.ts'
-import { waitUntil } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { failOnError, StreamRecorder } from './sockets-fixture.ts'
 
 export const MD5_PASSWORD = 'correct horse'

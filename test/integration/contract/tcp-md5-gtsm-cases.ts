@@ -7,7 +7,7 @@ import { Socket } from 'node:net'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { openTcpDescriptor, setTtlOptions } from '../../../src/os/tcp-options.ts'
-import { waitUntil } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import {
   assertConnects,
   assertDropped,

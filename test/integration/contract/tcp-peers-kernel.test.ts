@@ -2,7 +2,8 @@
 /** Runs the BGP peer socket contract tests on Linux. */
 import '../../framework/netns/enter-sandbox.ts'
 import { createBgpSocketFactory } from '../../../src/os/bgp-sockets.ts'
-import { runIp, waitUntil } from '../../framework/netns/network-namespace.ts'
+import { runIp } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { FAR_IPV6, NEAR_IPV6 } from './sockets-fixture.ts'
 import { definePeerSocketsTests } from './tcp-peers-suite.ts'
 

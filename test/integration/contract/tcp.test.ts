@@ -7,7 +7,8 @@ import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { dialTcp } from '../../../src/os/bgp-tcp-dial.ts'
 import { listenForBgpPeers } from '../../../src/os/bgp-tcp-listen.ts'
-import { createVethPairWithoutIpv6, enableIpv6, runIp, waitUntil } from '../../framework/netns/network-namespace.ts'
+import { createVethPairWithoutIpv6, enableIpv6, runIp } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { failOnError } from './sockets-fixture.ts'
 import {
   assertConnects,

@@ -9,11 +9,12 @@ import { get } from 'node:http'
 import { join } from 'node:path'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import type { NetnsHost } from '../../framework/netns/netns-host.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { FrrRouter } from '../../framework/routers/frr.ts'
 import type { TestRouter } from '../../framework/routers/router.ts'
-import { type BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import type { BgpFixture } from './bgp-fixture.ts'
 
 /** One peer in the speaker's /api/v1/peers response, limited to the fields that the tests use. */
 export type SpeakerPeerStatus = Readonly<{
@@ -87,7 +88,7 @@ export async function waitForSpeakerPeer(
     seen = peer
     return peer && condition(peer) ? peer : undefined
   }
-  return await pollUntilDefined(probe, () => `${name} is ${JSON.stringify(seen)}. ${describeState()}`)
+  return await pollUntil(probe, () => `${name} is ${JSON.stringify(seen)}. ${describeState()}`, SLOW_POLLING)
 }
 
 export function isBgpAndBfdUp({ state, bfd }: SpeakerPeerStatus): boolean {
@@ -124,7 +125,7 @@ export async function waitForLogEvent(
   sinceMs: number,
 ): Promise<SpeakerLogEntry> {
   const probe = async () => readEntries().find((entry) => entry.event === event && entry.atMs >= sinceMs)
-  return await pollUntilDefined(probe, () => `no ${event} in ${JSON.stringify(readEntries(), null, 1)}`)
+  return await pollUntil(probe, () => `no ${event} in ${JSON.stringify(readEntries(), null, 1)}`, SLOW_POLLING)
 }
 
 /** Returns the router's view of its BFD session with the given address. */

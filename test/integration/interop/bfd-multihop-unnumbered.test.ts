@@ -4,6 +4,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import type { RouterKind, TestRouter } from '../../framework/routers/router.ts'
 import { withMainThreadSuspended } from '../netns/hang-thread.ts'
 import {
@@ -26,7 +27,7 @@ import {
   waitForLogEvent,
   waitForStableBfd,
 } from './bfd-fixture.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -152,9 +153,10 @@ async function waitForBfdUp(name: string, fromAddress = nodeAddress): Promise<vo
   const router = getRouter(name)
   const describeState = (): string => `${router.describe()} ${JSON.stringify(createLogReader(name)(), null, 1)}`
   await waitForStableBfd({ host: 'node', name, describeState })
-  await pollUntilDefined(
+  await pollUntil(
     async () => ((await fetchRouterBfdStatus(router, fromAddress)).isUp ? true : undefined),
     async () => `${(await fetchRouterBfdStatus(router, fromAddress)).text} ${describeState()}`,
+    SLOW_POLLING,
   )
 }
 
@@ -220,9 +222,10 @@ await suite('multihop and unnumbered BFD sessions with real routers', () => {
  * established.
  */
 async function assertBfdStaysDown(name: string): Promise<void> {
-  await pollUntilDefined(
+  await pollUntil(
     async () => (((await fetchSpeakerPeers('node')).bfdDropped['ttl'] ?? 0) >= 3 ? true : undefined),
     async () => JSON.stringify(await fetchSpeakerPeers('node')),
+    SLOW_POLLING,
   )
   const { state, bfd } = await fetchSpeakerPeer('node', name)
   assert.deepEqual([state, bfd?.state, bfd?.counters.controlIn], ['Established', 'Down', 0])

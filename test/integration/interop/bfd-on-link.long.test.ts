@@ -4,6 +4,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { suite, test } from 'node:test'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import {
   buildBfdProfile,
@@ -13,7 +14,7 @@ import {
   ROUTER_ASN,
 } from './bfd-config-builders.ts'
 import { isBgpAndBfdUp, type SpeakerPeerStatus, waitForSpeakerPeer } from './bfd-fixture.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -64,7 +65,7 @@ await suite('the choice between single-hop and multihop BFD for on-link peers', 
     const { router, waitFor } = await startPair('dhcp6', 'ipv6')
     assert.equal((await waitFor(isBgpAndBfdUp)).bfd?.link, 'eth0')
     const hasLinkLocal = async () => /next_hop: \S+ fe80:/.test(await router.runCommand('show route all')) || undefined
-    await pollUntilDefined(hasLinkLocal, () => router.runCommand('show route all'))
+    await pollUntil(hasLinkLocal, () => router.runCommand('show route all'), SLOW_POLLING)
   })
 
   test("a peer in the node's subnet uses multihop BFD while it is routed via a gateway, and single-hop BFD afterwards", async () => {

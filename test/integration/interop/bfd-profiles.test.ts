@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeControlPacket } from '../../../src/bfd/codec.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { FrrRouter } from '../../framework/routers/frr.ts'
 import { formatBfdProfileName } from '../../framework/routers/frr-config.ts'
 import type { RouterBfdConfig, RouterKind, RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
@@ -32,7 +33,7 @@ import {
   waitForLogEvent,
   waitForSpeakerPeer,
 } from './bfd-fixture.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -164,9 +165,10 @@ await suite('BFDProfile options take effect on BFD sessions with real routers', 
   test('changed BFD intervals are renegotiated with FRR and BIRD without a flap', async () => {
     for (const name of ['frr', 'bird']) await waitForPeer(name, isBgpAndBfdUp)
     await waitForBirdStatus(/ Up .* 0\.400 +1\.200$/)
-    await pollUntilDefined(
+    await pollUntil(
       async () => ((await queryFrrBfd('frr', 'peers')).uptime >= 1 ? true : undefined),
       () => 'uptime',
+      SLOW_POLLING,
     )
     const before = await queryFrrBfd('frr', 'peers')
     assert.equal(before['remote-transmit-interval'], 400)
@@ -174,12 +176,13 @@ await suite('BFDProfile options take effect on BFD sessions with real routers', 
     const counts = { frr: await readFlapCounts('frr'), bird: await readFlapCounts('bird') }
     const beforeMs = await readBirdUpSinceMs()
     fixture.write('profiles', buildProfiles({ frr: buildBfdTimers(150, 5), bird: buildBfdTimers(250, 4) }))
-    const after = await pollUntilDefined(
+    const after = await pollUntil(
       async () => {
         const seen = await queryFrrBfd('frr', 'peers')
         return seen['remote-transmit-interval'] === 150 && seen['remote-receive-interval'] === 150 ? seen : undefined
       },
       async () => JSON.stringify(await queryFrrBfd('frr', 'peers')),
+      SLOW_POLLING,
     )
     assert.ok(after.uptime >= before.uptime)
     await waitForBirdStatus(/ Up .* 0\.250 +1\.000$/)
@@ -196,10 +199,11 @@ await suite('BFDProfile options take effect on BFD sessions with real routers', 
       const { bfd } = await waitForPeer(name, (entry) => isBgpAndBfdUp(entry) && (entry.bfd?.counters.echoIn ?? 0) > 10)
       assert.deepEqual(bfd?.echo, { intervalMs: ECHO_MS, detectMs: 3 * ECHO_MS })
       assert.ok(bfd.detectMs >= 3000, `the control packet detection time is ${bfd.detectMs} ms`)
-      await pollUntilDefined(
+      await pollUntil(
         async () => ((await queryFrrBfd(name, 'peers counters'))['echo-packet-input'] > 10 ? true : undefined),
         async () =>
           `FRR's echo packets are not looped back: ${JSON.stringify(await queryFrrBfd(name, 'peers counters'))}`,
+        SLOW_POLLING,
       )
       if (name === 'echo6') await waitForPeer(name, (entry) => (entry.bfd?.counters.looped ?? 0) > 10)
       const rate = await measureControlRate(name)
@@ -287,9 +291,10 @@ await suite('BFDProfile options take effect on BFD sessions with real routers', 
     bytes[1] = 0x04
     bytes[3] = bytes.length
     await sendFrom('shared', bytes)
-    await pollUntilDefined(
+    await pollUntil(
       async () => ((await fetchSpeakerPeers('node')).bfdDropped['authentication'] === 1 ? true : undefined),
       async () => JSON.stringify((await fetchSpeakerPeers('node')).bfdDropped),
+      SLOW_POLLING,
     )
     const { flaps, bfd } = await fetchSpeakerPeer('node', 'shared')
     assert.deepEqual([flaps, bfd?.state, bfd?.downEvents], [0, 'Up', 0])
@@ -324,7 +329,7 @@ async function readBirdStatus(): Promise<string> {
 }
 
 async function waitForBirdStatus(pattern: RegExp): Promise<RegExpExecArray> {
-  return await pollUntilDefined(async () => pattern.exec(await readBirdStatus()) ?? undefined, readBirdStatus)
+  return await pollUntil(async () => pattern.exec(await readBirdStatus()) ?? undefined, readBirdStatus, SLOW_POLLING)
 }
 
 /** Returns the control packets per second from the peer, measured over 2 s in which the session stayed up. */

@@ -7,6 +7,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { suspendProcess } from '../../framework/netns/network-namespace.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { isTestVariant } from '../../framework/netns/test-variant.ts'
 import type { RouterKind, RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
 import {
@@ -30,7 +31,7 @@ import {
   waitForLogEvent,
   waitForStableBfd,
 } from './bfd-fixture.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -198,9 +199,10 @@ async function waitForBothUp(testCase: FailureCase, router: TestRouter): Promise
     `${router.describe()}\n${JSON.stringify(createLogReader(testCase.name)(), null, 1)}`
   await waitForStableBfd({ host: 'node', name: testCase.name, describeState })
   const { address } = getAddresses(testCase)
-  await pollUntilDefined(
+  await pollUntil(
     async () => ((await fetchRouterBfdStatus(router, address)).isUp ? true : undefined),
     async () => `${(await fetchRouterBfdStatus(router, address)).text}. ${describeState()}`,
+    SLOW_POLLING,
   )
 }
 
@@ -213,7 +215,7 @@ async function waitUntilStable(testCase: FailureCase, router: TestRouter): Promi
   if (kind !== 'frr') return
   const readStatus = async (): Promise<string> =>
     (await fetchRouterBfdStatus(router, getAddresses(testCase).address)).text
-  await pollUntilDefined(async () => (/"uptime":[1-9]/.test(await readStatus()) ? true : undefined), readStatus)
+  await pollUntil(async () => (/"uptime":[1-9]/.test(await readStatus()) ? true : undefined), readStatus, SLOW_POLLING)
 }
 
 async function countIgnoredPackets(): Promise<number> {
@@ -245,9 +247,10 @@ async function waitForCeaseLogged(router: TestRouter): Promise<void> {
     kind === 'frr'
       ? /received from neighbor \S+ 6\/10 \(Cease\/BFD Down\)/
       : /Received: BFD (?:s|S)ession down|Received: .*6\.10/
-  await pollUntilDefined(
+  await pollUntil(
     async () => (pattern.test(router.readLog()) ? true : undefined),
     () => router.readLog().split('\n').slice(-40).join('\n'),
+    SLOW_POLLING,
   )
 }
 
@@ -285,9 +288,10 @@ await suite(`BFD sessions with a ${kind} router detect failures and recover`, ()
     assert(testCase && router)
     const { address } = getAddresses(testCase)
     await suspendProcess(speaker.pid)
-    await pollUntilDefined(
+    await pollUntil(
       async () => ((await fetchRouterBfdStatus(router, address)).isUp ? undefined : true),
       async () => `the router's BFD status: ${(await fetchRouterBfdStatus(router, address)).text}`,
+      SLOW_POLLING,
     )
     const sinceMs = Date.now()
     speaker.signal('SIGCONT')
@@ -310,10 +314,11 @@ await suite(`BFD sessions with a ${kind} router detect failures and recover`, ()
       getAddresses(testCase).localAddress,
       fixture.ipv4('node'),
     ])
-    await pollUntilDefined(
+    await pollUntil(
       async () => ((await countIgnoredPackets()) >= before + FORGED_PACKET_COUNT ? true : undefined),
       async () =>
         `${(await countIgnoredPackets()) - before} packets were ignored. ${JSON.stringify(createLogReader('no-tx')(), null, 1)}`,
+      SLOW_POLLING,
     )
     const ended = createLogReader('no-tx')().filter(
       ({ atMs, msg }) => atMs >= sinceMs && msg.includes('without a diagnostic'),

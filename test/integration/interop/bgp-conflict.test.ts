@@ -8,12 +8,13 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { isTestVariant } from '../../framework/netns/test-variant.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import type { TestRouter } from '../../framework/routers/router.ts'
 import { NODE_ASN, ROUTER_ASN } from './bfd-config-builders.ts'
 import { fetchSpeakerPeer, readPeerLogEntries, type SpeakerPeerStatus, waitForSpeakerPeer } from './bfd-fixture.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -98,7 +99,7 @@ async function startSpeaker(host: string, spec: object, flags: readonly string[]
 
 async function waitForRoute(router: TestRouter, prefix: string): Promise<void> {
   const hasRoute = async () => (await router.runCommand('show route')).includes(prefix) || undefined
-  await pollUntilDefined(hasRoute, () => `the router has no route to ${prefix}: ${router.describe()}`)
+  await pollUntil(hasRoute, () => `the router has no route to ${prefix}: ${router.describe()}`, SLOW_POLLING)
 }
 
 /** Returns the addresses and ports of a host's established TCP connections. */
@@ -111,7 +112,7 @@ async function findAddress(host: string, family: Variant['family']): Promise<str
   if (family !== 'link-local') return family === 'ipv6' ? fixture.ipv6(host) : fixture.ipv4(host)
   const command = ['ip', '-6', '-o', 'address', 'show', 'dev', 'eth0', 'scope', 'link', '-tentative']
   const read = async () => /fe80::[\da-f:]+/.exec(await fixture.host(host).run(command))?.[0]
-  return await pollUntilDefined(read, () => `${host} has no link-local address`)
+  return await pollUntil(read, () => `${host} has no link-local address`, SLOW_POLLING)
 }
 
 const isHeldDown = ({ dialBlocker }: SpeakerPeerStatus) => dialBlocker?.reason === 'bgpSessionConflict'

@@ -7,11 +7,9 @@ import assert from 'node:assert/strict'
 import { chmodSync, existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { buildNetwork } from '../../framework/netns/bridge-network.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import type { HostConfig, NetnsHost } from '../../framework/netns/netns-host.ts'
-import { createExpectationError } from '../../framework/netns/poll.ts'
 import { readFileIfExists } from '../../framework/netns/read-file-if-exists.ts'
 import { run, SEARCH_PATH } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
@@ -25,7 +23,6 @@ import type { Manifest } from './bgp-manifest-builders.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const READY_TIMEOUT_MS = 60_000
-const POLL_MS = 100
 /** Routers keep their files in the sandbox's private /run, because some of them run as dedicated users. */
 const ROUTER_DIRECTORY = '/run/routers'
 /** A program that each router needs, and its Debian package. */
@@ -42,24 +39,6 @@ export type SpeakerStartOptions = Readonly<{
   /** Manifest directory to use instead of the fixture's default one. */
   manifests?: string
 }>
-
-/**
- * Polls `probe` until it returns a defined value, and returns that value. Polls are spaced because some of them spawn a
- * process. Throws `ExpectationError` at the deadline.
- */
-export async function pollUntilDefined<T>(
-  probe: () => Promise<T | undefined>,
-  describeFailure: () => string | Promise<string>,
-  timeoutMs = 30_000,
-): Promise<T> {
-  const deadlineMs = performance.now() + timeoutMs
-  for (;;) {
-    const result = await probe()
-    if (result !== undefined) return result
-    if (performance.now() >= deadlineMs) throw createExpectationError(await describeFailure())
-    await sleep(POLL_MS)
-  }
-}
 
 export class BgpFixture {
   readonly #directory: string

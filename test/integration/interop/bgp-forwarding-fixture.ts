@@ -3,10 +3,12 @@
  * Topology for bgp-forwarding.test.ts. Three nodes and a forwarding router share a switch. A client and two more
  * routers are behind that router. node-1 has two extra links, each to one more router.
  */
+
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { FrrRouter } from '../../framework/routers/frr.ts'
 import type { RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -121,7 +123,7 @@ export async function waitForServiceRoute(router: TestRouter, nextHop: string): 
       ? true
       : undefined
   }
-  await pollUntilDefined(condition, () => `${router.name} shows ${JSON.stringify(seen)}. ${router.describe()}`)
+  await pollUntil(condition, () => `${router.name} shows ${JSON.stringify(seen)}. ${router.describe()}`, SLOW_POLLING)
 }
 
 /** Sets a host's switch port up or down. */

@@ -12,9 +12,9 @@ import { encodeIpToBytes } from '../../../src/net/ip-bytes.ts'
 import { encodeHex } from '../../../src/net/mac-and-hex.ts'
 import type { BackendResponse } from '../../framework/netns/backend-pods.ts'
 import { EthernetTap } from '../../framework/netns/network-namespace.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { buildIcmpv6Frame } from '../contract/router-discovery-fixture.ts'
 import { fetchSpeakerPeers, readPeerLogEntries } from './bfd-fixture.ts'
-import { pollUntilDefined } from './bgp-fixture.ts'
 import {
   buildForwardingManifests,
   buildForwardingTopology,
@@ -57,7 +57,7 @@ async function waitForServingNodes(nodes: readonly string[]): Promise<void> {
     seen = await sendRequestRound()
     return [...seen].toSorted().join(' ') === nodes.join(' ') ? true : undefined
   }
-  await pollUntilDefined(condition, () => `responses: ${[...seen].join(', ')}; ${router.describe()}`)
+  await pollUntil(condition, () => `responses: ${[...seen].join(', ')}; ${router.describe()}`, SLOW_POLLING)
 }
 
 // Two routers have this address: one on the switch, reached by a host route, and one on node-1's link `blue`.
@@ -145,9 +145,10 @@ function defineSessionTests(): void {
     }
     await rogue.drainWhenIdle()
     await rogue.close()
-    await pollUntilDefined(
+    await pollUntil(
       async () => ((await listPeerAddresses()).includes(`${ROGUE_ADDRESS}%bare`) ? true : undefined),
       async () => `peers: ${(await listPeerAddresses()).join(', ')}`,
+      SLOW_POLLING,
     )
     assert(first)
     const ended = readPeerLogEntries(fixture, first, 'bare').filter(({ event }) => event === 'sessionDown')
@@ -167,12 +168,13 @@ async function testSpeakerCrash(): Promise<void> {
   })()
   first?.signal('SIGKILL')
   await first?.waitForExit()
-  const session = await pollUntilDefined(
+  const session = await pollUntil(
     async () => {
       const seen = await router.getSession(fixture.ipv4('node-1'))
       return seen.isUp ? undefined : seen
     },
     () => router.describe(),
+    SLOW_POLLING,
   )
   assert.equal(session.isUp, false)
   const stale = (await router.listRoutes()).filter((route) => route.stale)
@@ -181,18 +183,20 @@ async function testSpeakerCrash(): Promise<void> {
     [fixture.ipv4('node-1')],
   )
   const before = responses.length
-  await pollUntilDefined(
+  await pollUntil(
     async () => (responses.length > before + REQUESTS_PER_ROUND ? true : undefined),
     () => 'no responses',
+    SLOW_POLLING,
   )
   const meanwhile = responses.slice(before)
   await fixture.startSpeaker('node-1', { flags: ['--bgp-listen', ':179'] })
-  await pollUntilDefined(
+  await pollUntil(
     async () => ((await router.getSession(fixture.ipv4('node-1'))).endOfRib.length > 0 ? true : undefined),
     () => router.describe(),
+    SLOW_POLLING,
   )
   const areRoutesFresh = async () => ((await router.listRoutes()).every((route) => !route.stale) ? true : undefined)
-  await pollUntilDefined(areRoutesFresh, () => router.describe())
+  await pollUntil(areRoutesFresh, () => router.describe(), SLOW_POLLING)
   abort.abort()
   await traffic
   assert.deepEqual([...new Set(responses)].toSorted(), NODES)

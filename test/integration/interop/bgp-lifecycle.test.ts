@@ -6,8 +6,9 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import type { ReceivedRoute, RouterKind } from '../../framework/routers/router.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import { buildServiceWithEndpoint } from './bgp-manifest-builders.ts'
 import { BgpSessionFixture, getSessionHostNames, ROUTER_ASN } from './bgp-session-fixture.ts'
 
@@ -179,9 +180,10 @@ function hasGracefulShutdownCommunity({ communities }: ReceivedRoute): boolean {
 
 async function waitForRouterLog(pair: BgpSessionFixture, text: string): Promise<void> {
   const isLogged = async () => (pair.router.readLog().includes(text) ? true : undefined)
-  await pollUntilDefined(
+  await pollUntil(
     isLogged,
     () => `the router did not log the shutdown communication. ${pair.router.readLog().slice(-2000)}`,
+    SLOW_POLLING,
   )
 }
 

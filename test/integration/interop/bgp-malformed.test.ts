@@ -4,10 +4,11 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { suite, test } from 'node:test'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import type { RouterSessionState } from '../../framework/routers/router.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import {
   type ExpectedSessionResult,
   GRACEFUL_RESTART_OPEN_HEX,
@@ -113,7 +114,7 @@ function findFirstResult(name: string): ExpectedSessionResult | undefined {
 
 /** Waits for the session with the well-behaved peer and returns the time since which it is up. */
 async function waitForGoodSession(): Promise<string> {
-  const { upSince } = await pollUntilDefined(findUpSession, () => good.describe())
+  const { upSince } = await pollUntil(findUpSession, () => good.describe(), SLOW_POLLING)
   return upSince
 }
 
@@ -131,9 +132,10 @@ const MIN_BACKOFFS_MS = [0, 700, 1400, 2900]
 await suite("the BGP speaker's handling of a peer that sends malformed messages", () => {
   for (const { name, expected } of MALFORMED_MESSAGE_CASES) {
     test(name, async () => {
-      const found = await pollUntilDefined(
+      const found = await pollUntil(
         () => Promise.resolve(findFirstResult(name)),
         () => JSON.stringify(listOutcomes(name)),
+        SLOW_POLLING,
       )
       assert.deepEqual(found, expected)
     })
@@ -166,7 +168,7 @@ await suite("the BGP speaker's handling of a peer that sends malformed messages"
     const listAttempts = () => failing.map((name) => listOutcomes(name).filter(({ type }) => type === 'connected'))
     const hasEnoughAttempts = async () =>
       listAttempts().every(({ length }) => length >= MIN_ATTEMPTS) ? true : undefined
-    await pollUntilDefined(hasEnoughAttempts, () => JSON.stringify(listAttempts().map(({ length }) => length)))
+    await pollUntil(hasEnoughAttempts, () => JSON.stringify(listAttempts().map(({ length }) => length)), SLOW_POLLING)
     for (const connected of listAttempts()) {
       const gaps = connected.slice(1).map(({ atMs }, at) => atMs - (connected[at]?.atMs ?? 0))
       const hasBackedOff = MIN_BACKOFFS_MS.every((minMs, at) => (gaps[at] ?? 0) >= minMs)

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fixture with one dual-stack BGP session between a speaker and a third-party router. */
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import type { ReceivedRoute, RouterKind, RouterSessionState, TestRouter } from '../../framework/routers/router.ts'
-import { type BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import type { BgpFixture } from './bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -117,7 +118,7 @@ export class BgpSessionFixture {
       seen = await this.router.getSession(this.nodeAddress)
       return condition(seen) ? seen : undefined
     }
-    return await pollUntilDefined(probe, () => `${JSON.stringify(seen)} of ${this.describe()}`, timeoutMs)
+    return await pollUntil(probe, () => `${JSON.stringify(seen)} of ${this.describe()}`, { ...SLOW_POLLING, timeoutMs })
   }
 
   async waitForRoutes(condition: (routes: readonly ReceivedRoute[]) => boolean): Promise<readonly ReceivedRoute[]> {
@@ -126,7 +127,7 @@ export class BgpSessionFixture {
       seen = await this.router.listRoutes()
       return condition(seen) ? seen : undefined
     }
-    return await pollUntilDefined(probe, () => `${JSON.stringify(seen)} of ${this.describe()}`)
+    return await pollUntil(probe, () => `${JSON.stringify(seen)} of ${this.describe()}`, SLOW_POLLING)
   }
 
   /** Sends the signal to the speaker and waits until it has exited. */
@@ -144,7 +145,10 @@ export class BgpSessionFixture {
     const before = this.findLogLines(text).length
     await action()
     const isLogged = async () => (this.findLogLines(text).length > before ? true : undefined)
-    await pollUntilDefined(isLogged, () => `the speaker did not log ${text}. ${this.describe()}`, TIMEOUT_MS)
+    await pollUntil(isLogged, () => `the speaker did not log ${text}. ${this.describe()}`, {
+      ...SLOW_POLLING,
+      timeoutMs: TIMEOUT_MS,
+    })
   }
 
   /** Returns the lines of the speaker's log that contain the text. */

@@ -3,9 +3,10 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { isTestVariant } from '../../framework/netns/test-variant.ts'
 import type { ReceivedRoute, RouterKind, TestRouter } from '../../framework/routers/router.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -77,12 +78,13 @@ function normalizeRoute(route: ReceivedRoute, nextHop: string): ExpectedRoute {
 
 async function assertRoutes(router: TestRouter, expected: readonly ExpectedRoute[]): Promise<void> {
   let shown: readonly ReceivedRoute[] = []
-  await pollUntilDefined(
+  await pollUntil(
     async () => {
       shown = await router.listRoutes()
       return shown.length === expected.length ? true : undefined
     },
     () => `the router shows ${JSON.stringify(shown)}. ${router.describe()}`,
+    SLOW_POLLING,
   )
   const inOrder = shown.toSorted((a, b) => (a.prefix < b.prefix ? -1 : 1))
   const seen = inOrder.map((route, at) => normalizeRoute(route, expected[at]?.nextHop ?? ''))
@@ -112,20 +114,20 @@ await suite(`BGP sessions with a ${kind} router are established with the configu
       const expected = testCase.routes(getAddresses(testCase))
       test(testCase.title, async () => {
         const isUp = async () => ((await router.getSession(getNeighborAddress(testCase))).isUp ? true : undefined)
-        await pollUntilDefined(
+        await pollUntil(
           isUp,
           () => `no session with ${testCase.name}. ${router.describe()} ${readPeerLog(testCase.name)}`,
+          SLOW_POLLING,
         )
         await assertRoutes(router, expected)
       })
     } else {
       test(testCase.title, async () => {
         const readLog = () => readPeerLog(testCase.name)
-        await pollUntilDefined(
-          async () => (readLog().includes('session not up') ? true : undefined),
-          readLog,
-          FAILURE_TIMEOUT_MS,
-        )
+        await pollUntil(async () => (readLog().includes('session not up') ? true : undefined), readLog, {
+          ...SLOW_POLLING,
+          timeoutMs: FAILURE_TIMEOUT_MS,
+        })
         assert.match(readLog(), testCase.refused)
         assert.equal((await router.getSession(getNeighborAddress(testCase))).isUp, false)
       })

@@ -5,10 +5,11 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import type { TestRouter } from '../../framework/routers/router.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -109,9 +110,10 @@ async function waitForNextHop(router: TestRouter, nextHop: string): Promise<void
     (await router.listRoutes())
       .map((entry) => `${entry.prefix} ${entry.nextHops.join()} ${entry.communities.join()}`)
       .join()
-  await pollUntilDefined(
+  await pollUntil(
     async () => ((await formatRoutes()) === `198.51.100.1/32 ${nextHop} 64500:1` ? true : undefined),
     async () => `${await formatRoutes()} ${router.describe()} ${speaker.describe()}`,
+    SLOW_POLLING,
   )
 }
 
@@ -120,7 +122,7 @@ for (const { name, title, missing = [] } of EMULATED_ROUTERS) {
     const ipv6 = missing.includes('IPv6') ? [] : [`route fd11::1/128 ${fixture.ipv6('node')} ${NODE_ASN} 64500:1`]
     const expected = [`route 198.51.100.1/32 ${nodeAddress} ${NODE_ASN} 64500:1`, ...ipv6]
     const hasRoutes = async () => (readEmulatorLines(name, 'route').length >= expected.length ? true : undefined)
-    await pollUntilDefined(hasRoutes, () => `${fixture.readLog(emulator)} ${speaker.describe()}`)
+    await pollUntil(hasRoutes, () => `${fixture.readLog(emulator)} ${speaker.describe()}`, SLOW_POLLING)
     assert.deepEqual(readEmulatorLines(name, 'route').toSorted(), expected)
     assert.deepEqual([readEmulatorLines(name, 'up'), readEmulatorLines(name, 'error')], [['up'], []])
   })
@@ -160,7 +162,7 @@ for (const { name, title } of FRR_BASED_ROUTERS)
 test('FRR with its default settings establishes the session but accepts no routes without a policy', async () => {
   const router = getFrr('no-policy')
   const isComplete = async () => ((await router.getSession(nodeAddress)).endOfRib.length > 0 ? true : undefined)
-  await pollUntilDefined(isComplete, () => router.describe())
+  await pollUntil(isComplete, () => router.describe(), SLOW_POLLING)
   assert.deepEqual(await router.listRoutes(), [])
   assert.match(await router.runCommand('show bgp summary'), /\(Policy\)/)
 })

@@ -9,11 +9,12 @@ import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
 import { asRecord, getNestedString } from '../../../src/lib/unstructured.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import { FrrRouter } from '../../framework/routers/frr.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import {
   buildBgpAdvertisement,
   buildBgpPeerManifest,
@@ -156,7 +157,11 @@ export async function waitForForwarding(
       seen = await listNextHopNodes(name, address)
       return seen.join() === nodes.join() ? true : undefined
     }
-    await pollUntilDefined(check, () => `${name} forwards ${address} to [${seen.join()}]. ${routers[name].describe()}`)
+    await pollUntil(
+      check,
+      () => `${name} forwards ${address} to [${seen.join()}]. ${routers[name].describe()}`,
+      SLOW_POLLING,
+    )
   }
 }
 

@@ -4,8 +4,8 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { pollUntilDefined } from './bgp-fixture.ts'
 import { buildServiceWithEndpoint } from './bgp-manifest-builders.ts'
 import {
   fetchPeers,
@@ -41,13 +41,13 @@ test('routers configured as in the routers guide accept pool routes from all nod
       const route = await fixture.host(router).run(['ip', '-6', 'route', 'show', POOL_ADDRESS_IPV6])
       return route.match(/via /g)?.length === NODES.length ? true : undefined
     }
-    await pollUntilDefined(check, () => `${router} does not forward IPv6 to both nodes`)
+    await pollUntil(check, () => `${router} does not forward IPv6 to both nodes`, SLOW_POLLING)
   }
   for (const router of ROUTERS)
     assert.deepEqual(await listNextHopNodes(router, UNLISTED_ADDRESS), [], `${router} has a route to the unlisted pool`)
   for (const node of NODES) {
     const isUp = async () => ((await fetchPeers(node)).every(({ bfd }) => bfd?.state === 'Up') ? true : undefined)
-    await pollUntilDefined(isUp, () => `not all BFD sessions are up on ${node}`)
+    await pollUntil(isUp, () => `not all BFD sessions are up on ${node}`, SLOW_POLLING)
     const seen = (await fetchPeers(node)).map(({ name, state, received }) => `${name} ${state} ${received.announced}`)
     assert.deepEqual(seen.toSorted(), ROUTERS.map((name) => `${name} Established 0`).toSorted())
   }
@@ -111,7 +111,7 @@ test('above the prefix limit, FRR closes the sessions until the count drops and 
       )
       return counts.filter((count) => count === String(PREFIX_LIMIT)).length === NODES.length ? true : undefined
     }
-    await pollUntilDefined(isFull, () => `${router.name} does not keep ${PREFIX_LIMIT} routes of each node`)
+    await pollUntil(isFull, () => `${router.name} does not keep ${PREFIX_LIMIT} routes of each node`, SLOW_POLLING)
   }
   fixture.remove('many')
   await waitForForwarding(['frr'], POOL_ADDRESS, NODES)

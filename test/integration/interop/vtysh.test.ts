@@ -7,10 +7,11 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { FrrRouter } from '../../framework/routers/frr.ts'
 import { isBgpAndBfdUp, waitForSpeakerPeer } from './bfd-fixture.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -69,9 +70,10 @@ await waitForSpeakerPeer(peerQuery, isBgpAndBfdUp)
 // FRR and the speaker only have the field `lastResetDueTo` after a reset.
 await router.runCommand('clear bgp *')
 await waitForSpeakerPeer(peerQuery, (peerStatus) => isBgpAndBfdUp(peerStatus) && peerStatus.flaps > 0)
-await pollUntilDefined(
+await pollUntil(
   async () => ((await router.listRoutes()).length === 4 ? true : undefined),
   () => router.describe(),
+  SLOW_POLLING,
 )
 
 /** Matches JSON keys that are data, such as addresses and prefixes. */

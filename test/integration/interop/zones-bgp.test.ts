@@ -5,8 +5,9 @@ import assert from 'node:assert/strict'
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import type { RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
-import { BgpFixture, pollUntilDefined } from './bgp-fixture.ts'
+import { BgpFixture } from './bgp-fixture.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const [NODE_ASN, ROUTER_ASN] = [64_500, 64_501]
@@ -53,7 +54,11 @@ async function waitForNextHops(router: RouterName, nodes: readonly string[]): Pr
     const isWithin = seen.every((found) => found.length > 0 && found.every((node) => nodes.includes(node)))
     return isWithin && seen[NAMES.indexOf(router)]?.length === nodes.length ? true : undefined
   }
-  await pollUntilDefined(check, () => `the routers forward to ${JSON.stringify(seen)}, and not to ${nodes.join(', ')}`)
+  await pollUntil(
+    check,
+    () => `the routers forward to ${JSON.stringify(seen)}, and not to ${nodes.join(', ')}`,
+    SLOW_POLLING,
+  )
 }
 
 test("both routers prefer the home zone's nodes, fail over to the other zone, and fail back", async () => {

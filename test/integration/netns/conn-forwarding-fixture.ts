@@ -18,7 +18,7 @@ import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts
 import type { ForwardingCounters, ServiceForwardingRules } from '../../../src/nftables-agent/agent-protocol.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { buildNativeTestTool } from '../../framework/netns/network-namespace.ts'
-import { pollUntil } from '../../framework/netns/poll.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
 
@@ -300,11 +300,7 @@ export async function waitForCondition(
   description: string,
   condition: () => boolean | Promise<boolean>,
 ): Promise<void> {
-  await pollUntil(
-    async () => (await condition()) || undefined,
-    () => `timed out waiting until ${description}`,
-    TIMEOUT_MS,
-  )
+  await waitUntil(condition, description, TIMEOUT_MS)
 }
 
 /** Kills all processes and closes all sockets, so that this process can exit with the result of its tests. */

@@ -25,7 +25,7 @@ import {
   buildReadyEndpoint,
 } from '../../framework/builders/plan/cluster-state-fixture.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
-import { waitUntil } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
 

@@ -7,8 +7,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { DemoStep } from '../../../demo/run-steps.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
 
 export type DemoLaunchOptions = Readonly<{ wrapper?: readonly string[]; env?: NodeJS.ProcessEnv }>
 
@@ -92,8 +92,11 @@ export async function waitForCondition(
   condition: () => boolean,
   detail = (): string => '',
 ): Promise<void> {
-  for (const deadline = performance.now() + 120_000; !condition(); await sleep(10))
-    assert.ok(performance.now() < deadline, `timed out after 120 s waiting until ${description}\n${detail()}`)
+  await pollUntil(
+    () => condition() || undefined,
+    () => `timed out after 120 s waiting until ${description}\n${detail()}`,
+    { timeoutMs: 120_000, intervalMs: 10 },
+  )
 }
 
 /** Returns each step's name and its result in the table that the demo prints. */

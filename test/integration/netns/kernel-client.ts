@@ -2,7 +2,8 @@
 /** Host in a separate network namespace whose kernel acts as the ARP and NDP client. Create it before its veth pair. */
 import { execFileSync, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { buildUnshareCommand, runIp, waitUntil } from '../../framework/netns/network-namespace.ts'
+import { buildUnshareCommand, runIp } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { cleanUps } from './responder-fixture.ts'
 
 export class KernelClient {

@@ -7,11 +7,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../../../src/model/fleet-annotations.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import type { ReceivedRoute, TestRouter } from '../../framework/routers/router.ts'
 import { buildBfdProfile, buildBfdTimers, buildRouterBfdConfig } from '../interop/bfd-config-builders.ts'
 import { setHostLinkState, waitForStableBfd } from '../interop/bfd-fixture.ts'
-import { BgpFixture, pollUntilDefined } from '../interop/bgp-fixture.ts'
+import { BgpFixture } from '../interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -116,7 +117,7 @@ async function waitForCluster(cluster: ClusterName): Promise<void> {
     seen = (await Promise.all(queries)).map(parseRouteCluster)
     return seen.every((found) => found === cluster) ? true : undefined
   }
-  await pollUntilDefined(check, () => `routers forward to ${JSON.stringify(seen)}. ${describeRouters()}`)
+  await pollUntil(check, () => `routers forward to ${JSON.stringify(seen)}. ${describeRouters()}`, SLOW_POLLING)
 }
 
 for (const name of NAMES) writeClusterConfig(name)
@@ -145,7 +146,7 @@ test("a change of a cluster's route preference rank sends one BGP UPDATE without
     seen = await Promise.all(routers.map((router) => router.listRoutes()))
     return seen.every((routes) => routes.some(({ peer: from, med }) => from === address && med === 2)) || undefined
   }
-  await pollUntilDefined(hasNewMed, () => JSON.stringify(seen))
+  await pollUntil(hasNewMed, () => JSON.stringify(seen), SLOW_POLLING)
   for (const [index, { upSince, updates }] of (await sessions()).entries()) {
     const earlier = before[index]
     assert.ok(earlier && upSince !== '') // `upSince` is empty while a session is down.

@@ -16,8 +16,8 @@ import {
   createVethPairWithoutIpv6,
   EthernetTap,
   runIp,
-  waitUntil,
 } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 
 const CLAIMED_IP = '198.51.100.1'
 const CLAIMED_IP_NUMBER = 0xc633_6401

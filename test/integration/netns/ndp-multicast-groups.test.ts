@@ -15,8 +15,8 @@ import {
   enableIpv6,
   runIp,
   sleep,
-  waitUntil,
 } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { normalizeCpuMs } from '../../fuzz/cpu-budget.ts'
 
 const cleanUps: (() => unknown)[] = []

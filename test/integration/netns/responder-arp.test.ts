@@ -20,8 +20,8 @@ import {
   runIp,
   sleep,
   suspendProcess,
-  waitUntil,
 } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { cleanUps, createTemporaryVethPair, RESPONDER_COMMAND, startResponder, startTap } from './responder-fixture.ts'
 
 const VIP = '198.51.100.1'

@@ -17,13 +17,8 @@ import { createLog } from '../../../src/lib/log.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { startNeighborFastPath } from '../../../src/os/neighbor-fast-path.ts'
 import { AddressConflictReporter } from '../../../src/speaker/layer2/address-conflict-reporter.ts'
-import {
-  type EthernetTap,
-  enableIpv6,
-  readInterfaceMac,
-  sleep,
-  waitUntil,
-} from '../../framework/netns/network-namespace.ts'
+import { type EthernetTap, enableIpv6, readInterfaceMac, sleep } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { createTappedLink, deferCleanup, VIP } from './responder-links-fixture.ts'
 
 const VIP_NUMBER = 0xc633_6401

@@ -8,7 +8,8 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterEach } from 'node:test'
-import { createVethPairWithoutIpv6, EthernetTap, runIp, waitUntil } from '../../framework/netns/network-namespace.ts'
+import { createVethPairWithoutIpv6, EthernetTap, runIp } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 
 export const RESPONDER_COMMAND = [process.execPath, join(import.meta.dirname, 'responder-process.ts')]
 

@@ -11,8 +11,8 @@ import {
   createVethPairWithoutIpv6,
   EthernetTap,
   runIp,
-  waitUntil,
 } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 
 export const VIP = '198.51.100.1'
 const VIP_NUMBER = 0xc633_6401

@@ -16,8 +16,8 @@ import {
   EthernetTap,
   readInterfaceMac,
   runIp,
-  waitUntil,
 } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import {
   bringUpWithoutIpv6,
   createTappedLink,

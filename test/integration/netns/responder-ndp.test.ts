@@ -18,8 +18,8 @@ import {
   runIp,
   sleep,
   suspendProcess,
-  waitUntil,
 } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { KernelClient } from './kernel-client.ts'
 import { cleanUps, createTemporaryVethPair, startResponder, startTap } from './responder-fixture.ts'
 import { buildSolicitation, CLIENT, createIpv6Link, HOST_MAC, VIP } from './responder-ndp-fixture.ts'

@@ -19,8 +19,8 @@ import {
   runIp,
   sleep,
   suspendProcess,
-  waitUntil,
 } from '../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import * as objects from '../interop/bgp-manifest-builders.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
