@@ -22,7 +22,10 @@ export type ManifestEffects = Readonly<{
   mutateService(service: Service): Service
 }>
 
-/** The export of src/features/NAME/cli.ts. `--help` loads that file, so its commands import their code on demand. */
+/**
+ * The export of src/features/NAME/cli.ts. `--help` loads that file, so its commands import their code on demand. To
+ * avoid a cycle, it must not import even a type from code that reads the list, such as `check` and `simulate`.
+ */
 export type CliFeature = Readonly<{
   /** One of `HELP_GROUP`, or a heading of the feature's own. */
   helpGroup: string
