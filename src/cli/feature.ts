@@ -27,13 +27,12 @@ export type ManifestEffects = Readonly<{
  * avoid a cycle, it must not import even a type from code that reads the list, such as `check` and `simulate`.
  */
 export type CliFeature = Readonly<{
-  /** One of `HELP_GROUP`, or a heading of the feature's own. */
-  helpGroup: string
-  defineCommands(): Command[]
+  /** `helpGroup` is one of `HELP_GROUP`, or a heading of the feature's own. */
+  commands?: Readonly<{ helpGroup: string; define(): Command[] }>
   /** Evaluates the feature's objects for `check` and `simulate`. */
   evaluateManifests?(objects: readonly KubeObject[]): ManifestEffects
   /** An additional rule of `check`. */
   lintRule?: LintRule
-  /** The flags of the feature's daemon, whose values a support bundle may contain. */
+  /** The feature's flags of any daemon, whose values a support bundle may contain. */
   daemonFlags?: FlagSet
 }>

@@ -5,7 +5,22 @@
  */
 
 import { LOG_LEVELS } from '../lib/log-levels.ts'
-import { defineBooleanFlag, defineDurationFlag, defineEnumFlag, defineEnumListFlag, defineFailbackFlag, defineIntegerFlag, defineListenAddressFlag, defineListenPortFlag, defineOptionalBooleanFlag, defineOptionalDurationFlag, defineOptionalListenPortFlag, defineOptionalPortFlag, defineStringFlag, defineStringListFlag } from './flag-types.ts'
+import {
+  defineBooleanFlag,
+  defineDurationFlag,
+  defineEnumFlag,
+  defineEnumListFlag,
+  defineFailbackFlag,
+  defineIntegerFlag,
+  defineListenAddressFlag,
+  defineListenPortFlag,
+  defineOptionalBooleanFlag,
+  defineOptionalDurationFlag,
+  defineOptionalListenPortFlag,
+  defineOptionalPortFlag,
+  defineStringFlag,
+  defineStringListFlag,
+} from './flag-types.ts'
 import { LEADER_ELECTION_FLAGS } from './leader-election-flags.ts'
 import type { FlagValues } from './parse.ts'
 

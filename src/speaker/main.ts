@@ -2,12 +2,18 @@
 /** Entry point of `metallb speaker`. It creates the components in dependency order and wires them together. */
 
 import { registerK8sClientMetrics } from '../daemon/k8s-client-metrics.ts'
-import { DEFAULT_NAMESPACE, type DaemonContext, type Startable, initializeDaemon, runUntilStopped } from '../daemon/lifecycle.ts'
+import {
+  type DaemonContext,
+  DEFAULT_NAMESPACE,
+  initializeDaemon,
+  runUntilStopped,
+  type Startable,
+} from '../daemon/lifecycle.ts'
 import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { InterfaceNamePattern } from '../l2/interface-filter.ts'
 import { runInBackground } from '../lib/background-task.ts'
-import { getTimeSinceBootMs, systemClock as clock } from '../lib/clock.ts'
+import { systemClock as clock, getTimeSinceBootMs } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 import { formatIp } from '../net/ip.ts'

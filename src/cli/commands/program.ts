@@ -47,8 +47,8 @@ export function createProgram(name: string, daemons: DaemonSummaries = []): Comm
     ...defineFeatureCommands(operations),
     defineUninstallCommand(),
   ])
-  for (const { helpGroup, defineCommands } of CLI_FEATURES)
-    if (!Object.values(HELP_GROUP).includes(helpGroup)) add(helpGroup, defineCommands())
+  for (const { commands } of CLI_FEATURES)
+    if (commands && !Object.values(HELP_GROUP).includes(commands.helpGroup)) add(commands.helpGroup, commands.define())
   add(manifests, [defineCheckCommand({ isPlugin }), ...defineOfflineCommands(), ...defineFeatureCommands(manifests)])
   add(node, [defineVtyshCommand(), ...defineFeatureCommands(node)], isPlugin)
   add('Daemons:', defineDaemonEntries(daemons))
@@ -93,7 +93,7 @@ function defineRootCommand(name: string): Command {
 }
 
 function defineFeatureCommands(heading: string): Command[] {
-  return CLI_FEATURES.flatMap(({ helpGroup, defineCommands }) => (helpGroup === heading ? defineCommands() : []))
+  return CLI_FEATURES.flatMap(({ commands }) => (commands?.helpGroup === heading ? commands.define() : []))
 }
 
 /**

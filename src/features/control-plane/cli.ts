@@ -39,8 +39,7 @@ const MANIFEST_HELP: CommandHelp = {
 }
 
 export const CONTROL_PLANE_CLI: CliFeature = {
-  helpGroup: 'Virtual IP for the API server:',
-  defineCommands: () => [defineControlPlaneCommand()],
+  commands: { helpGroup: 'Virtual IP for the API server:', define: () => [defineControlPlaneCommand()] },
   daemonFlags: CONTROL_PLANE_FLAGS,
 }
 

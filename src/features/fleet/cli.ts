@@ -10,8 +10,7 @@ import { defineFleetTrafficCommands } from './cli-traffic-commands.ts'
 import { FLEET_FLAGS } from './flags.ts'
 
 export const FLEET_CLI: CliFeature = {
-  helpGroup: 'Multiple clusters:',
-  defineCommands: () => [defineFleetCommand()],
+  commands: { helpGroup: 'Multiple clusters:', define: () => [defineFleetCommand()] },
   evaluateManifests: evaluateGlobalServices,
   lintRule: checkGlobalServices,
   daemonFlags: FLEET_FLAGS,

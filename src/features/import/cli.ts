@@ -9,7 +9,9 @@ import {
 } from '../../cli/commands/define-command.ts'
 import { type CliFeature, HELP_GROUP } from '../../cli/feature.ts'
 
-export const IMPORT_CLI: CliFeature = { helpGroup: HELP_GROUP.manifests, defineCommands: () => [defineImportCommand()] }
+export const IMPORT_CLI: CliFeature = {
+  commands: { helpGroup: HELP_GROUP.manifests, define: () => [defineImportCommand()] },
+}
 
 function defineImportCommand(): DocumentedCommand {
   return new DocumentedCommand('import', {

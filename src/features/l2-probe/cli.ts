@@ -9,8 +9,7 @@ import type { ProbeOptions } from '../../cli/probe-address/main.ts'
 const MAX_PROBE_SETTING = 3600
 
 export const L2_PROBE_CLI: CliFeature = {
-  helpGroup: HELP_GROUP.node,
-  defineCommands: () => [defineWhoHasCommand(), defineProbeAddressCommand()],
+  commands: { helpGroup: HELP_GROUP.node, define: () => [defineWhoHasCommand(), defineProbeAddressCommand()] },
 }
 
 function defineWhoHasCommand(): DocumentedCommand {

@@ -1,17 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-import { defineBooleanFlag } from '../../flags/flag-types.ts'
-import type { SpeakerFeature } from '../../speaker/feature.ts'
 
-const FLAGS = {
-  ping: defineBooleanFlag({
-    help: 'answer ping for announced addresses that have a ready endpoint; needs the nftables agent',
-    defaultValue: false,
-  }),
-}
+import type { SpeakerFeature } from '../../speaker/feature.ts'
+import { PING_FLAGS } from './flags.ts'
 
 /** Answers ping for announced addresses. */
-export const PING: SpeakerFeature<typeof FLAGS> = {
-  flags: FLAGS,
+export const PING: SpeakerFeature<typeof PING_FLAGS> = {
+  flags: PING_FLAGS,
   getRequirements: ({ ping }) => (ping ? { table: 'ping' } : {}),
   async setUp(context, { ping }) {
     if (!ping) return

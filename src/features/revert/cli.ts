@@ -54,8 +54,7 @@ const HELP: CommandHelp = {
 const collect = (value: string, values: readonly string[] = []): string[] => [...values, value]
 
 export const REVERT_CLI: CliFeature = {
-  helpGroup: HELP_GROUP.operations,
-  defineCommands: () => [defineRevertCommand()],
+  commands: { helpGroup: HELP_GROUP.operations, define: () => [defineRevertCommand()] },
 }
 
 function defineRevertCommand(): DocumentedCommand {

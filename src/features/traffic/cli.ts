@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines `top`. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DocumentedCommand, parseDurationArgument, runCommand } from '../../cli/commands/define-command.ts'
 import { createStructuredOutputOption } from '../../cli/commands/output-option.ts'
 import { type CliFeature, HELP_GROUP } from '../../cli/feature.ts'
 import type { TopOptions } from '../../cli/top/main.ts'
 import { MAX_TRAFFIC_INTERVAL_MS, MIN_TRAFFIC_INTERVAL_MS } from '../../server/live-protocol.ts'
+import { TRAFFIC_FLAGS } from './flags.ts'
 
 export const TRAFFIC_CLI: CliFeature = {
-  helpGroup: HELP_GROUP.troubleshooting,
-  defineCommands: () => [defineTopCommand()],
+  commands: { helpGroup: HELP_GROUP.troubleshooting, define: () => [defineTopCommand()] },
+  daemonFlags: TRAFFIC_FLAGS,
 }
 
 function defineTopCommand(): DocumentedCommand {

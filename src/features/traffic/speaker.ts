@@ -1,17 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-import { defineBooleanFlag } from '../../flags/flag-types.ts'
-import type { SpeakerFeature } from '../../speaker/feature.ts'
 
-const FLAGS = {
-  'traffic-metrics': defineBooleanFlag({
-    help: 'count the packets, bytes and connections of each Service; needs the nftables agent',
-    defaultValue: false,
-  }),
-}
+import type { SpeakerFeature } from '../../speaker/feature.ts'
+import { TRAFFIC_FLAGS } from './flags.ts'
 
 /** Counts the traffic of each Service, for the metrics and for `top`. */
-export const TRAFFIC: SpeakerFeature<typeof FLAGS> = {
-  flags: FLAGS,
+export const TRAFFIC: SpeakerFeature<typeof TRAFFIC_FLAGS> = {
+  flags: TRAFFIC_FLAGS,
   getRequirements: (flags) => (flags['traffic-metrics'] ? { table: 'traffic', keepsAllProtocols: true } : {}),
   async setUp(context, flags) {
     const { measureTraffic } = await import('../../speaker/traffic/live-endpoint.ts')

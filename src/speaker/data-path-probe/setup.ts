@@ -1,16 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Creates the data path prober and subscribes it to the speaker's plans. */
 
+import { crc32 } from 'node:zlib'
 import { SynSender } from '../../daemon/tcp-probe/syn-sender.ts'
-import { type DataPathReport, buildDataPathStatus, isDataPathFailure, serializeOnDemandDataPathResult } from '../../diagnostics/data-path-report.ts'
+import {
+  buildDataPathStatus,
+  type DataPathReport,
+  isDataPathFailure,
+  serializeOnDemandDataPathResult,
+} from '../../diagnostics/data-path-report.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
-import { type Ip, formatIp, parseIp } from '../../net/ip.ts'
+import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import type { Link, LinkMonitor } from '../../net/links.ts'
 import { assignDataPathProbes, isAllowedSource, selectDataPathPorts } from '../../plan/data-path-targets.ts'
 import { MAX_SPEAKERS_FOR_FULL_ELECTION } from '../../plan/plan-node-dependencies.ts'
-import { type HttpResponse, buildJsonResponse, buildTextResponse } from '../../server/http-response.ts'
+import { buildJsonResponse, buildTextResponse, type HttpResponse } from '../../server/http-response.ts'
 import type { SpeakerContext } from '../feature.ts'
 import type { ProbeQueue } from '../l2-probe/probe-queue.ts'
 import type { ProbeReplySenderIdentifier } from '../l2-probe/reply-sender-identifier.ts'
@@ -21,7 +27,6 @@ import { DataPathReporter } from '../status/data-path-reporter.ts'
 import { DataPathProber } from './prober.ts'
 import type { DataPathTargetSpec } from './target-table.ts'
 import { DataPathTransport } from './transport.ts'
-import { crc32 } from 'node:zlib'
 
 export type DataPathProberDeps = Readonly<{
   /** The value of --data-path-probes. */

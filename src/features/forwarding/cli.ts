@@ -1,0 +1,5 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { CliFeature } from '../../cli/feature.ts'
+import { FORWARDING_FLAGS } from './flags.ts'
+
+export const FORWARDING_CLI: CliFeature = { daemonFlags: FORWARDING_FLAGS }
