@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Supplies what an API server would add to manifests, for `check` and `simulate`: Namespace labels and IP families. */
 
+import * as v from 'valibot'
 import type { AllocationErrorCode } from '../ipam/allocation-error.ts'
 import { parseAllocationRequest } from '../ipam/allocation-request.ts'
 import type { AllocationTable } from '../ipam/allocation-table.ts'
 import { convergeService } from '../ipam/converge-service.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { resolveForeignRequest } from '../model/compatibility.ts'
+import { PoolSpecFields, ServiceSpecFields } from '../model/object-schemas.ts'
 import type { Service } from '../model/service.ts'
 import { getOtherFamily, type IpFamily, parseIp } from '../net/ip.ts'
 
@@ -46,7 +47,7 @@ export function addNamespaceDefaults(objects: readonly KubeObject[]): readonly K
 export function listNamespacesWithUnknownLabels(objects: readonly KubeObject[]): ReadonlySet<string> {
   const hasSelectors = objects.some(
     ({ kind, spec }) =>
-      kind === 'IPAddressPool' && getNestedList(spec, 'serviceAllocation', 'namespaceSelectors').length > 0,
+      kind === 'IPAddressPool' && v.parse(PoolSpecFields, spec).serviceAllocation.namespaceSelectors.length > 0,
   )
   return new Set(hasSelectors ? listAbsentNamespaces(objects) : [])
 }
@@ -54,7 +55,7 @@ export function listNamespacesWithUnknownLabels(objects: readonly KubeObject[]):
 function listAbsentNamespaces(objects: readonly KubeObject[]): readonly string[] {
   const given = new Set(objects.flatMap(({ kind, metadata }) => (kind === 'Namespace' ? metadata.name : [])))
   const used = objects.filter(
-    ({ kind, spec }) => kind === 'Service' && getNestedString(spec, 'type') === 'LoadBalancer',
+    ({ kind, spec }) => kind === 'Service' && v.parse(ServiceSpecFields, spec).type === 'LoadBalancer',
   )
   return [...new Set(used.map(({ metadata }) => metadata.namespace)).difference(given)].toSorted()
 }
@@ -69,7 +70,8 @@ export function listPossibleFamilies(
   clusterFamilies: Families = [],
 ): readonly Families[] {
   const { ipFamilyPolicy, ipFamilies, headless } = service
-  const hasClusterIp = getNestedString(spec, 'clusterIP') !== '' || getNestedList(spec, 'clusterIPs').length > 0
+  const { clusterIP, clusterIPs } = v.parse(ServiceSpecFields, spec)
+  const hasClusterIp = clusterIP !== '' || clusterIPs.length > 0
   if (headless || hasClusterIp || ipFamilies.length > 1 || ipFamilyPolicy === 'RequireDualStack')
     return [service.clusterFamilies]
   const primary = ipFamilies[0] ?? clusterFamilies[0]

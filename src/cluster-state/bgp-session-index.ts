@@ -3,9 +3,11 @@
  * Index of the BGP sessions between nodes and routers, built from the BGPSessionStates that speakers write. MetalLB's
  * speakers write none.
  */
+
+import * as v from 'valibot'
 import type { ObjectStore } from '../kube/reflector-store.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getNestedField, getNestedString } from '../lib/unstructured.ts'
+import { lenientObject, RawText } from '../model/schema.ts'
 import type { DownBgpSession } from '../plan/not-announced-reason.ts'
 
 const NONE = Object.freeze({})
@@ -21,6 +23,9 @@ export type BgpSessionIndexHooks = Readonly<{
   /** Called when the session counts may have changed. */
   onCountsChanged(): void
 }>
+
+const SessionStatus = lenientObject({ node: RawText, bgpPeer: RawText, bgpStatus: RawText, message: RawText })
+const SessionState = lenientObject({ metadata: lenientObject({ name: RawText }), status: SessionStatus })
 
 /** Reflector store that tracks which BGP sessions are established, by node and BGPPeer. */
 export class BgpSessionIndex implements ObjectStore {
@@ -61,13 +66,12 @@ export class BgpSessionIndex implements ObjectStore {
    * name.
    */
   trim(object: unknown): KubeObject | null {
-    const name = getNestedString(object, 'metadata', 'name')
+    const {
+      metadata: { name },
+      status,
+    } = v.parse(SessionState, object)
     if (name === '') return null
-    const metadata = { name, namespace: '', labels: NONE, annotations: NONE }
-    const status = getNestedField(object, 'status')
-    const [node, peer] = [getNestedString(status, 'node'), getNestedString(status, 'bgpPeer')]
-    const isDown = getNestedString(status, 'bgpStatus') !== 'Established'
-    return { apiVersion: '', kind: '', metadata, node, peer, why: getNestedString(status, 'message'), isDown }
+    return { apiVersion: '', kind: '', metadata: { name, namespace: '', labels: NONE, annotations: NONE }, status }
   }
 
   *replace(objects: readonly KubeObject[]): Generator<null> {
@@ -77,8 +81,8 @@ export class BgpSessionIndex implements ObjectStore {
   }
 
   apply(object: KubeObject): null {
-    const [node, peer] = [getNestedString(object, 'node'), getNestedString(object, 'peer')]
-    const session = { node, peer, reason: getNestedString(object, 'why'), isDown: object['isDown'] === true }
+    const { node, bgpPeer: peer, bgpStatus, message } = v.parse(SessionStatus, object['status'])
+    const session = { node, peer, reason: message, isDown: bgpStatus !== 'Established' }
     // A newly created object has no status yet.
     return this.#set(object.metadata.name, node !== '' && peer !== '' ? session : null)
   }

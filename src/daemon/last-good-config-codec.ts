@@ -11,24 +11,32 @@
  * metallb.io/replaces. If a part that an older version wrote is invalid for this version, it is treated as if it had
  * never been valid.
  */
+
+import * as v from 'valibot'
 import { getObjectKey, type KubeObject } from '../lib/kube-object.ts'
-import {
-  asRecord,
-  getNestedList,
-  getNestedString,
-  isRecord,
-  toStringMap,
-  tryParseJson,
-  type UnstructuredObject,
-} from '../lib/unstructured.ts'
+import { asRecord, isRecord, tryParseJson, type UnstructuredObject } from '../lib/unstructured.ts'
 import { validateAgainstCrdSchema } from '../manifests/validate-against-crd.ts'
 import { findInvalidObjects } from '../model/config-error-scope.ts'
 import { loadConfig } from '../model/load-config.ts'
 import type { LastGoodConfig } from '../model/merge-last-good.ts'
 import type { BgpConfigSnapshot } from '../model/merge-last-good-bgp.ts'
+import { PeerPasswordFields, StringMap } from '../model/object-schemas.ts'
 import { pickConfigAnnotations } from '../model/replaces-annotation.ts'
+import { lenientObject, parseOrNull, RawList, RawText, RawValue } from '../model/schema.ts'
 
 type Objects = readonly KubeObject[]
+
+const SavedConfig = lenientObject({ pools: RawValue, layer2: RawValue, partiallyValid: RawList, lastValid: RawValue })
+const SavedSnapshot = lenientObject({ objects: RawValue, unparsable: RawList, pools: RawValue })
+const SavedObject = v.object({
+  apiVersion: v.pipe(v.string(), v.startsWith('metallb.io/')),
+  kind: RawText,
+  metadata: v.pipe(
+    v.custom(isRecord),
+    lenientObject({ name: RawText, namespace: RawText, labels: StringMap, annotations: StringMap }),
+  ),
+  spec: RawValue,
+})
 
 /** The placeholder that replaces the password in the spec of a saved BGPPeer. */
 const REDACTED = ''
@@ -77,35 +85,33 @@ export function parseLastGoodConfig(
   currentObjects: Objects,
   options: { namespace: string },
 ): LastGoodConfig {
-  const saved = asRecord(tryParseJson(text))
+  const saved = v.parse(SavedConfig, tryParseJson(text))
   const parseSnapshot = (from: unknown): BgpConfigSnapshot[] => {
-    const [objects, pools] = [parseObjectList(from, 'objects'), parseObjectList(from, 'pools')]
+    const snapshot = v.parse(SavedSnapshot, from)
+    const [objects, pools] = [parseObjectList(snapshot.objects), parseObjectList(snapshot.pools)]
     if (!objects || !pools) return []
     const secrets = currentObjects.filter(({ kind }) => kind === 'Secret')
     return [
       {
         objects: [...secrets, ...objects.flatMap((object) => restorePassword(object, currentObjects))],
-        unparsable: getNestedList(from, 'unparsable').flatMap((value) => parseUnusableObject(value)),
+        unparsable: snapshot.unparsable.flatMap((value) => parseUnusableObject(value)),
         clusterObjects: [...currentObjects.filter(({ kind }) => kind === 'Node' || kind === 'Namespace'), ...pools],
       },
     ]
   }
-  const [lastValid = null] = parseSnapshot(saved['lastValid'])
+  const [lastValid = null] = parseSnapshot(saved.lastValid)
   return {
-    pools: parseObjectList(saved, 'pools'),
-    layer2: parseObjectList(saved, 'layer2'),
+    pools: parseObjectList(saved.pools),
+    layer2: parseObjectList(saved.layer2),
     bgp: {
-      partiallyValid: getNestedList(saved, 'partiallyValid').flatMap(parseSnapshot),
+      partiallyValid: saved.partiallyValid.flatMap(parseSnapshot),
       lastValid: lastValid && dropInvalidObjects(lastValid, options),
     },
   }
 }
 
-/**
- * Parses the list of saved objects under `key`. Returns null if the list is missing or any of its objects is invalid.
- */
-function parseObjectList(from: unknown, key: string): Objects | null {
-  const values = asRecord(from)[key]
+/** Parses a list of saved objects. Returns null if the list is missing or any of its objects is invalid. */
+function parseObjectList(values: unknown): Objects | null {
   if (!Array.isArray(values)) return null
   const objects = values.flatMap((value: unknown) => {
     const result = validateSavedObject(value)
@@ -120,21 +126,11 @@ function parseUnusableObject(value: unknown): Objects {
 }
 
 function validateSavedObject(value: unknown): ReturnType<typeof validateAgainstCrdSchema> | null {
-  const { metadata, spec } = asRecord(value)
-  const [apiVersion, kind] = [getNestedString(value, 'apiVersion'), getNestedString(value, 'kind')]
-  if (!apiVersion.startsWith('metallb.io/') || !isRecord(metadata)) return null
-  const [name, namespace] = [getNestedString(metadata, 'name'), getNestedString(metadata, 'namespace')]
-  return validateAgainstCrdSchema({
-    apiVersion,
-    kind,
-    metadata: {
-      name,
-      namespace,
-      labels: toStringMap(metadata['labels']),
-      annotations: pickConfigAnnotations(toStringMap(metadata['annotations'])),
-    },
-    spec,
-  })
+  const saved = parseOrNull(SavedObject, value)
+  if (!saved) return null
+  const { apiVersion, kind, metadata, spec } = saved
+  const annotations = pickConfigAnnotations(metadata.annotations)
+  return validateAgainstCrdSchema({ apiVersion, kind, metadata: { ...metadata, annotations }, spec })
 }
 
 /**
@@ -144,10 +140,8 @@ function validateSavedObject(value: unknown): ReturnType<typeof validateAgainstC
 function restorePassword(object: KubeObject, currentObjects: Objects): Objects {
   const spec = asRecord(object.spec)
   if (spec['password'] !== REDACTED) return [object]
-  const password = getNestedString(
-    currentObjects.find((candidate) => getObjectKey(candidate) === getObjectKey(object))?.spec,
-    'password',
-  )
+  const current = currentObjects.find((candidate) => getObjectKey(candidate) === getObjectKey(object))
+  const { password } = v.parse(PeerPasswordFields, current?.spec)
   return password === '' ? [] : [{ ...object, spec: { ...spec, password } }]
 }
 

@@ -4,8 +4,9 @@
  * ExternalDNS ignores.
  */
 
+import * as v from 'valibot'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { lenientObject, RawList, RawText, RawValue } from '../model/schema.ts'
 import { describeObjectForTenant } from '../model/tenant-redaction.ts'
 import type { GlobalService } from './global-service.ts'
 import type { GlobalServiceProblem } from './global-service-problems.ts'
@@ -62,6 +63,8 @@ export function checkHostnameAnnotations(
   return null
 }
 
+const DnsRecord = lenientObject({ dnsName: RawText })
+
 /** Indexes the DNSEndpoints that the fleet controller does not manage by hostname. */
 export function indexUnmanagedDnsEndpoints(
   endpoints: readonly DnsEndpointSummary[],
@@ -69,7 +72,7 @@ export function indexUnmanagedDnsEndpoints(
   const foreignEndpoints = endpoints.filter(({ owner }) => owner === null)
   return new Map(
     foreignEndpoints.flatMap((foreign) =>
-      foreign.records.map((record) => [normalizeHostname(getNestedString(record, 'dnsName')), foreign] as const),
+      foreign.records.map((record) => [normalizeHostname(v.parse(DnsRecord, record).dnsName), foreign] as const),
     ),
   )
 }
@@ -87,20 +90,28 @@ export function checkDnsEndpointConflict(
   return { code: 'duplicateDnsRecord', message }
 }
 
+const DnsEndpoint = lenientObject({
+  metadata: lenientObject({
+    namespace: RawText,
+    name: RawText,
+    generation: RawValue,
+    labels: lenientObject({ [DNS_ENDPOINT_OWNER_LABEL]: RawText }),
+  }),
+  spec: lenientObject({ endpoints: RawList }),
+  status: lenientObject({ observedGeneration: RawValue }),
+})
+
 /** Parses a DNSEndpoint object as returned by the API server. */
 export function parseDnsEndpoint(object: unknown): DnsEndpointSummary {
-  const [namespace, name] = [
-    getNestedString(object, 'metadata', 'namespace'),
-    getNestedString(object, 'metadata', 'name'),
-  ]
-  const owner = getNestedString(object, 'metadata', 'labels', DNS_ENDPOINT_OWNER_LABEL)
+  const { metadata, spec, status } = v.parse(DnsEndpoint, object)
+  const { namespace, name } = metadata
+  const owner = metadata.labels[DNS_ENDPOINT_OWNER_LABEL]
   return {
     namespace,
     name,
     owner: owner === '' ? null : `${namespace}/${owner}`,
-    records: getNestedList(object, 'spec', 'endpoints'),
-    isObserved:
-      getNestedField(object, 'metadata', 'generation') === getNestedField(object, 'status', 'observedGeneration'),
+    records: spec.endpoints,
+    isObserved: metadata.generation === status.observedGeneration,
   }
 }
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Summarizes the local Service of a GlobalService for the status that other clusters read. */
 
+import * as v from 'valibot'
 import { parseConditionReason } from '../lib/event-condition-reason.ts'
-import { findCondition, type KubeObject } from '../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { type KubeObject } from '../lib/kube-object.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
+import { LoadBalancerStatusFields, ServicePortFields, ServiceSpecFields } from '../model/object-schemas.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 import type { GlobalService, HealthCheckConfig } from './global-service.ts'
 import { MAX_HEALTH_CHECK_ADDRESSES } from './global-service-status-codec.ts'
@@ -49,31 +50,31 @@ export function buildLocalServiceSummary({
   global,
 }: LocalServiceSummaryInput): LocalServiceSummary | null {
   if (!service) return null
-  const ips = getNestedList(service['status'], 'loadBalancer', 'ingress').flatMap(
-    (entry) => parseIp(getNestedString(entry, 'ip')) ?? [],
-  )
+  const { type, ports } = v.parse(ServiceSpecFields, service['spec'])
+  const { loadBalancer, conditions } = v.parse(LoadBalancerStatusFields, service['status'])
+  const ips = loadBalancer.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
   const isShared = isHealthCheckedAtNodePorts(global)
   const probeIps = isShared ? listEndpointNodeIps(endpoints, nodes) : ips
-  const allocationError = findFalseCondition(service, ASSIGNED_CONDITION)
-  const notAnnounced = findFalseCondition(service, ANNOUNCED_CONDITION)
+  const allocationError = findFalseCondition(conditions, ASSIGNED_CONDITION)
+  const notAnnounced = findFalseCondition(conditions, ANNOUNCED_CONDITION)
   return {
-    type: getNestedString(service['spec'], 'type') || 'ClusterIP',
+    type: type || 'ClusterIP',
     ips,
     allocationError,
     notAnnouncedReason: notAnnounced === null || notAnnounced.code === WITHDRAWN_REASON ? null : notAnnounced.message,
-    ports: getNestedList(service['spec'], 'ports').map((port) => Number(getNestedField(port, 'port'))),
-    probeAt: global.healthCheck ? listProbeAddresses(service, global.healthCheck, probeIps, isShared) : [],
+    ports: ports.map(({ port }) => port),
+    probeAt: global.healthCheck ? listProbeAddresses(ports, global.healthCheck, probeIps, isShared) : [],
   }
 }
 
 /** Returns the reason and message of a Service condition if its status is False, or null otherwise. */
-function findFalseCondition(service: KubeObject, type: string): LocalServiceSummary['allocationError'] {
-  const condition = findCondition(service, type)
-  if (getNestedString(condition, 'status') !== 'False') return null
-  return {
-    code: parseConditionReason(getNestedString(condition, 'reason')),
-    message: getNestedString(condition, 'message'),
-  }
+function findFalseCondition(
+  conditions: v.InferOutput<typeof LoadBalancerStatusFields>['conditions'],
+  type: string,
+): LocalServiceSummary['allocationError'] {
+  const condition = conditions.find((one) => one.type === type)
+  if (condition?.status !== 'False') return null
+  return { code: parseConditionReason(condition.reason), message: condition.message }
 }
 
 /**
@@ -81,17 +82,16 @@ function findFalseCondition(service: KubeObject, type: string): LocalServiceSumm
  * because the address may lead to another cluster. Otherwise they are the addresses that clients use.
  */
 function listProbeAddresses(
-  { spec }: KubeObject,
+  ports: readonly v.InferOutput<typeof ServicePortFields>[],
   { probe }: HealthCheckConfig,
   ips: readonly Ip[],
   isShared: boolean,
 ): string[] {
-  const ports = getNestedList(spec, 'ports')
-  const findPort = (number: number) => ports.find((port) => getNestedField(port, 'port') === number)
+  const findPort = (number: number) => ports.find(({ port }) => port === number)
   const defaultPort = (probe.type === 'https' ? findPort(HTTPS_PORT) : undefined) ?? ports[0]
   const selectedPort = probe.port === null ? defaultPort : findPort(probe.port)
-  const port = getNestedField(selectedPort, isShared ? 'nodePort' : 'port')
-  if (typeof port !== 'number' || port <= 0) return [] // The API server has not allocated a node port for this port.
+  const port = isShared ? selectedPort?.nodePort : selectedPort?.port
+  if (!port || port < 0) return [] // The API server has not allocated a node port for this port.
   const addresses = ips.map((ip) => (ip.family === 'ipv6' ? `[${formatIp(ip)}]:${port}` : `${formatIp(ip)}:${port}`))
   return addresses.slice(0, MAX_HEALTH_CHECK_ADDRESSES)
 }

@@ -4,8 +4,9 @@
  * networks.
  */
 
+import * as v from 'valibot'
 import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../lib/unstructured.ts'
+import { NodeSpecFields, NodeStatusFields, ServiceCidrSpecFields } from '../model/object-schemas.ts'
 import { parsePool } from '../model/parse-pool.ts'
 import { ProblemCollector } from '../model/problem-collector.ts'
 import { ADDRESS_BITS, type Ip, parseIp } from '../net/ip.ts'
@@ -41,12 +42,10 @@ export function extractLocalNetworks(object: KubeObject): readonly ProtectedNetw
   const { kind, metadata, spec, status } = object
   const { name } = metadata
   if (kind === 'Node') {
-    const pods = getNestedList(spec, 'podCIDRs').flatMap((text) =>
-      parseNetwork(String(text), `in the Pod network of local Node ${name}`),
-    )
-    const addresses = getNestedList(status, 'addresses').flatMap(
-      (one) => parseIp(getNestedString(one, 'address')) ?? [],
-    )
+    const pods = v
+      .parse(NodeSpecFields, spec)
+      .podCIDRs.flatMap((text) => parseNetwork(String(text), `in the Pod network of local Node ${name}`))
+    const addresses = v.parse(NodeStatusFields, status).addresses.flatMap((one) => parseIp(one.address) ?? [])
     return [
       ...pods,
       ...addresses.map((ip) => ({
@@ -56,7 +55,9 @@ export function extractLocalNetworks(object: KubeObject): readonly ProtectedNetw
     ]
   }
   if (kind === 'ServiceCIDR') {
-    return getNestedList(spec, 'cidrs').flatMap((text) => parseNetwork(String(text), 'in the local Service CIDR'))
+    return v
+      .parse(ServiceCidrSpecFields, spec)
+      .cidrs.flatMap((text) => parseNetwork(String(text), 'in the local Service CIDR'))
   }
   const { pool } = parsePool(object, new Map(), new ProblemCollector('').forObject(toObjectRef(object)))
   return pool.blocks.map(({ range }) => ({ range, description: `in the local pool ${name}`, isPool: true }))

@@ -4,14 +4,16 @@
  * another cluster can acquire the Leases. That speaker sends no withdrawal, so only BFD or the BGP hold timer removes
  * its routes.
  */
+
+import * as v from 'valibot'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getNestedString } from '../lib/unstructured.ts'
 import { parseDuration } from '../model/duration.ts'
 import { type Labels, matchesAnySelector, type Selector } from '../model/label-selector.ts'
 import { truncateName } from '../model/message-format.ts'
 import { parseLabelSelectors } from '../model/parse-selector.ts'
 import { ProblemCollector } from '../model/problem-collector.ts'
 import type { BGPAdvertisementSpec } from '../model/resources.generated.ts'
+import { lenientObject, RawText } from '../model/schema.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX } from '../model/service-annotations.ts'
 import type { MemberProblem } from './member-problems.ts'
 import { LEASE_DURATION_MS, LEASE_RENEW_DEADLINE_MS } from './single-active-lease-election.ts'
@@ -36,29 +38,39 @@ export type SessionWithdrawalCheck = Readonly<{
   problem: MemberProblem | null
 }>
 
+const SessionStatus = lenientObject({
+  node: RawText,
+  bgpPeer: RawText,
+  bgpStatus: RawText,
+  holdTime: RawText,
+  bfdStatus: RawText,
+  bfdDetectionTime: RawText,
+  gracefulRestartTime: RawText,
+})
+
 /**
  * Checks whether the router of a BGP session drops a frozen speaker's routes in time, using the negotiated timers in
  * the `status` of a BGPSessionState.
  */
-export function checkSessionWithdrawalTime(status: unknown): SessionWithdrawalCheck {
-  const [node, bgpPeer] = [getNestedString(status, 'node'), getNestedString(status, 'bgpPeer')]
-  const isEstablished = getNestedString(status, 'bgpStatus') === 'Established'
+export function checkSessionWithdrawalTime(value: unknown): SessionWithdrawalCheck {
+  const status = v.parse(SessionStatus, value)
+  const { node, bgpPeer } = status
+  const isEstablished = status.bgpStatus === 'Established'
   const session = `BGPPeer ${truncateName(bgpPeer)} of node ${truncateName(node)}`
   return { node, bgpPeer, isEstablished, problem: isEstablished ? checkTimers(status, session) : null }
 }
 
-function checkTimers(status: unknown, session: string): MemberProblem | null {
-  const readMs = (field: string) => parseDuration(getNestedString(status, field))
-  const negotiatedHoldMs = readMs('holdTime')
+function checkTimers(status: v.InferOutput<typeof SessionStatus>, session: string): MemberProblem | null {
+  const negotiatedHoldMs = parseDuration(status.holdTime)
   if (negotiatedHoldMs === undefined) {
     return describeUnknown(`the BGPSessionState for ${session} has no holdTime; upgrade the speakers and the CRDs`)
   }
   // RFC 4271 §4.2: with a hold time of zero, the session never expires.
   const holdMs = negotiatedHoldMs || Number.POSITIVE_INFINITY
-  const bfdStatus = getNestedString(status, 'bfdStatus')
-  const bfdMs = (bfdStatus === 'up' && readMs('bfdDetectionTime')) || Number.POSITIVE_INFINITY
+  const { bfdStatus } = status
+  const bfdMs = (bfdStatus === 'up' && parseDuration(status.bfdDetectionTime)) || Number.POSITIVE_INFINITY
   // RFC 4724 §4.2: the restart time begins when the router detects that the session has ended.
-  const restartMs = readMs('gracefulRestartTime') ?? 0
+  const restartMs = parseDuration(status.gracefulRestartTime) ?? 0
   const retentionMs = Math.min(holdMs, bfdMs) + restartMs
   if (retentionMs <= MAX_STALE_ROUTE_RETENTION_MS) return null
   const causes = [

@@ -133,7 +133,8 @@ export const BGP_SESSION_STATES = defineResource<CustomResource<object, crd.BGPS
   'bgpsessionstates',
   'BGPSessionState',
 )
-export const CONFIGURATION_STATES = defineResource<CustomResource<object, crd.ConfigurationStateStatus>>(
+export type ConfigurationStateObject = CustomResource<object, crd.ConfigurationStateStatus>
+export const CONFIGURATION_STATES = defineResource<ConfigurationStateObject>(
   'metallb.io/v1beta1',
   'configurationstates',
   'ConfigurationState',
@@ -143,9 +144,12 @@ export const GLOBAL_SERVICES = defineResource<CustomResource<crd.GlobalServiceSp
   'globalservices',
   'GlobalService',
 )
-export const ADDRESS_RESERVATIONS = defineResource<
-  CustomResource<crd.AddressReservationSpec, crd.AddressReservationStatus>
->('ipam.metallb.io/v1alpha1', 'addressreservations', 'AddressReservation')
+export type AddressReservationObject = CustomResource<crd.AddressReservationSpec, crd.AddressReservationStatus>
+export const ADDRESS_RESERVATIONS = defineResource<AddressReservationObject>(
+  'ipam.metallb.io/v1alpha1',
+  'addressreservations',
+  'AddressReservation',
+)
 /** The DNSEndpoint custom resource of ExternalDNS. */
 export const DNS_ENDPOINTS = defineResource('externaldns.k8s.io/v1alpha1', 'dnsendpoints', 'DNSEndpoint')
 

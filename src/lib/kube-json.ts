@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The types of API objects as the local API server sends them, which has validated them against their schemas. */
-import type { V1ObjectMeta, V1Pod, V1PodCondition } from '@kubernetes/client-node'
+import type { V1ObjectMeta, V1Pod, V1PodCondition, V1PodStatus } from '@kubernetes/client-node'
 
 /**
  * The JSON form of a model of `@kubernetes/client-node`. The library converts timestamps to Dates, and renames fields
@@ -32,6 +32,6 @@ export function findPodCondition(pod: Json<V1Pod>, type: string): Json<V1PodCond
 }
 
 /** Reports whether a Pod's Ready condition is True, which it may still be while the Pod terminates. */
-export function isPodReady(pod: Json<V1Pod>): boolean {
-  return findPodCondition(pod, 'Ready')?.status === 'True'
+export function isPodReady({ status }: Readonly<{ status?: Pick<Json<V1PodStatus>, 'conditions'> }>): boolean {
+  return status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True'
 }

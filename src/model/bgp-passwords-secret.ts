@@ -5,15 +5,13 @@
  * key of the webhook certificate authority. Loading the configuration from the copy gives the same result as from the
  * originals, including errors. Only values that are too long for a password are omitted.
  */
+
+import * as v from 'valibot'
 import type { KubeObject, ObjectWatchEvent } from '../lib/kube-object.ts'
-import {
-  asRecord,
-  getNestedField,
-  getNestedString,
-  tryParseJson,
-  type UnstructuredObject,
-} from '../lib/unstructured.ts'
+import { asRecord, tryParseJson, type UnstructuredObject } from '../lib/unstructured.ts'
+import { PeerPasswordFields } from './object-schemas.ts'
 import { DEFAULT_PASSWORD_SECRET_KEY, isPasswordSecretType, trimPassword } from './parse-bgp-password.ts'
+import { lenientObject, parseOrNull, RawValue } from './schema.ts'
 
 /** Name of the Secret in MetalLB's namespace that holds the copied BGP passwords. */
 export const BGP_PASSWORDS_SECRET_NAME = 'metallb-bgp-passwords'
@@ -25,16 +23,15 @@ const TOO_LONG_PLACEHOLDER = Buffer.alloc(MAX_BGP_PASSWORD_BYTES + 1, 'x').toStr
 
 /** Returns the name of the Secret that a BGPPeer references in passwordSecret, or '' if there is none. */
 export function getPasswordSecretName(peer: KubeObject): string {
-  return getNestedString(peer['spec'], 'passwordSecret', 'name')
+  return v.parse(PeerPasswordFields, peer['spec']).passwordSecret.name
 }
 
 /** Returns the keys that BGPPeers reference in each Secret, by the Secret's name. */
 export function listPasswordSecretKeys(peers: Iterable<KubeObject>): ReadonlyMap<string, ReadonlySet<string>> {
   const keys = new Map<string, Set<string>>()
   for (const peer of peers) {
-    const name = getPasswordSecretName(peer)
-    const key = getNestedString(peer['spec'], 'passwordSecret', 'key') || DEFAULT_PASSWORD_SECRET_KEY
-    if (name !== '') keys.set(name, (keys.get(name) ?? new Set()).add(key))
+    const { name, key } = v.parse(PeerPasswordFields, peer['spec']).passwordSecret
+    if (name !== '') keys.set(name, (keys.get(name) ?? new Set()).add(key || DEFAULT_PASSWORD_SECRET_KEY))
   }
   return keys
 }
@@ -75,6 +72,8 @@ function encode(value: unknown): string {
   return Buffer.from(JSON.stringify(value)).toString('base64')
 }
 
+const CopiedSecret = lenientObject({ type: v.optional(v.string()), data: RawValue })
+
 /**
  * Parses the Secret into which the controller copies the BGP passwords for the speakers. Returns one event for each
  * Secret that a BGPPeer references; a `deleted` event means that the original Secret does not exist.
@@ -84,10 +83,8 @@ export function parseBgpPasswordsSecret({ data, metadata: { namespace } }: KubeO
     const value = typeof text === 'string' ? tryParseJson(Buffer.from(text, 'base64').toString()) : undefined
     if (value === undefined) return [] // The controller did not write this entry.
     if (value === null) return [{ type: 'deleted', object: buildSecret(name, namespace) }]
-    const type = getNestedField(value, 'type')
-    if (type !== undefined && typeof type !== 'string') return []
-    const sections = { type, data: getNestedField(value, 'data') }
-    return [{ type: 'applied', object: buildSecret(name, namespace, sections) }]
+    const copy = parseOrNull(CopiedSecret, value)
+    return copy ? [{ type: 'applied', object: buildSecret(name, namespace, { type: copy.type, data: copy.data }) }] : []
   })
 }
 

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the VIP of the API server, and where its status is served, from the Pod of a control-plane speaker. */
+
+import * as v from 'valibot'
+import type { AnyObject } from '../lib/kube-json.ts'
+import { isPodReady } from '../lib/kube-json.ts'
 import { type KubeObject, MIRROR_POD_ANNOTATION } from '../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 import { CONTROL_PLANE_APP_NAME, CONTROL_PLANE_COMMAND, CONTROL_PLANE_PORTS } from './control-plane.ts'
+import { PodSpecFields, PodStatusFields } from './object-schemas.ts'
 
 export const STATIC_POD_NAMESPACE = 'kube-system'
 const NAME_LABEL = 'app.kubernetes.io/name'
@@ -23,8 +27,8 @@ export type ControlPlanePod = Readonly<{
 }>
 
 /** Returns whether a Pod or DaemonSet has the label of the control-plane speakers. */
-export function hasControlPlaneLabel(object: unknown): boolean {
-  return getNestedString(object, 'metadata', 'labels', NAME_LABEL) === CONTROL_PLANE_APP_NAME
+export function hasControlPlaneLabel(object: AnyObject): boolean {
+  return object.metadata?.labels?.[NAME_LABEL] === CONTROL_PLANE_APP_NAME
 }
 
 /**
@@ -32,26 +36,22 @@ export function hasControlPlaneLabel(object: unknown): boolean {
  * namespace, and if --address is no literal IP address.
  */
 export function parseControlPlanePod(object: KubeObject, ownNamespace: string): ControlPlanePod | null {
-  const { kind, metadata, spec, status } = object
+  const { kind, metadata } = object
   if (kind !== 'Pod' || !hasControlPlaneLabel(object)) return null
   if (metadata.namespace !== STATIC_POD_NAMESPACE && metadata.namespace !== ownNamespace) return null
-  const words = getNestedList(spec, 'containers')
-    .map((container) => [...getNestedList(container, 'command'), ...getNestedList(container, 'args')].map(String))
+  const [spec, status] = [v.parse(PodSpecFields, object['spec']), v.parse(PodStatusFields, object['status'])]
+  const words = spec.containers
+    .map(({ command, args }) => [...command, ...args].map(String))
     .find((commandLine) => commandLine.includes(CONTROL_PLANE_COMMAND))
   const ip = words && parseIp(findFlagValue(words, 'address') ?? '')
   if (!ip) return null
-  const [node, port] = [
-    getNestedString(spec, 'nodeName'),
-    Number(findFlagValue(words, 'port') ?? CONTROL_PLANE_PORTS.metrics),
-  ]
+  const port = Number(findFlagValue(words, 'port') ?? CONTROL_PLANE_PORTS.metrics)
   return {
     address: formatIp(ip),
-    node,
-    hostIp: parseIp(getNestedString(status, 'hostIP')) ?? null,
+    node: spec.nodeName,
+    hostIp: parseIp(status.hostIP) ?? null,
     statusPort: Number.isInteger(port) && port > 0 && port <= 65_535 ? port : 0,
-    isReady: getNestedList(status, 'conditions').some(
-      (condition) => getNestedString(condition, 'type') === 'Ready' && getNestedString(condition, 'status') === 'True',
-    ),
+    isReady: isPodReady({ status }),
     isMirror: metadata.annotations[MIRROR_POD_ANNOTATION] !== undefined,
   }
 }

@@ -5,12 +5,16 @@
  * `Reservation`. An object that the controller creates has only a status and is a `RetentionRecord`.
  */
 
+import * as v from 'valibot'
 import type { Problem } from '../lib/config-problem.ts'
 import { isAddressRetentionRecord, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
 import { formatTime } from '../lib/time-format.ts'
-import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
+import { type UnstructuredObject } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { quoteUserString } from './message-format.ts'
+import type { AddressReservationSpec, AddressReservationStatus } from './resources.generated.ts'
+import type { EntriesOf } from './schema.ts'
+import { lenientObject, orElse, RawText, Strings } from './schema.ts'
 
 /** Service annotation that names the AddressReservation to bind. */
 export const RESERVATION_ANNOTATION = 'ipam.metallb.io/reservation'
@@ -67,6 +71,30 @@ export type RetentionRecord = Readonly<{
   ports: readonly string[]
 }>
 
+const ReservationSpec = lenientObject({
+  addresses: Strings,
+  moveId: RawText,
+  namespaces: Strings,
+  pool: RawText,
+  service: RawText,
+  takeFrom: RawText,
+} satisfies EntriesOf<AddressReservationSpec>)
+
+/** The status of an AddressReservation of either sort. */
+export const ReservationStatus = lenientObject({
+  addresses: Strings,
+  backends: RawText,
+  boundServices: Strings,
+  movedFrom: RawText,
+  movedTo: RawText,
+  observedMoveId: RawText,
+  ports: Strings,
+  retainSeconds: orElse(v.number(), 0),
+  sharingKey: RawText,
+  since: RawText,
+  state: RawText,
+} satisfies EntriesOf<AddressReservationStatus>)
+
 const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/
 
 /**
@@ -95,22 +123,22 @@ export function parseRetentionRecordName(name: string): string {
  * status.
  */
 export function parseReservation(object: KubeObject): Reservation {
-  const { metadata, spec, status } = object
-  const given = getStrings(spec, 'addresses')
-  const addresses = pickOnePerFamily(given.length > 0 ? given : getStrings(status, 'addresses'))
+  const { metadata, status } = object
+  const spec = v.parse(ReservationSpec, object['spec'])
+  const chosen = v.parse(ReservationStatus, status).addresses
+  const addresses = pickOnePerFamily(spec.addresses.length > 0 ? spec.addresses : chosen)
   // The history no longer applies once the administrator has replaced an address.
-  const isHistoryCurrent = getStrings(status, 'addresses').every((address) => addresses.includes(address))
-  const moveId = getNestedString(spec, 'moveId')
+  const isHistoryCurrent = chosen.every((address) => addresses.includes(address))
   return {
-    ...parseReservationMoveAndBindStatus(isHistoryCurrent ? status : {}, moveId),
-    moveId,
+    ...parseReservationMoveAndBindStatus(isHistoryCurrent ? status : {}, spec.moveId),
+    moveId: spec.moveId,
     name: metadata.name,
     createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
-    pool: getNestedString(spec, 'pool'),
+    pool: spec.pool,
     addresses,
-    namespaces: getStrings(spec, 'namespaces'),
-    service: getNestedString(spec, 'service'),
-    takeFrom: getNestedString(spec, 'takeFrom'),
+    namespaces: spec.namespaces,
+    service: spec.service,
+    takeFrom: spec.takeFrom,
     error: validateSpec(spec),
   }
 }
@@ -129,7 +157,7 @@ export type ReservationRejectionReason = 'Unusable' | 'ServiceNotHandled' | 'All
  * tell, because this kind has no status subresource, so that status writes increment it too.
  */
 export function isStatusOfMove(status: unknown, moveId: string): boolean {
-  return getNestedString(status, 'observedMoveId') === moveId
+  return v.parse(ReservationStatus, status).observedMoveId === moveId
 }
 
 /**
@@ -137,17 +165,18 @@ export function isStatusOfMove(status: unknown, moveId: string): boolean {
  * that was completed for another spec.moveId.
  */
 export function parseReservationMoveAndBindStatus(status: unknown, moveId: string): ReservationMoveAndBindStatus {
-  const move = isStatusOfMove(status, moveId) ? status : {}
-  const [movedFrom, movedTo] = [getNestedString(move, 'movedFrom'), getNestedString(move, 'movedTo')]
-  return { movedFrom, movedTo, boundServices: getStrings(status, 'boundServices') }
+  const { movedFrom, movedTo, boundServices } = v.parse(ReservationStatus, status)
+  return isStatusOfMove(status, moveId)
+    ? { movedFrom, movedTo, boundServices }
+    : { movedFrom: '', movedTo: '', boundServices }
 }
 
 function createSpecError(field: string, message: string): Reservation['error'] {
   return { field: `spec.${field}`, message }
 }
 
-function validateSpec(spec: unknown): Reservation['error'] {
-  const given = getStrings(spec, 'addresses')
+function validateSpec(spec: v.InferOutput<typeof ReservationSpec>): Reservation['error'] {
+  const given = spec.addresses
   const invalid = given.find((text) => !parseIp(text))
   if (invalid !== undefined)
     return createSpecError('addresses', `${quoteUserString(invalid)} is not an IP address; write it as 192.0.2.10`)
@@ -156,15 +185,15 @@ function validateSpec(spec: unknown): Reservation['error'] {
       'addresses',
       'two addresses are of the same family; write one address, or one of each family',
     )
-  if (given.length === 0 && getNestedString(spec, 'pool') === '')
+  if (given.length === 0 && spec.pool === '')
     return createSpecError('addresses', 'nothing is reserved; set spec.addresses or spec.pool')
-  for (const field of ['service', 'takeFrom']) {
-    const key = getNestedString(spec, field)
+  for (const field of ['service', 'takeFrom'] as const) {
+    const key = spec[field]
     if (key !== '' && !SERVICE_KEY.test(key))
       return createSpecError(field, `${quoteUserString(key)} is not a valid Service reference; write NAMESPACE/NAME`)
   }
-  const from = getNestedString(spec, 'takeFrom')
-  if (from !== '' && (given.length === 0 || ['', from].includes(getNestedString(spec, 'service'))))
+  const from = spec.takeFrom
+  if (from !== '' && (given.length === 0 || ['', from].includes(spec.service)))
     return createSpecError('takeFrom', 'a move needs spec.addresses, and another Service in spec.service')
   return null
 }
@@ -185,7 +214,7 @@ export function validateReservationObject(object: KubeObject, namespace: string)
       `an ${ref.kind} only takes effect in ${namespace}; create it there`,
     )
   if (!isAddressRetentionRecord(ref)) {
-    const specError = validateSpec(object['spec'])
+    const specError = validateSpec(v.parse(ReservationSpec, object['spec']))
     return specError ? toProblems('invalidReservation', specError.field, specError.message) : []
   }
   if (object['spec'] === undefined) return []
@@ -201,12 +230,9 @@ export function validateReservationObject(object: KubeObject, namespace: string)
  * had. Returns null if it is not a valid record.
  */
 export function parseRetentionRecord(name: string, status: unknown): RetentionRecord | null {
-  const [service, state] = [parseRetentionRecordName(name), getNestedString(status, 'state')]
-  const [addresses, sinceMs] = [
-    pickOnePerFamily(getStrings(status, 'addresses')),
-    Date.parse(getNestedString(status, 'since')),
-  ]
-  const retainSeconds = getNestedField(status, 'retainSeconds')
+  const { state, since, retainSeconds, sharingKey, backends, ports, ...stored } = v.parse(ReservationStatus, status)
+  const service = parseRetentionRecordName(name)
+  const [addresses, sinceMs] = [pickOnePerFamily(stored.addresses), Date.parse(since)]
   if (state !== 'InUse' && state !== 'Retained' && state !== 'Remembered') return null
   if (!SERVICE_KEY.test(service) || addresses.length === 0 || !(sinceMs >= 0 && sinceMs < MAX_TIME_MS)) return null
   return {
@@ -214,10 +240,10 @@ export function parseRetentionRecord(name: string, status: unknown): RetentionRe
     addresses,
     state,
     sinceMs,
-    retainMs: typeof retainSeconds === 'number' && retainSeconds > 0 ? Math.min(retainSeconds * 1000, MAX_TIME_MS) : 0,
-    sharingKey: getNestedString(status, 'sharingKey'),
-    backendKey: getNestedString(status, 'backends'),
-    ports: getStrings(status, 'ports'),
+    retainMs: retainSeconds > 0 ? Math.min(retainSeconds * 1000, MAX_TIME_MS) : 0,
+    sharingKey,
+    backendKey: backends,
+    ports,
   }
 }
 
@@ -249,10 +275,6 @@ export function buildRetentionStatus(record: RetentionRecord): UnstructuredObjec
 /** Formats the time at which a retained address becomes free, for messages. */
 export function formatRetentionExpiry({ sinceMs, retainMs }: RetentionRecord): string {
   return formatTime(sinceMs + retainMs)
-}
-
-function getStrings(section: unknown, field: string): readonly string[] {
-  return getNestedList(section, field).filter((entry) => typeof entry === 'string')
 }
 
 /** Returns the first valid address of each IP family in canonical form, IPv4 first. */

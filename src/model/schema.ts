@@ -95,3 +95,20 @@ export const RawList = parsedBy((value): readonly unknown[] => (Array.isArray(va
 
 /** A positive integer. Anything else is 0. */
 export const Count = orElse(v.pipe(v.number(), v.safeInteger(), v.minValue(1)), 0)
+
+/** Returns a schema like `boundedList` for a list that is already bounded, or whose author is trusted. */
+export function listOf<T>(item: Schema<T>) {
+  return boundedList(item, Number.POSITIVE_INFINITY)
+}
+
+/** The strings of a list, under the conditions of `listOf`. */
+export const Strings = listOf(v.string())
+
+/** An object whose fields are not checked yet. Anything else is empty. */
+export const RawObject = parsedBy(asRecord)
+
+/** A field that may be missing and is passed on or compared as it is. */
+export const RawValue = v.optional(v.unknown())
+
+/** A number, also in a string. A missing value is NaN. */
+export const Numeric = parsedBy((value) => (typeof value === 'object' ? Number.NaN : Number(value)))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the objects of a support bundle, up to a size limit for each kind. It never requests Secrets or ConfigMaps. */
+
+import type { CoreV1Event, V1Pod } from '@kubernetes/client-node'
+import * as v from 'valibot'
 import type { KubeApi } from '../../kube/api.ts'
 import {
   ADDRESS_RESERVATIONS,
@@ -22,12 +25,15 @@ import {
 } from '../../kube/api-resources.ts'
 import { iterateListPages } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
+import type { AnyObject, Json } from '../../lib/kube-json.ts'
+import type { UnstructuredObject } from '../../lib/unstructured.ts'
 import {
   CONTROL_PLANE_POD_SELECTOR,
   hasControlPlaneLabel,
   STATIC_POD_NAMESPACE,
 } from '../../model/control-plane-pod.ts'
+import { StringMap } from '../../model/object-schemas.ts'
+import { lenientObject, RawText } from '../../model/schema.ts'
 import { describeError } from '../cluster/describe-error.ts'
 import type { FieldSelector } from './select-fields.ts'
 
@@ -38,11 +44,19 @@ const PAGE_SIZE = 500
 /** The reads of one bundle. `omissions` collects a line for everything that is missing from it. */
 export type BundleSource = Readonly<{ api: KubeApi; namespace: string; selector: FieldSelector; omissions: string[] }>
 
-type ListRequest = Readonly<{
-  resource: ApiResource
+/** The allowlisted copies of the objects, by resource. A resource that could not be listed has no entry. */
+export type ObjectLists = ReadonlyMap<ApiResource, readonly UnstructuredObject[]>
+
+/** The metadata of an allowlisted copy. */
+export const CopyMetadata = lenientObject({ name: RawText, namespace: RawText, annotations: StringMap })
+
+type ListRequest<T> = Readonly<{
+  resource: ApiResource<T>
   namespace?: string
   labelSelector?: string
-  isWanted?(object: unknown): boolean
+  isWanted?(object: T): boolean
+  /** Receives the original of each object that is copied. */
+  onCopied?(object: T): void
 }>
 
 /** Awaits a read. If the environment makes it fail, adds the reason to `omissions` and returns null. */
@@ -57,80 +71,89 @@ export async function tolerateFailure<T>(what: string, reading: Promise<T>, omis
 }
 
 /**
- * Returns the allowlisted fields of the objects, by resource. A resource that could not be listed has no entry. The
- * static Pods of the API server's VIP are requested only if `mayHaveVip`, because a viewer may not list kube-system.
+ * Returns the copies of the objects, and the originals of the Pods among them. The static Pods of the API server's VIP
+ * are requested only if `mayHaveVip`, because a viewer may not list kube-system.
  */
 export async function collectObjects(
   source: BundleSource,
   { mayHaveVip }: Readonly<{ mayHaveVip: boolean }>,
-): Promise<ReadonlyMap<ApiResource, readonly unknown[]>> {
+): Promise<Readonly<{ lists: ObjectLists; pods: readonly Json<V1Pod>[] }>> {
   const { namespace, selector, omissions } = source
-  const lists = new Map<ApiResource, readonly unknown[]>()
-  const collect = async (requests: readonly ListRequest[]): Promise<void> => {
-    const reads = requests.map(async (request) => {
-      const objects = await tolerateFailure(request.resource.plural, listSelected(source, request), omissions)
-      if (objects) lists.set(request.resource, [...(lists.get(request.resource) ?? []), ...objects])
-    })
-    await Promise.all(reads)
+  const lists = new Map<ApiResource, readonly UnstructuredObject[]>()
+  const pods: Json<V1Pod>[] = []
+  const onCopied = (pod: Json<V1Pod>) => void pods.push(pod)
+  const collect = async <T>(request: ListRequest<T>): Promise<void> => {
+    const objects = await tolerateFailure(request.resource.plural, listSelected(source, request), omissions)
+    if (objects) lists.set(request.resource, [...(lists.get(request.resource) ?? []), ...objects])
   }
   // Each stage selects by the results of the earlier ones.
-  await collect(CONFIG_RESOURCES.map((resource) => ({ resource, namespace })))
-  for (const object of [...lists.values()].flat()) selector.allowSelectedLabels(getNestedField(object, 'spec'))
+  await Promise.all(CONFIG_RESOURCES.map((resource) => collect({ resource, namespace })))
+  for (const { spec } of [...lists.values()].flat()) selector.allowSelectedLabels(spec)
   const statuses = [CONFIGURATION_STATES, BGP_SESSION_STATES, SERVICE_L2_STATUSES, SERVICE_BGP_STATUSES]
-  await collect([
-    ...[...statuses, ADDRESS_RESERVATIONS].map((resource) => ({ resource, namespace })),
-    ...[DEPLOYMENTS, DAEMON_SETS, PODS].map((resource) => ({ resource, namespace, isWanted: isOurWorkload })),
-    { resource: SERVICES, isWanted: (service) => getNestedString(service, 'spec', 'type') === 'LoadBalancer' },
-    { resource: GLOBAL_SERVICES },
-    { resource: NODES },
+  await Promise.all([
+    ...[...statuses, ADDRESS_RESERVATIONS].map((resource: ApiResource) => collect({ resource, namespace })),
+    collect({ resource: DEPLOYMENTS, namespace, isWanted: isOurWorkload }),
+    collect({ resource: DAEMON_SETS, namespace, isWanted: isOurWorkload }),
+    collect({ resource: PODS, namespace, isWanted: isOurWorkload, onCopied }),
+    collect({ resource: SERVICES, isWanted: ({ spec }) => spec?.type === 'LoadBalancer' }),
+    collect({ resource: GLOBAL_SERVICES }),
+    collect({ resource: NODES }),
   ])
   if (mayHaveVip && namespace !== STATIC_POD_NAMESPACE)
-    await collect([{ resource: PODS, namespace: STATIC_POD_NAMESPACE, labelSelector: CONTROL_PLANE_POD_SELECTOR }])
-  await collect(buildDependentRequests(lists, namespace))
-  return lists
+    await collect({
+      resource: PODS,
+      namespace: STATIC_POD_NAMESPACE,
+      labelSelector: CONTROL_PLANE_POD_SELECTOR,
+      onCopied,
+    })
+  const { slices, namespaces, events } = buildDependentRequests(lists, namespace)
+  await Promise.all([collect(slices), collect(namespaces), collect(events)])
+  return { lists, pods: lists.has(PODS) ? pods : [] }
 }
 
-function buildDependentRequests(lists: ReadonlyMap<ApiResource, readonly unknown[]>, namespace: string): ListRequest[] {
+function buildDependentRequests(lists: ObjectLists, namespace: string) {
   const listKeys = (resource: ApiResource) =>
-    (lists.get(resource) ?? []).map((one) => getKey(getNestedField(one, 'metadata')))
+    (lists.get(resource) ?? []).map(({ metadata }) => getKey(v.parse(CopyMetadata, metadata)))
   const services = new Set(listKeys(SERVICES))
   const namespaces = new Set([namespace, ...[...services].map((key) => key.slice(0, key.indexOf('/')))])
   const workloads = [DEPLOYMENTS, DAEMON_SETS].flatMap(listKeys)
   const pods = new Set(listKeys(PODS))
-  const isRelevantEvent = (event: unknown): boolean => {
-    if (getNestedString(event, 'source', 'component').startsWith('metallb-')) return true
-    const key = getKey(getNestedField(event, 'involvedObject'))
+  const isRelevantEvent = (event: Json<CoreV1Event>): boolean => {
+    if (event.source?.component?.startsWith('metallb-')) return true
+    const key = getKey(event.involvedObject)
     // The names of ReplicaSets and of deleted Pods start with that of their workload.
     return pods.has(key) || workloads.some((workload) => key === workload || key.startsWith(`${workload}-`))
   }
-  return [
-    { resource: ENDPOINT_SLICES, isWanted: (slice) => services.has(getServiceKey(slice)) },
-    { resource: NAMESPACES, isWanted: (one) => namespaces.has(getNestedString(one, 'metadata', 'name')) },
-    { resource: EVENTS, isWanted: isRelevantEvent },
-  ]
+  return {
+    slices: { resource: ENDPOINT_SLICES, isWanted: (slice: AnyObject) => services.has(getServiceKey(slice)) },
+    namespaces: { resource: NAMESPACES, isWanted: ({ metadata }: AnyObject) => namespaces.has(metadata?.name ?? '') },
+    events: { resource: EVENTS, isWanted: isRelevantEvent },
+  }
 }
 
-function getServiceKey(slice: unknown): string {
-  const name = getNestedString(slice, 'metadata', 'labels', 'kubernetes.io/service-name')
-  return `${getNestedString(slice, 'metadata', 'namespace')}/${name}`
+function getServiceKey({ metadata }: AnyObject): string {
+  return `${metadata?.namespace}/${metadata?.labels?.['kubernetes.io/service-name'] ?? ''}`
 }
 
-function getKey(reference: unknown): string {
-  return `${getNestedString(reference, 'namespace')}/${getNestedString(reference, 'name')}`
+function getKey({ namespace = '', name = '' }: Readonly<{ namespace?: string; name?: string }> = {}): string {
+  return `${namespace}/${name}`
 }
 
 /** The installation may share its namespace with other programs. */
-function isOurWorkload(object: unknown): boolean {
+function isOurWorkload(object: AnyObject): boolean {
   return (
     hasControlPlaneLabel(object) ||
-    ['app', 'app.kubernetes.io/name'].some((key) => getNestedString(object, 'metadata', 'labels', key) === 'metallb')
+    ['app', 'app.kubernetes.io/name'].some((key) => object.metadata?.labels?.[key] === 'metallb')
   )
 }
 
-async function listSelected({ api, selector, omissions }: BundleSource, request: ListRequest): Promise<unknown[]> {
+async function listSelected<T>(
+  { api, selector, omissions }: BundleSource,
+  request: ListRequest<T>,
+): Promise<UnstructuredObject[]> {
   const { resource, namespace, labelSelector } = request
   const apiVersion = formatApiVersion(resource)
-  const objects: unknown[] = []
+  const objects: UnstructuredObject[] = []
   let [usedChars, dropped] = [0, 0]
   for await (const page of iterateListPages(api, resource, () => ({
     namespace,
@@ -146,6 +169,7 @@ async function listSelected({ api, selector, omissions }: BundleSource, request:
       else {
         usedChars += chars
         objects.push(selected)
+        request.onCopied?.(object)
       }
     }
   }

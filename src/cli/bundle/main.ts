@@ -1,19 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `doctor --bundle`, which writes a support archive that is safe to post in public. */
 
-import type { V1Pod } from '@kubernetes/client-node'
-import { type ApiResource, BGP_PEERS, EVENTS, PODS, SERVICES } from '../../kube/api-resources.ts'
+import * as v from 'valibot'
+import { BGP_PEERS, EVENTS, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { Json } from '../../lib/kube-json.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
 import { FOREIGN_ADDRESS_ANNOTATIONS } from '../../model/foreign-address-annotations.ts'
+import { LoadBalancerStatusFields } from '../../model/object-schemas.ts'
+import { lenientObject, RawText } from '../../model/schema.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError } from '../cluster/describe-error.ts'
 import type { CommandContext } from '../command-context.ts'
 import { buildClusterStatus, type ClusterReading } from '../status/read-cluster.ts'
 import { collectLogs, MAX_LOG_LINES } from './collect-logs.ts'
-import { type BundleSource, collectObjects, tolerateFailure } from './collect-objects.ts'
+import {
+  type BundleSource,
+  CopyMetadata,
+  collectObjects,
+  type ObjectLists,
+  tolerateFailure,
+} from './collect-objects.ts'
 import { Scrubber } from './scrubber.ts'
 import { FieldSelector } from './select-fields.ts'
 import { packArchive, validateArchivePath, writePrivateFile } from './write-archive.ts'
@@ -21,7 +27,7 @@ import { packArchive, validateArchivePath, writePrivateFile } from './write-arch
 /** What `doctor` has read from the cluster and what it has concluded. */
 export type DoctorResult = Readonly<{ reading: ClusterReading; response: unknown }>
 
-type ObjectLists = ReadonlyMap<ApiResource, readonly unknown[]>
+const ServerVersion = lenientObject({ gitVersion: RawText })
 
 const DIRECTORY = 'metallb-support'
 const MAX_RESULT_CHARS = 16 * 1024 * 1024
@@ -100,12 +106,9 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
   const source = namespace === null ? null : { api, namespace, selector: new FieldSelector(scrubber), omissions }
   const report = result?.reading.controller.report
   const mayHaveVip = !report || (report.controlPlane ?? []).length > 0
-  const lists: ObjectLists = source
-    ? addReportedPeers(await collectObjects(source, { mayHaveVip }), source, result)
-    : new Map()
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the allowlist keeps the structure of an object
-  const pods = (lists.get(PODS) ?? []) as readonly Json<V1Pod>[]
-  const logs = source ? await collectLogs(source, pods) : new Map<string, string>()
+  const collected = source && (await collectObjects(source, { mayHaveVip }))
+  const lists: ObjectLists = collected ? addReportedPeers(collected.lists, source, result) : new Map()
+  const logs = collected ? await collectLogs(source, collected.pods) : new Map<string, string>()
   if (!lists.has(PODS)) omissions.push('logs: the Pods are unknown')
   const server = await tolerateFailure(
     'version of Kubernetes',
@@ -115,7 +118,7 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
   const versions = {
     cli: VERSION,
     controller: report?.version ?? null,
-    kubernetes: getNestedString(server, 'gitVersion') || null,
+    kubernetes: v.parse(ServerVersion, server).gitVersion || null,
   }
   const results = result && { doctor: result.response, status: await buildClusterStatus(result.reading) }
   for (const name of listPublicNames(lists)) scrubber.addPublicName(name)
@@ -165,12 +168,15 @@ function addReportedPeers(
 
 function listPublicNames(lists: ObjectLists): ReadonlySet<string> {
   const objects = [...lists].flatMap(([resource, items]) => (resource === EVENTS ? [] : items))
-  const addresses = (lists.get(SERVICES) ?? []).flatMap((service) => [
-    ...getNestedList(service, 'status', 'loadBalancer', 'ingress').map((ingress) => getNestedString(ingress, 'ip')),
-    ...['metallb.io/loadBalancerIPs', ...FOREIGN_ADDRESS_ANNOTATIONS].map((key) =>
-      getNestedString(getNestedField(service, 'metadata'), 'annotations', key),
-    ),
-  ])
-  const names = objects.flatMap((one) => ['name', 'namespace'].map((key) => getNestedString(one, 'metadata', key)))
+  const addresses = (lists.get(SERVICES) ?? []).flatMap(({ metadata, status }) => {
+    const { annotations } = v.parse(CopyMetadata, metadata)
+    return [
+      ...v.parse(LoadBalancerStatusFields, status).loadBalancer.ingress.map(({ ip }) => ip),
+      ...['metallb.io/loadBalancerIPs', ...FOREIGN_ADDRESS_ANNOTATIONS].map((key) => annotations[key] ?? ''),
+    ]
+  })
+  const names = objects
+    .map(({ metadata }) => v.parse(CopyMetadata, metadata))
+    .flatMap(({ name, namespace }) => [name, namespace])
   return new Set([...names, ...addresses])
 }

@@ -1,16 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Copies the allowlisted parts of an object, and tells the scrubber about the secrets in the rest. */
 
-import {
-  asRecord,
-  getNestedField,
-  getNestedString,
-  isRecord,
-  toStringMap,
-  tryParseJson,
-} from '../../lib/unstructured.ts'
+import * as v from 'valibot'
+import { asRecord, isRecord, toStringMap, tryParseJson } from '../../lib/unstructured.ts'
 import { CILIUM_SHARING_KEY_ANNOTATIONS } from '../../model/compatibility.ts'
 import { CONTROL_PLANE_COMMAND } from '../../model/control-plane.ts'
+import { PeerPasswordFields, StringMap } from '../../model/object-schemas.ts'
+import { lenientObject, RawObject, RawText, RawValue } from '../../model/schema.ts'
 import { suggestAnnotation } from '../../model/service-annotations.ts'
 import {
   ALLOWED_ANNOTATIONS,
@@ -33,6 +29,11 @@ const FIELD_TREES = new Map(
 const OWN_KEY_PATTERN = /^(?:[a-z]+\.)?met[a-z]{0,3}l-?b[a-z.]{0,16}\//
 const SECRET_WORD_PATTERN = /pass|token|secret|key|auth|credential/i
 
+const SelectorTerm = lenientObject({ matchLabels: RawObject, operator: RawText, key: RawText })
+/** An environment variable or an HTTP header. */
+const NamedValue = lenientObject({ name: RawText, value: RawText, valueFrom: RawValue })
+const LastApplied = lenientObject({ spec: PeerPasswordFields, metadata: lenientObject({ annotations: StringMap }) })
+
 /** Reduces objects to what a bundle may contain. The result must still pass through the scrubber. */
 export class FieldSelector {
   readonly #scrubber: Scrubber
@@ -45,8 +46,9 @@ export class FieldSelector {
   /** Allows the labels that the selectors in the spec of a configuration object use. */
   allowSelectedLabels(value: unknown): void {
     if (typeof value !== 'object' || value === null) return
-    for (const key of Object.keys(asRecord(getNestedField(value, 'matchLabels')))) this.#selectorLabels.add(key)
-    if (getNestedString(value, 'operator') !== '') this.#selectorLabels.add(getNestedString(value, 'key'))
+    const { matchLabels, operator, key } = v.parse(SelectorTerm, value)
+    for (const label of Object.keys(matchLabels)) this.#selectorLabels.add(label)
+    if (operator !== '') this.#selectorLabels.add(key)
     for (const child of Object.values(value)) this.allowSelectedLabels(child)
   }
 
@@ -55,7 +57,7 @@ export class FieldSelector {
     if (typeof value !== 'object' || value === null) return
     for (const [key, child] of Object.entries(value)) {
       if (key === 'httpHeaders' && Array.isArray(child))
-        for (const header of child) this.#registerCredential(getNestedString(header, 'value'))
+        for (const header of child) this.#registerCredential(v.parse(NamedValue, header).value)
       else if (typeof child !== 'string') this.registerSecrets(child)
       else if (key === 'password') this.#scrubber.addSecret(child)
       else if (key === 'sharingKey' || isSharingAnnotation(key)) this.#scrubber.addSharingKey(child)
@@ -70,8 +72,9 @@ export class FieldSelector {
 
   /** The annotation is arbitrary JSON, so only the known places are read. */
   #registerLastApplied(object: unknown): void {
-    this.#scrubber.addSecret(getNestedString(object, 'spec', 'password'))
-    for (const [key, value] of Object.entries(toStringMap(getNestedField(object, 'metadata', 'annotations'))))
+    const { spec, metadata } = v.parse(LastApplied, object)
+    this.#scrubber.addSecret(spec.password)
+    for (const [key, value] of Object.entries(metadata.annotations))
       if (isSharingAnnotation(key)) this.#scrubber.addSharingKey(value)
   }
 
@@ -127,8 +130,8 @@ export class FieldSelector {
 
   /** `valueFrom` contains only the names of other objects and fields. */
   #selectVariable(variable: unknown): object {
-    const [name, value] = [getNestedString(variable, 'name'), getNestedString(variable, 'value')]
-    if (value === '') return { name, valueFrom: getNestedField(variable, 'valueFrom') }
+    const { name, value, valueFrom } = v.parse(NamedValue, variable)
+    if (value === '') return { name, valueFrom }
     if (ALLOWED_VARIABLES.has(name)) return { name, value }
     if (SECRET_WORD_PATTERN.test(name)) this.#registerCredential(value)
     const password = /:\/\/[^:/@]*:([^/]+)@/.exec(value)?.[1]

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Connects to a cluster with the TLS, proxy and authentication support of `@kubernetes/client-node`. */
+
 import { readFileSync } from 'node:fs'
 import type { RequestOptions } from 'node:https'
 // The package's index also loads its WebSocket clients, which adds a third to the load time.
 import { KubeConfig } from '@kubernetes/client-node/dist/config.js'
+import * as v from 'valibot'
 import type { RequestCredentials } from '../../kube/transport.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
 import type { Cluster, ConnectionOptions } from './cluster.ts'
 import { findMetallbNamespace } from './discovery.ts'
 import { createExecCredentialSource } from './exec-credential.ts'
-import { createKubeconfigError, type ResolvedContext, resolveContext } from './kubeconfig.ts'
+import { ClusterFields, createKubeconfigError, type ResolvedContext, resolveContext, UserFields } from './kubeconfig.ts'
 import { KubeconfigApi } from './kubeconfig-api.ts'
 import { findProxyUrl } from './proxy-environment.ts'
 
@@ -27,7 +29,7 @@ export type ServerAccess = Readonly<{
 /** Reads the kubeconfig without sending a request. Throws an OperationalError with code `badKubeconfig`. */
 export function resolveServerAccess(options: ConnectionOptions, env = process.env): ServerAccess {
   const context = resolveContext(options, env)
-  const server = getNestedString(context.cluster, 'server').replace(/\/$/, '')
+  const server = v.parse(ClusterFields, context.cluster).server.replace(/\/$/, '')
   const url = URL.parse(server.includes('://') ? server : `https://${server}`)
   if (!url || !/^https?:$/.test(url.protocol))
     throw createKubeconfigError(`context ${JSON.stringify(context.name)} has no valid server URL`)
@@ -96,8 +98,10 @@ function addExecAuthenticator(config: KubeConfig, context: ResolvedContext): voi
 async function buildRequestOptions(
   config: KubeConfig,
   { name, user }: ResolvedContext,
-  { as = getNestedString(user, 'as'), asGroup = getNestedList(user, 'as-groups').map(String) }: ConnectionOptions,
+  connection: ConnectionOptions,
 ): Promise<RequestCredentials> {
+  const configured = v.parse(UserFields, user)
+  const { as = configured.as, asGroup = configured['as-groups'].map(String) } = connection
   const options: RequestOptions = {}
   try {
     await config.applyToHTTPSOptions(options)
@@ -118,9 +122,9 @@ async function buildRequestOptions(
 }
 
 function readCertificateAuthority({ name, cluster }: ResolvedContext): string {
-  const file = getNestedString(cluster, 'certificate-authority')
+  const { 'certificate-authority': file, 'certificate-authority-data': data } = v.parse(ClusterFields, cluster)
   try {
-    return getNestedString(cluster, 'certificate-authority-data') || (file && readFileSync(file, 'base64'))
+    return data || (file && readFileSync(file, 'base64'))
   } catch (error) {
     throw createKubeconfigError(`cannot read the CA of context ${JSON.stringify(name)}: ${getErrorMessage(error)}`)
   }

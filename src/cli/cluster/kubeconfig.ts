@@ -3,19 +3,16 @@
  * Finds and merges kubeconfig files by kubectl's rules. Those of `@kubernetes/client-node` differ: it rejects duplicate
  * names and missing files, lets the last file set the context, and falls back to localhost:8080.
  */
+
 import { existsSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { delimiter, dirname, join, resolve } from 'node:path'
+import * as v from 'valibot'
 import { parse, YAMLError } from 'yaml'
 import { findClosestMatch } from '../../lib/did-you-mean.ts'
 import { getErrorCode, getErrorMessage, OperationalError } from '../../lib/errors.ts'
-import {
-  asRecord,
-  getNestedField,
-  getNestedList,
-  getNestedString,
-  type UnstructuredObject,
-} from '../../lib/unstructured.ts'
+import { asRecord, toStringMap, type UnstructuredObject } from '../../lib/unstructured.ts'
+import { Flag, lenientObject, listOf, RawList, RawObject, RawText, RawValue } from '../../model/schema.ts'
 import type { ConnectionOptions } from './cluster.ts'
 
 /** One context. `cluster` and `user` have the fields of the kubeconfig format, with absolute paths. */
@@ -26,10 +23,37 @@ export type ResolvedContext = Readonly<{
   user: UnstructuredObject
 }>
 
-type KubeconfigFile = Readonly<{ path: string; content: unknown }>
+const Entries = listOf(lenientObject({ name: RawText, context: RawObject, cluster: RawObject, user: RawObject }))
+const Kubeconfig = lenientObject({ 'current-context': RawText, contexts: Entries, clusters: Entries, users: Entries })
+const ContextFields = lenientObject({ cluster: RawText, user: RawText, namespace: RawText })
+
+/** The fields of `ResolvedContext.cluster` that the CLI reads itself. The client library reads the others. */
+export const ClusterFields = lenientObject({
+  server: RawText,
+  'certificate-authority': RawText,
+  'certificate-authority-data': RawText,
+  extensions: listOf(lenientObject({ name: RawText, extension: RawValue })),
+})
+
+/** The fields of `ResolvedContext.user` that the CLI reads itself. */
+export const UserFields = lenientObject({
+  as: RawText,
+  'as-groups': RawList,
+  exec: lenientObject({
+    apiVersion: RawText,
+    command: RawText,
+    args: RawList,
+    env: listOf(lenientObject({ name: RawText, value: RawText })),
+    installHint: RawText,
+    interactiveMode: RawText,
+    provideClusterInfo: Flag,
+  }),
+})
+
+type KubeconfigFile = Readonly<{ path: string; content: v.InferOutput<typeof Kubeconfig> }>
 
 const SERVICE_ACCOUNT_DIR = '/var/run/secrets/kubernetes.io/serviceaccount'
-const PATH_FIELDS = ['certificate-authority', 'client-certificate', 'client-key', 'tokenFile']
+const PATH_FIELDS = new Set(['certificate-authority', 'client-certificate', 'client-key', 'tokenFile'])
 
 /** Creates the error for a kubeconfig that is missing or unusable. */
 export function createKubeconfigError(message: string): OperationalError<{ code: 'badKubeconfig' }> {
@@ -43,7 +67,7 @@ export function createKubeconfigError(message: string): OperationalError<{ code:
 export function resolveContext(options: ConnectionOptions, env: NodeJS.ProcessEnv): ResolvedContext {
   const paths = listKubeconfigPaths(options, env)
   const files = paths.flatMap((path) => readKubeconfig(path, { isRequired: Boolean(options.kubeconfig) }))
-  const name = options.context || files.map(({ content }) => getNestedString(content, 'current-context')).find(Boolean)
+  const name = options.context || files.map(({ content }) => content['current-context']).find(Boolean)
   if (name) return resolveNamedContext(files, name)
   const inCluster = options.kubeconfig ? null : resolveInClusterContext(env)
   if (inCluster) return inCluster
@@ -57,8 +81,7 @@ export function resolveContext(options: ConnectionOptions, env: NodeJS.ProcessEn
 /** Returns the names of all contexts, for shell completion. Throws an OperationalError with code `badKubeconfig`. */
 export function listContextNames(options: ConnectionOptions, env: NodeJS.ProcessEnv): string[] {
   const files = listKubeconfigPaths(options, env).flatMap((path) => readKubeconfig(path, { isRequired: false }))
-  const contexts = files.flatMap(({ content }) => getNestedList(content, 'contexts'))
-  return [...new Set(contexts.map((context) => getNestedString(context, 'name')))]
+  return [...new Set(files.flatMap(({ content }) => content.contexts.map(({ name }) => name)))]
 }
 
 function listKubeconfigPaths({ kubeconfig }: ConnectionOptions, env: NodeJS.ProcessEnv): readonly string[] {
@@ -69,7 +92,8 @@ function listKubeconfigPaths({ kubeconfig }: ConnectionOptions, env: NodeJS.Proc
 
 function readKubeconfig(path: string, { isRequired }: Readonly<{ isRequired: boolean }>): readonly KubeconfigFile[] {
   try {
-    return [{ path, content: parse(readFileSync(path, 'utf8'), { merge: true, uniqueKeys: false, logLevel: 'error' }) }]
+    const content: unknown = parse(readFileSync(path, 'utf8'), { merge: true, uniqueKeys: false, logLevel: 'error' })
+    return [{ path, content: v.parse(Kubeconfig, content) }]
   } catch (error) {
     if (getErrorCode(error) === 'ENOENT' && !isRequired) return []
     // The parser's message quotes the file, which contains credentials.
@@ -82,39 +106,40 @@ function readKubeconfig(path: string, { isRequired }: Readonly<{ isRequired: boo
 function resolveNamedContext(files: readonly KubeconfigFile[], name: string): ResolvedContext {
   const context = findEntry(files, 'context', name)
   if (!context) {
-    const entries = files.flatMap(({ content }) => getNestedList(content, 'contexts'))
-    const suggestion = findClosestMatch(
-      name,
-      entries.map((entry) => getNestedString(entry, 'name')),
-    )
+    const names = files.flatMap(({ content }) => content.contexts.map((entry) => entry.name))
+    const suggestion = findClosestMatch(name, names)
     const hint = suggestion === undefined ? 'see "kubectl config get-contexts"' : `did you mean ${suggestion}?`
     throw createKubeconfigError(`the kubeconfig has no context ${JSON.stringify(name)}; ${hint}`)
   }
-  const clusterName = getNestedString(context, 'cluster')
+  const { cluster: clusterName, user: userName, namespace } = v.parse(ContextFields, context)
   const cluster = findEntry(files, 'cluster', clusterName)
   if (!cluster)
     throw createKubeconfigError(
       `context ${JSON.stringify(name)} refers to cluster ${JSON.stringify(clusterName)}, which is not in the kubeconfig`,
     )
-  const user = findEntry(files, 'user', getNestedString(context, 'user')) ?? {}
-  return { name, namespace: getNestedString(context, 'namespace'), cluster, user }
+  const user = findEntry(files, 'user', userName) ?? {}
+  return { name, namespace, cluster, user }
 }
 
 /** Returns an entry from the first file that defines it. */
-function findEntry(files: readonly KubeconfigFile[], type: string, name: string): UnstructuredObject | undefined {
+function findEntry(
+  files: readonly KubeconfigFile[],
+  type: 'context' | 'cluster' | 'user',
+  name: string,
+): UnstructuredObject | undefined {
   for (const { path, content } of files) {
-    const entry = getNestedList(content, `${type}s`).find((one) => getNestedString(one, 'name') === name)
-    if (entry) return resolvePaths(asRecord(getNestedField(entry, type)), dirname(path))
+    const entry = content[`${type}s`].find((one) => one.name === name)
+    if (entry) return resolvePaths(entry[type], dirname(path))
   }
   return undefined
 }
 
 /** Resolves paths against the directory of their kubeconfig. A plugin without a directory is searched for in PATH. */
 function resolvePaths(entry: UnstructuredObject, directory: string): UnstructuredObject {
-  const paths = PATH_FIELDS.filter((field) => getNestedString(entry, field) !== '').map(
-    (field) => [field, resolve(directory, getNestedString(entry, field))] as const,
-  )
-  const command = getNestedString(entry, 'exec', 'command')
+  const paths = Object.entries(toStringMap(entry))
+    .filter(([field, path]) => PATH_FIELDS.has(field) && path !== '')
+    .map(([field, path]) => [field, resolve(directory, path)] as const)
+  const { command } = v.parse(UserFields, entry).exec
   return {
     ...entry,
     ...Object.fromEntries(paths),

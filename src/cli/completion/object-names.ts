@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the names of cluster objects for shell completion. */
+
+import type { V1Service } from '@kubernetes/client-node'
 import { KubeError } from '../../kube/api.ts'
 import {
   type ApiResource,
@@ -11,14 +13,14 @@ import {
   SERVICES,
 } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+import type { AnyObject, Json } from '../../lib/kube-json.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { SERVICE_KIND_NAMES } from '../object-arguments.ts'
 import type { NameKind } from './plan-completion.ts'
 
 type ObjectKind = Exclude<NameKind, 'file' | 'context'>
 
-const RESOURCES: Readonly<Record<ObjectKind, ApiResource>> = {
+const RESOURCES: Readonly<Record<ObjectKind, ApiResource<AnyObject>>> = {
   service: SERVICES,
   globalService: GLOBAL_SERVICES,
   node: NODES,
@@ -55,19 +57,19 @@ async function listNamespacedNames(cluster: Cluster, kind: 'service' | 'globalSe
   })
   const kindPrefix = SERVICE_KIND_NAMES.map((name) => `${name}/`).find((name) => prefix.startsWith(name)) ?? ''
   return objects
-    .filter((object) => kind !== 'service' || getNestedString(object, 'spec', 'type') === 'LoadBalancer')
+    .filter((object: Json<V1Service>) => kind !== 'service' || object.spec?.type === 'LoadBalancer')
     .map((object) => {
-      const namespace = getNestedString(object, 'metadata', 'namespace')
+      const namespace = object.metadata?.namespace ?? ''
       const name = getName(object)
       const isShort = namespace === cluster.objectNamespace && name.startsWith(prefix.slice(kindPrefix.length))
       return `${kindPrefix}${isShort ? name : `${namespace}/${name}`}`
     })
 }
 
-function list({ api }: Cluster, resource: ApiResource, namespace?: string): Promise<unknown[]> {
+function list({ api }: Cluster, resource: ApiResource<AnyObject>, namespace?: string): Promise<AnyObject[]> {
   return listObjects(api, resource, { namespace, timeoutMs: REQUEST_TIMEOUT_MS })
 }
 
-function getName(object: unknown): string {
-  return getNestedString(object, 'metadata', 'name')
+function getName(object: AnyObject): string {
+  return object.metadata?.name ?? ''
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `failback`, which ends the hold-down of nodes that have rejoined (`--l2-failback`). */
+
 import { CONFIGURATION_STATES } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
-import { findCondition } from '../../lib/kube-object.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+import { parseCondition } from '../../model/configuration-state.ts'
 import { formatList } from '../../model/message-format.ts'
 import { FAILBACK_ANNOTATION } from '../../model/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -89,8 +89,8 @@ async function readFailbackStates(cluster: Cluster): Promise<ReadonlyMap<string,
   const namespace = await cluster.findMetallbNamespace()
   const isPendingByNode = new Map<string, boolean>()
   for (const state of await listObjects(cluster.api, CONFIGURATION_STATES, { namespace })) {
-    const name = getNestedString(state, 'metadata', 'name')
-    const isPending = findCondition(state, 'metallb.io/failbackPending')['status'] === 'True'
+    const name = state.metadata?.name ?? ''
+    const isPending = parseCondition(state, 'metallb.io/failbackPending').status === 'True'
     if (name.startsWith(SPEAKER_STATE_PREFIX)) isPendingByNode.set(name.slice(SPEAKER_STATE_PREFIX.length), isPending)
   }
   return isPendingByNode

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Determines what became of a drained node's announcements, from its speaker's report and the other nodes' statuses. */
 
+import * as v from 'valibot'
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { getNestedField, getNestedList, getNestedString, isRecord } from '../../lib/unstructured.ts'
+import { getStatusField, type StatusField } from '../../model/configuration-state.ts'
 import { formatList, truncateName } from '../../model/message-format.ts'
+import type { EntriesOf } from '../../model/schema.ts'
+import { Flag, parseOrNull, RawText, Strings } from '../../model/schema.ts'
 
 export const PROTOCOLS = ['layer2', 'bgp'] as const
 export type Protocol = (typeof PROTOCOLS)[number]
@@ -49,17 +52,22 @@ const STAY_REASONS = {
   memberlistDisabled: 'Layer 2 cannot be drained while memberlist is disabled',
 }
 
+const DrainStatus = v.object({
+  id: RawText,
+  remaining: v.number(),
+  layer2Services: Strings,
+  bgpServices: Strings,
+  memberlistDisabled: Flag,
+} satisfies EntriesOf<StatusField<'drain'>>)
+
 /** Parses `status.drain` of a ConfigurationState. Returns null if it is absent or has no valid count. */
 export function parseDrainReport(state: unknown): DrainReport | null {
-  const drain = getNestedField(state, 'status', 'drain')
-  if (!isRecord(drain) || typeof drain['remaining'] !== 'number') return null
+  const drain = parseOrNull(DrainStatus, getStatusField(state, 'drain'))
+  if (!drain) return null
   const listed = PROTOCOLS.flatMap((protocol) =>
-    getNestedList(drain, `${protocol}Services`).flatMap((service) =>
-      typeof service === 'string' ? { service: truncateName(service), protocol } : [],
-    ),
+    drain[`${protocol}Services`].map((service) => ({ service: truncateName(service), protocol })),
   )
-  const memberlistDisabled = drain['memberlistDisabled'] === true
-  return { id: getNestedString(drain, 'id'), remaining: drain['remaining'], listed, memberlistDisabled }
+  return { id: drain.id, remaining: drain.remaining, listed, memberlistDisabled: drain.memberlistDisabled }
 }
 
 /**

@@ -2,7 +2,6 @@
 /** Implements `drain` and `undrain`. */
 import { hasKubeErrorCode } from '../../kube/api.ts'
 import { escapeForTerminal } from '../../lib/terminal-escape.ts'
-import { getNestedField } from '../../lib/unstructured.ts'
 import { DRAIN_ANNOTATION } from '../../model/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
@@ -79,13 +78,13 @@ export async function runUndrain(
   const node = parseSingleNode(args)
   const cluster = await connect()
   const object = await requireNode(cluster, node)
-  if (getNestedField(object, 'metadata', 'annotations', DRAIN_ANNOTATION) === undefined)
+  if (object.metadata?.annotations?.[DRAIN_ANNOTATION] === undefined)
     io.print(`node ${node} has no annotation ${DRAIN_ANNOTATION}; nothing to do`)
   else {
     if (dryRun !== 'client') await undrainNode(cluster, node, { isDryRun: dryRun === 'server' })
     io.print(dryRun === 'none' ? `node ${node} undrained` : `node ${node} would be undrained (dry run)`)
   }
-  if (getNestedField(object, 'spec', 'unschedulable') === true)
+  if (object.spec?.unschedulable)
     io.warn(
       `Warning: node ${node} is cordoned; a speaker with --drain-on-cordon keeps it drained until you uncordon it`,
     )

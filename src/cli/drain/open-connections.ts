@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reports the connections that still pass through a drained node, and waits for them to end. */
 
+import type { ConfigurationStateObject } from '../../kube/api-resources.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { getNestedField } from '../../lib/unstructured.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
@@ -68,10 +68,10 @@ async function waitForCount(
   return count
 }
 
-function parseCount(state: unknown): ConnectionCount {
-  const open = getNestedField(state, 'status', 'openConnections')
+function parseCount(state: ConfigurationStateObject | null): ConnectionCount {
+  const open = state?.status?.openConnections
   if (typeof open === 'number') return open
-  const isForwarding = getNestedField(state, 'status', 'forwardedConnections') !== undefined
+  const isForwarding = state?.status?.forwardedConnections !== undefined
   return isForwarding || state === null ? 'unknown' : 'forwardingDisabled'
 }
 

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads what the speakers report about their nodes. Only speakers can write these objects, whereas Events can be forged. */
+
+import type { V1Node } from '@kubernetes/client-node'
 import { reportsAnnouncement } from '../../cluster-state/l2-bgp-status-object-index.ts'
+import type { ConfigurationStateObject } from '../../kube/api-resources.ts'
 import { CONFIGURATION_STATES, NODES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+import type { AnyObject, Json } from '../../lib/kube-json.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { type NodeAnnouncement, PROTOCOLS } from './handover.ts'
 
@@ -22,7 +25,7 @@ const LABELS = {
 type AnnouncementFilter = Readonly<{ node?: string; exceptNode?: string; service?: string | undefined }>
 
 /** Returns a Node. Throws an OperationalError with code `unknownNode`, or a KubeError. */
-export async function requireNode(cluster: Cluster, node: string): Promise<unknown> {
+export async function requireNode(cluster: Cluster, node: string): Promise<Json<V1Node>> {
   const object = await getObject(cluster.api, NODES, { name: node })
   if (object !== null) return object
   throw new OperationalError(
@@ -32,7 +35,7 @@ export async function requireNode(cluster: Cluster, node: string): Promise<unkno
 }
 
 /** Returns the ConfigurationState of a node's speaker, or null if there is none. Throws KubeError. */
-export async function readSpeakerState(cluster: Cluster, node: string): Promise<unknown> {
+export async function readSpeakerState(cluster: Cluster, node: string): Promise<ConfigurationStateObject | null> {
   const namespace = await cluster.findMetallbNamespace()
   return await getObject(cluster.api, CONFIGURATION_STATES, { namespace, name: `${SPEAKER_STATE_PREFIX}${node}` })
 }
@@ -41,7 +44,7 @@ export async function readSpeakerState(cluster: Cluster, node: string): Promise<
  * Returns the ConfigurationState of a node's speaker. Throws an OperationalError with code `unknownNode` or
  * `noSpeaker`, or a KubeError.
  */
-export async function requireSpeakerState(cluster: Cluster, node: string): Promise<unknown> {
+export async function requireSpeakerState(cluster: Cluster, node: string): Promise<ConfigurationStateObject> {
   await requireNode(cluster, node)
   const state = await readSpeakerState(cluster, node)
   if (state !== null) return state
@@ -63,10 +66,10 @@ export async function listAnnouncements(cluster: Cluster, filter: AnnouncementFi
     ...(serviceName === undefined ? [] : [`${LABELS.namespace}=${serviceNamespace}`, `${LABELS.name}=${serviceName}`]),
   ].join()
   const lists = PROTOCOLS.map(async (protocol) => {
-    const objects = await listObjects(cluster.api, STATUS_RESOURCES[protocol], { namespace, labelSelector })
+    const objects = await listObjects<AnyObject>(cluster.api, STATUS_RESOURCES[protocol], { namespace, labelSelector })
     return objects.flatMap((object) => {
       if (!reportsAnnouncement(protocol, object)) return []
-      const getLabel = (label: string) => getNestedString(object, 'metadata', 'labels', label)
+      const getLabel = (label: string) => object.metadata?.labels?.[label] ?? ''
       return {
         protocol,
         service: `${getLabel(LABELS.namespace)}/${getLabel(LABELS.name)}`,

@@ -6,23 +6,15 @@
 
 import { SECRETS } from '../../kube/api-resources.ts'
 import { createObject, getObject, patchObject } from '../../kube/objects.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
 import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../../model/fleet-objects.ts'
 import type { CommandContext } from '../command-context.ts'
 import type { DryRunMode } from '../commands/define-command.ts'
-import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
+import { EXIT_CODE, createUsageError } from '../exit-codes-and-output.ts'
 import { pollUntil } from '../poll.ts'
-import { assertAllClustersNamed, type MemberWithCredentials, readMemberWithCredentials } from './fleet-installation.ts'
-import {
-  assertDistinctNames,
-  connectMembers,
-  describeExpectedError,
-  type FleetMember,
-  formatMemberNames,
-  withErrorContext,
-} from './fleet-members.ts'
+import { type MemberWithCredentials, assertAllClustersNamed, readMemberWithCredentials } from './fleet-installation.ts'
+import { type FleetMember, assertDistinctNames, connectMembers, describeExpectedError, formatMemberNames, withErrorContext } from './fleet-members.ts'
 import { assertClusterName, buildWriteQuery, createCommandError, formatDryRunSuffix } from './global-services.ts'
-import { buildReaderSecret, type KubeconfigSecret } from './kubeconfig-secret.ts'
+import { type KubeconfigSecret, buildReaderSecret } from './kubeconfig-secret.ts'
 import { readFleetReport } from './read-report.ts'
 
 export type FleetJoinOptions = Readonly<{
@@ -119,7 +111,7 @@ async function checkReplaceable(
 ): Promise<boolean> {
   const existing = await getObject(cluster.api, SECRETS, { namespace, name })
   if (existing === null) return false
-  if (getNestedString(existing, 'metadata', 'labels', KUBECONFIG_SECRET_CLUSTER_LABEL) === source) return true
+  if (existing.metadata?.labels?.[KUBECONFIG_SECRET_CLUSTER_LABEL] === source) return true
   throw createCommandError(
     `the Secret ${namespace}/${name} in cluster ${reader} is not labeled as the credentials of cluster ${source}; delete it or rename the cluster`,
   )

@@ -6,12 +6,7 @@
 
 import { SECRETS } from '../../kube/api-resources.ts'
 import { getObject } from '../../kube/objects.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
-import {
-  KUBECONFIG_SECRET_CLUSTER_LABEL,
-  KUBECONFIG_SECRET_LEASES_LABEL,
-  NAME_SERVER_ANNOTATION,
-} from '../../model/fleet-objects.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL, NAME_SERVER_ANNOTATION } from '../../model/fleet-objects.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import { parseIp } from '../../net/ip.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -78,7 +73,7 @@ export async function buildLeasesSecret(member: FleetMember, server: ServerOverr
 async function readToken({ api }: Cluster, account: Account, messageIfMissing: string): Promise<string> {
   const secret = await getObject(api, SECRETS, account)
   if (secret === null) throw createCommandError(messageIfMissing)
-  const token = Buffer.from(getNestedString(secret, 'data', 'token'), 'base64').toString()
+  const token = Buffer.from(secret.data?.['token'] ?? '', 'base64').toString()
   if (token === '')
     throw createCommandError(`Kubernetes has not put a token into the Secret ${account.name} yet; try again`)
   if (TOKEN_PATTERN.test(token)) return token

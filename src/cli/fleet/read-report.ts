@@ -7,10 +7,9 @@ import { CONFIG_MAPS } from '../../kube/api-resources.ts'
 import { getObject } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
-import { getNestedField } from '../../lib/unstructured.ts'
 import { FLEET_REPORT_CONFIG_MAP } from '../../model/fleet-objects.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { describeMissingLeader, FLEET_CONTROLLER_LEASE, getClusterTimeMs, readLeader } from '../cluster/installation.ts'
+import { FLEET_CONTROLLER_LEASE, describeMissingLeader, getClusterTimeMs, readLeader } from '../cluster/installation.ts'
 
 /** The current report, or else why there is none. */
 export type FleetReportResult = Readonly<{ report: FleetReport; problem?: never } | { report: null; problem: string }>
@@ -23,7 +22,7 @@ export async function readFleetReport(cluster: Cluster, clock: Clock): Promise<F
   const leader = await readLeader(cluster, clock, FLEET_CONTROLLER_LEASE)
   if (!leader?.isActive) return { report: null, problem: await describeMissingLeader(cluster, FLEET_CONTROLLER_LEASE) }
   const configMap = await getObject(cluster.api, CONFIG_MAPS, { namespace, name: FLEET_REPORT_CONFIG_MAP })
-  const report = parseFleetReport(getNestedField(configMap, 'data'))
+  const report = parseFleetReport(configMap?.data)
   const where = `the ConfigMap ${namespace}/${FLEET_REPORT_CONFIG_MAP}`
   if (report?.leader !== leader.identity) {
     const advice = 'if this persists, check its version and its log'

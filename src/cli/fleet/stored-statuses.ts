@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Converts the stored statuses of GlobalServices to the form in which the fleet controller's admin API returns them. */
+
+import * as v from 'valibot'
 import { parseGlobalServiceStatus } from '../../fleet/global-service-status-codec.ts'
 import { parseMemberState } from '../../fleet/member-states.ts'
 import type { FleetMemberSummary, GlobalServiceSummary } from '../../fleet/status-response.ts'
 import { findStaleStatus } from '../../fleet/status-staleness.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { lenientObject, listOf, RawText, RawValue } from '../../model/schema.ts'
 import { formatIp } from '../../net/ip.ts'
 import { parseGlobalServiceCopy } from './global-services.ts'
 
@@ -20,11 +22,19 @@ export type StoredStatus = Readonly<{
 
 const MAX_CONDITION_LENGTH = 2000
 
+const WithStatus = lenientObject({ status: RawValue })
+/** What `parseGlobalServiceStatus` does not read. */
+const StatusDetails = lenientObject({
+  lastHeartbeatTime: RawText,
+  members: listOf(v.looseObject({ cluster: RawText })),
+  conditions: listOf(lenientObject({ type: RawText, message: RawText })),
+})
+
 /** Summarizes the GlobalServices of one cluster, given as API objects. Throws if one has an invalid name. */
 export function summarizeGlobalServices(objects: readonly unknown[], nowMs: number): readonly GlobalServiceSummary[] {
   return objects.map((object) => {
     const { namespace, name, address, hostnames, policy, isStrict, status: parsed } = parseGlobalServiceCopy(object)
-    const status = getNestedField(object, 'status')
+    const { status } = v.parse(WithStatus, object)
     return {
       namespace,
       name,
@@ -46,7 +56,7 @@ export function summarizeGlobalServices(objects: readonly unknown[], nowMs: numb
 export function listStoredStatuses(objects: readonly unknown[], nowMs: number): readonly StoredStatus[] {
   return objects.map((object) => {
     const { namespace, name, status } = parseGlobalServiceCopy(object)
-    const writtenAt = getNestedString(object, 'status', 'lastHeartbeatTime')
+    const writtenAt = v.parse(StatusDetails, v.parse(WithStatus, object).status).lastHeartbeatTime
     const updated = Number.isNaN(Date.parse(writtenAt)) ? '' : `${formatApproximateAge(writtenAt, nowMs)} ago`
     return { namespace, name, traffic: status?.serving.join(',') ?? '', updated, message: status?.message ?? '' }
   })
@@ -55,7 +65,7 @@ export function listStoredStatuses(objects: readonly unknown[], nowMs: number): 
 function summarizeMembers(status: unknown, hasSharedAddress: boolean): readonly FleetMemberSummary[] {
   const parsed = parseGlobalServiceStatus(status)
   if (!parsed) return []
-  const entries = new Map(getNestedList(status, 'members').map((one) => [getNestedString(one, 'cluster'), one]))
+  const entries = new Map(v.parse(StatusDetails, status).members.map((one) => [one.cluster, one]))
   return [...parsed.report.observedHealth].map(([cluster, { health, sinceMs, reason }]) => ({
     cluster,
     health,
@@ -69,6 +79,6 @@ function summarizeMembers(status: unknown, hasSharedAddress: boolean): readonly 
 
 /** Returns the message of a condition, which has one line per problem. */
 function readConditionLines(status: unknown, type: string): readonly string[] {
-  const condition = getNestedList(status, 'conditions').find((one) => getNestedString(one, 'type') === type)
-  return getNestedString(condition, 'message').slice(0, MAX_CONDITION_LENGTH).split('\n').filter(Boolean)
+  const condition = v.parse(StatusDetails, status).conditions.find((one) => one.type === type)
+  return (condition?.message ?? '').slice(0, MAX_CONDITION_LENGTH).split('\n').filter(Boolean)
 }

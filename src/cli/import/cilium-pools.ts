@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Translates CiliumLoadBalancerIPPools. */
+
 import { isDeepStrictEqual } from 'node:util'
+import * as v from 'valibot'
 import { compareStrings } from '../../lib/compare.ts'
 import { findCondition } from '../../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { WorkloadFields } from '../../model/object-schemas.ts'
 import type { IpRange } from '../../net/prefix.ts'
 import { buildRange, containsIp, normalizeRanges, type PoolDraft, readCidrRange, removeRanges } from './pool-draft.ts'
 import { formatSelectors, readServiceSelector } from './selectors.ts'
@@ -103,8 +105,8 @@ function shouldSkipEnds(translation: Translation, spec: SourceField, blocks: rea
 
 function findCiliumMinorVersion({ input }: Translation): number | null {
   const agent = input.objects.find(({ kind, metadata }) => kind === 'DaemonSet' && metadata.name === 'cilium')
-  const [container] = getNestedList(agent, 'spec', 'template', 'spec', 'containers')
-  const minor = /:v1\.(\d+)\./.exec(getNestedString(container, 'image'))?.[1]
+  const [container] = v.parse(WorkloadFields, agent).spec.template.spec.containers
+  const minor = /:v1\.(\d+)\./.exec(container?.image ?? '')?.[1]
   return minor === undefined ? null : Number(minor)
 }
 

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Translates the ConfigMap of kube-vip's cloud provider, and derives a pool for the addresses outside of it. */
+
 import { isDeepStrictEqual } from 'node:util'
+import * as v from 'valibot'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { asRecord, getNestedList } from '../../lib/unstructured.ts'
+import { asRecord } from '../../lib/unstructured.ts'
+import { PoolSpecFields } from '../../model/object-schemas.ts'
 import { parseAddressBlock } from '../../model/parse-pool.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import { convertIpToRange, type IpRange } from '../../net/prefix.ts'
@@ -134,7 +137,7 @@ function admitsService(pool: PoolDraft, { service, addresses }: SourceService): 
 }
 
 function readPoolRanges({ spec }: KubeObject): Pick<PoolDraft, 'ranges'> {
-  const blocks = getNestedList(spec, 'addresses').map((text) => parseAddressBlock(String(text)))
+  const blocks = v.parse(PoolSpecFields, spec).addresses.map((text) => parseAddressBlock(String(text)))
   return { ranges: blocks.flatMap((block) => ('range' in block ? block.range : [])) }
 }
 

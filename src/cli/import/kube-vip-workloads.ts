@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the settings of kube-vip's DaemonSets and static Pods, which are environment variables. */
+
+import * as v from 'valibot'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Selector } from '../../model/label-selector.ts'
+import { ContainerFields, PodSpecFields, WorkloadFields } from '../../model/object-schemas.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import { parseSelector, readSelector, readStrings } from './selectors.ts'
 import type { SourceField } from './source-field.ts'
@@ -37,12 +39,14 @@ export function readKubeVipFlag(field: SourceField | undefined): boolean {
 /** Returns whether an object is a DaemonSet or a Pod that runs kube-vip. */
 export function isKubeVipWorkload(object: KubeObject): boolean {
   if (object.kind !== 'DaemonSet' && object.kind !== 'Pod') return false
-  const pod = object.kind === 'Pod' ? object : getNestedField(object, 'spec', 'template')
-  return getNestedList(pod, 'spec', 'containers').some(isKubeVipContainer)
+  const { containers } =
+    object.kind === 'Pod' ? v.parse(PodSpecFields, object['spec']) : v.parse(WorkloadFields, object).spec.template.spec
+  return containers.some(isKubeVipContainer)
 }
 
 function isKubeVipContainer(container: unknown): boolean {
-  return IMAGE_PATTERN.test(getNestedString(container, 'image')) || getNestedString(container, 'name') === 'kube-vip'
+  const { image, name } = v.parse(ContainerFields, container)
+  return IMAGE_PATTERN.test(image) || name === 'kube-vip'
 }
 
 /** One DaemonSet or static Pod of kube-vip. It tracks which of its variables were read. */

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the input of `metallb import` from files or from a cluster. */
+
+import * as v from 'valibot'
 import { ignoreNotFound, type KubeApi } from '../../kube/api.ts'
 import {
   ADDRESS_RESERVATIONS,
@@ -18,11 +20,12 @@ import {
 import { listObjects } from '../../kube/objects.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { asRecord, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { asRecord } from '../../lib/unstructured.ts'
 import { getApiGroup } from '../../manifests/kinds.ts'
 import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { parseKubeObject } from '../../manifests/type-meta.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
+import { WorkloadFields } from '../../model/object-schemas.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { loadManifests } from '../load-manifests.ts'
 import { KUBE_VIP_CONFIG_MAP } from './kube-vip-pools.ts'
@@ -98,9 +101,10 @@ export async function readCluster(api: KubeApi, namespace: string): Promise<Impo
 
 /** Returns the name that a Deployment of kube-vip's cloud provider gives its ConfigMap, if it is not the default. */
 function listConfigMapNames(deployment: KubeObject): readonly string[] {
-  return getNestedList(deployment, 'spec', 'template', 'spec', 'containers')
-    .flatMap((container) => getNestedList(container, 'env'))
-    .filter((variable) => getNestedString(variable, 'name') === 'KUBEVIP_CONFIG_MAP')
-    .map((variable) => getNestedString(variable, 'value'))
+  return v
+    .parse(WorkloadFields, deployment)
+    .spec.template.spec.containers.flatMap(({ env }) => env)
+    .filter(({ name }) => name === 'KUBEVIP_CONFIG_MAP')
+    .map(({ value }) => value)
     .filter((name) => /^[a-z0-9.-]{1,253}$/.test(name))
 }

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Simulates the switch with the generated objects, and compares each Service with what it had before. */
+
 import { isDeepStrictEqual } from 'node:util'
+import * as v from 'valibot'
 import { compareStrings } from '../../lib/compare.ts'
 import { getObjectKey, type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
-import { getNestedList, getNestedString, toStringMap } from '../../lib/unstructured.ts'
 import { METALLB_KINDS, validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
 import type { CompatibilityMode } from '../../model/compatibility.ts'
 import { parseEndpointSlice } from '../../model/endpoint-slice.ts'
 import { EXCLUDE_FROM_LB_LABEL } from '../../model/node.ts'
+import { PeerPasswordFields, StringMap } from '../../model/object-schemas.ts'
+import { lenientObject, listOf, RawList, RawText } from '../../model/schema.ts'
 import { formatIp } from '../../net/ip.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import type { SimulatedService } from '../simulate/allocation.ts'
@@ -137,8 +140,8 @@ function listSimulatedObjects(translation: Translation): readonly KubeObject[] {
   }
   const config = [...new Map([...existing, ...generated].map((object) => [getObjectKey(object), object])).values()]
   const secrets = config.flatMap(({ spec }) => {
-    const name = getNestedString(spec, 'passwordSecret', 'name')
-    const stringData = { [getNestedString(spec, 'passwordSecret', 'key') || 'password']: 'unknown' }
+    const { name, key } = v.parse(PeerPasswordFields, spec).passwordSecret
+    const stringData = { [key || 'password']: 'unknown' }
     return name === '' ? [] : buildObject('v1', 'Secret', { name, namespace }, { stringData })
   })
   const nodes = translation.nodes.length > 0 ? translation.nodes : buildStandInNodes(config)
@@ -167,14 +170,19 @@ function buildObject(apiVersion: string, kind: string, metadata: object, section
   }
 }
 
+const Selector = lenientObject({
+  matchLabels: StringMap,
+  matchExpressions: listOf(lenientObject({ key: RawText, operator: RawText, values: RawList })),
+})
+const NodeSelection = lenientObject({ nodeSelectors: RawList })
+
 /** Returns a Node for each node selector, so that absent Nodes do not look like lost announcements. */
 function buildStandInNodes(config: readonly KubeObject[]): readonly KubeObject[] {
-  return [{}, ...config.flatMap(({ spec }) => getNestedList(spec, 'nodeSelectors'))].map((selector, index) => {
-    const labels = { ...toStringMap(Object(selector).matchLabels) }
-    for (const expression of getNestedList(selector, 'matchExpressions')) {
-      if (/^(?:In|Exists)$/.test(getNestedString(expression, 'operator')))
-        labels[getNestedString(expression, 'key')] = getNestedList(expression, 'values').slice(0, 1).join()
-    }
+  return [{}, ...config.flatMap(({ spec }) => v.parse(NodeSelection, spec).nodeSelectors)].map((selector, index) => {
+    const { matchLabels, matchExpressions } = v.parse(Selector, selector)
+    const labels = { ...matchLabels }
+    for (const { key, operator, values } of matchExpressions)
+      if (operator === 'In' || operator === 'Exists') labels[key] = values.slice(0, 1).join()
     return buildObject('v1', 'Node', { name: `node-${index + 1}`, labels })
   })
 }

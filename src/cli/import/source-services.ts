@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the Services to import: which addresses they have, and which load balancer they come from. */
+
+import * as v from 'valibot'
 import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { ADDRESS_ANNOTATIONS } from '../../model/compatibility.ts'
+import { LoadBalancerStatusFields, NodeStatusFields, ServiceSpecFields } from '../../model/object-schemas.ts'
 import { parseService, type Service } from '../../model/service.ts'
 import { getAnnotation } from '../../model/service-annotations.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
@@ -67,7 +69,8 @@ export function readSourceServices(input: ImportInput): readonly SourceService[]
 
 function isExposedService({ kind, spec }: KubeObject): boolean {
   if (kind !== 'Service') return false
-  return getNestedString(spec, 'type') === 'LoadBalancer' || getNestedList(spec, 'externalIPs').length > 0
+  const { type, externalIPs } = v.parse(ServiceSpecFields, spec)
+  return type === 'LoadBalancer' || externalIPs.length > 0
 }
 
 function readRequestedAddresses(service: Service, root: SourceField, input: ImportInput): readonly Ip[] {
@@ -84,7 +87,7 @@ function readRequestedAddresses(service: Service, root: SourceField, input: Impo
 }
 
 function detectTool({ annotations, labels, loadBalancerClass }: Service, object: KubeObject): ImportTool | null {
-  const conditions = getNestedList(object, 'status', 'conditions').map((item) => getNestedString(item, 'type'))
+  const conditions = v.parse(LoadBalancerStatusFields, object['status']).conditions.map(({ type }) => type)
   const keys = [...Object.keys(annotations), loadBalancerClass ?? '']
   if (keys.some((key) => KUBE_VIP_KEY_PATTERN.test(key)) || labels['implementation'] === 'kube-vip') return 'kube-vip'
   const pattern = /^(?:lbipam\.cilium\.io\/|io\.cilium\/(?:lb-ipam|l2-announcer|bgp-control)|cilium\.io\/IPAM)/
@@ -94,8 +97,8 @@ function detectTool({ annotations, labels, loadBalancerClass }: Service, object:
 
 /** Returns the internal and external addresses of a Node in canonical form, and none for another kind. */
 export function listNodeAddresses(object: KubeObject): readonly string[] {
-  const entries = object.kind === 'Node' ? getNestedList(object, 'status', 'addresses') : []
-  return entries.flatMap((entry) => parseIp(getNestedString(entry, 'address')) ?? []).map(formatIp)
+  const entries = object.kind === 'Node' ? v.parse(NodeStatusFields, object['status']).addresses : []
+  return entries.flatMap((entry) => parseIp(entry.address) ?? []).map(formatIp)
 }
 
 /** Returns the key of the Service for which k3s ServiceLB runs this DaemonSet, or null for any other object. */

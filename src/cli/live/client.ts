@@ -3,15 +3,17 @@
  * Calls the live API of the daemons through the API server's service proxy (docs/dev/decisions/0028-live-api.md). The
  * daemons receive only short-lived tokens of a ServiceAccount without permissions, never the user's credentials.
  */
-import type { V1Pod } from '@kubernetes/client-node'
+
+import type { AuthenticationV1TokenRequest, V1Pod } from '@kubernetes/client-node'
+import * as v from 'valibot'
 import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../../daemon/speaker-pods.ts'
 import { type OnDemandL2ProbeResult, parseOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { hasKubeErrorCode, KubeError, type KubeRequest } from '../../kube/api.ts'
-import { PODS, SERVICE_ACCOUNTS, SERVICES } from '../../kube/api-resources.ts'
+import { defineResource, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { createObject, getThroughServiceProxy, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { lenientObject, RawText } from '../../model/schema.ts'
 import type { ClusterAdminEndpoint } from '../../server/admin-endpoints.ts'
 import {
   buildSpeakerLivePath,
@@ -120,8 +122,10 @@ export async function listSpeakerNodes(
   const namespace = await cluster.findMetallbNamespace()
   const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: OWN_SPEAKER_LABEL_SELECTOR })
   const selected = pods.filter((pod) => isDaemonSetPod(pod) && matches(pod))
-  return [...new Set(selected.map((pod) => getNestedString(pod, 'spec', 'nodeName')))].toSorted()
+  return [...new Set(selected.map((pod) => pod.spec?.nodeName ?? ''))].toSorted()
 }
+
+const Referral = lenientObject({ instead: RawText })
 
 /**
  * Has a speaker send an ARP or NDP probe for an address, and returns the hosts that replied. Follows a speaker's
@@ -139,7 +143,7 @@ export async function probeAddressOwners(cluster: Cluster, address: string): Pro
       const response = await requestSpeaker(cluster, { node, endpoint: 'who-has', params: { address } })
       const result = parseOnDemandL2ProbeResult(JSON.stringify(response))
       if (result?.node === node) return result
-      referral = getNestedString(response, 'instead')
+      referral = v.parse(Referral, response).instead
       failure = `the speaker on node ${node} ${referral === '' ? 'sent an invalid response' : 'referred to another node'}`
     } catch (error) {
       if (!(error instanceof LiveApiError && error.kind.code === 'relayFailed')) throw error
@@ -173,15 +177,16 @@ async function requestThroughProxy(cluster: Cluster, request: Omit<KubeRequest, 
 /** Returns the name of the controller's Service, which depends on the installation method and the Helm release. */
 async function findControllerService({ api }: Cluster, namespace: string): Promise<string> {
   const services = await listObjects(api, SERVICES, { namespace, labelSelector: 'app=metallb,component=controller' })
-  const service = services.find((item) =>
-    getNestedList(item, 'spec', 'ports').some((port) => getNestedString(port, 'name') === LIVE_PORT_NAME),
-  )
-  if (service !== undefined) return getNestedString(service, 'metadata', 'name')
+  const service = services.find((item) => (item.spec?.ports ?? []).some((port) => port.name === LIVE_PORT_NAME))
+  if (service !== undefined) return service.metadata?.name ?? ''
   throw new LiveApiError(
     { code: 'noController' },
     `namespace ${namespace} has no controller Service with a port named ${LIVE_PORT_NAME}; check that the chart value prometheus.secondaryMetricsPort is not 0`,
   )
 }
+
+/** TokenRequests are a subresource of ServiceAccounts. */
+const TOKEN_REQUESTS = defineResource<Json<AuthenticationV1TokenRequest>>('v1', 'serviceaccounts', 'TokenRequest')
 
 function getToken(cluster: Cluster, audience: string): Promise<string> {
   return getCached(cluster, audience, async () => {
@@ -191,11 +196,8 @@ function getToken(cluster: Cluster, audience: string): Promise<string> {
     const object = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec }
     const account = `${namespace}/${LIVE_SERVICE_ACCOUNT}`
     try {
-      return getNestedString(
-        await createObject(cluster.api, SERVICE_ACCOUNTS, { ...target, object }),
-        'status',
-        'token',
-      )
+      const response = await createObject(cluster.api, TOKEN_REQUESTS, { ...target, object })
+      return response.status?.token ?? ''
     } catch (error) {
       if (hasKubeErrorCode(error, 'forbidden')) throw createPermissionError('create serviceaccounts/token', account)
       if (!hasKubeErrorCode(error, 'notFound')) throw error

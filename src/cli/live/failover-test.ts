@@ -6,7 +6,6 @@ import { SERVICES } from '../../kube/api-resources.ts'
 import { getObject } from '../../kube/objects.ts'
 import { awaitWithTimeout, sleep } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { DRAIN_ANNOTATION } from '../../model/node.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -98,7 +97,7 @@ async function planTest(
 
 /** Returns the value of a node's drain annotation, or null if it requests no drain. An empty value requests one. */
 async function readDrainAnnotation(cluster: Cluster, node: string): Promise<string | null> {
-  const value = getNestedField(await requireNode(cluster, node), 'metadata', 'annotations', DRAIN_ANNOTATION)
+  const value = (await requireNode(cluster, node)).metadata?.annotations?.[DRAIN_ANNOTATION]
   return typeof value === 'string' && value !== 'false' ? value : null
 }
 
@@ -116,13 +115,12 @@ async function readProbeTarget(cluster: Cluster, args: readonly string[]): Promi
   const object = await getObject(cluster.api, SERVICES, name)
   if (object === null) throw createUsageError(`Service ${service} does not exist`)
   // The address becomes an argument of the command of --client, which may pass it to a remote shell.
-  const ip = getNestedList(object, 'status', 'loadBalancer', 'ingress')
-    .map((ingress) => parseIp(getNestedString(ingress, 'ip')))
+  const ip = (object.status?.loadBalancer?.ingress ?? [])
+    .map((ingress) => parseIp(ingress.ip ?? ''))
     .find((parsed) => parsed?.family === 'ipv4')
   if (!ip) throw createInconclusiveError(`Service ${service} has no IPv4 load balancer address`)
-  const tcpPort = getNestedList(object, 'spec', 'ports').find((port) => getNestedString(port, 'protocol') === 'TCP')
-  const port = getNestedField(tcpPort, 'port')
-  if (typeof port !== 'number') throw createInconclusiveError(`Service ${service} has no TCP port`)
+  const port = object.spec?.ports?.find(({ protocol }) => protocol === 'TCP')?.port
+  if (port === undefined) throw createInconclusiveError(`Service ${service} has no TCP port`)
   return { service, address: formatIp(ip), port, seconds: PROBE_SECONDS }
 }
 

@@ -4,7 +4,6 @@ import { randomUUID } from 'node:crypto'
 import { stringify } from 'yaml'
 import { hasKubeErrorCode } from '../../kube/api.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { asRecord, getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { requireLeader } from '../cluster/installation.ts'
 import type { CommandContext } from '../command-context.ts'
@@ -118,7 +117,7 @@ async function approveTarget(
   state: MoveState,
   { addresses }: MoveRequest,
 ): Promise<boolean> {
-  if (getNestedString(state.target, 'spec', 'type') !== 'LoadBalancer') {
+  if (state.target?.spec?.type !== 'LoadBalancer') {
     io.warn(`error: ${state.to} cannot have an address, because it is not a Service of type LoadBalancer`)
     return false
   }
@@ -135,9 +134,9 @@ async function printDryRun({ context, client, options, moveId }: MoveRun, reques
     options.dryRun === 'server'
       ? await client.writeRequest(request, { moveId, isDryRun: true })
       : buildRequestObject(request, { namespace: client.namespace, moveId })
-  const { managedFields: _, ...metadata } = asRecord(getNestedField(object, 'metadata'))
+  const { managedFields: _, ...metadata } = object.metadata ?? {}
   // Kubernetes reads YAML 1.1, in which more strings need quotes than in YAML 1.2.
-  context.io.write(stringify({ ...asRecord(object), metadata }, { version: '1.1', lineWidth: 0 }))
+  context.io.write(stringify({ ...object, metadata }, { version: '1.1', lineWidth: 0 }))
   return EXIT_CODE.ok
 }
 

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sends the API requests of `move`. Every write to an existing reservation has a resourceVersion precondition. */
+
 import type { V1EndpointSlice, V1Service } from '@kubernetes/client-node'
 import { hasKubeErrorCode, type KubeApi } from '../../kube/api.ts'
+import type { AddressReservationObject } from '../../kube/api-resources.ts'
 import { ADDRESS_RESERVATIONS, ENDPOINT_SLICES, SERVICES } from '../../kube/api-resources.ts'
 import { createObject, deleteObject, getObject, listObjects, patchObject } from '../../kube/objects.ts'
 import type { Json } from '../../lib/kube-json.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
 import {
   buildRequestObject,
   buildRequestPatch,
@@ -62,7 +63,7 @@ export class MoveClient {
   async writeRequest(
     request: MoveRequest,
     { moveId, isDryRun }: Readonly<{ moveId: string; isDryRun: boolean }>,
-  ): Promise<unknown> {
+  ): Promise<AddressReservationObject> {
     const { namespace } = this
     // An outdated CRD would otherwise drop spec.moveId silently, and the move would run without ever being confirmed.
     const query = { fieldValidation: 'Strict', ...(isDryRun && { dryRun: 'All' }) }
@@ -82,7 +83,7 @@ export class MoveClient {
   /** Restores the reservation to its state before the request, or deletes it if it was created for the request. */
   async undoRequest(reservation: StoredReservation, { isDryRun }: Readonly<{ isDryRun: boolean }>): Promise<void> {
     const name = { namespace: this.namespace, name: reservation.name }
-    const resourceVersion = getNestedString(reservation.object, 'metadata', 'resourceVersion')
+    const resourceVersion = reservation.object.metadata?.resourceVersion ?? ''
     const { previous } = readUndoRecord(reservation)
     const query: Record<string, string> = isDryRun ? { dryRun: 'All' } : {}
     if (previous) {

@@ -3,16 +3,13 @@
  * Reads and builds the AddressReservation that requests a move (docs/dev/decisions/0025-address-reservations.md). An
  * annotation records how to undo the request, so that another run of the command can cancel it.
  */
+
+import * as v from 'valibot'
 import { findPendingMoveSourceService } from '../../ipam/reservation-policy.ts'
+import type { AddressReservationObject } from '../../kube/api-resources.ts'
 import { ADDRESS_RESERVATIONS } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
-import {
-  asRecord,
-  getNestedField,
-  getNestedString,
-  tryParseJson,
-  type UnstructuredObject,
-} from '../../lib/unstructured.ts'
+import { tryParseJson, type UnstructuredObject } from '../../lib/unstructured.ts'
 import {
   getNamespaceOfServiceKey,
   isStatusOfMove,
@@ -20,12 +17,13 @@ import {
   type Reservation,
   type ReservationRejectionReason,
 } from '../../model/reservation.ts'
+import { lenientObject, RawText, RawValue } from '../../model/schema.ts'
 
 /** The source and the target of a move, as `namespace/name`. */
 export type Move = Readonly<{ from: string; to: string }>
 
 /** An AddressReservation or a retention record, together with the API object from which it was parsed. */
-export type StoredReservation = Reservation & Readonly<{ object: unknown }>
+export type StoredReservation = Reservation & Readonly<{ object: AddressReservationObject }>
 
 /** What a reservation was like before a move was requested. */
 export type UndoRecord = Move &
@@ -47,11 +45,25 @@ export type MoveProgress = Readonly<
 
 export const UNDO_ANNOTATION = 'ipam.metallb.io/undo-move'
 
+/** In a merge patch, null removes a field. */
+const OrNull = v.optional(v.unknown(), null)
+
 /** The fields that a request or the controller's answer to it changes. */
-const RESTORED_FIELDS = {
-  spec: ['addresses', 'service', 'takeFrom', 'moveId'],
-  status: ['addresses', 'state', 'reason', 'message', 'observedMoveId', 'movedFrom', 'movedTo', 'boundServices'],
-}
+const RestoredFields = lenientObject({
+  spec: lenientObject({ addresses: OrNull, service: OrNull, takeFrom: OrNull, moveId: OrNull }),
+  status: lenientObject({
+    addresses: OrNull,
+    state: OrNull,
+    reason: OrNull,
+    message: OrNull,
+    observedMoveId: OrNull,
+    movedFrom: OrNull,
+    movedTo: OrNull,
+    boundServices: OrNull,
+  }),
+})
+
+const UndoAnnotation = lenientObject({ from: RawText, to: RawText, sourceHadAddress: RawValue, previous: RawValue })
 /** `NotAllocated` is missing, because the controller also reports it just before it reconciles the target. */
 const FINAL_REASONS: readonly string[] = [
   'Unusable',
@@ -60,9 +72,9 @@ const FINAL_REASONS: readonly string[] = [
 ] satisfies ReservationRejectionReason[]
 
 /** Parses an AddressReservation from the API server. Returns null if there is none. */
-export function parseStoredReservation(object: unknown): StoredReservation | null {
+export function parseStoredReservation(object: AddressReservationObject | null): StoredReservation | null {
   const trimmed = new ObjectTrimmer(ADDRESS_RESERVATIONS).trim(object)
-  return trimmed && { ...parseReservation(trimmed), object }
+  return object && trimmed && { ...parseReservation(trimmed), object }
 }
 
 /** Returns whether a reservation requests a move that the controller has not recorded as completed. */
@@ -72,9 +84,7 @@ export function hasPendingMove(reservation: Reservation): boolean {
 
 /** Returns the merge patch that restores the fields of a reservation that a move changes. */
 export function snapshotReservation(object: unknown): UnstructuredObject {
-  const pick = (section: keyof typeof RESTORED_FIELDS) =>
-    Object.fromEntries(RESTORED_FIELDS[section].map((field) => [field, getNestedField(object, section, field) ?? null]))
-  return { spec: pick('spec'), status: pick('status') }
+  return v.parse(RestoredFields, object)
 }
 
 /**
@@ -82,13 +92,13 @@ export function snapshotReservation(object: unknown): UnstructuredObject {
  * undoing it reserves the address for the source.
  */
 export function readUndoRecord({ object, takeFrom: from, service: to }: StoredReservation): UndoRecord {
-  const record = tryParseJson(getNestedString(object, 'metadata', 'annotations', UNDO_ANNOTATION))
-  if (getNestedString(record, 'from') !== from || getNestedString(record, 'to') !== to) {
-    const spec = { addresses: getNestedField(object, 'spec', 'addresses'), service: from }
+  const record = v.parse(UndoAnnotation, tryParseJson(object.metadata?.annotations?.[UNDO_ANNOTATION] ?? ''))
+  if (record.from !== from || record.to !== to) {
+    const spec = { addresses: object.spec?.addresses, service: from }
     return { from, to, sourceHadAddress: true, previous: snapshotReservation({ spec }) }
   }
-  const previous = getNestedField(record, 'previous')
-  const sourceHadAddress = getNestedField(record, 'sourceHadAddress') !== false
+  const { previous } = record
+  const sourceHadAddress = record.sourceHadAddress !== false
   return { from, to, sourceHadAddress, previous: previous === null ? null : snapshotReservation(previous) }
 }
 
@@ -99,7 +109,7 @@ export function getReservationName({ existing, addresses: [first = ''] }: MoveRe
 
 /** Builds the merge patch that adds a request to an existing reservation, provided that it has not changed. */
 export function buildRequestPatch({ from, to, addresses, existing, undo }: MoveRequest, moveId: string) {
-  const resourceVersion = getNestedString(existing?.object, 'metadata', 'resourceVersion')
+  const resourceVersion = existing?.object.metadata?.resourceVersion ?? ''
   return {
     metadata: { ...(existing && { resourceVersion }), annotations: { [UNDO_ANNOTATION]: JSON.stringify(undo) } },
     spec: { addresses, service: to, takeFrom: from, moveId },
@@ -110,20 +120,21 @@ export function buildRequestPatch({ from, to, addresses, existing, undo }: MoveR
 export function buildRequestObject(
   request: MoveRequest,
   { namespace, moveId }: Readonly<{ namespace: string; moveId: string }>,
-): UnstructuredObject {
+): AddressReservationObject {
   const { group, version, kind } = ADDRESS_RESERVATIONS
   const namespaces = [...new Set([request.from, request.to].map(getNamespaceOfServiceKey))]
-  const base = asRecord(
-    request.existing?.object ?? { metadata: { name: getReservationName(request), namespace }, spec: { namespaces } },
-  )
+  const base: AddressReservationObject = request.existing?.object ?? {
+    metadata: { name: getReservationName(request), namespace },
+    spec: { namespaces },
+  }
   const patch = buildRequestPatch(request, moveId)
-  const annotations = { ...asRecord(getNestedField(base, 'metadata', 'annotations')), ...patch.metadata.annotations }
+  const annotations = { ...base.metadata?.annotations, ...patch.metadata.annotations }
   return {
     apiVersion: `${group}/${version}`,
     kind,
     ...base,
-    metadata: { ...asRecord(base['metadata']), annotations },
-    spec: { ...asRecord(base['spec']), ...patch.spec },
+    metadata: { ...base.metadata, annotations },
+    spec: { ...base.spec, ...patch.spec },
   }
 }
 
@@ -135,8 +146,8 @@ export function evaluateProgress(
   if (reservation?.moveId !== moveId || reservation.takeFrom !== from || reservation.service !== to)
     return { state: 'superseded' }
   if (!hasPendingMove(reservation)) return { state: 'completed' }
-  const status = getNestedField(reservation.object, 'status')
+  const { status } = reservation.object
   if (!isStatusOfMove(status, moveId)) return { state: 'pending', message: '' }
-  const state = FINAL_REASONS.includes(getNestedString(status, 'reason')) ? 'rejected' : 'pending'
-  return { state, message: getNestedString(status, 'message') }
+  const state = FINAL_REASONS.includes(status?.reason ?? '') ? 'rejected' : 'pending'
+  return { state, message: status?.message ?? '' }
 }

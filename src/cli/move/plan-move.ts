@@ -3,7 +3,6 @@
 import type { V1Service } from '@kubernetes/client-node'
 import type { Json } from '../../lib/kube-json.ts'
 import { isAddressRetentionRecord, RESERVATION_KIND } from '../../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import {
   hasPendingMove,
@@ -37,13 +36,13 @@ export type MovePlan = Readonly<
 >
 
 /** Returns the valid addresses in a Service's status, in canonical form. */
-export function listServiceAddresses(service: unknown): readonly string[] {
-  const ingress = getNestedList(service, 'status', 'loadBalancer', 'ingress')
-  return ingress.flatMap((entry) => parseIp(getNestedString(entry, 'ip')) ?? []).map(formatIp)
+export function listServiceAddresses(service: Json<V1Service> | null): readonly string[] {
+  const ingress = service?.status?.loadBalancer?.ingress ?? []
+  return ingress.flatMap((entry) => parseIp(entry.ip ?? '') ?? []).map(formatIp)
 }
 
 /** Returns those addresses of a reservation that a Service has. */
-export function listHeldAddresses(service: unknown, reserved: readonly string[]): readonly string[] {
+export function listHeldAddresses(service: Json<V1Service> | null, reserved: readonly string[]): readonly string[] {
   return listServiceAddresses(service).filter((address) => reserved.includes(address))
 }
 
@@ -51,7 +50,7 @@ export function listHeldAddresses(service: unknown, reserved: readonly string[])
 export function findMoveStage({ from, to, source, target, reservations }: MoveState): MoveStage {
   const reservation = reservations.find(({ takeFrom, service }) => takeFrom === from && service === to)
   if (!reservation) return { stage: 'none' }
-  const hasAddress = (service: unknown) => listHeldAddresses(service, reservation.addresses).length > 0
+  const hasAddress = (service: Json<V1Service> | null) => listHeldAddresses(service, reservation.addresses).length > 0
   if (hasAddress(target) && !hasAddress(source)) return { stage: 'completed', reservation }
   if (!hasPendingMove(reservation)) return { stage: 'none' }
   const hasSourceLostAddress = source !== null && !hasAddress(source) && readUndoRecord(reservation).sourceHadAddress
@@ -93,5 +92,5 @@ function planNewMove({ from, to, source, reservations }: MoveState): MovePlan {
 
 /** Returns the Service that has a reservation's addresses, or else the one for which they are retained or reserved. */
 function getHolder({ object, service }: StoredReservation): string {
-  return getNestedString(object, 'status', 'service') || service
+  return (object.status?.service ?? '') || service
 }

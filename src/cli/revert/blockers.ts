@@ -6,17 +6,21 @@
  * validation has most of MetalLB's rules, so it runs on the objects as MetalLB will read them. This file adds the rules
  * that metallb-ts has dropped, which depend on MetalLB's version and BGP mode.
  */
+
+import * as v from 'valibot'
 import { formatProblem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
 import { parseDuration } from '../../model/duration.ts'
 import { type LoadedConfig, loadConfig } from '../../model/load-config.ts'
 import { hasLocalPrefConflict } from '../../model/local-pref-conflicts.ts'
 import { formatList, getNames } from '../../model/message-format.ts'
 import { haveCommonNode } from '../../model/node-overlap.ts'
+import { PeerPasswordFields } from '../../model/object-schemas.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { Pool } from '../../model/pool.ts'
+import { lenientObject, listOf } from '../../model/schema.ts'
 import { formatIp } from '../../net/ip.ts'
 import { isFieldSet, pruneForTarget } from './metallb-fields.ts'
 import { isAtLeast, type RevertTarget } from './target.ts'
@@ -68,7 +72,7 @@ function isAcceptedByTarget(code: string, { bgpMode, passesSecretsThrough }: Rev
 function* checkPasswordSecrets({ list, target }: RuleInput): Generator<string> {
   if (target.passesSecretsThrough) return
   for (const { metadata, spec } of list('BGPPeer')) {
-    const name = getNestedString(spec, 'passwordSecret', 'name')
+    const { name } = v.parse(PeerPasswordFields, spec).passwordSecret
     const secret = list('Secret').find((candidate) => candidate.metadata.name === name)
     if (secret && (secret['type'] ?? 'Opaque') === 'Opaque') {
       yield `BGPPeer ${metadata.name} spec.passwordSecret: Secret ${name} is of type Opaque; ` +
@@ -129,14 +133,24 @@ function describeFrrConflict(earlier: Peer, later: Peer): readonly string[] {
   return getNeighbor(earlier) === getNeighbor(later) ? [`spec.${field}: is the same as that of ${other}`] : []
 }
 
+/** The values in the spec of a BGPAdvertisement or a Community. */
+const Communities = lenientObject({
+  communities: listOf(
+    v.union([
+      v.string(),
+      v.pipe(
+        v.object({ value: v.string() }),
+        v.transform(({ value }) => value),
+      ),
+    ]),
+  ),
+})
+
 function* checkLargeCommunities({ list, target }: RuleInput): Generator<string> {
   const isOld = !isAtLeast(target, '0.13.10')
   if (target.bgpMode !== 'native' && !isOld) return
   for (const { kind, metadata, spec } of [...list('BGPAdvertisement'), ...list('Community')]) {
-    const values = getNestedList(spec, 'communities').map((entry) =>
-      typeof entry === 'string' ? entry : getNestedString(entry, 'value'),
-    )
-    if (!values.some((value) => value.startsWith('large:'))) continue
+    if (!v.parse(Communities, spec).communities.some((value) => value.startsWith('large:'))) continue
     const reason = isOld ? `MetalLB ${target.version}` : 'native BGP mode'
     yield `${kind} ${metadata.name} spec.communities: ${reason} rejects large communities; remove them`
   }

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs Helm, without a shell, against the cluster and as the user that the command line selects. */
+
 import { execFile } from 'node:child_process'
+import * as v from 'valibot'
 import { parseAllDocuments } from 'yaml'
 import { getErrorCode, OperationalError } from '../../lib/errors.ts'
-import { getNestedString, tryParseJson } from '../../lib/unstructured.ts'
+import { tryParseJson } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
+import { WorkloadFields } from '../../model/object-schemas.ts'
+import { lenientObject, RawText } from '../../model/schema.ts'
 import type { ConnectionOptions } from '../cluster/cluster.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { findContainer } from './target.ts'
@@ -78,12 +82,17 @@ export function createHelmRunner(options: ConnectionOptions): HelmRunner {
     })
 }
 
+/** `helm get metadata` prints `applyMethod`, and `helm upgrade` prints `manifest`. */
+const HelmOutput = lenientObject({ applyMethod: RawText, manifest: RawText })
+
 /** Returns the speaker DaemonSet of a YAML stream. Throws an OperationalError with code `unknownTarget`. */
 export function findSpeakerManifest(text: string, source: string): unknown {
   const objects = parseAllDocuments(text).map((document): unknown =>
     document.errors.length > 0 ? null : document.toJS(),
   )
-  const found = objects.find((item) => getNestedString(item, 'kind') === 'DaemonSet' && findContainer(item, 'speaker'))
+  const found = objects.find(
+    (item) => v.parse(WorkloadFields, item).kind === 'DaemonSet' && findContainer(item, 'speaker'),
+  )
   if (found !== undefined) return found
   throw new OperationalError({ code: 'unknownTarget' }, `${source} has no speaker DaemonSet`)
 }
@@ -110,7 +119,7 @@ export class HelmRelease {
     const scope = `--namespace=${namespace}`
     const metadata = tryParseJson(await runHelm(['get', 'metadata', release, scope, '--output=json']))
     // MetalLB's charts up to 0.14 set a caBundle that controllers own. Helm refuses the flag with client-side apply.
-    const force = getNestedString(metadata, 'applyMethod') === 'ssa' ? ['--force-conflicts'] : []
+    const force = v.parse(HelmOutput, metadata).applyMethod === 'ssa' ? ['--force-conflicts'] : []
     return new HelmRelease(release, runHelm, ['upgrade', release, chart, scope, ...flags, ...force, '--reset-values'])
   }
 
@@ -119,8 +128,8 @@ export class HelmRelease {
     const output = await this.#runHelm([...this.#args, ON_DELETE_FLAG, '--dry-run=server', '--output=json'])
     // Some Helm versions report the download of an OCI chart on stdout, before the JSON document.
     const release = tryParseJson(output.slice(Math.max(0, output.search(/^\{/m))))
-    const daemonSet = findSpeakerManifest(getNestedString(release, 'manifest'), 'the chart with these values')
-    if (getNestedString(daemonSet, 'spec', 'updateStrategy', 'type') === 'OnDelete') return daemonSet
+    const daemonSet = findSpeakerManifest(v.parse(HelmOutput, release).manifest, 'the chart with these values')
+    if (v.parse(WorkloadFields, daemonSet).spec.updateStrategy.type === 'OnDelete') return daemonSet
     throw createUsageError(
       'the chart ignores speaker.updateStrategy.type, so Helm would replace all speakers without verification. Upgrade ' +
         "the release yourself with the speakers' update strategy OnDelete, and then run this command without a release",

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds what metallb-ts leaves in a cluster after a revert, and the kubectl commands that remove it. */
+
+import type { V1Node, V1Service } from '@kubernetes/client-node'
 import { CONTROLLER_REPORT_CONFIG_MAP } from '../../cluster-state/controller-report.ts'
 import { LAST_GOOD_CONFIG_MAP } from '../../daemon/last-good-configmap.ts'
 import { PERMIT_ISSUER_CONFIG_MAP } from '../../daemon/permit-issuer-configmap.ts'
@@ -20,8 +22,7 @@ import {
   SERVICES,
 } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
-import { findCondition } from '../../lib/kube-object.ts'
-import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
+import type { AnyObject, Json } from '../../lib/kube-json.ts'
 import { BGP_PASSWORDS_SECRET_NAME } from '../../model/bgp-passwords-secret.ts'
 import { DRAIN_ANNOTATION, FAILBACK_ANNOTATION } from '../../model/node.ts'
 import { APPROVED_ADDRESSES_CONFIG_MAP } from '../../model/other-class-address-allowlist.ts'
@@ -67,12 +68,12 @@ const RUNTIME_OBJECTS = [
   { resource: LEASES, names: [CONTROLLER_LEASE, FLEET_CONTROLLER_LEASE], description: 'Leader election Leases' },
 ]
 
-const getName = (object: unknown): string => getNestedString(object, 'metadata', 'name')
+const getName = (object: AnyObject): string => object.metadata?.name ?? ''
 
 /** Returns the leftovers that exist in the cluster. Throws KubeError. */
 export async function findLeftovers(installation: Installation, target: RevertTarget): Promise<readonly Leftover[]> {
   const { api, namespace } = installation
-  const selectExisting = async (resource: ApiResource, names: readonly string[]) => {
+  const selectExisting = async (resource: ApiResource<AnyObject>, names: readonly string[]) => {
     const objects = await Promise.all(names.map((name) => getObject(api, resource, { namespace, name })))
     return objects.filter((object) => object !== null).map(getName)
   }
@@ -109,12 +110,12 @@ function buildCommands(
   )
 }
 
-function findServiceConditions(services: readonly unknown[]): Leftover {
+function findServiceConditions(services: readonly Json<V1Service>[]): Leftover {
   const affected = services.filter((service) =>
-    CONDITIONS.some((type) => findCondition(service, type)['type'] === type),
+    service.status?.conditions?.some(({ type }) => CONDITIONS.includes(type)),
   )
   const patch = JSON.stringify({ status: { conditions: CONDITIONS.map((type) => ({ type, $patch: 'delete' })) } })
-  const byNamespace = Map.groupBy(affected, (service) => getNestedString(service, 'metadata', 'namespace'))
+  const byNamespace = Map.groupBy(affected, (service) => service.metadata?.namespace ?? '')
   return {
     description: `The conditions ${CONDITIONS.join(' and ')} of Services, which MetalLB does not update`,
     commands: [...byNamespace].flatMap(([namespace, items]) =>
@@ -123,9 +124,9 @@ function findServiceConditions(services: readonly unknown[]): Leftover {
   }
 }
 
-function findNodeAnnotations(nodes: readonly unknown[]): Leftover {
+function findNodeAnnotations(nodes: readonly Json<V1Node>[]): Leftover {
   const affected = nodes.filter((node) =>
-    NODE_ANNOTATIONS.some((key) => getNestedField(node, 'metadata', 'annotations', key) !== undefined),
+    NODE_ANNOTATIONS.some((key) => node.metadata?.annotations?.[key] !== undefined),
   )
   const removals = NODE_ANNOTATIONS.map((key) => `${key}-`)
   return {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the features in use that stop working under MetalLB, although MetalLB accepts the configuration. */
+import * as v from 'valibot'
 import { splitCommaList } from '../../flags/flag-types.ts'
 import { isAddressRetentionRecord, type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
@@ -14,7 +15,7 @@ import type { ConfigModel } from '../../model/config-model.ts'
 import { loadConfig } from '../../model/load-config.ts'
 import { formatList } from '../../model/message-format.ts'
 import { listDrainedNodes } from '../../model/node.ts'
-import { parseRetentionRecordName, RESERVATION_ANNOTATION } from '../../model/reservation.ts'
+import { parseRetentionRecordName, RESERVATION_ANNOTATION, ReservationStatus } from '../../model/reservation.ts'
 import { parseService } from '../../model/service.ts'
 import {
   ANNOTATION_PREFIX,
@@ -181,7 +182,8 @@ function lacksLegacyAnnotation({ annotations }: Service): boolean {
 function findResourceLosses(objects: readonly KubeObject[]): readonly Loss[] {
   const reservations = objects.filter(({ kind }) => kind === 'AddressReservation')
   const retained = reservations.filter(
-    (item) => isAddressRetentionRecord(toObjectRef(item)) && getNestedString(item, 'status', 'state') === 'Retained',
+    (item) =>
+      isAddressRetentionRecord(toObjectRef(item)) && v.parse(ReservationStatus, item['status']).state === 'Retained',
   )
   const globalServices = objects.filter(({ kind }) => kind === 'GlobalService')
   return [

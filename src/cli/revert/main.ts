@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb revert-to-metallb`, which replaces metallb-ts with MetalLB one node at a time. */
+
 import { readFile } from 'node:fs/promises'
 import type { V1DaemonSet } from '@kubernetes/client-node'
+import * as v from 'valibot'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
-import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
+import { WorkloadFields } from '../../model/object-schemas.ts'
+import { lenientObject, RawText } from '../../model/schema.ts'
 import type { Cluster, ConnectionOptions } from '../cluster/cluster.ts'
 import { describeError } from '../cluster/describe-error.ts'
 import { hasOnDeleteStrategy } from '../cluster/revert-state.ts'
@@ -98,7 +101,7 @@ async function prepare(context: CommandContext, options: RevertOptions, tools: R
   if (!upgrade && checkManifests === undefined) requireOnDeleteStrategy(daemonSet)
   const release = upgrade && (await HelmRelease.open(tools.runHelm, installation.namespace, upgrade))
   const rendered = checkManifests === undefined ? await release?.renderSpeakers() : await readManifests(checkManifests)
-  const [name, newName] = [daemonSet, rendered ?? daemonSet].map((item) => getNestedString(item, 'metadata', 'name'))
+  const [name, newName] = [daemonSet, rendered ?? daemonSet].map((item) => v.parse(WorkloadFields, item).metadata.name)
   if (name !== newName) {
     throw createUsageError(
       `MetalLB's speaker DaemonSet would be named ${newName}, so it would not replace ${name} node by node; ` +
@@ -119,13 +122,16 @@ async function prepare(context: CommandContext, options: RevertOptions, tools: R
   }
 }
 
+const DiscoveryError = lenientObject({ kind: lenientObject({ state: RawText, namespace: RawText }) })
+
 /** Finds the namespace of the installation, whose controller is already MetalLB's if the revert has begun. */
 async function findNamespace(cluster: Cluster): Promise<string> {
   try {
     return await cluster.findMetallbNamespace()
   } catch (thrown) {
-    if (getNestedField(thrown, 'kind', 'state') !== 'upstream') throw thrown
-    return getNestedString(thrown, 'kind', 'namespace')
+    const { kind } = v.parse(DiscoveryError, thrown)
+    if (kind.state !== 'upstream') throw thrown
+    return kind.namespace
   }
 }
 
@@ -177,7 +183,7 @@ async function runPreflight(revert: Revert): Promise<Readonly<{ isRefused: boole
 async function execute(revert: Revert): Promise<number> {
   const { context, options, installation, release, target, execInPod } = revert
   const { api, namespace } = installation
-  const name = getNestedString(revert.daemonSet, 'metadata', 'name')
+  const name = revert.daemonSet.metadata?.name ?? ''
   const checkpoint = revert.checkpoint ?? { pending: null, unverifiedNodes: [] }
   const signal = context.trapInterrupts()
   await writeCheckpoint(api, { namespace, name }, checkpoint)

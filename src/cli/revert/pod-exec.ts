@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs a command in a container through the API server, as `kubectl exec` does. */
+
 import { PassThrough } from 'node:stream'
+import type { V1Status } from '@kubernetes/client-node'
 import { KubeConfig } from '@kubernetes/client-node/dist/config.js'
 import { awaitWithTimeout, systemClock } from '../../lib/clock.ts'
 import { readStreamText } from '../../lib/read-stream.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
 import type { ConnectionOptions } from '../cluster/cluster.ts'
 import { resolveServerAccess, type ServerAccess } from '../cluster/connect.ts'
 
@@ -42,7 +43,7 @@ async function execute(access: ServerAccess, request: PodExecRequest, signal: Ab
   config.applyToHTTPSOptions = async (options) => void Object.assign(options, await access.getRequestOptions())
   const { namespace, pod, container, command } = request
   const stdout = new PassThrough()
-  const status = Promise.withResolvers<unknown>()
+  const status = Promise.withResolvers<V1Status>()
   const exec = new Exec(config)
   const socket = await exec.exec(namespace, pod, container, [...command], stdout, null, null, false, status.resolve)
   if (signal.aborted) socket.terminate()
@@ -50,6 +51,6 @@ async function execute(access: ServerAccess, request: PodExecRequest, signal: Ab
   const text = await readStreamText(stdout, MAX_OUTPUT_BYTES)
   if (text === null) return { ok: false, error: 'the output is too large' }
   const outcome = await status.promise
-  if (getNestedString(outcome, 'status') === 'Success') return { ok: true, stdout: text }
-  return { ok: false, error: getNestedString(outcome, 'message').slice(0, MAX_ERROR_LENGTH) }
+  if (outcome.status === 'Success') return { ok: true, stdout: text }
+  return { ok: false, error: (outcome.message ?? '').slice(0, MAX_ERROR_LENGTH) }
 }

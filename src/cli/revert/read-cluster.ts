@@ -1,33 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the objects that the preflight and the verification evaluate. Every function throws KubeError. */
-import type { V1DaemonSet, V1Deployment, V1Pod } from '@kubernetes/client-node'
-import { ignoreNotFound, type KubeApi } from '../../kube/api.ts'
-import {
-  ADDRESS_RESERVATIONS,
-  type ApiResource,
-  CONFIG_MAPS,
-  CONFIG_RESOURCES,
-  CONFIGURATION_STATES,
-  DAEMON_SETS,
-  DEPLOYMENTS,
-  GLOBAL_SERVICES,
-  NAMESPACES,
-  NODES,
-  PODS,
-  SECRETS,
-  SERVICE_BGP_STATUSES,
-  SERVICE_L2_STATUSES,
-  SERVICES,
-} from '../../kube/api-resources.ts'
+
+import { ADDRESS_RESERVATIONS, type ApiResource, CONFIGURATION_STATES, CONFIG_MAPS, CONFIG_RESOURCES, DAEMON_SETS, DEPLOYMENTS, GLOBAL_SERVICES, NAMESPACES, NODES, PODS, SECRETS, SERVICES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
+import { type KubeApi, ignoreNotFound } from '../../kube/api.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { asRecord, getNestedString } from '../../lib/unstructured.ts'
+import { asRecord } from '../../lib/unstructured.ts'
 import { parseKubeObject } from '../../manifests/type-meta.ts'
+import { PeerPasswordFields } from '../../model/object-schemas.ts'
 import { describeChartVip } from '../cluster/chart-vip.ts'
-import { findContainer, type RevertTarget } from './target.ts'
-import { isOwnedBy, type Observation, type PodSummary, summarizePod } from './verification.ts'
+import { type RevertTarget, findContainer } from './target.ts'
+import { type Observation, type PodSummary, isOwnedBy, summarizePod } from './verification.ts'
+import type { V1DaemonSet, V1Deployment, V1Pod } from '@kubernetes/client-node'
+import * as v from 'valibot'
 
 /** A cluster, and the namespace in which metallb-ts is installed. */
 export type Installation = Readonly<{ api: KubeApi; namespace: string }>
@@ -57,7 +44,7 @@ export async function readPreflightObjects({ api, namespace }: Installation): Pr
   ])
   const objects = lists.flat()
   const peers = objects.filter(({ kind }) => kind === 'BGPPeer')
-  const secretNames = new Set(peers.flatMap(({ spec }) => getNestedString(spec, 'passwordSecret', 'name') || []))
+  const secretNames = new Set(peers.flatMap(({ spec }) => v.parse(PeerPasswordFields, spec).passwordSecret.name || []))
   const read = async (resource: ApiResource, name: string) =>
     toKubeObjects(resource, [await getObject(api, resource, { namespace, name })])
   const named = await Promise.all([

@@ -7,7 +7,6 @@ import { deleteObject } from '../../kube/objects.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
 import type { CommandContext } from '../command-context.ts'
 import { pollUntil } from '../poll.ts'
 import { type Checkpoint, type NodeBaseline, writeCheckpoint } from './checkpoint.ts'
@@ -120,7 +119,7 @@ export class SpeakerReplacer {
     const { context, installation, daemonSet, skippedNodes, signal } = this.#options
     const { api, namespace } = installation
     const { node } = baseline
-    const name = getNestedString(daemonSet, 'metadata', 'name')
+    const name = daemonSet.metadata?.name ?? ''
     stopIfInterrupted(signal)
     // The status objects disappear with the Pod, so a rerun needs the recorded baseline.
     await writeCheckpoint(api, { namespace, name }, { pending: baseline, unverifiedNodes: this.unverifiedNodes })
@@ -181,7 +180,7 @@ export class SpeakerReplacer {
     const pods = daemonSet === undefined ? [] : await listDaemonPods(installation.api, daemonSet)
     const pod = pods.find((candidate) => candidate.node === node && !candidate.isTerminating)
     if (!pod) return { error: 'no Pod runs FRR there' }
-    const namespace = getNestedString(daemonSet, 'metadata', 'namespace')
+    const namespace = daemonSet?.metadata?.namespace ?? ''
     const result = await execInPod({ namespace, pod: pod.name, container: 'frr', command: FRR_SUMMARY_COMMAND })
     return result.ok ? parseFrrSummary(result.stdout) : { error: `vtysh failed in Pod ${pod.name}: ${result.error}` }
   }

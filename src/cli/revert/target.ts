@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Determines the version and the settings of the MetalLB to revert to from its speaker DaemonSet. */
+
+import * as v from 'valibot'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
+import { ContainerFields, WorkloadFields } from '../../model/object-schemas.ts'
 
 const BGP_MODES = ['native', 'frr', 'frr-k8s'] as const
 const OLDEST_VERSION = '0.13.2'
@@ -26,15 +28,16 @@ export function isAtLeast({ version }: Pick<RevertTarget, 'version'>, minimum: s
   return version.localeCompare(minimum, 'en', { numeric: true }) >= 0
 }
 
+type Container = v.InferOutput<typeof ContainerFields>
+
 /** Returns the container of a workload's Pod template that has the given name. */
-export function findContainer(workload: unknown, name: string): unknown {
-  const containers = getNestedList(workload, 'spec', 'template', 'spec', 'containers')
-  return containers.find((container) => getNestedString(container, 'name') === name)
+export function findContainer(workload: unknown, name: string): Container | undefined {
+  return v.parse(WorkloadFields, workload).spec.template.spec.containers.find((container) => container.name === name)
 }
 
 /** Returns the value of a container's `--name=value` argument, `true` for `--name`, or null if it has neither. */
-export function getContainerFlag(container: unknown, name: string): string | null {
-  const args = getNestedList(container, 'args').filter((arg) => typeof arg === 'string')
+export function getContainerFlag(container: Container | undefined, name: string): string | null {
+  const args = (container?.args ?? []).filter((arg) => typeof arg === 'string')
   const flag = args.findLast((arg) => arg === `--${name}` || arg.startsWith(`--${name}=`))
   if (flag === undefined) return null
   return flag.includes('=') ? flag.slice(flag.indexOf('=') + 1) : 'true'
@@ -46,10 +49,7 @@ export function getContainerFlag(container: unknown, name: string): string | nul
  */
 export function parseTarget(daemonSet: unknown, givenVersion?: string): RevertTarget {
   const speaker = findContainer(daemonSet, 'speaker')
-  const getVariable = (name: string): string => {
-    const variable = getNestedList(speaker, 'env').find((item) => getNestedField(item, 'name') === name)
-    return getNestedString(variable, 'value')
-  }
+  const getVariable = (name: string): string => speaker?.env.find((item) => item.name === name)?.value ?? ''
   const modeName = getVariable('METALLB_BGP_TYPE') || 'native'
   const bgpMode = BGP_MODES.find((mode) => mode === modeName)
   if (bgpMode === undefined) {
@@ -67,9 +67,9 @@ export function parseTarget(daemonSet: unknown, givenVersion?: string): RevertTa
 }
 
 function findVersion(daemonSet: unknown, givenVersion: string | undefined): string {
-  const image = getNestedString(findContainer(daemonSet, 'speaker'), 'image')
+  const image = findContainer(daemonSet, 'speaker')?.image ?? ''
   const tag = image.split('@')[0]?.split(':').at(-1) ?? ''
-  const label = getNestedString(daemonSet, 'metadata', 'labels', 'app.kubernetes.io/version')
+  const label = v.parse(WorkloadFields, daemonSet).metadata.labels['app.kubernetes.io/version'] ?? ''
   const version = (givenVersion === undefined ? [tag, label] : [givenVersion])
     .flatMap((text) => /^v?(\d{1,4}\.\d{1,4}\.\d{1,4})(?:$|[-+])/.exec(text)?.[1] ?? [])
     .find((candidate) => isAtLeast({ version: candidate }, OLDEST_VERSION))

@@ -3,11 +3,15 @@
  * Decides from status objects whether MetalLB has taken over. A ready Pod proves nothing: MetalLB's speaker is ready
  * without a valid configuration and without a BGP session. A status object counts only if the new Pod wrote it.
  */
+
 import type { V1Pod } from '@kubernetes/client-node'
+import * as v from 'valibot'
 import type { AnyObject, CustomResource, Json } from '../../lib/kube-json.ts'
-import { asRecord, getNestedField, tryParseJson } from '../../lib/unstructured.ts'
+import { isPodReady } from '../../lib/kube-json.ts'
+import { asRecord, tryParseJson } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import type * as crd from '../../model/resources.generated.ts'
+import { lenientObject, Numeric, parseOrNull, RawObject } from '../../model/schema.ts'
 import { isServiceKey, MAX_RECORDED_SERVICES, type NodeBaseline } from './checkpoint.ts'
 import { isAtLeast, type RevertTarget } from './target.ts'
 
@@ -53,7 +57,7 @@ export function summarizePod(pod: Json<V1Pod>, isUpdated: boolean): PodSummary {
     node: pod.spec?.nodeName ?? '',
     createdMs: Date.parse(pod.metadata?.creationTimestamp ?? ''),
     isUpdated,
-    isReady: pod.status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True',
+    isReady: isPodReady(pod),
     isTerminating: Boolean(pod.metadata?.deletionTimestamp),
   }
 }
@@ -204,16 +208,17 @@ function checkBgpSessions({ bgpPeers }: NodeBaseline, frr: FrrReport | null): Ch
   return { type: frr.peersWithRoutes >= bgpPeers ? 'verified' : 'waiting', text }
 }
 
+const FrrFamily = lenientObject({ peers: RawObject })
+const FrrPeer = v.object({ state: v.literal('Established'), pfxSnt: Numeric })
+
 /** Parses FRR's `show bgp vrf all summary json`, which has the form `{VRF: {FAMILY: {peers: {NEIGHBOR: {…}}}}}`. */
 export function parseFrrSummary(text: string): FrrReport {
   const summary = tryParseJson(text)
   if (summary === undefined) return { error: 'vtysh did not print JSON' }
   const peers = Object.entries(asRecord(summary)).flatMap(([vrf, families]) =>
     Object.values(asRecord(families))
-      .flatMap((family) => Object.entries(asRecord(getNestedField(family, 'peers'))))
-      .filter(
-        ([, peer]) => getNestedField(peer, 'state') === 'Established' && Number(getNestedField(peer, 'pfxSnt')) > 0,
-      )
+      .flatMap((family) => Object.entries(v.parse(FrrFamily, family).peers))
+      .filter(([, peer]) => (parseOrNull(FrrPeer, peer)?.pfxSnt ?? 0) > 0)
       .map(([neighbor]) => `${vrf} ${neighbor}`),
   )
   return { peersWithRoutes: new Set(peers).size }

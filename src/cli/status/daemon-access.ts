@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the daemons that cannot report in their ConfigurationStates, from their Events, Pods and ServiceAccounts. */
+
+import type { V1Pod } from '@kubernetes/client-node'
 import { isDaemonSetPod, isSpeakerPod, listUpstreamSpeakerNodes } from '../../daemon/speaker-pods.ts'
 import { MAX_SPEAKER_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
 import { type AccessReport, parseAccessEvents } from '../../diagnostics/access-problems.ts'
 import { parseComponentPod } from '../../diagnostics/rollout.ts'
-import { findCondition } from '../../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { ConfigurationStateObject } from '../../kube/api-resources.ts'
+import type { Json } from '../../lib/kube-json.ts'
+import { findPodCondition } from '../../lib/kube-json.ts'
 import type { ClusterObjects } from './list-cluster-objects.ts'
 
 /** Time that a new speaker has for its first report, in addition to the rounds of the cluster-wide write rate limit. */
@@ -13,23 +16,19 @@ const FIRST_REPORT_GRACE_MS = 30_000
 const FIRST_REPORT_WRITE_ROUNDS = 5
 const MAX_LISTED_NODES = 6
 
-const getMetadata = (object: unknown, field: string) => getNestedString(object, 'metadata', field)
-
 /** Returns the problems in the Events of Pods that still exist, and the running daemons whose ServiceAccount is gone. */
 export function listAccessReports(
   { pods, accessEvents, serviceAccounts }: Pick<ClusterObjects, 'pods' | 'accessEvents' | 'serviceAccounts'>,
   nowMs: number,
 ): readonly AccessReport[] {
-  const podNames = pods && new Set(pods.map((pod) => getMetadata(pod, 'name')))
+  const podNames = pods && new Set(pods.map((pod) => pod.metadata?.name ?? ''))
   const current = (accessEvents ?? []).filter(
-    (event) =>
-      getNestedString(event, 'involvedObject', 'kind') !== 'Pod' ||
-      (podNames?.has(getNestedString(event, 'involvedObject', 'name')) ?? true),
+    (event) => event.involvedObject?.kind !== 'Pod' || (podNames?.has(event.involvedObject?.name ?? '') ?? true),
   )
-  const accounts = serviceAccounts && new Set(serviceAccounts.map((account) => getMetadata(account, 'name')))
+  const accounts = serviceAccounts && new Set(serviceAccounts.map((account) => account.metadata?.name ?? ''))
   const withoutAccount = (pods ?? []).filter(isRunning).flatMap((pod): AccessReport[] => {
     const component = parseComponentPod(pod)?.component
-    const subject = getNestedString(pod, 'spec', 'serviceAccountName')
+    const subject = pod.spec?.serviceAccountName ?? ''
     const isMissing = subject !== '' && accounts?.has(subject) === false
     if (!isMissing || component === undefined) return []
     return [{ component, node: '', problems: [{ code: 'serviceAccountMissing', subject }] }]
@@ -46,15 +45,15 @@ export function describeUnreportedSpeakers(
   nowMs: number,
 ): string | null {
   if (!pods || !configurationStates) return null
-  const states = new Map(configurationStates.map((state) => [getMetadata(state, 'name'), state]))
+  const states = new Map(configurationStates.map((state) => [state.metadata?.name ?? '', state]))
   const speakers = pods.filter(
     (pod) => isSpeakerPod(pod) && isDaemonSetPod(pod) && isRunning(pod) && listUpstreamSpeakerNodes([pod]).length === 0,
   )
   const roundMs = (speakers.length * 1000) / MAX_SPEAKER_WRITES_PER_SECOND
   const graceMs = FIRST_REPORT_GRACE_MS + FIRST_REPORT_WRITE_ROUNDS * roundMs
   const nodes = speakers.flatMap((pod) => {
-    const node = getNestedString(pod, 'spec', 'nodeName')
-    const sinceMs = Date.parse(getNestedString(findCondition(pod, 'Ready'), 'lastTransitionTime'))
+    const node = pod.spec?.nodeName ?? ''
+    const sinceMs = Date.parse(findPodCondition(pod, 'Ready')?.lastTransitionTime ?? '')
     return nowMs - sinceMs > graceMs && !isStateOfPod(states.get(`speaker-${node}`), pod) ? node : []
   })
   if (nodes.length === 0) return null
@@ -63,12 +62,12 @@ export function describeUnreportedSpeakers(
   return `a speaker runs on ${list} but has not written its ConfigurationState; see its log`
 }
 
-function isRunning(pod: unknown): boolean {
-  return getNestedString(pod, 'status', 'phase') === 'Running' && getMetadata(pod, 'deletionTimestamp') === ''
+function isRunning(pod: Json<V1Pod>): boolean {
+  return pod.status?.phase === 'Running' && !pod.metadata?.deletionTimestamp
 }
 
-function isStateOfPod(state: unknown, pod: unknown): boolean {
-  const owners = getNestedList(state, 'metadata', 'ownerReferences')
-  const isOwn = owners.every((owner) => getNestedString(owner, 'uid') === getMetadata(pod, 'uid'))
-  return isOwn && getNestedString(state, 'status', 'result') !== ''
+function isStateOfPod(state: ConfigurationStateObject | undefined, pod: Json<V1Pod>): boolean {
+  const owners = state?.metadata?.ownerReferences ?? []
+  const isOwn = owners.every((owner) => owner.uid === pod.metadata?.uid)
+  return isOwn && Boolean(state?.status?.result)
 }

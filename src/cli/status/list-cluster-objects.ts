@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the API objects that the diagnostics need, in parallel and once each, and records what could not be read. */
+
 import type { CoreV1Event, V1Pod } from '@kubernetes/client-node'
 import { AnnouncementIndex } from '../../cluster-state/announcement-index.ts'
 import { ACCESS_EVENT_REASON } from '../../diagnostics/access-problems.ts'
@@ -30,7 +31,7 @@ import { listAllObjects } from '../../kube/list.ts'
 import type { ObjectStore } from '../../kube/reflector-store.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { CustomResource, Json } from '../../lib/kube-json.ts'
+import type { AnyObject, CustomResource, Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type * as crd from '../../model/resources.generated.ts'
@@ -86,8 +87,8 @@ export type ClusterObjects = Readonly<{
   configurationStates: readonly CustomResource<object, crd.ConfigurationStateStatus>[] | null
   sessionStates: readonly CustomResource<object, crd.BGPSessionStateStatus>[] | null
   conflictEvents: readonly Json<CoreV1Event>[] | null
-  accessEvents: readonly unknown[] | null
-  serviceAccounts: readonly unknown[] | null
+  accessEvents: readonly Json<CoreV1Event>[] | null
+  serviceAccounts: readonly AnyObject[] | null
   globalServices: readonly CustomResource<crd.GlobalServiceSpec, crd.GlobalServiceStatus>[] | null
 }>
 

@@ -5,7 +5,6 @@ import { BGP_PEERS, NODES, SERVICES } from '../../kube/api-resources.ts'
 import { deleteObject, getObject, patchObject } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { findFormerNamespace } from '../cluster/discovery.ts'
 import type { CommandContext } from '../command-context.ts'
@@ -129,7 +128,7 @@ async function execute(
   const { outcome } = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS }, async () => {
     const found = await Promise.all(remaining.map((deletion) => getObject(api, deletion.resource, deletion)))
     remaining = remaining.filter(
-      ({ uid }, index) => found[index] !== null && getNestedString(found[index], 'metadata', 'uid') === uid,
+      ({ uid }, index) => found[index] !== null && (found[index]?.metadata?.uid ?? '') === uid,
     )
     return remaining.length === 0 ? true : undefined
   })

@@ -18,7 +18,7 @@ import { hasOurLabels } from '../cluster/discovery.ts'
 import { CONTROLLER_LEASE, FLEET_CONTROLLER_LEASE } from '../cluster/installation.ts'
 
 /** An object to delete. `namespace` is '' at the cluster scope. */
-export type Deletion = Readonly<{ resource: ApiResource; namespace: string; name: string; uid: string }>
+export type Deletion = Readonly<{ resource: ApiResource<AnyObject>; namespace: string; name: string; uid: string }>
 
 /** `others` describes each object that is not ours, and each API that could not be read and so may have such objects. */
 export type NamespaceContents = Readonly<{ ours: readonly Deletion[]; others: readonly string[] }>
@@ -39,7 +39,7 @@ const RUNTIME_OBJECTS: Readonly<Record<string, readonly string[]>> = {
 const AUTOMATIC_OBJECTS: ReadonlySet<string> = new Set(['ServiceAccount default', 'ConfigMap kube-root-ca.crt'])
 
 /** Returns the reference with which a listed object is deleted. */
-export function toDeletion(resource: ApiResource, object: AnyObject): Deletion {
+export function toDeletion(resource: ApiResource<AnyObject>, object: AnyObject): Deletion {
   const { namespace = '', name = '', uid = '' } = object.metadata ?? {}
   return { resource, namespace, name, uid }
 }

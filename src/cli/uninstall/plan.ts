@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds everything that is left of metallb-ts in a cluster. */
+
+import type { V1CustomResourceDefinition, V1Node } from '@kubernetes/client-node'
 import { CONTROLLER_REPORT_CONFIG_MAP } from '../../cluster-state/controller-report.ts'
 import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError } from '../../kube/api.ts'
 import {
@@ -21,9 +23,8 @@ import {
   SERVICES,
 } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
-import type { AnyObject } from '../../lib/kube-json.ts'
+import type { AnyObject, Json } from '../../lib/kube-json.ts'
 import { ACKNOWLEDGED_WARNINGS_ANNOTATION, isAddressRetentionRecord } from '../../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { DRAIN_ANNOTATION, FAILBACK_ANNOTATION } from '../../model/node.ts'
 import { hasOurLabels } from '../cluster/discovery.ts'
@@ -113,7 +114,7 @@ export async function planUninstall(
   return {
     hasReplacedMetallb,
     services: services.flatMap((service) => planServiceCleanup(service, hasReplacedMetallb) ?? []),
-    nodes: nodes.filter(hasNodeAnnotation).map((node) => getNestedString(node, 'metadata', 'name')),
+    nodes: nodes.filter(hasNodeAnnotation).map((node) => node.metadata?.name ?? ''),
     objects: [...clusterObjects, ...(hasReplacedMetallb ? ordered : [])],
     namespace: wasOurs && hasReplacedMetallb && reasonToKeep === null ? toDeletion(NAMESPACES, namespaceObject) : null,
     crds,
@@ -156,19 +157,19 @@ async function findCrds(api: KubeApi) {
   const [own, shared] = await Promise.all([fetchCrds(OWN_RESOURCES), fetchCrds(SHARED_RESOURCES)])
   const hasMetallbCrds = shared.some(isMetallbCrd)
   const ours = [...own, ...(hasMetallbCrds ? [] : shared)]
-  const path = ['spec', 'conversion', 'webhook', 'clientConfig', 'service', 'namespace']
   return {
     crds: ours.map((crd) => toDeletion(CUSTOM_RESOURCE_DEFINITIONS, crd)),
     hasMetallbCrds,
-    namedNamespace: ours.map((crd) => getNestedString(crd, ...path)).find(Boolean),
+    namedNamespace: ours.map((crd) => crd.spec?.conversion?.webhook?.clientConfig?.service?.namespace).find(Boolean),
   }
 }
 
 /** The CRDs in our manifests have no labels, but only our IPAddressPool has `retainFor`. */
-function isMetallbCrd(crd: unknown): boolean {
-  if (getNestedString(crd, 'metadata', 'name') !== getCrdName(IP_ADDRESS_POOLS)) return false
-  const path = ['schema', 'openAPIV3Schema', 'properties', 'spec', 'properties', 'retainFor']
-  return getNestedList(crd, 'spec', 'versions').every((version) => getNestedField(version, ...path) === undefined)
+function isMetallbCrd(crd: Json<V1CustomResourceDefinition>): boolean {
+  if (crd.metadata?.name !== getCrdName(IP_ADDRESS_POOLS)) return false
+  return (crd.spec?.versions ?? []).every(
+    ({ schema }) => !schema?.openAPIV3Schema?.properties?.['spec']?.properties?.['retainFor'],
+  )
 }
 
 async function findObjects(
@@ -183,8 +184,8 @@ async function findObjects(
   return (await Promise.all(lists)).flat()
 }
 
-function hasNodeAnnotation(node: unknown): boolean {
-  return NODE_ANNOTATIONS.some((key) => getNestedField(node, 'metadata', 'annotations', key) !== undefined)
+function hasNodeAnnotation(node: Json<V1Node>): boolean {
+  return NODE_ANNOTATIONS.some((key) => node.metadata?.annotations?.[key] !== undefined)
 }
 
 function explainWhyNamespaceStays(namespace: string, others: readonly string[]): string | null {

@@ -3,8 +3,10 @@
  * Checks the Pods of Services on demand: lists a few and opens TCP connections to their ports without sending data. It
  * uses the Pod addresses that kubelets report, never those of EndpointSlices, which a tenant may be able to write.
  */
+
 import { connect, isIP } from 'node:net'
 import type { V1Pod } from '@kubernetes/client-node'
+import * as v from 'valibot'
 import type { BackendPodProber } from '../../cluster-state/diagnostics/cluster-reader.ts'
 import {
   type PodSummary,
@@ -21,7 +23,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
-import { getNestedField, getNestedList, getNestedString, toStringMap } from '../../lib/unstructured.ts'
+import { ServicePortFields, ServiceSpecFields } from '../../model/object-schemas.ts'
 
 /** Maximum number of Services whose Pods one diagnostic query checks. It also limits the queued Pod list requests. */
 export const MAX_POD_CHECKED_SERVICES_PER_QUERY = 30
@@ -124,7 +126,7 @@ async function readPods(
   { metadata, spec }: KubeObject,
   { api, clock, slices: slicer }: Readonly<{ api: KubeApi; clock: Clock; slices: TimeSlicer }>,
 ) {
-  const selector = toStringMap(getNestedField(spec, 'selector'))
+  const { selector } = v.parse(ServiceSpecFields, spec)
   const query = {
     labelSelector: Object.entries(selector)
       .map(([key, value]) => `${key}=${value}`)
@@ -189,16 +191,18 @@ export async function probePodTargetPorts(
   nowMs: number,
 ): Promise<readonly TargetPortProbe[]> {
   const ready = pods.filter(({ isReady, address }) => isReady && isIP(address) !== 0).slice(0, MAX_PODS)
-  const ports = getNestedList(spec, 'ports').filter((port) => getNestedString(port, 'protocol') === 'TCP')
+  const ports = v.parse(ServiceSpecFields, spec).ports.filter(({ protocol }) => protocol === 'TCP')
   return ready.length === 0
     ? []
     : await Promise.all(ports.slice(0, MAX_PORTS).map((port) => probePort(port, ready, nowMs)))
 }
 
-async function probePort(servicePort: unknown, pods: readonly PodSummary[], nowMs: number): Promise<TargetPortProbe> {
-  const servicePortNumber = Number(getNestedField(servicePort, 'port'))
-  const target =
-    getNestedString(servicePort, 'targetPort') || Number(getNestedField(servicePort, 'targetPort') ?? servicePortNumber)
+async function probePort(
+  servicePort: v.InferOutput<typeof ServicePortFields>,
+  pods: readonly PodSummary[],
+  nowMs: number,
+): Promise<TargetPortProbe> {
+  const target = servicePort.targetPort ?? servicePort.port
   const refusingPods: PodSummary[] = []
   let isOpen = false
   for (const pod of pods) {
@@ -216,7 +220,7 @@ async function probePort(servicePort: unknown, pods: readonly PodSummary[], nowM
   if (!refusing) return { target, result: 'undeclared' }
   // Some CNI plugins refuse connections to enforce a NetworkPolicy. Another open port on the same Pod rules that out.
   const { address, ports } = refusing
-  const others = [...new Set([...ports.slice(0, MAX_PORTS).map(({ port }) => port), servicePortNumber, 80])]
+  const others = [...new Set([...ports.slice(0, MAX_PORTS).map(({ port }) => port), servicePort.port, 80])]
   const results = await Promise.all(others.map((port) => probeTcpPort(address, port)))
   const instead = others[results.indexOf('open')]
   return { target, result: 'refused', ...(instead !== undefined && { openPort: instead }) }

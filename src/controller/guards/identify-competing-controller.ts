@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Identifies the competing load balancer controller that writes the addresses of a Service. */
+
+import * as v from 'valibot'
 import type { KubeApi } from '../../kube/api.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
 import { listPage } from '../../kube/objects.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { lenientObject, listOf, RawText, RawValue } from '../../model/schema.ts'
 
 /** This controller's field manager name, which the API server derives from the User-Agent. */
 const FIELD_MANAGER = 'metallb-controller'
@@ -23,15 +25,22 @@ export async function fetchStatusFieldManager(
   return findStatusFieldManager(items[0])
 }
 
+const ManagedFieldsEntry = lenientObject({
+  manager: RawText,
+  time: RawText,
+  fieldsV1: lenientObject({ 'f:status': lenientObject({ 'f:loadBalancer': RawValue }) }),
+})
+const ManagedObject = lenientObject({ metadata: lenientObject({ managedFields: listOf(ManagedFieldsEntry) }) })
+
 /**
  * Returns the field manager, other than this controller, that last wrote status.loadBalancer of the Service, or '' if
  * there is none.
  */
 export function findStatusFieldManager(service: unknown): string {
-  const others = getNestedList(service, 'metadata', 'managedFields').filter((entry) => {
-    const writes = getNestedField(entry, 'fieldsV1', 'f:status', 'f:loadBalancer') !== undefined
-    return writes && getNestedString(entry, 'manager') !== FIELD_MANAGER
-  })
-  const [last] = others.toSorted((a, b) => getNestedString(b, 'time').localeCompare(getNestedString(a, 'time')))
-  return getNestedString(last, 'manager')
+  const others = v
+    .parse(ManagedObject, service)
+    .metadata.managedFields.filter(
+      ({ manager, fieldsV1 }) => fieldsV1['f:status']['f:loadBalancer'] !== undefined && manager !== FIELD_MANAGER,
+    )
+  return others.toSorted((a, b) => b.time.localeCompare(a.time))[0]?.manager ?? ''
 }

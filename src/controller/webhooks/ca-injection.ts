@@ -4,10 +4,12 @@
  * webhooks. The path authenticates the caller as an API server, because only administrators may read webhook
  * configurations.
  */
+
 import { randomBytes } from 'node:crypto'
+import * as v from 'valibot'
 import { type ApiResource, CUSTOM_RESOURCE_DEFINITIONS, defineClusterResource } from '../../kube/api-resources.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { lenientObject, listOf, RawText } from '../../model/schema.ts'
 import { isCertificateInBundle } from './certificate-secret.ts'
 
 export const WEBHOOK_CONFIGURATION_RESOURCE: ApiResource = defineClusterResource(
@@ -24,21 +26,26 @@ export const BGP_PEER_CRD_NAME = 'bgppeers.metallb.io'
  */
 const COMPARISON_WEBHOOK_NAME = 'comparisonwebhook.metallb.io'
 
+const Webhook = lenientObject({
+  name: RawText,
+  clientConfig: lenientObject({ caBundle: RawText, service: lenientObject({ path: RawText }) }),
+})
+const Webhooks = listOf(Webhook)
+const CrdSpec = lenientObject({ conversion: lenientObject({ strategy: RawText, webhook: Webhook }) })
+
 /**
  * Returns the secret URL path in the webhook configuration, which only API servers and administrators know, or null if
  * none is set.
  */
 export function parseWebhookAuthUrlPath(configuration: KubeObject | undefined): string | null {
-  const comparison = getNestedList(configuration, 'webhooks').find(
-    (webhook) => getNestedString(webhook, 'name') === COMPARISON_WEBHOOK_NAME,
-  )
-  const path = getNestedString(comparison, 'clientConfig', 'service', 'path')
+  const comparison = v.parse(Webhooks, configuration?.['webhooks']).find(({ name }) => name === COMPARISON_WEBHOOK_NAME)
+  const path = comparison?.clientConfig.service.path ?? ''
   return /^\/[0-9a-f]{32}$/.test(path) ? path : null
 }
 
 /** Returns whether the caBundle of every webhook in a webhook configuration or CRD contains the given CA. */
 export function hasCaInAllBundles(object: KubeObject, ca: string): boolean {
-  const bundles = listWebhooks(object).map((webhook) => getNestedString(webhook, 'clientConfig', 'caBundle'))
+  const bundles = listWebhooks(object).map((webhook) => webhook.clientConfig.caBundle)
   return bundles.every((caBundle) => isCertificateInBundle(Buffer.from(caBundle, 'base64').toString(), ca))
 }
 
@@ -50,8 +57,8 @@ export function hasCaInAllBundles(object: KubeObject, ca: string): boolean {
 export function buildCaInjectionPatch(object: KubeObject, bundle: string): object | null {
   const caBundle = Buffer.from(bundle).toString('base64')
   const changes = listWebhooks(object).flatMap((webhook) => {
-    const name = getNestedString(webhook, 'name')
-    const isNew = bundle !== '' && getNestedString(webhook, 'clientConfig', 'caBundle') !== caBundle
+    const { name } = webhook
+    const isNew = bundle !== '' && webhook.clientConfig.caBundle !== caBundle
     const needsPath = name === COMPARISON_WEBHOOK_NAME && (isNew || parseWebhookAuthUrlPath(object) === null)
     const path = needsPath && { service: { path: `/${randomBytes(16).toString('hex')}` } }
     return isNew || path ? [{ ...(name && { name }), clientConfig: { ...(isNew && { caBundle }), ...path } }] : []
@@ -64,10 +71,10 @@ export function buildCaInjectionPatch(object: KubeObject, bundle: string): objec
 }
 
 /** Returns the webhooks of a webhook configuration or CRD. A CRD has one only if its conversion strategy is Webhook. */
-function listWebhooks({ kind, spec, ...object }: KubeObject): readonly unknown[] {
-  if (kind !== CUSTOM_RESOURCE_DEFINITIONS.kind) return getNestedList(object, 'webhooks')
-  const isWebhook = getNestedField(spec, 'conversion', 'strategy') === 'Webhook'
-  return isWebhook ? [getNestedField(spec, 'conversion', 'webhook')] : []
+function listWebhooks({ kind, spec, webhooks }: KubeObject): v.InferOutput<typeof Webhooks> {
+  if (kind !== CUSTOM_RESOURCE_DEFINITIONS.kind) return v.parse(Webhooks, webhooks)
+  const { strategy, webhook } = v.parse(CrdSpec, spec).conversion
+  return strategy === 'Webhook' ? [webhook] : []
 }
 
 /** Name of the invalid object that the controller creates as a dry run to probe the webhooks. */

@@ -1,19 +1,57 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lint rule for an advertisement whose restriction has no effect, because advertisements add up. */
+
 import { isDeepStrictEqual } from 'node:util'
+import * as v from 'valibot'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { getNestedField, getNestedList } from '../../lib/unstructured.ts'
 import { formatList, getNames } from '../../model/message-format.ts'
+import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
+import type { EntriesOf } from '../../model/schema.ts'
+import { lenientObject, RawList, RawValue } from '../../model/schema.ts'
 import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
 
-type Advertisement = Readonly<{ object: KubeObject; nodes: ReadonlySet<string>; pools: ReadonlySet<string> }>
+const AdvertisementSpec = lenientObject({
+  ipAddressPools: RawList,
+  ipAddressPoolSelectors: RawList,
+  nodeSelectors: RawList,
+  interfaces: RawList,
+  peers: RawList,
+  serviceSelectors: RawList,
+  preferredNodeSelectors: RawValue,
+  communities: RawValue,
+  localPref: RawValue,
+  asPrepend: RawValue,
+  med: RawValue,
+  aggregationLength: v.nullish(v.unknown(), 32),
+  aggregationLengthV6: v.nullish(v.unknown(), 128),
+} satisfies EntriesOf<BGPAdvertisementSpec & L2AdvertisementSpec>)
+
+type Advertisement = Readonly<{
+  object: KubeObject
+  spec: v.InferOutput<typeof AdvertisementSpec>
+  nodes: ReadonlySet<string>
+  pools: ReadonlySet<string>
+}>
 type Comparison = 'same' | 'narrower' | 'different'
 
 /** The restricting fields, and what each of them selects. */
-const RESTRICTIONS = { nodeSelectors: 'nodes', interfaces: 'interfaces', peers: 'peers', serviceSelectors: 'Services' }
+const RESTRICTIONS = [
+  ['nodeSelectors', 'nodes'],
+  ['interfaces', 'interfaces'],
+  ['peers', 'peers'],
+  ['serviceSelectors', 'Services'],
+] as const
 /** An advertisement that sets one of these fields differently has a purpose besides restricting. */
-const ATTRIBUTES = ['preferredNodeSelectors', 'communities', 'localPref', 'asPrepend', 'med']
+const ATTRIBUTES = [
+  'preferredNodeSelectors',
+  'communities',
+  'localPref',
+  'asPrepend',
+  'med',
+  'aggregationLength',
+  'aggregationLengthV6',
+] as const
 /** Each advertisement is compared only with this many of the least restricted ones, which keeps the cost linear. */
 const MAX_COMPARED = 50
 
@@ -26,7 +64,7 @@ export function* lintIneffectiveRestrictions(context: Pick<LintContext, 'draft' 
       const object = objects.get(name)
       // The rules for node selectors report an advertisement that selects no Node.
       return object && (nodes.size > 0 || model.nodes.size === 0)
-        ? { object, nodes, pools: new Set(getNames(pools)) }
+        ? { object, spec: v.parse(AdvertisementSpec, object.spec), nodes, pools: new Set(getNames(pools)) }
         : []
     })
     const widest = all.toSorted((a, b) => countRestrictions(a) - countRestrictions(b)).slice(0, MAX_COMPARED)
@@ -38,19 +76,17 @@ export function* lintIneffectiveRestrictions(context: Pick<LintContext, 'draft' 
   }
 }
 
-function countRestrictions({ object }: Advertisement): number {
-  return Object.keys(RESTRICTIONS).filter((field) => getNestedList(object.spec, field).length > 0).length
+function countRestrictions({ spec }: Advertisement): number {
+  return RESTRICTIONS.filter(([field]) => spec[field].length > 0).length
 }
 
 function* warnIfCovered(narrow: Advertisement, wide: Advertisement): Generator<Problem> {
-  const { object } = narrow
+  const { object, spec } = narrow
   const pools = narrow.pools.intersection(wide.pools)
-  const namesPools = ['ipAddressPools', 'ipAddressPoolSelectors'].some(
-    (field) => getNestedList(object.spec, field).length > 0,
-  )
+  const namesPools = spec.ipAddressPools.length > 0 || spec.ipAddressPoolSelectors.length > 0
   // A restricted default for all pools may have an exception for some of them.
-  if (pools.size === 0 || (!namesPools && pools.size < narrow.pools.size) || addsAttributes(object, wide.object)) return
-  const results = Object.entries(RESTRICTIONS).map(([field, noun]) => ({
+  if (pools.size === 0 || (!namesPools && pools.size < narrow.pools.size) || addsAttributes(narrow, wide)) return
+  const results = RESTRICTIONS.map(([field, noun]) => ({
     field,
     noun,
     result: compare(field, narrow, wide),
@@ -58,28 +94,19 @@ function* warnIfCovered(narrow: Advertisement, wide: Advertisement): Generator<P
   const first = results.find(({ result }) => result === 'narrower')
   if (!first || results.some(({ result }) => result === 'different')) return
   const other = `${object.kind} ${wide.object.metadata.name}`
-  const amount = getNestedList(wide.object.spec, first.field).length === 0 ? 'all' : 'these and more'
+  const amount = wide.spec[first.field].length === 0 ? 'all' : 'these and more'
   const message = `this restricts nothing for pool ${formatList([...pools])}, because ${other} selects ${amount} ${first.noun}, and advertisements add up; restrict or delete ${other}`
   yield buildLintWarning(object, { field: `spec.${first.field}`, code: 'ineffectiveRestriction', message })
 }
 
-function addsAttributes({ spec }: KubeObject, { spec: other }: KubeObject): boolean {
-  const differs = (field: string) => !isDeepStrictEqual(getNestedField(spec, field), getNestedField(other, field))
-  return (
-    ATTRIBUTES.some((field) => getNestedField(spec, field) !== undefined && differs(field)) ||
-    !isDeepStrictEqual(getAggregationLengths(spec), getAggregationLengths(other))
-  )
-}
-
-function getAggregationLengths(spec: unknown): readonly unknown[] {
-  return [getNestedField(spec, 'aggregationLength') ?? 32, getNestedField(spec, 'aggregationLengthV6') ?? 128]
+function addsAttributes({ spec }: Advertisement, { spec: other }: Advertisement): boolean {
+  return ATTRIBUTES.some((field) => spec[field] !== undefined && !isDeepStrictEqual(spec[field], other[field]))
 }
 
 /** Compares what a field selects. Without Nodes, node selectors are compared as they are written. */
-function compare(field: string, narrow: Advertisement, wide: Advertisement): Comparison {
+function compare(field: (typeof RESTRICTIONS)[number][0], narrow: Advertisement, wide: Advertisement): Comparison {
   if (field === 'nodeSelectors' && narrow.nodes.size > 0) return compareSets(narrow.nodes, wide.nodes)
-  const readEntries = ({ object }: Advertisement) =>
-    new Set(getNestedList(object.spec, field).map((entry) => JSON.stringify(entry)))
+  const readEntries = ({ spec }: Advertisement) => new Set(spec[field].map((entry) => JSON.stringify(entry)))
   const [own, other] = [readEntries(narrow), readEntries(wide)]
   if (other.size === 0) return own.size === 0 ? 'same' : 'narrower'
   return own.size === 0 ? 'different' : compareSets(own, other)

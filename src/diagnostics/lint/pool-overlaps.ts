@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lint rules for pools that overlap node addresses, gateways, the Pod network or the Service network. */
 
+import * as v from 'valibot'
 import { isBuggyIp } from '../../ipam/free-ranges.ts'
 import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatList, joinClauses, quoteUserString } from '../../model/message-format.ts'
+import { NodeSpecFields, PoolSpecFields, ServiceCidrSpecFields } from '../../model/object-schemas.ts'
 import { parsePool } from '../../model/parse-pool.ts'
 import type { AddressBlock, Pool } from '../../model/pool.ts'
 import { ProblemCollector } from '../../model/problem-collector.ts'
@@ -66,7 +67,7 @@ export function* lintPoolOverlaps(
  * parsed pool omits invalid entries.
  */
 export function getAddressFieldPath({ entry, text }: AddressBlock, { spec }: KubeObject): string {
-  return `spec.addresses[${Math.max(0, getNestedList(spec, 'addresses').lastIndexOf(entry ?? text))}]`
+  return `spec.addresses[${Math.max(0, v.parse(PoolSpecFields, spec).addresses.lastIndexOf(entry ?? text))}]`
 }
 
 /** Returns a pool's spec.addresses entries with the addresses that infrastructure uses removed. */
@@ -80,10 +81,10 @@ export function excludeInfrastructureAddresses(pool: Pool, taken: readonly Exclu
 /** Returns the Pod networks from the Nodes' podCIDRs and the Service networks from ServiceCIDR objects. */
 export function findClusterNetworks(objects: readonly KubeObject[]): readonly ClusterNetwork[] {
   return objects.flatMap(({ kind, spec }) => {
-    if (kind === 'ServiceCIDR') return parseNetworks('Service', getNestedList(spec, 'cidrs'))
-    return kind === 'Node'
-      ? parseNetworks('Pod', [getNestedString(spec, 'podCIDR'), ...getNestedList(spec, 'podCIDRs')])
-      : []
+    if (kind === 'ServiceCIDR') return parseNetworks('Service', v.parse(ServiceCidrSpecFields, spec).cidrs)
+    if (kind !== 'Node') return []
+    const { podCIDR, podCIDRs } = v.parse(NodeSpecFields, spec)
+    return parseNetworks('Pod', [podCIDR, ...podCIDRs])
   })
 }
 

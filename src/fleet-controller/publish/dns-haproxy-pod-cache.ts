@@ -4,8 +4,10 @@
  * unavailable.
  */
 
-import { findCondition, type ObjectWatchEvent } from '../../lib/kube-object.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+import * as v from 'valibot'
+import { isPodReady } from '../../lib/kube-json.ts'
+import { type ObjectWatchEvent } from '../../lib/kube-object.ts'
+import { PodStatusFields } from '../../model/object-schemas.ts'
 import { parseIp } from '../../net/ip.ts'
 
 /** Label that identifies PowerDNS Pods (value `dns`) and HAProxy Pods (value `balancer`). */
@@ -31,11 +33,10 @@ export class DnsOrHaproxyPodCache {
     for (const { type, object } of events) {
       if (object.kind !== 'Pod') continue
       const { name, labels, deletionTimestamp } = object.metadata
-      const host = getNestedString(object, 'status', 'podIP')
-      const isReady =
-        getNestedString(findCondition(object, 'Ready'), 'status') === 'True' && deletionTimestamp === undefined
-      const isRunning =
-        type === 'applied' && parseIp(host) && !TERMINAL_PHASES.has(getNestedString(object, 'status', 'phase'))
+      const status = v.parse(PodStatusFields, object['status'])
+      const host = status.podIP
+      const isReady = isPodReady({ status }) && deletionTimestamp === undefined
+      const isRunning = type === 'applied' && parseIp(host) && !TERMINAL_PHASES.has(status.phase)
       if (isRunning) this.#pods.set(name, { name, host, isReady, server: labels[DNS_HAPROXY_POD_ROLE_LABEL] ?? '' })
       else this.#pods.delete(name)
     }

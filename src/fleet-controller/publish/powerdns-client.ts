@@ -6,10 +6,12 @@
 
 import { Agent } from 'node:http'
 import { Socket } from 'node:net'
+import * as v from 'valibot'
 import type { DnsRecordSet } from '../../fleet/dns-zone-records.ts'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
-import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
+import { tryParseJson } from '../../lib/unstructured.ts'
+import { lenientObject, listOf, Numeric, RawText } from '../../model/schema.ts'
 import { fetchText } from '../../server/http-client.ts'
 import {
   type DnsOrHaproxyControlClient,
@@ -25,6 +27,16 @@ const TIMEOUT_MS = 10_000
 /** Lowest HTTP status that comes from the proxy on the control port and not from PowerDNS (RFC 9110 §15.6.3). */
 const MIN_PROXY_ERROR_STATUS = 502
 const MAX_REASON_LENGTH = 200
+
+const RecordSet = lenientObject({
+  name: RawText,
+  type: RawText,
+  ttl: Numeric,
+  records: listOf(lenientObject({ content: RawText })),
+})
+const Zone = lenientObject({ rrsets: listOf(RecordSet) })
+const ZoneSerial = lenientObject({ serial: Numeric })
+const ErrorBody = lenientObject({ error: RawText })
 
 /**
  * Reads and writes zones through the HTTP API of one PowerDNS Pod. Its methods throw OperationalError `dnsUnreachable`.
@@ -56,18 +68,18 @@ export class PowerDnsClient {
    */
   async getSerial(zone: string): Promise<number | null> {
     const { status, body } = await this.#request('GET', `/${zone}.?rrsets=false`)
-    return status === 404 ? null : Number(getNestedField(body, 'serial'))
+    return status === 404 ? null : v.parse(ZoneSerial, body).serial
   }
 
   /** Returns all record sets of a zone, or null if the server does not have the zone. */
   async readZone(zone: string): Promise<readonly DnsRecordSet[] | null> {
     const { status, body } = await this.#request('GET', `/${zone}.`)
     if (status === 404) return null
-    return getNestedList(body, 'rrsets').map((set) => ({
-      name: getNestedString(set, 'name'),
-      type: getNestedString(set, 'type'),
-      ttlSeconds: Number(getNestedField(set, 'ttl')),
-      contents: getNestedList(set, 'records').map((record) => getNestedString(record, 'content')),
+    return v.parse(Zone, body).rrsets.map(({ name, type, ttl, records }) => ({
+      name,
+      type,
+      ttlSeconds: ttl,
+      contents: records.map(({ content }) => content),
     }))
   }
 
@@ -104,7 +116,7 @@ export class PowerDnsClient {
     if (response.status >= MIN_PROXY_ERROR_STATUS)
       throw createDnsError('PowerDNS is not responding: its control port cannot reach it')
     if (response.status >= 300 && response.status !== 404) {
-      const reason = getNestedString(response.body, 'error').slice(0, MAX_REASON_LENGTH)
+      const reason = v.parse(ErrorBody, response.body).error.slice(0, MAX_REASON_LENGTH)
       if (reason !== this.#lastLoggedError) this.#log?.warn(`PowerDNS rejected a request: ${reason}`)
       this.#lastLoggedError = reason
       throw createDnsError(

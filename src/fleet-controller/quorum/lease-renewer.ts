@@ -7,7 +7,9 @@
  * is therefore retried after 2 s, and a late response is still used. If every response takes 5 s, the next renewal is
  * confirmed 7 s after the previous one was sent, which leaves 3 s of LEASE_RENEW_DEADLINE_MS.
  */
+
 import { randomUUID } from 'node:crypto'
+import * as v from 'valibot'
 import type { LeaseQuorumState } from '../../fleet/global-service-evaluation-types.ts'
 import { isValidClusterName } from '../../fleet/global-service-status-codec.ts'
 import { checkLeaseApiServerQuorum } from '../../fleet/single-active.ts'
@@ -31,7 +33,7 @@ import { LEASES } from '../../kube/api-resources.ts'
 import { createObject, getObject, patchObject, updateObject } from '../../kube/objects.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+import { lenientObject, RawText } from '../../model/schema.ts'
 import type { LeaseApiServer } from './lease-api-servers.ts'
 
 /** Namespace of the Leases. It must match deploy/manifests/leases.yaml. */
@@ -307,20 +309,27 @@ function summarizeView({ leadingHolder, validUntilWallMs, problem }: LeaseQuorum
   return `${leadingHolder} ${Math.floor((validUntilWallMs ?? 0) / 1000)} ${problem?.message}`
 }
 
+const Lease = lenientObject({
+  metadata: lenientObject({
+    uid: RawText,
+    resourceVersion: RawText,
+    annotations: lenientObject({ [API_SERVERS_ANNOTATION]: RawText }),
+  }),
+  spec: lenientObject({ holderIdentity: RawText }),
+})
+
 /**
  * Parses a Lease. Its names are validated, because another cluster wrote them and they are copied into the local
  * status.
  */
 function parseLease(response: unknown): SingleActiveLeaseRecord {
-  const holder = getNestedString(response, 'spec', 'holderIdentity')
-  const apiServers = getNestedString(response, 'metadata', 'annotations', API_SERVERS_ANNOTATION).split(
-    ',',
-    LEASE_API_SERVER_COUNT,
-  )
+  const { metadata, spec } = v.parse(Lease, response)
+  const holder = spec.holderIdentity
+  const apiServers = metadata.annotations[API_SERVERS_ANNOTATION].split(',', LEASE_API_SERVER_COUNT)
   return {
     holder: holder === '' || isValidClusterName(holder) ? holder : '?',
-    uid: getNestedString(response, 'metadata', 'uid'),
-    version: getNestedString(response, 'metadata', 'resourceVersion'),
+    uid: metadata.uid,
+    version: metadata.resourceVersion,
     apiServers: apiServers.filter(isValidClusterName).join(','),
   }
 }

@@ -3,7 +3,9 @@
  * Watches one remote cluster: polls the Lease of its fleet controller, and caches its GlobalServices and pools with
  * bounded memory.
  */
+
 import { isDeepStrictEqual } from 'node:util'
+import * as v from 'valibot'
 import {
   CLUSTER_LIVENESS_TIMEOUT_MS,
   createClusterLiveness,
@@ -31,9 +33,9 @@ import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { type KubeObject, type ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
 import { MULTI_CLUSTER_POOL_ANNOTATION } from '../../model/fleet-annotations.ts'
+import { firstValidStrings, lenientObject, RawList, RawObject, RawText, RawValue } from '../../model/schema.ts'
 
 export const FLEET_LEADER_ELECTION_LEASE_NAME = 'metallb-fleet'
 const INTERVAL_MS = 1000
@@ -90,6 +92,15 @@ export type RemoteClusterOptions = Readonly<{
   /** Called when the GlobalService `namespace/name` changes, or with null if anything may have changed. */
   onChange(service: string | null): void
 }>
+
+const LeaderLease = lenientObject({ spec: lenientObject({ acquireTime: RawText, renewTime: RawText }) })
+const PoolSpec = lenientObject({
+  addresses: firstValidStrings((text) => (text.length <= MAX_RANGE_LENGTH ? text : undefined), MAX_RANGES_PER_POOL),
+})
+const GlobalServiceSpec = lenientObject({ hostnames: RawList })
+/** The spec of a GlobalService after `trimRemoteObject`. */
+const TrimmedSpec = lenientObject({ fingerprints: RawObject, named: RawValue })
+const LeaderStatus = lenientObject({ leaderSince: RawText })
 
 /** Connection to one remote cluster, with its liveness and a cache of its GlobalServices and pools. */
 export class RemoteCluster {
@@ -292,8 +303,9 @@ export class RemoteCluster {
     const { signal } = this.#closing
     try {
       const lease: unknown = await getRequiredObject(this.#api, LEASES, { ...target, timeoutMs: TIMEOUT_MS, signal })
-      this.#leaderSince = getNestedString(lease, 'spec', 'acquireTime').slice(0, MAX_TIMESTAMP_LENGTH)
-      return { ok: true, renewTime: getNestedString(lease, 'spec', 'renewTime'), wallMs: this.#options.clock.wallMs() }
+      const { acquireTime, renewTime } = v.parse(LeaderLease, lease).spec
+      this.#leaderSince = acquireTime.slice(0, MAX_TIMESTAMP_LENGTH)
+      return { ok: true, renewTime, wallMs: this.#options.clock.wallMs() }
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown
       const { code } = thrown.kind
@@ -350,7 +362,7 @@ export class RemoteCluster {
     // The status of a pool changes with each allocation, so status-only updates are ignored.
     if (!isDeleted && isDeepStrictEqual(extractComparedFields(before), extractComparedFields(object))) return
     this.#notify(null)
-    if (isDeleted || getNestedList(object.spec, 'addresses').length < MAX_RANGES_PER_POOL) return
+    if (isDeleted || v.parse(PoolSpec, object.spec).addresses.length < MAX_RANGES_PER_POOL) return
     const message = `pool ${name} of cluster ${this.#options.name} has more than ${MAX_RANGES_PER_POOL - 1} ranges; the rest are not checked for overlaps with the local pools`
     this.#options.log.warn(message, { details: { cluster: this.#options.name } })
   }
@@ -375,18 +387,15 @@ export function trimRemoteObject(object: KubeObject): KubeObject | null {
     annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true' ? { [MULTI_CLUSTER_POOL_ANNOTATION]: 'true' } : {}
   const trimmed = { apiVersion, kind, metadata: { namespace, name, resourceVersion, labels: {}, annotations: shared } }
   if (kind === GLOBAL_SERVICES.kind) {
-    const hasNames = getNestedList(spec, 'hostnames').length > 0 && JSON.stringify(spec).length <= MAX_SPEC_LENGTH
+    const hasNames =
+      v.parse(GlobalServiceSpec, spec).hostnames.length > 0 && JSON.stringify(spec).length <= MAX_SPEC_LENGTH
     return {
       ...trimmed,
       spec: { fingerprints: computeSpecFingerprints(object), ...(hasNames && { named: spec }) },
       status: trimStatus(status),
     }
   }
-  // Remote objects are unvalidated, so only values of the expected type are kept.
-  const ranges = getNestedList(spec, 'addresses').filter(
-    (text) => typeof text === 'string' && text.length <= MAX_RANGE_LENGTH,
-  )
-  return { ...trimmed, spec: { addresses: ranges.slice(0, MAX_RANGES_PER_POOL) } }
+  return { ...trimmed, spec: v.parse(PoolSpec, spec) }
 }
 
 /**
@@ -395,12 +404,12 @@ export function trimRemoteObject(object: KubeObject): KubeObject | null {
  */
 export function parseRemoteGlobalService(object: KubeObject, keepsSpec: boolean): RemoteGlobalService {
   const { spec, status } = object
-  const named = keepsSpec ? getNestedField(spec, 'named') : undefined
+  const { fingerprints, named } = v.parse(TrimmedSpec, spec)
   return {
     status: parseGlobalServiceStatus(status),
-    leaderSince: getNestedString(status, 'leaderSince'),
-    fingerprints: asRecord(getNestedField(spec, 'fingerprints')),
-    storedObject: named === undefined ? null : { ...object, spec: named },
+    leaderSince: v.parse(LeaderStatus, status).leaderSince,
+    fingerprints,
+    storedObject: !keepsSpec || named === undefined ? null : { ...object, spec: named },
   }
 }
 
@@ -420,7 +429,7 @@ function trimStatus(status: unknown): unknown {
     addresses: new Map([...addresses].filter(isAboutItself)),
     problems: new Map([...problems].filter(isAboutItself)),
   }
-  const since = getNestedString(status, 'leaderSince')
+  const since = v.parse(LeaderStatus, status).leaderSince
   const brief = serializeGlobalServiceStatus({ ...parsed, ...selfReported, report: { ...report, observedHealth } })
   return { ...brief, leaderSince: since.length <= MAX_TIMESTAMP_LENGTH ? since : '' }
 }

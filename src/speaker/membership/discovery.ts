@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Discovers the peer speakers to join in the memberlist, from their Pods or from the Nodes. */
+
+import * as v from 'valibot'
 import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { PODS } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
@@ -7,8 +9,8 @@ import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Node } from '../../model/node.ts'
+import { lenientObject, listOf, RawText } from '../../model/schema.ts'
 import { formatIp, type Ip, isSameIp, parseIp } from '../../net/ip.ts'
 import type { SocketAddress } from '../../net/socket-interfaces.ts'
 
@@ -128,14 +130,17 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
   }
 }
 
+const Pod = lenientObject({
+  spec: lenientObject({ nodeName: RawText }),
+  status: lenientObject({ phase: RawText, podIP: RawText, podIPs: listOf(lenientObject({ ip: RawText })) }),
+})
+
 /** Returns the node name and IP addresses of a Pod as a single entry, or no entry if the Pod has terminated. */
 function parsePodAddresses(pod: unknown): NodeAddresses[] {
-  if (['Failed', 'Succeeded'].includes(getNestedString(pod, 'status', 'phase'))) return []
-  const texts = [
-    getNestedString(pod, 'status', 'podIP'),
-    ...getNestedList(pod, 'status', 'podIPs').map((one) => getNestedString(one, 'ip')),
-  ]
-  return [{ node: getNestedString(pod, 'spec', 'nodeName'), addresses: texts.flatMap((text) => parseIp(text) ?? []) }]
+  const { spec, status } = v.parse(Pod, pod)
+  if (['Failed', 'Succeeded'].includes(status.phase)) return []
+  const texts = [status.podIP, ...status.podIPs.map(({ ip }) => ip)]
+  return [{ node: spec.nodeName, addresses: texts.flatMap((text) => parseIp(text) ?? []) }]
 }
 
 type KnownNodes = ReturnType<SpeakerDiscoveryOptions['nodes']>

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import { checkObjectExists, ignoreNotFound, type KubeApi } from '../../kube/api.ts'
 import type { ApiResource } from '../../kube/api-resources.ts'
 import { createObject, deleteObject, iterateListPages, patchObject } from '../../kube/objects.ts'
 import type { OwnerReference } from '../../kube/status-writer.ts'
+import type { AnyObject } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { asRecord, getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import {
   buildServiceStatusBody,
   STATUS_OBJECT_NODE_LABEL,
@@ -41,7 +42,7 @@ export function createServiceStatusClient<Content>(
       const pod = owner()
       const metadata = { generateName, namespace, labels, ...(pod ? { ownerReferences: [pod] } : {}) }
       const created = await createObject(api, resource, { namespace, object: { metadata, spec: {} } })
-      return getNestedString(created, 'metadata', 'name')
+      return created.metadata?.name ?? ''
     },
     async write(service, name, content) {
       const patch = { status: buildServiceStatusBody(statusKind, service, { node, content }) }
@@ -70,11 +71,8 @@ export function createServiceStatusClient<Content>(
 }
 
 /** Reduces another node's status object to its name, namespace and labels. */
-function toMetadataOnly(item: unknown, { group, version, kind }: ApiResource): KubeObject {
-  const labels = Object.keys(asRecord(getNestedField(item, 'metadata', 'labels'))).map((key) => {
-    return [key, getNestedString(item, 'metadata', 'labels', key)] as const
-  })
-  const [name, namespace] = [getNestedString(item, 'metadata', 'name'), getNestedString(item, 'metadata', 'namespace')]
-  const metadata = { name, namespace, labels: Object.fromEntries(labels), annotations: {} }
+function toMetadataOnly(item: AnyObject, { group, version, kind }: ApiResource): KubeObject {
+  const { name = '', namespace = '', labels = {} } = item.metadata ?? {}
+  const metadata = { name, namespace, labels, annotations: {} }
   return { apiVersion: `${group}/${version}`, kind, metadata }
 }

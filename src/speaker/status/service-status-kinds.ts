@@ -5,13 +5,15 @@
  * node. The latter names the peers that should receive the Service's routes, whether or not their sessions are up.
  * Unlike MetalLB's, it omits the peers of another Service with the same prefix.
  */
+
 import { type ApiResource, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
+import type { AnyObject } from '../../lib/kube-json.ts'
 import { getNestedList, getNestedString, type UnstructuredObject } from '../../lib/unstructured.ts'
 import type { BgpPlan } from '../../plan/bgp.ts'
 
 /** Describes how ServiceL2Status or ServiceBGPStatus objects are named, serialized and compared. */
 export type ServiceStatusKind<Content> = Readonly<{
-  resource: ApiResource
+  resource: ApiResource<AnyObject>
   generateName: string
   /** Whether there is only one object per Service, so that the writing node deletes those of other nodes. */
   isOnePerService: boolean
