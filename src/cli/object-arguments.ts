@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Parses the arguments that name Kubernetes objects, in the forms that kubectl accepts. */
+import { DNS_SUBDOMAIN } from '../lib/object-names.ts'
 import { SERVICE_KIND_NAMES } from '../model/message-format.ts'
 import { createUsageError } from './exit-codes-and-output.ts'
 
@@ -7,8 +8,6 @@ export type NamespacedName = Readonly<{ namespace: string; name: string }>
 
 export { SERVICE_KIND_NAMES }
 export const NODE_KIND_NAMES = ['node', 'nodes', 'no']
-/** A DNS subdomain (RFC 1123), which Kubernetes requires of most object names. */
-const OBJECT_NAME = /^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$/
 
 /**
  * Parses `NAME`, `NAMESPACE/NAME`, `KIND/NAME` or `KIND/NAMESPACE/NAME`. A first part that is one of `kindNames` counts
@@ -21,14 +20,14 @@ export function parseNamespacedName(
 ): NamespacedName {
   const parts = splitObjectArgument(text, kindNames)
   const [name = '', namespace = defaultNamespace] = parts.toReversed()
-  if (parts.length <= 2 && OBJECT_NAME.test(name) && OBJECT_NAME.test(namespace)) return { namespace, name }
+  if (parts.length <= 2 && DNS_SUBDOMAIN.test(name) && DNS_SUBDOMAIN.test(namespace)) return { namespace, name }
   throw createUsageError(`invalid name ${JSON.stringify(text)}: expected NAME, NAMESPACE/NAME or ${kindNames[0]}/NAME`)
 }
 
 /** Parses `NAME` or `node/NAME`. Throws a usage error. */
 export function parseNodeName(text: string): string {
   const name = splitObjectArgument(text, NODE_KIND_NAMES).join('/')
-  if (OBJECT_NAME.test(name)) return name
+  if (DNS_SUBDOMAIN.test(name)) return name
   throw createUsageError(`invalid node name ${JSON.stringify(text)}: expected NAME or node/NAME`)
 }
 

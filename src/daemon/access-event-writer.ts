@@ -3,6 +3,7 @@
  * Reports a daemon's access problems in an Event while it cannot write its ConfigurationState. The two need different
  * roles, so the loss of one role or binding cannot hide itself.
  */
+
 import {
   ACCESS_EVENT_ANNOTATION,
   ACCESS_EVENT_REASON,
@@ -17,6 +18,7 @@ import { CONFIGURATION_STATES, EVENTS } from '../kube/api-resources.ts'
 import { createObject, patchObject } from '../kube/objects.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
+import { formatApiTime } from '../lib/time-format.ts'
 
 export type AccessEventWriterOptions = Omit<AccessReport, 'problems'> &
   Readonly<{
@@ -77,7 +79,7 @@ export class AccessEventWriter {
       reason: problems.length > 0 ? ACCESS_EVENT_REASON : ACCESS_RESTORED_REASON,
       message: messages.join('\n').slice(0, MAX_MESSAGE_LENGTH) || 'no CRD, permission or informer problem remains',
       source: { component: `metallb-${component}`, host: node },
-      lastTimestamp: `${new Date(clock.wallMs()).toISOString().slice(0, 19)}Z`,
+      lastTimestamp: formatApiTime(clock.wallMs()),
     }
     try {
       await patchObject(api, EVENTS, { namespace, name, patch: body })

@@ -6,6 +6,7 @@ import { type Finding, formatRemediation } from '../diagnostics/finding.ts'
 import { CONDITION_TYPE_PREFIX } from '../diagnostics/speaker-finding-codes.ts'
 import { buildSpeakerFindingsStatus } from '../diagnostics/speaker-findings.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
+import { formatApiTime } from '../lib/time-format.ts'
 import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
 import type { ExactStatus, StatusField, StatusFields } from '../model/configuration-state.ts'
 import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
@@ -60,7 +61,7 @@ export function buildConfigurationStateStatus<Fields extends StatusFields>({
   const conditions = [mainCondition, ...findings.map(buildFindingCondition), ...otherConditions].map((condition) => {
     const existing = currentConditions.find((candidate) => candidate['type'] === condition.type)
     const since = existing?.['status'] === condition.status ? existing['lastTransitionTime'] : undefined
-    const lastTransitionTime = typeof since === 'string' ? since : `${new Date(wallMs).toISOString().slice(0, 19)}Z`
+    const lastTransitionTime = typeof since === 'string' ? since : formatApiTime(wallMs)
     return { ...condition, lastTransitionTime }
   })
   const next = {

@@ -5,6 +5,7 @@
  */
 
 import * as v from 'valibot'
+import { formatApiTime } from '../lib/time-format.ts'
 import type { GlobalServiceStatus } from '../model/resources.generated.ts'
 import { boundedList, type EntriesOf, Flag, firstValidStrings, orElse, parseOrNull, RawText } from '../model/schema.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
@@ -104,7 +105,7 @@ export function serializeGlobalServiceStatus(
     return {
       cluster,
       health: HEALTH_VALUES[health],
-      since: `${new Date(sinceMs).toISOString().slice(0, 19)}Z`,
+      since: formatApiTime(sinceMs),
       addresses: (addresses.get(cluster) ?? []).map(formatIp),
       ...memberFields?.get(cluster),
       ...(problem && ({ code: problem.code } satisfies MemberEntry)),

@@ -10,6 +10,7 @@ import { setEvictingOldest } from '../lib/bounded-map.ts'
 import type { Clock } from '../lib/clock.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import { type EventWrite, getObjectRefKey } from '../lib/kube-object.ts'
+import { formatApiTime } from '../lib/time-format.ts'
 import { countBucketTokens, type TokenBucket } from '../lib/token-bucket.ts'
 import { hasKubeErrorCode, type KubeRequest, MERGE_PATCH_CONTENT_TYPE } from './api.ts'
 import { buildResourcePath, EVENTS } from './api-resources.ts'
@@ -81,7 +82,7 @@ export class EventRecorder {
    */
   async #incrementCount(key: string, { name, namespace, count }: RecordedEvent): Promise<boolean> {
     const updated = { name, namespace, count: count + 1 }
-    const body = { count: updated.count, lastTimestamp: this.#formatNow() }
+    const body = { count: updated.count, lastTimestamp: formatApiTime(this.#options.clock.wallMs()) }
     try {
       await this.#options.send({
         method: 'PATCH',
@@ -102,7 +103,7 @@ export class EventRecorder {
     const { component, host } = this.#options
     const namespace = event.object.namespace || 'default'
     const name = generateEventName(event)
-    const now = this.#formatNow()
+    const now = formatApiTime(this.#options.clock.wallMs())
     const body = {
       apiVersion: 'v1',
       kind: 'Event',
@@ -135,10 +136,6 @@ export class EventRecorder {
   #consumeToken({ object }: EventWrite, tokens: number): void {
     const value = { tokens: tokens - 1, atMs: this.#options.clock.monotonicMs() }
     setEvictingOldest(this.#buckets, { key: getObjectRefKey(object), value, maxSize: MAX_TOKEN_BUCKETS })
-  }
-
-  #formatNow(): string {
-    return `${new Date(this.#options.clock.wallMs()).toISOString().slice(0, 19)}Z`
   }
 }
 

@@ -11,6 +11,7 @@
 import { runInBackground } from '../lib/background-task.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
+import { formatApiMicroTime } from '../lib/time-format.ts'
 import { asRecord, getNestedField, getNestedString } from '../lib/unstructured.ts'
 import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, type KubeRequest } from './api.ts'
 import { buildResourcePath, LEASES } from './api-resources.ts'
@@ -216,7 +217,9 @@ export class LeaderElection {
     const renews = current?.holder === identity
     const transitions = current ? Math.min(current.transitions + (renews ? 0 : 1), MAX_LEASE_TRANSITIONS) : 0
     try {
-      const acquireTime = (renews && this.#state.role === 'leader' && current.acquireTime) || this.#formatMicroTime()
+      const acquireTime =
+        (renews && this.#state.role === 'leader' && current.acquireTime) ||
+        formatApiMicroTime(this.#options.clock.wallMs())
       const response = await this.#write(current, {
         holder: identity,
         durationMs: timing.leaseDurationMs,
@@ -258,7 +261,7 @@ export class LeaderElection {
         leaseDurationSeconds: Math.ceil(record.durationMs / 1000),
         leaseTransitions: record.transitions,
         acquireTime: record.acquireTime,
-        renewTime: this.#formatMicroTime(),
+        renewTime: formatApiMicroTime(this.#options.clock.wallMs()),
       },
     }
     return current
@@ -325,11 +328,6 @@ export class LeaderElection {
   #path(): string {
     const { name, namespace } = this.#options
     return buildResourcePath(LEASES, { namespace, name })
-  }
-
-  /** Returns the current time as a Kubernetes MicroTime, which requires six fractional digits. */
-  #formatMicroTime(): string {
-    return new Date(this.#options.clock.wallMs()).toISOString().replace('Z', '000Z')
   }
 
   #handleError(thrown: unknown): void {

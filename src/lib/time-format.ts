@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Formats times and durations for display. Structured output and API objects use RFC 3339 instead. */
+/** Formats times and durations for display, and timestamps for API objects. */
 
 const SECOND_MS = 1000
 const MINUTE_S = 60
@@ -24,4 +24,14 @@ export function formatApproximateDuration(ms: number): string {
 /** Formats the time from an RFC 3339 timestamp, or from milliseconds since the epoch, to `nowMs`, such as `5 min`. */
 export function formatApproximateAge(time: string | number, nowMs: number): string {
   return formatApproximateDuration(nowMs - new Date(time).getTime())
+}
+
+/** Formats milliseconds since the epoch as a Kubernetes Time: RFC 3339 in whole seconds. */
+export function formatApiTime(wallMs: number): string {
+  return `${new Date(wallMs).toISOString().slice(0, 19)}Z`
+}
+
+/** Formats milliseconds since the epoch as a Kubernetes MicroTime, which requires six fractional digits. */
+export function formatApiMicroTime(wallMs: number): string {
+  return new Date(wallMs).toISOString().replace('Z', '000Z')
 }

@@ -4,6 +4,7 @@
 import type { ObjectRef } from '../lib/config-problem.ts'
 import type { Diagnostic } from '../lib/diagnostic.ts'
 import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
+import { DNS_LABEL, DNS_SUBDOMAIN } from '../lib/object-names.ts'
 import { isRecord, toStringMap, type UnstructuredObject } from '../lib/unstructured.ts'
 import { quoteForMessage } from './decode-text.ts'
 import { isClusterScoped, isMetallbCrdGroup, isMetallbIoGroup } from './kinds.ts'
@@ -98,13 +99,9 @@ function toDisplayString(value: unknown): string {
   return typeof value === 'string' ? value : JSON.stringify(value)
 }
 
-// These match RFC 1123 labels as Kubernetes validates them. A subdomain is a sequence of labels joined by dots.
-const DNS_LABEL = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/
-const DNS_SUBDOMAIN = /^[a-z0-9](?:[-a-z0-9]*[a-z0-9])?(?:\.[a-z0-9](?:[-a-z0-9]*[a-z0-9])?)*$/
-
 /** Reports whether a name is valid: a DNS label for a Service, and a DNS subdomain for all other relevant kinds. */
 function isValidName(name: string, kind: string): boolean {
-  return kind === 'Service' ? DNS_LABEL.test(name) : name.length <= 253 && DNS_SUBDOMAIN.test(name)
+  return kind === 'Service' ? DNS_LABEL.test(name) : DNS_SUBDOMAIN.test(name)
 }
 
 function describeInvalidName(name: unknown, kind: string): string {

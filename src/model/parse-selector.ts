@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import { DNS_SUBDOMAIN } from '../lib/object-names.ts'
 import { reportDuplicateListEntries } from './duplicate-entries.ts'
 import type { LabelRequirement, Selector } from './label-selector.ts'
 import { quoteUserString } from './message-format.ts'
@@ -10,7 +11,6 @@ type Expression = NonNullable<LabelSelector['matchExpressions']>[number]
 const OPERATORS = ['In', 'NotIn', 'Exists', 'DoesNotExist'] as const
 // Kubernetes label syntax: an optional DNS prefix, and a name or value of at most 63 characters.
 const NAME = /^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$/
-const PREFIX = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/
 
 /** Parses a list of label selectors and reports duplicates. `field` is the path of the list. */
 export function parseLabelSelectors(
@@ -56,7 +56,7 @@ function parseExpression({ key, operator: rawOperator, values = [] }: Expression
 
 function validateLabelKey(key: string): string | null {
   const slash = key.indexOf('/')
-  const validPrefix = slash < 0 || (slash <= 253 && PREFIX.test(key.slice(0, slash)))
+  const validPrefix = slash < 0 || DNS_SUBDOMAIN.test(key.slice(0, slash))
   if (validPrefix && NAME.test(key.slice(slash + 1))) return null
   return `${quoteUserString(key)} is not a valid label key; write letters, digits, - _ . and at most one prefix with /`
 }

@@ -8,6 +8,7 @@
 import * as v from 'valibot'
 import type { Problem } from '../lib/config-problem.ts'
 import { isAddressRetentionRecord, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
+import { SERVICE_KEY } from '../lib/object-names.ts'
 import { formatTime } from '../lib/time-format.ts'
 import { type UnstructuredObject } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
@@ -94,8 +95,6 @@ export const ReservationStatus = lenientObject({
   since: RawText,
   state: RawText,
 } satisfies EntriesOf<AddressReservationStatus>)
-
-const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/
 
 /**
  * Returns the name of the AddressReservation in which the controller records the addresses that a Service

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads and annotates the GlobalServices of one cluster. Any cluster may be compromised, so all values are validated. */
+
 import * as v from 'valibot'
 import { ClusterName, type MemberEntry, parseGlobalServiceStatus } from '../../fleet/global-service-status-codec.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { GLOBAL_SERVICES } from '../../kube/api-resources.ts'
 import { getObject, listObjects, patchObject } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import { DNS_SUBDOMAIN } from '../../lib/object-names.ts'
 import { toStringMap } from '../../lib/unstructured.ts'
 import { parseDuration } from '../../model/duration.ts'
 import { formatList, quoteUserString } from '../../model/message-format.ts'
@@ -57,7 +59,6 @@ export const GLOBAL_SERVICE_KIND_NAMES = ['globalservice', 'globalservices']
 const DEFAULT_TTL_MS = 10_000
 const MAX_LIST_ITEMS = 100
 const MAX_NAME_LENGTH = 253
-const OBJECT_NAME = /^[a-z\d](?:[-a-z\d.]{0,251}[a-z\d])?$/
 
 const NamedObject = v.object({ metadata: v.object({ namespace: RawText, name: RawText }) })
 
@@ -99,7 +100,7 @@ export function createCommandError(message: string): OperationalError<{ code: 'r
 /** Returns the namespace and name of an API object. Throws an OperationalError unless both are safe in a command. */
 export function readObjectName(object: unknown, kind: string): NamespacedName {
   const { namespace = '', name = '' } = parseOrNull(NamedObject, object)?.metadata ?? {}
-  if (OBJECT_NAME.test(namespace) && OBJECT_NAME.test(name)) return { namespace, name }
+  if (DNS_SUBDOMAIN.test(namespace) && DNS_SUBDOMAIN.test(name)) return { namespace, name }
   throw createInvalidValueError(`the name of ${kind} ${quoteUserString(`${namespace}/${name}`)}`, 'a DNS subdomain')
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb import`, which translates the configuration of Cilium, kube-vip or k3s ServiceLB into ours. */
+import { DNS_LABEL } from '../../lib/object-names.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { CommandContext } from '../command-context.ts'
 import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit-codes-and-output.ts'
@@ -20,7 +21,7 @@ export async function runImportCommand(
   paths: readonly string[],
   { output, namespace }: ImportOptions,
 ): Promise<number> {
-  if (namespace !== undefined && !/^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/.test(namespace))
+  if (namespace !== undefined && !DNS_LABEL.test(namespace))
     throw createUsageError(`invalid namespace ${quoteUserString(namespace)}`)
   const input =
     paths.length > 0

@@ -20,6 +20,7 @@ import {
 import { listObjects } from '../../kube/objects.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { DNS_SUBDOMAIN } from '../../lib/object-names.ts'
 import { asRecord } from '../../lib/unstructured.ts'
 import { getApiGroup } from '../../manifests/kinds.ts'
 import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
@@ -106,5 +107,5 @@ function listConfigMapNames(deployment: KubeObject): readonly string[] {
     .spec.template.spec.containers.flatMap(({ env }) => env)
     .filter(({ name }) => name === 'KUBEVIP_CONFIG_MAP')
     .map(({ value }) => value)
-    .filter((name) => /^[a-z0-9.-]{1,253}$/.test(name))
+    .filter((name) => DNS_SUBDOMAIN.test(name))
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads and writes the annotation of the speaker DaemonSet that records an unfinished revert, so that a rerun resumes. */
+
 import type { V1DaemonSet } from '@kubernetes/client-node'
 import * as v from 'valibot'
 import type { KubeApi } from '../../kube/api.ts'
@@ -7,6 +8,7 @@ import { DAEMON_SETS } from '../../kube/api-resources.ts'
 import { type ObjectName, patchObject } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
+import { DNS_SUBDOMAIN, SERVICE_KEY } from '../../lib/object-names.ts'
 import { tryParseJson } from '../../lib/unstructured.ts'
 import { boundedList, parsedBy, parseOrNull } from '../../model/schema.ts'
 import { isRevertInProgress, REVERT_ANNOTATION } from '../cluster/revert-state.ts'
@@ -14,10 +16,8 @@ import { isRevertInProgress, REVERT_ANNOTATION } from '../cluster/revert-state.t
 /** Maximum number of Layer 2 Services that are verified per node. All annotations of an object share 256 KiB. */
 export const MAX_RECORDED_SERVICES = 500
 const MAX_RECORDED_NODES = 500
-const NODE_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/
-const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/
 
-const NodeName = v.pipe(v.string(), v.regex(NODE_NAME))
+const NodeName = v.pipe(v.string(), v.regex(DNS_SUBDOMAIN))
 
 const NodeBaselineSchema = v.object({
   node: NodeName,

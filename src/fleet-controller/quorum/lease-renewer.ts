@@ -33,6 +33,7 @@ import { LEASES } from '../../kube/api-resources.ts'
 import { createObject, getObject, patchObject, updateObject } from '../../kube/objects.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
+import { formatApiMicroTime } from '../../lib/time-format.ts'
 import { lenientObject, RawText } from '../../model/schema.ts'
 import type { LeaseApiServer } from './lease-api-servers.ts'
 
@@ -290,8 +291,7 @@ export class SingleActiveLeaseRenewer {
   #buildRenewalFields(): Readonly<{ annotations: Readonly<Record<string, string>>; renewTime: string }> {
     return {
       annotations: { [API_SERVERS_ANNOTATION]: this.#names.join(','), [WRITE_ID_ANNOTATION]: randomUUID() },
-      // Kubernetes MicroTime has six fractional digits.
-      renewTime: new Date(this.#options.clock.wallMs()).toISOString().replace('Z', '000Z'),
+      renewTime: formatApiMicroTime(this.#options.clock.wallMs()),
     }
   }
 
