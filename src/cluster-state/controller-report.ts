@@ -13,6 +13,7 @@ import { DEFAULT_POOL_CODES } from '../diagnostics/doctor-codes.ts'
 import { BGP_PEERS, CONFIG_MAPS, SECRETS } from '../kube/api-resources.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
+import { DNS_SUBDOMAIN } from '../lib/object-names.ts'
 import { getNestedField, getNestedString, toStringMap } from '../lib/unstructured.ts'
 import { COMPATIBILITY_MODES } from '../model/compatibility.ts'
 import {
@@ -38,7 +39,6 @@ export type ReportedLookup<T> = Readonly<{ value: T } | { error: string }>
 
 const MAX_TEXT_CHARS = 1000
 export const MAX_LIST_ITEMS = 100
-const SECRET_NAME = /^[a-z0-9][-a-z0-9.]{0,252}$/
 
 /** Unlike `boundedText`, it keeps line breaks. */
 const Text = v.pipe(
@@ -87,7 +87,7 @@ const Certificate = v.object({
     v.check((ms) => !Number.isNaN(new Date(ms).getTime())),
   ),
   // The name becomes part of a suggested command.
-  secret: orElse(v.pipe(v.string(), v.regex(SECRET_NAME)), ''),
+  secret: orElse(v.pipe(v.string(), v.regex(DNS_SUBDOMAIN)), ''),
 })
 
 const Report = v.object({

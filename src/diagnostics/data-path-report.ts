@@ -6,7 +6,9 @@
  */
 
 import * as v from 'valibot'
+import { DNS_SUBDOMAIN, SERVICE_KEY } from '../lib/object-names.ts'
 import { interleaveByTenant } from '../lib/tenant-fair-share.ts'
+import { formatApiTime } from '../lib/time-format.ts'
 import { getStatusField, type StatusField } from '../model/configuration-state.ts'
 import { boundedList, Count, type EntriesOf, parseOrNull, parseWithFallbacks, RawText } from '../model/schema.ts'
 import { parseIp } from '../net/ip.ts'
@@ -87,9 +89,6 @@ export const MAX_LISTED_DATA_PATH_FAILURES = 100
 const MAX_LISTED_OTHER_RESULTS = 100
 const MAX_NODES = 256
 
-const NODE_PATTERN = /^[a-z0-9][a-z0-9.-]{0,252}$/
-const SERVICE_PATTERN = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/
-
 /** Reports whether a probe was sent and failed. */
 export function isDataPathFailure(outcome: DataPathOutcome): outcome is DataPathFailure {
   return DATA_PATH_FAILURES.some((failure) => failure === outcome)
@@ -160,11 +159,11 @@ const Time = v.pipe(
   RawText,
   v.transform((text) => Math.max(0, Date.parse(text) || 0)),
 )
-const NodeName = v.pipe(v.string(), v.regex(NODE_PATTERN))
+const NodeName = v.pipe(v.string(), v.regex(DNS_SUBDOMAIN))
 
 const Result = v.pipe(
   v.object({
-    service: v.pipe(v.string(), v.regex(SERVICE_PATTERN)),
+    service: v.pipe(v.string(), v.regex(SERVICE_KEY)),
     address: v.pipe(
       v.string(),
       v.check((text) => Boolean(parseIp(text))),
@@ -223,8 +222,4 @@ export function parseOnDemandDataPathResult(body: unknown): OnDemandDataPathResu
 function serializeResult({ probedAtMs, service, address, port, protocol, node, outcome }: DataPathResult) {
   const probeTime = probedAtMs > 0 && { probeTime: formatApiTime(probedAtMs) }
   return { service, address, port, protocol, node, outcome, ...probeTime }
-}
-
-function formatApiTime(wallMs: number): string {
-  return `${new Date(wallMs).toISOString().slice(0, 19)}Z`
 }

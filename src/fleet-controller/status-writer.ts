@@ -5,31 +5,25 @@
  * unchanged status is rewritten only for its heartbeat.
  */
 
-import { isDeepStrictEqual } from 'node:util'
-import type { V1ServiceStatus } from '@kubernetes/client-node'
 import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem } from '../fleet/global-service-problems.ts'
 import { type GlobalServiceStatusPatch, serializeGlobalServiceStatus } from '../fleet/global-service-status-codec.ts'
-import { findWorstClusterProblem, type MemberProblem } from '../fleet/member-problems.ts'
+import { type MemberProblem, findWorstClusterProblem } from '../fleet/member-problems.ts'
 import { serializeMemberStates } from '../fleet/member-states.ts'
 import type { Clock } from '../lib/clock.ts'
-import type { Problem } from '../lib/config-problem.ts'
-import { formatProblem } from '../lib/config-problem.ts'
+import { type Problem, formatProblem } from '../lib/config-problem.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import type { Json } from '../lib/kube-json.ts'
 import { type KubeObject, type StatusWrite, toObjectRef } from '../lib/kube-object.ts'
-import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import { formatApiTime } from '../lib/time-format.ts'
+import { type UnstructuredObject, isRecord } from '../lib/unstructured.ts'
 import { WorkQueue } from '../lib/workqueue.ts'
-import {
-  FLEET_ADDRESS_ANNOTATION,
-  FLEET_PERMIT_REQUIRED_ANNOTATION,
-  FLEET_ROUTE_RANK_ANNOTATION,
-  formatFleetRank,
-  parseFleetRouteRankAnnotation,
-} from '../model/fleet-annotations.ts'
+import { FLEET_ADDRESS_ANNOTATION, FLEET_PERMIT_REQUIRED_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION, formatFleetRank, parseFleetRouteRankAnnotation } from '../model/fleet-annotations.ts'
 import type { GlobalServiceStatus } from '../model/resources.generated.ts'
 import { formatIp } from '../net/ip.ts'
 import { StatusHeartbeat } from './status-heartbeat.ts'
+import type { V1ServiceStatus } from '@kubernetes/client-node'
+import { isDeepStrictEqual } from 'node:util'
 
 export type GlobalServiceStatusWriterOptions = Readonly<{
   writer: Readonly<{ enqueueStatus(write: StatusWrite): void }>
@@ -217,7 +211,7 @@ export class GlobalServiceStatusWriter {
     if (waitMs > 0) return this.#delayed.addAfter(key, waitMs)
     this.#statuses.set(key, { value: status, version, atMs: nowMs, messageWithoutProbeErrors })
     if (isComplete) this.#heartbeat.recordWrite(key)
-    const heartbeat: GlobalServiceStatusPatch = isComplete ? { lastHeartbeatTime: formatTimestamp(clock.wallMs()) } : {}
+    const heartbeat: GlobalServiceStatusPatch = isComplete ? { lastHeartbeatTime: formatApiTime(clock.wallMs()) } : {}
     writer.enqueueStatus({ object: toObjectRef(object), status: { ...status, ...heartbeat }, annotations: {} })
   }
 }
@@ -253,13 +247,8 @@ function buildCondition(
     status,
     reason: convertCodeToApiReason(problems[0]?.code ?? 'Ready'),
     message: problems.map((problem) => ('severity' in problem ? formatProblem(problem) : problem.message)).join('\n'),
-    lastTransitionTime: since || formatTimestamp(wallMs),
+    lastTransitionTime: since || formatApiTime(wallMs),
   }
-}
-
-/** Formats a time as RFC 3339 in whole seconds, as Kubernetes does. */
-function formatTimestamp(wallMs: number): string {
-  return `${new Date(wallMs).toISOString().slice(0, 19)}Z`
 }
 
 /** Returns the fields without the null values, which a write removes. */
