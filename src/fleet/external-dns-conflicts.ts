@@ -6,6 +6,7 @@
 
 import * as v from 'valibot'
 import type { KubeObject } from '../lib/kube-object.ts'
+import { getNestedString } from '../lib/unstructured.ts'
 import { lenientObject, RawList, RawText, RawValue } from '../model/schema.ts'
 import { describeObjectForTenant } from '../model/tenant-redaction.ts'
 import type { GlobalService } from './global-service.ts'
@@ -63,16 +64,15 @@ export function checkHostnameAnnotations(
   return null
 }
 
-const DnsRecord = lenientObject({ dnsName: RawText })
-
 /** Indexes the DNSEndpoints that the fleet controller does not manage by hostname. */
 export function indexUnmanagedDnsEndpoints(
   endpoints: readonly DnsEndpointSummary[],
 ): ReadonlyMap<string, DnsEndpointSummary> {
   const foreignEndpoints = endpoints.filter(({ owner }) => owner === null)
+  // A tenant can write 500,000 records, for which a schema would block the event loop.
   return new Map(
     foreignEndpoints.flatMap((foreign) =>
-      foreign.records.map((record) => [normalizeHostname(v.parse(DnsRecord, record).dnsName), foreign] as const),
+      foreign.records.map((record) => [normalizeHostname(getNestedString(record, 'dnsName')), foreign] as const),
     ),
   )
 }

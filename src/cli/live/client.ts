@@ -177,7 +177,7 @@ async function requestThroughProxy(cluster: Cluster, request: Omit<KubeRequest, 
 /** Returns the name of the controller's Service, which depends on the installation method and the Helm release. */
 async function findControllerService({ api }: Cluster, namespace: string): Promise<string> {
   const services = await listObjects(api, SERVICES, { namespace, labelSelector: 'app=metallb,component=controller' })
-  const service = services.find((item) => (item.spec?.ports ?? []).some((port) => port.name === LIVE_PORT_NAME))
+  const service = services.find((item) => item.spec?.ports?.some((port) => port.name === LIVE_PORT_NAME))
   if (service !== undefined) return service.metadata?.name ?? ''
   throw new LiveApiError(
     { code: 'noController' },
@@ -193,7 +193,7 @@ function getToken(cluster: Cluster, audience: string): Promise<string> {
     const namespace = await cluster.findMetallbNamespace()
     const target = { namespace, name: LIVE_SERVICE_ACCOUNT, subresource: 'token' }
     const spec = { audiences: [audience], expirationSeconds: TOKEN_LIFETIME_SECONDS }
-    const object = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec }
+    const object = { apiVersion: 'authentication.k8s.io/v1', spec }
     const account = `${namespace}/${LIVE_SERVICE_ACCOUNT}`
     try {
       const response = await createObject(cluster.api, TOKEN_REQUESTS, { ...target, object })

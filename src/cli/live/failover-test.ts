@@ -98,7 +98,7 @@ async function planTest(
 /** Returns the value of a node's drain annotation, or null if it requests no drain. An empty value requests one. */
 async function readDrainAnnotation(cluster: Cluster, node: string): Promise<string | null> {
   const value = (await requireNode(cluster, node)).metadata?.annotations?.[DRAIN_ANNOTATION]
-  return typeof value === 'string' && value !== 'false' ? value : null
+  return value !== undefined && value !== 'false' ? value : null
 }
 
 async function requireUndrained({ formatCommand }: CommandContext, cluster: Cluster, node: string): Promise<void> {

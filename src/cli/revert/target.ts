@@ -4,7 +4,7 @@
 import * as v from 'valibot'
 import { OperationalError } from '../../lib/errors.ts'
 import { quoteUserString } from '../../model/message-format.ts'
-import { ContainerFields, WorkloadFields } from '../../model/object-schemas.ts'
+import { type ContainerFields, WorkloadFields } from '../../model/object-schemas.ts'
 
 const BGP_MODES = ['native', 'frr', 'frr-k8s'] as const
 const OLDEST_VERSION = '0.13.2'

@@ -23,7 +23,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
-import { ServicePortFields, ServiceSpecFields } from '../../model/object-schemas.ts'
+import { type ServicePortFields, ServiceSpecFields } from '../../model/object-schemas.ts'
 
 /** Maximum number of Services whose Pods one diagnostic query checks. It also limits the queued Pod list requests. */
 export const MAX_POD_CHECKED_SERVICES_PER_QUERY = 30
