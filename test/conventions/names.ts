@@ -30,12 +30,15 @@ const FORBIDDEN: readonly (readonly [RegExp, string])[] = [
   [/\bthis\._\w|^\s*(?:private|protected)\s/m, 'an underscore, private or protected member: use #name'],
   [/@ts-(?:ignore|nocheck|expect-error)\b/, 'a suppressed type error: fix the type'],
 ]
+/** The one file whose subject is type errors. */
+const TYPE_ERRORS_TEST = 'test/conventions/type-errors.test.ts'
 const TODO_MARKER = /\b(?:TODO|FIXME|XXX|HACK)\b/
 
 /** Returns a message for each forbidden construct or to-do marker in a TypeScript source. */
 export function checkForbiddenSyntax(path: string, source: string): string[] {
   const code = stripComments(source)
-  const found = FORBIDDEN.filter(([pattern]) => pattern.test(code) || pattern.test(extractTsDirectives(source)))
+  const directives = path === TYPE_ERRORS_TEST ? '' : extractTsDirectives(source)
+  const found = FORBIDDEN.filter(([pattern]) => pattern.test(code) || pattern.test(directives))
   return [...found.map(([, message]) => `has ${message}`), ...checkTodoMarkers(path, source)]
 }
 
