@@ -3,8 +3,8 @@
 
 import type { ConfigStore } from '../daemon/config-store.ts'
 import type { AccessProblem } from '../diagnostics/access-problems.ts'
+import type { DefaultPoolWarning } from '../diagnostics/catalogue.ts'
 import type { ControlPlaneReport } from '../diagnostics/control-plane-report.ts'
-import type { DefaultPoolWarning } from '../diagnostics/doctor-codes.ts'
 import type { ServiceAnnouncer, UnreadableInputs } from '../diagnostics/status-response.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'

@@ -3,12 +3,8 @@
 
 import type { V1Pod } from '@kubernetes/client-node'
 import { isSpeakerContainerRunning, isSpeakerPod, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
+import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, GOSSIP_BLOCKED_CODES } from '../diagnostics/catalogue.ts'
 import { type ComponentPod, parseComponentPod } from '../diagnostics/rollout.ts'
-import {
-  CONDITION_TYPE_PREFIX,
-  GOSSIP_BLOCKED_CODES,
-  type SpeakerFindingCode,
-} from '../diagnostics/speaker-finding-codes.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { type ApiResource, CONFIGURATION_STATES, PODS } from '../kube/api-resources.ts'
 import { listAllObjects } from '../kube/list.ts'
@@ -38,7 +34,7 @@ const LINK_CODES = [
   'interfaceMissing',
   'poolOutsideNetworks',
   ...GOSSIP_BLOCKED_CODES,
-] as const satisfies readonly SpeakerFindingCode[]
+] as const satisfies readonly FixedSeverityCode[]
 const MAX_FINDING_CHARS = 500
 
 /** The messages with which a speaker reports interface and connectivity problems, keyed by code. */

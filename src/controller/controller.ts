@@ -15,7 +15,7 @@ import { ConfigProblemLogger } from '../daemon/config-problem-logger.ts'
 import { ConfigStore } from '../daemon/config-store.ts'
 import { formatStaleConfigCause } from '../daemon/stale-config-messages.ts'
 import type { AccessProblem } from '../diagnostics/access-problems.ts'
-import type { DefaultPoolWarning } from '../diagnostics/doctor-codes.ts'
+import type { DefaultPoolWarning } from '../diagnostics/catalogue.ts'
 import { parseUnresponsiveAddresses } from '../diagnostics/l2-probe-report.ts'
 import {
   expandNotAnnouncedEntry,

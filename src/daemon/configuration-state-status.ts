@@ -2,8 +2,8 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { type AccessReport, buildAccessFindings } from '../diagnostics/access-problems.ts'
+import { CONDITION_TYPE_PREFIX } from '../diagnostics/catalogue.ts'
 import { type Finding, formatRemediation } from '../diagnostics/finding.ts'
-import { CONDITION_TYPE_PREFIX } from '../diagnostics/speaker-finding-codes.ts'
 import { buildSpeakerFindingsStatus } from '../diagnostics/speaker-findings.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import { formatApiTime } from '../lib/time-format.ts'

@@ -9,9 +9,7 @@ import { tryParseJson } from '../lib/unstructured.ts'
 
 import { type StatusField } from '../model/configuration-state.ts'
 import { boundedList, boundedText, type EntriesOf, Flag, orElse, parseWithFallbacks, RawText } from '../model/schema.ts'
-
-import { ACCESS_PROBLEM_CODES } from './doctor-codes.ts'
-
+import { ACCESS_PROBLEM_CODES, createFinding } from './catalogue.ts'
 import type { Finding } from './finding.ts'
 
 export type AccessProblemCode = (typeof ACCESS_PROBLEM_CODES)[number]
@@ -119,7 +117,7 @@ export function buildAccessFindings(
     return Array.from(Map.groupBy(matching, ({ component }) => isShared || component).values(), (group): Finding => {
       const nodes = new Set(isShared ? [] : group.flatMap(({ node }) => node || []))
       const concerns = [...nodes].toSorted().map((node) => `Node ${node}` as const)
-      return { code, severity: 'error', message: describeProblems(code, group), fix: '', concerns }
+      return createFinding(code, describeProblems(code, group), { concerns })
     })
   })
 }

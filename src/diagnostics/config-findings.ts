@@ -28,7 +28,6 @@ export function configProblemsToFindings(problems: Iterable<Problem>, context: L
       concerns,
     }
     if (code === 'unadvertisedPool') return { ...finding, causedBy: listAdvertisementCauses(object.name, context) }
-    if (code === 'poolOverlapsNode') return { ...finding, causedBy: [{ code: 'gatewayInPool', objects: concerns }] }
     return code === 'ineffectiveRestriction' ? { ...finding, pools: listAdvertisedPools(object, context) } : finding
   })
 }

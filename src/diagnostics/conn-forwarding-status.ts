@@ -11,14 +11,14 @@ import { MAX_CONNECTION_FORWARDING_PORTS, type ServicePort, type SpeakerCachedSe
 import { MAX_NODES_PER_FORWARDED_PACKET } from '../plan/conn-forwarding.ts'
 import { findServiceAdvertisements, resolveAssignedAddresses } from '../plan/eligibility.ts'
 import type { ClusterState } from '../plan/planner-input.ts'
+import { CONDITION_TYPE_PREFIX, createFinding, type FixedSeverityCode } from './catalogue.ts'
 import type { ExplainFact } from './explain-response.ts'
 import type { Finding } from './finding.ts'
-import { CONDITION_TYPE_PREFIX, type SpeakerFindingCode } from './speaker-finding-codes.ts'
 import { hasOutdatedCrd } from './speaker-findings.ts'
 import type { ConnectionForwardingSummary, NodeStatusRow } from './status-response.ts'
 
-const DISABLED_CODE = 'forwardingDisabled' satisfies SpeakerFindingCode
-const AGENT_MISSING_CODE = 'nftablesAgentMissing' satisfies SpeakerFindingCode
+const DISABLED_CODE = 'forwardingDisabled' satisfies FixedSeverityCode
+const AGENT_MISSING_CODE = 'nftablesAgentMissing' satisfies FixedSeverityCode
 
 /**
  * Aggregates the status of forwarding established connections between nodes from the ConfigurationStates of running
@@ -31,7 +31,7 @@ export function summarizeConnectionForwarding(
   const byName = new Map(states.map((state) => [getNestedString(state, 'metadata', 'name'), state]))
   const reports = nodes.flatMap(({ name, ready, speaker }) => {
     const state = byName.get(`speaker-${name}`)
-    const has = (code: SpeakerFindingCode) => findCondition(state, CONDITION_TYPE_PREFIX + code)['status'] === 'True'
+    const has = (code: FixedSeverityCode) => findCondition(state, CONDITION_TYPE_PREFIX + code)['status'] === 'True'
     const count = getNestedField(state, 'status', 'forwardedConnections')
     const forwarded = typeof count === 'number' && Number.isSafeInteger(count) && count >= 0 ? count : undefined
     return ready && speaker !== false
@@ -64,7 +64,7 @@ export function findSpeakersWithoutForwarding(summary: ConnectionForwardingSumma
   const message =
     'the speaker runs without connection forwarding, which other speakers have; finish the rollout of the speakers'
   return (summary?.unconfiguredNodes ?? []).map((node) => {
-    return { code: DISABLED_CODE, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] }
+    return createFinding(DISABLED_CODE, message, { concerns: [`Node ${node}`] })
   })
 }
 

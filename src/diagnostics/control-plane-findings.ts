@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives findings about the VIP of the API server from the statuses of the control-plane speakers. */
+
+import type { CONTROL_PLANE_CODES } from '../features/control-plane/codes.ts'
 import { formatList, joinClauses } from '../model/message-format.ts'
+import { createFinding } from './catalogue.ts'
 import type { ControlPlaneProblemCode, ControlPlaneStatus } from './control-plane-status.ts'
 import {
   type ControlPlaneObservation,
@@ -11,8 +14,7 @@ import {
   listControlPlaneStatuses,
   summarizeControlPlane,
 } from './control-plane-summary.ts'
-import type { DOCTOR_FINDING_CODES } from './doctor-codes.ts'
-import type { Finding, Severity } from './finding.ts'
+import type { Finding } from './finding.ts'
 
 /** The problems with which a node still forwards and announces. */
 const WARNING_CODES: ReadonlySet<ControlPlaneProblemCode> = new Set(['keyExposed', 'stateNotSaved'])
@@ -40,12 +42,11 @@ export function diagnoseControlPlane(
 
 /** Builds a finding about the VIP that concerns the given nodes. */
 export function buildControlPlaneFinding(
-  code: Extract<(typeof DOCTOR_FINDING_CODES)[number], `controlPlane${string}`>,
-  severity: Severity,
+  code: keyof typeof CONTROL_PLANE_CODES,
   message: string,
   nodes: readonly string[] = [],
 ): Finding {
-  return { code, severity, message, fix: '', concerns: nodes.map((node) => `Node ${node}` as const) }
+  return createFinding(code, message, { concerns: nodes.map((node) => `Node ${node}` as const) })
 }
 
 function checkOwner(summary: ControlPlaneSummary, active: readonly ControlPlaneStatus[]): readonly Finding[] {
@@ -53,25 +54,28 @@ function checkOwner(summary: ControlPlaneSummary, active: readonly ControlPlaneS
   const claimants = active.flatMap(({ node, owner }) => (owner === node ? node : []))
   if (claimants.length > 1) {
     const message = `${claimants.length} nodes answer for the VIP ${address}; check that all nodes have the same key, and that the firewall allows their memberlist port (by default 7950, TCP and UDP)`
-    return [buildControlPlaneFinding('controlPlaneSeveralOwners', 'error', message, claimants)]
+    return [buildControlPlaneFinding('controlPlaneSeveralOwners', message, claimants)]
   }
   // During a migration, keepalived or kube-vip still answers for the VIP.
   const mayHaveOwner = nodes.some(({ phase }) => phase === null || phase === 'Standby')
   if (owners.length > 0 || nodes.length === 0 || mayHaveOwner) return []
   const message = `no control-plane speaker answers for the VIP ${address}, so clients cannot reach the API server through it; read the logs of the control-plane speakers`
-  return [buildControlPlaneFinding('controlPlaneNoOwner', 'error', message)]
+  return [buildControlPlaneFinding('controlPlaneNoOwner', message)]
 }
 
 function listNodeProblems({ node, phase, problems }: ControlPlaneStatus): readonly Finding[] {
   const findings = problems.map(({ code, message }) => {
     const isWarning = WARNING_CODES.has(code)
     return phase === 'Blocked' && !isWarning
-      ? buildControlPlaneFinding('controlPlaneBlocked', 'error', `${code}: ${message}`, [node])
-      : buildControlPlaneFinding('controlPlaneProblem', isWarning ? 'warning' : 'error', `${code}: ${message}`, [node])
+      ? buildControlPlaneFinding('controlPlaneBlocked', `${code}: ${message}`, [node])
+      : {
+          ...buildControlPlaneFinding('controlPlaneProblem', `${code}: ${message}`, [node]),
+          ...(isWarning && { severity: 'warning' as const }),
+        }
   })
   if (phase !== 'Blocked' || findings.some(({ code }) => code === 'controlPlaneBlocked')) return findings
   const message = 'the control-plane speaker neither forwards nor announces the VIP; read its log for the cause'
-  return [buildControlPlaneFinding('controlPlaneBlocked', 'error', message, [node]), ...findings]
+  return [buildControlPlaneFinding('controlPlaneBlocked', message, [node]), ...findings]
 }
 
 function checkAgreement(address: string, active: readonly ControlPlaneStatus[]): readonly Finding[] {
@@ -100,7 +104,7 @@ function checkAgreement(address: string, active: readonly ControlPlaneStatus[]):
   return differences.flatMap(({ clauses, advice }) => {
     if (clauses.length === 0) return []
     const message = `the nodes of the VIP ${address} disagree: ${joinClauses(clauses, '; ')}; ${advice}`
-    const finding = buildControlPlaneFinding('controlPlaneMembersDisagree', 'warning', message, names)
+    const finding = buildControlPlaneFinding('controlPlaneMembersDisagree', message, names)
     return clauses === unseen || clauses === owners
       ? { ...finding, causedBy: [{ code: 'controlPlaneSeveralOwners' }] }
       : finding
@@ -113,7 +117,7 @@ function checkStandby({ address, owners }: ControlPlaneSummary, statuses: readon
     owners.length > 0
       ? `the control-plane speaker still waits for the VIP ${address}, although ${formatList(owners)} has taken it over; stop keepalived or kube-vip on this node, and compare its key with the owner's`
       : `the control-plane speaker runs with --migrate and waits for another program to release the VIP ${address}; stop keepalived or kube-vip on each node to finish the migration`
-  return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneStandby', 'warning', message, nodes)] : []
+  return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneStandby', message, nodes)] : []
 }
 
 function checkBackends({ address, backends, nodes }: ControlPlaneSummary): readonly Finding[] {
@@ -128,11 +132,14 @@ function checkBackends({ address, backends, nodes }: ControlPlaneSummary): reado
         : `${row.node === null ? 'this is normal until that node has joined the cluster; otherwise ' : ''}check kube-apiserver and etcd on that node, or remove it from --peers if it is gone`
       const message = `API server ${formatBackendName(row)} behind the VIP ${address} is ${formatBackendStates(row)}; ${advice}`
       const severity = isAnyUsable ? 'warning' : 'error'
-      return buildControlPlaneFinding('controlPlaneBackendUnhealthy', severity, message, row.node ? [row.node] : [])
+      return {
+        ...buildControlPlaneFinding('controlPlaneBackendUnhealthy', message, row.node ? [row.node] : []),
+        severity,
+      }
     }
     if (!isReady || row.node !== null || !areAllActive) return []
     const message = `${row.address} runs an API server but is no member of the VIP ${address}, so it cannot take the VIP over; put the manifest and the key on that node`
-    return buildControlPlaneFinding('controlPlaneMemberMissing', 'warning', message)
+    return buildControlPlaneFinding('controlPlaneMemberMissing', message)
   })
 }
 
@@ -144,5 +151,5 @@ function checkAvailability(address: string, observation: ControlPlaneObservation
       ? `${observation.error}; check that it runs, and that the firewall allows this port`
       : `it reports the VIP ${observation.status.address} instead of ${address}; use the same manifest on all nodes`
   const message = `the state of the control-plane speaker${endpoint && ` at ${endpoint}`} is unknown: ${reason}`
-  return [buildControlPlaneFinding('controlPlaneStatusUnavailable', 'warning', message, node === null ? [] : [node])]
+  return [buildControlPlaneFinding('controlPlaneStatusUnavailable', message, node === null ? [] : [node])]
 }

@@ -6,10 +6,8 @@
 
 import type { ObjectRef } from '../lib/config-problem.ts'
 import type { Diagnostic } from '../lib/diagnostic.ts'
-import type { FINDING_CODES } from './lint/acknowledged-codes.ts'
-
-/** The codes of findings. See docs/errors.md. */
-export type FindingCode = (typeof FINDING_CODES)[number] | 'probesSkipped'
+import type { FindingCode } from './catalogue.ts'
+import type { Severity } from './code-description.ts'
 
 /**
  * Passes on a code that is not checked at compile time, such as the reason of a condition. Another version may have
@@ -32,13 +30,6 @@ export type Remediation = Readonly<{
  * `ConfigurationState.status.findings[].cause`.
  */
 export const SPEAKER_UNREACHABLE_CAUSES = ['NoResponse', 'KeyMismatch', 'UDPBlocked'] as const
-
-/**
- * - `error`: something is broken.
- * - `warning`: it works, but with less redundancy or probably not as intended.
- * - `note`: it works as configured, and is worth knowing.
- */
-export type Severity = 'error' | 'warning' | 'note'
 
 type ObjectKind =
   | 'AddressReservation'

@@ -16,15 +16,15 @@ import {
   RawList,
   RawText,
 } from '../model/schema.ts'
+import { CONDITION_TYPE_PREFIX, createFinding, type FixedSeverityCode } from './catalogue.ts'
 import type { Finding } from './finding.ts'
-import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from './speaker-finding-codes.ts'
 
 /** Codes of the ways in which the ARP/NDP probe of a Layer 2 address can fail, most severe first. */
 export const PROBE_FAILURE_CODES = [
   'duplicateResponder',
   'addressUnresponsive',
   'addressConflict',
-] as const satisfies readonly SpeakerFindingCode[]
+] as const satisfies readonly FixedSeverityCode[]
 
 /** A failed ARP/NDP probe of one Layer 2 address. The message omits the address so that many addresses can share it. */
 export type L2ProbeFailure = Readonly<{ code: (typeof PROBE_FAILURE_CODES)[number]; message: string }>
@@ -68,11 +68,8 @@ const NAMES_FIELD = 'addresses'
  * conditions.
  */
 export function buildL2ProbeFindings({ proxyArpMessage, skipped = '' }: L2ProbeReport): readonly Finding[] {
-  const all = [
-    { code: 'proxyArp', severity: SPEAKER_FINDING_SEVERITIES.proxyArp, message: proxyArpMessage },
-    { code: L2_PROBES_SKIPPED_CODE, severity: 'warning', message: skipped },
-  ] as const
-  return all.flatMap((item) => (item.message === '' ? [] : [{ ...item, fix: '' }]))
+  const all = [createFinding('proxyArp', proxyArpMessage), createFinding(L2_PROBES_SKIPPED_CODE, skipped)]
+  return all.filter(({ message }) => message !== '')
 }
 
 /**

@@ -2,16 +2,10 @@
 /** Adds to findings the typed fields that say which of them have the same cause. */
 
 import { getNestedList } from '../lib/unstructured.ts'
+import { describeCode, type FindingCode } from './catalogue.ts'
 import type { ClusterSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
-import { OTHER_LOAD_BALANCER_REASON } from './doctor-codes.ts'
-import {
-  type CauseReference,
-  type Finding,
-  type FindingCode,
-  getAffectedObjectNames,
-  type ObjectLabel,
-} from './finding.ts'
+import { type CauseReference, type Finding, getAffectedObjectNames, type ObjectLabel } from './finding.ts'
 import { parseL2ProbeReports } from './l2-probe-summary.ts'
 import { type NotAnnouncedEntry, parseNotAnnouncedStatus } from './not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
@@ -19,23 +13,7 @@ import type { ServiceStatusRow } from './status-response.ts'
 
 type CauseFields = Pick<Finding, 'causedBy' | 'sharedMessage' | 'mergeKey'>
 
-/** The codes that each speaker reports from its own point of view, naming the other speakers or its own networks. */
-const PER_SPEAKER_CODES: ReadonlySet<FindingCode> = new Set([
-  'speakerUnreachable',
-  'speakerBfdDown',
-  'gossipPortBlocked',
-  'speakerIndirectOnly',
-  'mtuMismatch',
-  'asymmetricReturnPath',
-  'poolOnSecondaryInterface',
-  'poolOutsideNetworks',
-  'poolInsideNetwork',
-])
-/** The codes whose message continues with a diagnosis of the Service's own Pods, if those were read. */
-const POD_CODES: ReadonlySet<FindingCode> = new Set(['noEndpoints', 'noLocalEndpoints'])
-const SPEAKERS_FORBIDDEN: readonly CauseReference[] = [{ code: 'speakersForbidden' }]
-
-/** Derives the cause fields of findings from the rows and reports of a snapshot. Fields that a check has set are kept. */
+/** Derives the cause fields of findings from the catalogue and a snapshot. Fields that a check has set are kept. */
 export class CauseLinker {
   readonly #snapshot: ClusterSnapshot
   readonly #rows: ReadonlyMap<string, ServiceStatusRow>
@@ -60,22 +38,23 @@ export class CauseLinker {
   /** Returns the finding with its cause fields. */
   link(finding: Finding): Finding {
     const row = this.#rows.get(getAffectedObjectNames(finding, 'Service')[0] ?? '')
-    return { ...(row?.code === finding.code ? this.#linkService(row, finding.code) : linkNode(finding)), ...finding }
+    const { code, concerns = [] } = finding
+    const { causedBy = [], causedOnSameObjectBy = [], mergeBy } = describeCode(code)
+    const causes = [...causedBy.map((cause) => ({ code: cause })), ...referTo(causedOnSameObjectBy, concerns)]
+    const fields = row?.code === code && mergeBy !== 'cause' ? this.#linkService(row, code) : buildMergeKey(finding)
+    return { ...fields, ...(causes.length > 0 && { causedBy: causes }), ...finding }
   }
 
   #linkService(row: ServiceStatusRow, code: FindingCode): CauseFields {
     const probed = row.addresses.flatMap((ip) => this.#probeMessages.get(`${code} ${ip}`) ?? [])[0]
-    if (probed !== undefined) {
-      const causes: readonly FindingCode[] = code === 'duplicateResponder' ? ['leftoverAddress'] : []
-      return { sharedMessage: probed, causedBy: referTo(causes, [`Service ${row.service}`]) }
-    }
-    if (code === OTHER_LOAD_BALANCER_REASON) return { mergeKey: '' }
-    if (row.state !== 'NotAnnounced' || (POD_CODES.has(code) && this.#snapshot.backends.has(row.service))) return {}
+    if (probed !== undefined) return { sharedMessage: probed }
+    const { hasPodDiagnosis } = describeCode(code)
+    if (row.state !== 'NotAnnounced' || (hasPodDiagnosis && this.#snapshot.backends.has(row.service))) return {}
     const entry = row.cause === undefined ? undefined : this.#entries.get(`${code} ${row.service}`)
     const key = `${code} ${row.pool} ${entry ? `node ${entry.node}` : ''}`
     const causedBy = this.#causes.get(key) ?? this.#listCauses(code, row.pool ?? '', entry)
     this.#causes.set(key, causedBy)
-    if (!entry) return { causedBy, ...(!POD_CODES.has(code) && { mergeKey: row.pool ?? '' }) }
+    if (!entry) return { causedBy, ...(!hasPodDiagnosis && { mergeKey: row.pool ?? '' }) }
     const message = entry.message.replaceAll('<service>', 'the Service').replaceAll('<address>', 'its address')
     return { causedBy, sharedMessage: buildNotAnnouncedRemediation({ reason: entry.reason, message }).message }
   }
@@ -87,7 +66,7 @@ export class CauseLinker {
     const [l2, bgp] = [l2ByPool.get(pool) ?? [], bgpByPool.get(pool) ?? []]
     switch (reason) {
       case 'speakersForbidden':
-        return SPEAKERS_FORBIDDEN
+        return [{ code: reason }]
       case 'noSpeakerOnEligibleNodes': {
         const reported = entry?.node === undefined ? [] : [`Node ${entry.node}` as const]
         return referTo(['speakerMissing', 'nodeLost'], entry ? reported : listNodes([...l2, ...bgp]))
@@ -115,20 +94,16 @@ export class CauseLinker {
         )
       case 'announceFailed':
         return referTo(['interfaceMissing'], listNodes(l2))
-      case 'nodeLabeledExcludeBalancers':
-        return [{ code: 'allNodesExcluded' }]
       default:
         return []
     }
   }
 }
 
-function linkNode(finding: Finding): CauseFields {
-  const { code, cause, pools } = finding
-  if (PER_SPEAKER_CODES.has(code)) return { mergeKey: JSON.stringify([cause, pools]) }
-  if (code === 'noSession') return { mergeKey: getAffectedObjectNames(finding, 'BGPPeer').join() }
-  if (code === 'nodeDrained') return { causedBy: referTo(['undrainForgotten'], finding.concerns ?? []) }
-  return code === 'speakerMissing' ? { causedBy: SPEAKERS_FORBIDDEN } : {}
+function buildMergeKey(finding: Finding): CauseFields {
+  const { mergeBy } = describeCode(finding.code)
+  if (mergeBy === 'cause') return { mergeKey: JSON.stringify([finding.cause, finding.pools]) }
+  return mergeBy === 'peer' ? { mergeKey: getAffectedObjectNames(finding, 'BGPPeer').join() } : {}
 }
 
 function referTo(codes: readonly FindingCode[], objects: readonly ObjectLabel[]): readonly CauseReference[] {

@@ -2,11 +2,11 @@
 /** Merges findings so that each cause is reported once. It compares typed fields, and never looks into a message. */
 
 import { formatList } from '../model/message-format.ts'
+import { describeCode } from './catalogue.ts'
 import {
   type CauseReference,
   compareFindings,
   type Finding,
-  type FindingCode,
   getAffectedObjectNames,
   needsAttention,
 } from './finding.ts'
@@ -15,9 +15,6 @@ import {
 export type MergedFinding = Readonly<{ finding: Finding; members: readonly Finding[]; symptoms: readonly Finding[] }>
 
 type Group = Readonly<{ members: [Finding, ...Finding[]]; symptoms: Finding[] }>
-
-/** The sessions with one BGPPeer are one finding, but may be down for different reasons, so several are shown. */
-const MAX_MESSAGES_BY_CODE: ReadonlyMap<FindingCode, number> = new Map([['noSession', 3]])
 
 /** Groups findings by cause, in the order of their first report. A symptom whose cause is not found is kept. */
 export function mergeFindings(findings: readonly Finding[]): readonly MergedFinding[] {
@@ -89,7 +86,7 @@ function describeMembers(members: Group['members']): string {
   const variants = [...Map.groupBy(members, (member) => member.message)]
   if (variants.length === 1) return message
   if (sharedMessage !== undefined) return sharedMessage
-  const shown = variants.toSorted(([, a], [, b]) => b.length - a.length).slice(0, MAX_MESSAGES_BY_CODE.get(code) ?? 1)
+  const shown = variants.toSorted(([, a], [, b]) => b.length - a.length).slice(0, describeCode(code).maxMessages ?? 1)
   const clauses = shown.map(([text, reporters]) => {
     const nodes = [...new Set(reporters.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))]
     return nodes.length === 0 ? text : `on ${formatList(nodes)}, ${text}`

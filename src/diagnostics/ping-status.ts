@@ -9,12 +9,12 @@ import type { SpeakerCachedService } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { formatCidr } from '../net/prefix.ts'
 import { isReadyEndpoint, listPingSources } from '../plan/ping.ts'
+import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from './catalogue.ts'
 import type { ExplainStep } from './explain-response.ts'
-import { CONDITION_TYPE_PREFIX, type SpeakerFindingCode } from './speaker-finding-codes.ts'
 import { getSpeakerNodeName } from './speaker-liveness.ts'
 import { findUnreadableReason, type NodeStatusRow, type PingSummary, type StatusResponse } from './status-response.ts'
 
-const PROBLEM_CODES: readonly SpeakerFindingCode[] = ['pingDisabled', 'nftablesAgentMissing']
+const PROBLEM_CODES: readonly FixedSeverityCode[] = ['pingDisabled', 'nftablesAgentMissing']
 
 const isEnabled = (state: unknown) => getStatusField(state, 'pingEnabled') === true
 const hasProblem = (state: unknown) =>

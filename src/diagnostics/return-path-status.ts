@@ -2,6 +2,7 @@
 /** Summarizes `status.returnPath` of the speakers' ConfigurationStates, and explains the return path of a Service. */
 
 import * as v from 'valibot'
+import { ASYMMETRY_CODES } from '../features/return-path/codes.ts'
 import { getNestedString, isRecord } from '../lib/unstructured.ts'
 import { getStatusField, type StatusField } from '../model/configuration-state.ts'
 import { formatList } from '../model/message-format.ts'
@@ -10,7 +11,6 @@ import type { Pool } from '../model/pool.ts'
 import { boundedList, type EntriesOf, orElse, RawText } from '../model/schema.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { ExplainFact, ExplainStep } from './explain-response.ts'
-import { ASYMMETRY_CODES } from './speaker-finding-codes.ts'
 import { hasOutdatedCrd, parseSpeakerFinding } from './speaker-findings.ts'
 import { findNodesWithDeadSpeaker, getSpeakerNodeName } from './speaker-liveness.ts'
 import type { GatewayStatusRow, NodeStatusRow, ServiceStatusRow, StatusResponse } from './status-response.ts'

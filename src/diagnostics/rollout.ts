@@ -13,6 +13,7 @@ import type {
 } from '@kubernetes/client-node'
 import { sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { findPodCondition, isPodReady, type Json } from '../lib/kube-json.ts'
+import { createFinding } from './catalogue.ts'
 import type { Finding, ObjectLabel } from './finding.ts'
 
 /** Time that a Pod gets for each step of a restart. It is chosen so that a stuck rollout is reported within 30 s. */
@@ -77,7 +78,7 @@ export function isPodInTransition({ failures, changedMs }: ComponentPod, nowMs: 
 
 /** Builds the note about a state that is expected while a rollout, a restart or the end of a drain takes effect. */
 export function buildTransitionNote(message: string, concerns: readonly ObjectLabel[] = []): Finding {
-  return { code: 'transitionInProgress', severity: 'note', message, fix: '', concerns }
+  return createFinding('transitionInProgress', message, { concerns })
 }
 
 /** Parses a Pod of the installation's namespace. Returns null if it has ended, or belongs to none of our daemons. */

@@ -17,27 +17,14 @@ import {
   RawList,
   RawText,
 } from '../model/schema.ts'
+import { CONDITION_TYPE_PREFIX, createFinding, describeCode, type FixedSeverityCode } from './catalogue.ts'
 import { type Finding, getAffectedObjectNames, SPEAKER_UNREACHABLE_CAUSES } from './finding.ts'
-import { GATEWAY_PATCH_PATTERN } from './gateway-patch.ts'
-import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from './speaker-finding-codes.ts'
 
 /** Size limits of `status.findings` in the ConfigurationState CRD. */
 export const MAX_OBJECT_NAMES_PER_FINDING = 256
 const MAX_COMMAND_LENGTH = 1000
 /** Maximum number of Services that a speaker names in the message of a finding. */
 const MAX_AFFECTED_SERVICES = 3
-
-/**
- * Allowlist of the commands that a speaker may suggest, by finding code. All others are dropped, because a speaker may
- * be compromised and administrators run these commands. The patterns keep names from being parsed as flags.
- */
-const ALLOWED_COMMANDS: Readonly<Partial<Record<SpeakerFindingCode, RegExp>>> = {
-  asymmetricReturnPath: GATEWAY_PATCH_PATTERN,
-  poolOnSecondaryInterface: GATEWAY_PATCH_PATTERN,
-  mtuMismatch: /^ip link set dev [\w.@-]+ mtu \d+$/,
-  failbackPending: /^kubectl metallb failback \w[\w.-]*$/,
-  reversePathFilter: /^sysctl -w( net\.ipv4\.conf\.[\w/@-]+\.rp_filter=2)+$/,
-}
 
 /** Builds `ConfigurationState.status.findings`. Findings that consist only of a message get no entry. */
 export function buildSpeakerFindingsStatus(findings: readonly Finding[]) {
@@ -75,16 +62,13 @@ const Code = v.object({ code: RawText } satisfies EntriesOf<StatusField<'finding
  * Returns the finding with this code from an untrusted ConfigurationState, or null if its condition is not True. If the CRD
  * prunes `status.findings`, the result has only the message of the condition.
  */
-export function parseSpeakerFinding(state: unknown, code: SpeakerFindingCode): Finding | null {
+export function parseSpeakerFinding(state: unknown, code: FixedSeverityCode): Finding | null {
   const condition = parseCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
   if (condition.status !== 'True') return null
   const entry = v.parse(RawList, getStatusField(state, 'findings')).find((one) => parseOrNull(Code, one)?.code === code)
   const { message, command, cause, services, pools, peerNodes } = parseWithFallbacks(Details, entry ?? condition)
-  return {
-    code,
-    severity: SPEAKER_FINDING_SEVERITIES[code],
-    message,
-    fix: ALLOWED_COMMANDS[code]?.test(command) ? command : '',
+  return createFinding(code, message, {
+    fix: describeCode(code).allowedCommand?.test(command) ? command : '',
     ...(code === 'healthCheckNeverPassed' &&
       services.length > 0 && {
         concerns: services.slice(0, MAX_AFFECTED_SERVICES).map((key) => `Service ${key}` as const),
@@ -92,7 +76,7 @@ export function parseSpeakerFinding(state: unknown, code: SpeakerFindingCode): F
     ...(pools.length > 0 && { pools }),
     ...(peerNodes.length > 0 && { peerNodes }),
     ...(cause && { cause }),
-  }
+  })
 }
 
 /** Reports whether the API server has rejected status fields of this ConfigurationState because its CRD lacks them. */

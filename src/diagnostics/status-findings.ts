@@ -2,7 +2,8 @@
 /** Derives findings from the Service, node and BGP session rows of the status response. */
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
 import { LAST_RESORT_PHRASES } from '../plan/last-resort.ts'
-import { adoptFindingCode, type Finding, type FindingCode, getAffectedObjectNames } from './finding.ts'
+import { createFinding, type FindingCode, getSeverity } from './catalogue.ts'
+import { adoptFindingCode, type Finding, getAffectedObjectNames } from './finding.ts'
 import { formatSpeakerPodHint } from './remediation-hints.ts'
 import { buildTransitionNote } from './rollout.ts'
 import {
@@ -44,7 +45,7 @@ export function stripFixCommand(row: ServiceStatusRow): ServiceStatusRow {
 export function checkNodeStatus(node: NodeStatusRow): Finding | null {
   const { name, drained, maintenance } = node
   const concerns = [`Node ${name}`] as const
-  const note = { code: 'nodeDrained', severity: 'note', fix: '', concerns } as const
+  const note = { code: 'nodeDrained', severity: getSeverity('nodeDrained'), fix: '', concerns } as const
   if (maintenance === 'down')
     return { ...note, message: `${name} is ${drained === null ? 'being deleted' : 'drained'} and down` }
   const problem = findNodeProblem(node)
@@ -58,9 +59,10 @@ function findNodeProblem(node: NodeStatusRow): Finding | null {
     return { code, severity, message, fix: '', concerns: [`Node ${node.name}`] }
   }
   if (!node.ready)
-    return buildFinding(
+    return createFinding(
       'nodeLost',
       'the node does not report to Kubernetes; check its power, its cable and its kubelet',
+      { concerns: [`Node ${node.name}`] },
     )
   if (node.pod !== undefined) {
     const failed = (node.failedContainers ?? []).map(({ container, image }) => `container ${container}, image ${image}`)
@@ -91,7 +93,7 @@ export function checkBgpSession(row: BgpSessionStatusRow, nodeFinding: Finding |
   // The message omits the session state, which changes between connection attempts.
   const down = `the session with ${router}${vrf === '' ? '' : ` in VRF ${vrf}`} is ${state === UNKNOWN_SESSION_STATE ? 'in an unknown state' : 'down'}`
   const detail = message === '' ? 'check the BGPPeer, and the configuration of the router' : message
-  return { code: 'noSession', severity: 'error', message: `${down}: ${detail}`, fix: '', concerns }
+  return createFinding('noSession', `${down}: ${detail}`, { concerns })
 }
 
 /**

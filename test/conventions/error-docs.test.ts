@@ -8,20 +8,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WEBHOOK_DENIAL_CODES } from '../../src/admission/denial-codes.ts'
 import { STALE_CONFIG_CODE } from '../../src/daemon/config-problem-logger.ts'
-import { DOCTOR_FINDING_CODES, OTHER_LOAD_BALANCER_REASON } from '../../src/diagnostics/doctor-codes.ts'
 import { FINDING_CODES } from '../../src/diagnostics/lint/acknowledged-codes.ts'
-import { LINT_CODES } from '../../src/diagnostics/lint/codes.ts'
-import { SPEAKER_FINDING_SEVERITIES } from '../../src/diagnostics/speaker-finding-codes.ts'
 import { GLOBAL_SERVICE_PROBLEM_CODES } from '../../src/fleet/global-service-problems.ts'
 import { MEMBER_PROBLEM_CODES } from '../../src/fleet/member-problems.ts'
 import { GLOBAL_SERVICE_VALIDATION_CODES } from '../../src/fleet/parse-global-service.ts'
-import { ALLOCATION_ERROR_CODES } from '../../src/ipam/allocation-error.ts'
-import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../src/ipam/infrastructure-addresses.ts'
 import { MANIFEST_PROBLEM_CODES } from '../../src/manifests/problem-codes.ts'
 import { SCHEMA_PROBLEM_CODES } from '../../src/manifests/validate-against-crd.ts'
 import { CONFIG_PROBLEM_CODES } from '../../src/model/problem-codes.ts'
-import { NOT_ANNOUNCED_REASONS } from '../../src/plan/not-announced-reason.ts'
-import { SKIP_REASONS } from '../../src/plan/skip-reason.ts'
 import { listRepoFiles, readRepoFile } from './repo-files.ts'
 
 const ERRORS_DOC = readRepoFile('docs/errors.md')
@@ -29,22 +22,15 @@ const sections = [...ERRORS_DOC.matchAll(/^## `(\w+)`$/gm)].map(([, code]) => co
 
 /** A code may appear in several lists. It then has the same meaning in all of them and is documented once. */
 const CODE_LISTS = {
-  CONFIG_PROBLEM_CODES,
+  FINDING_CODES: [...FINDING_CODES],
+  // The following codes are never those of a finding, and so are not in the catalogue.
   GLOBAL_SERVICE_CODES: GLOBAL_SERVICE_VALIDATION_CODES,
-  ALLOCATION_ERROR_CODES,
-  SKIP_REASONS,
-  NOT_ANNOUNCED_REASONS,
   MANIFEST_PROBLEM_CODES,
   SCHEMA_PROBLEM_CODES,
-  LINT_CODES,
   WEBHOOK_CODES: WEBHOOK_DENIAL_CODES,
-  ADDRESS_IN_USE_CODES: [INFRASTRUCTURE_ADDRESS_PROBLEM_CODE],
   CONFIGURATION_CODES: [STALE_CONFIG_CODE],
-  NODE_CODES: Object.keys(SPEAKER_FINDING_SEVERITIES),
-  DOCTOR_CODES: DOCTOR_FINDING_CODES,
   MEMBER_PROBLEM_CODES,
   GLOBAL_SERVICE_PROBLEM_CODES,
-  COMPETING_CONTROLLER_CODES: [OTHER_LOAD_BALANCER_REASON],
 }
 
 for (const [name, codes] of Object.entries(CODE_LISTS)) {
@@ -55,27 +41,6 @@ for (const [name, codes] of Object.entries(CODE_LISTS)) {
     )
   })
 }
-
-/** The lists whose codes are never a warning about a cluster. */
-const OTHER_LISTS = new Set([
-  'GLOBAL_SERVICE_CODES',
-  'MANIFEST_PROBLEM_CODES',
-  'SCHEMA_PROBLEM_CODES',
-  'WEBHOOK_CODES',
-  'CONFIGURATION_CODES',
-  'MEMBER_PROBLEM_CODES',
-  'GLOBAL_SERVICE_PROBLEM_CODES',
-])
-
-test('the annotation that acknowledges warnings accepts every code that a finding can have', () => {
-  const codes = Object.entries(CODE_LISTS).flatMap(([name, list]): readonly string[] =>
-    OTHER_LISTS.has(name) ? [] : list,
-  )
-  assert.deepEqual(
-    codes.filter((code) => !FINDING_CODES.some((known) => known === code)),
-    [],
-  )
-})
 
 test('docs/errors.md has no duplicate sections and no sections for unknown codes', () => {
   const known = new Set<string>(Object.values(CODE_LISTS).flat())

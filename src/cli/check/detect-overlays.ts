@@ -5,7 +5,7 @@
  * same object or overlapping pools.
  */
 import { dirname, normalize, sep } from 'node:path'
-import type { WarningCode } from '../../diagnostics/lint/lint-context.ts'
+import type { FindingCode } from '../../diagnostics/catalogue.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectRefKey } from '../../lib/kube-object.ts'
 import { groupDefinitionsByObjectKey, mergeManifestFiles } from '../../manifests/merge-objects.ts'
@@ -13,7 +13,6 @@ import type { ManifestFile } from '../../manifests/parse-manifest.ts'
 import { isMetallbRelated } from '../../manifests/unrelated-and-template-documents.ts'
 import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
 import { loadConfig } from '../../model/load-config.ts'
-import type { ConfigProblemCode } from '../../model/problem-codes.ts'
 
 type Files = readonly ManifestFile[]
 
@@ -59,7 +58,7 @@ function getDirectory(file: string): string {
  * Codes of the `metallb check` problems that report a missing or unused object. When the manifests target several
  * clusters, the related object may be in another group of files.
  */
-export const MISSING_OR_UNUSED_OBJECT_CODES: ReadonlySet<string> = new Set<WarningCode | ConfigProblemCode>([
+export const MISSING_OR_UNUSED_OBJECT_CODES: ReadonlySet<string> = new Set<FindingCode | 'memberMissing'>([
   'addressInNoPool',
   'advertisesNoPool',
   'memberMissing',

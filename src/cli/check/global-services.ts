@@ -4,6 +4,7 @@
  * address in several clusters. Reports nothing if the manifests contain no pools.
  */
 
+import { adoptFindingCode } from '../../diagnostics/finding.ts'
 import {
   buildLintWarning,
   type LintContext,
@@ -39,7 +40,8 @@ export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
     if (!object) continue
     const member = objectsByKey.get(buildObjectKey('Service', namespace, name)) ?? null
     const problem = member || !invalidKinds.has('Service') ? checkMemberService(service, member) : null
-    if (problem) yield buildLintWarning(object, { field: 'metadata.name', ...problem })
+    if (problem)
+      yield buildLintWarning(object, { field: 'metadata.name', ...problem, code: adoptFindingCode(problem.code) })
     if (address) yield* checkGlobalAddress(address, subject, shared).map((details) => buildLintWarning(object, details))
   }
 }

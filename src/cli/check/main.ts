@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb check PATH…`, which validates manifests and reports all problems in one run. */
 
-import type { LintCode } from '../../diagnostics/lint/codes.ts'
+import type { FindingCode } from '../../diagnostics/catalogue.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
 import { createProblemWithoutObject, type Problem } from '../../lib/config-problem.ts'
 import { type ManifestObjects, mergeManifestFiles } from '../../manifests/merge-objects.ts'
@@ -153,7 +153,7 @@ function warnAboutNamespace({ entries, locate }: ManifestObjects): readonly Prob
 function createNothingFoundWarning(paths: readonly string[]): Problem {
   const where = paths.map((path) => (path === '-' ? 'stdin' : path)).join(', ')
   const message = `no Kubernetes objects found in ${where}; specify manifest files, or directories that contain *.yaml, *.yml or *.json files`
-  return createProblemWithoutObject('warning', 'nothingFound' satisfies LintCode, message)
+  return createProblemWithoutObject('warning', 'nothingFound' satisfies FindingCode, message)
 }
 
 function parseClusterNetworks(use: ClusterNetwork['use'], texts: readonly string[]): readonly ClusterNetwork[] {

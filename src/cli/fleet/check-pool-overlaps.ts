@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb fleet check`, which detects overlapping address pools across clusters. */
-import type { LintCode } from '../../diagnostics/lint/codes.ts'
+
+import type { FindingCode } from '../../diagnostics/catalogue.ts'
 import { findCrossClusterPoolProblems } from '../../fleet/pool-overlaps.ts'
 import { IP_ADDRESS_POOLS } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
@@ -130,7 +131,7 @@ function locateProblem(problem: Problem, { name, objects, isLive }: Cluster): Pr
 function createNoPoolsWarning(name: string): Problem {
   return createProblemWithoutObject(
     'warning',
-    'nothingFound' satisfies LintCode,
+    'nothingFound' satisfies FindingCode,
     `no ${POOL_KIND} was found in ${name}`,
   )
 }

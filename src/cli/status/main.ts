@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `status`, which shows an overview of the cluster. */
 
-import type { FindingCode } from '../../diagnostics/finding.ts'
+import { describeCode } from '../../diagnostics/catalogue.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import { sleep } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -24,16 +24,6 @@ const MIN_WATCH_INTERVAL_MS = 2000
 /** Every refresh lists all objects again, so the pause grows with the time that this takes in a large cluster. */
 const WATCH_PAUSE_PER_READ_TIME = 3
 const NOT_LEADER_WARNING = 'this controller is not the leader and does not know which nodes announce'
-/** The findings whose text may come from the published report, and can thus outlast their fix by minutes. */
-const REPORTED_CODES: ReadonlySet<FindingCode> = new Set([
-  'webhookUnreachable',
-  'guardPolicyInactive',
-  'strictArpOff',
-  'obsoleteKind',
-  'targetPortClosed',
-  'noEndpoints',
-  'noLocalEndpoints',
-])
 
 /** Runs `status`. Returns the exit status that `computeExitStatus` defines. */
 export async function runStatus(context: CommandContext, options: StatusOptions): Promise<number> {
@@ -71,7 +61,7 @@ async function createStatusReader(
   return async () => {
     const reading = await readCluster(cluster, clock, { fresh: {}, reportsMissingCrds: true })
     const response = await buildClusterStatus(reading)
-    const age = response.findings.some(({ code }) => REPORTED_CODES.has(code)) ? describeReportAge(reading) : null
+    const age = response.findings.some(({ code }) => describeCode(code).mayBeStale) ? describeReportAge(reading) : null
     return { response, warnings: age === null ? reading.warnings : [...reading.warnings, age] }
   }
 }

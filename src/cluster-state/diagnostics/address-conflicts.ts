@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds Services that use pool addresses which this controller did not allocate to them. */
 
-import { adoptFindingCode, type Finding, type FindingCode } from '../../diagnostics/finding.ts'
+import type { FindingCode } from '../../diagnostics/catalogue.ts'
+import { adoptFindingCode, type Finding } from '../../diagnostics/finding.ts'
 import {
   checkOtherClassService,
   explainOtherClassServicePending,

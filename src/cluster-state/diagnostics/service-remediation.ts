@@ -3,9 +3,10 @@
  * Adds the suggested command to the `metallb status` rows of Services that are unannounced or left to another load
  * balancer. Their conditions have no field for a command.
  */
+
+import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { InstallationState } from '../../diagnostics/checks/check.ts'
 import { COMPETING_LOAD_BALANCER_FIXES } from '../../diagnostics/competing-load-balancers.ts'
-import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/doctor-codes.ts'
 import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
 import {
   expandNotAnnouncedEntry,

@@ -4,11 +4,11 @@
 import { STALE_CONFIG_CODE } from '../../daemon/config-problem-logger.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
+import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { ClusterSnapshot } from '../../diagnostics/checks/check.ts'
 import { summarizeConnectionForwarding } from '../../diagnostics/conn-forwarding-status.ts'
 import { formatControlPlaneBackends, formatControlPlaneHeadline } from '../../diagnostics/control-plane-summary.ts'
 import type { OnDemandDataPathProbes } from '../../diagnostics/data-path-results.ts'
-import { OTHER_LOAD_BALANCER_REASON, WHOLE_SERVICE_REASONS } from '../../diagnostics/doctor-codes.ts'
 import { formatRemediation } from '../../diagnostics/finding.ts'
 import {
   createProbeResultMerger,
@@ -80,6 +80,14 @@ import {
 } from './service-backend-checks.ts'
 import { buildAnnouncementPlannerInput, getDrainOnCordonPolicy } from './service-dry-run.ts'
 import { createRemediationResolver } from './service-remediation.ts'
+
+/** Reasons of the AddressAssigned condition that concern the whole Service, and not one of its addresses. */
+const WHOLE_SERVICE_REASONS: ReadonlySet<string> = new Set([
+  'invalidRequest',
+  'conflictingRequest',
+  'objectTooLarge',
+  OTHER_LOAD_BALANCER_REASON,
+])
 
 export type StatusSources = Readonly<{
   view: ClusterView

@@ -2,7 +2,7 @@
 /** Decides which write brings the default pool and its L2Advertisement closer to `--addresses`, and what to warn about. */
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
-import type { DefaultPoolWarning } from '../../diagnostics/doctor-codes.ts'
+import type { DefaultPoolWarning } from '../../diagnostics/catalogue.ts'
 import { type ApiResource, IP_ADDRESS_POOLS, L2_ADVERTISEMENTS } from '../../kube/api-resources.ts'
 import { formatProblem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'

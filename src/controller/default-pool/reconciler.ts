@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the default pool and its L2Advertisement in line with `--addresses` while this replica is the leader. */
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
-import type { DefaultPoolWarning } from '../../diagnostics/doctor-codes.ts'
+import type { DefaultPoolWarning } from '../../diagnostics/catalogue.ts'
 import { createWarningEvent } from '../../ipam/validate-existing-addresses.ts'
 import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { IP_ADDRESS_POOLS } from '../../kube/api-resources.ts'

@@ -5,8 +5,9 @@
  * overwritten three times. It retries periodically, because nothing in the cluster signals that the other controller
  * has been disabled.
  */
+
+import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import { describeCompetingLoadBalancer } from '../../diagnostics/competing-load-balancers.ts'
-import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/doctor-codes.ts'
 import type { ServiceCondition } from '../../ipam/service-status.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'

@@ -8,6 +8,7 @@ import { formatList } from '../../model/message-format.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { getAggregatePrefix } from '../../plan/bgp-routes.ts'
+import { createFinding } from '../catalogue.ts'
 import type { Finding } from '../finding.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, summarizeFindings } from './check.ts'
 
@@ -67,13 +68,10 @@ export function findAggregatedLocalServices(
     const affected = group.map(({ routed }) => routed).filter((one) => one.isLocal && listOthers(one).length > 0)
     if (affected.length === 0) return []
     const nodes = [...new Set(affected.flatMap(listOthers))].toSorted()
-    return {
-      code: 'aggregateCoversLocalService',
-      severity: 'warning',
-      message: `${formatList(nodes)} ${nodes.length === 1 ? 'announces' : 'announce'} ${prefix} without an endpoint of every Service in it that has externalTrafficPolicy Local, so some connections are dropped; advertise host routes (remove the aggregation length from BGPAdvertisement ${ad.name}), or use the policy Cluster`,
-      fix: '',
+    const message = `${formatList(nodes)} ${nodes.length === 1 ? 'announces' : 'announce'} ${prefix} without an endpoint of every Service in it that has externalTrafficPolicy Local, so some connections are dropped; advertise host routes (remove the aggregation length from BGPAdvertisement ${ad.name}), or use the policy Cluster`
+    return createFinding('aggregateCoversLocalService', message, {
       concerns: [`BGPAdvertisement ${ad.name}`, ...affected.map(({ service }) => `Service ${service}` as const)],
-    }
+    })
   })
 }
 

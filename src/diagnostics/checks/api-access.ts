@@ -11,8 +11,8 @@ import {
   buildAccessFindings,
   parseAccessProblems,
 } from '../access-problems.ts'
+import { CONDITION_TYPE_PREFIX, createFinding } from '../catalogue.ts'
 import type { Finding } from '../finding.ts'
-import { CONDITION_TYPE_PREFIX } from '../speaker-finding-codes.ts'
 import { getSpeakerNodeName } from '../speaker-liveness.ts'
 import type { DiagnosticInput } from '../status-response.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, reportUnreadable } from './check.ts'
@@ -99,6 +99,6 @@ function readConditions(snapshot: ClusterSnapshot, code: AccessProblemCode): rea
   return listCurrentStates(snapshot).flatMap((state) => {
     const condition = findCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
     if (condition['status'] !== 'True' || getNestedList(state, 'status', 'accessProblems').length > 0) return []
-    return { code, severity: 'error', message: sanitizeStatusMessage(getNestedString(condition, 'message')), fix: '' }
+    return createFinding(code, sanitizeStatusMessage(getNestedString(condition, 'message')))
   })
 }

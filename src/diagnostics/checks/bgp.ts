@@ -2,6 +2,7 @@
 /** Checks the BGP sessions and their BFD sessions. */
 
 import { BFD_DOWN_GRACE_MS, describeBfdDown } from '../bfd-down.ts'
+import { createFinding } from '../catalogue.ts'
 import type { Finding } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { checkBgpSession, checkNodeStatus, listNodeOptOutReasons } from '../status-findings.ts'
@@ -69,7 +70,7 @@ function checkBfdSessions({ overview: { sessions, nodes }, nowMs }: ClusterSnaps
     const concerns = [`Node ${node}`, `BGPPeer ${peer}`] as const
     return settling.has(node) || nowMs - Date.parse(bfdDownSince) < BFD_DOWN_GRACE_MS
       ? buildTransitionNote('the BFD session is not up yet', concerns)
-      : { code: 'bfdDown', severity: 'warning', message: describeBfdDown(router), fix: '', concerns }
+      : createFinding('bfdDown', describeBfdDown(router), { concerns })
   })
   return { findings, summary: `${withBfd.length - down.length} of ${withBfd.length} up` }
 }

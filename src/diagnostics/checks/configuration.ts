@@ -5,8 +5,8 @@ import { sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
+import { ACCESS_PROBLEM_CODES, CONDITION_TYPE_PREFIX, createFinding } from '../catalogue.ts'
 import { configProblemsToFindings } from '../config-findings.ts'
-import { ACCESS_PROBLEM_CODES } from '../doctor-codes.ts'
 import type { Finding } from '../finding.ts'
 import { lintAcknowledgedCodes } from '../lint/acknowledged-codes.ts'
 import { lintAdvertisements } from '../lint/advertisements.ts'
@@ -14,7 +14,6 @@ import type { LintRule } from '../lint/lint-context.ts'
 import { lintNodeSelectors } from '../lint/node-selectors.ts'
 import { lintPools } from '../lint/pools.ts'
 import { buildTransitionNote, isWithinRolloutGrace } from '../rollout.ts'
-import { CONDITION_TYPE_PREFIX } from '../speaker-finding-codes.ts'
 import { getSpeakerNodeName } from '../speaker-liveness.ts'
 import type { DiagnosticInput } from '../status-response.ts'
 import {
@@ -77,7 +76,7 @@ function findRejection(state: unknown, nowMs: number): Finding | null {
   const message = `the speaker cannot use its configuration: ${summary}`
   // A speaker may see a new object before the Secret that it needs.
   if (isWithinRolloutGrace(sinceMs, nowMs)) return buildTransitionNote(message, concerns)
-  return { code: 'speakerConfigInvalid', severity: 'error', message, fix: '', concerns }
+  return createFinding('speakerConfigInvalid', message, { concerns })
 }
 
 function createLintCheck(subject: string, rule: LintRule, inputs: readonly DiagnosticInput[]): DoctorCheck {

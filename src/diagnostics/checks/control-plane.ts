@@ -33,7 +33,7 @@ function checkControlPlane({ controlPlane, overview }: ClusterSnapshot): CheckOu
 function diagnoseVip({ address, observations }: ControlPlaneReport): readonly Finding[] {
   if (observations.length > 0) return diagnoseControlPlane(address, observations)
   const message = `no node has a control-plane speaker for the VIP ${address}; if it was removed on purpose, unset the Helm value controlPlane.address, and the address is released 10 minutes after its last Pod`
-  return [buildControlPlaneFinding('controlPlaneStatusUnavailable', 'warning', message)]
+  return [buildControlPlaneFinding('controlPlaneStatusUnavailable', message)]
 }
 
 /**
@@ -48,11 +48,7 @@ export function findServicesClaimingVip(
     addresses
       .filter((address) => vips.has(address))
       .map((address) => ({
-        ...buildControlPlaneFinding(
-          'controlPlaneAddressClaimed',
-          'warning',
-          `${address} is the VIP of the API server; ${advice}`,
-        ),
+        ...buildControlPlaneFinding('controlPlaneAddressClaimed', `${address} is the VIP of the API server; ${advice}`),
         concerns: [`Service ${key}` as const],
       }))
   return [

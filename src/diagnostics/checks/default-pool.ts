@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks the pool that the controller manages if it has the flag `--addresses`. */
+
+import { createFinding } from '../catalogue.ts'
 import type { DoctorCheck } from './check.ts'
 
 export const DEFAULT_POOL_CHECK: DoctorCheck = {
@@ -8,13 +10,9 @@ export const DEFAULT_POOL_CHECK: DoctorCheck = {
   inputs: ['ControllerReport'],
   isInstalled: ({ defaultPoolWarnings }) => defaultPoolWarnings !== undefined,
   run: ({ defaultPoolWarnings = [] }) => ({
-    findings: defaultPoolWarnings.map(({ code, message }) => ({
-      code,
-      severity: code === 'defaultPoolNotApplied' ? 'error' : 'warning',
-      message,
-      fix: '',
-      concerns: ['IPAddressPool default'],
-    })),
+    findings: defaultPoolWarnings.map(({ code, message }) =>
+      createFinding(code, message, { concerns: ['IPAddressPool default'] }),
+    ),
     summary: `${defaultPoolWarnings.length === 0 ? 'matches' : 'differs from'} --addresses`,
   }),
 }

@@ -2,6 +2,7 @@
 /** Checks the installation: kube-proxy, the webhooks and the CRDs. */
 
 import { formatTime } from '../../lib/time-format.ts'
+import { createFinding, getSeverity } from '../catalogue.ts'
 import { checkStrictArp } from '../kube-proxy-strict-arp.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
@@ -37,7 +38,11 @@ export const INSTALLATION_CHECKS: readonly DoctorCheck[] = [
     inputs: ['ControllerReport'],
     run: ({ obsoleteKinds }) =>
       summarizeFindings(
-        obsoleteKinds().map((remediation) => ({ ...remediation, code: 'obsoleteKind', severity: 'warning' })),
+        obsoleteKinds().map((remediation) => ({
+          ...remediation,
+          code: 'obsoleteKind',
+          severity: getSeverity('obsoleteKind'),
+        })),
         { passed: 'none found', failed: 'left by an earlier installation' },
       ),
   },
@@ -48,10 +53,13 @@ function checkKubeProxy({ kubeProxy }: ClusterSnapshot): CheckOutcome {
   const config = kubeProxy()
   if (config === '') return { notApplicable: 'the cluster has no kube-proxy ConfigMap' }
   const problem = checkStrictArp(config)
-  return summarizeFindings(problem ? [{ ...problem, code: 'strictArpOff', severity: 'error' }] : [], {
-    passed: 'not configured to answer ARP requests for Services',
-    failed: 'IPVS mode without strictARP',
-  })
+  return summarizeFindings(
+    problem ? [{ ...problem, code: 'strictArpOff', severity: getSeverity('strictArpOff') }] : [],
+    {
+      passed: 'not configured to answer ARP requests for Services',
+      failed: 'IPVS mode without strictARP',
+    },
+  )
 }
 
 function checkWebhooks(snapshot: ClusterSnapshot): CheckOutcome {
@@ -67,7 +75,7 @@ function checkWebhooks(snapshot: ClusterSnapshot): CheckOutcome {
     `the API server cannot call the webhooks, so it cannot validate the configuration (${reason}); let it reach port 9443 ` +
     'of the controllers, and check that the caBundle of the ValidatingWebhookConfiguration matches their certificate'
   return {
-    findings: [{ code: 'webhookUnreachable', severity: 'error', message, fix: '' }],
+    findings: [createFinding('webhookUnreachable', message)],
     summary: 'unreachable from the API server',
   }
 }
@@ -77,7 +85,7 @@ function checkGuardPolicy({ isGuardEnforced }: ClusterSnapshot): CheckOutcome {
   if (isEnforced === null) return { notApplicable: 'Kubernetes before 1.30 has no admission policies' }
   const message =
     "the API server accepted a dry run that the guard policy should deny, so only RBAC limits a stolen token of the controller; install the ValidatingAdmissionPolicy, its binding and the controller's ClusterRole again"
-  return summarizeFindings(isEnforced ? [] : [{ code: 'guardPolicyInactive', severity: 'warning', message, fix: '' }], {
+  return summarizeFindings(isEnforced ? [] : [createFinding('guardPolicyInactive', message)], {
     passed: 'applies to the controller',
     failed: 'does not apply to the controller',
   })
@@ -92,7 +100,7 @@ function checkCertificate({ certificate, namespace, nowMs }: ClusterSnapshot): C
     secret === '' ? 'renew the files in --cert-dir' : 'delete its Secret, and the controller makes a new certificate'
   const message = `the webhook certificate ${expiry} and was not renewed; ${hint}`
   const fix = secret === '' ? '' : `kubectl -n ${namespace} delete secret ${secret}`
-  return { findings: [{ code: 'certificateExpires', severity: 'error', message, fix }], summary: 'not renewed' }
+  return { findings: [createFinding('certificateExpires', message, { fix })], summary: 'not renewed' }
 }
 
 function checkCrdVersion(snapshot: ClusterSnapshot): CheckOutcome {
@@ -101,5 +109,5 @@ function checkCrdVersion(snapshot: ClusterSnapshot): CheckOutcome {
   if (!states.some(hasOutdatedCrd)) return { findings: [], summary: 'no speaker reports missing status fields' }
   const message =
     'the ConfigurationState CRD lacks status fields, so probe results, reasons for unannounced Services and drain results are missing, and the other CRDs may drop newer fields such as spec.gateways; update the CRDs, then restart the speakers'
-  return { findings: [{ code: 'crdOutdated', severity: 'warning', message, fix: '' }], summary: 'outdated' }
+  return { findings: [createFinding('crdOutdated', message)], summary: 'outdated' }
 }

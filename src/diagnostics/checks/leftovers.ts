@@ -6,7 +6,7 @@ import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { parseInterfaceAddresses } from '../../model/node-network.ts'
 import { parseIp } from '../../net/ip.ts'
-import { OTHER_LOAD_BALANCER_REASON } from '../doctor-codes.ts'
+import { createFinding, OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
 import type { Finding } from '../finding.ts'
 import { getSpeakerNodeName } from '../speaker-liveness.ts'
 import { quoteShellArgument } from '../suggested-object-edit.ts'
@@ -39,13 +39,10 @@ export function findLeftovers(snapshot: ClusterSnapshot): readonly Finding[] {
 function findFinalizers(services: readonly KubeObject[]): readonly Finding[] {
   return [...new Set(services.flatMap(({ metadata }) => metadata.finalizers ?? []))].map((finalizer) => {
     const affected = services.filter(({ metadata }) => metadata.finalizers?.includes(finalizer))
-    return {
-      code: 'leftoverFinalizer',
-      severity: 'warning',
-      message: `the finalizer ${finalizer} of another load balancer ${affected.some(isDeleting) ? 'is blocking a deletion' : 'will block the deletion of the Service'}; turn that load balancer off, and then remove the finalizer`,
-      // Unlike a JSON patch or a new list, this directive keeps the other finalizers even if they change meanwhile.
-      ...buildPatchFix(affected, [], { metadata: { '$deleteFromPrimitiveList/finalizers': [finalizer] } }),
-    }
+    const message = `the finalizer ${finalizer} of another load balancer ${affected.some(isDeleting) ? 'is blocking a deletion' : 'will block the deletion of the Service'}; turn that load balancer off, and then remove the finalizer`
+    // Unlike a JSON patch or a new list, this directive keeps the other finalizers even if they change meanwhile.
+    const fix = buildPatchFix(affected, [], { metadata: { '$deleteFromPrimitiveList/finalizers': [finalizer] } })
+    return createFinding('leftoverFinalizer', message, fix)
   })
 }
 
@@ -57,7 +54,7 @@ function findCiliumConditions(services: readonly KubeObject[]): readonly Finding
     const message = `Cilium has written the condition ${type}. If its LB IPAM still runs, it removes the address when its pool changes; set enableLBIPAM=false in the Helm values of Cilium, restart its operator, and then remove the condition`
     const patch = { status: { conditions: [{ type, $patch: 'delete' }] } }
     const fix = buildPatchFix(affected, ['--subresource=status'], patch)
-    return [{ code: 'leftoverCondition', severity: 'warning', message, ...fix }]
+    return [createFinding('leftoverCondition', message, fix)]
   })
 }
 
@@ -101,7 +98,7 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
     const commands = found.map((one) => `ip address flush dev ${quoteShellArgument(one.interface)} to ${one.address}`)
     const services = new Set(found.flatMap(({ address }) => usesByAddress.get(address) ?? []).map((use) => use.service))
     const concerns = [`Node ${node}` as const, ...services.values().map((service) => `Service ${service}` as const)]
-    return [{ code: 'leftoverAddress', severity: 'warning', message, fix: commands.join(' && '), concerns }]
+    return [createFinding('leftoverAddress', message, { fix: commands.join(' && '), concerns })]
   })
 }
 

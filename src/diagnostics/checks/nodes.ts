@@ -4,6 +4,7 @@
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
+import { createFinding } from '../catalogue.ts'
 import { findSpeakersWithoutForwarding } from '../conn-forwarding-status.ts'
 import { readUncordonTime } from '../drain-report.ts'
 import type { Finding } from '../finding.ts'
@@ -116,7 +117,7 @@ function findForgottenDrains({ states, lintContext, nowMs }: ClusterSnapshot): R
     const { name, drain } = node
     const message = `${name} was uncordoned but is still drained (${drain}), so it announces only what no other node can`
     const fix = `kubectl metallb undrain ${name}`
-    findings.set(name, { code: 'undrainForgotten', severity: 'warning', message, fix, concerns: [`Node ${name}`] })
+    findings.set(name, createFinding('undrainForgotten', message, { fix, concerns: [`Node ${name}`] }))
   }
   return findings
 }

@@ -4,8 +4,8 @@
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { DAEMON_TITLES } from '../access-problems.ts'
-import { ACCESS_PROBLEM_CODES } from '../doctor-codes.ts'
-import type { Finding, FindingCode, ObjectLabel } from '../finding.ts'
+import { ACCESS_PROBLEM_CODES, createFinding } from '../catalogue.ts'
+import type { Finding } from '../finding.ts'
 import {
   buildTransitionNote,
   type ComponentPod,
@@ -53,10 +53,6 @@ function listPods({ rollout }: ClusterSnapshot, wanted: ComponentPod['component'
   return rollout?.pods.filter(({ component }) => component === wanted) ?? []
 }
 
-function buildWarning(code: FindingCode, message: string, concerns: readonly ObjectLabel[]): Finding {
-  return { code, severity: 'warning', message, fix: '', concerns }
-}
-
 function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
   const { overview, states, nowMs } = snapshot
   const pods = listPods(snapshot, 'speaker').filter(({ isReady }) => isReady !== null)
@@ -71,10 +67,12 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
     if (node === '' || unresponsive.has(node)) return []
     const concerns = [`Node ${node}`] as const
     if (failures.length > 0)
-      return failures.map((failure) => buildWarning('containerFailing', describeContainerFailure(failure), concerns))
+      return failures.map((failure) =>
+        createFinding('containerFailing', describeContainerFailure(failure), { concerns }),
+      )
     if ((isReady && !isTerminating) || isPodInTransition(pod, nowMs) || excused.has(node)) return []
     const message = `the speaker Pod ${isTerminating ? 'does not finish terminating' : 'is not ready'}, which stops a rolling update; read its events and its log`
-    return [{ ...buildWarning('speakerNotReady', message, concerns), causedBy: ACCESS_CAUSES }]
+    return [createFinding('speakerNotReady', message, { concerns })]
   })
   return { findings, summary: `${pods.filter(({ isReady }) => isReady).length} of ${pods.length} ready` }
 }
@@ -94,7 +92,7 @@ function checkFleetLeader(snapshot: ClusterSnapshot): CheckOutcome {
   const message = `${summary}, so GlobalServices do not fail over; see "kubectl describe deployments,pods -n ${namespace} -l app=metallb,component=fleet" and the logs of these Pods`
   const isExplained = accessReports.some(({ component }) => component === 'fleet')
   const causedBy = isExplained ? ACCESS_CAUSES : []
-  return { findings: [{ code: 'noLeader', severity: 'error', message, fix: '', causedBy }], summary }
+  return { findings: [createFinding('noLeader', message, { causedBy })], summary }
 }
 
 function checkControllerPods(snapshot: ClusterSnapshot, component: 'controller' | 'fleet'): CheckOutcome {
@@ -122,7 +120,7 @@ function checkControllerPod(
   const title = DAEMON_TITLES[pod.component]
   const concerns = [`Pod ${name}`] as const
   if (failures.length > 0)
-    return failures.map((failure) => buildWarning('containerFailing', describeContainerFailure(failure), concerns))
+    return failures.map((failure) => createFinding('containerFailing', describeContainerFailure(failure), { concerns }))
   if (isPodInTransition(pod, nowMs)) return [buildTransitionNote(`a ${title} is starting`, concerns)]
   // With a required anti-affinity, the replacement of an evicted Pod has to wait for the drained node.
   const awaited = overview.nodes.find(
@@ -137,7 +135,7 @@ function checkControllerPod(
       ? 'read the events and the log of the Pod that is not'
       : `the scheduler says ${JSON.stringify(schedulingError)}`
   const causedBy = [...ACCESS_CAUSES, { code: 'nodeLost', objects: [`Node ${node}`] } as const]
-  return [{ ...buildWarning('controllerNotReady', `${count}; ${cause}`, concerns), causedBy }]
+  return [createFinding('controllerNotReady', `${count}; ${cause}`, { concerns, causedBy })]
 }
 
 function describeMissingPods(
@@ -148,5 +146,7 @@ function describeMissingPods(
   if (creationError === '' && isWithinRolloutGrace(changedMs, nowMs))
     return buildTransitionNote(`a ${title} Pod is being created`)
   const cause = creationError === '' ? 'read the events of the Deployment' : creationError
-  return buildWarning('controllerNotReady', `${count}, and Kubernetes creates no more Pods: ${cause}`, [])
+  return createFinding('controllerNotReady', `${count}, and Kubernetes creates no more Pods: ${cause}`, {
+    concerns: [],
+  })
 }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that replies leave by the interface on which their requests arrived, and that the pools' gateways work. */
+
+import { ASYMMETRY_CODES } from '../../features/return-path/codes.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
@@ -7,9 +9,9 @@ import { parseReportedNetworks } from '../../model/node-network.ts'
 import { doesPoolOverlapNetwork, type Pool } from '../../model/pool.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import { formatCidr, isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
+import { createFinding } from '../catalogue.ts'
 import { type Finding, getAffectedObjectNames } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'
-import { ASYMMETRY_CODES } from '../speaker-finding-codes.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
 import type { GatewayStatusRow } from '../status-response.ts'
 import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
@@ -107,7 +109,7 @@ function findSpeakersWithoutReturnPath(
     ? 'finish the rollout of the speakers with the Helm value speaker.returnPath=true'
     : 'set the Helm value speaker.returnPath=true'
   const message = `spec.gateways of pool ${formatList(pools)} has no effect, because the speaker runs without --return-path; ${remediation}`
-  return [{ code: 'returnPathOff', severity: 'warning', message, fix: '', concerns, pools }]
+  return [createFinding('returnPathOff', message, { concerns, pools })]
 }
 
 /** Returns a finding if the speakers' reports show that a gateway is on no link of the nodes that announce its pool. */
@@ -119,7 +121,7 @@ function checkOnLink(gateway: PoolGateway, snapshot: ClusterSnapshot): Finding |
   if (reason === null) return null
   const message = `gateway ${formatIp(ip)} of pool ${pool.name} ${reason}, so replies cannot be sent to it; correct spec.gateways, or name the gateway's interface in spec.interfaces of an L2Advertisement if the nodes have no address there`
   const concerns = [`IPAddressPool ${pool.name}`] as const
-  return { code: 'gatewayNotOnLink', severity: 'warning', message, fix: '', concerns, pools: [pool.name] }
+  return createFinding('gatewayNotOnLink', message, { concerns, pools: [pool.name] })
 }
 
 /**

@@ -3,7 +3,7 @@
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { findClosedTargetPorts } from '../backend-checks.ts'
-import { ACCESS_PROBLEM_CODES, OTHER_LOAD_BALANCER_REASON } from '../doctor-codes.ts'
+import { createFinding, OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
 import { type Finding, getAffectedObjectNames } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
@@ -29,8 +29,6 @@ import {
  * Time that the controller gets to allocate an address to a new Service: the default lease duration, and slow writes.
  */
 const ALLOCATION_GRACE_MS = 30_000
-
-const UNCONFIRMED_CAUSES = [...ACCESS_PROBLEM_CODES, 'speakerConfigInvalid' as const].map((code) => ({ code }))
 
 const NO_SERVICES = { notApplicable: 'no Service has the type LoadBalancer' }
 
@@ -158,13 +156,12 @@ function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }:
   const overdue = new Set(unconfirmedServices)
   const message =
     'no speaker has reported an announcement or a reason against it; check in the logs of the speakers that each reaches the API server'
-  const finding = { code: 'announcementUnconfirmed', severity: 'warning', message, fix: '' } as const
   return services
     .filter(
       ({ service, state, announcers }) =>
         ['Assigned', 'ScaledToZero'].includes(state) && announcers?.length === 0 && overdue.has(service),
     )
-    .map(({ service }) => ({ ...finding, concerns: [`Service ${service}`], causedBy: UNCONFIRMED_CAUSES }))
+    .map(({ service }) => createFinding('announcementUnconfirmed', message, { concerns: [`Service ${service}`] }))
 }
 
 function checkTargetPorts({ backends }: ClusterSnapshot): CheckOutcome {
@@ -212,14 +209,6 @@ function checkConflicts({ overview }: ClusterSnapshot): CheckOutcome {
   const fromEvents = conflicts.filter(({ service }) => !fromProbes.has(service))
   return summarizeServices([
     ...fromProbes.values(),
-    ...fromEvents.map(
-      ({ service, message }): Finding => ({
-        code,
-        severity: 'error',
-        message,
-        fix: '',
-        concerns: [`Service ${service}`],
-      }),
-    ),
+    ...fromEvents.map(({ service, message }) => createFinding(code, message, { concerns: [`Service ${service}`] })),
   ])
 }

@@ -4,16 +4,16 @@
 import { findCondition } from '../../lib/kube-object.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
+import { CONDITION_TYPE_PREFIX, describeCode, type FixedSeverityCode } from '../catalogue.ts'
 import type { Finding } from '../finding.ts'
 import { L2_PROBES_SKIPPED_CODE } from '../l2-probe-report.ts'
-import { CONDITION_TYPE_PREFIX, type SpeakerFindingCode } from '../speaker-finding-codes.ts'
 import { MAX_OBJECT_NAMES_PER_FINDING, parseSpeakerFinding } from '../speaker-findings.ts'
 import { findNodesWithDeadSpeaker, findUnresponsiveSpeakers, getSpeakerNodeName } from '../speaker-liveness.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, reportUnreadable } from './check.ts'
 
 export type SpeakerCheckOptions = Pick<DoctorCheck, 'group' | 'subject'> &
   Readonly<{
-    codes: readonly SpeakerFindingCode[]
+    codes: readonly FixedSeverityCode[]
     /** Returns why the check does not apply, or null if it does. A reported finding is shown in either case. */
     explainUnused?(snapshot: ClusterSnapshot): string | null
     /** Lists what the speakers cannot verify. */
@@ -82,15 +82,6 @@ export function listSkippedProbes(snapshot: ClusterSnapshot): readonly string[] 
   return length === 0 ? [] : [`ARP/NDP replies and proxy ARP: ${speakers} no probes`]
 }
 
-/** The findings that any node can have while some speaker restarts. */
-const ROLLOUT_CODES: ReadonlySet<SpeakerFindingCode> = new Set(['forwardingDisabled', 'forwardingResetRisk'])
-/** The findings that a node can have while its own speaker restarts, or while it is drained for work on it. */
-const MAINTENANCE_CODES: ReadonlySet<SpeakerFindingCode> = new Set([
-  'nftablesAgentMissing',
-  'hostPortInUse',
-  'noCarrier',
-])
-
 type NodeClasses = Readonly<Record<'dead' | 'unresponsive' | 'restarting' | 'drained', ReadonlySet<string>>>
 
 function classifyNodes({ overview: { nodes }, states }: ClusterSnapshot): NodeClasses {
@@ -102,22 +93,19 @@ function classifyNodes({ overview: { nodes }, states }: ClusterSnapshot): NodeCl
   }
 }
 
-function readFindings(state: unknown, codes: readonly SpeakerFindingCode[], nodes: NodeClasses): readonly Finding[] {
+function readFindings(state: unknown, codes: readonly FixedSeverityCode[], nodes: NodeClasses): readonly Finding[] {
   const node = getSpeakerNodeName(state)
   const concerns = [`Node ${node}`] as const
+  const work = {
+    anyRestart: nodes.restarting.size > 0,
+    anyDrain: nodes.drained.size > 0,
+    ownRestartOrDrain: nodes.restarting.has(node) || nodes.drained.has(node),
+  }
   return codes.flatMap((code) => {
     const finding = parseSpeakerFinding(state, code)
     if (!finding || isAboutAbsentSpeakers(finding, nodes)) return []
-    const isExpected =
-      (ROLLOUT_CODES.has(code) && nodes.restarting.size > 0) ||
-      (code === 'forwardingResetRisk' && nodes.drained.size > 0) ||
-      (MAINTENANCE_CODES.has(code) && (nodes.restarting.has(node) || nodes.drained.has(node)))
-    return {
-      concerns,
-      ...finding,
-      ...(isExpected && { severity: 'note' }),
-      ...(code === 'nftablesAgentMissing' && { causedBy: [{ code: 'containerFailing', objects: concerns }] }),
-    }
+    const isExpected = describeCode(code).expectedDuring?.some((kind) => work[kind])
+    return { concerns, ...finding, ...(isExpected && { severity: 'note' }) }
   })
 }
 

@@ -2,7 +2,7 @@
 /** Warns about acknowledgements that name no known code. */
 
 import { ALLOCATION_ERROR_CODES } from '../../ipam/allocation-error.ts'
-import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/infrastructure-addresses.ts'
+import { ADDRESS_CONFLICT_CODES } from '../../ipam/unallocated-pool-address-use.ts'
 import { formatFieldPath, type Problem } from '../../lib/config-problem.ts'
 import { findClosestMatch } from '../../lib/did-you-mean.ts'
 import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../../lib/kube-object.ts'
@@ -11,24 +11,18 @@ import { quoteUserString } from '../../model/message-format.ts'
 import { CONFIG_PROBLEM_CODES } from '../../model/problem-codes.ts'
 import { NOT_ANNOUNCED_REASONS } from '../../plan/not-announced-reason.ts'
 import { SKIP_REASONS } from '../../plan/skip-reason.ts'
-import { DOCTOR_FINDING_CODES, OTHER_LOAD_BALANCER_REASON } from '../doctor-codes.ts'
-import { SPEAKER_FINDING_CODES } from '../speaker-finding-codes.ts'
-import { LINT_CODES } from './codes.ts'
+import { CATALOGUE } from '../catalogue.ts'
 import { buildLintWarning, type LintContext } from './lint-context.ts'
 
 /** The codes that findings about a cluster can have. */
-export const FINDING_CODES = [
+export const FINDING_CODES: ReadonlySet<string> = new Set([
   ...CONFIG_PROBLEM_CODES,
-  ...LINT_CODES,
-  ...DOCTOR_FINDING_CODES,
-  ...SPEAKER_FINDING_CODES,
+  ...CATALOGUE.keys(),
   ...ALLOCATION_ERROR_CODES,
   ...SKIP_REASONS,
   ...NOT_ANNOUNCED_REASONS,
-  INFRASTRUCTURE_ADDRESS_PROBLEM_CODE,
-  OTHER_LOAD_BALANCER_REASON,
-  'unknownField',
-] as const
+  ...ADDRESS_CONFLICT_CODES,
+])
 
 const FIELD = formatFieldPath(['metadata', 'annotations', ACKNOWLEDGED_WARNINGS_ANNOTATION])
 const MAX_WARNINGS_PER_OBJECT = 3
@@ -37,7 +31,7 @@ const MAX_WARNINGS_PER_OBJECT = 3
 export function* lintAcknowledgedCodes({ objects }: LintContext): Iterable<Problem> {
   for (const object of objects) {
     if (object.kind !== 'Node' && !object.apiVersion.startsWith('metallb.io/')) continue
-    const unknown = listAcknowledgedCodes(object).filter((code) => !FINDING_CODES.some((known) => known === code))
+    const unknown = listAcknowledgedCodes(object).filter((code) => !FINDING_CODES.has(code))
     for (const code of unknown.slice(0, MAX_WARNINGS_PER_OBJECT)) {
       const suggestion = findClosestMatch(code, FINDING_CODES)
       const hint =

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the input of the lint rules of `metallb check`, and helpers to build their warnings. */
 
-import type { MemberProblemCode } from '../../fleet/member-problems.ts'
-import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
 import type { ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { Diagnostic } from '../../lib/diagnostic.ts'
@@ -11,7 +9,7 @@ import type { LoadedConfig } from '../../model/load-config.ts'
 import type { ProblemReporter } from '../../model/problem-collector.ts'
 import type { Service } from '../../model/service.ts'
 import type { IpRange } from '../../net/prefix.ts'
-import type { LintCode } from './codes.ts'
+import type { FindingCode } from '../catalogue.ts'
 
 /** A Pod network or a Service (cluster IP) network. */
 export type ClusterNetwork = Readonly<{ use: 'Pod' | 'Service'; text: string; range: IpRange }>
@@ -38,13 +36,7 @@ export type LintContext = Readonly<{
 /** A pure function that yields a group of lint warnings. It reports nothing if the input is insufficient to decide. */
 export type LintRule = (subject: LintContext) => Iterable<Problem>
 
-/**
- * Code of a lint warning. It is either specific to linting, or the code of an allocation error or member cluster
- * problem with the same meaning.
- */
-export type WarningCode = LintCode | AllocationErrorCode | MemberProblemCode | 'poolOutsideNetworks'
-
-export type LintWarningDetails = Diagnostic<WarningCode> & Readonly<{ field: string }>
+export type LintWarningDetails = Diagnostic<FindingCode> & Readonly<{ field: string }>
 
 /** Builds a lint warning about a Kubernetes object. `field` is the field path as a user would write it. */
 export function buildLintWarning(object: KubeObject, details: LintWarningDetails): Problem {

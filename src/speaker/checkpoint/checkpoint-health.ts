@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+
+import { createFinding } from '../../diagnostics/catalogue.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
-import { SPEAKER_FINDING_SEVERITIES } from '../../diagnostics/speaker-finding-codes.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
 
@@ -43,6 +44,6 @@ export class CheckpointHealth {
         ? this.#omission
         : `the speaker cannot write its checkpoint (${this.#error}), so after a restart it announces nothing until the API server answers; make its run directory writable, or free space there`
     if (message === null) return []
-    return [{ code: 'checkpointFailed', severity: SPEAKER_FINDING_SEVERITIES.checkpointFailed, message, fix: '' }]
+    return [createFinding('checkpointFailed', message)]
   }
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Computes the connection forwarding status that the speaker reports in its ConfigurationState. */
 
+import { createFinding } from '../../diagnostics/catalogue.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ForwardingCounters } from '../../nftables-agent/agent-protocol.ts'
 import { type ConnectionResetRisk, MAX_NODES_PER_FORWARDED_PACKET } from '../../plan/conn-forwarding.ts'
-import { createFinding } from '../nftables/feature.ts'
 
 /** A snapshot of the connection forwarding state on this node. */
 export type ForwardingStatus = Readonly<{

@@ -5,6 +5,8 @@
  * of checks, shared fairly between namespaces, and only those are probed. The prober is loaded lazily with the first
  * Service that needs it.
  */
+
+import { createFinding } from '../../diagnostics/catalogue.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { HealthCheckScheduler, HealthCheckSchedulerOptions } from '../../health/scheduler.ts'
 import { runInBackground } from '../../lib/background-task.ts'
@@ -252,7 +254,7 @@ export class HealthCheckRunner {
       `the health check of ${services.join(', ')} has passed on no node, so it ` +
       'is ignored; make the port in the healthCheckNodePort annotation return HTTP 200, or remove the annotation'
     const concerns = services.map((key) => `Service ${key}` as const)
-    const finding = { code: 'healthCheckNeverPassed', severity: 'warning', message, fix: '', concerns } as const
+    const finding = createFinding('healthCheckNeverPassed', message, { concerns })
     this.#options.reportFindings?.(this.#ignored.size > 0 ? [finding] : [])
   }
 

@@ -6,6 +6,7 @@
  * delay, or when an operator requests the failback.
  */
 
+import { createFinding } from '../../diagnostics/catalogue.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { FailbackState } from '../../plan/planner-input.ts'
@@ -164,6 +165,6 @@ export class FailbackController {
     const { node, failback } = this.#options
     const until = failback === 'manual' ? 'until a manual failback' : `for ${Math.round(failback / 1000)} s`
     const message = `node ${node} has rejoined and leaves its Layer 2 addresses on other nodes ${until} (--l2-failback)`
-    return { code: 'failbackPending', severity: 'note', message, fix: `kubectl metallb failback ${node}` }
+    return createFinding('failbackPending', message, { fix: `kubectl metallb failback ${node}` })
   }
 }

@@ -3,6 +3,8 @@
  * Decides whether this node is a last resort (plan/last-resort.ts), and publishes that in its memberlist metadata. Each
  * input is latched or has a hold-down, so that flapping does not move addresses back and forth.
  */
+
+import { createFinding } from '../../diagnostics/catalogue.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
@@ -169,7 +171,7 @@ export class LastResortTracker {
   /** Logs and reports the findings, given by code, if they have changed. */
   #report(messages: Readonly<Record<'lastResort' | 'notReadyIgnored', string | false>>): void {
     const findings = (['lastResort', 'notReadyIgnored'] as const).flatMap((code): Finding[] =>
-      messages[code] ? [{ code, severity: 'note', message: messages[code], fix: '' }] : [],
+      messages[code] ? [createFinding(code, messages[code])] : [],
     )
     if (JSON.stringify(findings) === JSON.stringify(this.#findings)) return
     this.#findings = findings

@@ -2,7 +2,6 @@
 /** Defines what a feature that writes nftables rules provides to the speaker. */
 
 import type { Finding } from '../../diagnostics/finding.ts'
-import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import type { StatusFields } from '../../model/configuration-state.ts'
 import type { PlanObserver } from '../plan-hooks.ts'
@@ -20,9 +19,4 @@ export interface NftablesFeature extends PlanObserver {
   prepareRemoval?(): void
   /** Stops updating the entries. The rules stay in the kernel. */
   close(): void
-}
-
-/** Creates a finding of a feature. The message must say what to do, because a condition has no field for a fix. */
-export function createFinding(code: SpeakerFindingCode, message: string): Finding {
-  return { code, severity: SPEAKER_FINDING_SEVERITIES[code], message, fix: '' }
 }

@@ -2,8 +2,8 @@
 /** Node checks: detects the network and configuration problems of a node that only its speaker can observe. */
 
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
+import { createFinding, type FixedSeverityCode } from '../../diagnostics/catalogue.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
-import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
 import { supportsArp } from '../../l2/interface-filter.ts'
 import { describeUnusableInterfaces, type UnusableInterface } from '../../lib/unusable-interface.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
@@ -86,7 +86,7 @@ export type RpFilterAndDefaultRoute = Readonly<{
 export type NodeCheckFailure = Readonly<{ message: string; fix?: string }> &
   Pick<Finding, 'pools' | 'peerNodes' | 'cause'>
 
-const CHECKS: readonly (readonly [SpeakerFindingCode, (input: NodeCheckInput) => NodeCheckFailure | null])[] = [
+const CHECKS: readonly (readonly [FixedSeverityCode, (input: NodeCheckInput) => NodeCheckFailure | null])[] = [
   ['speakerUnreachable', checkSpeakersReachable],
   ['speakerBfdDown', checkSpeakerBfd],
   ['reversePathFilter', checkReversePathFilter],
@@ -108,7 +108,7 @@ const CHECKS: readonly (readonly [SpeakerFindingCode, (input: NodeCheckInput) =>
 export function runNodeChecks(input: NodeCheckInput): readonly Finding[] {
   return CHECKS.flatMap(([code, check]) => {
     const failure = check(input)
-    return failure ? [{ code, severity: SPEAKER_FINDING_SEVERITIES[code], fix: '', ...failure }] : []
+    return failure ? [createFinding(code, failure.message, failure)] : []
   })
 }
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reports live speakers whose gossip port is blocked from this node, based on the memberlist's direct path checks. */
 
+import { createFinding, GOSSIP_BLOCKED_CODES } from '../../diagnostics/catalogue.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
-import { type GOSSIP_BLOCKED_CODES, SPEAKER_FINDING_SEVERITIES } from '../../diagnostics/speaker-finding-codes.ts'
 import type { MemberView } from '../../gossip/memberlist.ts'
 import { formatList, getNames, truncateName } from '../../model/message-format.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
@@ -35,7 +35,7 @@ export function checkGossipPort(
         ? `${formatList([node, ...names].toSorted())} reach each other`
         : `${truncateName(node)} reaches ${formatList(names)}`
     const message = `${who} only ${how}: open port ${port} (TCP and UDP) between these nodes`
-    return [{ code, severity: SPEAKER_FINDING_SEVERITIES[code], message, fix: '' }]
+    return [createFinding(code, message)]
   }
   return [
     ...buildFinding('gossipPortBlocked', blocked, 'by BFD, so a restart or a drain gives addresses two owners'),

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { Job } from '../../daemon/job.ts'
-import type { Finding, FindingCode } from '../../diagnostics/finding.ts'
+import { describeCode } from '../../diagnostics/catalogue.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
 import type { Clock } from '../../lib/clock.ts'
 
 /** Debounce delay, so that changes within this time share one check run. */
@@ -11,19 +12,6 @@ const DEBOUNCE_MS = 2500
  * or stop.
  */
 const MIN_FINDING_AGE_MS = 7500
-/** Polling interval for the findings that a working cluster may have permanently, and that read the routing tables. */
-const SLOW_POLL_INTERVAL_MS = 30_000
-/**
- * Codes of the node problems whose resolution triggers no event, with the interval at which the node checks are polled
- * while one of them is present.
- */
-const POLL_INTERVALS_MS: ReadonlyMap<FindingCode, number> = new Map([
-  ['reversePathFilter', MIN_FINDING_AGE_MS],
-  ['hostPortInUse', MIN_FINDING_AGE_MS],
-  ['speakerBfdDown', MIN_FINDING_AGE_MS],
-  ['asymmetricReturnPath', SLOW_POLL_INTERVAL_MS],
-  ['poolOnSecondaryInterface', SLOW_POLL_INTERVAL_MS],
-])
 
 export type NodeCheckRunnerOptions = Readonly<{
   clock: Clock
@@ -69,7 +57,7 @@ export class NodeCheckRunner {
       return this.#reported.filter(({ code }) => code === finding.code)
     })
     report(this.#reported)
-    for (const { code } of findings) this.#job.triggerAfter(POLL_INTERVALS_MS.get(code) ?? Number.POSITIVE_INFINITY)
+    for (const { code } of findings) this.#job.triggerAfter(describeCode(code).pollIntervalMs ?? Number.POSITIVE_INFINITY)
   }
 }
 

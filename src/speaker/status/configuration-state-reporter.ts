@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { formatConfigErrorSummary } from '../../daemon/config-problem-logger.ts'
 import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
 import type { AccessProblem } from '../../diagnostics/access-problems.ts'
+import { createFinding } from '../../diagnostics/catalogue.ts'
 import {
   buildCordonedDuringDrainCondition,
   CORDONED_DURING_DRAIN_CONDITION,
@@ -140,12 +141,7 @@ export class ConfigurationStateReporter {
     const { clock, namespace, node, write } = this.#options
     if ((!this.#isStarted || this.#summary === null) && this.#accessProblems.length === 0) return
     const isDrained = this.#drained !== null
-    const drained = {
-      code: 'nodeDrained',
-      severity: 'warning',
-      message: this.#drained?.message ?? '',
-      fix: '',
-    } as const
+    const drained = createFinding('nodeDrained', this.#drained?.message ?? '')
     const findings = [...this.#findings.values()].flat()
     const { externalHosts, ...lists } = this.#networkInfo
     const status = buildConfigurationStateStatus({

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sets up traffic metrics: chooses the ports to count, and connects their totals to the nftables agent. */
+
+import { createFinding } from '../../diagnostics/catalogue.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { TrafficSnapshot } from '../../diagnostics/traffic-response.ts'
 import type { Clock } from '../../lib/clock.ts'
@@ -12,7 +14,7 @@ import { MAX_ENTRIES_PER_NAMESPACE } from '../../nftables-agent/entry-table.ts'
 import { encodeTrafficKey, type TrafficKey, toTrafficEntry } from '../../nftables-agent/traffic-protocol.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { findUnsupportedDataPlane } from '../nftables/data-plane.ts'
-import { createFinding, type NftablesFeature } from '../nftables/feature.ts'
+import { type NftablesFeature } from '../nftables/feature.ts'
 import { CounterPoller } from './counter-poller.ts'
 import { registerTrafficMetrics } from './metrics.ts'
 import { TrafficTotals } from './traffic-totals.ts'

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Describes each code of a finding once. docs/errors.md explains the codes to users. Those of configuration problems,
+ * allocation errors and plans belong to lower layers, and have an entry only if a rule applies to them. Every speaker
+ * loads this file, so it imports only the types of those layers.
+ */
+
+import type { AllocationErrorCode } from '../ipam/allocation-error.ts'
+import type { ADDRESS_CONFLICT_CODES } from '../ipam/unallocated-pool-address-use.ts'
+import type { ConfigProblemCode } from '../model/problem-codes.ts'
+import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
+import type { CodeDescription, CodeDescriptions, Severity } from './code-description.ts'
+import { FEATURE_CODES } from './feature-codes.ts'
+import type { Finding } from './finding.ts'
+
+/** A speaker reports a finding in its ConfigurationState as a condition of type `metallb.io/<code>`. */
+export const CONDITION_TYPE_PREFIX = 'metallb.io/'
+
+/** The reasons why a daemon cannot use the API, in the order in which they are reported. */
+export const ACCESS_PROBLEM_CODES = [
+  'crdMissing',
+  'configurationDeleted',
+  'permissionMissing',
+  'serviceAccountMissing',
+  'informerNotSynced',
+] as const
+
+/** The codes with which the controller says why the default pool differs from `--addresses`. */
+export const DEFAULT_POOL_CODES = ['defaultPoolNotApplied', 'defaultPoolRangeInUse'] as const
+
+export type DefaultPoolWarning = Readonly<{ code: (typeof DEFAULT_POOL_CODES)[number]; message: string }>
+
+/** The codes that indicate a blocked memberlist port between live speakers. Speakers report them immediately. */
+export const GOSSIP_BLOCKED_CODES = ['gossipPortBlocked', 'speakerIndirectOnly'] as const
+
+/** Condition reason for a Service whose address another load balancer controller keeps overwriting. */
+export const OTHER_LOAD_BALANCER_REASON = 'otherLoadBalancer'
+
+const POLL_INTERVAL_MS = 7500
+
+const ENTRIES = {
+  // The installation.
+  crdMissing: { severity: 'error' },
+  configurationDeleted: { severity: 'error' },
+  permissionMissing: { severity: 'error' },
+  serviceAccountMissing: { severity: 'error' },
+  informerNotSynced: { severity: 'error' },
+  noLeader: { severity: 'error' },
+  certificateExpires: { severity: 'error' },
+  defaultPoolNotApplied: { severity: 'error' },
+  defaultPoolRangeInUse: { severity: 'warning' },
+  crdOutdated: { severity: 'warning' },
+  leftoverFinalizer: { severity: 'warning' },
+  leftoverCondition: { severity: 'warning' },
+  leftoverAddress: { severity: 'warning' },
+  strictArpOff: { severity: 'error', mayBeStale: true },
+  webhookUnreachable: { severity: 'error', mayBeStale: true },
+  guardPolicyInactive: { severity: 'warning', mayBeStale: true },
+  obsoleteKind: { severity: 'warning', mayBeStale: true },
+
+  // Nodes, Pods and BGP sessions.
+  nodeLost: { severity: 'error' },
+  nodeDrained: { severity: 'note', causedOnSameObjectBy: ['undrainForgotten'] },
+  speakerMissing: { causedBy: ['speakersForbidden'] },
+  speakerNotReady: { severity: 'warning', causedBy: ACCESS_PROBLEM_CODES },
+  speakerConfigInvalid: { severity: 'error' },
+  controllerNotReady: { severity: 'warning' },
+  containerFailing: { severity: 'warning' },
+  undrainForgotten: { severity: 'warning' },
+  bfdDown: { severity: 'warning' },
+  transitionInProgress: { severity: 'note' },
+  noSession: { severity: 'error', mergeBy: 'peer', maxMessages: 3 },
+
+  // Services.
+  announcementUnconfirmed: { severity: 'warning', causedBy: [...ACCESS_PROBLEM_CODES, 'speakerConfigInvalid'] },
+  nodeLabeledExcludeBalancers: { causedBy: ['allNodesExcluded'] },
+  noEndpoints: { hasPodDiagnosis: true, mayBeStale: true },
+  noLocalEndpoints: { hasPodDiagnosis: true, mayBeStale: true },
+  targetPortClosed: { mayBeStale: true },
+  otherLoadBalancer: { mergeBy: 'cause' },
+  aggregateCoversLocalService: { severity: 'warning' },
+  addressUsedByInfrastructure: {},
+
+  // What only a speaker can detect on its node.
+  speakerUnreachable: { severity: 'error', mergeBy: 'cause' },
+  gossipPortBlocked: { severity: 'error', mergeBy: 'cause' },
+  speakerIndirectOnly: { severity: 'warning', mergeBy: 'cause' },
+  speakerBfdDown: { severity: 'warning', mergeBy: 'cause', pollIntervalMs: POLL_INTERVAL_MS },
+  poolOutsideNetworks: { severity: 'warning', mergeBy: 'cause' },
+  poolInsideNetwork: { severity: 'warning', mergeBy: 'cause' },
+  mtuMismatch: { severity: 'warning', mergeBy: 'cause', allowedCommand: /^ip link set dev [\w.@-]+ mtu \d+$/ },
+  reversePathFilter: {
+    severity: 'warning',
+    allowedCommand: /^sysctl -w( net\.ipv4\.conf\.[\w/@-]+\.rp_filter=2)+$/,
+    pollIntervalMs: POLL_INTERVAL_MS,
+  },
+  hostPortInUse: { severity: 'warning', expectedDuring: ['ownRestartOrDrain'], pollIntervalMs: POLL_INTERVAL_MS },
+  noCarrier: { severity: 'warning', expectedDuring: ['ownRestartOrDrain'] },
+  nftablesAgentMissing: {
+    severity: 'warning',
+    expectedDuring: ['ownRestartOrDrain'],
+    causedOnSameObjectBy: ['containerFailing'],
+  },
+  bgpSessionConflict: { severity: 'warning' },
+  bgpSessionsNotChecked: { severity: 'warning' },
+  checkpointFailed: { severity: 'warning' },
+  interfaceMissing: { severity: 'warning' },
+  layer2Disabled: { severity: 'warning' },
+  healthCheckNeverPassed: { severity: 'warning' },
+  failbackPending: { severity: 'note', allowedCommand: /^kubectl metallb failback \w[\w.-]*$/ },
+  lastResort: { severity: 'note' },
+  notReadyIgnored: { severity: 'note' },
+
+  // Configuration that is valid but probably unintended.
+  poolOverlapsNode: { causedOnSameObjectBy: ['gatewayInPool'] },
+  poolOverlapsNetwork: {},
+  largeL2Pool: {},
+  unadvertisedPool: {},
+  advertisesNoPool: {},
+  reachesNoPeer: {},
+  unusedPeer: {},
+  unknownLabel: {},
+  selectsNoNode: {},
+  ineffectiveExclusion: {},
+  ineffectiveRestriction: {},
+  deprecatedAnnotation: {},
+  unknownAnnotation: {},
+  foreignAddressAnnotation: {},
+  annotationNotHonored: {},
+  unknownAcknowledgement: {},
+  deprecatedVersion: {},
+  legacyConfigMap: {},
+  duplicateAddressRequest: {},
+  healthCheckMismatch: {},
+  inUse: {},
+  otherClass: {},
+  nothingFound: {},
+  unknownField: {},
+
+  ...FEATURE_CODES,
+} as const satisfies CodeDescriptions
+
+type Entries = typeof ENTRIES
+
+/** The codes of findings. See docs/errors.md. */
+export type FindingCode =
+  | keyof Entries
+  | ConfigProblemCode
+  | AllocationErrorCode
+  | NotAnnouncedStatus['reason']
+  | (typeof ADDRESS_CONFLICT_CODES)[number]
+
+/** The codes whose entry has a severity. */
+export type FixedSeverityCode = {
+  [Code in keyof Entries]: Entries[Code] extends { severity: Severity } ? Code : never
+}[keyof Entries]
+
+/** The entries by code. Its type makes the compiler check the codes that they name as causes. */
+export const CATALOGUE: ReadonlyMap<string, CodeDescription<FindingCode>> = new Map(Object.entries(ENTRIES))
+
+/** Returns the entry of a code, which is empty if there is none. */
+export function describeCode(code: FindingCode): CodeDescription<FindingCode> {
+  return CATALOGUE.get(code) ?? {}
+}
+
+/** Returns the severity of the findings with a code. */
+export function getSeverity(code: FixedSeverityCode): Severity {
+  return ENTRIES[code].severity
+}
+
+/** Creates a finding with the severity of its code. Unless `details` has a fix, the message must say what to do. */
+export function createFinding(
+  code: FixedSeverityCode,
+  message: string,
+  details?: Partial<Omit<Finding, 'code' | 'severity'>>,
+): Finding {
+  return { code, severity: getSeverity(code), message, fix: '', ...details }
+}

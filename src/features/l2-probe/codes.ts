@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { CodeDescriptions } from '../../diagnostics/code-description.ts'
+
+/** The codes of the findings about ARP/NDP probes. */
+export const L2_PROBE_CODES = {
+  duplicateResponder: { severity: 'error', causedOnSameObjectBy: ['leftoverAddress'] },
+  addressUnresponsive: { severity: 'error' },
+  addressConflict: { severity: 'error' },
+  proxyArp: { severity: 'warning' },
+  probesSkipped: { severity: 'warning' },
+} as const satisfies CodeDescriptions

@@ -1,0 +1,7 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { CodeDescriptions } from '../../diagnostics/code-description.ts'
+
+/** The codes of the findings about ping replies. */
+export const PING_CODES = {
+  pingDisabled: { severity: 'warning' },
+} as const satisfies CodeDescriptions
