@@ -129,7 +129,6 @@ const ENTRIES = {
   annotationNotHonored: {},
   unknownAcknowledgement: {},
   deprecatedVersion: {},
-  legacyConfigMap: {},
   duplicateAddressRequest: {},
   healthCheckMismatch: {},
   inUse: {},

@@ -16,7 +16,7 @@ const buildAnnotatedService = (annotations: Record<string, string>, type = 'Load
 const formatDeprecationWarning = (name: string) =>
   `Service/s metadata.annotations["metallb.universe.tf/${name}"] deprecatedAnnotation`
 const buildConfigMap = (config: string) => buildCoreObject('ConfigMap', 'config', { data: { config } })
-const CONFIG_MAP = 'ConfigMap/config data.config legacyConfigMap'
+const CONFIG_MAP = 'ConfigMap/config data.config obsoleteKind'
 
 const CASES: readonly WarningCase[] = [
   {
@@ -84,7 +84,7 @@ const CASES: readonly WarningCase[] = [
     expected: [],
   },
 ]
-runWarningCases(collectProblems, ['deprecatedAnnotation', 'deprecatedVersion', 'legacyConfigMap'], { cases: CASES })
+runWarningCases(collectProblems, ['deprecatedAnnotation', 'deprecatedVersion', 'obsoleteKind'], { cases: CASES })
 
 const getFirstMessage = (annotations: Record<string, string>) =>
   collectProblems(toLoadedManifests(buildAnnotatedService(annotations)), DEFAULT_CHECK_OPTIONS).map(

@@ -32,7 +32,7 @@ export function* checkDeprecations(subject: LintContext): Generator<Problem> {
   }
   for (const object of subject.objects) {
     if (object.kind === 'ConfigMap' && LEGACY_CONFIG_PATTERN.test(getNestedString(object['data'], 'config'))) {
-      yield buildLintWarning(object, { field: 'data.config', code: 'legacyConfigMap', message: LEGACY_CONFIG_MESSAGE })
+      yield buildLintWarning(object, { field: 'data.config', code: 'obsoleteKind', message: LEGACY_CONFIG_MESSAGE })
     }
     if (object.kind !== 'Service' || getNestedString(object.spec, 'type') !== 'LoadBalancer') continue
     yield* checkServiceAnnotations(object)

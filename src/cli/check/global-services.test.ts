@@ -72,12 +72,12 @@ const CASES: readonly WarningCase[] = [
   {
     name: 'check warns about a GlobalService address that has only an L2Advertisement',
     objects: [globalWeb, buildWebService(), sharedPool, buildL2Advertisement('l')],
-    expected: [`${GLOBAL} spec.address needsBgp`],
+    expected: [`${GLOBAL} spec.address sharedByClusters`],
   },
   {
     name: 'check warns about a GlobalService address when the BGPAdvertisement selects another pool',
     objects: [globalWeb, buildWebService(), sharedPool, buildBgpAdvertisement('b', { ipAddressPools: ['lan'] })],
-    expected: [`${GLOBAL} spec.address needsBgp`],
+    expected: [`${GLOBAL} spec.address sharedByClusters`],
   },
   {
     name: 'check warns about a shared pool with autoAssign enabled',
@@ -111,7 +111,7 @@ const CODES = [
   'addressInNoPool',
   'poolNotShared',
   'sharedPoolAutoAssign',
-  'needsBgp',
+  'sharedByClusters',
   'familyMismatch',
   'schema',
 ]

@@ -76,7 +76,7 @@ function checkGlobalAddress(
   }
   if (!draft.model.bgpByPool.has(pool.name) && !invalidKinds.has('BGPAdvertisement')) {
     const message = `${text} can be announced only with BGP, but no BGPAdvertisement selects its pool ${pool.name}; add a BGPAdvertisement`
-    warnings.push({ field, code: 'needsBgp', message })
+    warnings.push({ field, code: 'sharedByClusters', message })
   }
   return warnings
 }

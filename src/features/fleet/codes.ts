@@ -6,5 +6,4 @@ export const FLEET_CODES = {
   poolOverlapsCluster: {},
   poolNotShared: {},
   sharedPoolAutoAssign: {},
-  needsBgp: {},
 } as const satisfies CodeDescriptions
