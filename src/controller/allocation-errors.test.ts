@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import { Scrubber } from '../cli/bundle/scrubber.ts'
 import { ALLOCATION_ERROR_CODES, type AllocationErrorCode } from '../ipam/allocation-error.ts'
 import { parseServiceStatus } from '../ipam/service-status.ts'
 import { systemClock } from '../lib/clock.ts'
@@ -108,7 +109,8 @@ for (const code of ALLOCATION_ERROR_CODES) {
     const api = new MemoryApiServer()
     api.apply(...FIXTURES[code])
     const client = api.createClient()
-    const log = createLog('none')
+    const lines: string[] = []
+    const log = createLog('info', (line) => lines.push(line))
     const common = { log, clock: systemClock, namespace: 'metallb-system', classes: [], fillDefaults: false }
     const controller = new Controller({ source: client, sink: client, controlPlaneAddress: VIP, ...common })
     await controller.start()
@@ -120,6 +122,10 @@ for (const code of ALLOCATION_ERROR_CODES) {
     const conditionMessage = condition?.message ?? ''
     const warnings = api.eventWrites.filter(({ type, object }) => type === 'Warning' && object.name === 'web')
     assert.equal(warnings.filter(({ message }) => message.includes(conditionMessage)).length, 1)
+    if (code === 'sharingKeyMismatch') {
+      assert.match(lines.join(), /under the key <redacted>, not <redacted>/)
+      assert.match(new Scrubber().scrubText(conditionMessage), /key "<sharing-key-1>", not "<sharing-key-2>"/)
+    }
     await controller.stop()
   })
 }

@@ -47,8 +47,8 @@ const ENTRIES = {
   informerNotSynced: { severity: 'error' },
   noLeader: { severity: 'error' },
   certificateExpires: { severity: 'error' },
-  defaultPoolNotApplied: { severity: 'error' },
-  defaultPoolRangeInUse: { severity: 'warning' },
+  defaultPoolNotApplied: { severity: 'error', omitsObject: true },
+  defaultPoolRangeInUse: { severity: 'warning', omitsObject: true },
   crdOutdated: { severity: 'warning' },
   leftoverFinalizer: { severity: 'warning' },
   leftoverCondition: { severity: 'warning' },
@@ -79,6 +79,7 @@ const ENTRIES = {
   targetPortClosed: { mayBeStale: true },
   otherLoadBalancer: { mergeBy: 'cause' },
   aggregateCoversLocalService: { severity: 'warning' },
+  invalidReservation: { omitsObject: true },
   addressUsedByInfrastructure: {},
 
   // What only a speaker can detect on its node.

@@ -6,7 +6,7 @@
 
 import type { ObjectRef } from '../lib/config-problem.ts'
 import type { Diagnostic } from '../lib/diagnostic.ts'
-import type { FindingCode } from './catalogue.ts'
+import { describeCode, type FindingCode } from './catalogue.ts'
 import type { Severity } from './code-description.ts'
 
 /**
@@ -125,9 +125,9 @@ export function getAffectedObjectNames(
  */
 export function formatFindingSubject(finding: Finding): string {
   const services = getAffectedObjectNames(finding, 'Service')
-  const others = (finding.concerns ?? []).filter(
-    (item) => !/^(?:Service|Node) /.test(item) && !finding.message.startsWith(item),
-  )
+  // The message of a configuration problem starts with its object, which is the first one.
+  const named = finding.group === 'configuration' && !describeCode(finding.code).omitsObject ? 1 : 0
+  const others = (finding.concerns ?? []).slice(named).filter((item) => !/^(?:Service|Node) /.test(item))
   const count = services.length > 1 ? `${services.length} Services: ` : ''
   const parts = [
     formatNameList(getAffectedObjectNames(finding, 'Node')),

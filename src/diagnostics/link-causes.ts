@@ -7,7 +7,7 @@ import type { ClusterSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
 import { type CauseReference, type Finding, getAffectedObjectNames, type ObjectLabel } from './finding.ts'
 import { parseL2ProbeReports } from './l2-probe-summary.ts'
-import { type NotAnnouncedEntry, parseNotAnnouncedStatus } from './not-announced-report.ts'
+import { fillPlaceholders, type NotAnnouncedEntry, parseNotAnnouncedStatus } from './not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
 import type { ServiceStatusRow } from './status-response.ts'
 
@@ -55,7 +55,7 @@ export class CauseLinker {
     const causedBy = this.#causes.get(key) ?? this.#listCauses(code, row.pool ?? '', entry)
     this.#causes.set(key, causedBy)
     if (!entry) return { causedBy, ...(!hasPodDiagnosis && { mergeKey: row.pool ?? '' }) }
-    const message = entry.message.replaceAll('<service>', 'the Service').replaceAll('<address>', 'its address')
+    const message = fillPlaceholders(entry, { key: 'the Service', ip: 'its address' })
     return { causedBy, sharedMessage: buildNotAnnouncedRemediation({ reason: entry.reason, message }).message }
   }
 

@@ -6,6 +6,7 @@ import { buildService } from '../../test/framework/builders/plan/cluster-state-f
 import { FLEET_PERMIT_REQUIRED_ANNOTATION } from '../model/fleet-annotations.ts'
 import {
   buildNotAnnouncedStatus,
+  ENTRY_PLACEHOLDERS,
   expandNotAnnouncedEntry,
   parseNotAnnouncedStatus,
   toNotAnnouncedEntry,
@@ -34,7 +35,11 @@ for (const { entry, command } of COMMANDS) {
 test("expandNotAnnouncedEntry fills in the placeholders of a speaker's reason for not announcing a Service", () => {
   const web = buildService()
   const result = { reason: 'nodeLeaving', message: `a leaves, so ${web.key} is not announced`, nodes: ['a'] } as const
-  const list = buildNotAnnouncedStatus(new Map([[web.key, toNotAnnouncedEntry(result, web)]]))
+  const list = buildNotAnnouncedStatus(
+    new Map([
+      [web.key, toNotAnnouncedEntry({ ...result, message: `a leaves, so ${ENTRY_PLACEHOLDERS.key} is not announced` })],
+    ]),
+  )
   assert.equal(list[0]?.['message'], 'a leaves, so <service> is not announced')
   assert.deepEqual(expandNotAnnouncedEntry(parseNotAnnouncedStatus(list).get(web.key), web), result)
 })

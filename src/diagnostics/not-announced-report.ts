@@ -29,24 +29,18 @@ const Entry = v.pipe(
   v.transform(({ node, ...entry }): NotAnnouncedEntry => (NODE_NAME.test(node) ? { ...entry, node } : entry)),
 )
 
-type ServiceIdentity = Pick<SpeakerCachedService, 'key' | 'ingress'>
-
 /**
  * The reason why Services are not announced, as in an entry of a speaker's `status.notAnnounced` but without the list
  * of Services. `node` is the first node that the reason applies to.
  */
 export type NotAnnouncedEntry = Readonly<{ reason: NotAnnouncedStatus['reason']; message: string; node?: string }>
 
-/**
- * Converts the reason why a Service is not announced to a `status.notAnnounced` entry, with placeholders for the
- * Service's name and address.
- */
-export function toNotAnnouncedEntry(
-  { reason, message, nodes: [node] = [] }: NotAnnouncedStatus,
-  service: ServiceIdentity,
-): NotAnnouncedEntry {
-  const template = message.replaceAll(service.key, '<service>').replaceAll(getFirstAddress(service), '<address>')
-  const entry = { reason, message: sanitizeStatusMessage(template) }
+/** As `placeholders` of a Service, it makes its plans write their messages in the form of an entry. */
+export const ENTRY_PLACEHOLDERS = { key: '<service>', ip: '<address>' } as const
+
+/** Converts the reason why a Service with `ENTRY_PLACEHOLDERS` is not announced to a `status.notAnnounced` entry. */
+export function toNotAnnouncedEntry({ reason, message, nodes: [node] = [] }: NotAnnouncedStatus): NotAnnouncedEntry {
+  const entry = { reason, message: sanitizeStatusMessage(message) }
   return node === undefined ? entry : { ...entry, node }
 }
 
@@ -73,14 +67,14 @@ export function expandNotAnnouncedEntry(
 ): NotAnnouncedStatus | null {
   if (!entry || (isIntentionallyNotAnnounced(entry.reason) && !needsAnnouncePermit(service))) return null
   const { reason, node } = entry
-  const values = { '<service>': service.key, '<address>': getFirstAddress(service) }
-  const message = entry.message.replaceAll(
-    /<service>|<address>/g,
-    (placeholder) => values[placeholder === '<service>' ? placeholder : '<address>'],
-  )
+  const message = fillPlaceholders(entry, { key: service.key, ip: service.ingress[0]?.ip || ENTRY_PLACEHOLDERS.ip })
   return { reason, message, ...(node !== undefined && { nodes: [node] }) }
 }
 
-function getFirstAddress({ ingress }: ServiceIdentity): string {
-  return ingress[0]?.ip || '<address>'
+/** Returns the message of an entry with the given texts for the Service and its address. */
+export function fillPlaceholders(
+  { message }: NotAnnouncedEntry,
+  { key, ip }: Readonly<{ key: string; ip: string }>,
+): string {
+  return message.replaceAll(/<service>|<address>/g, (found) => (found === ENTRY_PLACEHOLDERS.key ? key : ip))
 }

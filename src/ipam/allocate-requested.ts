@@ -13,6 +13,7 @@ import {
   createPoolExcludesServiceError,
   createPoolMismatchError,
   createSharingConflictError,
+  wrapMessage,
 } from './allocation-error.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
@@ -120,8 +121,11 @@ export function allocateRequested(
 ): AllocateResult {
   const found = checkRequested(table, request, ips)
   if (found.ok || !request.foreignAnnotation) return found
-  const message = `${found.error.message} (the request is in annotation ${request.foreignAnnotation})`
-  return { ...found, error: { ...found.error, message } }
+  const text = wrapMessage(
+    found.error,
+    (message) => `${message} (the request is in annotation ${request.foreignAnnotation})`,
+  )
+  return { ...found, error: { ...found.error, ...text } }
 }
 
 function checkRequested(table: AllocationTable, request: AllocationRequest, ips: readonly Ip[]): AllocateResult {

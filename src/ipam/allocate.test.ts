@@ -490,6 +490,7 @@ for (const { name, fixture, fields, expectedPool, ips } of SUCCESS_CASES) {
 }
 
 const FAILURE_CASES: Readonly<{
+  redactedMessage?: string
   name: string
   fixture: Fixture
   fields: Fields
@@ -836,6 +837,7 @@ const FAILURE_CASES: Readonly<{
     fields: withMetallbAnnotations({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'm' }),
     code: 'sharingKeyMismatch',
     message: `can't change sharing key for "default/web", address also in use by default/a,default/b: 198.51.100.0 is shared under the key "k", not "m"; make the keys equal`,
+    redactedMessage: `can't change sharing key for "default/web", address also in use by default/a,default/b: 198.51.100.0 is shared under the key <redacted>, not <redacted>; make the keys equal`,
     waitsFor: ['four'],
   },
   {
@@ -864,10 +866,10 @@ const FAILURE_CASES: Readonly<{
     waitsFor: ['four'],
   },
 ]
-for (const { name, fixture, fields, code, message, waitsFor } of FAILURE_CASES) {
+for (const { name, fixture, fields, waitsFor, ...error } of FAILURE_CASES) {
   test(`findAllocation fails to allocate an address and returns an error for ${name}`, () => {
     const found = allocateInFixture(fixture, fields)
-    assert.deepEqual(found, { ok: false, error: { code, message }, waitsFor })
+    assert.deepEqual(found, { ok: false, error, waitsFor })
   })
 }
 

@@ -53,7 +53,21 @@ export const ALLOCATION_ERROR_CODES = [
 
 export type AllocationErrorCode = (typeof ALLOCATION_ERROR_CODES)[number]
 /** Reason why a Service gets no address. */
-export type AllocationError = Diagnostic<AllocationErrorCode>
+export type AllocationError = Diagnostic<AllocationErrorCode> & RedactableMessage
+
+/**
+ * `redactedMessage` is present if the message quotes sharing keys. They help the owner of a Service, who can read its
+ * Events, but must not reach logs, because anyone who knows a key can share the address.
+ */
+export type RedactableMessage = Readonly<{ message: string; redactedMessage?: string }>
+
+/** Builds a longer message from a message and from its redacted form. */
+export function wrapMessage(
+  { message, redactedMessage }: RedactableMessage,
+  wrap: (text: string) => string,
+): RedactableMessage {
+  return { message: wrap(message), ...(redactedMessage !== undefined && { redactedMessage: wrap(redactedMessage) }) }
+}
 
 const POOL_ANNOTATION = 'annotation metallb.io/address-pool'
 const SHARING_ANNOTATION = 'annotation metallb.io/allow-shared-ip'
@@ -275,10 +289,15 @@ export function createSharingConflictError(
     return { code: 'addressInUse', message }
   }
   if (mismatch === 'key') {
-    const message = conflict.users.some((user) => isInSameNamespace(service, user))
-      ? `${found}: ${address} is shared under the key ${quoteUserString(existing.sharingKey)}, not ${quoteUserString(sharing.sharingKey)}; make the keys equal`
-      : `${found}: ${address} is not shared under the key ${quoteUserString(sharing.sharingKey)}; request another address, or agree on a key with its users`
-    return { code: 'sharingKeyMismatch', message }
+    const describe = (quote: (key: string) => string) =>
+      conflict.users.some((user) => isInSameNamespace(service, user))
+        ? `${found}: ${address} is shared under the key ${quote(existing.sharingKey)}, not ${quote(sharing.sharingKey)}; make the keys equal`
+        : `${found}: ${address} is not shared under the key ${quote(sharing.sharingKey)}; request another address, or agree on a key with its users`
+    return {
+      code: 'sharingKeyMismatch',
+      message: describe(quoteUserString),
+      redactedMessage: describe(() => '<redacted>'),
+    }
   }
   const message = `${found}: sharers of ${address} must all have externalTrafficPolicy Cluster, or all Local with one selector`
   return { code: 'trafficPolicyMismatch', message }
@@ -287,16 +306,4 @@ export function createSharingConflictError(
 /** Returns the end of a message about two Services that kube-vip would have let share an address, or '' for others. */
 export function formatImplicitSharingHint(a: SharingParams, b: SharingParams): string {
   return a.isImplicit && b.isImplicit ? "; kube-vip's sharing without a key applies only within one namespace" : ''
-}
-
-const QUOTED = String.raw`"(?:[^"\\]|\\.)*"`
-/** Matches the sharing keys in the message of `createSharingConflictError`, and in MetalLB's "sharing key" messages. */
-const QUOTED_SHARING_KEYS_PATTERN = new RegExp(`(?<=under the key |sharing key )${QUOTED}(?:, not ${QUOTED})?`, 'g')
-
-/**
- * Replaces the quoted sharing keys in a message. They help the owner of a Service, who can read its Events, but must
- * not reach logs or support bundles, because anyone who knows a key can share the address.
- */
-export function replaceQuotedSharingKeys(message: string, replace: (quotedKey: string) => string): string {
-  return message.replace(QUOTED_SHARING_KEYS_PATTERN, (keys) => keys.replace(new RegExp(QUOTED, 'g'), replace))
 }

@@ -45,6 +45,7 @@ import { buildRetainedAddressLostEvents } from './previous-address.ts'
 import { findServiceToEvict } from './reservation-policy.ts'
 import {
   createAllocationFailedEvent,
+  createErrorEvent,
   createNormalEvent,
   createWarningEvent,
   type ExistingAddressValidationResult,
@@ -180,7 +181,7 @@ function addSecondAddress(
   }
   const { error, waitsFor } = found
   if (!prefersDualStack(request))
-    return { events: [createWarningEvent('AdditionalAssignFailed', describeFailure(error.message))], error, waitsFor }
+    return { events: [createErrorEvent('AdditionalAssignFailed', error, describeFailure)], error, waitsFor }
   const { assigned, capacity } = table.getUsage(pool, family)
   const reason =
     capacity === 0n ? `it has no ${IP_FAMILY_NAMES[family]} addresses` : `${assigned} of ${capacity} in use`

@@ -13,7 +13,7 @@ import { describeExcludedAddress, isServiceThePeerOrNameServer, isWithheld } fro
 import { listFamilies } from './ip-family.ts'
 import { listAutoAssignPoolGroups } from './pool-selection.ts'
 import { parseReservationIps } from './reservation-policy.ts'
-import { createWarningEvent, type ServiceEvent } from './validate-existing-addresses.ts'
+import { createErrorEvent, type ServiceEvent } from './validate-existing-addresses.ts'
 
 /**
  * Returns the previous addresses that the Service can reuse, without those that are ruled out because another host
@@ -78,13 +78,9 @@ export function buildRetainedAddressLostEvents(
   const lost = listPreviousIps(table, request).find((ip) => !ips.map(formatIp).includes(formatIp(ip)))
   if (!lost) return []
   const found = validatePreviousAddress(table, request, lost)
-  const reason = found.ok ? 'its pool has no address of the other family' : found.error.message
-  return [
-    createWarningEvent(
-      'retainedAddressLost',
-      `${formatIp(lost)} was retained for this Service, but cannot be reused: ${reason}`,
-    ),
-  ]
+  const error = found.ok ? { message: 'its pool has no address of the other family' } : found.error
+  const describe = (cause: string) => `${formatIp(lost)} was retained for this Service, but cannot be reused: ${cause}`
+  return [createErrorEvent('retainedAddressLost', error, describe)]
 }
 
 function listPreviousIps(table: AllocationTable, { service, requested, familySet }: AllocationRequest): readonly Ip[] {

@@ -20,6 +20,8 @@ import {
   createNotEnoughClusterIpsError,
   createUnknownFamilyError,
   formatIpList,
+  type RedactableMessage,
+  wrapMessage,
 } from './allocation-error.ts'
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
@@ -28,7 +30,7 @@ import { toFamilySet } from './ip-family.ts'
 import { hasAddressFromThisController, hasServiceLeftReservedAddresses } from './reservation-policy.ts'
 
 /** A Kubernetes Event to record on a Service. */
-export type ServiceEvent = Readonly<{ type: 'Normal' | 'Warning'; reason: string; message: string }>
+export type ServiceEvent = Readonly<{ type: 'Normal' | 'Warning'; reason: string }> & RedactableMessage
 
 /** Result of validating the addresses in a Service's status. */
 export type ExistingAddressValidationResult = Readonly<{
@@ -174,8 +176,9 @@ export function validateStatusAddresses(
   if (usable.length === 0) return { kept: null, events }
   const found = check(usable) // Rule 8.
   if (!found.ok) {
-    const message = `current IP for ${service.key} not allowed by config, will attempt for new IP assignment: ${found.error.message}`
-    events.push(createNormalEvent('ClearAssignment', message))
+    const describe = (cause: string) =>
+      `current IP for ${service.key} not allowed by config, will attempt for new IP assignment: ${cause}`
+    events.push({ type: 'Normal', reason: 'ClearAssignment', ...wrapMessage(found.error, describe) })
   }
   const valid = (found.ok ? [found] : usable.map((ip) => check([ip]))).flatMap((one) => (one.ok ? one.candidate : []))
   const kept = valid.find((one) => pool === '' || familySet === null || table.poolNameMatches(pool, one.pool)) // Rule 9.
@@ -210,8 +213,17 @@ function filterByRequest(
 }
 
 /** Returns the AllocationFailed event for a Service that gets no address. */
-export function createAllocationFailedEvent(key: string, { message }: AllocationError): ServiceEvent {
-  return createWarningEvent('AllocationFailed', `Failed to allocate IP for ${key}: ${message}`)
+export function createAllocationFailedEvent(key: string, error: AllocationError): ServiceEvent {
+  return createErrorEvent('AllocationFailed', error, (cause) => `Failed to allocate IP for ${key}: ${cause}`)
+}
+
+/** Returns a Warning event whose message contains that of an allocation error. */
+export function createErrorEvent(
+  reason: string,
+  error: RedactableMessage,
+  describe: (cause: string) => string,
+): ServiceEvent {
+  return { type: 'Warning', reason, ...wrapMessage(error, describe) }
 }
 
 /** Returns a Service event of type Warning. */

@@ -17,6 +17,8 @@ export type ServicePort = Readonly<{ protocol: string; port: number }>
 export type SpeakerCachedService = Readonly<{
   /** `namespace/name`, as in MetalLB. Also used as a tie-breaker. */
   key: string
+  /** What the messages of plans say instead of the key and the first address, so that they can serve as templates. */
+  placeholders?: Readonly<{ key: string; ip: string }>
   namespace: string
   name: string
   labels: Labels

@@ -21,7 +21,7 @@ import { parseServiceHealthCheck } from './health-check.ts'
 import { findLastResortReason, LAST_RESORT_PHRASES } from './last-resort.ts'
 import { DEPENDS_ON_ALL_NODES } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext } from './planner-input.ts'
-import { buildSkippedPlan, type SkippedPlan } from './skip-reason.ts'
+import { buildSkippedPlan, formatService, type SkippedPlan } from './skip-reason.ts'
 import { findNodesWithOnlyTerminatingEndpoints } from './terminating-endpoints.ts'
 
 export type { PeerRoute } from '../bgp/originated-routes.ts'
@@ -73,7 +73,7 @@ export function removeRoutesToUnusablePeers(plan: BgpPlan, unusablePeers: Readon
 }
 
 function explainNoAdvertisement(
-  { key }: SpeakerCachedService,
+  service: SpeakerCachedService,
   { pool }: AssignedAddresses,
   { nodeAds, node }: Readonly<{ nodeAds: readonly BgpAdvertisement[]; node: string }>,
 ): SkippedPlan {
@@ -82,7 +82,7 @@ function explainNoAdvertisement(
     return buildSkippedPlan('notOwner', `no BGPAdvertisement for pool ${pool.name} selects node ${node}`)
   return buildSkippedPlan(
     'noMatchingAdvertisement',
-    `${key} does not match the serviceSelectors of BGPAdvertisement ${names} for pool ${pool.name} on node ${node}`,
+    `${formatService(service)} does not match the serviceSelectors of BGPAdvertisement ${names} for pool ${pool.name} on node ${node}`,
   )
 }
 
@@ -92,7 +92,7 @@ function explainNoAdvertisement(
  */
 function checkLocalPrefConflict(
   ads: readonly BgpAdvertisement[],
-  { key }: SpeakerCachedService,
+  service: SpeakerCachedService,
   { pool }: AssignedAddresses,
 ): SkippedPlan | null {
   for (const [at, ad] of ads.entries()) {
@@ -101,7 +101,7 @@ function checkLocalPrefConflict(
     const [a, b] = [ad, other].map(({ name, localPref }) => `${name} (localPref ${localPref ?? 'unset'})`)
     return buildSkippedPlan(
       'conflictingAdvertisements',
-      `BGPAdvertisements ${a} and ${b} send the same prefix of ${key} to the same peers; give them one localPref, ` +
+      `BGPAdvertisements ${a} and ${b} send the same prefix of ${formatService(service)} to the same peers; give them one localPref, ` +
         'or different peers, nodes or aggregation lengths',
     )
   }
@@ -177,21 +177,22 @@ function checkBetterAnnouncer(
   dependsOn?.(better ?? DEPENDS_ON_ALL_NODES)
   if (better === undefined) return null
   const leaving = getLeavingReason(node)
-  if (leaving) return buildSkippedPlan('nodeLeaving', `node ${node} is ${leaving}, and others announce ${service.key}`)
+  if (leaving)
+    return buildSkippedPlan('nodeLeaving', `node ${node} is ${leaving}, and others announce ${formatService(service)}`)
   const lastResort = findLastResortReason(node, clusterState)
   if (lastResort && lastResort !== findLastResortReason(better, clusterState)) {
     return buildSkippedPlan(
       lastResort === 'notReady' ? 'nodeNotReady' : 'nodeLabeledExcludeBalancers',
-      `node ${node} ${LAST_RESORT_PHRASES[lastResort]}, and others announce ${service.key}`,
+      `node ${node} ${LAST_RESORT_PHRASES[lastResort]}, and others announce ${formatService(service)}`,
     )
   }
   if (terminating.has(node)) {
     return buildSkippedPlan(
       'noLocalEndpoints',
-      `node ${node} has only terminating endpoints, and others announce ${service.key}`,
+      `node ${node} has only terminating endpoints, and others announce ${formatService(service)}`,
     )
   }
-  const message = `node ${node} fails the health check of ${service.key} on port ${healthCheck?.port}, which others pass`
+  const message = `node ${node} fails the health check of ${formatService(service)} on port ${healthCheck?.port}, which others pass`
   return buildSkippedPlan('healthCheckFailing', message)
 }
 
@@ -217,26 +218,26 @@ export function findNodesThatMayPeerWith({ nodes, sourceAddress }: Peer, model: 
  * ignored, and each is evaluated independently of other EndpointSlices.
  */
 function checkServingEndpoints(
-  { key, externalTrafficPolicy }: SpeakerCachedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   { node }: PlanContext,
 ): SkippedPlan | null {
   const serving = endpoints.filter(({ canServe, addresses }) => canServe && addresses > 0)
-  if (externalTrafficPolicy === 'Local' && !serving.some(({ nodeName }) => nodeName === node)) {
+  if (service.externalTrafficPolicy === 'Local' && !serving.some(({ nodeName }) => nodeName === node)) {
     return buildSkippedPlan(
       'noLocalEndpoints',
-      `${key} has externalTrafficPolicy Local and no endpoint that can serve on ${node}`,
+      `${formatService(service)} has externalTrafficPolicy Local and no endpoint that can serve on ${node}`,
     )
   }
-  return serving.length > 0 ? null : buildNoEndpointsResult(key)
+  return serving.length > 0 ? null : buildNoEndpointsResult(service)
 }
 
 /**
- * Builds the `noEndpoints` skip result for the Service `key`, which no node should announce because no endpoint can
+ * Builds the `noEndpoints` skip result for a Service that no node should announce because no endpoint can
  * serve.
  */
-export function buildNoEndpointsResult(key: string): SkippedPlan {
-  return buildSkippedPlan('noEndpoints', `${key} has no endpoint that can serve, on any node`)
+export function buildNoEndpointsResult(service: SpeakerCachedService): SkippedPlan {
+  return buildSkippedPlan('noEndpoints', `${formatService(service)} has no endpoint that can serve, on any node`)
 }
 
 function explainNoPeer(ads: readonly BgpAdvertisement[], peers: readonly Peer[], { node }: PlanContext): SkippedPlan {

@@ -15,7 +15,7 @@ import type { SpeakerCachedService } from '../model/service.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { AssignedAddresses } from './eligibility.ts'
 import type { ClusterState } from './planner-input.ts'
-import { buildSkippedPlan, type SkippedPlan } from './skip-reason.ts'
+import { buildSkippedPlan, formatFirstAddress, formatService, type SkippedPlan } from './skip-reason.ts'
 
 const AS_ADVERTISED: FleetRoutePreference = { announces: true, rank: null }
 
@@ -45,9 +45,10 @@ function isShared({ annotations }: SpeakerCachedService, { ips }: Pick<AssignedA
 }
 
 /** Builds the `clusterWithdrawn` skip result for a Service that other clusters serve. */
-export function buildServedByOtherClusterResult({ key, namespace, name }: SpeakerCachedService): SkippedPlan {
+export function buildServedByOtherClusterResult(service: SpeakerCachedService): SkippedPlan {
+  const { namespace, name } = service
   const message =
-    `this cluster has withdrawn ${key}, because other clusters serve it; ` +
+    `this cluster has withdrawn ${formatService(service)}, because other clusters serve it; ` +
     `kubectl -n ${namespace} get globalservice ${name} says why`
   return buildSkippedPlan('clusterWithdrawn', message)
 }
@@ -62,10 +63,10 @@ export function checkL2AllowedByFleet(
 ): SkippedPlan | null {
   if (needsAnnouncePermit(service)) {
     // Neighbors cache a MAC address for minutes or hours, and keep sending to it.
-    const message = `the GlobalService ${service.key} is strict, and only BGP can take an address away at once; add a BGPAdvertisement for its pool`
+    const message = `the GlobalService ${formatService(service)} is strict, and only BGP can take an address away at once; add a BGPAdvertisement for its pool`
     return buildSkippedPlan('sharedByClusters', message)
   }
   if (!isShared(service, assigned)) return null
-  const message = `several clusters share the address ${assigned.ip} of ${service.key}, so it is announced by BGP only`
+  const message = `several clusters share the address ${formatFirstAddress({ service, ip: assigned.ip })} of ${formatService(service)}, so it is announced by BGP only`
   return buildSkippedPlan('sharedByClusters', message)
 }

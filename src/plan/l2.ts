@@ -28,7 +28,13 @@ import { findHigherRankedNode } from './l2-election-early-exit.ts'
 import { findL2LastResortReason, LAST_RESORT_PHRASES } from './last-resort.ts'
 import { DEPENDS_ON_ALL_NODES, MAX_SPEAKERS_FOR_FULL_ELECTION } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './planner-input.ts'
-import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
+import {
+  buildSkippedPlan,
+  formatFirstAddress,
+  formatService,
+  type SkippedPlan,
+  type SkipReason,
+} from './skip-reason.ts'
 
 /**
  * The addresses of a Service that a node announces on Layer 2, or the reason why it announces none. If it lost the
@@ -57,17 +63,22 @@ export function planL2(service: SpeakerCachedService, endpoints: readonly Endpoi
   const outrankedBy = findHigherRankedNode(node, election)
   if (outrankedBy !== null) {
     dependsOn?.(outrankedBy)
-    return buildNotOwnerPlan(outrankedBy, `node ${outrankedBy} comes before ${node} for ${election.ip}`, {
-      node,
-      election,
-    })
+    return buildNotOwnerPlan(
+      outrankedBy,
+      `node ${outrankedBy} comes before ${node} for ${formatFirstAddress(election)}`,
+      {
+        node,
+        election,
+      },
+    )
   }
   const owner = electL2OwnerNode(buildElectionInput(election))
   dependsOn?.(...getElectionDependencies(owner, election))
   if (owner === null && electIgnoringInterfaces(election) === node)
     return buildSkippedPlan('announceFailed', explainMissingInterface(node, { ...election, ads: nodeAds }))
   if (owner === null) return buildSkippedPlan('notOwner', explainNoEligibleNode(election))
-  if (owner !== node) return buildNotOwnerPlan(owner, `node ${owner} answers for ${election.ip}`, { node, election })
+  if (owner !== node)
+    return buildNotOwnerPlan(owner, `node ${owner} answers for ${formatFirstAddress(election)}`, { node, election })
   const interfaces = mergeInterfaces(nodeAds)
   return { announce: true, claims: election.ips.map((ip) => ({ ip, interfaces })) }
 }
@@ -156,7 +167,7 @@ function prepareElection(
   if (!endpoints.some(({ canServe }) => canServe)) {
     return buildNotAnnouncedServiceResult(
       'notOwner',
-      `${service.key} has no endpoint that can serve, so no node answers for it`,
+      `${formatService(service)} has no endpoint that can serve, so no node answers for it`,
     )
   }
   const ads = (clusterState.model.l2ByPool.get(pool.name) ?? []).filter((ad) =>
@@ -238,34 +249,36 @@ function mergeInterfaces(ads: readonly L2Advertisement[]): AddressClaim['interfa
   return [...new Set(ads.flatMap(({ interfaces }) => interfaces))].toSorted()
 }
 
-function formatSharingConflict({ key }: SpeakerCachedService, { name }: L2Advertisement): string {
+function formatSharingConflict(service: SpeakerCachedService, { name }: L2Advertisement): string {
   return (
-    `${key} carries the annotation allow-shared-ip, but L2Advertisement ${name} has serviceSelectors, ` +
+    `${formatService(service)} carries the annotation allow-shared-ip, but L2Advertisement ${name} has serviceSelectors, ` +
     'which could give one address to two nodes; remove one of them'
   )
 }
 
 function explainNoAdvertisement(
   node: string,
-  { key }: SpeakerCachedService,
+  service: SpeakerCachedService,
   { ads, pool: { name: pool }, clusterState }: ElectionContext,
 ): string {
   const names = formatList(ads.map(({ name }) => name))
   if (names !== '') return `node ${node} does not match the nodeSelectors of L2Advertisement ${names}`
   const known = clusterState.model.l2ByPool.get(pool) ?? []
-  if (known.length === 0) return `no L2Advertisement selects pool ${pool}, from which ${key} has its address`
-  return `${key} does not match the serviceSelectors of L2Advertisement ${formatList(known.map(({ name }) => name))} for pool ${pool}`
+  if (known.length === 0)
+    return `no L2Advertisement selects pool ${pool}, from which ${formatService(service)} has its address`
+  return `${formatService(service)} does not match the serviceSelectors of L2Advertisement ${formatList(known.map(({ name }) => name))} for pool ${pool}`
 }
 
 function explainMissingInterface(node: string, election: ElectionContext): string {
-  const { ads, ip, protocols } = election
+  const { ads, protocols } = election
   const reasons = explainUnusableInterfaces(node, protocols, election)
-  if (reasons !== '') return `no node that could answer for ${ip} has a usable interface: on ${node}, ${reasons}`
+  if (reasons !== '')
+    return `no node that could answer for ${formatFirstAddress(election)} has a usable interface: on ${node}, ${reasons}`
   const interfaces = mergeInterfaces(ads)
   const named = interfaces === 'all' ? [] : interfaces
   const names = formatList(ads.map(({ name }) => name))
   const requirement = findInterfacesWithoutCarrier(node, election).length > 0 ? 'a carrier on interface' : 'interface'
-  return `no node that could answer for ${ip} has ${requirement} ${formatList(named)}, which L2Advertisement ${names} requires`
+  return `no node that could answer for ${formatFirstAddress(election)} has ${requirement} ${formatList(named)}, which L2Advertisement ${names} requires`
 }
 
 function explainNoEligibleNode(election: ElectionContext): string {
@@ -276,7 +289,7 @@ function explainNoEligibleNode(election: ElectionContext): string {
     unselected.length === 0
       ? ''
       : `; its Pods run on ${formatList(unselected)}, which no L2Advertisement selects for it`
-  return `no node can answer for ${election.ip}: ${formatList(reasons)}${pods}`
+  return `no node can answer for ${formatFirstAddress(election)}: ${formatList(reasons)}${pods}`
 }
 
 /** Builds the `notOwner` plan for a node that another node outranks. */

@@ -251,8 +251,12 @@ for (const { name, spec, stateFields, fields, expected } of REPORT_CASES) {
       interfaces: new Set(['eth0']),
       arpInterfaces: ['eth0'],
     }
-    const status = getNotAnnouncedReport(buildService(fields), ON_A, reporter)
+    const service = buildService(fields)
+    const status = getNotAnnouncedReport(service, ON_A, reporter)
     assert.match(status ? `${status.reason}: ${status.message}` : '', expected)
+    const template = getNotAnnouncedReport({ ...service, placeholders: { key: 'KEY', ip: 'IP' } }, ON_A, reporter)
+    const ip = service.ingress[0]?.ip ?? ''
+    assert.equal(template?.message, status?.message.replaceAll(service.key, 'KEY').replaceAll(ip, 'IP'))
   })
 }
 

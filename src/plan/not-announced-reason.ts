@@ -15,7 +15,7 @@ import { buildServedByOtherClusterResult, resolveFleetRoute } from './fleet-rout
 import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
 import { DEPENDS_ON_ALL_NODES, sampleMatchingNodes } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext, PlanDependency } from './planner-input.ts'
-import type { SkippedPlan, SkipReason } from './skip-reason.ts'
+import { formatService, type SkippedPlan, type SkipReason } from './skip-reason.ts'
 
 /**
  * Reasons why a Service is not announced, in addition to those that a single node's plan can give. They apply when a
@@ -224,7 +224,7 @@ export function checkAnyNodeAnnounces(
   if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)
   if (!resolveFleetRoute(service, assigned, clusterState).announces)
     return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
-  if (!endpoints.some(({ canServe }) => canServe)) return toNotAnnouncedStatus(buildNoEndpointsResult(service.key))
+  if (!endpoints.some(({ canServe }) => canServe)) return toNotAnnouncedStatus(buildNoEndpointsResult(service))
   const { announcer, preferredOwner: wouldBeOwner } = planL2ForAllNodes(service, endpoints, clusterState)
   if (announcer || findBgpAnnouncers(service, endpoints, clusterState).some(() => true)) return null
   const excluded = checkAllNodesExcluded(service, { pool: assigned.pool.name, endpoints }, clusterState)
@@ -249,11 +249,11 @@ export function checkAnyNodeAnnounces(
  * may announce, or if there is none.
  */
 function checkAllNodesExcluded(
-  { key, externalTrafficPolicy }: SpeakerCachedService,
+  service: SpeakerCachedService,
   { pool, endpoints }: Readonly<{ pool: string; endpoints: readonly Endpoint[] }>,
   { model, ignoreExcludeLabel }: ClusterState,
 ): NotAnnouncedStatus | null {
-  const isLocal = externalTrafficPolicy === 'Local'
+  const isLocal = service.externalTrafficPolicy === 'Local'
   const serving = new Set(endpoints.flatMap(({ nodeName, canServe }) => (canServe ? (nodeName ?? []) : [])))
   const selected = listPoolAdvertisements(pool, model).map(({ nodes }) =>
     isLocal ? serving.intersection(nodes) : nodes,
@@ -264,7 +264,7 @@ function checkAllNodesExcluded(
   if (nodes.length === 0) return null
   const carry = nodes.length === 1 ? 'carries' : 'carry'
   const which = isLocal ? 'no node with a ready endpoint' : 'no node'
-  const message = `${which} may announce ${key}: ${formatList(nodes)} ${carry} the label ${EXCLUDE_FROM_LB_LABEL}`
+  const message = `${which} may announce ${formatService(service)}: ${formatList(nodes)} ${carry} the label ${EXCLUDE_FROM_LB_LABEL}`
   return { reason: 'nodeLabeledExcludeBalancers', message, nodes }
 }
 
@@ -293,18 +293,21 @@ function toNotAnnouncedStatus({ reason, message }: SkippedPlan): NotAnnouncedSta
   return { reason, message }
 }
 
-function buildUnadvertisedPlan({ key }: SpeakerCachedService, pool: string, nodes: readonly string[]): SkippedPlan {
+function buildUnadvertisedPlan(service: SpeakerCachedService, pool: string, nodes: readonly string[]): SkippedPlan {
   const message =
     nodes.length === 0
-      ? `there are no Nodes that could announce ${key}`
-      : `no L2Advertisement or BGPAdvertisement selects ${key}, its pool ${pool} and at least one Node`
+      ? `there are no Nodes that could announce ${formatService(service)}`
+      : `no L2Advertisement or BGPAdvertisement selects ${formatService(service)}, its pool ${pool} and at least one Node`
   return { announce: false, reason: 'noMatchingAdvertisement', message }
 }
 
 /** Builds the not-announced status of a Service that the given nodes would announce if they ran a speaker. */
-export function buildNoSpeakerStatus({ key }: Pick<Service, 'key'>, nodes: readonly string[]): NotAnnouncedStatus {
+export function buildNoSpeakerStatus(
+  service: Pick<Service, 'key' | 'placeholders'>,
+  nodes: readonly string[],
+): NotAnnouncedStatus {
   const message =
-    `no speaker runs on ${formatList(nodes.toSorted())}, where ${key} should be announced; ` +
+    `no speaker runs on ${formatList(nodes.toSorted())}, where ${formatService(service)} should be announced; ` +
     'check the nodeSelector and the tolerations of the DaemonSet, and its Pods'
   return { reason: 'noSpeakerOnEligibleNodes', message, nodes: nodes.toSorted() }
 }
@@ -316,6 +319,6 @@ export function buildNoSpeakerStatus({ key }: Pick<Service, 'key'>, nodes: reado
 function buildNoPermitStatus(service: SpeakerCachedService): NotAnnouncedStatus {
   if (!parseFleetRouteRankAnnotation(service).announces)
     return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
-  const message = `the speakers have no permit for the strict Service ${service.key}; check that the fleet controller runs, and that they reach it`
+  const message = `the speakers have no permit for the strict Service ${formatService(service)}; check that the fleet controller runs, and that they reach it`
   return { reason: 'noSpeakerOnEligibleNodes', message }
 }

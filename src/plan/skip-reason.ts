@@ -5,6 +5,8 @@
  * log, `simulate` and `explain` all use this list.
  */
 
+import type { SpeakerCachedService } from '../model/service.ts'
+
 export const SKIP_REASONS = [
   // Both protocols.
   'serviceDeleted',
@@ -44,4 +46,14 @@ export type SkippedPlan = Readonly<{ announce: false; reason: SkipReason; messag
 /** Builds the result of a plan that announces nothing, with a reason code and a message. */
 export function buildSkippedPlan(reason: SkipReason, message: string): SkippedPlan {
   return { announce: false, reason, message }
+}
+
+/** Returns the name of a Service for a message. */
+export function formatService({ key, placeholders }: Pick<SpeakerCachedService, 'key' | 'placeholders'>): string {
+  return placeholders?.key ?? key
+}
+
+/** Returns `ip`, the first address of a Service, for a message. */
+export function formatFirstAddress({ service, ip }: Readonly<{ service: SpeakerCachedService; ip: string }>): string {
+  return service.placeholders?.ip ?? ip
 }

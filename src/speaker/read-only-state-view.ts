@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { ConfigStore } from '../daemon/config-store.ts'
-import { type NotAnnouncedEntry, toNotAnnouncedEntry } from '../diagnostics/not-announced-report.ts'
+import { ENTRY_PLACEHOLDERS, type NotAnnouncedEntry, toNotAnnouncedEntry } from '../diagnostics/not-announced-report.ts'
 import type { L2Responder } from '../l2/responder.ts'
 import type { Ip } from '../net/ip.ts'
 import type { PlanDependencyIndex } from '../plan/dependency-index.ts'
@@ -119,8 +119,8 @@ export function createNotAnnouncedQuery(
   return (service, endpoints, context) => {
     context.dependsOn?.(...getNotAnnouncedDependencies(service, endpoints, context.clusterState))
     const reason = isNotAnnouncedReporter(service.key, context)
-      ? getNotAnnouncedReport(service, endpoints, { ...context, ...links })
+      ? getNotAnnouncedReport({ ...service, placeholders: ENTRY_PLACEHOLDERS }, endpoints, { ...context, ...links })
       : null
-    return reason && toNotAnnouncedEntry(reason, service)
+    return reason && toNotAnnouncedEntry(reason)
   }
 }

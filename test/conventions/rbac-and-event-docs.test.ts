@@ -53,7 +53,8 @@ test('the RBAC table in docs/components.md matches the permissions that the mani
   )
 })
 
-const EVENT_REASON = /create(?:Normal|Warning)Event\(\s*'([^']+)'|type: '(?:Normal|Warning)',\s+reason: '([^']+)'/g
+const EVENT_REASON =
+  /create(?:Normal|Warning|Error)Event\(\s*'([^']+)'|type: '(?:Normal|Warning)',\s+reason: '([^']+)'/g
 
 test('docs/events.md lists exactly the Event reasons that the sources emit', () => {
   const sources = listRepoFiles().filter((path) => /^src\/.*\.ts$/.test(path) && !path.endsWith('.test.ts'))

@@ -63,7 +63,7 @@ export const BGP_RULES = [
     [
       'local-endpoints',
       'with externalTrafficPolicy Local, only nodes with an endpoint advertise',
-      "if (externalTrafficPolicy === 'Local' && !serving.some(({ nodeName }) => nodeName === node)) {",
+      "if (service.externalTrafficPolicy === 'Local' && !serving.some(({ nodeName }) => nodeName === node)) {",
       'if (false) {',
     ],
     [

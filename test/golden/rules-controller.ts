@@ -136,7 +136,7 @@ export const CONTROLLER_RULES = [
     [
       '8-event',
       'releasing an address that is no longer allowed causes a ClearAssignment event',
-      "events.push(createNormalEvent('ClearAssignment', message))",
+      "events.push({ type: 'Normal', reason: 'ClearAssignment', ...wrapMessage(found.error, describe) })",
       '',
     ],
     [

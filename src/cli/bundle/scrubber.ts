@@ -4,7 +4,6 @@
  * occur, and recognizes others by their context, because old Events and logs outlive the objects and a viewer may not
  * read BGPPeers.
  */
-import { replaceQuotedSharingKeys } from '../../ipam/allocation-error.ts'
 import { isRecord, tryParseJson } from '../../lib/unstructured.ts'
 
 export const REDACTED = '<redacted>'
@@ -22,6 +21,12 @@ const SECRET_FIELD_PATTERN = new RegExp(`${SECRET_NAME}$`, 'i')
 const SHARING_FIELD_PATTERN = /(?:allow-shared-ip|[/-]sharing-key|^sharingKey)$/
 const SHARING_ASSIGNMENT_PATTERN = new RegExp(
   String.raw`((?:allow-shared-ip|[/-]sharing-key)(?:\\?":\s?|=|: ))(${VALUE})`,
+  'g',
+)
+const QUOTED_PATTERN = /"(?:[^"\\]|\\.)*"/g
+/** Matches the sharing keys in Events and conditions, both ours and MetalLB's. */
+const QUOTED_SHARING_KEYS_PATTERN = new RegExp(
+  `(?<=under the key |sharing key )${QUOTED_PATTERN.source}(?:, not ${QUOTED_PATTERN.source})?`,
   'g',
 )
 
@@ -107,7 +112,9 @@ export class Scrubber {
   #scrubLine(text: string): string {
     const bounded =
       text.length > MAX_STRING_CHARS ? `${text.slice(0, text.lastIndexOf(' ', MAX_STRING_CHARS) + 1)}…` : text
-    const marked = replaceQuotedSharingKeys(bounded, (quoted) => this.#quotePseudonym(quoted))
+    const marked = bounded.replace(QUOTED_SHARING_KEYS_PATTERN, (keys) =>
+      keys.replace(QUOTED_PATTERN, (quoted) => this.#quotePseudonym(quoted)),
+    )
     // All rules read the same text. Otherwise a known value such as `password` would erase the context of another secret.
     return replaceMatches(marked, [
       ...this.#findKnownSecrets(marked),

@@ -143,9 +143,7 @@ export async function explainService(
       ...(row.state === 'Announced' ? explainPing(service, fetchedEndpoints, status) : []),
       ...(row.announcers?.some(({ protocol }) => protocol === 'bgp') ? [IMPORT_POLICY_STEP] : []),
     ],
-    history: listRecentDecisions(service.key, history).filter(
-      ({ message }) => row.message === '' || !message.endsWith(row.message),
-    ),
+    history: listRecentDecisions(row, history),
     remediation: networkSteps.length === 0 ? remediation : null,
   }
 }
@@ -169,12 +167,19 @@ function buildClusterNetworkSteps(
 }
 
 /** Returns the most recent logged decisions about a Service, oldest first. */
-function listRecentDecisions(key: string, history: ExplainContext['history']): Explanation['history'] {
+function listRecentDecisions(row: ServiceStatusRow, history: ExplainContext['history']): Explanation['history'] {
+  const key = row.service
+  // The explanation itself says why the Service lacks an address.
+  const isRepetition = (entry: unknown) =>
+    row.state !== 'NotAnnounced' &&
+    getNestedString(entry, 'level') === 'warn' &&
+    (getNestedString(entry, 'code') || getNestedString(entry, 'event')) === row.code
   const entries = history
     .findEntries(key)
     .filter((entry) => getNestedString(entry, 'service') === key || getNestedList(entry, 'services').includes(key))
   return entries
     .slice(-MAX_HISTORY_ENTRIES)
+    .filter((entry) => !isRepetition(entry))
     .map((entry) => ({ at: getNestedString(entry, 'ts'), message: getNestedString(entry, 'msg') }))
 }
 

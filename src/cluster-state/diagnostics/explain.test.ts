@@ -40,6 +40,7 @@ async function runExplain(
   name: string,
   {
     objects = OBJECTS,
+    entries = [] as Record<string, string>[],
     cluster = NOOP_CLUSTER_READER,
     announcers = null as ReturnType<ControllerView['listAnnouncers']>,
   } = {},
@@ -53,7 +54,7 @@ async function runExplain(
   const sources = {
     view: { ...controller.view, listAnnouncers: () => announcers },
     cluster,
-    history: { findEntries: () => [] },
+    history: { findEntries: () => entries },
   }
   const response = await explain(sources, { kind, name, nowMs: 0 })
   await controller.stop()
@@ -418,5 +419,18 @@ test('explain shows an ineffective restriction for the Services of its pool', as
   assert.deepEqual(
     findings.map(({ code, severity }) => `${severity} ${code}`),
     ['warning ineffectiveRestriction'],
+  )
+})
+
+test('explain omits the log entries that repeat why a Service has no address', async () => {
+  const entries = [
+    { service: 'shop/b', level: 'warn', code: 'noPools', msg: 'earlier failure' },
+    { service: 'shop/b', level: 'info', code: 'poolExhausted', msg: 'cleared' },
+    { service: 'shop/b', level: 'warn', code: 'poolExhausted', msg: 'current failure' },
+  ]
+  const { history } = await runExplain('service', 'shop/b', { entries })
+  assert.deepEqual(
+    history.map(({ message }) => message),
+    ['earlier failure', 'cleared'],
   )
 })

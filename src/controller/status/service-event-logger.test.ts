@@ -2,7 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { createSharingConflictError } from '../../ipam/allocation-error.ts'
+import { createAllocationFailedEvent } from '../../ipam/validate-existing-addresses.ts'
 import { createLog } from '../../lib/log.ts'
+import { parseIp } from '../../net/ip.ts'
 import { MAX_LOGGED_WARNINGS_PER_MINUTE, ServiceEventLogger } from './service-event-logger.ts'
 
 test('ServiceEventLogger logs the first warnings of each minute and one summary line for the rest', async () => {
@@ -30,7 +33,11 @@ test('ServiceEventLogger keeps sharing keys out of the log', () => {
     createLog('info', (line) => lines.push(line)),
     new SimClock(),
   )
-  const message = '192.0.2.1 is shared under the key "first", not "second"; make the keys equal'
-  log.logEvent({ type: 'Warning', reason: 'AllocationFailed', message }, 'a/b')
+  const sharing = (key: string) => ({ namespace: 'a', sharingKey: key, backendKey: '', key, ports: [] })
+  const ip = parseIp('192.0.2.1') ?? assert.fail()
+  const conflict = { type: 'key', ip, existing: sharing('first'), users: ['a/c'] } as const
+  const error = createSharingConflictError('a/b', sharing('second'), conflict)
+  assert.match(error.message, /"first", not "second"/)
+  log.logEvent(createAllocationFailedEvent('a/b', error), 'a/b')
   assert.match(lines.join(), /shared under the key <redacted>, not <redacted>; make the keys equal/)
 })

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { replaceQuotedSharingKeys } from '../../ipam/allocation-error.ts'
 import type { ServiceStatusFields } from '../../ipam/service-status.ts'
 import type { ServiceEvent } from '../../ipam/validate-existing-addresses.ts'
 import type { Clock } from '../../lib/clock.ts'
@@ -29,7 +28,7 @@ export class ServiceEventLogger {
   /** Logs an event of `service` (`namespace/name`) with optional extra log fields. */
   logEvent(event: ServiceEvent, service: string, extraFields: LogFields = {}): void {
     const { type, reason } = event
-    const message = replaceQuotedSharingKeys(event.message, () => '<redacted>')
+    const message = event.redactedMessage ?? event.message
     const fields = { event: reason, service, ...extraFields }
     if (type === 'Normal') return this.#log.info(message, fields)
     const nowMs = this.#clock.monotonicMs()
