@@ -9,8 +9,8 @@ import { tryParseJson } from '../lib/unstructured.ts'
 
 import { type StatusField } from '../model/configuration-state.ts'
 import { boundedList, boundedText, type EntriesOf, Flag, orElse, parseWithFallbacks, RawText } from '../model/schema.ts'
-import { ACCESS_PROBLEM_CODES, createFinding } from './catalogue.ts'
-import type { Finding } from './finding.ts'
+import { ACCESS_PROBLEM_CODES } from './catalogue.ts'
+import { createFinding, type Finding } from './finding.ts'
 
 export type AccessProblemCode = (typeof ACCESS_PROBLEM_CODES)[number]
 

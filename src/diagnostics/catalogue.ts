@@ -11,7 +11,6 @@ import type { ConfigProblemCode } from '../model/problem-codes.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import type { CodeDescription, CodeDescriptions, Severity } from './code-description.ts'
 import { FEATURE_CODES } from './feature-codes.ts'
-import type { Finding } from './finding.ts'
 
 /** A speaker reports a finding in its ConfigurationState as a condition of type `metallb.io/<code>`. */
 export const CONDITION_TYPE_PREFIX = 'metallb.io/'
@@ -166,13 +165,4 @@ export function describeCode(code: FindingCode): CodeDescription<FindingCode> {
 /** Returns the severity of the findings with a code. */
 export function getSeverity(code: FixedSeverityCode): Severity {
   return ENTRIES[code].severity
-}
-
-/** Creates a finding with the severity of its code. Unless `details` has a fix, the message must say what to do. */
-export function createFinding(
-  code: FixedSeverityCode,
-  message: string,
-  details?: Partial<Omit<Finding, 'code' | 'severity'>>,
-): Finding {
-  return { code, severity: getSeverity(code), message, fix: '', ...details }
 }

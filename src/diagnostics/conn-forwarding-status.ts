@@ -11,9 +11,9 @@ import { MAX_CONNECTION_FORWARDING_PORTS, type ServicePort, type SpeakerCachedSe
 import { MAX_NODES_PER_FORWARDED_PACKET } from '../plan/conn-forwarding.ts'
 import { findServiceAdvertisements, resolveAssignedAddresses } from '../plan/eligibility.ts'
 import type { ClusterState } from '../plan/planner-input.ts'
-import { CONDITION_TYPE_PREFIX, createFinding, type FixedSeverityCode } from './catalogue.ts'
+import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from './catalogue.ts'
 import type { ExplainFact } from './explain-response.ts'
-import type { Finding } from './finding.ts'
+import { createFinding, type Finding } from './finding.ts'
 import { hasOutdatedCrd } from './speaker-findings.ts'
 import type { ConnectionForwardingSummary, NodeStatusRow } from './status-response.ts'
 

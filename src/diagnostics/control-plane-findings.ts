@@ -3,7 +3,6 @@
 
 import type { CONTROL_PLANE_CODES } from '../features/control-plane/codes.ts'
 import { formatList, joinClauses } from '../model/message-format.ts'
-import { createFinding } from './catalogue.ts'
 import type { ControlPlaneProblemCode, ControlPlaneStatus } from './control-plane-status.ts'
 import {
   type ControlPlaneObservation,
@@ -14,7 +13,7 @@ import {
   listControlPlaneStatuses,
   summarizeControlPlane,
 } from './control-plane-summary.ts'
-import type { Finding } from './finding.ts'
+import { createFinding, type Finding } from './finding.ts'
 
 /** The problems with which a node still forwards and announces. */
 const WARNING_CODES: ReadonlySet<ControlPlaneProblemCode> = new Set(['keyExposed', 'stateNotSaved'])

@@ -6,7 +6,7 @@
 
 import type { ObjectRef } from '../lib/config-problem.ts'
 import type { Diagnostic } from '../lib/diagnostic.ts'
-import { describeCode, type FindingCode } from './catalogue.ts'
+import { describeCode, type FindingCode, type FixedSeverityCode, getSeverity } from './catalogue.ts'
 import type { Severity } from './code-description.ts'
 
 /**
@@ -88,6 +88,15 @@ export type Finding = Diagnostic<FindingCode> &
     /** Why the speakers in `peerNodes` are unreachable. */
     cause?: (typeof SPEAKER_UNREACHABLE_CAUSES)[number]
   }>
+
+/** Creates a finding with the severity of its code. Unless `details` has a fix, the message must say what to do. */
+export function createFinding(
+  code: FixedSeverityCode,
+  message: string,
+  details?: Partial<Omit<Finding, 'code' | 'severity'>>,
+): Finding {
+  return { code, severity: getSeverity(code), message, fix: '', ...details }
+}
 
 /** Reports whether a finding is an error or an unacknowledged warning. */
 export function needsAttention({ severity, acknowledgedBy }: Pick<Finding, 'severity' | 'acknowledgedBy'>): boolean {

@@ -16,8 +16,8 @@ import {
   RawList,
   RawText,
 } from '../model/schema.ts'
-import { CONDITION_TYPE_PREFIX, createFinding, type FixedSeverityCode } from './catalogue.ts'
-import type { Finding } from './finding.ts'
+import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from './catalogue.ts'
+import { createFinding, type Finding } from './finding.ts'
 
 /** Codes of the ways in which the ARP/NDP probe of a Layer 2 address can fail, most severe first. */
 export const PROBE_FAILURE_CODES = [

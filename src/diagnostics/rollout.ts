@@ -13,8 +13,7 @@ import type {
 } from '@kubernetes/client-node'
 import { sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { findPodCondition, isPodReady, type Json } from '../lib/kube-json.ts'
-import { createFinding } from './catalogue.ts'
-import type { Finding, ObjectLabel } from './finding.ts'
+import { createFinding, type Finding, type ObjectLabel } from './finding.ts'
 
 /** Time that a Pod gets for each step of a restart. It is chosen so that a stuck rollout is reported within 30 s. */
 export const ROLLOUT_GRACE_MS = 25_000

@@ -17,8 +17,8 @@ import {
   RawList,
   RawText,
 } from '../model/schema.ts'
-import { CONDITION_TYPE_PREFIX, createFinding, describeCode, type FixedSeverityCode } from './catalogue.ts'
-import { type Finding, getAffectedObjectNames, SPEAKER_UNREACHABLE_CAUSES } from './finding.ts'
+import { CONDITION_TYPE_PREFIX, describeCode, type FixedSeverityCode } from './catalogue.ts'
+import { createFinding, type Finding, getAffectedObjectNames, SPEAKER_UNREACHABLE_CAUSES } from './finding.ts'
 
 /** Size limits of `status.findings` in the ConfigurationState CRD. */
 export const MAX_OBJECT_NAMES_PER_FINDING = 256

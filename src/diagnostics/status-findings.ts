@@ -2,8 +2,8 @@
 /** Derives findings from the Service, node and BGP session rows of the status response. */
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
 import { LAST_RESORT_PHRASES } from '../plan/last-resort.ts'
-import { createFinding, type FindingCode, getSeverity } from './catalogue.ts'
-import { adoptFindingCode, type Finding, getAffectedObjectNames } from './finding.ts'
+import { type FindingCode, getSeverity } from './catalogue.ts'
+import { adoptFindingCode, createFinding, type Finding, getAffectedObjectNames } from './finding.ts'
 import { formatSpeakerPodHint } from './remediation-hints.ts'
 import { buildTransitionNote } from './rollout.ts'
 import {

@@ -27,16 +27,17 @@ test('ServiceEventLogger logs the first warnings of each minute and one summary 
   assert.match(lines.at(-1) ?? '', /"level":"warn","msg":"full","event":"AllocationFailed","service":"a\/0"/)
 })
 
+const buildSharing = (key: string) => ({ namespace: 'a', sharingKey: key, backendKey: '', key, ports: [] })
+
 test('ServiceEventLogger keeps sharing keys out of the log', () => {
   const lines: string[] = []
   const log = new ServiceEventLogger(
     createLog('info', (line) => lines.push(line)),
     new SimClock(),
   )
-  const sharing = (key: string) => ({ namespace: 'a', sharingKey: key, backendKey: '', key, ports: [] })
   const ip = parseIp('192.0.2.1') ?? assert.fail()
-  const conflict = { type: 'key', ip, existing: sharing('first'), users: ['a/c'] } as const
-  const error = createSharingConflictError('a/b', sharing('second'), conflict)
+  const conflict = { type: 'key', ip, existing: buildSharing('first'), users: ['a/c'] } as const
+  const error = createSharingConflictError('a/b', buildSharing('second'), conflict)
   assert.match(error.message, /"first", not "second"/)
   log.logEvent(createAllocationFailedEvent('a/b', error), 'a/b')
   assert.match(lines.join(), /shared under the key <redacted>, not <redacted>; make the keys equal/)

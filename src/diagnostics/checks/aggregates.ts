@@ -8,8 +8,7 @@ import { formatList } from '../../model/message-format.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { getAggregatePrefix } from '../../plan/bgp-routes.ts'
-import { createFinding } from '../catalogue.ts'
-import type { Finding } from '../finding.ts'
+import { createFinding, type Finding } from '../finding.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, summarizeFindings } from './check.ts'
 
 /** A Service with the nodes that announce it by BGP. `isLocal` stands for `externalTrafficPolicy: Local`. */

@@ -11,8 +11,8 @@ import {
   buildAccessFindings,
   parseAccessProblems,
 } from '../access-problems.ts'
-import { CONDITION_TYPE_PREFIX, createFinding } from '../catalogue.ts'
-import type { Finding } from '../finding.ts'
+import { CONDITION_TYPE_PREFIX } from '../catalogue.ts'
+import { createFinding, type Finding } from '../finding.ts'
 import { getSpeakerNodeName } from '../speaker-liveness.ts'
 import type { DiagnosticInput } from '../status-response.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, reportUnreadable } from './check.ts'

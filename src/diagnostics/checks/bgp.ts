@@ -2,8 +2,7 @@
 /** Checks the BGP sessions and their BFD sessions. */
 
 import { BFD_DOWN_GRACE_MS, describeBfdDown } from '../bfd-down.ts'
-import { createFinding } from '../catalogue.ts'
-import type { Finding } from '../finding.ts'
+import { createFinding, type Finding } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { checkBgpSession, checkNodeStatus, listNodeOptOutReasons } from '../status-findings.ts'
 import { type BgpSessionStatusRow, type NodeStatusRow, UNKNOWN_SESSION_STATE } from '../status-response.ts'

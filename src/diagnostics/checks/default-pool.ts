@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks the pool that the controller manages if it has the flag `--addresses`. */
 
-import { createFinding } from '../catalogue.ts'
+import { createFinding } from '../finding.ts'
 import type { DoctorCheck } from './check.ts'
 
 export const DEFAULT_POOL_CHECK: DoctorCheck = {

@@ -2,7 +2,8 @@
 /** Checks the installation: kube-proxy, the webhooks and the CRDs. */
 
 import { formatTime } from '../../lib/time-format.ts'
-import { createFinding, getSeverity } from '../catalogue.ts'
+import { getSeverity } from '../catalogue.ts'
+import { createFinding } from '../finding.ts'
 import { checkStrictArp } from '../kube-proxy-strict-arp.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'

@@ -4,8 +4,8 @@
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { DAEMON_TITLES } from '../access-problems.ts'
-import { ACCESS_PROBLEM_CODES, createFinding } from '../catalogue.ts'
-import type { Finding } from '../finding.ts'
+import { ACCESS_PROBLEM_CODES } from '../catalogue.ts'
+import { createFinding, type Finding } from '../finding.ts'
 import {
   buildTransitionNote,
   type ComponentPod,

@@ -3,8 +3,8 @@
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { findClosedTargetPorts } from '../backend-checks.ts'
-import { createFinding, OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
-import { type Finding, getAffectedObjectNames } from '../finding.ts'
+import { OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
+import { createFinding, type Finding, getAffectedObjectNames } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
 import { buildServiceFinding } from '../status-findings.ts'

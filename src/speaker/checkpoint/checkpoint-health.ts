@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { createFinding } from '../../diagnostics/catalogue.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
 

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Computes the connection forwarding status that the speaker reports in its ConfigurationState. */
 
-import { createFinding } from '../../diagnostics/catalogue.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { ForwardingCounters } from '../../nftables-agent/agent-protocol.ts'
 import { type ConnectionResetRisk, MAX_NODES_PER_FORWARDED_PACKET } from '../../plan/conn-forwarding.ts'
 

@@ -6,8 +6,7 @@
  * delay, or when an operator requests the failback.
  */
 
-import { createFinding } from '../../diagnostics/catalogue.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { FailbackState } from '../../plan/planner-input.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'

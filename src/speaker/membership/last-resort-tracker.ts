@@ -4,8 +4,7 @@
  * input is latched or has a hold-down, so that flapping does not move addresses back and forth.
  */
 
-import { createFinding } from '../../diagnostics/catalogue.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { ConfigModel } from '../../model/config-model.ts'

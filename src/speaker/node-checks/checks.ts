@@ -2,8 +2,8 @@
 /** Node checks: detects the network and configuration problems of a node that only its speaker can observe. */
 
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
-import { createFinding, type FixedSeverityCode } from '../../diagnostics/catalogue.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import type { FixedSeverityCode } from '../../diagnostics/catalogue.ts'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import { supportsArp } from '../../l2/interface-filter.ts'
 import { describeUnusableInterfaces, type UnusableInterface } from '../../lib/unusable-interface.ts'
 import type { ConfigModel } from '../../model/config-model.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the ping table of the nftables agent in sync with the speaker's plans. */
 
-import { createFinding } from '../../diagnostics/catalogue.ts'
+import { createFinding } from '../../diagnostics/finding.ts'
 import type { Log } from '../../lib/log.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import { type Ip, type IpFamily, formatIp } from '../../net/ip.ts'

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the entries of the nftables agent's return path table in sync with the pools, the Services and the gateways. */
 
-import { createFinding } from '../../diagnostics/catalogue.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import { type Finding, createFinding } from '../../diagnostics/finding.ts'
 import type { AddressClaim } from '../../l2/claimed-address-table.ts'
 import type { L2Responder } from '../../l2/responder.ts'
 import type { Timer } from '../../lib/clock.ts'

@@ -6,7 +6,7 @@ import type { LinkMonitor } from '../../net/links.ts'
 import { hasSpecificGatewayRoute } from '../../os/procfs.ts'
 import { dumpDefaultRoutes } from '../../os/routes.ts'
 import type { SpeakerComponents } from '../feature.ts'
-import { createFinding } from '../nftables/feature.ts'
+import { createFinding } from '../../diagnostics/finding.ts'
 import {
   type AsymmetricPool,
   describeAsymmetricPools,

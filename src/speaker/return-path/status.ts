@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Turns the state of the gateways into `status.returnPath` and the findings of the ConfigurationState. No I/O. */
 
-import { createFinding } from '../../diagnostics/catalogue.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import { formatList } from '../../model/message-format.ts'
 import { getNeighborProtocol } from '../../net/neighbor-fast-path.ts'
 import { type GatewayRoute, MAX_GATEWAYS_PER_FAMILY } from '../../nftables-agent/return-path-entries.ts'

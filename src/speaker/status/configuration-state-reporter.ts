@@ -7,13 +7,12 @@ import { isDeepStrictEqual } from 'node:util'
 import { formatConfigErrorSummary } from '../../daemon/config-problem-logger.ts'
 import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
 import type { AccessProblem } from '../../diagnostics/access-problems.ts'
-import { createFinding } from '../../diagnostics/catalogue.ts'
 import {
   buildCordonedDuringDrainCondition,
   CORDONED_DURING_DRAIN_CONDITION,
   UNDRAINED_CONDITION,
 } from '../../diagnostics/drain-report.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { findCondition, type ObjectWatchEvent, type StatusWrite } from '../../lib/kube-object.ts'

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sets up traffic metrics: chooses the ports to count, and connects their totals to the nftables agent. */
 
-import { createFinding } from '../../diagnostics/catalogue.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { TrafficSnapshot } from '../../diagnostics/traffic-response.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
