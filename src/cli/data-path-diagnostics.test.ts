@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Verifies what `status`, `doctor` and `explain` make of the results that speakers report for data path probes. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { INSTALLED_FACTS } from '../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -9,10 +11,10 @@ import {
   buildPoolObject,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
-import { type ClusterReader, NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader.ts'
 import { explain } from '../cluster-state/diagnostics/explain.ts'
 import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { Controller } from '../controller/controller.ts'
+import { type ClusterFacts } from '../diagnostics/cluster-facts.ts'
 import {
   buildDataPathReport,
   buildDataPathStatus,
@@ -71,26 +73,23 @@ function buildNode(name: string, at: number) {
   return { ...buildNodeObject(name), status: { addresses: [{ type: 'InternalIP', address: `192.168.1.${at + 1}` }] } }
 }
 
-function createClusterReader(scenario: Scenario): ClusterReader {
+function buildFacts(scenario: Scenario): ClusterFacts {
   const { results, reportAgeMs = 0, deadSpeaker, closedTargetPort, webhookError = null } = scenario
   const dataPath = buildDataPathStatus(buildDataPathReport(results, NOW_MS - reportAgeMs))
-  const { admitted, speakerAgeMs, settledMs = 0 } = scenario
+  const { speakerAgeMs, settledMs = 0 } = scenario
   const metadata = { name: 'speaker-node-1', managedFields: [{ time: formatTimeAgo(settledMs) }] }
   const pod = { name: 's', component: 'speaker', node: 'node-1', isReady: true, isTerminating: false } as const
   const pods = [{ ...pod, changedMs: NOW_MS - (speakerAgeMs ?? 0), failures: [], schedulingError: '' }]
   const running = NODES.filter((name) => name !== deadSpeaker)
   const ports = [{ target: 8080, result: 'refused', openPort: 80 }] as const
   const backends = { selector: {}, pods: [], isComplete: true, ports }
-  const installation = { speakerCreationError: () => null, kubeProxy: () => '', obsoleteKinds: () => [] }
   return {
-    ...NOOP_CLUSTER_READER,
-    speakers: () => Promise.resolve(new Map(running.map((name) => [name, { drainsOnCordon: false }]))),
-    states: () => Promise.resolve([{ metadata, status: { dataPath } }]),
-    rollout: () => Promise.resolve(speakerAgeMs === undefined ? null : { pods }),
-    networkPolicies: () =>
-      Promise.resolve(admitted ? [{ metadata: { name: 'office' }, spec: { ingress: [{ from: admitted }] } }] : null),
-    pods: () => Promise.resolve(new Map(closedTargetPort ? [[`shop/${closedTargetPort}`, backends]] : [])),
-    installation: () => Promise.resolve({ ...installation, webhookError: () => webhookError }),
+    ...INSTALLED_FACTS,
+    speakers: new Map(running.map((name) => [name, { drainsOnCordon: false }])),
+    states: [{ metadata, status: { dataPath } }],
+    rollout: speakerAgeMs === undefined ? null : { pods },
+    backends: new Map(closedTargetPort ? [[`shop/${closedTargetPort}`, backends]] : []),
+    webhookError: { value: webhookError },
   }
 }
 
@@ -107,7 +106,11 @@ async function diagnose(scenario: Scenario) {
   const announcers = new Map(NAMES.map((name) => [`shop/${name}`, listAnnouncers(name)]))
   const sources = {
     view: { ...controller.view, listAnnouncers: () => announcers },
-    cluster: createClusterReader(scenario),
+    cluster: buildFacts(scenario),
+    listNetworkPolicies: () =>
+      Promise.resolve(
+        scenario.admitted ? [{ metadata: { name: 'office' }, spec: { ingress: [{ from: scenario.admitted }] } }] : null,
+      ),
     leader: () => 'controller',
     nowMs: NOW_MS,
     history: { findEntries: () => [] },

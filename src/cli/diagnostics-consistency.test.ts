@@ -3,8 +3,10 @@
  * Verifies that `status`, `doctor` and `explain` report the same findings for any failure, and that their output fits
  * in 80 columns.
  */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { INSTALLED_FACTS } from '../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import {
   buildBgpAdvertisement,
   buildCoreObject,
@@ -14,10 +16,10 @@ import {
   buildPoolObject,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
-import { type ClusterReader, NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader.ts'
 import { explain } from '../cluster-state/diagnostics/explain.ts'
 import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { Controller } from '../controller/controller.ts'
+import { type ClusterFacts } from '../diagnostics/cluster-facts.ts'
 import { type Finding, formatFindingSubject, needsAttention } from '../diagnostics/finding.ts'
 import type { BgpSessionStatusRow } from '../diagnostics/status-response.ts'
 import { systemClock } from '../lib/clock.ts'
@@ -181,7 +183,7 @@ const SCENARIOS: readonly Readonly<{ name: string; scenario: FailureScenario; ex
   },
 ]
 
-function createClusterReader(scenarios: readonly FailureScenario[]): ClusterReader {
+function buildFacts(scenarios: readonly FailureScenario[]): ClusterFacts {
   const stalled = new Map(scenarios.flatMap(({ pods = {} }) => Object.entries(pods)))
   const sessions = NODES.map((name): BgpSessionStatusRow => {
     const isDown = scenarios.some(({ down }) => down?.includes(name))
@@ -195,30 +197,21 @@ function createClusterReader(scenarios: readonly FailureScenario[]): ClusterRead
   const findings = [
     { code: 'speakerUnreachable', message: UNREACHABLE_MESSAGE, peerNodes: ['node-3'], cause: 'NoResponse' },
   ]
-  const kubeProxy = () => scenarios.map((one) => one.kubeProxy ?? '').join('')
+  const kubeProxy = { value: scenarios.map((one) => one.kubeProxy ?? '').join('') }
   const running = NODES.filter((name) => !stalled.has(name))
   return {
-    ...NOOP_CLUSTER_READER,
-    speakers: () => Promise.resolve(new Map(running.map((name) => [name, { drainsOnCordon: false }]))),
-    notRunningSpeakers: () => Promise.resolve(stalled),
-    sessions: () => Promise.resolve(sessions),
-    conflicts: () =>
-      Promise.resolve(
-        scenarios
-          .flatMap(({ conflicts = [] }) => conflicts)
-          .map((key) => ({ service: key, address: '192.0.2.1', message, since: null, lastSeen: null })),
-      ),
-    states: () =>
-      Promise.resolve(
-        NODES.slice(0, 2).map((name) => ({ metadata: { name: `speaker-${name}` }, status: { conditions, findings } })),
-      ),
-    installation: () =>
-      Promise.resolve({
-        speakerCreationError: () => null,
-        kubeProxy,
-        obsoleteKinds: () => [],
-        webhookError: () => null,
-      }),
+    ...INSTALLED_FACTS,
+    speakers: new Map(running.map((name) => [name, { drainsOnCordon: false }])),
+    notRunningSpeakers: stalled,
+    sessions: sessions,
+    conflicts: scenarios
+      .flatMap(({ conflicts = [] }) => conflicts)
+      .map((key) => ({ service: key, address: '192.0.2.1', message, since: null, lastSeen: null })),
+    states: NODES.slice(0, 2).map((name) => ({
+      metadata: { name: `speaker-${name}` },
+      status: { conditions, findings },
+    })),
+    kubeProxy,
   }
 }
 
@@ -234,7 +227,7 @@ async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promi
   await controller.start()
   const sources = {
     view: controller.view,
-    cluster: createClusterReader(scenarios),
+    cluster: buildFacts(scenarios),
     leader: () => 'controller-7c9f6d5b4-x2x8k',
     nowMs: 0,
     history: { findEntries: () => [] },

@@ -4,11 +4,10 @@
  * (docs/dev/decisions/0029-controller-report.md). The built-in `view` role can read it, so it must contain no secret.
  */
 
-import { createHash } from 'node:crypto'
-import * as v from 'valibot'
 import { type AccessProblem, parseAccessProblems } from '../diagnostics/access-problems.ts'
 import type { PodSummary, ServiceBackends, TargetPortProbe } from '../diagnostics/backend-checks.ts'
 import { DEFAULT_POOL_CODES } from '../diagnostics/catalogue.ts'
+import type { Lookup } from '../diagnostics/cluster-facts.ts'
 import { ControlPlaneReportSchema, MAX_CONTROL_PLANE_VIPS } from '../diagnostics/control-plane-report.ts'
 import { BGP_PEERS, CONFIG_MAPS, SECRETS } from '../kube/api-resources.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
@@ -16,16 +15,9 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import { DNS_SUBDOMAIN } from '../lib/object-names.ts'
 import { getNestedField, getNestedString, toStringMap } from '../lib/unstructured.ts'
 import { COMPATIBILITY_MODES } from '../model/compatibility.ts'
-import {
-  boundedList,
-  Flag,
-  lenientObject,
-  orElse,
-  parsedBy,
-  parseOrNull,
-  RawText,
-  type Schema,
-} from '../model/schema.ts'
+import { Flag, RawText, type Schema, boundedList, lenientObject, orElse, parseOrNull, parsedBy } from '../model/schema.ts'
+import { createHash } from 'node:crypto'
+import * as v from 'valibot'
 
 export const CONTROLLER_REPORT_CONFIG_MAP = 'metallb-controller-report'
 export const CONTROLLER_REPORT_KEY = 'report.json'
@@ -33,9 +25,6 @@ export const CONTROLLER_REPORT_KEY = 'report.json'
 export const REPORT_INTERVAL_MS = 300_000
 /** Age at which a report is stale. It allows for one missed write and a minute of clock skew. */
 export const MAX_REPORT_AGE_MS = 2 * REPORT_INTERVAL_MS + 60_000
-
-/** The result of one of the controller's lookups, or why it failed. */
-export type ReportedLookup<T> = Readonly<{ value: T } | { error: string }>
 
 const MAX_TEXT_CHARS = 1000
 export const MAX_LIST_ITEMS = 100
@@ -46,7 +35,7 @@ const Text = v.pipe(
   v.transform((text) => text.slice(0, MAX_TEXT_CHARS)),
 )
 const Labels = parsedBy(toStringMap)
-const Lookup = lenientObject({ value: v.optional(v.unknown()), error: Text })
+const RawLookup = lenientObject({ value: v.optional(v.unknown()), error: Text })
 
 const Pod: Schema<PodSummary> = lenientObject({
   name: Text,
@@ -155,8 +144,8 @@ function listOf<T>(item: Schema<T>) {
 
 function lookupOf<T>(field: string, schema: Schema<T>) {
   return v.pipe(
-    Lookup,
-    v.transform(({ value, error }): ReportedLookup<T> => {
+    RawLookup,
+    v.transform(({ value, error }): Lookup<T> => {
       const result = v.safeParse(schema, value)
       if (value !== undefined && result.success) return { value: result.output }
       return { error: error || `the controller's report has no field ${field}` }

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the nodes that run a speaker, and the network interface problems that each speaker reports. */
 
-import type { V1Pod } from '@kubernetes/client-node'
 import { isSpeakerContainerRunning, isSpeakerPod, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, GOSSIP_BLOCKED_CODES } from '../diagnostics/catalogue.ts'
+import type { RunningSpeakers, SpeakerFlags, SpeakerInterfaceProblems } from '../diagnostics/cluster-facts.ts'
 import { type ComponentPod, parseComponentPod } from '../diagnostics/rollout.ts'
-import type { KubeApi } from '../kube/api.ts'
 import { type ApiResource, CONFIGURATION_STATES, PODS } from '../kube/api-resources.ts'
+import type { KubeApi } from '../kube/api.ts'
 import { listAllObjects } from '../kube/list.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { CustomResource, Json } from '../lib/kube-json.ts'
 import { TimeSlicer } from '../lib/time-slicer.ts'
 import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
+import type { V1Pod } from '@kubernetes/client-node'
 
 /** Time for which the speaker list is cached, because thousands of Services can become unannounced at once. */
 const CACHE_TTL_MS = 10_000
@@ -37,27 +38,7 @@ const LINK_CODES = [
 ] as const satisfies readonly FixedSeverityCode[]
 const MAX_FINDING_CHARS = 500
 
-/** The messages with which a speaker reports interface and connectivity problems, keyed by code. */
-export type SpeakerInterfaceProblems = Readonly<Partial<Record<(typeof LINK_CODES)[number], string>>>
-
-/**
- * The running speakers, keyed by node. `drainsOnCordon`: the speaker runs with --drain-on-cordon, a flag that the
- * controller does not have. `failbackFlag`: the flag that lets a node other than the hash winner announce. `links`: the
- * interface problems that it reports, if any. `treatsTerminatingAsReady`: it is MetalLB's speaker or runs with
- * --prefer-ready-endpoints=false. `isLegacy`: it is MetalLB's speaker. `ignoreExcludeLabel`: the value of
- * --ignore-exclude-lb, if it is set.
- */
-export type RunningSpeakers = ReadonlyMap<string, SpeakerFlags & Readonly<{ links?: SpeakerInterfaceProblems }>>
-
-type SpeakerFlags = Readonly<{
-  drainsOnCordon: boolean
-  failbackFlag?: string
-  treatsTerminatingAsReady?: true
-  isLegacy?: true
-  ignoreExcludeLabel?: boolean
-}>
-
-type Inventory = Readonly<{
+export type Inventory = Readonly<{
   running: RunningSpeakers
   notRunning: ReadonlyMap<string, string>
   pods: readonly ComponentPod[]
@@ -80,16 +61,9 @@ export class SpeakerInventory {
     return (await this.#get(this.#hasResult ? maxAgeMs : CACHE_TTL_MS)).running
   }
 
-  /**
-   * Returns the Pod state, such as CrashLoopBackOff, for each node whose speaker Pod is not running. Throws KubeError.
-   */
-  async listNotRunning(): Promise<ReadonlyMap<string, string>> {
-    return (await this.#get(CACHE_TTL_MS)).notRunning
-  }
-
-  /** Returns the Pods of the speakers and the controllers. Throws KubeError. */
-  async listComponentPods(): Promise<readonly ComponentPod[]> {
-    return (await this.#get(CACHE_TTL_MS)).pods
+  /** Returns the speakers and the Pods of all components. Throws KubeError. */
+  read(): Promise<Inventory> {
+    return this.#get(CACHE_TTL_MS)
   }
 
   #get(maxAgeMs: number): Promise<Inventory> {

@@ -4,7 +4,6 @@ import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { buildCoreObject, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
-import { NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader.ts'
 import { registerK8sClientMetrics } from '../daemon/k8s-client-metrics.ts'
 import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
@@ -40,7 +39,6 @@ async function createFixture(...objects: readonly KubeObject[]) {
     view: controller.view,
     history,
     leader: () => 'controller-1',
-    cluster: NOOP_CLUSTER_READER,
     clock: systemClock,
   })
   const metrics = new MetricRegistry()

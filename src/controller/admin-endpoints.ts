@@ -5,13 +5,10 @@
  */
 
 import type { ClusterView } from '../cluster-state/cluster-view.ts'
-import { NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader.ts'
-import { explain } from '../cluster-state/diagnostics/explain.ts'
-import {
-  buildDoctorResponse,
-  buildStatusResponse,
-  type StatusSources,
-} from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import { listAnnouncerChanges } from '../cluster-state/diagnostics/collect-facts.ts'
+import { explain, findExplainedService } from '../cluster-state/diagnostics/explain.ts'
+import { type StatusSources, buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import { FACTS_WITHOUT_KUBERNETES } from '../diagnostics/cluster-facts.ts'
 import type { ServiceStatusFields } from '../ipam/service-status.ts'
 import type { Clock } from '../lib/clock.ts'
 import { toLosslessJsonInt64 } from '../lib/stringify-int64.ts'
@@ -20,11 +17,14 @@ import { VERSION } from '../lib/version.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
 import type { ControllerPeersResponse } from '../server/peers-schema.ts'
 import type { RecentLogBuffer } from '../server/recent-log-buffer.ts'
+import { type CollectOptions, type FactSources, collectFacts, createTimedLister } from './diagnostics/facts-collector.ts'
 import { listPlannedRoutes } from './diagnostics/planned-routes.ts'
-import { buildControllerReport, type ReportSources, runReportLookups } from './diagnostics/report-builder.ts'
+import { type ReportSources, buildControllerReport, runReportLookups } from './diagnostics/report-builder.ts'
 
-export type AdminEndpointDeps = Omit<StatusSources, 'nowMs'> &
+export type AdminEndpointDeps = Pick<StatusSources, 'view' | 'leader' | 'certificate'> &
   Readonly<{
+    /** Absent with a manifest directory. */
+    factSources?: FactSources | undefined
     history: RecentLogBuffer
     clock: Pick<Clock, 'wallMs'>
     report?: ReportSources
@@ -37,8 +37,12 @@ export type AdminEndpointDeps = Omit<StatusSources, 'nowMs'> &
  * planned routes, and `members` is always empty.
  */
 export function createControllerAdminEndpoints(sources: AdminEndpointDeps): AdminApiHandlers {
-  const { view, history, leader, cluster, clock, report } = sources
+  const { view, history, leader, factSources, clock, report } = sources
   const { configuration } = view
+  const collect = async (options: CollectOptions = {}) => {
+    const cluster = factSources ? await collectFacts(factSources, view, options) : FACTS_WITHOUT_KUBERNETES
+    return { ...sources, cluster, nowMs: clock.wallMs() }
+  }
   return {
     explainUnavailable() {
       const awaited = sources.listAwaited?.()
@@ -59,20 +63,26 @@ export function createControllerAdminEndpoints(sources: AdminEndpointDeps): Admi
     peers: (): ControllerPeersResponse => ({ planned: true, peers: [], routes: listPlannedRoutes(view) }),
     members: () => ({ members: [] }),
     history: () => history.buildResponse(),
-    explain: (query) => {
+    explain: async (query) => {
       const [kind, name] = [query.get('kind') ?? '', query.get('name') ?? '']
-      return explain(sources, { kind, name, nowMs: clock.wallMs() })
+      const inputs = await collect({ service: findExplainedService(view, { kind, name }) })
+      return await explain(
+        inputs,
+        { kind, name, nowMs: clock.wallMs() },
+      )
     },
-    moves: async () => ({ at: new Date(clock.wallMs()).toISOString(), version: VERSION, moves: await cluster.moves() }),
+    moves: async () => ({
+      at: new Date(clock.wallMs()).toISOString(),
+      version: VERSION,
+      moves: factSources ? await listAnnouncerChanges(createTimedLister(factSources)) : null,
+    }),
     status: async () => {
-      const status = await buildStatusResponse({ ...sources, nowMs: clock.wallMs() })
+      const status = await buildStatusResponse(await collect())
       // There may be thousands of Services, so they are streamed one by one.
       return { ...status, services: status.services.values() }
     },
     ...(report && { report: (query: URLSearchParams) => buildFreshReport(report, history, query) }),
-    ...(cluster !== NOOP_CLUSTER_READER && {
-      doctor: () => buildDoctorResponse({ ...sources, nowMs: clock.wallMs() }),
-    }),
+    ...(factSources && { doctor: async () => await buildDoctorResponse(await collect({ refresh: true })) }),
   }
 }
 

@@ -5,7 +5,6 @@
  */
 
 import { watchSpeakerStatusObjects } from '../cluster-state/announcement-index.ts'
-import { type ClusterReader, createClusterReader } from '../cluster-state/diagnostics/cluster-reader.ts'
 import { buildAnnouncementPlannerInput } from '../cluster-state/diagnostics/service-dry-run.ts'
 import { PodSecurityCheck } from '../cluster-state/pod-security-check.ts'
 import { SpeakerInventory } from '../cluster-state/speaker-inventory.ts'
@@ -36,6 +35,7 @@ import { CONTROL_PLANE_POD_SELECTOR, STATIC_POD_NAMESPACE } from '../model/contr
 import type { Controller } from './controller.ts'
 import { reconcileDefaultPool } from './default-pool/reconciler.ts'
 import { createBackendPodProber } from './diagnostics/backend-pod-prober.ts'
+import { type FactSources } from './diagnostics/facts-collector.ts'
 import { createInstallationReader } from './diagnostics/installation-facts-reader.ts'
 import type { ReportPublisherOptions } from './diagnostics/report-publisher.ts'
 import { fetchStatusFieldManager } from './guards/identify-competing-controller.ts'
@@ -67,11 +67,12 @@ export type ControllerEnvironment = Pick<
     api: KubeApi | null
     /** Returns the identity of the current leader, or null if it is unknown or there is no leader election. */
     leader(): string | null
-    cluster: ClusterReader
+    /** What the diagnostics read on demand. Absent with a manifest directory. */
+    factSources?: FactSources
     /** Names the resources whose initial list is outstanding. Absent with a manifest directory. */
     listAwaitedResources?: () => readonly string[]
     /** What the report for the CLI needs beyond the controller's view. Absent with a manifest directory. */
-    reporting?: Pick<ReportPublisherOptions, 'api' | 'mayWrite' | 'listRedactedPeersAndSecrets'>
+    reporting?: Pick<ReportPublisherOptions, 'mayWrite' | 'listRedactedPeersAndSecrets'>
     /**
      * Runs the controller under leader election, and `runWhileLeading` during each term. The API client stays open after
      * the returned replica stops.
@@ -167,19 +168,20 @@ export async function createClusterEnvironment(
     announcements,
     findWriter: (service: KubeObject) => fetchStatusFieldManager(api, service),
   }
-  const cluster = createClusterReader({
-    ...deps,
+  const factSources = {
+    api,
+    clock,
     speakers,
-    installation: createInstallationReader({
+    readInstallation: createInstallationReader({
       ...deps,
       podSecurityCheck,
       hasWebhooks: flags['webhook-mode'] !== 'disabled',
       checksGuard: flags['check-guard-policy'],
     }),
-    pods: createBackendPodProber(api, clock),
-  })
+    probePods: createBackendPodProber(api, clock),
+  }
   const leader = () => replica.leader
-  const reporting = { api, mayWrite, listRedactedPeersAndSecrets: () => passwords.listRedactedObjects() }
+  const reporting = { mayWrite, listRedactedPeersAndSecrets: () => passwords.listRedactedObjects() }
   return {
     api,
     namespace,
@@ -190,7 +192,7 @@ export async function createClusterEnvironment(
     approver,
     ...readers,
     leader,
-    cluster,
+    factSources,
     listAwaitedResources: () => access.listAwaitedResources(),
     join,
   }

@@ -3,7 +3,7 @@
 
 import { buildImpactWarnings, type ConfigObjectChange } from '../admission/impact-warnings.ts'
 import { buildLintWarnings } from '../admission/lint-warnings.ts'
-import { NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader.ts'
+import { listServiceCidrs } from '../cluster-state/diagnostics/collect-facts.ts'
 import { collectNonServiceAddresses } from '../cluster-state/diagnostics/non-service-addresses.ts'
 import { buildImpactAnalysisInput } from '../cluster-state/service-cache.ts'
 import { registerK8sClientMetrics } from '../daemon/k8s-client-metrics.ts'
@@ -16,9 +16,9 @@ import { awaitWithTimeout, systemClock as clock, sleep } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import { getTlsSettings } from '../server/daemon-servers.ts'
-import { DEFAULT_UI_PORT, startUiServer } from '../server/ui-server.ts'
 import { createControllerAdminEndpoints } from './admin-endpoints.ts'
 import { Controller } from './controller.ts'
+import { createTimedLister } from './diagnostics/facts-collector.ts'
 import { publishReports } from './diagnostics/report-publisher.ts'
 import type { ControllerEnvironment, LeaderTask } from './kube-setup.ts'
 import { createControllerLiveApi } from './live-api.ts'
@@ -38,12 +38,10 @@ const HANDOVER_TIMEOUT_MS = 9000
 export async function main(flags: ControllerFlags, warnings: readonly string[]): Promise<void> {
   const timing = readLeaderElectionTiming(flags)
   const daemon = await initializeDaemon('controller', flags, warnings)
-  const { log, isInCluster, exposed } = daemon
+  const { log, isInCluster } = daemon
   if (!isInCluster && flags.addresses.length > 0)
     log.warn('--addresses has no effect with --manifests; add an IPAddressPool and an L2Advertisement to the directory')
   const markStarted = registerReadinessCheck(flags, daemon)
-  const port = flags['ui-port'] ?? (isInCluster ? DEFAULT_UI_PORT : 0)
-  const ui = port === 0 ? null : await startUiServer({ adminHandlers: () => exposed.adminHandlers, port, clock, log })
   const environment = await waitForUsableFiles(() => createEnvironment(flags, timing, log), daemon)
   if (environment) {
     const { controller, webhooks, publish } = await createController(environment, flags, daemon)
@@ -60,7 +58,6 @@ export async function main(flags: ControllerFlags, warnings: readonly string[]):
       },
     })
   }
-  await ui?.close()
   await daemon.close()
 }
 
@@ -70,7 +67,7 @@ async function createController(
   daemon: DaemonContext,
 ): Promise<Readonly<{ controller: Controller; webhooks: RunningWebhookServer | null; publish: LeaderTask }>> {
   const { log, metrics, flightRecorder, exposed } = daemon
-  const { api, namespace, leader, cluster, reporting } = environment
+  const { api, namespace, leader, factSources, reporting } = environment
   const common = { log, clock, classes: flags['lb-class'], compatibility: flags.compatibility }
   const controller = new Controller({
     ...environment,
@@ -89,8 +86,8 @@ async function createController(
     const endMs = webhooks?.expiresAtMs() ?? null
     return endMs === null ? null : { endMs, secret: flags['disable-cert-rotation'] ? '' : flags['webhook-secret'] }
   }
-  const sources = { ...common, view, leader, cluster, certificate, namespace }
-  const report = reporting && { ...sources, ...reporting }
+  const sources = { ...common, view, leader, factSources, certificate, namespace }
+  const report = reporting && factSources && { ...sources, ...factSources, ...reporting }
   const listAwaited = () => (controller.hasListed ? null : (environment.listAwaitedResources?.() ?? null))
   const endpoints = createControllerAdminEndpoints({
     ...sources,
@@ -107,7 +104,8 @@ async function createController(
       const { objects } = view.configuration
       return buildLintWarnings(object, { objects, namespace, nodeNetworks: controller.listNodeNetworks() })
     },
-    getExcludedAddresses: () => collectNonServiceAddresses(view, cluster),
+    getExcludedAddresses: async () =>
+      collectNonServiceAddresses(view, factSources ? await listServiceCidrs(createTimedLister(factSources)) : null),
   }
   webhooks = await createWebhooks(flags, environment, { ...daemon, ...webhookChecks })
   if (webhooks) registerWebhookMetrics(metrics, webhooks)
@@ -130,7 +128,6 @@ async function createEnvironment(
     source: directory,
     sink: directory,
     leader: () => null,
-    cluster: NOOP_CLUSTER_READER,
   }
 }
 

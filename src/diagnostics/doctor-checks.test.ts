@@ -19,7 +19,6 @@ import {
   buildPeerObject,
   buildPoolObject,
 } from '../../test/framework/builders/model/kube-objects.ts'
-import { OperationalError } from '../lib/errors.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { DOCTOR_CHECKS } from './doctor-checks.ts'
 import { parseComponentPod } from './rollout.ts'
@@ -63,11 +62,13 @@ const CASES: readonly Case[] = [
     name: 'reports that Pod Security forbids the speaker Pods',
     objects: HEALTHY,
     fields: {
-      speakerCreationError: () => ({
-        reason: 'speakersForbidden',
-        message: '',
-        remediation: { message: 'Pod Security forbids them', fix: LABEL },
-      }),
+      speakerCreationError: {
+        value: {
+          reason: 'speakersForbidden',
+          message: '',
+          remediation: { message: 'Pod Security forbids them', fix: LABEL },
+        },
+      },
     },
     expected: [['speakersForbidden', '', new RegExp(`^${LABEL}$`)]],
   },
@@ -154,47 +155,47 @@ const CASES: readonly Case[] = [
   {
     name: 'reports kube-proxy in IPVS mode with strictARP disabled',
     objects: HEALTHY,
-    fields: { kubeProxy: () => IPVS },
+    fields: { kubeProxy: { value: IPVS } },
     expected: [['strictArpOff', '', /sed 's\/strictARP: false\/strictARP: true\/'.* restart daemonset kube-proxy$/]],
   },
   {
     name: 'accepts kube-proxy in IPVS mode with strictARP enabled',
     objects: HEALTHY,
-    fields: { kubeProxy: () => IPVS.replace('false', 'true') },
+    fields: { kubeProxy: { value: IPVS.replace('false', 'true') } },
     expected: [],
   },
   {
     name: 'reports kube-proxy in IPVS mode with strictARP unset',
     objects: HEALTHY,
-    fields: { kubeProxy: () => 'mode: ipvs\n' },
+    fields: { kubeProxy: { value: 'mode: ipvs\n' } },
     expected: [['strictArpOff', '', /set ipvs\.strictARP to true/]],
   },
   {
     name: 'ignores strictARP if kube-proxy is in nftables mode',
     objects: HEALTHY,
-    fields: { kubeProxy: () => IPVS.replace('"ipvs"', 'nftables') },
+    fields: { kubeProxy: { value: IPVS.replace('"ipvs"', 'nftables') } },
     expected: [],
   },
   {
     name: 'reports an obsolete CRD from MetalLB 0.12',
     objects: HEALTHY,
     fields: {
-      obsoleteKinds: () => [
-        { message: 'AddressPools are not read; then', fix: 'kubectl delete crd addresspools.metallb.io' },
-      ],
+      obsoleteKinds: {
+        value: [{ message: 'AddressPools are not read; then', fix: 'kubectl delete crd addresspools.metallb.io' }],
+      },
     },
     expected: [['obsoleteKind', '', /^kubectl delete crd addresspools\.metallb\.io$/]],
   },
   {
     name: 'reports that the API server cannot call the webhooks',
     objects: HEALTHY,
-    fields: { webhookError: () => 'connection refused' },
+    fields: { webhookError: { value: 'connection refused' } },
     expected: [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443 .* caBundle /]],
   },
   {
     name: 'reports an admission policy that does not apply to the controller',
     objects: HEALTHY,
-    fields: { isGuardEnforced: () => false },
+    fields: { isGuardEnforced: { value: false } },
     expected: [['guardPolicyInactive', '', /stolen token/]],
   },
   {
@@ -272,12 +273,8 @@ for (const { name, objects, fields, expected } of CASES) {
   })
 }
 
-const throwForbidden = () => {
-  throw new OperationalError({ code: 'forbidden' }, 'kube-proxy is not to be read')
-}
-
 test('doctor marks only the affected check as unknown when the input of that check cannot be read', () => {
-  const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { kubeProxy: throwForbidden }))
+  const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { kubeProxy: { error: 'kube-proxy is not to be read' } }))
   assert.deepEqual(listUnknownReasons(checks), ['kube-proxy is not to be read'])
 })
 

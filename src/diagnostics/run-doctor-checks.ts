@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the doctor checks and merges their results into one list of findings, deduplicated by root cause. */
 
-import { OperationalError } from '../lib/errors.ts'
 import { Acknowledgements } from './acknowledgements.ts'
 import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './checks/check.ts'
 import { DOCTOR_CHECKS } from './doctor-checks.ts'
@@ -97,13 +96,7 @@ function runCheck(check: DoctorCheck, snapshot: ClusterSnapshot): CheckOutcome {
     check.group === 'cluster' || check.group === 'control plane'
       ? undefined
       : findUnreadableReason(snapshot.overview, 'Configuration')
-  if (partial !== undefined) return { unknown: partial }
-  try {
-    return check.run(snapshot)
-  } catch (thrown) {
-    if (!(thrown instanceof OperationalError)) throw thrown
-    return { unknown: thrown.message }
-  }
+  return partial === undefined ? check.run(snapshot) : { unknown: partial }
 }
 
 function decideResult(

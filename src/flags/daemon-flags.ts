@@ -130,9 +130,6 @@ export const CONTROLLER_FLAGS = {
     help: 'watch the Pods of the control-plane speakers in kube-system, to learn and check the VIP of the API server',
     defaultValue: true,
   }),
-  'ui-port': defineOptionalPortFlag({
-    help: 'port for the web UI, on 127.0.0.1 only; 0 disables it; default: 7480 in a cluster, 0 with --manifests',
-  }),
   'ml-secret-name': defineStringFlag({
     help: 'name of the Secret with the memberlist encryption key; created if missing',
     defaultValue: '',

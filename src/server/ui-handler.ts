@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Handles the requests of the web UI, for both the controller and the CLI. Responses are computed at most once per
- * second and shared by all clients.
- */
+/** Handles the requests of the web UI. Responses are computed at most once per second and shared by all clients. */
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Clock } from '../lib/clock.ts'
-import { CLUSTER_ADMIN_ENDPOINTS, type ClusterAdminEndpoint, matchAdminEndpoint } from './admin-endpoints.ts'
+import { matchAdminEndpoint } from './admin-endpoints.ts'
 import { buildTextResponse, type HttpResponse, type RequestHandler } from './http-response.ts'
 import { readUiHtml, UI_MISSING_MESSAGE } from './ui-asset.ts'
 
-/** Computes the response of an admin API endpoint. `url` includes the query string. */
-export type ServeEndpointFn = (name: ClusterAdminEndpoint, url: string) => Promise<HttpResponse>
+const UI_ENDPOINTS = ['status', 'explain', 'moves'] as const
+type UiEndpoint = (typeof UI_ENDPOINTS)[number]
+
+/** Computes the response of an endpoint that the page uses. `url` includes the query string. */
+export type ServeEndpointFn = (name: UiEndpoint, url: string) => Promise<HttpResponse>
 
 /** Time in milliseconds for which a response is cached. */
 const CACHE_TTL_MS = 1000
@@ -27,7 +27,7 @@ const SECURITY_HEADERS = {
 /** Creates the handler that serves the page and its data to clients on this machine. */
 export function createUiHandler(serveEndpoint: ServeEndpointFn, clock: Pick<Clock, 'after'>): RequestHandler {
   const cache = new Map<string, Promise<HttpResponse>>()
-  const getCachedResponse = (name: ClusterAdminEndpoint, url: string): Promise<HttpResponse> => {
+  const getCachedResponse = (name: UiEndpoint, url: string): Promise<HttpResponse> => {
     const cached = cache.get(url)
     if (cached) return cached
     const response = bufferResponse(serveEndpoint(name, url))
@@ -43,7 +43,7 @@ export function createUiHandler(serveEndpoint: ServeEndpointFn, clock: Pick<Cloc
       if (html === null) return buildTextResponse(503, UI_MISSING_MESSAGE)
       return { status: 200, type: 'text/html; charset=utf-8', headers: SECURITY_HEADERS, chunks: [html] }
     }
-    const name = matchAdminEndpoint(path, CLUSTER_ADMIN_ENDPOINTS)
+    const name = matchAdminEndpoint(path, UI_ENDPOINTS)
     if (name === null) return buildTextResponse(404, 'not found: the web UI is at /')
     return { ...(await getCachedResponse(name, url)), headers: SECURITY_HEADERS }
   }
@@ -66,7 +66,7 @@ const ALLOWED_FETCH_SITES: ReadonlySet<unknown> = new Set([undefined, 'same-orig
  * Checks the Host, Origin and Sec-Fetch-Site headers of a web UI request. Returns the reason for denying it, or null if
  * it is allowed. Any web page in the same browser can send requests to localhost. The browser hides the responses from
  * that page unless its domain resolves to 127.0.0.1 (DNS rebinding), in which case `Host` contains that domain.
- * Cross-site requests are denied too, so that they cannot put load on the controller.
+ * Cross-site requests are denied too, so that they cannot put load on the cluster.
  */
 export function checkRequestOrigin({ host = '', origin, ...others }: IncomingHttpHeaders): string | null {
   if (!LOCALHOST_PATTERN.test(host))

@@ -45,7 +45,7 @@ type SnapshotData = Readonly<{
   explanations: Readonly<Record<string, ExplainResponse>>
 }>
 
-/** The embedded snapshot, or null if the UI is served live and queries the controller. */
+/** The embedded snapshot, or null if the UI is served live. */
 const snapshot: SnapshotData | null = JSON.parse(requireElementById('data').textContent || 'null')
 const search = requireElementById('search')
 let status: StatusResponse | null = null
@@ -128,7 +128,7 @@ function formatSummary(response: StatusResponse): string {
   ].join(' · ')
 }
 
-/** Fetches an endpoint of the controller's API. Returns null if the request fails or times out. */
+/** Fetches an endpoint from the CLI that serves the page. Returns null if the request fails or times out. */
 async function fetchApi<T>(endpoint: string): Promise<T | null> {
   // The URL is relative, because the CLI serves the page below a secret path.
   const response = await fetch(`api/v1/${endpoint}`, { signal: AbortSignal.timeout(10_000) }).catch(() => null)
@@ -182,7 +182,7 @@ async function explainSelected(): Promise<void> {
   draw()
 }
 
-/** Polls the controller's status periodically, skipping polls while the browser tab is hidden. */
+/** Polls the status periodically, skipping polls while the browser tab is hidden. */
 async function poll(): Promise<void> {
   if (!document.hidden) await refreshStatus()
   if (!snapshot) setTimeout(() => void poll(), STATUS_POLL_INTERVAL_MS)

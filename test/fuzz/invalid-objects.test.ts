@@ -9,7 +9,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import * as fc from 'fast-check'
-import { NOOP_CLUSTER_READER } from '../../src/cluster-state/diagnostics/cluster-reader.ts'
 import { createControllerAdminEndpoints } from '../../src/controller/admin-endpoints.ts'
 import { Controller } from '../../src/controller/controller.ts'
 import { STALE_CONFIG_CODE } from '../../src/daemon/config-problem-logger.ts'
@@ -132,7 +131,6 @@ class InMemoryCluster {
       view: this.controller.view,
       history: HISTORY,
       leader: () => null,
-      cluster: NOOP_CLUSTER_READER,
       clock: systemClock,
     })
     assert(JSON.stringify(documents.state()).length > 0)

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines `ui` and `failover-test`, which need running daemons. */
-import { type Command, InvalidArgumentError, Option } from 'commander'
-import { createUsageError } from '../exit-codes-and-output.ts'
+/** Defines `ui` and `failover-test`, which observe a running cluster. */
+
 import type { FailoverTestOptions } from '../live/failover-test.ts'
 import type { ServeUiOptions } from '../live/serve-ui.ts'
-import { createDryRunOption, DocumentedCommand, parseDurationArgument, runCommand } from './define-command.ts'
+import { DocumentedCommand, createDryRunOption, parseDurationArgument, runCommand } from './define-command.ts'
 import { createLocalDaemonOption, findLocalRunDirectory } from './local-daemon.ts'
+import { type Command, InvalidArgumentError, Option } from 'commander'
 
 const MAX_PORT = 65_535
 
@@ -17,9 +17,9 @@ function defineUiCommand(): DocumentedCommand {
   return new DocumentedCommand('ui', {
     summary: 'Show the cluster in a browser, or export that page to a file',
     description:
-      'Serve the web UI on 127.0.0.1 and open it in a browser, until you press Ctrl-C. This needs the operator role and ' +
-      'a running controller.\n\nWith -o, write a self-contained HTML snapshot instead, for example to attach to a ' +
-      'ticket. This needs only the viewer role.',
+      'Serve the web UI on 127.0.0.1 and open it in a browser, until you press Ctrl-C. It shows what status ' +
+      'and explain show, and refreshes more slowly in a large cluster. The viewer role is enough.\n\nWith -o, write a ' +
+      'self-contained HTML snapshot instead, for example to attach to a ticket.',
     exitStatus: '0 on success, otherwise 2.',
     examples: [
       { comment: 'Open the live web UI', args: 'ui' },
@@ -38,10 +38,9 @@ function defineUiCommand(): DocumentedCommand {
     .action((options: ServeUiOptions & Readonly<{ output?: string }>, command: Command) =>
       runCommand(command, async (context) => {
         const { output } = options
-        if (output === undefined && command.getOptionValueSource('runDir') === 'cli')
-          throw createUsageError('--run-dir needs -o; a local controller serves the live UI itself with --ui-port')
-        if (output === undefined) return await (await import('../live/serve-ui.ts')).runUiServer(context, options)
         const runDir = findLocalRunDirectory(command, 'controller')
+        if (output === undefined)
+          return await (await import('../live/serve-ui.ts')).runUiServer(context, { ...options, runDir })
         return await (await import('../export-ui-snapshot.ts')).runUiExport(context, { output, runDir })
       }),
     )

@@ -3,6 +3,7 @@
  * Verifies that the samples in docs/dev/samples.md match the current output of the commands for the cluster defined
  * here.
  */
+
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,10 +16,10 @@ import {
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
-import { NOOP_CLUSTER_READER } from '../../cluster-state/diagnostics/cluster-reader.ts'
 import { explain } from '../../cluster-state/diagnostics/explain.ts'
 import { buildStatusResponse } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { Controller } from '../../controller/controller.ts'
+import { FACTS_WITHOUT_KUBERNETES } from '../../diagnostics/cluster-facts.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
@@ -88,11 +89,10 @@ async function runCommand(command: string): Promise<string> {
   const view = { ...controller.view, listAnnouncers: announcers }
   const speakers = new Map(['worker-1', 'worker-2'].map((name) => [name, { drainsOnCordon: false }]))
   const cluster = {
-    ...NOOP_CLUSTER_READER,
-    speakers: () => Promise.resolve(speakers),
-    conflicts: () => Promise.resolve([]),
-    states: () =>
-      Promise.resolve([{ metadata: { name: 'speaker-worker-2' }, status: { notAnnounced: [NOT_ANNOUNCED] } }]),
+    ...FACTS_WITHOUT_KUBERNETES,
+    speakers: speakers,
+    conflicts: [],
+    states: [{ metadata: { name: 'speaker-worker-2' }, status: { notAnnounced: [NOT_ANNOUNCED] } }],
   }
   const [, , subcommand, kind = '', name = ''] = command.split(' ')
   if (subcommand === 'status') {

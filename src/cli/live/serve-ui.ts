@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Implements `ui`, which serves the web UI on 127.0.0.1 and fetches its data through the live API. The page is the CLI's
- * own copy, so a compromised controller can supply data but no scripts.
+ * Implements `ui`, which serves the web UI on 127.0.0.1. The page is the CLI's own copy, so a compromised controller can
+ * supply data but no scripts.
  */
+
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -16,15 +17,14 @@ import {
 } from '../../server/http-response.ts'
 import { readUiHtml, UI_MISSING_MESSAGE } from '../../server/ui-asset.ts'
 import { createUiHandler, type ServeEndpointFn } from '../../server/ui-handler.ts'
-import type { Cluster } from '../cluster/cluster.ts'
 import { describeError } from '../cluster/describe-error.ts'
 import type { CommandContext } from '../command-context.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
-import { LiveApiError, requestLiveApi } from './client.ts'
+import { openUiData, type UiData } from '../ui-data.ts'
 import { openBrowser } from './open-browser.ts'
 
-/** `port` 0 selects a free port. */
-export type ServeUiOptions = Readonly<{ port: number; browser: boolean }>
+/** `port` 0 selects a free port. With `runDir`, the data comes from the local controller. */
+export type ServeUiOptions = Readonly<{ port: number; browser: boolean; runDir: string | undefined }>
 
 /** The timers of the response cache must not delay the exit after Ctrl-C. */
 const BACKGROUND_CLOCK = {
@@ -35,12 +35,13 @@ const BACKGROUND_CLOCK = {
 }
 
 /** Serves the web UI until the user interrupts the command. */
-export async function runUiServer(context: CommandContext, { port, browser }: ServeUiOptions): Promise<number> {
+export async function runUiServer(context: CommandContext, { port, browser, runDir }: ServeUiOptions): Promise<number> {
   if (readUiHtml() === null) throw createUsageError(UI_MISSING_MESSAGE)
-  const cluster = await context.connect()
-  await checkLiveApi(context, cluster)
+  const data = await openUiData(context, { runDir, isLive: true })
+  // Fail with the cause before a browser opens a page that would stay empty.
+  await data.status()
   const interrupted = context.trapInterrupts()
-  const uiHandler = createUiHandler(createEndpointProxy(context, cluster, interrupted), BACKGROUND_CLOCK)
+  const uiHandler = createUiHandler(createEndpointServer(context, data, interrupted), BACKGROUND_CLOCK)
   const { handler, secretPath, launchPath } = protectWithSecretPath(uiHandler)
   const server = createServer(createRequestListener('the web UI server', handler)).listen(port, '127.0.0.1')
   await once(server, 'listening').catch((error: unknown) => {
@@ -83,24 +84,13 @@ function startsWithSecret(path: string, secret: string): boolean {
   return actual.length === expected.length && timingSafeEqual(actual, expected)
 }
 
-/** Fails with the cause before a browser opens a page that would stay empty. */
-async function checkLiveApi(context: CommandContext, cluster: Cluster): Promise<void> {
-  try {
-    await requestLiveApi(cluster, 'status', { only: 'version' })
-  } catch (error) {
-    if (!(error instanceof LiveApiError)) throw error
-    const command = context.formatCommand('ui', '-o', 'cluster.html')
-    throw new LiveApiError(error.kind, `${error.message}. A snapshot needs only read access: ${command}`, error)
-  }
-}
-
-/** Forwards the page's requests to the controller, and prints each new error once. */
-function createEndpointProxy({ io }: CommandContext, cluster: Cluster, interrupted: AbortSignal): ServeEndpointFn {
+/** Answers the page's requests, and prints each new error once. */
+function createEndpointServer({ io }: CommandContext, data: UiData, interrupted: AbortSignal): ServeEndpointFn {
   const lastErrors = new Map<string, string>()
   return async (name, url) => {
     try {
-      const params = Object.fromEntries(new URL(url, 'http://127.0.0.1').searchParams)
-      const response = asRecord(await requestLiveApi(cluster, name, params))
+      const { kind = '', name: object = '' } = Object.fromEntries(new URL(url, 'http://127.0.0.1').searchParams)
+      const response = await data[name]({ kind, name: object })
       lastErrors.delete(name)
       return buildJsonResponse(response)
     } catch (error) {

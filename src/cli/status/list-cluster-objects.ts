@@ -1,42 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the API objects that the diagnostics need, in parallel and once each, and records what could not be read. */
 
-import type { CoreV1Event, V1Pod } from '@kubernetes/client-node'
 import { AnnouncementIndex } from '../../cluster-state/announcement-index.ts'
+import { type InputLister, type ListScope, type UncachedObjects, listUncachedObjects } from '../../cluster-state/diagnostics/collect-facts.ts'
 import { ACCESS_EVENT_REASON } from '../../diagnostics/access-problems.ts'
 import type { Workload } from '../../diagnostics/rollout.ts'
 import type { DiagnosticInput } from '../../diagnostics/status-response.ts'
-import { hasKubeErrorCode, type KubeError } from '../../kube/api.ts'
-import {
-  ADDRESS_RESERVATIONS,
-  type ApiResource,
-  BGP_PEERS,
-  BGP_SESSION_STATES,
-  CONFIG_RESOURCES,
-  CONFIGURATION_STATES,
-  DAEMON_SETS,
-  DEPLOYMENTS,
-  EVENTS,
-  GLOBAL_SERVICES,
-  NAMESPACES,
-  NODES,
-  PODS,
-  SERVICE_ACCOUNTS,
-  SERVICE_BGP_STATUSES,
-  SERVICE_CIDRS,
-  SERVICE_L2_STATUSES,
-  SERVICES,
-} from '../../kube/api-resources.ts'
+import { ADDRESS_RESERVATIONS, type ApiResource, BGP_PEERS, CONFIG_RESOURCES, DAEMON_SETS, DEPLOYMENTS, EVENTS, NAMESPACES, NODES, PODS, SERVICES, SERVICE_ACCOUNTS, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
+import { type KubeError, hasKubeErrorCode } from '../../kube/api.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import type { ObjectStore } from '../../kube/reflector-store.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { AnyObject, CustomResource, Json } from '../../lib/kube-json.ts'
+import type { AnyObject, Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
-import type * as crd from '../../model/resources.generated.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError, findMissingCrd } from '../cluster/describe-error.ts'
+import type { V1Pod } from '@kubernetes/client-node'
 
 /** Collects why inputs of the diagnostics could not be read. */
 export class ReadFailures {
@@ -75,24 +56,18 @@ export class ReadFailures {
 }
 
 /** The listed objects. A field is null if its list failed. */
-export type ClusterObjects = Readonly<{
-  /** The trimmed Services, Nodes, Namespaces, AddressReservations and configuration objects other than BGPPeers. */
-  cached: readonly KubeObject[]
-  peers: readonly KubeObject[] | null
-  serviceCidrs: readonly KubeObject[] | null
-  announcements: AnnouncementIndex | null
-  pods: readonly Json<V1Pod>[] | null
-  /** The Deployments and DaemonSets of the installation's namespace that could be read. */
-  workloads: readonly Workload[]
-  configurationStates: readonly CustomResource<object, crd.ConfigurationStateStatus>[] | null
-  sessionStates: readonly CustomResource<object, crd.BGPSessionStateStatus>[] | null
-  conflictEvents: readonly Json<CoreV1Event>[] | null
-  accessEvents: readonly Json<CoreV1Event>[] | null
-  serviceAccounts: readonly AnyObject[] | null
-  globalServices: readonly CustomResource<crd.GlobalServiceSpec, crd.GlobalServiceStatus>[] | null
-}>
-
-type ListScope = Readonly<{ namespace?: string; fieldSelector?: string }>
+export type ClusterObjects = UncachedObjects &
+  Readonly<{
+    /** The trimmed Services, Nodes, Namespaces, AddressReservations and configuration objects other than BGPPeers. */
+    cached: readonly KubeObject[]
+    peers: readonly KubeObject[] | null
+    announcements: AnnouncementIndex | null
+    pods: readonly Json<V1Pod>[] | null
+    /** The Deployments and DaemonSets of the installation's namespace that could be read. */
+    workloads: readonly Workload[]
+    accessEvents: readonly Json<CoreV1Event>[] | null
+    serviceAccounts: readonly AnyObject[] | null
+  }>
 
 /**
  * Lists the objects of the installation in `namespace`. Throws the error of the list of Services or of a kind of
@@ -114,52 +89,37 @@ export async function listClusterObjects(
       .map((resource) => lister.listTrimmed(resource, own))
       .map((listing) => (toleratesMissingCrds ? failures.tolerateMissingCrd(listing) : listing)),
   ])
-  const others = Promise.all([
-    failures.tolerate('Event', lister.listRaw(EVENTS, { ...own, fieldSelector: `reason=${ACCESS_EVENT_REASON}` })),
-    failures.tolerate('ServiceAccount', lister.listRaw(SERVICE_ACCOUNTS, own)),
-    failures.tolerate('GlobalService', lister.listRaw(GLOBAL_SERVICES, {})),
-  ])
-  const workloadLists = Promise.all([
-    failures.tolerate('Deployment', lister.listRaw(DEPLOYMENTS, own)),
-    failures.tolerate('DaemonSet', lister.listRaw(DAEMON_SETS, own)),
-  ])
-  const [peers, serviceCidrs, pods, configurationStates, sessionStates, conflictEvents, layer2, bgp, ...optional] =
+  const list = createInputLister(cluster, failures)
+  const [accessEvents, serviceAccounts, uncached, deployments, daemonSets, pods, peers, layer2, bgp, ...optional] =
     await Promise.all([
+      list('Event', EVENTS, { ...own, fieldSelector: `reason=${ACCESS_EVENT_REASON}` }),
+      list('ServiceAccount', SERVICE_ACCOUNTS, own),
+      listUncachedObjects(list, { namespace, listsGlobalServices: true }),
+      list('Deployment', DEPLOYMENTS, own),
+      list('DaemonSet', DAEMON_SETS, own),
+      list('Pod', PODS, own),
       failures.tolerate('BGPPeer', lister.listTrimmed(BGP_PEERS, own)),
-      failures.tolerate('ServiceCIDR', lister.listTrimmed(SERVICE_CIDRS)),
-      failures.tolerate('Pod', lister.listRaw(PODS, own)),
-      failures.tolerate('ConfigurationState', lister.listRaw(CONFIGURATION_STATES, own)),
-      failures.tolerate('BGPSessionState', lister.listRaw(BGP_SESSION_STATES, own)),
-      failures.tolerate('Event', lister.listRaw(EVENTS, { fieldSelector: 'reason=AddressConflict' })),
       failures.tolerate('ServiceL2Status', lister.fill(index.createStatusStore('layer2'), SERVICE_L2_STATUSES, own)),
       failures.tolerate('ServiceBGPStatus', lister.fill(index.createStatusStore('bgp'), SERVICE_BGP_STATUSES, own)),
       failures.tolerate('Node', lister.listTrimmed(NODES)),
       failures.tolerate('Namespace', lister.listTrimmed(NAMESPACES)),
       failures.tolerate('AddressReservation', lister.listTrimmed(ADDRESS_RESERVATIONS, own)),
     ])
-  const workloads = (await workloadLists).flatMap<Workload>((objects) => objects ?? [])
-  const [accessEvents, serviceAccounts, globalServices] = await others
+  const workloads = [...(deployments ?? []), ...(daemonSets ?? [])]
   const lists = (await required).map((result) => {
     if (result.status === 'rejected') throw result.reason
     return result.value
   })
-  for (const state of sessionStates ?? []) addToStore(index.sessions, state)
+  for (const state of uncached.sessionStates ?? []) addToStore(index.sessions, state)
   const cached = [...lists, ...optional].flatMap((objects) => objects ?? [])
   const announcements = layer2 && bgp && index
-  return {
-    cached,
-    peers,
-    serviceCidrs,
-    announcements,
-    pods,
-    workloads,
-    configurationStates,
-    sessionStates,
-    conflictEvents,
-    accessEvents,
-    serviceAccounts,
-    globalServices,
-  }
+  return { ...uncached, cached, peers, announcements, pods, workloads, accessEvents, serviceAccounts }
+}
+
+/** Creates a lister that records in `failures` why a list has failed. */
+export function createInputLister(cluster: Cluster, failures: ReadFailures): InputLister {
+  const lister = new Lister(cluster)
+  return (input, resource, scope) => failures.tolerate(input, lister.listRaw(resource, scope))
 }
 
 function addToStore(store: ObjectStore, object: unknown): void {

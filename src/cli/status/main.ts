@@ -12,7 +12,7 @@ import { EXIT_CODE } from '../exit-codes-and-output.ts'
 import { renderServiceTable } from '../get/tables.ts'
 import { type DiagnosticOptions, printDiagnostics } from '../print-diagnostics.ts'
 import { isStructuredFormat } from '../structured-output.ts'
-import { buildClusterStatus, describeReportAge, readCluster } from './read-cluster.ts'
+import { buildClusterStatus, computeRefreshPauseMs, describeReportAge, readCluster } from './read-cluster.ts'
 import { renderClusterStatus } from './render.ts'
 
 /** With `watch`, the output is refreshed until `signal` aborts. */
@@ -20,9 +20,6 @@ export type StatusOptions = DiagnosticOptions & Readonly<{ watch?: boolean; sign
 
 type StatusResult = Readonly<{ response: StatusResponse; warnings: readonly string[] }>
 
-const MIN_WATCH_INTERVAL_MS = 2000
-/** Every refresh lists all objects again, so the pause grows with the time that this takes in a large cluster. */
-const WATCH_PAUSE_PER_READ_TIME = 3
 const NOT_LEADER_WARNING = 'this controller is not the leader and does not know which nodes announce'
 
 /** Runs `status`. Returns the exit status that `computeExitStatus` defines. */
@@ -33,7 +30,7 @@ export async function runStatus(context: CommandContext, options: StatusOptions)
   let status = await printStatus(context, await read(), options)
   if (!options.watch) return status
   for (;;) {
-    const pauseMs = Math.max(MIN_WATCH_INTERVAL_MS, WATCH_PAUSE_PER_READ_TIME * (clock.monotonicMs() - startMs))
+    const pauseMs = computeRefreshPauseMs(clock.monotonicMs() - startMs)
     await sleep(clock, pauseMs, options.signal)
     if (options.signal?.aborted) return status
     startMs = clock.monotonicMs()

@@ -3,6 +3,7 @@
 import {
   buildDoctorResponse,
   buildStatusResponse,
+  hasSharedService,
   type StatusSources,
 } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
@@ -18,9 +19,9 @@ import { describeError } from '../cluster/describe-error.ts'
 import { getClusterTimeMs } from '../cluster/installation.ts'
 import type { NamespacedName } from '../object-arguments.ts'
 import { buildClusterView } from './build-cluster-view.ts'
+import { collectCliFacts, listNetworkPolicies } from './collect-cli-facts.ts'
 import { describeUnreportedSpeakers } from './daemon-access.ts'
 import { listClusterObjects, ReadFailures } from './list-cluster-objects.ts'
-import { createListedClusterReader } from './listed-cluster-reader.ts'
 import {
   type ControllerState,
   describeVersionSkew,
@@ -56,6 +57,14 @@ export const NO_LEADER_FINDING: Finding = {
   group: 'cluster',
 }
 
+const MIN_REFRESH_PAUSE_MS = 2000
+const PAUSE_PER_READ_TIME = 3
+
+/** Returns the pause before the next refresh. Each lists all objects again, so it grows with the time that the last took. */
+export function computeRefreshPauseMs(readMs: number): number {
+  return Math.max(MIN_REFRESH_PAUSE_MS, PAUSE_PER_READ_TIME * readMs)
+}
+
 /**
  * Returns the status of a cluster, using only GET requests. What could not be read is named in `unreadable`. Throws a
  * KubeError if Services or the configuration cannot be listed, or an OperationalError if nothing is installed.
@@ -82,10 +91,13 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   recordUnknownState(failures, controller, describeUnreportedSpeakers(objects, common.nowMs))
   const view = await buildClusterView({ ...common, namespace, clock, report, hasLeader: leader !== null, readLastGood })
   const current = failures.reasons.ControllerReport === undefined ? report : null
-  const reader = await createListedClusterReader(cluster, { ...common, clock, view, report: current, endpoints })
+  // Without a shared Service, GlobalServices are listed only to find out whether their CRD is missing.
+  if (!hasSharedService(view)) delete failures.reasons.GlobalService
+  const facts = await collectCliFacts(cluster, { ...common, clock, view, report: current, endpoints })
   const sources = {
     view: { ...view, ...(Object.keys(failures.reasons).length > 0 && { unreadable: failures.reasons }) },
-    cluster: reader,
+    cluster: facts,
+    listNetworkPolicies: (tenant: string) => listNetworkPolicies(cluster, tenant),
     leader: () => leader?.identity ?? null,
     certificate: () => current?.certificate ?? null,
     nowMs: common.nowMs,

@@ -59,11 +59,9 @@ export async function readControllerState(
   ])
   const leader = holder?.isActive ? holder : null
   const response = leader && fresh && (await requestFreshReport(cluster, clock, fresh))
-  const freshReport = parseControllerReport(response)
-  if (freshReport) {
+  if (response) {
     delete failures.reasons.ControllerReport
-    const history = getNestedList(response, 'history')
-    return { leader, missingLeader: null, report: freshReport, isFresh: true, history }
+    return { ...response, leader, missingLeader: null, isFresh: true }
   }
   const report = parseControllerReport(tryParseJson(getNestedString(configMap, 'data', CONTROLLER_REPORT_KEY)))
   const isLeaseKnown = failures.reasons.Lease === undefined
@@ -96,15 +94,21 @@ function checkReport(
   return Math.abs(nowMs - Date.parse(report.at)) > MAX_REPORT_AGE_MS ? stale : null
 }
 
-/** Returns null if the user is no operator or the controller does not respond in time. */
-async function requestFreshReport(
+/** Asks the leader for a fresh report. Returns null if the user is no operator or the leader does not respond in time. */
+export async function requestFreshReport(
   cluster: Cluster,
   clock: Clock,
   { service = '', refresh = false }: FreshReportRequest,
-): Promise<unknown> {
-  const response = requestLiveApi(cluster, 'report', { service, refresh: String(refresh) }).catch((error: unknown) => {
+): Promise<Pick<ControllerState, 'report' | 'history'> | null> {
+  const request = requestLiveApi(cluster, 'report', { service, refresh: String(refresh) }).catch((error: unknown) => {
     if (error instanceof OperationalError) return null
     throw error
   })
-  return await awaitWithTimeout(clock, refresh ? REFRESHED_REPORT_TIMEOUT_MS : FRESH_REPORT_TIMEOUT_MS, response)
+  const response = await awaitWithTimeout(
+    clock,
+    refresh ? REFRESHED_REPORT_TIMEOUT_MS : FRESH_REPORT_TIMEOUT_MS,
+    request,
+  )
+  const report = parseControllerReport(response)
+  return report && { report, history: getNestedList(response, 'history') }
 }

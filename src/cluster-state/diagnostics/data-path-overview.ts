@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds the results of the speakers' data path probes to the cluster overview, and prepares them for the doctor check. */
 
+import type { V1NetworkPolicy } from '@kubernetes/client-node'
 import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
-import { findClosedTargetPorts, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
+import { findClosedTargetPorts } from '../../diagnostics/backend-checks.ts'
 import type { DataPathCheckInput } from '../../diagnostics/checks/check.ts'
+import { type ClusterFacts } from '../../diagnostics/cluster-facts.ts'
 import { diagnoseDataPath } from '../../diagnostics/data-path-diagnosis.ts'
 import { describeUnprobedPorts, UNPROBED_PORTS_REASON } from '../../diagnostics/data-path-messages.ts'
 import { evaluateNetworkPolicies, type PolicyVerdict } from '../../diagnostics/data-path-policies.ts'
@@ -18,7 +20,7 @@ import {
   type OnDemandDataPathProbes,
 } from '../../diagnostics/data-path-results.ts'
 import { listSkippedDataPaths, mergeDataPathResults, summarizeDataPath } from '../../diagnostics/data-path-summary.ts'
-import { type RolloutState, readLastWriteMs } from '../../diagnostics/rollout.ts'
+import { readLastWriteMs } from '../../diagnostics/rollout.ts'
 import { getSpeakerNodeName } from '../../diagnostics/speaker-liveness.ts'
 import {
   type ClusterOverview,
@@ -27,6 +29,7 @@ import {
 } from '../../diagnostics/status-response.ts'
 import { ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
 import type { CustomResource } from '../../lib/kube-json.ts'
+import { type Json } from '../../lib/kube-json.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { getTenantOfKey } from '../../lib/tenant-fair-share.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
@@ -35,18 +38,17 @@ import { parseReportedNetworks } from '../../model/node-network.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import { isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
 import type { ClusterView } from '../cluster-view.ts'
-import type { ClusterReader } from './cluster-reader.ts'
 
-type Sources = Readonly<{
-  view: Pick<ClusterView, 'services'>
-  cluster: Pick<ClusterReader, 'networkPolicies'>
-  rollout: RolloutState | null
-  /** The ConfigurationStates, or null if they could not be read. */
-  states: readonly CustomResource<object, object>[] | null
-  backends: ReadonlyMap<string, ServiceBackends>
-  nowMs: number
-  onDemand: OnDemandDataPathProbes | undefined
-}>
+/** Lists the NetworkPolicies of a namespace, or returns null if they are unknown. */
+export type NetworkPolicyLister = (namespace: string) => Promise<readonly Json<V1NetworkPolicy>[] | null>
+
+type Sources = Pick<ClusterFacts, 'rollout' | 'states' | 'backends'> &
+  Readonly<{
+    view: Pick<ClusterView, 'services'>
+    listNetworkPolicies?: NetworkPolicyLister
+    nowMs: number
+    onDemandProbes?: OnDemandDataPathProbes
+  }>
 
 /** Bounds the requests for NetworkPolicies. The failures in further namespaces remain findings. */
 const MAX_POLICY_NAMESPACES = 16
@@ -58,7 +60,7 @@ export async function addDataPathResults(
   overview: ClusterOverview,
   sources: Sources,
 ): Promise<Readonly<{ overview: ClusterOverview; dataPath: DataPathCheckInput }>> {
-  const { view, states, backends, nowMs, onDemand } = sources
+  const { view, states, backends, nowMs, onDemandProbes: onDemand } = sources
   const mayBgpBeSampled = mayBgpStatusesBeSampled(overview)
   const reported = collectDataPathResults({ ...overview, mayBgpBeSampled }, { states: states ?? [], nowMs, onDemand })
   const verdicts = await evaluateFailures(reported.listed, overview, sources)
@@ -109,7 +111,7 @@ function skipIfIntended(result: ObservedDataPathResult, verdict: PolicyVerdict |
 async function evaluateFailures(
   listed: readonly ObservedDataPathResult[],
   overview: ClusterOverview,
-  { view, cluster, states }: Sources,
+  { view, listNetworkPolicies, states }: Sources,
 ): Promise<ReadonlyMap<ObservedDataPathResult, PolicyVerdict>> {
   const failures = listed.filter(
     ({ service, outcome }) => isDataPathFailure(outcome) && keepsClientAddress(view, service),
@@ -117,7 +119,7 @@ async function evaluateFailures(
   const byNamespace = [...Map.groupBy(failures, ({ service }) => getTenantOfKey(service))]
   const verdicts = new Map<ObservedDataPathResult, PolicyVerdict>()
   const evaluations = byNamespace.slice(0, MAX_POLICY_NAMESPACES).map(async ([namespace, results]) => {
-    const policies = await cluster.networkPolicies(namespace)
+    const policies = await listNetworkPolicies?.(namespace)
     for (const result of results) {
       const cached = view.services.get(result.service)
       if (!cached || !policies) continue

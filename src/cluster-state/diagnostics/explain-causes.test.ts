@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests that `explain` traces an unannounced Service back to the one mistake in its advertisement. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -10,9 +11,9 @@ import {
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import { Controller } from '../../controller/controller.ts'
+import { FACTS_WITHOUT_KUBERNETES } from '../../diagnostics/cluster-facts.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import { NOOP_CLUSTER_READER } from './cluster-reader.ts'
 import { explain } from './explain.ts'
 
 const NOT_ANNOUNCED = { type: 'metallb.io/Announced', status: 'False', reason: 'NoMatchingAdvertisement', message: 'x' }
@@ -49,7 +50,7 @@ for (const { name, spec, code, fix } of CASES) {
     const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
     const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
     await controller.start()
-    const sources = { view: controller.view, cluster: NOOP_CLUSTER_READER, history: { findEntries: () => [] } }
+    const sources = { view: controller.view, cluster: FACTS_WITHOUT_KUBERNETES, history: { findEntries: () => [] } }
     const { findings, remediation } = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
     await controller.stop()
     assert.deepEqual(

@@ -63,7 +63,7 @@ export async function explainOtherClassService(
   )
   const assigned = listed && resolveAssignedAddresses(listed, model)
   if (!listed || !assigned?.ok) return common
-  const [endpoints, speakers] = await Promise.all([cluster.endpoints(service), cluster.speakers()])
+  const { endpoints, speakers } = cluster
   const all = view.listAnnouncers()
   const row = { pool: assigned.pool.name, announcers: all && (all.get(service.key) ?? []) }
   const context = {

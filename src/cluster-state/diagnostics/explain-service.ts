@@ -5,6 +5,7 @@
  */
 
 import { explainBackendPods } from '../../diagnostics/backend-checks.ts'
+import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { explainConnectionForwarding } from '../../diagnostics/conn-forwarding-status.ts'
 import { explainDataPath } from '../../diagnostics/data-path-summary.ts'
 import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
@@ -47,12 +48,10 @@ import { planL2, runL2Election } from '../../plan/l2.ts'
 import { findLastResortReason } from '../../plan/last-resort.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import type { CachedService } from '../service-cache.ts'
-import type { RunningSpeakers } from '../speaker-inventory.ts'
 import { IMPORT_POLICY_STEP } from './explain-objects.ts'
 import { listPoolSteps } from './explain-pool-choice.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
 import { collectNonServiceAddresses } from './non-service-addresses.ts'
-import { hasAddressAndPodSelector } from './service-backend-checks.ts'
 import { buildAnnouncementPlannerInput, ServiceDryRunner } from './service-dry-run.ts'
 import { buildServiceRow } from './status-and-doctor-responses.ts'
 import { findFix, formatFix } from './suggest-fix.ts'
@@ -69,18 +68,14 @@ export async function explainService(
   { view, cluster, history, status }: ExplainContext,
 ): Promise<Explanation> {
   const { service } = entry
-  const [backendsByService, fetchedEndpoints, speakers, shared, { networks }] = await Promise.all([
-    cluster.pods(hasAddressAndPodSelector(entry) ? [entry.object] : []),
-    cluster.endpoints(service),
-    cluster.speakers(),
-    isFleetManaged(service) ? cluster.globalServices(service) : null,
-    collectNonServiceAddresses(view, cluster),
-  ])
+  const { speakers } = cluster
+  const { networks } = collectNonServiceAddresses(view, cluster.serviceCidrs)
+  const shared = cluster.globalServices?.find((one) => one.service === service.key)
   const { model } = view.configuration
   const row =
     status.services.find((one) => one.service === service.key) ?? buildServiceRow(entry, view.listAnnouncers())
   const everywhere = assumeEndpointsOnAllNodes(model)
-  const endpoints = fetchedEndpoints ?? everywhere
+  const endpoints = cluster.endpoints ?? everywhere
   // A pending Service may get its Pods later, so its announcer is planned as if they already existed.
   const isServed = endpoints.some(({ canServe }) => canServe)
   const input = { view, key: service.key, endpoints: isServed ? endpoints : everywhere, speakers }
@@ -99,7 +94,7 @@ export async function explainService(
       ? await findFix(view, service.key, dryRun)
       : null
   const remediation = fix && formatFix(fix, status.findings)
-  const backends = backendsByService.get(service.key)
+  const backends = cluster.backends.get(service.key)
   const hasOtherEndpoints = isServed && backends?.pods.length === 0
   const networkSteps = buildClusterNetworkSteps(remediation?.addresses ?? row.addresses, networks)
   const forwardingFacts = model
@@ -118,7 +113,7 @@ export async function explainService(
     steps: [
       buildRequestStep(service, model, hasUnknownRequest),
       ...networkSteps,
-      ...(isFleetManaged(service) ? [buildClustersStep(service, model, shared?.[0])] : []),
+      ...(isFleetManaged(service) ? [buildClustersStep(service, model, shared)] : []),
       ...(table ? listClaimSteps(service, table) : []),
       ...listReservationSteps(row.addresses, status.reservations ?? []),
       ...(model && table ? listPoolSteps(service, model, table) : []),
@@ -140,7 +135,7 @@ export async function explainService(
       ...(row.state === 'Announced' && forwardingFacts.length > 0
         ? [{ title: 'Open connections', facts: forwardingFacts }]
         : []),
-      ...(row.state === 'Announced' ? explainPing(service, fetchedEndpoints, status) : []),
+      ...(row.state === 'Announced' ? explainPing(service, cluster.endpoints, status) : []),
       ...(row.announcers?.some(({ protocol }) => protocol === 'bgp') ? [IMPORT_POLICY_STEP] : []),
     ],
     history: listRecentDecisions(row, history),

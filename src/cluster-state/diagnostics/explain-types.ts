@@ -9,7 +9,7 @@ import type { RecentLogBuffer } from '../../server/recent-log-buffer.ts'
 import type { StatusSources } from './status-and-doctor-responses.ts'
 
 /** The data sources that `metallb explain` uses. */
-export type ExplainInputs = Pick<StatusSources, 'view' | 'cluster' | 'certificate'> &
+export type ExplainInputs = Pick<StatusSources, 'view' | 'cluster' | 'certificate' | 'listNetworkPolicies'> &
   Readonly<{
     history: Pick<RecentLogBuffer, 'findEntries'>
     /** The hosts that replied to an ARP or NDP probe for the queried address. */

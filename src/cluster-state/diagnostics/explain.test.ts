@@ -1,22 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import {
-  buildBgpAdvertisement,
-  buildCoreObject,
-  buildL2Advertisement,
-  buildNodeObject,
-  buildPeerObject,
-  buildPoolObject,
-} from '../../../test/framework/builders/model/kube-objects.ts'
+
+import { buildBgpAdvertisement, buildCoreObject, buildL2Advertisement, buildNodeObject, buildPeerObject, buildPoolObject } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import { Controller, type ControllerView } from '../../controller/controller.ts'
+import { FACTS_WITHOUT_KUBERNETES, type SpeakerInterfaceProblems } from '../../diagnostics/cluster-facts.ts'
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import type { SpeakerInterfaceProblems } from '../speaker-inventory.ts'
-import { NOOP_CLUSTER_READER } from './cluster-reader.ts'
 import { explain } from './explain.ts'
+import { test } from 'node:test'
 
 const buildService = (name: string, annotations: Record<string, string> = {}) =>
   buildCoreObject(
@@ -41,7 +35,7 @@ async function runExplain(
   {
     objects = OBJECTS,
     entries = [] as Record<string, string>[],
-    cluster = NOOP_CLUSTER_READER,
+    cluster = FACTS_WITHOUT_KUBERNETES,
     announcers = null as ReturnType<ControllerView['listAnnouncers']>,
   } = {},
 ): Promise<ExplainResponse> {
@@ -136,7 +130,7 @@ test('explain shows the capability fallback message of an established BGP sessio
   const objects = [...OBJECTS, buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })]
   const message = 'the peer rejected our OPEN, so it now omits hostname'
   const row = { node: 'node-1', peer: 'tor', router: '10.0.0.1', vrf: '', state: 'Established', bfd: 'N/A', message }
-  const cluster = { ...NOOP_CLUSTER_READER, sessions: () => Promise.resolve([row]) }
+  const cluster = { ...FACTS_WITHOUT_KUBERNETES, sessions: [row] }
   const [sessions] = listFacts(await runExplain('peer', 'tor', { objects, cluster }))
   assert.deepEqual(sessions, ['Sessions', [`null node-1: Established: ${message}`]])
 })
@@ -149,7 +143,7 @@ test('explain shows which clusters receive the traffic of a multi-cluster Servic
     buildBgpAdvertisement('wan'),
   ]
   const row = { service: 'shop/a', address: '192.0.2.1', traffic: 'b,c', message: 'a is drained' }
-  const cluster = { ...NOOP_CLUSTER_READER, globalServices: () => Promise.resolve([row]) }
+  const cluster = { ...FACTS_WITHOUT_KUBERNETES, globalServices: [row] }
   const [, clusters, , layer2, routes] = listFacts(await runExplain('service', 'shop/a', { objects, cluster }))
   assert.deepEqual(clusters, [
     'Clusters',
@@ -180,7 +174,7 @@ test('explain does not expect a cordoned node to announce if its speaker runs wi
     },
   ] as const) {
     const speakers = new Map(['node-1', 'node-2'].map((name) => [name, { drainsOnCordon }]))
-    const cluster = { ...NOOP_CLUSTER_READER, speakers: () => Promise.resolve(speakers) }
+    const cluster = { ...FACTS_WITHOUT_KUBERNETES, speakers: speakers }
     assert.deepEqual(listFacts(await runExplain('service', 'shop/a', { objects, cluster })).at(-1), ['Layer 2', facts])
   }
 })
@@ -259,7 +253,7 @@ for (const { name, winnerFields, links, answering, facts, flags } of SKIPPED_NOD
       ['node-1', { drainsOnCordon: false, links, ...flags }],
       ['node-2', { drainsOnCordon: false, links: {} }],
     ])
-    const cluster = { ...NOOP_CLUSTER_READER, speakers: () => Promise.resolve(speakers) }
+    const cluster = { ...FACTS_WITHOUT_KUBERNETES, speakers: speakers }
     const announcers = new Map([['shop/a', answering ? [{ node: answering, protocol: 'layer2' as const }] : []]])
     const steps = listFacts(await runExplain('service', 'shop/a', { objects, cluster, announcers }))
     assert.deepEqual(
@@ -359,10 +353,9 @@ for (const { kind, name, pools, announcer, isIncluded } of OUTSIDE) {
     const message = `pool ${pools} is announced on Layer 2, and no network of this node contains it`
     const conditions = [{ type: 'metallb.io/poolOutsideNetworks', status: 'True', message }]
     const details = [{ code: 'poolOutsideNetworks', message, pools: pools.split(/, | and /) }]
-    const states = () =>
-      Promise.resolve([{ metadata: { name: 'speaker-node-1' }, status: { conditions, findings: details } }])
+    const states = [{ metadata: { name: 'speaker-node-1' }, status: { conditions, findings: details } }]
     const announcers = new Map([['shop/a', [{ node: announcer, protocol: 'layer2' } as const]]])
-    const { findings } = await runExplain(kind, name, { cluster: { ...NOOP_CLUSTER_READER, states }, announcers })
+    const { findings } = await runExplain(kind, name, { cluster: { ...FACTS_WITHOUT_KUBERNETES, states }, announcers })
     assert.equal(
       findings.some(({ code }) => code === 'poolOutsideNetworks'),
       isIncluded,

@@ -10,7 +10,9 @@ import {
 import { type Finding, getAffectedObjectNames, needsAttention } from '../../diagnostics/finding.ts'
 import { findClosestMatch } from '../../lib/did-you-mean.ts'
 import { formatList, getNames, quoteUserString } from '../../model/message-format.ts'
+import { type Service } from '../../model/service.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
+import { type ClusterView } from '../cluster-view.ts'
 import type { CachedService, OtherClassService } from '../service-cache.ts'
 import { explainAddress, explainInvalidObject, explainNode, explainPeer, explainPool } from './explain-objects.ts'
 import { explainNonLoadBalancer, explainOtherClassService } from './explain-other-class-service.ts'
@@ -25,10 +27,8 @@ export type ExplainQuery = Readonly<{ kind: string; name: string; nowMs: number 
  * what was probably meant.
  */
 export async function explain(inputs: ExplainInputs, { kind, name, nowMs }: ExplainQuery): Promise<ExplainResponse> {
-  const explainedKind = EXPLAINED_KINDS.find((one) => one === kind) ?? 'service'
-  const target = explainedKind === 'service' ? findService(inputs, name) : ''
-  const focus = typeof target === 'string' ? '' : target.service.key
-  const status = await buildStatusResponse({ ...inputs, leader: () => null, nowMs, focus })
+  const explainedKind = parseKind(kind)
+  const status = await buildStatusResponse({ ...inputs, leader: () => null, nowMs })
   const explanation = await buildExplanation({ ...inputs, status }, explainedKind, name)
   const common = { at: status.at, version: status.version, kind: explainedKind, name }
   if (typeof explanation === 'string') return { ...common, found: false, ...EMPTY_RESPONSE, summary: explanation }
@@ -47,6 +47,16 @@ export async function explain(inputs: ExplainInputs, { kind, name, nowMs }: Expl
     isUnhealthy,
     findings,
   }
+}
+
+/** Returns the Service that a query is about, whose endpoints and Pods must be among the facts, or null if there is none. */
+export function findExplainedService(view: ClusterView, { kind, name }: Omit<ExplainQuery, 'nowMs'>): Service | null {
+  const entry = parseKind(kind) === 'service' ? findService({ view }, name) : ''
+  return typeof entry === 'string' ? null : entry.service
+}
+
+function parseKind(kind: string): ExplainedKind {
+  return EXPLAINED_KINDS.find((one) => one === kind) ?? 'service'
 }
 
 /** Makes every unfavorable fact neutral. Only the doctor checks decide whether something is a fault. */
@@ -123,7 +133,10 @@ async function buildExplanation(
  * Finds a Service by `namespace/name`, or by name alone if that is unambiguous, preferring LoadBalancers. Returns an
  * error message if there is no single match.
  */
-function findService({ view: { services } }: ExplainInputs, name: string): CachedService | OtherClassService | string {
+function findService(
+  { view: { services } }: Pick<ExplainInputs, 'view'>,
+  name: string,
+): CachedService | OtherClassService | string {
   const keys = [...services.values(), ...services.foreign.values()].flatMap(({ service }) =>
     service.type === 'LoadBalancer' ? service.key : [],
   )

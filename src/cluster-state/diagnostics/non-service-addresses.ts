@@ -14,27 +14,23 @@ import {
   findAssignedInfrastructureAddress,
   listInfrastructureAddresses,
 } from '../../ipam/infrastructure-addresses.ts'
+import { type KubeObject } from '../../lib/kube-object.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import type { Service } from '../../model/service.ts'
 import type { ClusterView } from '../cluster-view.ts'
-import type { ClusterReader } from './cluster-reader.ts'
 
-/**
- * Returns the addresses and cluster networks that no pool should contain. ServiceCIDRs are omitted if the API server
- * does not list them in time.
- */
-export async function collectNonServiceAddresses(
+/** Returns the addresses and cluster networks that no pool should contain. `serviceCidrs` is null if they are unknown. */
+export function collectNonServiceAddresses(
   view: ClusterView,
-  cluster: Pick<ClusterReader, 'serviceCidrs'>,
-): Promise<InfrastructureAddresses> {
-  const cidrs = (await cluster.serviceCidrs()) ?? []
+  serviceCidrs: readonly KubeObject[] | null,
+): InfrastructureAddresses {
   const services = Iterator.from(view.services.values()).map(({ service }) => service)
   return {
     taken: listInfrastructureAddresses(view.getExcludedAddresses(), services),
     answered: [...view.getExcludedAddresses().values()].filter(
       ({ kind, isWeak }) => kind === 'controlPlane' || (kind === 'hint' && !isWeak),
     ),
-    networks: findClusterNetworks([...view.configuration.objects, ...cidrs]),
+    networks: findClusterNetworks([...view.configuration.objects, ...(serviceCidrs ?? [])]),
   }
 }
 

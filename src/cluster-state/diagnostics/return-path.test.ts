@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -13,7 +15,6 @@ import { Controller } from '../../controller/controller.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { CRD_OUTDATED_CONDITION } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
-import { NOOP_CLUSTER_READER } from './cluster-reader.ts'
 import { explain } from './explain.ts'
 import { buildDoctorResponse } from './status-and-doctor-responses.ts'
 
@@ -50,15 +51,9 @@ async function buildSources(context: TestContext, setup: Setup) {
   context.after(() => controller.stop())
   const states = statuses.map((status, index) => ({ metadata: { name: `speaker-n${index + 1}` }, status }))
   const announcers = new Map([['shop/web', isAnnounced ? [{ node: 'n1', protocol, via: [] }] : []]])
-  const installation = {
-    speakerCreationError: () => null,
-    kubeProxy: () => '',
-    obsoleteKinds: () => [],
-    webhookError: () => null,
-  }
   return {
     view: { ...controller.view, listAnnouncers: () => announcers },
-    cluster: { ...NOOP_CLUSTER_READER, states: async () => states, installation: async () => installation },
+    cluster: { ...INSTALLED_FACTS, states },
   }
 }
 

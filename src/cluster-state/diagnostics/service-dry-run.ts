@@ -5,6 +5,7 @@
  */
 
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
+import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { applyObjectEdit, type ObjectEdit } from '../../diagnostics/suggested-object-edit.ts'
 import type { AllocationError } from '../../ipam/allocation-error.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
@@ -25,7 +26,6 @@ import { planL2ForAllNodes } from '../../plan/l2.ts'
 import { deriveLastResortState } from '../../plan/last-resort.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import type { ClusterView } from '../cluster-view.ts'
-import type { RunningSpeakers } from '../speaker-inventory.ts'
 
 /** Input of a dry run: the Service to evaluate, the controller's caches, and data fetched from the API server. */
 export type DryRunInput = Readonly<{

@@ -5,46 +5,33 @@
  */
 
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
-import type { InstallationState } from '../../diagnostics/checks/check.ts'
+import type { ClusterFacts } from '../../diagnostics/cluster-facts.ts'
 import { COMPETING_LOAD_BALANCER_FIXES } from '../../diagnostics/competing-load-balancers.ts'
-import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
-import {
-  expandNotAnnouncedEntry,
-  type NotAnnouncedEntry,
-  parseNotAnnouncedStatus,
-} from '../../diagnostics/not-announced-report.ts'
+import { formatRemediation } from '../../diagnostics/finding.ts'
+import { type NotAnnouncedEntry, expandNotAnnouncedEntry, parseNotAnnouncedStatus } from '../../diagnostics/not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
-import { OperationalError } from '../../lib/errors.ts'
 import { getNestedList } from '../../lib/unstructured.ts'
 import type { ClusterView } from '../cluster-view.ts'
-
-type RemediationSources = Readonly<{
-  services: ClusterView['services']
-  /** The speakers' ConfigurationStates. */
-  states: readonly unknown[]
-  getCreationFailure: InstallationState['speakerCreationError']
-}>
 
 /**
  * Returns a function that adds the cause and suggested fix to a Service's row of `metallb status`. It takes them from
  * the structured data, such as a speaker's report, from which the Service's condition was built. That data is used only
  * if it reproduces the condition's message exactly, so a speaker report that the leader ignores has no effect.
  */
-export function createRemediationResolver({
-  services,
-  states,
-  getCreationFailure,
-}: RemediationSources): (row: ServiceStatusRow) => ServiceStatusRow {
+export function createRemediationResolver(
+  services: ClusterView['services'],
+  { states, speakerCreationError }: ClusterFacts,
+): (row: ServiceStatusRow) => ServiceStatusRow {
   const entries = new Map<string, NotAnnouncedEntry[]>()
-  for (const state of states) {
+  for (const state of states ?? []) {
     for (const [key, entry] of parseNotAnnouncedStatus(getNestedList(state, 'status', 'notAnnounced'))) {
       const existing = entries.get(key)
       if (existing) existing.push(entry)
       else if (services.get(key)) entries.set(key, [entry])
     }
   }
-  const installationFix = readInstallationRemediation(getCreationFailure)
+  const installationFix = 'value' in speakerCreationError && speakerCreationError.value?.remediation
   return (row) => {
     if (row.code === OTHER_LOAD_BALANCER_REASON) {
       const remediation = COMPETING_LOAD_BALANCER_FIXES.find(({ message }) => message === row.message)
@@ -61,17 +48,5 @@ export function createRemediationResolver({
         return { ...row, cause: reason.message, ...(remediation.fix !== '' && { remediation }) }
     }
     return row
-  }
-}
-
-function readInstallationRemediation(
-  getCreationFailure: InstallationState['speakerCreationError'],
-): Remediation | undefined {
-  try {
-    return getCreationFailure()?.remediation
-  } catch (error) {
-    // The installation check reports this error.
-    if (error instanceof OperationalError) return undefined
-    throw error
   }
 }

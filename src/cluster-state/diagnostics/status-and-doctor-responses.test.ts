@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -11,12 +12,13 @@ import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.
 import { Controller } from '../../controller/controller.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildConflictAnnotations } from '../../diagnostics/address-conflict-event.ts'
+import { type ClusterFacts, FACTS_WITHOUT_KUBERNETES } from '../../diagnostics/cluster-facts.ts'
 import { buildServiceFinding } from '../../diagnostics/status-findings.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
-import { type ClusterReader, NOOP_CLUSTER_READER, parseAddressConflictEvents } from './cluster-reader.ts'
+import { parseAddressConflictEvents } from './collect-facts.ts'
 import { buildServiceRow, buildStatusResponse } from './status-and-doctor-responses.ts'
 
 const buildService = (name: string, annotations: Record<string, string> = {}) =>
@@ -29,16 +31,13 @@ const buildService = (name: string, annotations: Record<string, string> = {}) =>
 
 const LEADER = () => 'controller-1_uid_x'
 const STAYS = { drainsOnCordon: false }
-const SPEAKERS = () =>
-  Promise.resolve(
-    new Map([
-      ['a', STAYS],
-      ['b', STAYS],
-      ['d', { drainsOnCordon: true }],
-    ]),
-  )
+const SPEAKERS = new Map([
+  ['a', STAYS],
+  ['b', STAYS],
+  ['d', { drainsOnCordon: true }],
+])
 
-async function buildStatus(objects: readonly KubeObject[], overrides: Partial<ClusterReader> = {}, standby = false) {
+async function buildStatus(objects: readonly KubeObject[], overrides: Partial<ClusterFacts> = {}, standby = false) {
   const api = new MemoryApiServer()
   api.apply(...objects)
   const client = api.createClient()
@@ -51,7 +50,7 @@ async function buildStatus(objects: readonly KubeObject[], overrides: Partial<Cl
     ...common,
   })
   await controller.start()
-  const cluster = { ...NOOP_CLUSTER_READER, ...overrides }
+  const cluster = { ...FACTS_WITHOUT_KUBERNETES, ...overrides }
   const status = await buildStatusResponse({ view: controller.view, cluster, leader: LEADER, nowMs: 0 })
   await controller.stop()
   return status
@@ -129,7 +128,7 @@ for (const { name, objects, select, expected } of CASES) {
 
 test('status reads GlobalServices only if a local Service belongs to one', async () => {
   const row = { service: 'default/a', address: '192.0.2.10', traffic: 'b', message: 'a is drained' }
-  const overrides = { globalServices: () => Promise.resolve([row]) }
+  const overrides = { globalServices: [row] }
   assert.deepEqual((await buildStatus([LAN, buildService('a')], overrides)).globalServices, [])
   const shared = buildService('a', { 'fleet.metallb.io/address': '192.0.2.10' })
   assert.deepEqual((await buildStatus([LAN, shared], overrides)).globalServices, [row])
@@ -178,7 +177,7 @@ test("status ignores forged text and other Services' addresses in conflict event
     buildConflictEvent('b', at),
     buildConflictEvent('a', at, '::1'),
   ]
-  const conflicts = () => Promise.resolve(parseAddressConflictEvents([...events, buildConflictEvent('a', at)], 300_000))
+  const conflicts = parseAddressConflictEvents([...events, buildConflictEvent('a', at)], 300_000)
   const reported = (await buildStatus([LAN, buildService('a'), buildService('b')], { conflicts })).conflicts
   assert.deepEqual(reported, [
     {

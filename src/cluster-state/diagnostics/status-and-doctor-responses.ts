@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Builds the `status` and `doctor` responses from the controller's caches and from on-demand API server reads. */
+/** Builds the `status` and `doctor` responses from the cached objects of a cluster and the collected facts. */
 
 import { STALE_CONFIG_CODE } from '../../daemon/config-problem-logger.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { ClusterSnapshot } from '../../diagnostics/checks/check.ts'
+import { type ClusterFacts, NO_KUBERNETES, type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { summarizeConnectionForwarding } from '../../diagnostics/conn-forwarding-status.ts'
 import { formatControlPlaneBackends, formatControlPlaneHeadline } from '../../diagnostics/control-plane-summary.ts'
 import type { OnDemandDataPathProbes } from '../../diagnostics/data-path-results.ts'
@@ -50,7 +51,6 @@ import { getPoolCapacity } from '../../ipam/free-ranges.ts'
 import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/infrastructure-addresses.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
 import { compareStrings } from '../../lib/compare.ts'
-import { OperationalError } from '../../lib/errors.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { asRecord, getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
@@ -65,19 +65,12 @@ import { findLastResortReason } from '../../plan/last-resort.ts'
 import { isIntentionallyNotAnnounced } from '../../plan/not-announced-reason.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { CachedService } from '../service-cache.ts'
-import type { RunningSpeakers } from '../speaker-inventory.ts'
 import { findAddressConflicts } from './address-conflicts.ts'
-import type { ClusterReader } from './cluster-reader.ts'
 import { addControlPlane } from './control-plane-overview.ts'
-import { addDataPathResults, mayBgpStatusesBeSampled } from './data-path-overview.ts'
+import { addDataPathResults, mayBgpStatusesBeSampled, type NetworkPolicyLister } from './data-path-overview.ts'
 import { checkNonServiceAddressConflict, collectNonServiceAddresses } from './non-service-addresses.ts'
 import { buildReservationRows } from './reservation-status-rows.ts'
-import {
-  addBackendFindings,
-  findAnnotationMistakes,
-  listLocalServices,
-  prioritizeForPodCheck,
-} from './service-backend-checks.ts'
+import { addBackendFindings, findAnnotationMistakes, listLocalServices } from './service-backend-checks.ts'
 import { buildAnnouncementPlannerInput, getDrainOnCordonPolicy } from './service-dry-run.ts'
 import { createRemediationResolver } from './service-remediation.ts'
 
@@ -91,21 +84,21 @@ const WHOLE_SERVICE_REASONS: ReadonlySet<string> = new Set([
 
 export type StatusSources = Readonly<{
   view: ClusterView
-  cluster: ClusterReader
+  cluster: ClusterFacts
   /** Returns the identity of the current leader, or null if there is none. */
   leader(): string | null
   /** Returns the expiry and Secret of the webhook certificate. Absent or null without webhooks. */
   certificate?(): ClusterSnapshot['certificate']
   nowMs: number
-  /** A Service (`namespace/name`) whose Pods are checked with the highest priority. */
-  focus?: string
+  /** Called only for the namespaces in which a probe has failed. Absent in a controller, which lacks the permission. */
+  listNetworkPolicies?: NetworkPolicyLister
   /** The results of `doctor --probe`, which replace those that the speakers have published. */
   onDemandProbes?: OnDemandDataPathProbes
 }>
 
 /** Builds the cluster status that `metallb status` and the UI show, and on which `metallb explain` is based. */
 export async function buildStatusResponse(sources: StatusSources): Promise<StatusResponse> {
-  const { overview, findings, checks } = await collectFindings(sources, false)
+  const { overview, findings, checks } = await collectFindings(sources)
   return { ...overview, findings, unchecked: listUnknownReasons(checks), notChecked: listNotChecked(checks) }
 }
 
@@ -113,24 +106,11 @@ export async function buildStatusResponse(sources: StatusSources): Promise<Statu
 export async function buildDoctorResponse(
   sources: StatusSources,
 ): Promise<DoctorResponse & Readonly<{ version: string }>> {
-  const { overview, findings, checks } = await collectFindings(sources, true)
+  const { overview, findings, checks } = await collectFindings(sources)
   const vips = (overview.controlPlane ?? []).flatMap((vip) =>
     [`the VIP ${formatControlPlaneHeadline(vip)}`].concat(formatControlPlaneBackends(vip)),
   )
   return { version: VERSION, findings, checks, remarks: [...formatServiceNotes(overview.services), ...vips] }
-}
-
-const NO_KUBERNETES = 'the controller runs without Kubernetes'
-
-function throwNoKubernetes(): never {
-  throw new OperationalError({ code: 'unread' }, NO_KUBERNETES)
-}
-
-const NO_INSTALLATION = {
-  speakerCreationError: throwNoKubernetes,
-  kubeProxy: throwNoKubernetes,
-  obsoleteKinds: throwNoKubernetes,
-  webhookError: throwNoKubernetes,
 }
 
 /** Without Kubernetes, the inputs that a check lacks do not exist, so the check does not apply. */
@@ -138,29 +118,18 @@ function excuseWithoutKubernetes(check: DoctorCheckResult): DoctorCheckResult {
   return check.result === 'unknown' ? { ...check, result: 'notApplicable', summary: NO_KUBERNETES } : check
 }
 
-async function collectFindings(sources: StatusSources, refresh: boolean) {
+async function collectFindings(sources: StatusSources) {
   const { view, cluster, nowMs } = sources
-  const statesPromise = cluster.states()
-  const [baseOverview, backends, states, installation, excluded, addressConflicts, rollout, vips = []] =
-    await Promise.all([
-      buildOverview(sources, statesPromise),
-      cluster.pods(prioritizeForPodCheck(view, sources.focus)),
-      statesPromise,
-      cluster.installation(refresh),
-      collectNonServiceAddresses(view, cluster),
-      findAddressConflicts(view),
-      cluster.rollout(),
-      view.readControlPlane?.(),
-    ])
-  const { speakerCreationError: getCreationFailure } = installation ?? NO_INSTALLATION
-  const addRemediation = createRemediationResolver({
-    services: view.services,
-    states: states ?? [],
-    getCreationFailure,
-  })
-  const services = baseOverview.services.map(addRemediation).map((row) => addBackendFindings(row, backends, view))
-  const probeSources = { view, cluster, states, rollout, backends, nowMs, onDemand: sources.onDemandProbes }
-  const { overview: probed, dataPath } = await addDataPathResults({ ...baseOverview, services }, probeSources)
+  const [addressConflicts, vips = []] = await Promise.all([findAddressConflicts(view), view.readControlPlane?.()])
+  const baseOverview = buildOverview(sources)
+  const addRemediation = createRemediationResolver(view.services, cluster)
+  const services = baseOverview.services
+    .map(addRemediation)
+    .map((row) => addBackendFindings(row, cluster.backends, view))
+  const { overview: probed, dataPath } = await addDataPathResults(
+    { ...baseOverview, services },
+    { ...sources, ...cluster },
+  )
   const { overview, ...controlPlane } = addControlPlane(probed, vips, view)
   const { objects, problems, namespace } = view.configuration
   const unusable = new Set([
@@ -171,18 +140,16 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     draft: loadConfig(objects, { namespace }),
     objects,
     services: [],
-    ...excluded,
+    ...collectNonServiceAddresses(view, cluster.serviceCidrs),
     invalidKinds: unusable,
   }
   const snapshot = {
+    ...cluster,
     nowMs,
     namespace,
     overview,
     lintContext: subject,
-    states,
-    rollout,
     addressConflicts,
-    backends,
     dataPath,
     ...controlPlane,
     serviceObjects: Array.from(view.services.values(), ({ object }) => object),
@@ -193,28 +160,17 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     unknownAnnotations: findAnnotationMistakes(view),
     certificate: sources.certificate?.() ?? null,
     accessReports: [
-      ...(installation?.accessReports ?? []),
+      ...(cluster.accessReports ?? []),
       { component: 'controller', node: '', problems: view.getAccessProblems?.() ?? [] } as const,
     ],
   }
-  const { findings, checks } = runDoctorChecks({ ...(installation ?? NO_INSTALLATION), ...snapshot })
-  return { overview, findings, checks: installation ? checks : checks.map(excuseWithoutKubernetes) }
+  const { findings, checks } = runDoctorChecks(snapshot)
+  return { overview, findings, checks: cluster.hasKubernetes ? checks : checks.map(excuseWithoutKubernetes) }
 }
 
-async function buildOverview(
-  { view, cluster, leader, nowMs }: StatusSources,
-  statesPromise: ReturnType<ClusterReader['states']>,
-): Promise<ClusterOverview> {
-  const isShared = Iterator.from(view.services.values()).some(({ service }) => isFleetManaged(service))
-  const [speakers, stalled, rollout, sessions, conflicts, globalServices, states] = await Promise.all([
-    cluster.speakers(),
-    cluster.notRunningSpeakers(),
-    cluster.rollout(),
-    cluster.sessions(),
-    cluster.conflicts(),
-    isShared ? cluster.globalServices() : [],
-    statesPromise,
-  ])
+function buildOverview({ view, cluster, leader, nowMs }: StatusSources): ClusterOverview {
+  const { speakers, notRunningSpeakers: stalled, rollout, sessions, conflicts, states } = cluster
+  const globalServices = hasSharedService(view) ? cluster.globalServices : []
   const { configuration } = view
   const announcers = view.listAnnouncers()
   const reports = filterLiveProbeReports(states && parseL2ProbeReports(states), {
@@ -260,6 +216,11 @@ async function buildOverview(
     globalServices: globalServices?.toSorted((a, b) => compareStrings(a.service, b.service)) ?? null,
     ...(view.unreadable && { unreadable: view.unreadable }),
   }
+}
+
+/** Reports whether a Service is shared with other clusters. Only then do GlobalServices matter. */
+export function hasSharedService({ services }: ClusterView): boolean {
+  return Iterator.from(services.values()).some(({ service }) => isFleetManaged(service))
 }
 
 /**

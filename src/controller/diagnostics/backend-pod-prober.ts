@@ -4,26 +4,26 @@
  * uses the Pod addresses that kubelets report, never those of EndpointSlices, which a tenant may be able to write.
  */
 
-import { connect, isIP } from 'node:net'
-import type { V1Pod } from '@kubernetes/client-node'
-import * as v from 'valibot'
-import type { BackendPodProber } from '../../cluster-state/diagnostics/cluster-reader.ts'
-import {
-  type PodSummary,
-  parsePodSummary,
-  type ServiceBackends,
-  type TargetPortProbe,
-} from '../../diagnostics/backend-checks.ts'
-import type { KubeApi } from '../../kube/api.ts'
+import { type PodSummary, type ServiceBackends, type TargetPortProbe, parsePodSummary } from '../../diagnostics/backend-checks.ts'
 import { PODS } from '../../kube/api-resources.ts'
+import type { KubeApi } from '../../kube/api.ts'
 import { copyStringToReleaseParent } from '../../kube/field-size-limiter.ts'
 import { listFirstPage } from '../../kube/list.ts'
-import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
+import { type Clock, awaitWithTimeout } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import { type ServicePortFields, ServiceSpecFields } from '../../model/object-schemas.ts'
+import type { V1Pod } from '@kubernetes/client-node'
+import { connect, isIP } from 'node:net'
+import * as v from 'valibot'
+
+/**
+ * Checks the Pods of Services that have a selector, and returns the results that arrive in time, keyed by
+ * `namespace/name`.
+ */
+export type BackendPodProber = (services: readonly KubeObject[]) => Promise<ReadonlyMap<string, ServiceBackends>>
 
 /** Maximum number of Services whose Pods one diagnostic query checks. It also limits the queued Pod list requests. */
 export const MAX_POD_CHECKED_SERVICES_PER_QUERY = 30
@@ -43,7 +43,7 @@ const MAX_TEXT_CHARS = 317
 const CONNECT_TIMEOUT_MS = 300
 const QUERY_TIMEOUT_MS = 1500
 /**
- * Results are cached because the UI polls constantly. An entry is refreshed after the first duration and evicted after
+ * Results are cached because the CLI may poll constantly. An entry is refreshed after the first duration and evicted after
  * the second.
  */
 const REFRESH_AFTER_MS = 5000

@@ -33,9 +33,9 @@ async function readFacts(writeMs: number) {
 
 test('createInstallationReader finds working webhooks and permissions while API writes take 4 s', async () => {
   const { webhookError, speakerAccess } = await readFacts(4200)
-  assert.deepEqual([webhookError(), speakerAccess?.()], [null, []])
+  assert.deepEqual([webhookError, speakerAccess], [{ value: null }, { value: [] }])
 })
 
 test('createInstallationReader reports webhooks that do not respond', async () => {
-  assert.equal((await readFacts(10_000)).webhookError(), 'no response within 5 s')
+  assert.deepEqual((await readFacts(10_000)).webhookError, { value: 'no response within 5 s' })
 })

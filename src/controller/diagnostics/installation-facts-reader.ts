@@ -2,7 +2,7 @@
 /** Fetches from the API server the facts about the installation that the diagnostic checks need. */
 
 import type { PodSecurityCheck } from '../../cluster-state/pod-security-check.ts'
-import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks/check.ts'
+import { type ClusterFacts, type Lookup } from '../../diagnostics/cluster-facts.ts'
 import { KUBE_PROXY_CONFIG_KEY, KUBE_PROXY_CONFIG_MAP } from '../../diagnostics/kube-proxy-strict-arp.ts'
 import { type KubeApi, MIN_WRITE_TIMEOUT_MS } from '../../kube/api.ts'
 import { CONFIG_MAPS } from '../../kube/api-resources.ts'
@@ -14,6 +14,15 @@ import { findLegacyConfigMap, findObsoleteCrds } from '../migration/legacy-resou
 import { probeGuardPolicy } from './guard-probe.ts'
 import { fetchSpeakerAccessProblems } from './speaker-access-lookup.ts'
 import { checkWebhookReachability } from './webhook-probe.ts'
+
+/** The facts that cost a controller a request or a dry run each. */
+type InstallationFacts = Pick<
+  ClusterFacts,
+  'speakerCreationError' | 'kubeProxy' | 'obsoleteKinds' | 'webhookError' | 'speakerAccess' | 'isGuardEnforced'
+>
+
+/** Reads those facts. It reuses a result of the last 10 s unless `refresh` is set. */
+export type InstallationReader = (refresh: boolean) => Promise<InstallationFacts>
 
 export type InstallationReaderDeps = Readonly<{
   api: KubeApi
@@ -29,19 +38,14 @@ export type InstallationReaderDeps = Readonly<{
 /** Timeout for each lookup. A user is waiting, and a partial result is more useful than a slow one. */
 const LOOKUP_TIMEOUT_MS = MIN_WRITE_TIMEOUT_MS + 500
 /**
- * Time for which the facts about the installation that diagnostic checks need are cached. The UI polls every 2 s, and
- * the webhook probe can take 5 s.
+ * Time for which the facts about the installation that diagnostic checks need are cached. The CLI may ask every 2 s,
+ * and the webhook probe can take 5 s.
  */
 const CACHE_TTL_MS = 10_000
 
-/**
- * Returns a function that reads the facts about the installation that diagnostic checks need. It reuses a recent result
- * unless `refresh` is set.
- */
-export function createInstallationReader(
-  deps: InstallationReaderDeps,
-): (refresh: boolean) => Promise<InstallationState> {
-  let cached: Readonly<{ facts: Promise<InstallationState>; atMs: number }> | null = null
+/** Creates the reader of the facts about the installation. */
+export function createInstallationReader(deps: InstallationReaderDeps): InstallationReader {
+  let cached: Readonly<{ facts: Promise<InstallationFacts>; atMs: number }> | null = null
   return (refresh) => {
     const atMs = deps.clock.monotonicMs()
     if (refresh || !cached || atMs - cached.atMs >= CACHE_TTL_MS) cached = { facts: fetchInstallationFacts(deps), atMs }
@@ -49,45 +53,43 @@ export function createInstallationReader(
   }
 }
 
-async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<InstallationState> {
+async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<InstallationFacts> {
   const { api, clock } = deps
-  const [creationFailure, kubeProxy, obsoleteKinds, uncalled, speakerAccess, isGuardEnforced] = await Promise.all([
-    runLookup(clock, deps.podSecurityCheck.getCreationFailure()),
-    runLookup(clock, fetchKubeProxyConfig(api)),
-    runLookup(
-      clock,
-      Promise.all([findObsoleteCrds(api), findLegacyConfigMap(api, deps.namespace)]).then((found) => found.flat()),
-    ),
-    runLookup(clock, deps.hasWebhooks ? checkWebhookReachability(deps) : Promise.resolve(null)),
-    runLookup(clock, fetchSpeakerAccessProblems(api, deps.namespace)),
-    deps.checksGuard ? runLookup(clock, probeGuardPolicy(deps)) : undefined,
-  ])
+  const [speakerCreationError, kubeProxy, obsoleteKinds, webhookError, speakerAccess, isGuardEnforced] =
+    await Promise.all([
+      runLookup(clock, deps.podSecurityCheck.getCreationFailure()),
+      runLookup(clock, fetchKubeProxyConfig(api)),
+      runLookup(
+        clock,
+        Promise.all([findObsoleteCrds(api), findLegacyConfigMap(api, deps.namespace)]).then((found) => found.flat()),
+      ),
+      runLookup(clock, deps.hasWebhooks ? checkWebhookReachability(deps) : Promise.resolve(null)),
+      runLookup(clock, fetchSpeakerAccessProblems(api, deps.namespace)),
+      deps.checksGuard ? runLookup(clock, probeGuardPolicy(deps)) : undefined,
+    ])
   return {
-    speakerCreationError: creationFailure,
+    speakerCreationError,
     kubeProxy,
     obsoleteKinds,
-    webhookError: uncalled,
+    webhookError,
     speakerAccess,
-    isGuardEnforced,
+    ...(isGuardEnforced && { isGuardEnforced }),
   }
 }
 
-function toFailedLookup(error: OperationalError<{ code: string }>): FetchedValueOrThrow<never> {
-  return () => {
-    throw error
-  }
-}
-
-async function runLookup<T>(clock: Clock, work: Promise<T>): Promise<FetchedValueOrThrow<T>> {
-  const timeoutError = new OperationalError({ code: 'late' }, `no response within ${LOOKUP_TIMEOUT_MS / 1000} s`)
+async function runLookup<T>(clock: Clock, work: Promise<T>): Promise<Lookup<T>> {
   const result = work.then(
-    (value) => () => value,
+    (value) => ({ value }),
     (error: unknown) => {
-      if (error instanceof OperationalError) return toFailedLookup(error)
+      if (error instanceof OperationalError) return { error: error.message }
       throw error
     },
   )
-  return (await awaitWithTimeout(clock, LOOKUP_TIMEOUT_MS, result)) ?? toFailedLookup(timeoutError)
+  return (
+    (await awaitWithTimeout(clock, LOOKUP_TIMEOUT_MS, result)) ?? {
+      error: `no response within ${LOOKUP_TIMEOUT_MS / 1000} s`,
+    }
+  )
 }
 
 async function fetchKubeProxyConfig(api: KubeApi): Promise<string> {

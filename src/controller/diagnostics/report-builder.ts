@@ -1,25 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the controller's report for the CLI (cluster-state/controller-report.ts). */
 
-import {
-  type ControllerReport,
-  hashBackendSpec,
-  MAX_LIST_ITEMS,
-  type ReportedLookup,
-} from '../../cluster-state/controller-report.ts'
+import { type ControllerReport, hashBackendSpec, MAX_LIST_ITEMS } from '../../cluster-state/controller-report.ts'
 import { prioritizeForPodCheck } from '../../cluster-state/diagnostics/service-backend-checks.ts'
 import type { StatusSources } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { findPodToDiagnose, type PodSummary, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
-import type { FetchedValueOrThrow } from '../../diagnostics/checks/check.ts'
 import type { ControlPlaneReport } from '../../diagnostics/control-plane-report.ts'
 import { extractStrictArpSettings } from '../../diagnostics/kube-proxy-strict-arp.ts'
 import type { Clock } from '../../lib/clock.ts'
-import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
+import { type FactSources } from './facts-collector.ts'
 
-export type ReportSources = Pick<StatusSources, 'view' | 'cluster' | 'leader' | 'certificate'> &
+export type ReportSources = Pick<StatusSources, 'view' | 'leader' | 'certificate'> &
+  Pick<FactSources, 'readInstallation' | 'probePods'> &
   Readonly<{
     clock: Pick<Clock, 'wallMs'>
     classes: readonly string[]
@@ -51,11 +46,13 @@ const ANONYMOUS_POD = { name: '', address: '', waitingReason: '', schedulingErro
  * Without `refresh`, lookups of the last 10 s are reused.
  */
 export async function runReportLookups(
-  { view, cluster, clock }: ReportSources,
+  { view, readInstallation, probePods, clock }: ReportSources,
   { refresh, focus = '' }: Readonly<{ refresh: boolean; focus?: string }>,
 ): Promise<ReportLookups> {
   const services = prioritizeForPodCheck(view, focus)
-  const [installation, probed] = await Promise.all([cluster.installation(refresh), cluster.pods(services)])
+  const [installation, probed] = await Promise.all([readInstallation(refresh), probePods(services)])
+  // The CLI reads the Events of the DaemonSet itself.
+  const { speakerCreationError: _, kubeProxy, ...lookups } = installation
   const backends = services.flatMap((object) => {
     const service = `${object.metadata.namespace}/${object.metadata.name}`
     const found = probed.get(service)
@@ -65,11 +62,8 @@ export async function runReportLookups(
   const unconfirmedServices = view.listUnconfirmedServices?.().slice(0, MAX_LIST_ITEMS) ?? []
   return {
     at: new Date(clock.wallMs()).toISOString(),
-    kubeProxy: toLookup(() => extractStrictArpSettings(installation?.kubeProxy() ?? '')),
-    obsoleteKinds: toLookup(() => installation?.obsoleteKinds() ?? []),
-    webhookError: toLookup(() => installation?.webhookError() ?? null),
-    speakerAccess: toLookup(() => installation?.speakerAccess?.() ?? []),
-    ...(installation?.isGuardEnforced && { isGuardEnforced: toLookup(installation.isGuardEnforced) }),
+    kubeProxy: 'value' in kubeProxy ? { value: extractStrictArpSettings(kubeProxy.value) } : kubeProxy,
+    ...lookups,
     ...(unconfirmedServices.length > 0 && { unconfirmedServices }),
     backends,
   }
@@ -110,15 +104,6 @@ function reduceBackends(backends: ServiceBackends): ServiceBackends {
   const others = backends.pods.filter((pod) => pod !== named)
   const pods: PodSummary[] = others.map(({ isReady }) => ({ ...ANONYMOUS_POD, isReady }))
   return { ...backends, pods: named ? [{ ...named, address: '', ports: [] }, ...pods] : pods }
-}
-
-function toLookup<T>(read: FetchedValueOrThrow<T>): ReportedLookup<T> {
-  try {
-    return { value: read() }
-  } catch (error) {
-    if (error instanceof OperationalError) return { error: error.message }
-    throw error
-  }
 }
 
 function measureJsonBytes(value: unknown): number {

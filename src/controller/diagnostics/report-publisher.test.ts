@@ -9,7 +9,6 @@ import {
   parseControllerReport,
   REPORT_INTERVAL_MS,
 } from '../../cluster-state/controller-report.ts'
-import { NOOP_CLUSTER_READER } from '../../cluster-state/diagnostics/cluster-reader.ts'
 import { checkStrictArp } from '../../diagnostics/kube-proxy-strict-arp.ts'
 import { KubeError, type KubeRequest } from '../../kube/api.ts'
 import { createLog } from '../../lib/log.ts'
@@ -25,10 +24,15 @@ async function startPublisher(t: TestContext, initial: Readonly<{ webhookError?:
   await controller.start()
   const state = { lookups: 0, mayWrite: true, isApiDown: false, webhookError: initial.webhookError ?? null }
   const texts: string[] = []
-  const installation = () => {
+  const readInstallation = () => {
     state.lookups++
-    const facts = { kubeProxy: () => initial.kubeProxy ?? '', webhookError: () => state.webhookError }
-    return Promise.resolve({ ...facts, speakerCreationError: () => null, obsoleteKinds: () => [] })
+    const facts = { kubeProxy: { value: initial.kubeProxy ?? '' }, webhookError: { value: state.webhookError } }
+    return Promise.resolve({
+      ...facts,
+      speakerCreationError: { value: null },
+      obsoleteKinds: { value: [] },
+      speakerAccess: { value: [] },
+    })
   }
   const request = ({ body }: KubeRequest) => {
     if (state.isApiDown)
@@ -40,7 +44,8 @@ async function startPublisher(t: TestContext, initial: Readonly<{ webhookError?:
     ...common,
     view,
     api: { request },
-    cluster: { ...NOOP_CLUSTER_READER, installation },
+    readInstallation,
+    probePods: () => Promise.resolve(new Map()),
     leader: () => 'controller-1',
     mayWrite: () => state.mayWrite,
     listRedactedPeersAndSecrets: () => view.configuration.objects.filter(({ kind }) => kind === 'BGPPeer'),

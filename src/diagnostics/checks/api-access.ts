@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that the CRDs exist, that the daemons have their RBAC permissions, and that their informers are in sync. */
 
-import { OperationalError } from '../../lib/errors.ts'
 import { sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
@@ -48,15 +47,15 @@ function createAccessCheck(
   summaries: Readonly<{ passed: string; failed: string }>,
 ): DoctorCheck {
   const run = (snapshot: ClusterSnapshot): CheckOutcome => {
-    const { reports, lookupError } = collectReports(snapshot)
-    const all = buildAccessFindings(reports, snapshot.missingCrds)
+    const { speakerAccess } = snapshot
+    const all = buildAccessFindings(collectReports(snapshot), snapshot.missingCrds)
     const findings = codes.flatMap((code) => {
       const matching = all.filter((finding) => finding.code === code)
       return matching.length > 0 ? matching : readConditions(snapshot, code)
     })
     if (findings.length > 0) return { findings, summary: summaries.failed }
     if (!snapshot.states) return reportUnreadable(snapshot.overview, 'ConfigurationState')
-    if (lookupError !== null && codes.includes('permissionMissing')) return { unknown: lookupError }
+    if ('error' in speakerAccess && codes.includes('permissionMissing')) return { unknown: speakerAccess.error }
     const withoutSpeakers = listLiveSpeakerStates(snapshot).length === 0 && reportNoSpeakerStates(snapshot)
     if (withoutSpeakers && ('unknown' in withoutSpeakers || withoutSpeakers.notChecked)) return withoutSpeakers
     // An informer that fails for a missing CRD or permission is reported by those checks, but it is not in sync.
@@ -77,21 +76,16 @@ function isControllerState(state: unknown): boolean {
   return getNestedString(state, 'metadata', 'name') === 'controller'
 }
 
-function collectReports(snapshot: ClusterSnapshot): Readonly<{ reports: AccessReport[]; lookupError: string | null }> {
+function collectReports(snapshot: ClusterSnapshot): readonly AccessReport[] {
   const fromStates = listCurrentStates(snapshot).map((state): AccessReport => {
     const problems = parseAccessProblems(getNestedList(state, 'status', 'accessProblems'))
     return isControllerState(state)
       ? { component: 'controller', node: '', problems }
       : { component: 'speaker', node: getSpeakerNodeName(state), problems }
   })
-  const reports = [...fromStates, ...(snapshot.accessReports ?? [])]
-  try {
-    const problems = snapshot.speakerAccess?.() ?? []
-    return { reports: [...reports, { component: 'speaker', node: '', problems }], lookupError: null }
-  } catch (thrown) {
-    if (!(thrown instanceof OperationalError)) throw thrown
-    return { reports, lookupError: thrown.message }
-  }
+  const { accessReports = [], speakerAccess } = snapshot
+  const problems = 'value' in speakerAccess ? speakerAccess.value : []
+  return [...fromStates, ...accessReports, { component: 'speaker', node: '', problems }]
 }
 
 /** Reads a problem from the conditions of those ConfigurationStates whose outdated CRD lacks `status.accessProblems`. */

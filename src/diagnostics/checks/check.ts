@@ -2,49 +2,12 @@
 /** Defines a check of `metallb doctor`, its input and its possible outcomes. */
 
 import type { KubeObject } from '../../lib/kube-object.ts'
-import type { AccessProblem, AccessReport } from '../access-problems.ts'
-import type { ServiceBackends } from '../backend-checks.ts'
 import type { DefaultPoolWarning } from '../catalogue.ts'
+import type { ClusterFacts } from '../cluster-facts.ts'
 import type { ControlPlaneReport } from '../control-plane-report.ts'
-import type { Finding, Remediation } from '../finding.ts'
+import type { Finding } from '../finding.ts'
 import type { LintContext } from '../lint/lint-context.ts'
-import type { ComponentWorkload, RolloutState } from '../rollout.ts'
 import type { ClusterOverview, DiagnosticInput } from '../status-response.ts'
-
-/**
- * Accessor for a value that was fetched for a cluster snapshot. It throws the request's OperationalError if the fetch
- * failed.
- */
-export type FetchedValueOrThrow<T> = () => T
-
-/** Installation state that the doctor checks read from the API server. */
-export type InstallationState = Readonly<{
-  /** Reason why Kubernetes cannot create speaker Pods, or null if none is known to be missing for that reason. */
-  speakerCreationError: FetchedValueOrThrow<Readonly<{
-    reason: string
-    message: string
-    remediation?: Remediation
-  }> | null>
-  /** The kube-proxy configuration (YAML), or '' if it is not stored in the cluster. */
-  kubeProxy: FetchedValueOrThrow<string>
-  /** Remediations for obsolete resource kinds that earlier installations left behind. */
-  obsoleteKinds: FetchedValueOrThrow<readonly Remediation[]>
-  /** Error that the API server gets when it calls the admission webhooks, or null if the call succeeds. */
-  webhookError: FetchedValueOrThrow<string | null>
-  /** The missing permission that keeps the speakers from writing their ConfigurationStates, as the controller sees it. */
-  speakerAccess?: FetchedValueOrThrow<readonly AccessProblem[]>
-  /** Whether the policy against stolen tokens applies; null before Kubernetes 1.30. Absent if none was installed. */
-  isGuardEnforced?: FetchedValueOrThrow<boolean | null> | undefined
-  /** The access problems that are known from other sources than the ConfigurationStates. */
-  accessReports?: readonly AccessReport[]
-  /** The CRDs that the CLI has found to be missing. */
-  missingCrds?: readonly string[]
-  /** Present if the CLI has found a fleet controller. `leader` is the holder of its Lease, or null if there is none. */
-  fleet?: Readonly<{
-    workload: ComponentWorkload | undefined
-    leader: FetchedValueOrThrow<Readonly<{ isActive: boolean; renewedAtMs: number }> | null>
-  }>
-}>
 
 /** The evaluated results of the data path probes. `errors` says why results that should exist are missing. */
 export type DataPathCheckInput = Readonly<{
@@ -54,7 +17,7 @@ export type DataPathCheckInput = Readonly<{
 }>
 
 /** Point-in-time view of the cluster that is the input of all doctor checks. */
-export type ClusterSnapshot = InstallationState &
+export type ClusterSnapshot = ClusterFacts &
   Readonly<{
     nowMs: number
     namespace: string
@@ -62,10 +25,6 @@ export type ClusterSnapshot = InstallationState &
     overview: ClusterOverview
     /** The configuration objects, as input for the lint rules. */
     lintContext: LintContext
-    /** The ConfigurationState objects, or null if they could not be read. */
-    states: readonly unknown[] | null
-    /** The Pods and workloads of the speakers and controllers. Null or absent if the Pods could not be read. */
-    rollout?: RolloutState | null
     /** Findings about Services that use a pool address that the controller did not allocate to them. */
     addressConflicts: readonly Finding[]
     /** Findings about Service annotations and labels that have no effect, usually because of a typo. */
@@ -80,8 +39,6 @@ export type ClusterSnapshot = InstallationState &
     localServices?: ReadonlySet<string>
     /** Whether only one of the nodes that announce a Service by BGP may report it. */
     mayBgpBeSampled?: boolean
-    /** Backend Pods of a subset of the Services, keyed by `namespace/name`. */
-    backends: ReadonlyMap<string, ServiceBackends>
     /** The VIPs of the API server, and the findings about Services that claim one. Absent without a VIP. */
     controlPlane?: Readonly<{ reports: readonly ControlPlaneReport[]; serviceFindings: readonly Finding[] }>
     /** The evaluated results of the speakers' data path probes. */
@@ -128,7 +85,6 @@ export type DoctorCheck = Readonly<{
   inputs?: readonly DiagnosticInput[]
   /** If this returns false, the check is not even listed, because its component is not installed. */
   isInstalled?(snapshot: ClusterSnapshot): boolean
-  /** Runs the check. Throwing an OperationalError is equivalent to returning `unknown` with its message. */
   run(snapshot: ClusterSnapshot): CheckOutcome
 }>
 

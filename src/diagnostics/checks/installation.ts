@@ -37,35 +37,33 @@ export const INSTALLATION_CHECKS: readonly DoctorCheck[] = [
     group: 'cluster',
     subject: 'Obsolete resource kinds',
     inputs: ['ControllerReport'],
-    run: ({ obsoleteKinds }) =>
-      summarizeFindings(
-        obsoleteKinds().map((remediation) => ({
-          ...remediation,
-          code: 'obsoleteKind',
-          severity: getSeverity('obsoleteKind'),
-        })),
-        { passed: 'none found', failed: 'left by an earlier installation' },
-      ),
+    run: checkObsoleteKinds,
   },
   { group: 'cluster', subject: 'ConfigurationState CRD', run: checkCrdVersion },
 ]
 
 function checkKubeProxy({ kubeProxy }: ClusterSnapshot): CheckOutcome {
-  const config = kubeProxy()
-  if (config === '') return { notApplicable: 'the cluster has no kube-proxy ConfigMap' }
-  const problem = checkStrictArp(config)
+  if ('error' in kubeProxy) return { unknown: kubeProxy.error }
+  if (kubeProxy.value === '') return { notApplicable: 'the cluster has no kube-proxy ConfigMap' }
+  const problem = checkStrictArp(kubeProxy.value)
+  return summarizeFindings(problem ? [{ ...problem, code: 'strictArpOff', severity: getSeverity('strictArpOff') }] : [], {
+    passed: 'not configured to answer ARP requests for Services',
+    failed: 'IPVS mode without strictARP',
+  })
+}
+
+function checkObsoleteKinds({ obsoleteKinds }: ClusterSnapshot): CheckOutcome {
+  if ('error' in obsoleteKinds) return { unknown: obsoleteKinds.error }
   return summarizeFindings(
-    problem ? [{ ...problem, code: 'strictArpOff', severity: getSeverity('strictArpOff') }] : [],
-    {
-      passed: 'not configured to answer ARP requests for Services',
-      failed: 'IPVS mode without strictARP',
-    },
+    obsoleteKinds.value.map((remediation) => ({ ...remediation, code: 'obsoleteKind', severity: 'warning' })),
+    { passed: 'none found', failed: 'left by an earlier installation' },
   )
 }
 
 function checkWebhooks(snapshot: ClusterSnapshot): CheckOutcome {
   const { webhookError, certificate } = snapshot
-  const reason = webhookError()
+  if ('error' in webhookError) return { unknown: webhookError.error }
+  const reason = webhookError.value
   if (reason === null)
     return certificate ? { findings: [], summary: 'no failed call from the API server' } : NO_WEBHOOKS
   if (isControllerInTransition(snapshot)) {
@@ -81,8 +79,9 @@ function checkWebhooks(snapshot: ClusterSnapshot): CheckOutcome {
   }
 }
 
-function checkGuardPolicy({ isGuardEnforced }: ClusterSnapshot): CheckOutcome {
-  const isEnforced = isGuardEnforced?.() ?? null
+function checkGuardPolicy({ isGuardEnforced = { value: null } }: ClusterSnapshot): CheckOutcome {
+  if ('error' in isGuardEnforced) return { unknown: isGuardEnforced.error }
+  const isEnforced = isGuardEnforced.value
   if (isEnforced === null) return { notApplicable: 'Kubernetes before 1.30 has no admission policies' }
   const message =
     "the API server accepted a dry run that the guard policy should deny, so only RBAC limits a stolen token of the controller; install the ValidatingAdmissionPolicy, its binding and the controller's ClusterRole again"

@@ -79,7 +79,9 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
 
 function checkFleetLeader(snapshot: ClusterSnapshot): CheckOutcome {
   const { fleet, namespace, nowMs, accessReports = [] } = snapshot
-  const leader = fleet?.leader()
+  const lease = fleet?.leader ?? { value: null }
+  if ('error' in lease) return { unknown: lease.error }
+  const leader = lease.value
   if (leader?.isActive) return { findings: [], summary: 'a fleet controller is the leader' }
   const summary = 'no fleet controller is the leader'
   const pods = listPods(snapshot, 'fleet')

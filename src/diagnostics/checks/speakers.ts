@@ -22,7 +22,8 @@ export const SPEAKER_CHECKS: readonly DoctorCheck[] = [
 ]
 
 function checkSpeakerCreation({ speakerCreationError }: ClusterSnapshot): CheckOutcome {
-  const creationError = speakerCreationError()
+  if ('error' in speakerCreationError) return { unknown: speakerCreationError.error }
+  const creationError = speakerCreationError.value
   if (!creationError) return { findings: [], summary: 'no error reported' }
   const { reason, message, remediation } = creationError
   return {

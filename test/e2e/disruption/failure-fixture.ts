@@ -120,7 +120,7 @@ export class FailureFixture {
   async start(node: NodeName, role: Role = 'speaker'): Promise<MetallbProcess> {
     const name = `${role}-${node}`
     const commonArgs = ['--kubeconfig', this.server.createKubeconfig(role), '--run-dir', getRunDirectory(name)]
-    const controllerArgs = role === 'controller' ? ['--port=0', '--ui-port=0', '--webhook-mode=disabled'] : []
+    const controllerArgs = role === 'controller' ? ['--port=0', '--webhook-mode=disabled'] : []
     const ports = role === 'controller' ? ['--health-probe-port=0'] : []
     const within = ['ip', 'netns', 'exec', node]
     const program = new MetallbProcess([role, ...commonArgs, ...controllerArgs, ...ports], {

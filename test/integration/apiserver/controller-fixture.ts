@@ -42,10 +42,7 @@ export function startDefaultController(
 ): MetallbProcess {
   const runDirectory = mkdtempSync(join(dirname(kubeconfig), 'run-'))
   const noListenerFlags = ['--port=0', '--health-probe-port=0', '--webhook-mode=disabled', '--run-dir', runDirectory]
-  return new MetallbProcess(
-    ['controller', '--kubeconfig', kubeconfig, '--ui-port=0', ...extraArgs, ...noListenerFlags],
-    options,
-  )
+  return new MetallbProcess(['controller', '--kubeconfig', kubeconfig, ...extraArgs, ...noListenerFlags], options)
 }
 
 /** Starts a controller like `startDefaultController`, but with a Lease of 4 s. */

@@ -132,7 +132,7 @@ before(async () => {
   })
   await server.client.create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: NAMESPACE } })
   install('install')
-  const controller = await startComponent('controller', '--webhook-mode=disabled', '--ui-port=0')
+  const controller = await startComponent('controller', '--webhook-mode=disabled')
   await controller.waitForLog('created the control port Secret')
   await controller.stop()
   await mountControlKeys(keys, await readControlKeyFiles())

@@ -368,11 +368,15 @@ test('ui serves the page and live data only at the printed URL, rejects cross-si
   assert.deepEqual(await once(child, 'exit'), [0, null])
 })
 
-test('ui names the permission that a viewer lacks, and ui -o exports a snapshot for the viewer', async () => {
+test('ui serves live data to a viewer, and ui -o exports a snapshot for the viewer', async () => {
   const flags = ['--kubeconfig', getKubeconfig('viewer')]
-  const refused = await runCli('ui', ...flags)
-  assert.match(refused.err, /missing permission to create serviceaccounts\/token .* ui -o cluster\.html/)
-  assert.equal(refused.status, 2)
+  const child = spawnCli(['ui', '--no-browser', ...flags])
+  const { value: line = await text(child.stderr) } = await createInterface(child.stdout)[Symbol.asyncIterator]().next()
+  const [url] = /http:\/\/127\.0\.0\.1:\d+\/\S*/.exec(line) ?? assert.fail(line)
+  const status = await (await fetch(`${url}api/v1/status`)).text()
+  child.kill('SIGINT')
+  assert.deepEqual(await once(child, 'exit'), [0, null])
+  assert.deepEqual(JSON.parse(status).services[0].addresses, [address])
   const exported = await runCli('ui', '-o', '-', ...flags)
   assert.equal(exported.status, 0, exported.err)
   const [, json = ''] = /id="data">(.*?)<\/script>/.exec(exported.out) ?? []

@@ -156,7 +156,7 @@ export class AccessFixture {
     const files = ['--kubeconfig', this.server.createKubeconfig(daemon), '--run-dir', createScratchDirectory(daemon)]
     const common = ['--pod-name', daemon, '--port=0', '--health-probe-port=0', '--access-check-interval=300ms']
     const command = {
-      controller: ['controller', '--webhook-mode=disabled', '--ui-port=0', ...SHORT_LEASE_FLAGS],
+      controller: ['controller', '--webhook-mode=disabled', ...SHORT_LEASE_FLAGS],
       speaker: ['speaker', '--node-name', NODE, '--l2-probes=false'],
       fleet: ['fleet-controller', '--cluster=a'],
     }[daemon]

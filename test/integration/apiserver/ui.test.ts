@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests the web UI in a real browser with data from a running controller. Screenshots are saved in build/test/page/;
+ * Tests the web UI in a real browser with data from the admin socket of a running controller.
+ * Screenshots are saved in build/test/page/;
  * review them after every change to the UI, and copy laptop.png to docs/images/page.png.
- * live-api.long.test.ts tests how `kubectl metallb ui` serves the same page.
+ * live-api.long.test.ts tests how `kubectl metallb ui` serves the same page from the API objects.
  */
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer, request } from 'node:http'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
@@ -30,7 +32,6 @@ import { NAMESPACE_FLAGS, startController, waitForAddress } from './controller-f
 import { configureUiCluster, createAnnouncedServices, writeSpeakerConditions, XSS_PAYLOAD } from './ui-fixture.ts'
 
 const PORT = 17_480
-const UI_URL = `http://127.0.0.1:${PORT}/`
 const SCREENSHOT_DIRECTORY = join(import.meta.dirname, '../../../build/test/page')
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 const VIEWPORTS = [
@@ -42,6 +43,9 @@ const VIEWPORTS = [
 let server: ApiServer
 let controller: MetallbProcess | undefined
 let browser: Browser
+let ui: ChildProcess | undefined
+/** The URL that `ui` has printed, with its secret path. */
+let uiUrl: string
 
 before(async () => {
   const path = await buildWebUi()
@@ -49,14 +53,20 @@ before(async () => {
   mkdirSync(SCREENSHOT_DIRECTORY, { recursive: true })
   server = await startApiServer()
   await configureUiCluster(server)
-  controller = startController(server.createKubeconfig('controller'), [...NAMESPACE_FLAGS, `--ui-port=${PORT}`])
+  controller = startController(server.createKubeconfig('controller'), NAMESPACE_FLAGS)
   await controller.waitForLog('leading')
   await createAnnouncedServices(server)
+  const runDirectory = dirname(String((await controller.waitForLog('listening'))['socket']))
+  const child = spawn(LAUNCHER, ['ui', '--no-browser', `--port=${PORT}`, '--run-dir', runDirectory])
+  ui = child
+  const { value: line = await text(child.stderr) } = await createInterface(child.stdout)[Symbol.asyncIterator]().next()
+  uiUrl = /http:\/\/127\.0\.0\.1:\d+\/\S*/.exec(line)?.[0] ?? assert.fail(line)
   // CI runs as root, where Chromium has no sandbox.
   browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--no-sandbox'] })
 })
 after(async () => {
   await browser?.close()
+  ui?.kill('SIGINT')
   await controller?.stop()
   await server?.stop()
 })
@@ -73,7 +83,7 @@ async function openPage(url: string, { width, height, colorScheme }: Viewport = 
 }
 
 test('the UI lists unhealthy Services first, and a click shows the cause and a suggested fix', async () => {
-  const page = await openPage(UI_URL)
+  const page = await openPage(uiUrl)
   const first = page.locator('#service-list a').first()
   await first.filter({ hasText: 'default/hostile' }).waitFor()
   await page
@@ -86,7 +96,7 @@ test('the UI lists unhealthy Services first, and a click shows the cause and a s
 })
 
 test("the UI's map shows the path of the selected Service and the BGP session that is down", async () => {
-  const page = await openPage(`${UI_URL}#service/default/api`)
+  const page = await openPage(`${uiUrl}#service/default/api`)
   // The controller may still be reading the speakers' status objects, and the UI updates as it does.
   await page.locator('#map', { hasText: /tor-b\s*✕ 2 of 3 up/ }).waitFor()
   await page.locator('#moves', { hasText: /default\/api\s*→ worker-2/ }).waitFor()
@@ -99,7 +109,7 @@ test("the UI's map shows the path of the selected Service and the BGP session th
 test('the UI groups Services with the same cause into one finding, and shows the Pod state of a missing speaker', async () => {
   const annotations = { 'metallb.io/address-pool': 'edge' }
   for (const name of ['later', 'latest']) await server.client.create(buildService(name, {}, { annotations }))
-  const page = await openPage(UI_URL)
+  const page = await openPage(uiUrl)
   await page.locator('#answer li', { hasText: '3 Services: default/late, default/later, default/latest' }).waitFor()
   await page.locator('#answer li', { hasText: 'ImagePullBackOff: load the image on worker-4' }).waitFor()
   const mainText = await page.locator('main').innerText()
@@ -115,7 +125,7 @@ test('the UI shows ARP/NDP probe results, indirectly reachable speakers and the 
     messages: { speakerIndirectOnly: relayed },
     fields: { l2Probe: { ok: 1, results }, forwardedConnections: 12 },
   })
-  const page = await openPage(UI_URL)
+  const page = await openPage(uiUrl)
   await page.locator('#answer li', { hasText: `${relayed} (speakerIndirectOnly)` }).waitFor()
   await page.locator('#answer li', { hasText: '1 verified by ARP/NDP, 3 not verified yet' }).waitFor()
   await page.locator('#answer li', { hasText: 'preserved on 1 of 3 nodes, 12 forwarded to another node' }).waitFor()
@@ -125,7 +135,7 @@ test('the UI shows ARP/NDP probe results, indirectly reachable speakers and the 
 })
 
 test('the UI shows a new Service without a reload, in the list and in the grid of its pool', async () => {
-  const page = await openPage(UI_URL)
+  const page = await openPage(uiUrl)
   await page
     .getByRole('link', { name: /default\/web/ })
     .first()
@@ -142,7 +152,7 @@ test('the UI shows a new Service without a reload, in the list and in the grid o
 })
 
 test('the UI never renders text from the cluster as HTML', async () => {
-  const page = await openPage(`${UI_URL}#service/default/hostile`)
+  const page = await openPage(`${uiUrl}#service/default/hostile`)
   await page.locator('#answer .verdict', { hasText: '<img' }).waitFor()
   assert.ok((await page.locator('#answer').innerText()).includes(XSS_PAYLOAD.slice(0, 10)))
   assert.equal(await page.locator('img').count(), 0)
@@ -151,7 +161,7 @@ test('the UI never renders text from the cluster as HTML', async () => {
 })
 
 test('the UI lets the keyboard select a Service and keeps the focus when the data changes', async () => {
-  const page = await openPage(UI_URL)
+  const page = await openPage(uiUrl)
   await page.locator('#service-list a').first().waitFor()
   await page.getByRole('searchbox').focus()
   await page.keyboard.press('Tab')
@@ -168,7 +178,7 @@ test('the UI lets the keyboard select a Service and keeps the focus when the dat
 
 for (const viewport of VIEWPORTS) {
   test(`the UI has no horizontal overflow and no axe accessibility violations in the ${viewport.name} viewport`, async () => {
-    const page = await openPage(`${UI_URL}#service/default/late`, viewport)
+    const page = await openPage(`${uiUrl}#service/default/late`, viewport)
     await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
     if (viewport.name === 'wall')
       await page
@@ -192,9 +202,12 @@ async function sendRequest(
   headers: Readonly<Record<string, string>>,
 ): Promise<[number | undefined, string]> {
   const { promise, resolve, reject } = Promise.withResolvers<[number | undefined, string]>()
-  const outgoing = request({ host: '127.0.0.1', port: PORT, path, headers }, (response) => {
-    text(response).then((body) => resolve([response.statusCode, body]), reject)
-  })
+  const outgoing = request(
+    { host: '127.0.0.1', port: PORT, path: new URL(`.${path}`, uiUrl).pathname, headers },
+    (response) => {
+      text(response).then((body) => resolve([response.statusCode, body]), reject)
+    },
+  )
   outgoing.on('error', reject).end()
   return await promise
 }
@@ -208,7 +221,7 @@ test('the UI server rejects DNS rebinding and cross-site requests', async () => 
 })
 
 const fetchFromController = async (name: string) =>
-  buildJsonResponse(asRecord(await (await fetch(`${UI_URL}api/v1/${name}`)).json()))
+  buildJsonResponse(asRecord(await (await fetch(`${uiUrl}api/v1/${name}`)).json()))
 
 test("the UI loads its data below the CLI's secret path, to which the launch URL redirects", async (t) => {
   const { handler, launchPath } = protectWithSecretPath(createUiHandler(fetchFromController, systemClock))
@@ -272,7 +285,7 @@ async function measureRenderSeconds(path: string): Promise<number> {
 
 // This test comes late because the session is only a note while the speaker Pods of the fixture are new.
 test('the UI shows why a BGP session is down once its speaker has had time to open it', async () => {
-  const page = await openPage(UI_URL)
+  const page = await openPage(uiUrl)
   const finding = page.locator('#answer li', { hasText: 'the session with router is down' })
   await finding.waitFor({ timeout: 2 * ROLLOUT_GRACE_MS })
   assert.match(
@@ -284,7 +297,7 @@ test('the UI shows why a BGP session is down once its speaker has had time to op
 
 test('the UI reports that the controller is unreachable and how to reconnect', async () => {
   const page = await browser.newPage()
-  await page.goto(UI_URL)
+  await page.goto(uiUrl)
   await page.locator('#service-list a').first().waitFor()
   await controller?.stop()
   await page.locator('#freshness', { hasText: 'run kubectl metallb ui again' }).waitFor()

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the input of the doctor checks. */
+
 import type { ClusterSnapshot } from '../../../../src/diagnostics/checks/check.ts'
+import { type ClusterFacts, FACTS_WITHOUT_KUBERNETES } from '../../../../src/diagnostics/cluster-facts.ts'
 import type { ClusterOverview, NodeStatusRow, ServiceStatusRow } from '../../../../src/diagnostics/status-response.ts'
 import { buildExcludedAddresses } from '../../../../src/ipam/infrastructure-addresses.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
@@ -41,6 +43,16 @@ export const WEB: ServiceStatusRow = {
 }
 const OVERVIEW_DEFAULTS = { at: '', version: '', isLeader: true, leader: null, configured: true, globalServices: [] }
 
+/** The facts of a cluster whose lookups have found no problem, and whose lists are unknown. */
+export const INSTALLED_FACTS: ClusterFacts = {
+  ...FACTS_WITHOUT_KUBERNETES,
+  hasKubernetes: true,
+  speakerCreationError: { value: null },
+  kubeProxy: { value: '' },
+  obsoleteKinds: { value: [] },
+  webhookError: { value: null },
+}
+
 export type SnapshotOverrides = Partial<ClusterSnapshot & Pick<ClusterOverview, 'services'>>
 
 /** Builds the snapshot of a cluster with the given objects, and by default one announced Service. */
@@ -51,6 +63,7 @@ export function buildSnapshot(
   const draft = loadConfig(objects, { namespace: NAMESPACE })
   const taken = [...buildExcludedAddresses(draft.model).values()]
   return {
+    ...INSTALLED_FACTS,
     nowMs: NOW_MS,
     namespace: NAMESPACE,
     overview: {
@@ -66,12 +79,8 @@ export function buildSnapshot(
     lintContext: { draft, objects, services: [], networks: [], taken, invalidKinds: new Set() },
     addressConflicts: [],
     unknownAnnotations: [],
-    backends: new Map(),
-    speakerCreationError: () => null,
     states: [{ metadata: { name: 'speaker-n1' }, status: { conditions: [{ type: 'configReconcilerValid' }] } }],
-    kubeProxy: () => 'mode: ""\nipvs:\n  strictARP: false\n',
-    obsoleteKinds: () => [],
-    webhookError: () => null,
+    kubeProxy: { value: 'mode: ""\nipvs:\n  strictARP: false\n' },
     certificate: { endMs: NOW_MS + 100 * DAY_MS, secret: 'metallb-webhook-cert' },
     ...fields,
   }

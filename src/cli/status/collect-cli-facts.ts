@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Completes the facts of a cluster with the controller's report, and with what only the CLI may read. */
+
+import type { V1NetworkPolicy } from '@kubernetes/client-node'
+import type { ClusterView } from '../../cluster-state/cluster-view.ts'
+import { type ControllerReport, hashBackendSpec } from '../../cluster-state/controller-report.ts'
+import { parseListedFacts } from '../../cluster-state/diagnostics/collect-facts.ts'
+import { hasAddressAndPodSelector } from '../../cluster-state/diagnostics/service-backend-checks.ts'
+import { findSpeakerCreationFailure } from '../../cluster-state/pod-security-check.ts'
+import { SpeakerInventoryBuilder } from '../../cluster-state/speaker-inventory.ts'
+import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
+import { type ClusterFacts } from '../../diagnostics/cluster-facts.ts'
+import { findComponentWorkload, isWithinRolloutGrace, parseComponentPod } from '../../diagnostics/rollout.ts'
+import { EVENTS, NETWORK_POLICIES } from '../../kube/api-resources.ts'
+import { listObjects, listPage } from '../../kube/objects.ts'
+import type { Clock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { Json } from '../../lib/kube-json.ts'
+import type { Endpoint } from '../../model/endpoint-slice.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { describeError } from '../cluster/describe-error.ts'
+import { FLEET_CONTROLLER_LEASE, readLeader } from '../cluster/installation.ts'
+import { listAccessReports } from './daemon-access.ts'
+import type { ClusterObjects, ReadFailures } from './list-cluster-objects.ts'
+
+type FactInputs = Readonly<{
+  view: ClusterView
+  objects: ClusterObjects
+  /** The controller's report, or null if it is missing or stale. */
+  report: ControllerReport | null
+  /** The endpoints of the Service that is being explained, if any. */
+  endpoints: readonly Endpoint[] | null
+  failures: ReadFailures
+  clock: Clock
+  nowMs: number
+}>
+
+/** Returns the facts, after reading the objects that only some clusters need. */
+export async function collectCliFacts(cluster: Cluster, inputs: FactInputs): Promise<ClusterFacts> {
+  const { objects, report, endpoints, failures, nowMs } = inputs
+  const builder = new SpeakerInventoryBuilder()
+  for (const pod of objects.pods ?? []) builder.addPod(pod)
+  for (const state of objects.configurationStates ?? []) builder.addConfigurationState(state)
+  const unreported = { error: failures.reasons.ControllerReport ?? '' }
+  return {
+    ...parseListedFacts(objects, objects.pods && builder.build(), nowMs),
+    endpoints,
+    backends: selectReportedBackends(report, inputs.view),
+    speakerCreationError: await readSpeakerCreationError(cluster, inputs),
+    kubeProxy: report?.kubeProxy ?? unreported,
+    obsoleteKinds: report?.obsoleteKinds ?? unreported,
+    webhookError: report?.webhookError ?? unreported,
+    speakerAccess: report?.speakerAccess ?? unreported,
+    ...(report?.isGuardEnforced && { isGuardEnforced: report.isGuardEnforced }),
+    accessReports: listAccessReports(objects, nowMs),
+    missingCrds: [...failures.missingCrds.keys()],
+    ...(await readFleetController(cluster, inputs)),
+  }
+}
+
+const MAX_NETWORK_POLICIES = 100
+
+/** Returns null if the list fails or is too long. A failed probe then remains a finding, so nothing is unknown. */
+export async function listNetworkPolicies(
+  { api }: Cluster,
+  namespace: string,
+): Promise<readonly Json<V1NetworkPolicy>[] | null> {
+  try {
+    const query = { limit: String(MAX_NETWORK_POLICIES) }
+    const { items, metadata } = await listPage(api, NETWORK_POLICIES, { namespace, query })
+    return metadata?.continue ? null : items
+  } catch (error) {
+    if (error instanceof OperationalError) return null
+    throw error
+  }
+}
+
+async function readSpeakerCreationError(
+  cluster: Cluster,
+  inputs: FactInputs,
+): Promise<ClusterFacts['speakerCreationError']> {
+  const { view, objects, failures } = inputs
+  const { namespace } = view.configuration
+  const filter = { namespace, fieldSelector: 'reason=FailedCreate,involvedObject.kind=DaemonSet' }
+  const hasSpeakers = objects.pods?.some(isSpeakerPod) ?? false
+  const events =
+    hasSpeakers && !isSpeakerPodOverdue(inputs)
+      ? []
+      : objects.pods && (await failures.tolerate('Event', listObjects(cluster.api, EVENTS, filter)))
+  if (!events) return { error: failures.reasons.Pod ?? failures.reasons.Event ?? '' }
+  return { value: findSpeakerCreationFailure(events, namespace, hasSpeakers) }
+}
+
+/** Events outlive their cause, so they count only while the DaemonSet has lacked a Pod for longer than a rollout explains. */
+function isSpeakerPodOverdue({ objects, nowMs }: FactInputs): boolean {
+  const { desired = 0, changedMs = 0 } = findComponentWorkload(objects.workloads, 'speaker') ?? {}
+  return desired > (objects.pods?.filter(isSpeakerPod).length ?? 0) && !isWithinRolloutGrace(changedMs, nowMs)
+}
+
+/** Reads the fleet controller's Lease, but only if Kubernetes has acted on its Deployment or on one of its Pods. */
+async function readFleetController(
+  cluster: Cluster,
+  { objects, clock }: FactInputs,
+): Promise<Pick<ClusterFacts, 'fleet'>> {
+  const workload = findComponentWorkload(objects.workloads, 'fleet')
+  const hasPod = objects.pods?.map(parseComponentPod).some((pod) => pod?.component === 'fleet' && pod.isReady !== null)
+  if (!objects.pods || (!workload && !hasPod)) return {}
+  try {
+    return {
+      fleet: { workload, leader: { value: await readLeader(cluster, clock, FLEET_CONTROLLER_LEASE) } },
+    }
+  } catch (error) {
+    if (!(error instanceof OperationalError)) throw error
+    return { fleet: { workload, leader: { error: describeError(error) } } }
+  }
+}
+
+/** Omits the result for a Service whose selector or ports have changed since the controller checked its Pods. */
+export function selectReportedBackends(
+  report: ControllerReport | null,
+  { services }: ClusterView,
+): ClusterFacts['backends'] {
+  return new Map(
+    report?.backends.flatMap(({ service, specHash, backends }) => {
+      const entry = services.get(service)
+      const isCurrent = entry && hasAddressAndPodSelector(entry) && hashBackendSpec(entry.object) === specHash
+      return isCurrent ? [[service, backends] as const] : []
+    }),
+  )
+}

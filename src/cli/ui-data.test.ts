@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the data of the live web UI against an in-memory API server. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildNodeObject, NAMESPACE } from '../../test/framework/builders/model/kube-objects.ts'
+import type { FakeCommandContext } from '../../test/framework/fake/cli-context.ts'
+import { buildLoadBalancer, buildReport, createDiagnosedCluster } from '../../test/framework/fake/diagnosed-cluster.ts'
+import { buildDataPathReport, buildDataPathStatus } from '../diagnostics/data-path-report.ts'
+import { CONFIGURATION_STATES, DEPLOYMENTS, NETWORK_POLICIES, NODES, PODS, SERVICES } from '../kube/api-resources.ts'
+import { sleep } from '../lib/clock.ts'
+import { runDoctor } from './doctor.ts'
+import { openUiData, type UiData } from './ui-data.ts'
+
+type Context = FakeCommandContext
+
+/** Opens the data of the live UI and runs `query` while the simulated clock advances. */
+async function queryUi<T>(context: Context, query: (data: UiData) => Promise<T>): Promise<T> {
+  const { promise, resolve } = Promise.withResolvers<T>()
+  await context.run(async () => {
+    resolve(await query(await openUiData(context, { runDir: undefined, isLive: true })))
+    return 0
+  })
+  return await promise
+}
+
+function stopFleetController({ cluster: { api } }: Context): void {
+  api.put(DEPLOYMENTS, {
+    metadata: { namespace: NAMESPACE, name: 'fleet' },
+    spec: { replicas: 0, template: { metadata: { labels: { app: 'metallb', component: 'fleet' } } } },
+    status: { observedGeneration: 1 },
+  })
+}
+
+/** Lets the probe from node-2 to default/web time out. The Pods of that Service see the clients' addresses. */
+function failProbe({ cluster: { api }, clock }: Context): void {
+  api.put(SERVICES, buildLoadBalancer('default/web', '192.0.2.10', { externalTrafficPolicy: 'Local' }))
+  api.put(NODES, { ...buildNodeObject('node-2'), status: { addresses: [{ type: 'InternalIP', address: '10.0.0.2' }] } })
+  const labels = { component: 'speaker', 'app.kubernetes.io/component': 'speaker' }
+  const metadata = { namespace: NAMESPACE, name: 'speaker-node-2', labels }
+  api.put(PODS, { metadata, spec: { nodeName: 'node-2' }, status: { phase: 'Running' } })
+  const target = { service: 'default/web', address: '192.0.2.10', port: 80, protocol: 'layer2' } as const
+  const result = { ...target, node: 'node-1', outcome: 'timeout', probedAtMs: clock.wallMs() } as const
+  const dataPath = buildDataPathStatus(buildDataPathReport([result], clock.wallMs()))
+  api.put(CONFIGURATION_STATES, { metadata, status: { dataPath } })
+}
+
+function admitOnlyOutsideClients(context: Context): void {
+  failProbe(context)
+  context.cluster.api.put(NETWORK_POLICIES, {
+    metadata: { namespace: 'default', name: 'office' },
+    spec: { podSelector: {}, ingress: [{ from: [{ ipBlock: { cidr: '203.0.113.0/24' } }] }] },
+  })
+}
+
+for (const { name, arrange, code, isFound } of [
+  { name: 'a dead fleet controller', arrange: stopFleetController, code: 'noLeader', isFound: true },
+  { name: 'a failed probe', arrange: failProbe, code: 'dataPathFailed', isFound: true },
+  {
+    name: 'a NetworkPolicy that admits only outside clients',
+    arrange: admitOnlyOutsideClients,
+    code: 'dataPathFailed',
+    isFound: false,
+  },
+]) {
+  test(`the live UI and doctor agree about ${name}`, async () => {
+    const context = createDiagnosedCluster()
+    arrange(context)
+    const { findings } = await queryUi(context, (data) => data.status())
+    await context.run(() => runDoctor(context, { output: 'json' }))
+    assert.deepEqual(JSON.parse(JSON.stringify(findings)), JSON.parse(context.stdout).findings)
+    assert.equal(
+      findings.some((finding) => finding.code === code),
+      isFound,
+    )
+  })
+}
+
+for (const { readMs, pauseMs } of [
+  { readMs: 0, pauseMs: 2000 },
+  { readMs: 5000, pauseMs: 15_000 },
+]) {
+  test(`the live UI lists a cluster again after ${pauseMs} ms if that takes ${readMs} ms`, async () => {
+    const context = createDiagnosedCluster()
+    const { cluster, clock } = context
+    let lists = 0
+    cluster.api.intercept({ resource: NODES.plural }, async () => {
+      lists++
+      await sleep(clock, readMs)
+    })
+    await queryUi(context, async (data) => {
+      await sleep(clock, pauseMs - 100)
+      await Promise.all([data.status(), data.moves(), data.explain({ kind: 'node', name: 'node-1' })])
+      assert.equal(lists, 1)
+      await sleep(clock, 200)
+      await Promise.all([data.status(), data.status()])
+      assert.equal(lists, 2)
+    })
+  })
+}
+
+test("the live UI explains a Service with the leader's recent decisions if the user is an operator", async () => {
+  const context = createDiagnosedCluster()
+  const { api } = context.cluster
+  api.put(SERVICES, {
+    metadata: { namespace: NAMESPACE, name: 'controller', labels: { app: 'metallb', component: 'controller' } },
+    spec: { type: 'ClusterIP', ports: [{ name: 'metricshttps', port: 9120 }] },
+  })
+  const history = [{ ts: '2027-01-01T00:00:00Z', service: 'default/web', msg: 'assigned 192.0.2.10' }]
+  api.intercept({ subresource: 'token' }, () => ({ status: { token: 'token' } }))
+  api.intercept({ subresource: 'proxy' }, () => ({ ...buildReport(context), history }))
+  const query = { kind: 'service', name: 'default/web' }
+  const response = await queryUi(context, (data) => data.explain(query))
+  assert.match(JSON.stringify(response.history), /assigned 192\.0\.2\.10/)
+})

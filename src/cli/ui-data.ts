@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Provides the data of the web UI, for the live page and for a snapshot. */
+import { listAnnouncerChanges } from '../cluster-state/diagnostics/collect-facts.ts'
+import { explain, findExplainedService } from '../cluster-state/diagnostics/explain.ts'
+import { fetchServiceEndpoints } from '../cluster-state/service-endpoints.ts'
+import type { ExplainResponse } from '../diagnostics/explain-response.ts'
+import type { AnnouncerChangesResponse, StatusResponse } from '../diagnostics/status-response.ts'
+import type { Clock } from '../lib/clock.ts'
+import type { Cluster } from './cluster/cluster.ts'
+import type { CommandContext } from './command-context.ts'
+import { queryController } from './daemon-client.ts'
+import { selectReportedBackends } from './status/collect-cli-facts.ts'
+import { createInputLister, ReadFailures } from './status/list-cluster-objects.ts'
+import { buildClusterStatus, type ClusterReading, computeRefreshPauseMs, readCluster } from './status/read-cluster.ts'
+import { requestFreshReport } from './status/read-controller-state.ts'
+
+type UiQuery = Readonly<{ kind: string; name: string }>
+
+/** The responses that the page asks for. Each throws an OperationalError if the cluster or the daemon is unreadable. */
+export type UiData = Readonly<{
+  status(): Promise<StatusResponse>
+  moves(): Promise<AnnouncerChangesResponse>
+  explain(query: UiQuery): Promise<ExplainResponse>
+}>
+
+/**
+ * Opens the data of the local controller in `runDir`, or otherwise of the cluster, which is read as `status` reads it.
+ * Unless `isLive` is set, the cluster is listed only once.
+ */
+export async function openUiData(
+  context: CommandContext,
+  { runDir, isLive }: Readonly<{ runDir: string | undefined; isLive: boolean }>,
+): Promise<UiData> {
+  if (runDir !== undefined) {
+    return {
+      status: () => queryController(runDir, 'status'),
+      moves: () => queryController(runDir, 'moves'),
+      explain: (query) => queryController(runDir, 'explain', query),
+    }
+  }
+  const { io, clock } = context
+  const cluster = await context.connect()
+  const read = async () => {
+    const reading = await readCluster(cluster, clock, { fresh: {}, reportsMissingCrds: true })
+    return { reading, status: await buildClusterStatus(reading) }
+  }
+  const readRecent = throttleReads(clock, read)
+  const first = await readRecent()
+  for (const warning of first.reading.warnings) io.warn(`Warning: ${warning}`)
+  const getState = async () => (isLive ? await readRecent() : first)
+  return {
+    status: async () => (await getState()).status,
+    async moves() {
+      const { at, version } = (await getState()).status
+      return { at, version, moves: await listAnnouncerChanges(createInputLister(cluster, new ReadFailures())) }
+    },
+    explain: async (query) => await explainObject((await getState()).reading, query, { cluster, clock, isLive }),
+  }
+}
+
+/** Shares the result or the error of `read` among all callers, until the pause after it has passed. */
+function throttleReads<T>(clock: Clock, read: () => Promise<T>): () => Promise<T> {
+  let latest: Promise<T> | null = null
+  let expiresAtMs = 0
+  return () => {
+    const startMs = clock.monotonicMs()
+    if (latest && startMs < expiresAtMs) return latest
+    expiresAtMs = Number.POSITIVE_INFINITY
+    latest = read().finally(() => {
+      expiresAtMs = clock.monotonicMs() + computeRefreshPauseMs(clock.monotonicMs() - startMs)
+    })
+    return latest
+  }
+}
+
+/** In an operator's live UI, the leader also checks the Pods of a Service and adds its recent decisions about it. */
+async function explainObject(
+  { sources, controller }: ClusterReading,
+  query: UiQuery,
+  { cluster, clock, isLive }: Readonly<{ cluster: Cluster; clock: Clock; isLive: boolean }>,
+): Promise<ExplainResponse> {
+  const { view, nowMs } = sources
+  const service = findExplainedService(view, query)
+  const [endpoints, fresh] = await Promise.all([
+    service && new ReadFailures().tolerate('EndpointSlice', fetchServiceEndpoints(cluster.api, service)),
+    service && isLive && controller.isFresh ? requestFreshReport(cluster, clock, { service: service.key }) : null,
+  ])
+  const facts = {
+    ...sources.cluster,
+    endpoints,
+    ...(fresh && { backends: selectReportedBackends(fresh.report, view) }),
+  }
+  const history = { findEntries: () => fresh?.history ?? [] }
+  return await explain({ ...sources, cluster: facts, history }, { ...query, nowMs })
+}

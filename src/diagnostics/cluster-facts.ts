@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines what the diagnostics know about a cluster in addition to the objects that a controller caches. */
+
+import type { CustomResource } from '../lib/kube-json.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import type { AccessProblem, AccessReport } from './access-problems.ts'
+import type { ServiceBackends } from './backend-checks.ts'
+import type { Remediation } from './finding.ts'
+import type { ComponentWorkload, RolloutState } from './rollout.ts'
+import type { SpeakerFindingCode } from './speaker-finding-codes.ts'
+import type { AddressConflictRow, BgpSessionStatusRow, GlobalServiceStatusRow } from './status-response.ts'
+
+/** A value, or the reason why it is unreadable. */
+export type Lookup<T> = Readonly<{ value: T } | { error: string }>
+
+/** The messages with which a speaker reports interface and connectivity problems, keyed by code. */
+export type SpeakerInterfaceProblems = Readonly<Partial<Record<SpeakerFindingCode, string>>>
+
+/**
+ * The running speakers, keyed by node. `drainsOnCordon`: the speaker runs with --drain-on-cordon, a flag that the
+ * controller does not have. `failbackFlag`: the flag that lets a node other than the hash winner announce. `links`: the
+ * interface problems that it reports, if any. `treatsTerminatingAsReady`: it is MetalLB's speaker or runs with
+ * --prefer-ready-endpoints=false. `isLegacy`: it is MetalLB's speaker. `ignoreExcludeLabel`: the value of
+ * --ignore-exclude-lb, if it is set.
+ */
+export type RunningSpeakers = ReadonlyMap<string, SpeakerFlags & Readonly<{ links?: SpeakerInterfaceProblems }>>
+
+export type SpeakerFlags = Readonly<{
+  drainsOnCordon: boolean
+  failbackFlag?: string
+  treatsTerminatingAsReady?: true
+  isLegacy?: true
+  ignoreExcludeLabel?: boolean
+}>
+
+/**
+ * The facts that were collected for one response. A field is null if its list failed. The CLI then has the reason in
+ * `ClusterView.unreadable`.
+ */
+export type ClusterFacts = Readonly<{
+  /** False if the controller runs on a manifest directory, where the other facts do not exist. */
+  hasKubernetes: boolean
+  speakers: RunningSpeakers | null
+  /** The Pod state, such as CrashLoopBackOff, for each node whose speaker Pod is not running. */
+  notRunningSpeakers: ReadonlyMap<string, string> | null
+  /** The Pods of the speakers and controllers and, in the CLI, their workloads. */
+  rollout: RolloutState | null
+  /** The ConfigurationStates, in which speakers report their findings and probe results. */
+  states: readonly CustomResource<object, object>[] | null
+  sessions: readonly BgpSessionStatusRow[] | null
+  conflicts: readonly AddressConflictRow[] | null
+  /** Also null before Kubernetes 1.33, which has no ServiceCIDRs. */
+  serviceCidrs: readonly KubeObject[] | null
+  globalServices: readonly GlobalServiceStatusRow[] | null
+  /** The endpoints of the Service that is being explained. Also null if there is none. */
+  endpoints: readonly Endpoint[] | null
+  /** Backend Pods of a subset of the Services, keyed by `namespace/name`. */
+  backends: ReadonlyMap<string, ServiceBackends>
+  /** Reason why Kubernetes cannot create speaker Pods, or null if none is known to be missing for that reason. */
+  speakerCreationError: Lookup<Readonly<{ reason: string; message: string; remediation?: Remediation }> | null>
+  /** The kube-proxy configuration (YAML), or '' if the cluster does not store it. */
+  kubeProxy: Lookup<string>
+  /** Remediations for obsolete resource kinds that earlier installations left behind. */
+  obsoleteKinds: Lookup<readonly Remediation[]>
+  /** Error that the API server gets when it calls the admission webhooks, or null if the call succeeds. */
+  webhookError: Lookup<string | null>
+  /** The missing permission that keeps the speakers from writing their ConfigurationStates, as the controller sees it. */
+  speakerAccess: Lookup<readonly AccessProblem[]>
+  /** Whether the policy against stolen tokens applies; null before Kubernetes 1.30. Absent if none was installed. */
+  isGuardEnforced?: Lookup<boolean | null>
+  /** The access problems that are known from other sources than the ConfigurationStates. */
+  accessReports?: readonly AccessReport[]
+  /** The CRDs that the CLI has found to be missing. */
+  missingCrds?: readonly string[]
+  /** Present if the CLI has found a fleet controller. `leader` is the holder of its Lease, or null if there is none. */
+  fleet?: Readonly<{
+    workload: ComponentWorkload | undefined
+    leader: Lookup<Readonly<{ isActive: boolean; renewedAtMs: number }> | null>
+  }>
+}>
+
+export const NO_KUBERNETES = 'the controller runs without Kubernetes'
+
+/** The facts of a controller that runs on a manifest directory. */
+export const FACTS_WITHOUT_KUBERNETES: ClusterFacts = {
+  hasKubernetes: false,
+  speakers: null,
+  notRunningSpeakers: null,
+  rollout: null,
+  states: null,
+  sessions: null,
+  conflicts: null,
+  serviceCidrs: null,
+  globalServices: null,
+  endpoints: null,
+  backends: new Map(),
+  speakerCreationError: { error: NO_KUBERNETES },
+  kubeProxy: { error: NO_KUBERNETES },
+  obsoleteKinds: { error: NO_KUBERNETES },
+  webhookError: { error: NO_KUBERNETES },
+  speakerAccess: { value: [] },
+}
