@@ -5,6 +5,7 @@ import type { ConfigStore } from '../daemon/config-store.ts'
 import type { AccessProblem } from '../diagnostics/access-problems.ts'
 import type { DefaultPoolWarning } from '../diagnostics/catalogue.ts'
 import type { ControlPlaneReport } from '../diagnostics/control-plane-report.ts'
+import type { TopicFindings } from '../diagnostics/controller-findings.ts'
 import type { ServiceAnnouncer, UnreadableInputs } from '../diagnostics/status-response.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
@@ -27,11 +28,8 @@ export type ClusterView = Readonly<{
   listAnnouncers(): ReadonlyMap<string, readonly ServiceAnnouncer[]> | null
   /** Returns the Services for which the leader has long seen neither an announcement nor a reason for its absence. */
   listUnconfirmedServices?(): readonly string[]
-  /**
-   * Returns why the default pool differs from --addresses, or undefined if no leader has compared them. The array is
-   * replaced when the warnings change.
-   */
-  getDefaultPoolWarnings?(): readonly DefaultPoolWarning[] | undefined
+  /** Returns the findings that the leader has published in its term. The array is replaced when they change. */
+  getFindings?(): readonly TopicFindings[]
   configuration: Pick<
     ConfigStore,
     'model' | 'problems' | 'listReportedProblems' | 'updates' | 'staleParts' | 'objects' | 'previewMerge' | 'namespace'

@@ -9,6 +9,7 @@ import type { PodSummary, ServiceBackends, TargetPortProbe } from '../diagnostic
 import { DEFAULT_POOL_CODES } from '../diagnostics/catalogue.ts'
 import type { Lookup } from '../diagnostics/cluster-facts.ts'
 import { ControlPlaneReportSchema, MAX_CONTROL_PLANE_VIPS } from '../diagnostics/control-plane-report.ts'
+import { TopicFindingsSchema } from '../diagnostics/controller-findings.ts'
 import { BGP_PEERS, CONFIG_MAPS, SECRETS } from '../kube/api-resources.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
@@ -118,8 +119,8 @@ const Report = v.object({
   certificate: orElse(Certificate, null),
   /** Up to MAX_LIST_ITEMS Services for which speakers have long reported nothing. It is absent if there are none. */
   unconfirmedServices: v.exactOptional(listOf(Text)),
-  /** Why the default pool differs from --addresses. It is absent without that flag. */
-  defaultPoolWarnings: v.exactOptional(listOf(v.object({ code: v.picklist(DEFAULT_POOL_CODES), message: Text }))),
+  /** The controller's own findings, by topic. It is absent if the controller has published no topic. */
+  findings: v.exactOptional(listOf(TopicFindingsSchema)),
   /** The VIPs of the API server, which the leader checks more often than `at` says. It is absent if there are none. */
   controlPlane: v.exactOptional(boundedList(ControlPlaneReportSchema, MAX_CONTROL_PLANE_VIPS)),
   /** The Pods of some Services. An entry applies only while the Service has the same `hashBackendSpec`. */

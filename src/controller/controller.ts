@@ -16,12 +16,9 @@ import { ConfigStore } from '../daemon/config-store.ts'
 import { formatStaleConfigCause } from '../daemon/stale-config-messages.ts'
 import type { AccessProblem } from '../diagnostics/access-problems.ts'
 import type { DefaultPoolWarning } from '../diagnostics/catalogue.ts'
+import { type ControllerFinding, type ControllerTopic, MAX_FINDINGS_PER_TOPIC, type TopicFindings } from '../diagnostics/controller-findings.ts'
 import { parseUnresponsiveAddresses } from '../diagnostics/l2-probe-report.ts'
-import {
-  expandNotAnnouncedEntry,
-  type NotAnnouncedEntry,
-  parseNotAnnouncedStatus,
-} from '../diagnostics/not-announced-report.ts'
+import { type NotAnnouncedEntry, expandNotAnnouncedEntry, parseNotAnnouncedStatus } from '../diagnostics/not-announced-report.ts'
 import { appendRemediation } from '../diagnostics/remediation-hints.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
@@ -39,8 +36,8 @@ import { NewPoolProbeWaiter } from './new-pool-probe-waiter.ts'
 import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
 import { ServiceReconciler } from './service-reconciler.ts'
 import { AnnouncedConditionReconciler } from './status/announced-condition.ts'
-import { attributeToConfigError, type NotAnnouncedReasonSources } from './status/not-announced-reason.ts'
-import { buildPeerStatuses, type DesiredPoolOrPeerStatus } from './status/pool-and-peer-status-writer.ts'
+import { type NotAnnouncedReasonSources, attributeToConfigError } from './status/not-announced-reason.ts'
+import { type DesiredPoolOrPeerStatus, buildPeerStatuses } from './status/pool-and-peer-status-writer.ts'
 
 /** Read-only view of a running controller, for metrics, diagnostics and webhooks. */
 export type ControllerView = ClusterView &
@@ -73,7 +70,7 @@ export class Controller {
   readonly #unresponsiveAddresses: ConfigurationStateListIndex<string>
   #sourceProblems: readonly Problem[] = []
   #accessProblems: readonly AccessProblem[] = []
-  #defaultPoolWarnings: readonly DefaultPoolWarning[] | undefined
+  #findings: readonly TopicFindings[] = []
   #hasListed = false
   #pendingEvents: ObjectWatchEvent[] = []
   /** The Service reconciler of the current leadership term; null on a follower. */
@@ -164,7 +161,7 @@ export class Controller {
   stopLeading(): void {
     this.#roleGeneration++
     this.#shouldStartTerm = false
-    this.#defaultPoolWarnings = undefined
+    this.#findings = []
     this.#options.lastGoodWriter?.reset()
     this.#options.approver?.stopLeading()
     this.#announcedReconciler?.stopLeading()
@@ -183,9 +180,10 @@ export class Controller {
     if (this.#reconciler) this.#loop.trigger()
   }
 
-  /** Replaces the warnings about the default pool, which the diagnostics show until the end of the term. */
-  setDefaultPoolWarnings(warnings: readonly DefaultPoolWarning[]): void {
-    this.#defaultPoolWarnings = warnings
+  /** Replaces the findings of a topic, which the diagnostics show until the end of the term. */
+  setFindings(topic: ControllerTopic, findings: readonly ControllerFinding[]): void {
+    const others = this.#findings.filter((one) => one.topic !== topic)
+    this.#findings = [...others, { topic, findings: findings.slice(0, MAX_FINDINGS_PER_TOPIC) }]
   }
 
   /** Whether the caches contain the initial lists. Until then they are empty, whatever the cluster contains. */
@@ -223,7 +221,7 @@ export class Controller {
       reservationStore: this.#reservationStore,
       allocations: this.#allocations,
       getAccessProblems: () => this.#accessProblems,
-      getDefaultPoolWarnings: () => this.#defaultPoolWarnings,
+      getFindings: () => this.#findings,
       getUnresponsiveAddresses: () => this.#unresponsiveAddresses.all(),
       getExcludedAddresses: () => this.#getExcludedAddresses(),
       readControlPlane: this.#readControlPlane,

@@ -248,7 +248,7 @@ function createLeaderCallbacks(
       const hooks = {
         mayWrite: () => replica.mayWrite(),
         writeEvent: replica.sink.writeEvent.bind(replica.sink),
-        onWarnings: controller.setDefaultPoolWarnings.bind(controller),
+        setFindings: controller.setFindings.bind(controller),
       }
       const options = { ...deps, ...hooks, clock, addresses, view: controller.view }
       runInBackground('reconciling the default pool', reconcileDefaultPool(options, signal))

@@ -5,20 +5,13 @@
  */
 
 import * as v from 'valibot'
+
 import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { CRD_OUTDATED_CONDITION } from '../lib/kube-object.ts'
-import { getStatusField, parseCondition, type StatusField } from '../model/configuration-state.ts'
-import {
-  boundedText,
-  type EntriesOf,
-  orElse,
-  parseOrNull,
-  parseWithFallbacks,
-  RawList,
-  RawText,
-} from '../model/schema.ts'
-import { CONDITION_TYPE_PREFIX, describeCode, type FixedSeverityCode } from './catalogue.ts'
-import { createFinding, type Finding, getAffectedObjectNames, SPEAKER_UNREACHABLE_CAUSES } from './finding.ts'
+import { type StatusField, getStatusField, parseCondition } from '../model/configuration-state.ts'
+import { type EntriesOf, RawList, RawText, boundedText, orElse, parseOrNull, parseWithFallbacks } from '../model/schema.ts'
+import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, describeCode } from './catalogue.ts'
+import { type Finding, type FindingCode, SPEAKER_UNREACHABLE_CAUSES, createFinding, getAffectedObjectNames } from './finding.ts'
 
 /** Size limits of `status.findings` in the ConfigurationState CRD. */
 export const MAX_OBJECT_NAMES_PER_FINDING = 256
@@ -68,7 +61,7 @@ export function parseSpeakerFinding(state: unknown, code: FixedSeverityCode): Fi
   const entry = v.parse(RawList, getStatusField(state, 'findings')).find((one) => parseOrNull(Code, one)?.code === code)
   const { message, command, cause, services, pools, peerNodes } = parseWithFallbacks(Details, entry ?? condition)
   return createFinding(code, message, {
-    fix: describeCode(code).allowedCommand?.test(command) ? command : '',
+    fix: filterSuggestedCommand(code, command),
     ...(code === 'healthCheckNeverPassed' &&
       services.length > 0 && {
         concerns: services.slice(0, MAX_AFFECTED_SERVICES).map((key) => `Service ${key}` as const),
@@ -82,4 +75,9 @@ export function parseSpeakerFinding(state: unknown, code: FixedSeverityCode): Fi
 /** Reports whether the API server has rejected status fields of this ConfigurationState because its CRD lacks them. */
 export function hasOutdatedCrd(state: unknown): boolean {
   return parseCondition(state, CRD_OUTDATED_CONDITION).status === 'True'
+}
+
+/** Returns a command that a daemon suggests for a finding if the allowlist has it, and otherwise ''. */
+export function filterSuggestedCommand(code: FindingCode, command: string): string {
+  return describeCode(code).allowedCommand?.test(command) ? command : ''
 }

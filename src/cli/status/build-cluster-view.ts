@@ -71,7 +71,7 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
     listFreeAddresses: (pool, family) => (table?.pool(pool) ? table.listFree(pool, family) : []),
     listAnnouncers: () => announcers,
     listUnconfirmedServices: () => report?.unconfirmedServices ?? [],
-    getDefaultPoolWarnings: () => report?.defaultPoolWarnings,
+    getFindings: () => report?.findings ?? [],
     readControlPlane: () => Promise.resolve(controlPlane),
   }
 }

@@ -156,7 +156,7 @@ async function collectFindings(sources: StatusSources) {
     localServices: listLocalServices(view),
     mayBgpBeSampled: mayBgpStatusesBeSampled(overview),
     unconfirmedServices: view.listUnconfirmedServices?.() ?? [],
-    defaultPoolWarnings: view.getDefaultPoolWarnings?.(),
+    controllerFindings: view.getFindings?.(),
     unknownAnnotations: findAnnotationMistakes(view),
     certificate: sources.certificate?.() ?? null,
     accessReports: [

@@ -64,7 +64,7 @@ async function start(t: TestContext, addresses: readonly string[], objects: read
   const hooks = {
     mayWrite: () => state.mayWrite,
     writeEvent: client.writeEvent.bind(client),
-    onWarnings: controller.setDefaultPoolWarnings.bind(controller),
+    setFindings: controller.setFindings.bind(controller),
   }
   const { view } = controller
   const running = reconcileDefaultPool({ ...common, ...hooks, addresses, view, api: { request } }, term.signal)
@@ -80,7 +80,11 @@ async function start(t: TestContext, addresses: readonly string[], objects: read
     state,
     getSpec: (kind: string, field: string) => getNestedField(find(kind), 'spec', field),
     getPool: () => getNestedField(find('IPAddressPool'), 'spec', 'addresses'),
-    getWarnings: () => (view.getDefaultPoolWarnings?.() ?? []).map(({ code, message }) => `${code}: ${message}`).join(),
+    getWarnings: () =>
+      (view.getFindings?.() ?? [])
+        .flatMap(({ findings }) => findings)
+        .map(({ code, message }) => `${code}: ${message}`)
+        .join(),
     listEvents: () => server.eventWrites.flatMap(({ reason }) => (reason.startsWith('defaultPool') ? reason : [])),
   }
 }

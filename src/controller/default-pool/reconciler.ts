@@ -1,26 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the default pool and its L2Advertisement in line with `--addresses` while this replica is the leader. */
+
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import type { DefaultPoolWarning } from '../../diagnostics/catalogue.ts'
+import type { ControllerFinding, ControllerTopic } from '../../diagnostics/controller-findings.ts'
 import { createWarningEvent } from '../../ipam/validate-existing-addresses.ts'
-import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { IP_ADDRESS_POOLS } from '../../kube/api-resources.ts'
-import { createObject, patchObject, type RequestOptions } from '../../kube/objects.ts'
+import { type KubeApi, KubeError } from '../../kube/api.ts'
+import { type RequestOptions, createObject, patchObject } from '../../kube/objects.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { listAddressesInUse } from './addresses-in-use.ts'
-import {
-  buildNotAppliedWarning,
-  DEFAULT_POOL_NAME,
-  type DefaultPoolWrite,
-  findDefaultObject,
-  type KeyedWarning,
-  MANAGED_BY,
-  planDefaultPool,
-  readList,
-} from './plan.ts'
+import { DEFAULT_POOL_NAME, type DefaultPoolWrite, type KeyedWarning, MANAGED_BY, buildNotAppliedWarning, findDefaultObject, planDefaultPool, readList } from './plan.ts'
 
 export type DefaultPoolOptions = Readonly<{
   /** The entries of `--addresses`. They may be invalid, which is reported as a warning. */
@@ -30,7 +23,7 @@ export type DefaultPoolOptions = Readonly<{
   mayWrite(): boolean
   writeEvent(event: EventWrite): Promise<void>
   /** Receives all current warnings whenever they change. */
-  onWarnings(warnings: readonly DefaultPoolWarning[]): void
+  setFindings(topic: ControllerTopic, findings: readonly ControllerFinding[]): void
   clock: Clock
   log: Log
 }>
@@ -115,9 +108,17 @@ class DefaultPoolReconciler {
   }
 
   async #report(warnings: readonly KeyedWarning[]): Promise<void> {
-    const { view, log, onWarnings, writeEvent } = this.#options
-    const published = warnings.map(({ code, message }) => ({ code, message }))
-    if (JSON.stringify(published) !== this.#published) onWarnings(published)
+    const { view, log, setFindings, writeEvent } = this.#options
+    const published = warnings.map(
+      ({ code, message }): ControllerFinding => ({
+        code,
+        severity: code === 'defaultPoolNotApplied' ? 'error' : 'warning',
+        message,
+        fix: '',
+        concerns: [`IPAddressPool ${DEFAULT_POOL_NAME}`],
+      }),
+    )
+    if (JSON.stringify(published) !== this.#published) setFindings('defaultPool', published)
     this.#published = JSON.stringify(published)
 
     const object = { kind: IP_ADDRESS_POOLS.kind, namespace: view.configuration.namespace, name: DEFAULT_POOL_NAME }

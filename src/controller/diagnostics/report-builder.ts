@@ -78,7 +78,7 @@ export function buildControllerReport(
   const extras = sources.view.configuration.objects.filter(({ kind }) => kind === 'ConfigMap').map(redactBgpExtras)
   const objects = [...sources.listRedactedPeersAndSecrets(), ...extras]
   const { compatibility } = sources.view.services
-  const defaultPoolWarnings = sources.view.getDefaultPoolWarnings?.()?.slice(0, MAX_LIST_ITEMS)
+  const findings = sources.view.getFindings?.() ?? []
   return {
     version: VERSION,
     leader: sources.leader() ?? '',
@@ -86,7 +86,7 @@ export function buildControllerReport(
     ...(compatibility.length > 0 && { compatibility }),
     certificate: sources.certificate?.() ?? null,
     ...lookups,
-    ...(defaultPoolWarnings && { defaultPoolWarnings }),
+    ...(findings.length > 0 && { findings }),
     ...(controlPlane.length > 0 && { controlPlane }),
     redactedObjects: measureJsonBytes(objects) <= MAX_OBJECTS_BYTES ? objects : null,
   }

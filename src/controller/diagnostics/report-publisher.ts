@@ -83,13 +83,7 @@ class ReportWriter {
     const { view, certificate, mayWrite } = this.#options
     const controlPlane = await view.readControlPlane?.(CONTROL_PLANE_INTERVAL_MS)
     // Each reload of the configuration creates a new list of problems, so its identity reveals any changed object.
-    const inputs = [
-      lookups,
-      controlPlane,
-      view.configuration.problems,
-      certificate?.()?.endMs,
-      view.getDefaultPoolWarnings?.(),
-    ]
+    const inputs = [lookups, controlPlane, view.configuration.problems, certificate?.()?.endMs, view.getFindings?.()]
     if (!mayWrite() || inputs.every((input, index) => input === this.#writtenInputs[index])) return true
     const text = JSON.stringify(buildControllerReport(this.#options, lookups, controlPlane))
     try {

@@ -5,6 +5,7 @@ import type { KubeObject } from '../../lib/kube-object.ts'
 import type { DefaultPoolWarning } from '../catalogue.ts'
 import type { ClusterFacts } from '../cluster-facts.ts'
 import type { ControlPlaneReport } from '../control-plane-report.ts'
+import type { TopicFindings } from '../controller-findings.ts'
 import type { Finding } from '../finding.ts'
 import type { LintContext } from '../lint/lint-context.ts'
 import type { ClusterOverview, DiagnosticInput } from '../status-response.ts'
@@ -33,8 +34,8 @@ export type ClusterSnapshot = ClusterFacts &
     serviceObjects?: readonly KubeObject[]
     /** The Services for which the leader has long seen neither an announcement nor a reason for its absence. */
     unconfirmedServices?: readonly string[]
-    /** Why the default pool differs from the controller's --addresses. It is undefined without that flag. */
-    defaultPoolWarnings?: readonly DefaultPoolWarning[] | undefined
+    /** The findings that the leading controller has published. */
+    controllerFindings?: readonly TopicFindings[] | undefined
     /** The Services (`namespace/name`) with externalTrafficPolicy Local. */
     localServices?: ReadonlySet<string>
     /** Whether only one of the nodes that announce a Service by BGP may report it. */

@@ -24,7 +24,7 @@ import {
   explainLayer2Unused,
   summarizeFindings,
 } from './check.ts'
-import { DEFAULT_POOL_CHECK } from './default-pool.ts'
+import { CONTROLLER_CHECKS } from './controller-findings.ts'
 import { createSpeakerCheck, listLiveSpeakerStates } from './speaker-reports.ts'
 
 export const CONFIGURATION_CHECKS: readonly DoctorCheck[] = [
@@ -34,7 +34,7 @@ export const CONFIGURATION_CHECKS: readonly DoctorCheck[] = [
     inputs: ['BGPPeer', 'Secret', 'Node'],
     run: checkConfiguration,
   },
-  DEFAULT_POOL_CHECK,
+  ...CONTROLLER_CHECKS,
   createLintCheck('Pools', lintPools, ['Node', 'ServiceCIDR', 'ConfigurationState']),
   createSpeakerCheck({
     group: 'configuration',
