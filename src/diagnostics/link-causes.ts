@@ -2,12 +2,12 @@
 /** Adds to findings the typed fields that say which of them have the same cause. */
 
 import { getNestedList } from '../lib/unstructured.ts'
-import { describeCode, type FindingCode } from './catalogue.ts'
-import type { ClusterSnapshot } from './checks/check.ts'
+import { type FindingCode, describeCode } from './catalogue.ts'
+import type { FullSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
-import { type CauseReference, type Finding, getAffectedObjectNames, type ObjectLabel } from './finding.ts'
+import { type CauseReference, type Finding, type ObjectLabel, getAffectedObjectNames } from './finding.ts'
 import { parseL2ProbeReports } from './l2-probe-summary.ts'
-import { fillPlaceholders, type NotAnnouncedEntry, parseNotAnnouncedStatus } from './not-announced-report.ts'
+import { type NotAnnouncedEntry, fillPlaceholders, parseNotAnnouncedStatus } from './not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
 import type { ServiceStatusRow } from './status-response.ts'
 
@@ -15,7 +15,7 @@ type CauseFields = Pick<Finding, 'causedBy' | 'sharedMessage' | 'mergeKey'>
 
 /** Derives the cause fields of findings from the catalogue and a snapshot. Fields that a check has set are kept. */
 export class CauseLinker {
-  readonly #snapshot: ClusterSnapshot
+  readonly #snapshot: FullSnapshot
   readonly #rows: ReadonlyMap<string, ServiceStatusRow>
   /** What the speakers report about unannounced Services, by reason and Service. */
   readonly #entries = new Map<string, NotAnnouncedEntry>()
@@ -23,7 +23,7 @@ export class CauseLinker {
   readonly #probeMessages = new Map<string, string>()
   readonly #causes = new Map<string, readonly CauseReference[]>()
 
-  constructor(snapshot: ClusterSnapshot) {
+  constructor(snapshot: FullSnapshot) {
     const states = snapshot.states ?? []
     this.#snapshot = snapshot
     this.#rows = new Map(snapshot.overview.services.map((row) => [row.service, row]))

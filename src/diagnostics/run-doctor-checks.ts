@@ -2,7 +2,7 @@
 /** Runs the doctor checks and merges their results into one list of findings, deduplicated by root cause. */
 
 import { Acknowledgements } from './acknowledgements.ts'
-import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './checks/check.ts'
+import type { CheckOutcome, DoctorCheck, FullSnapshot } from './checks/check.ts'
 import { DOCTOR_CHECKS } from './doctor-checks.ts'
 import { type Finding, needsAttention } from './finding.ts'
 import { CauseLinker } from './link-causes.ts'
@@ -36,7 +36,7 @@ const SERVICE_INPUTS: readonly DiagnosticInput[] = ['Leader', 'LoadBalancerClass
 
 /** Runs the doctor checks on a cluster snapshot, and returns their results and one finding for each cause. */
 export function runDoctorChecks(
-  snapshot: ClusterSnapshot,
+  snapshot: FullSnapshot,
   checks: readonly DoctorCheck[] = DOCTOR_CHECKS,
 ): DoctorResponse {
   const { overview, lintContext, namespace } = snapshot
@@ -90,7 +90,7 @@ export function listUnknownReasons(checks: readonly DoctorCheckResult[]): readon
   return [...new Set(checks.flatMap(({ result, summary }) => (result === 'unknown' ? summary : [])))]
 }
 
-function runCheck(check: DoctorCheck, snapshot: ClusterSnapshot): CheckOutcome {
+function runCheck(check: DoctorCheck, snapshot: FullSnapshot): CheckOutcome {
   // A partial configuration would produce false findings, so only the checks that ignore it run.
   const partial =
     check.group === 'cluster' || check.group === 'control plane'

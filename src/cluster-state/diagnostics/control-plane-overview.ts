@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds the VIPs of the API server to the status response and to the input of the doctor checks. */
-import type { ClusterSnapshot } from '../../diagnostics/checks/check.ts'
+import type { FullSnapshot } from '../../diagnostics/checks/check.ts'
 import { findServicesClaimingVip } from '../../diagnostics/checks/control-plane.ts'
 import type { ControlPlaneReport } from '../../diagnostics/control-plane-report.ts'
 import { summarizeControlPlane } from '../../diagnostics/control-plane-summary.ts'
@@ -12,7 +12,7 @@ export function addControlPlane(
   overview: ClusterOverview,
   reports: readonly ControlPlaneReport[],
   { services }: Pick<ClusterView, 'services'>,
-): Pick<ClusterSnapshot, 'overview' | 'controlPlane'> {
+): Pick<FullSnapshot, 'overview' | 'controlPlane'> {
   if (reports.length === 0) return { overview }
   const serviceFindings = findServicesClaimingVip(new Set(reports.map(({ address }) => address)), {
     handled: Array.from(services.values(), ({ service }) => service),

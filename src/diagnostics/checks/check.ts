@@ -17,8 +17,21 @@ export type DataPathCheckInput = Readonly<{
   errors: readonly string[]
 }>
 
-/** Point-in-time view of the cluster that is the input of all doctor checks. */
-export type ClusterSnapshot = ClusterFacts &
+/** The fields that look healthy while an input is unreadable, by that input. */
+type FieldsByInput = Readonly<{
+  ControllerReport: 'backends' | 'certificate' | 'controllerFindings' | 'controlPlane' | 'isGuardEnforced'
+  ConfigurationState: 'dataPath'
+  Deployment: 'fleet'
+}>
+
+/** Point-in-time view of the cluster, as a check sees it that declares the inputs `Declared`. */
+export type ClusterSnapshot<Declared extends DiagnosticInput = never> = Omit<
+  FullSnapshot,
+  FieldsByInput[Exclude<keyof FieldsByInput, Declared>]
+>
+
+/** The input of all doctor checks together. */
+export type FullSnapshot = ClusterFacts &
   Readonly<{
     nowMs: number
     namespace: string
@@ -69,7 +82,7 @@ export type CheckOutcome = (
   }>
 
 /** One check of `metallb doctor`. */
-export type DoctorCheck = Readonly<{
+export type DoctorCheck<Declared extends DiagnosticInput = never> = Readonly<{
   /** Selects the section of `metallb status` that shows the findings. */
   group:
     | 'speakers'
@@ -85,9 +98,17 @@ export type DoctorCheck = Readonly<{
   /** While one of these inputs is unreadable, the result is unknown unless the check fails. */
   inputs?: readonly DiagnosticInput[]
   /** If this returns false, the check is not even listed, because its component is not installed. */
-  isInstalled?(snapshot: ClusterSnapshot): boolean
-  run(snapshot: ClusterSnapshot): CheckOutcome
+  isInstalled?: (snapshot: ClusterSnapshot<Declared>) => boolean
+  run: (snapshot: ClusterSnapshot<Declared>) => CheckOutcome
 }>
+
+/** Defines a check that reads fields of `FieldsByInput`. Reading one without declaring its input is a type error. */
+export function defineCheck<const Declared extends DiagnosticInput>(
+  check: NoInfer<DoctorCheck<Declared>> & Readonly<{ inputs: readonly Declared[] }>,
+): DoctorCheck {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- runDoctorChecks passes a FullSnapshot to every check
+  return check as unknown as DoctorCheck
+}
 
 /** Returns the outcome of a check that needs an input which could not be read. */
 export function reportUnreadable({ unreadable }: ClusterOverview, input: DiagnosticInput): CheckOutcome {

@@ -6,17 +6,17 @@ import { buildControlPlaneFinding, diagnoseControlPlane } from '../control-plane
 import type { ControlPlaneReport } from '../control-plane-report.ts'
 import { formatControlPlaneHeadline } from '../control-plane-summary.ts'
 import type { Finding } from '../finding.ts'
-import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
+import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, defineCheck } from './check.ts'
 
-export const CONTROL_PLANE_CHECK: DoctorCheck = {
+export const CONTROL_PLANE_CHECK: DoctorCheck = defineCheck({
   group: 'control plane',
   subject: 'VIP of the API server',
   inputs: ['ControllerReport'],
   isInstalled: ({ controlPlane }) => controlPlane !== undefined,
   run: checkControlPlane,
-}
+})
 
-function checkControlPlane({ controlPlane, overview }: ClusterSnapshot): CheckOutcome {
+function checkControlPlane({ controlPlane, overview }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
   const { reports = [], serviceFindings = [] } = controlPlane ?? {}
   // The statuses of a stale report have been dropped, which says nothing about the Pods.
   const isCurrent = overview.unreadable?.ControllerReport === undefined

@@ -5,23 +5,23 @@ import { formatApproximateAge } from '../../lib/time-format.ts'
 import { PROBE_LIMITS_NOT_CHECKED, ROUTER_POLICY_NOT_CHECKED } from '../data-path-messages.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
 import { formatDataPathSummary } from '../status-response.ts'
-import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
+import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, defineCheck } from './check.ts'
 import { listLiveSpeakerStates } from './speaker-reports.ts'
 
 export const DATA_PATH_CHECKS: readonly DoctorCheck[] = [
-  {
+  defineCheck({
     group: 'data path',
     subject: 'TCP probes of Services',
     inputs: ['Node', 'ConfigurationState', 'ServiceL2Status', 'ServiceBGPStatus'],
     run: checkDataPath,
-  },
+  }),
 ]
 
 /**
  * A Service that has not been probed yet is listed as not checked and is not unknown, because every start of a speaker
  * and every new Service passes through that state. A speaker whose probes have stalled is in `errors`.
  */
-function checkDataPath(snapshot: ClusterSnapshot): CheckOutcome {
+function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOutcome {
   const { overview, nowMs, dataPath: { findings = [], notChecked: skipped = [], errors = [] } = {} } = snapshot
   const { services, dataPath: counts } = overview
   const isAnnounced = services.some(({ state }) => state === 'Announced')

@@ -8,7 +8,7 @@ import { checkStrictArp } from '../kube-proxy-strict-arp.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
 import { API_ACCESS_CHECKS } from './api-access.ts'
-import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, summarizeFindings } from './check.ts'
+import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, defineCheck, summarizeFindings } from './check.ts'
 import { isControllerInTransition } from './pods.ts'
 import { listLiveSpeakerStates, reportNoSpeakerStates } from './speaker-reports.ts'
 
@@ -24,15 +24,20 @@ const NO_WEBHOOKS = { notApplicable: 'the controller serves no webhooks' }
 export const INSTALLATION_CHECKS: readonly DoctorCheck[] = [
   ...API_ACCESS_CHECKS,
   { group: 'cluster', subject: 'kube-proxy', inputs: ['ControllerReport'], run: checkKubeProxy },
-  { group: 'cluster', subject: 'Webhooks', inputs: ['ControllerReport'], run: checkWebhooks },
-  { group: 'cluster', subject: 'Webhook certificate', inputs: ['ControllerReport'], run: checkCertificate },
-  {
+  defineCheck({ group: 'cluster', subject: 'Webhooks', inputs: ['ControllerReport'], run: checkWebhooks }),
+  defineCheck({
+    group: 'cluster',
+    subject: 'Webhook certificate',
+    inputs: ['ControllerReport'],
+    run: checkCertificate,
+  }),
+  defineCheck({
     group: 'cluster',
     subject: 'Admission policy',
     inputs: ['ControllerReport'],
     isInstalled: ({ isGuardEnforced }) => isGuardEnforced !== undefined,
     run: checkGuardPolicy,
-  },
+  }),
   {
     group: 'cluster',
     subject: 'Obsolete resource kinds',
@@ -60,7 +65,7 @@ function checkObsoleteKinds({ obsoleteKinds }: ClusterSnapshot): CheckOutcome {
   )
 }
 
-function checkWebhooks(snapshot: ClusterSnapshot): CheckOutcome {
+function checkWebhooks(snapshot: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
   const { webhookError, certificate } = snapshot
   if ('error' in webhookError) return { unknown: webhookError.error }
   const reason = webhookError.value
@@ -79,7 +84,7 @@ function checkWebhooks(snapshot: ClusterSnapshot): CheckOutcome {
   }
 }
 
-function checkGuardPolicy({ isGuardEnforced = { value: null } }: ClusterSnapshot): CheckOutcome {
+function checkGuardPolicy({ isGuardEnforced = { value: null } }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
   if ('error' in isGuardEnforced) return { unknown: isGuardEnforced.error }
   const isEnforced = isGuardEnforced.value
   if (isEnforced === null) return { notApplicable: 'Kubernetes before 1.30 has no admission policies' }
@@ -91,7 +96,7 @@ function checkGuardPolicy({ isGuardEnforced = { value: null } }: ClusterSnapshot
   })
 }
 
-function checkCertificate({ certificate, namespace, nowMs }: ClusterSnapshot): CheckOutcome {
+function checkCertificate({ certificate, namespace, nowMs }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
   if (!certificate) return NO_WEBHOOKS
   const { endMs, secret } = certificate
   const expiry = `${endMs < nowMs ? 'expired' : 'expires'} at ${formatTime(endMs)}`

@@ -15,23 +15,27 @@ import {
   isWithinRolloutGrace,
 } from '../rollout.ts'
 import { findUnresponsiveSpeakers, getSpeakerNodeName } from '../speaker-liveness.ts'
-import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
+import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, defineCheck } from './check.ts'
 
 const FLEET_CHECK = {
   group: 'cluster',
   inputs: ['Pod', 'Deployment'],
-  isInstalled: ({ fleet }: ClusterSnapshot) => fleet !== undefined,
+  isInstalled: ({ fleet }: ClusterSnapshot<'Deployment'>) => fleet !== undefined,
 } as const
 
 export const POD_CHECKS: readonly DoctorCheck[] = [
-  {
+  defineCheck({
     group: 'cluster',
     subject: 'Controller Pods',
     inputs: ['Pod', 'Deployment'],
     run: (snapshot) => checkControllerPods(snapshot, 'controller'),
-  },
-  { ...FLEET_CHECK, subject: 'Fleet controller Pods', run: (snapshot) => checkControllerPods(snapshot, 'fleet') },
-  { ...FLEET_CHECK, subject: 'Fleet leader election', run: checkFleetLeader },
+  }),
+  defineCheck({
+    ...FLEET_CHECK,
+    subject: 'Fleet controller Pods',
+    run: (snapshot) => checkControllerPods(snapshot, 'fleet'),
+  }),
+  defineCheck({ ...FLEET_CHECK, subject: 'Fleet leader election', run: checkFleetLeader }),
   { group: 'speakers', subject: 'Speaker Pods', inputs: ['Pod', 'DaemonSet'], run: checkSpeakerPods },
 ]
 
@@ -77,7 +81,7 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
   return { findings, summary: `${pods.filter(({ isReady }) => isReady).length} of ${pods.length} ready` }
 }
 
-function checkFleetLeader(snapshot: ClusterSnapshot): CheckOutcome {
+function checkFleetLeader(snapshot: ClusterSnapshot<'Deployment'>): CheckOutcome {
   const { fleet, namespace, nowMs, accessReports = [] } = snapshot
   const lease = fleet?.leader ?? { value: null }
   if ('error' in lease) return { unknown: lease.error }
@@ -97,7 +101,7 @@ function checkFleetLeader(snapshot: ClusterSnapshot): CheckOutcome {
   return { findings: [createFinding('noLeader', message, { causedBy })], summary }
 }
 
-function checkControllerPods(snapshot: ClusterSnapshot, component: 'controller' | 'fleet'): CheckOutcome {
+function checkControllerPods(snapshot: ClusterSnapshot<'Deployment'>, component: 'controller' | 'fleet'): CheckOutcome {
   const title = DAEMON_TITLES[component]
   const workload = component === 'fleet' ? snapshot.fleet?.workload : snapshot.rollout?.controllers
   const pods = listPods(snapshot, component).filter(({ isTerminating }) => !isTerminating)

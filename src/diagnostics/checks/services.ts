@@ -13,6 +13,7 @@ import {
   type CheckOutcome,
   type ClusterSnapshot,
   type DoctorCheck,
+  defineCheck,
   explainLayer2Unused,
   reportUnreadable,
   summarizeFindings,
@@ -75,7 +76,7 @@ export const SERVICE_CHECKS: readonly DoctorCheck[] = [
     inputs: ['ServiceL2Status', 'ServiceBGPStatus'],
     run: checkAnnouncements,
   },
-  { group: 'services', subject: 'Target ports', inputs: ['ControllerReport'], run: checkTargetPorts },
+  defineCheck({ group: 'services', subject: 'Target ports', inputs: ['ControllerReport'], run: checkTargetPorts }),
   { group: 'services', subject: 'ARP/NDP replies', inputs: ['Node', 'ConfigurationState'], run: checkProbeReplies },
   { group: 'services', subject: 'Address conflicts with other hosts', run: checkConflicts },
   createSpeakerCheck({ group: 'services', subject: 'Service health checks', codes: ['healthCheckNeverPassed'] }),
@@ -164,7 +165,7 @@ function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }:
     .map(({ service }) => createFinding('announcementUnconfirmed', message, { concerns: [`Service ${service}`] }))
 }
 
-function checkTargetPorts({ backends }: ClusterSnapshot): CheckOutcome {
+function checkTargetPorts({ backends }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
   const probes = [...backends.values()].flatMap(({ ports }) => ports)
   if (probes.length === 0) return { notApplicable: 'no Pod was probed' }
   const findings = [...backends].flatMap(([service, pods]) => findClosedTargetPorts(service, pods))

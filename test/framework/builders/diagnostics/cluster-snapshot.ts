@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the input of the doctor checks. */
 
-import type { ClusterSnapshot } from '../../../../src/diagnostics/checks/check.ts'
+import type { FullSnapshot } from '../../../../src/diagnostics/checks/check.ts'
 import { type ClusterFacts, FACTS_WITHOUT_KUBERNETES } from '../../../../src/diagnostics/cluster-facts.ts'
 import type { ClusterOverview, NodeStatusRow, ServiceStatusRow } from '../../../../src/diagnostics/status-response.ts'
 import { buildExcludedAddresses } from '../../../../src/ipam/infrastructure-addresses.ts'
@@ -53,13 +53,13 @@ export const INSTALLED_FACTS: ClusterFacts = {
   webhookError: { value: null },
 }
 
-export type SnapshotOverrides = Partial<ClusterSnapshot & Pick<ClusterOverview, 'services'>>
+export type SnapshotOverrides = Partial<FullSnapshot & Pick<ClusterOverview, 'services'>>
 
 /** Builds the snapshot of a cluster with the given objects, and by default one announced Service. */
 export function buildSnapshot(
   objects: readonly KubeObject[],
   { services = [WEB], ...fields }: SnapshotOverrides = {},
-): ClusterSnapshot {
+): FullSnapshot {
   const draft = loadConfig(objects, { namespace: NAMESPACE })
   const taken = [...buildExcludedAddresses(draft.model).values()]
   return {
