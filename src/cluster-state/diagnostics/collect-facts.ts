@@ -3,6 +3,7 @@
 
 import type { CoreV1Event } from '@kubernetes/client-node'
 import { formatAddressConflict, parseConflictEvent } from '../../diagnostics/address-conflict-event.ts'
+import { parseNodeAssignedEvent } from '../../diagnostics/node-assigned-event.ts'
 import { findComponentWorkload, readLastWriteMs, type Workload } from '../../diagnostics/rollout.ts'
 import type {
   AddressConflictRow,
@@ -119,13 +120,7 @@ const MAX_MOVES = 500
 export async function listAnnouncerChanges(list: InputLister): Promise<readonly AnnouncerChangeRow[] | null> {
   const events = await list('Event', EVENTS, { fieldSelector: 'reason=nodeAssigned' })
   if (!events) return null
-  const all = events.flatMap((event) => {
-    const match = /^announcing from node "([^"]+)" with protocol "(layer2|bgp)"/.exec(event.message ?? '')
-    const service = `${event.involvedObject?.namespace ?? ''}/${event.involvedObject?.name ?? ''}`
-    const at = event.lastTimestamp ?? ''
-    const [, node = '', protocol] = match ?? []
-    return match && at !== '' ? ({ at, service, node, protocol: protocol === 'bgp' ? 'bgp' : 'layer2' } as const) : []
-  })
+  const all = events.flatMap((event) => parseNodeAssignedEvent(event) ?? [])
   return all.toSorted((a, b) => (a.at === b.at ? 0 : a.at < b.at ? 1 : -1)).slice(0, MAX_MOVES)
 }
 

@@ -11,6 +11,7 @@
  * the routers use the routes is unknown. Many nodes start at once, so one of them emits the Event, even if only other
  * nodes have a session.
  */
+import { buildNodeAssignedAnnotations } from '../../diagnostics/node-assigned-event.ts'
 import type { AddressClaim } from '../../l2/claimed-address-table.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
@@ -97,8 +98,7 @@ export class AnnouncementReporter {
   /** Emits `nodeAssigned` for a Service that this node announces and that no earlier process on this node announced. */
   onAnnouncementStart(key: string, protocol: Protocol): void {
     const { node, reportsBgp } = this.#options
-    if (protocol === 'layer2')
-      return this.#emitNodeAssigned(key, this.#l2Services.get(key)?.uid, `"${node}" with protocol "layer2"`)
+    if (protocol === 'layer2') return this.#emitNodeAssigned(key, this.#l2Services.get(key)?.uid, { node, protocol })
     const routed = this.#bgpServices.get(key)
     if (!routed || !reportsBgp(key)) return
     const peers = routed.peers.filter((peer) => this.#sessions.has(peer))
@@ -107,7 +107,7 @@ export class AnnouncementReporter {
       return this.onRemoteSessionsChange()
     }
     this.#unsent.delete(key)
-    this.#emitNodeAssigned(key, routed.uid, `"${node}" with protocol "bgp": routes are sent to ${formatList(peers)}`)
+    this.#emitNodeAssigned(key, routed.uid, { node, protocol, detail: `: routes are sent to ${formatList(peers)}` })
   }
 
   /**
@@ -188,13 +188,19 @@ export class AnnouncementReporter {
       const sender = routed && reportsBgp(key) ? otherSender(key) : null
       if (sender === null) continue
       this.#unsent.delete(key)
-      this.#emitNodeAssigned(key, routed?.uid, `"${sender}" with protocol "bgp"`)
+      this.#emitNodeAssigned(key, routed?.uid, { node: sender, protocol: 'bgp' })
     }
   }
 
   /** Emits MetalLB's `nodeAssigned` Event. */
-  #emitNodeAssigned(key: string, uid: string | undefined, by: string): void {
-    this.#emit(key, uid, { type: 'Normal', reason: 'nodeAssigned', message: `announcing from node ${by}` })
+  #emitNodeAssigned(
+    key: string,
+    uid: string | undefined,
+    { node, protocol, detail = '' }: Readonly<{ node: string; protocol: Protocol; detail?: string }>,
+  ): void {
+    const message = `announcing from node "${node}" with protocol "${protocol}"${detail}`
+    const annotations = buildNodeAssignedAnnotations({ node, protocol })
+    this.#emit(key, uid, { type: 'Normal', reason: 'nodeAssigned', message, annotations })
   }
 
   /** Emits MetalLB's `announceFailed` Event. MetalLB's own message states only that an interface does not exist. */
@@ -223,7 +229,11 @@ export class AnnouncementReporter {
    * Emits an Event on a Service. Does nothing if `uid` is undefined, which means that the Service is no longer
    * announced.
    */
-  #emit(key: string, uid: string | undefined, event: Pick<EventWrite, 'type' | 'reason' | 'message'>): void {
+  #emit(
+    key: string,
+    uid: string | undefined,
+    event: Pick<EventWrite, 'type' | 'reason' | 'message' | 'annotations'>,
+  ): void {
     if (uid === undefined) return
     const [namespace = '', name = ''] = key.split('/')
     this.#options.event({ object: { kind: 'Service', namespace, name }, ...event, ...(uid === '' ? {} : { uid }) })

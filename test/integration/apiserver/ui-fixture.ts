@@ -3,6 +3,7 @@
  * Provides a small, partly unhealthy cluster for the web UI tests, including the status objects that speakers would
  * write.
  */
+import { buildNodeAssignedAnnotations } from '../../../src/diagnostics/node-assigned-event.ts'
 import type { ApiClient, Manifest } from '../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../framework/apiserver/apply-manifests.ts'
@@ -114,7 +115,11 @@ async function recordAnnouncement(client: ApiClient, { name, node, peers }: Anno
   await client.create({
     apiVersion: 'v1',
     kind: 'Event',
-    metadata: { name: `${name}.${node}`, namespace: 'default' },
+    metadata: {
+      name: `${name}.${node}`,
+      namespace: 'default',
+      annotations: buildNodeAssignedAnnotations({ node, protocol: isBgp ? 'bgp' : 'layer2' }),
+    },
     involvedObject: { apiVersion: 'v1', kind: 'Service', namespace: 'default', name },
     type: 'Normal',
     reason: 'nodeAssigned',
