@@ -25,6 +25,7 @@ import type { OnDemandDataPathProbes } from '../diagnostics/data-path-results.ts
 import { ANNOUNCED_CONDITION } from '../ipam/service-status.ts'
 import { systemClock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'
+import { parseConfigurationState } from '../model/configuration-state.ts'
 import { renderDoctorReport } from './doctor.ts'
 import { buildTenantExplanation } from './explain/tenant-service.ts'
 import { renderClusterStatus } from './status/render.ts'
@@ -86,7 +87,7 @@ function buildFacts(scenario: Scenario): ClusterFacts {
   return {
     ...INSTALLED_FACTS,
     speakers: new Map(running.map((name) => [name, { drainsOnCordon: false }])),
-    states: [{ metadata, status: { dataPath } }],
+    states: [parseConfigurationState({ metadata, status: { dataPath } })],
     rollout: speakerAgeMs === undefined ? null : { pods },
     backends: new Map(closedTargetPort ? [[`shop/${closedTargetPort}`, backends]] : []),
     webhookError: { value: webhookError },

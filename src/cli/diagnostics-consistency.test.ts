@@ -25,6 +25,7 @@ import type { BgpSessionStatusRow } from '../diagnostics/status-response.ts'
 import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
+import { parseConfigurationState } from '../model/configuration-state.ts'
 import { buildNoSessionStatus } from '../plan/not-announced-reason.ts'
 import { renderDoctorReport } from './doctor.ts'
 import { loadErrorCodeDocs } from './explain/error-code-docs.ts'
@@ -207,10 +208,12 @@ function buildFacts(scenarios: readonly FailureScenario[]): ClusterFacts {
     conflicts: scenarios
       .flatMap(({ conflicts = [] }) => conflicts)
       .map((key) => ({ service: key, address: '192.0.2.1', message, since: null, lastSeen: null })),
-    states: NODES.slice(0, 2).map((name) => ({
-      metadata: { name: `speaker-${name}` },
-      status: { conditions, findings },
-    })),
+    states: NODES.slice(0, 2).map((name) =>
+      parseConfigurationState({
+        metadata: { name: `speaker-${name}` },
+        status: { conditions, findings },
+      }),
+    ),
     kubeProxy,
   }
 }

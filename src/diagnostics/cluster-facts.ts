@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines what the diagnostics know about a cluster in addition to the objects that a controller caches. */
 
-import type { CustomResource } from '../lib/kube-json.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
+import { type ConfigurationState } from '../model/configuration-state.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import type { AccessProblem, AccessReport } from './access-problems.ts'
 import type { ServiceBackends } from './backend-checks.ts'
@@ -47,7 +47,7 @@ export type ClusterFacts = Readonly<{
   /** The Pods of the speakers and controllers and, in the CLI, their workloads. */
   rollout: RolloutState | null
   /** The ConfigurationStates, in which speakers report their findings and probe results. */
-  states: readonly CustomResource<object, object>[] | null
+  states: readonly ConfigurationState[] | null
   sessions: readonly BgpSessionStatusRow[] | null
   conflicts: readonly AddressConflictRow[] | null
   /** Also null before Kubernetes 1.33, which has no ServiceCIDRs. */

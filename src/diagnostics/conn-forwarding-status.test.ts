@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -10,6 +11,7 @@ import {
   buildReadyEndpoint,
   buildService,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
+import { parseConfigurationState } from '../model/configuration-state.ts'
 import type { Service } from '../model/service.ts'
 import {
   explainConnectionForwarding,
@@ -20,15 +22,17 @@ import { type ConnectionForwardingSummary, formatForwardingSummary } from './sta
 
 const NAMES = ['a', 'b', 'c', 'd', 'e']
 const ROWS = NAMES.map((name) => ({ name, ready: name !== 'e', speaker: true }))
-const buildConditionState = (name: string, code: string, message: string) => ({
-  metadata: { name: `speaker-${name}` },
-  status: { conditions: [{ type: `metallb.io/${code}`, status: 'True', message }] },
-})
+const buildConditionState = (name: string, code: string, message: string) =>
+  parseConfigurationState({
+    metadata: { name: `speaker-${name}` },
+    status: { conditions: [{ type: `metallb.io/${code}`, status: 'True', message }] },
+  })
 
-const buildCounterState = (name: string, forwardedConnections: unknown) => ({
-  metadata: { name: `speaker-${name}` },
-  status: { forwardedConnections },
-})
+const buildCounterState = (name: string, forwardedConnections: unknown) =>
+  parseConfigurationState({
+    metadata: { name: `speaker-${name}` },
+    status: { forwardedConnections },
+  })
 
 test('summarizeConnectionForwarding adds up the counts of live speakers and flags a speaker that reports nothing', () => {
   const counts = ['a', 'b', 'e'].map((name) => buildCounterState(name, 6))
@@ -46,10 +50,7 @@ test('summarizeConnectionForwarding adds up the counts of live speakers and flag
 
 test('summarizeConnectionForwarding treats a node whose firewall drops forwarded packets as not forwarding', () => {
   const [count, off] = [buildCounterState('a', 6), buildConditionState('a', 'forwardingDisabled', 'OUTPUT')]
-  const summary = summarizeConnectionForwarding(
-    [{ ...count, status: { ...count.status, ...off.status } }],
-    ROWS.slice(0, 1),
-  )
+  const summary = summarizeConnectionForwarding([{ ...count, conditions: off.conditions }], ROWS.slice(0, 1))
   assert.deepEqual(summary, { forwarded: 6, enabledNodes: 0, disabledNodes: ['a'], unconfiguredNodes: [] })
 })
 

@@ -3,8 +3,8 @@
  * Summarizes the connection forwarding status that speakers report, and explains its effect on a Service. A speaker
  * with connection forwarding enabled sets `status.forwardedConnections` in its ConfigurationState.
  */
-import { findCondition } from '../lib/kube-object.ts'
-import { getNestedField, getNestedString } from '../lib/unstructured.ts'
+
+import { type ConfigurationState, isConditionTrue } from '../model/configuration-state.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { formatList } from '../model/message-format.ts'
 import { MAX_CONNECTION_FORWARDING_PORTS, type ServicePort, type SpeakerCachedService } from '../model/service.ts'
@@ -13,7 +13,7 @@ import { findServiceAdvertisements, resolveAssignedAddresses } from '../plan/eli
 import type { ClusterState } from '../plan/planner-input.ts'
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from './catalogue.ts'
 import type { ExplainFact } from './explain-response.ts'
-import { createFinding, type Finding } from './finding.ts'
+import { type Finding, createFinding } from './finding.ts'
 import { hasOutdatedCrd } from './speaker-findings.ts'
 import type { ConnectionForwardingSummary, NodeStatusRow } from './status-response.ts'
 
@@ -25,14 +25,15 @@ const AGENT_MISSING_CODE = 'nftablesAgentMissing' satisfies FixedSeverityCode
  * speakers. Returns null if no speaker has forwarding configured.
  */
 export function summarizeConnectionForwarding(
-  states: readonly unknown[],
+  states: readonly ConfigurationState[],
   nodes: readonly Pick<NodeStatusRow, 'name' | 'ready' | 'speaker'>[],
 ): ConnectionForwardingSummary | null {
-  const byName = new Map(states.map((state) => [getNestedString(state, 'metadata', 'name'), state]))
+  const byNode = new Map(states.map((state) => [state.node, state]))
   const reports = nodes.flatMap(({ name, ready, speaker }) => {
-    const state = byName.get(`speaker-${name}`)
-    const has = (code: FixedSeverityCode) => findCondition(state, CONDITION_TYPE_PREFIX + code)['status'] === 'True'
-    const count = getNestedField(state, 'status', 'forwardedConnections')
+    const state = byNode.get(name)
+    const has = (code: FixedSeverityCode) =>
+      state !== undefined && isConditionTrue(state, CONDITION_TYPE_PREFIX + code)
+    const count = state?.status.forwardedConnections
     const forwarded = typeof count === 'number' && Number.isSafeInteger(count) && count >= 0 ? count : undefined
     return ready && speaker !== false
       ? {
@@ -40,7 +41,7 @@ export function summarizeConnectionForwarding(
           forwarded,
           isOff: has(DISABLED_CODE),
           isAgentMissing: has(AGENT_MISSING_CODE),
-          isPruned: hasOutdatedCrd(state),
+          isPruned: state !== undefined && hasOutdatedCrd(state),
         }
       : []
   })

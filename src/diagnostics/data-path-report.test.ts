@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { parseConfigurationState } from '../model/configuration-state.ts'
 import {
   buildDataPathReport,
   buildDataPathStatus,
@@ -29,7 +31,10 @@ test('parseDataPathReport reads what buildDataPathStatus writes', () => {
   assert.deepEqual(report.nodes, [
     { node: 'node-3', ok: 1, failed: 1, pending: 0, skipped: 1, oldestProbeAtMs: NOW_MS - 2000 },
   ])
-  assert.deepEqual(parseDataPathReport({ status: { dataPath: buildDataPathStatus(report) } }), report)
+  assert.deepEqual(
+    parseDataPathReport(parseConfigurationState({ status: { dataPath: buildDataPathStatus(report) } })),
+    report,
+  )
 })
 
 test('buildDataPathReport lists a limited number of results, and one namespace does not displace another', () => {
@@ -50,7 +55,9 @@ const INVALID = [
 
 for (const { name, fields } of INVALID) {
   test(`parseDataPathReport skips a result with ${name}`, () => {
-    const { results } = parseDataPathReport({ status: { dataPath: { results: [{ ...RESULT, ...fields }, RESULT] } } })
+    const { results } = parseDataPathReport(
+      parseConfigurationState({ status: { dataPath: { results: [{ ...RESULT, ...fields }, RESULT] } } }),
+    )
     assert.equal(results.length, 1)
   })
 }

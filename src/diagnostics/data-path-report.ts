@@ -6,11 +6,12 @@
  */
 
 import * as v from 'valibot'
+
 import { DNS_SUBDOMAIN, SERVICE_KEY } from '../lib/object-names.ts'
 import { interleaveByTenant } from '../lib/tenant-fair-share.ts'
 import { formatApiTime } from '../lib/time-format.ts'
-import { getStatusField, type StatusField } from '../model/configuration-state.ts'
-import { boundedList, Count, type EntriesOf, parseOrNull, parseWithFallbacks, RawText } from '../model/schema.ts'
+import type { ConfigurationState, StatusField } from '../model/configuration-state.ts'
+import { Count, type EntriesOf, RawText, boundedList, parseOrNull, parseWithFallbacks } from '../model/schema.ts'
 import { parseIp } from '../net/ip.ts'
 
 /**
@@ -201,8 +202,8 @@ const OnDemandResult = v.object({
 })
 
 /** Parses `status.dataPath` of a ConfigurationState, which may come from a compromised node. Skips invalid entries. */
-export function parseDataPathReport(state: unknown): DataPathReport {
-  const { updateTime, nodes, results } = parseWithFallbacks(Status, getStatusField(state, 'dataPath'))
+export function parseDataPathReport(state: ConfigurationState): DataPathReport {
+  const { updateTime, nodes, results } = parseWithFallbacks(Status, state.status.dataPath)
   return { updatedAtMs: updateTime, nodes, results }
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Selects the results of the speakers' data path probes that still apply to the cluster as it is now. */
+import { type ConfigurationState } from '../model/configuration-state.ts'
 import {
   type DataPathNodeCounts,
   type DataPathOutcome,
@@ -11,7 +12,6 @@ import {
   MAX_DATA_PATH_REPORT_AGE_MS,
   parseDataPathReport,
 } from './data-path-report.ts'
-import { getSpeakerNodeName } from './speaker-liveness.ts'
 import type { ClusterOverview, NodeStatusRow, ObservedDataPathResult } from './status-response.ts'
 
 /** What `doctor --probe` has gathered. */
@@ -34,7 +34,7 @@ export type CurrentDataPathResults = Readonly<{
 
 export type DataPathSources = Readonly<{
   /** The ConfigurationStates. */
-  states: readonly unknown[]
+  states: readonly ConfigurationState[]
   nowMs: number
   onDemand?: OnDemandDataPathProbes | undefined
 }>
@@ -55,7 +55,7 @@ export function collectDataPathResults(
   { states, nowMs, onDemand }: DataPathSources,
 ): CurrentDataPathResults {
   const live = new Set(cluster.nodes.filter(hasRunningSpeaker).map(({ name }) => name))
-  const published = new Map(states.map((state) => [getSpeakerNodeName(state), parseDataPathReport(state)]))
+  const published = new Map(states.map((state) => [state.node, parseDataPathReport(state)]))
   const isStale = ({ updatedAtMs }: DataPathReport) => Math.abs(nowMs - updatedAtMs) > MAX_DATA_PATH_REPORT_AGE_MS
   const staleNodes = [...published].flatMap(([node, report]) =>
     live.has(node) && report.updatedAtMs > 0 && isStale(report) ? node : [],

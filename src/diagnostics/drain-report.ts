@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes and reads what a speaker's ConfigurationState says about the maintenance of its drained node. */
+
 import * as v from 'valibot'
-import { getStatusField, parseCondition, type StatusField } from '../model/configuration-state.ts'
+import {
+  type ConfigurationState,
+  getCondition,
+  isConditionTrue,
+  type StatusField,
+} from '../model/configuration-state.ts'
 import { Count, type EntriesOf, parseWithFallbacks } from '../model/schema.ts'
 
 /**
@@ -29,8 +35,8 @@ export function buildCordonedDuringDrainCondition(isCordoned: boolean) {
 }
 
 /** Returns when the drained node was uncordoned (RFC 3339), or null if it is cordoned or never was during this drain. */
-export function readUncordonTime(state: unknown): string | null {
-  const condition = parseCondition(state, CORDONED_DURING_DRAIN_CONDITION)
+export function readUncordonTime(state: ConfigurationState): string | null {
+  const condition = getCondition(state, CORDONED_DURING_DRAIN_CONDITION)
   return condition.status === 'False' ? condition.lastTransitionTime : null
 }
 
@@ -38,14 +44,14 @@ export function readUncordonTime(state: unknown): string | null {
  * Returns when the speaker of a node that is not drained ended its last drain, in milliseconds since the epoch. That is
  * `nowMs` if it has not reported the end yet, and NaN if there was no drain.
  */
-export function readUndrainTimeMs(state: unknown, nowMs: number): number {
-  if (parseCondition(state, 'metallb.io/nodeDrained').status === 'True') return nowMs
-  return Date.parse(parseCondition(state, UNDRAINED_CONDITION.type).lastTransitionTime)
+export function readUndrainTimeMs(state: ConfigurationState, nowMs: number): number {
+  if (isConditionTrue(state, 'metallb.io/nodeDrained')) return nowMs
+  return Date.parse(getCondition(state, UNDRAINED_CONDITION.type).lastTransitionTime)
 }
 
 const Drain = v.object({ remaining: Count } satisfies EntriesOf<StatusField<'drain'>>)
 
 /** Returns whether the speaker has reported that it still announces Services although its node is drained. */
-export function isAnnouncingDespiteDrain(state: unknown): boolean {
-  return parseWithFallbacks(Drain, getStatusField(state, 'drain')).remaining > 0
+export function isAnnouncingDespiteDrain(state: ConfigurationState): boolean {
+  return parseWithFallbacks(Drain, state.status.drain).remaining > 0
 }

@@ -6,7 +6,7 @@
 
 import * as v from 'valibot'
 import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
-import { getStatusField, parseCondition, type StatusField } from '../model/configuration-state.ts'
+import { type ConfigurationState, getCondition, type StatusField } from '../model/configuration-state.ts'
 import {
   boundedText,
   Count,
@@ -119,13 +119,13 @@ const Failure = v.object({
  * Parses the ARP/NDP probe results in a speaker's ConfigurationState, which may come from a compromised node. Invalid
  * entries are skipped.
  */
-export function parseL2ProbeReport(state: unknown): L2ProbeReport {
-  const { failures, results, ...progress } = parseWithFallbacks(Status, getStatusField(state, 'l2Probe'))
+export function parseL2ProbeReport(state: ConfigurationState): L2ProbeReport {
+  const { failures, results, ...progress } = parseWithFallbacks(Status, state.status.l2Probe)
   return {
     progress,
     failures: parseFailures(failures),
     checked: parseNameGroups(results, NAMES_FIELD, (group) => parseOrNull(Result, group)),
-    proxyArpMessage: parseCondition(state, `${CONDITION_TYPE_PREFIX}proxyArp`).message.slice(0, MAX_MESSAGE_LENGTH),
+    proxyArpMessage: getCondition(state, `${CONDITION_TYPE_PREFIX}proxyArp`).message.slice(0, MAX_MESSAGE_LENGTH),
   }
 }
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges the results of the speakers' ARP/NDP probes into the controller's view of Services. */
-import { getNestedString } from '../lib/unstructured.ts'
+
 import type { ConfigModel } from '../model/config-model.ts'
+import { type ConfigurationState } from '../model/configuration-state.ts'
 import { type L2ProbeFailure, type L2ProbeReport, PROBE_FAILURE_CODES, parseL2ProbeReport } from './l2-probe-report.ts'
 import type { L2ProbeSummary, ServiceStatusRow } from './status-response.ts'
 
@@ -11,12 +12,9 @@ const RESULTS_BY_SEVERITY = ['pending', 'unverified'] as const
 export type L2ProbeReportsByNode = ReadonlyMap<string, L2ProbeReport>
 
 /** Parses the ARP/NDP probe results in each speaker's ConfigurationState, keyed by node name. */
-export function parseL2ProbeReports(states: readonly unknown[]): L2ProbeReportsByNode {
+export function parseL2ProbeReports(states: readonly ConfigurationState[]): L2ProbeReportsByNode {
   return new Map(
-    states.flatMap((state) => {
-      const [, node] = /^speaker-(.+)/.exec(getNestedString(state, 'metadata', 'name')) ?? []
-      return node === undefined ? [] : [[node, parseL2ProbeReport(state)] as const]
-    }),
+    states.flatMap((state) => (state.node === '' ? [] : [[state.node, parseL2ProbeReport(state)] as const])),
   )
 }
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds to findings the typed fields that say which of them have the same cause. */
 
-import { getNestedList } from '../lib/unstructured.ts'
 import { type FindingCode, describeCode } from './catalogue.ts'
 import type { FullSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
@@ -28,7 +27,7 @@ export class CauseLinker {
     this.#snapshot = snapshot
     this.#rows = new Map(snapshot.overview.services.map((row) => [row.service, row]))
     for (const state of states) {
-      for (const [service, entry] of parseNotAnnouncedStatus(getNestedList(state, 'status', 'notAnnounced')))
+      for (const [service, entry] of parseNotAnnouncedStatus(state.status.notAnnounced))
         this.#entries.set(`${entry.reason} ${service}`, entry)
     }
     for (const { failures } of parseL2ProbeReports(states).values())

@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Recognizes the nodes whose speaker is absent or settling because of planned work: a drain or a rollout. */
+import { type ConfigurationState } from '../model/configuration-state.ts'
 import { isAnnouncingDespiteDrain, readUndrainTimeMs } from './drain-report.ts'
 import { type ComponentPod, isPodInTransition, isWithinRolloutGrace, type RolloutState } from './rollout.ts'
-import { findUnresponsiveSpeakers, getSpeakerNodeName } from './speaker-liveness.ts'
+import { findUnresponsiveSpeakers } from './speaker-liveness.ts'
 import { canNodeAnnounce } from './status-findings.ts'
 import type { NodeStatusRow } from './status-response.ts'
 
-export type MaintenanceInputs = Readonly<{ rollout: RolloutState | null; states: readonly unknown[]; nowMs: number }>
+export type MaintenanceInputs = Readonly<{
+  rollout: RolloutState | null
+  states: readonly ConfigurationState[]
+  nowMs: number
+}>
 
 /**
  * Sets `maintenance` and `failedContainers` in the rows of the nodes. A node is in maintenance only while another node
@@ -18,7 +23,7 @@ export function addNodeMaintenance(
 ): readonly NodeStatusRow[] {
   const speakerPods = rollout?.pods.filter(({ component }) => component === 'speaker') ?? []
   const podsByNode = Map.groupBy(speakerPods, ({ node }) => node)
-  const statesByNode = new Map(states.map((state) => [getSpeakerNodeName(state), state]))
+  const statesByNode = new Map(states.map((state) => [state.node, state]))
   const unresponsive = findUnresponsiveSpeakers(rows, states)
   const serving = rows.filter((row) => canNodeAnnounce(row) && !unresponsive.has(row.name))
   // In a rolling update, a node has no scheduled Pod between the removal of the old one and the binding of the new one.
@@ -37,7 +42,7 @@ export function addNodeMaintenance(
 
 type NodeFacts = Readonly<{
   pods: readonly ComponentPod[]
-  state: unknown
+  state: ConfigurationState | undefined
   isUnresponsive: boolean
   isPodAwaited: boolean
 }>
@@ -48,7 +53,7 @@ function classifyNode(row: NodeStatusRow, facts: NodeFacts, nowMs: number): Node
     pods.length === 0 ? row.speaker === false && isPodAwaited : pods.some((pod) => isPodInTransition(pod, nowMs))
   if (row.ready && !row.networkUnavailable && isRestarting) return 'restarting'
   if (row.drained === null && row.leaving !== 'deleted')
-    return isWithinRolloutGrace(readUndrainTimeMs(state, nowMs), nowMs) ? 'undrained' : undefined
+    return state && isWithinRolloutGrace(readUndrainTimeMs(state, nowMs), nowMs) ? 'undrained' : undefined
   // Services that no other node could take over have gone down with the node.
-  return (isUnresponsive || row.networkUnavailable) && !isAnnouncingDespiteDrain(state) ? 'down' : undefined
+  return (isUnresponsive || row.networkUnavailable) && !(state && isAnnouncingDespiteDrain(state)) ? 'down' : undefined
 }

@@ -8,7 +8,7 @@ import * as v from 'valibot'
 import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { type StatusField } from '../model/configuration-state.ts'
 import { needsAnnouncePermit } from '../model/fleet-annotations.ts'
-import { boundedText, type EntriesOf, parseOrNull, RawText } from '../model/schema.ts'
+import { boundedText, type EntriesOf, parseOrNull, RawList, RawText } from '../model/schema.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
 import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import { SKIP_REASONS } from '../plan/skip-reason.ts'
@@ -53,8 +53,8 @@ export function buildNotAnnouncedStatus(entries: ReadonlyMap<string, NotAnnounce
  * Parses a speaker's untrusted `status.notAnnounced` into the reason why each Service is not announced. Skips reasons
  * that speakers are not allowed to report.
  */
-export function parseNotAnnouncedStatus(groups: readonly unknown[]): ReadonlyMap<string, NotAnnouncedEntry> {
-  return parseNameGroups(groups, NAMES_FIELD, (group) => parseOrNull(Entry, group))
+export function parseNotAnnouncedStatus(groups: unknown): ReadonlyMap<string, NotAnnouncedEntry> {
+  return parseNameGroups(v.parse(RawList, groups), NAMES_FIELD, (group) => parseOrNull(Entry, group))
 }
 
 /**

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildReadyEndpoint, buildService } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
+import { parseConfigurationState } from '../model/configuration-state.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { explainPing, summarizePing } from './ping-status.ts'
 
@@ -53,7 +55,7 @@ for (const { name, statuses, service, endpoints = [buildReadyEndpoint('n0')], ex
   test(`explainPing ${name}`, () => {
     const states = statuses.map((status, at) => ({ metadata: { name: `speaker-n${at}` }, status }))
     const nodes = statuses.map((_, at) => ({ name: `n${at}`, ready: true, speaker: at < 2 }))
-    const ping = summarizePing(states, nodes)
+    const ping = summarizePing(states.map(parseConfigurationState), nodes)
     const steps = explainPing(buildService(service), endpoints, ping ? { ping } : {})
     assert.match(steps.flatMap(({ facts }) => facts.map(({ text }) => text)).join('\n'), expected)
   })

@@ -2,7 +2,7 @@
 /** Summarizes which speakers answer ping, and explains whether the addresses of a Service do. */
 
 import { mayShareAddress } from '../model/compatibility.ts'
-import { getStatusField, parseCondition } from '../model/configuration-state.ts'
+import { type ConfigurationState, isConditionTrue } from '../model/configuration-state.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { formatList } from '../model/message-format.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
@@ -11,24 +11,23 @@ import { formatCidr } from '../net/prefix.ts'
 import { isReadyEndpoint, listPingSources } from '../plan/ping.ts'
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from './catalogue.ts'
 import type { ExplainStep } from './explain-response.ts'
-import { getSpeakerNodeName } from './speaker-liveness.ts'
-import { findUnreadableReason, type NodeStatusRow, type PingSummary, type StatusResponse } from './status-response.ts'
+import { type NodeStatusRow, type PingSummary, type StatusResponse, findUnreadableReason } from './status-response.ts'
 
 const PROBLEM_CODES: readonly FixedSeverityCode[] = ['pingDisabled', 'nftablesAgentMissing']
 
-const isEnabled = (state: unknown) => getStatusField(state, 'pingEnabled') === true
-const hasProblem = (state: unknown) =>
-  PROBLEM_CODES.some((code) => parseCondition(state, CONDITION_TYPE_PREFIX + code).status === 'True')
+const isEnabled = (state: ConfigurationState) => state.status.pingEnabled === true
+const hasProblem = (state: ConfigurationState) =>
+  PROBLEM_CODES.some((code) => isConditionTrue(state, CONDITION_TYPE_PREFIX + code))
 
 /** Reads `status.pingEnabled` from the ConfigurationStates of the running speakers. Returns null if none has it. */
 export function summarizePing(
-  states: readonly unknown[],
+  states: readonly ConfigurationState[],
   nodes: readonly Pick<NodeStatusRow, 'name' | 'ready' | 'speaker'>[],
 ): PingSummary | null {
   const running = new Set(nodes.flatMap(({ name, ready, speaker }) => (ready && speaker !== false ? name : [])))
-  const reports = states.filter((state) => running.has(getSpeakerNodeName(state)))
+  const reports = states.filter((state) => running.has(state.node))
   if (!reports.some(isEnabled)) return null
-  return { impairedNodes: reports.filter((state) => !isEnabled(state) || hasProblem(state)).map(getSpeakerNodeName) }
+  return { impairedNodes: reports.filter((state) => !isEnabled(state) || hasProblem(state)).map(({ node }) => node) }
 }
 
 /**

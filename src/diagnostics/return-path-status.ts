@@ -2,17 +2,18 @@
 /** Summarizes `status.returnPath` of the speakers' ConfigurationStates, and explains the return path of a Service. */
 
 import * as v from 'valibot'
+
 import { ASYMMETRY_CODES } from '../features/return-path/codes.ts'
-import { getNestedString, isRecord } from '../lib/unstructured.ts'
-import { getStatusField, type StatusField } from '../model/configuration-state.ts'
+import { isRecord } from '../lib/unstructured.ts'
+import type { ConfigurationState, StatusField } from '../model/configuration-state.ts'
 import { formatList } from '../model/message-format.ts'
 import { sanitizeInterfaceName } from '../model/node-network.ts'
 import type { Pool } from '../model/pool.ts'
-import { boundedList, type EntriesOf, orElse, RawText } from '../model/schema.ts'
+import { type EntriesOf, RawText, boundedList, orElse } from '../model/schema.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { ExplainFact, ExplainStep } from './explain-response.ts'
 import { hasOutdatedCrd, parseSpeakerFinding } from './speaker-findings.ts'
-import { findNodesWithDeadSpeaker, getSpeakerNodeName } from './speaker-liveness.ts'
+import { findNodesWithDeadSpeaker } from './speaker-liveness.ts'
 import type { GatewayStatusRow, NodeStatusRow, ServiceStatusRow, StatusResponse } from './status-response.ts'
 
 /** The limit of `status.returnPath.gateways` in the ConfigurationState CRD. */
@@ -37,18 +38,16 @@ type GatewayReport = Omit<GatewayStatusRow, 'nodes'>
 /** Returns what the live speakers report about each gateway of the pools. Nodes with equal reports share a row. */
 export function summarizeGateways(
   pools: readonly Pool[],
-  states: readonly unknown[],
+  states: readonly ConfigurationState[],
   nodes: readonly NodeStatusRow[],
 ): readonly GatewayStatusRow[] {
   const addresses = new Set(pools.flatMap(listGatewayAddresses))
   const live = new Set(nodes.flatMap(({ name, speaker }) => (speaker === false ? [] : name))).difference(
     findNodesWithDeadSpeaker(nodes),
   )
-  const speakers = states.filter(
-    (state) => getNestedString(state, 'metadata', 'name').startsWith('speaker-') && live.has(getSpeakerNodeName(state)),
-  )
+  const speakers = states.filter((state) => live.has(state.node))
   return [...addresses].flatMap((address) => {
-    const reports = speakers.map((state) => ({ node: getSpeakerNodeName(state), report: parseReport(state, address) }))
+    const reports = speakers.map((state) => ({ node: state.node, report: parseReport(state, address) }))
     return [...Map.groupBy(reports, ({ report }) => JSON.stringify(report)).values()].flatMap((alike) =>
       alike[0] ? { ...alike[0].report, nodes: alike.map(({ node }) => node).toSorted() } : [],
     )
@@ -61,8 +60,8 @@ export function listGatewayAddresses({ gateways }: Pool): readonly string[] {
 }
 
 /** Parses what an untrusted ConfigurationState says about one gateway. */
-function parseReport(state: unknown, address: string): GatewayReport {
-  const status = getStatusField(state, 'returnPath')
+function parseReport(state: ConfigurationState, address: string): GatewayReport {
+  const status = state.status.returnPath
   // An outdated CRD prunes the field, so its absence proves nothing.
   if (!isRecord(status)) return { address, state: hasOutdatedCrd(state) ? 'Unknown' : 'Off' }
   const entry = v.parse(ReturnPath, status).gateways.find((item) => item.address === address)

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildConfigurationStateStatus } from '../daemon/configuration-state-status.ts'
+import { parseConfigurationState } from '../model/configuration-state.ts'
 import type { Finding } from './finding.ts'
 import { buildSpeakerFindingsStatus, MAX_OBJECT_NAMES_PER_FINDING, parseSpeakerFinding } from './speaker-findings.ts'
 
@@ -18,13 +20,16 @@ const CASES = [
 ] as const
 for (const finding of CASES) {
   test(`parseSpeakerFinding reads back the diagnostic finding ${finding.code} as the speaker wrote it`, () => {
-    assert.deepEqual(parseSpeakerFinding({ status: buildStatus(finding) }, finding.code), finding)
+    assert.deepEqual(
+      parseSpeakerFinding(parseConfigurationState({ status: buildStatus(finding) }), finding.code),
+      finding,
+    )
   })
 }
 
 test("parseSpeakerFinding still reports a speaker's diagnostic finding whose details the API server has pruned", () => {
   const status = { ...buildStatus(CASES[0]), findings: undefined }
-  const { message, fix } = parseSpeakerFinding({ status }, 'mtuMismatch') ?? {}
+  const { message, fix } = parseSpeakerFinding(parseConfigurationState({ status }), 'mtuMismatch') ?? {}
   assert.deepEqual([message, fix], ['any wording: run ip link set dev eth0 mtu 1500', ''])
 })
 
@@ -53,6 +58,9 @@ const PATCH_CASES = [
 for (const { name, fix, isKept } of PATCH_CASES) {
   test(`parseSpeakerFinding ${isKept ? 'keeps' : 'drops'} the command of asymmetricReturnPath with ${name}`, () => {
     const status = buildStatus({ ...WARNING, code: 'asymmetricReturnPath', fix })
-    assert.equal(parseSpeakerFinding({ status }, 'asymmetricReturnPath')?.fix, isKept ? fix : '')
+    assert.equal(
+      parseSpeakerFinding(parseConfigurationState({ status }), 'asymmetricReturnPath')?.fix,
+      isKept ? fix : '',
+    )
   })
 }

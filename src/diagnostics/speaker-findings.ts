@@ -8,7 +8,7 @@ import * as v from 'valibot'
 
 import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { CRD_OUTDATED_CONDITION } from '../lib/kube-object.ts'
-import { type StatusField, getStatusField, parseCondition } from '../model/configuration-state.ts'
+import { type ConfigurationState, type StatusField, getCondition, isConditionTrue } from '../model/configuration-state.ts'
 import { type EntriesOf, RawList, RawText, boundedText, orElse, parseOrNull, parseWithFallbacks } from '../model/schema.ts'
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, describeCode } from './catalogue.ts'
 import { type Finding, type FindingCode, SPEAKER_UNREACHABLE_CAUSES, createFinding, getAffectedObjectNames } from './finding.ts'
@@ -55,10 +55,10 @@ const Code = v.object({ code: RawText } satisfies EntriesOf<StatusField<'finding
  * Returns the finding with this code from an untrusted ConfigurationState, or null if its condition is not True. If the CRD
  * prunes `status.findings`, the result has only the message of the condition.
  */
-export function parseSpeakerFinding(state: unknown, code: FixedSeverityCode): Finding | null {
-  const condition = parseCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
+export function parseSpeakerFinding(state: ConfigurationState, code: FixedSeverityCode): Finding | null {
+  const condition = getCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
   if (condition.status !== 'True') return null
-  const entry = v.parse(RawList, getStatusField(state, 'findings')).find((one) => parseOrNull(Code, one)?.code === code)
+  const entry = v.parse(RawList, state.status.findings).find((one) => parseOrNull(Code, one)?.code === code)
   const { message, command, cause, services, pools, peerNodes } = parseWithFallbacks(Details, entry ?? condition)
   return createFinding(code, message, {
     fix: filterSuggestedCommand(code, command),
@@ -73,8 +73,8 @@ export function parseSpeakerFinding(state: unknown, code: FixedSeverityCode): Fi
 }
 
 /** Reports whether the API server has rejected status fields of this ConfigurationState because its CRD lacks them. */
-export function hasOutdatedCrd(state: unknown): boolean {
-  return parseCondition(state, CRD_OUTDATED_CONDITION).status === 'True'
+export function hasOutdatedCrd(state: ConfigurationState): boolean {
+  return isConditionTrue(state, CRD_OUTDATED_CONDITION)
 }
 
 /** Returns a command that a daemon suggests for a finding if the allowlist has it, and otherwise ''. */

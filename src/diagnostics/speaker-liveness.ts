@@ -3,7 +3,7 @@
  * Determines which speakers' status reports are stale. A speaker that crashed or lost power cannot retract what it last
  * reported.
  */
-import { getNestedString } from '../lib/unstructured.ts'
+import { type ConfigurationState } from '../model/configuration-state.ts'
 import { formatList } from '../model/message-format.ts'
 import { parseSpeakerFinding } from './speaker-findings.ts'
 import {
@@ -22,11 +22,6 @@ export function findNodesWithDeadSpeaker(nodes: readonly NodeStatusRow[]): Reado
   )
 }
 
-/** Returns the name of the node whose speaker wrote the given ConfigurationState. */
-export function getSpeakerNodeName(state: unknown): string {
-  return getNestedString(state, 'metadata', 'name').replace(/^speaker-/, '')
-}
-
 /**
  * Returns the nodes whose speaker is dead or does not respond. It uses the other speakers' reports because they detect a
  * failure in ten seconds, while Kubernetes needs almost a minute. A speaker that itself reports unreachable peers is
@@ -34,13 +29,13 @@ export function getSpeakerNodeName(state: unknown): string {
  */
 export function findUnresponsiveSpeakers(
   nodes: readonly NodeStatusRow[],
-  states: readonly unknown[],
+  states: readonly ConfigurationState[],
 ): ReadonlySet<string> {
   const dead = findNodesWithDeadSpeaker(nodes)
   const unreachable = states.flatMap((state) => {
     const finding = parseSpeakerFinding(state, 'speakerUnreachable')
     const names = finding?.cause === 'NoResponse' ? (finding.peerNodes ?? []) : []
-    return dead.has(getSpeakerNodeName(state)) ? [] : names.map((name) => ({ name, by: getSpeakerNodeName(state) }))
+    return dead.has(state.node) ? [] : names.map((name) => ({ name, by: state.node }))
   })
   return new Set(unreachable.map(({ name }) => name)).difference(new Set(unreachable.map(({ by }) => by))).union(dead)
 }
@@ -49,7 +44,7 @@ export function findUnresponsiveSpeakers(
 export function markDeadSpeakerBgpSessionsUnknown(
   reported: readonly BgpSessionStatusRow[],
   nodes: readonly NodeStatusRow[],
-  states: readonly unknown[],
+  states: readonly ConfigurationState[],
 ): readonly BgpSessionStatusRow[] {
   const unresponsive = findUnresponsiveSpeakers(nodes, states)
   const unknown = { state: UNKNOWN_SESSION_STATE, bfd: 'N/A', message: 'its speaker does not answer' }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Ties the writers and readers of a ConfigurationState's status to the type that is generated from its CRD. */
+/** Parses a ConfigurationState, and ties the writers and readers of its status to the type that is generated from its CRD. */
+import type { V1ObjectMeta } from '@kubernetes/client-node'
 import * as v from 'valibot'
-import { findCondition } from '../lib/kube-object.ts'
-import { getNestedField } from '../lib/unstructured.ts'
+import { type Json } from '../lib/kube-json.ts'
+import { asRecord } from '../lib/unstructured.ts'
 import type { ConfigurationStateStatus } from './resources.generated.ts'
-import { type EntriesOf, parseWithFallbacks, RawText } from './schema.ts'
+import { type EntriesOf, parseWithFallbacks, RawList, RawText } from './schema.ts'
 
 type Unwrap<T> = T extends readonly (infer Item)[] ? Item : NonNullable<T>
 
@@ -28,18 +29,48 @@ type RejectExcess<T, Shape> = T extends readonly (infer Item)[]
  */
 export type ExactStatus<T> = T & NoInfer<RejectExcess<T, ConfigurationStateStatus>>
 
-/** Returns the unvalidated value of a status field of a ConfigurationState. */
-export function getStatusField(state: unknown, field: keyof ConfigurationStateStatus): unknown {
-  return getNestedField(state, 'status', field)
-}
-
 const Condition = v.object({
+  type: RawText,
   status: RawText,
   message: RawText,
   lastTransitionTime: RawText,
 } satisfies EntriesOf<StatusField<'conditions'>>)
+type Condition = v.InferOutput<typeof Condition>
 
-/** Returns the condition of this type of a ConfigurationState. All its fields are '' if there is none. */
-export function parseCondition(state: unknown, type: string): v.InferOutput<typeof Condition> {
-  return parseWithFallbacks(Condition, findCondition(state, type))
+const NO_CONDITION: Condition = { type: '', status: '', message: '', lastTransitionTime: '' }
+
+/** A ConfigurationState as the diagnostics read it. A compromised speaker may have written its status. */
+export type ConfigurationState = Readonly<{
+  metadata: Json<V1ObjectMeta>
+  /** The node whose speaker has written it, or '' if it is not a speaker's. */
+  node: string
+  isInvalid: boolean
+  conditions: readonly Condition[]
+  /** The unvalidated fields. The reader of each one has its schema and bounds. */
+  status: Readonly<Partial<Record<keyof ConfigurationStateStatus, unknown>>>
+}>
+
+/** Parses what all readers of a ConfigurationState need. It accepts any status. */
+export function parseConfigurationState(
+  object: Readonly<{ metadata?: Json<V1ObjectMeta>; status?: unknown }>,
+): ConfigurationState {
+  const { metadata = {} } = object
+  const status: ConfigurationState['status'] = asRecord(object.status)
+  return {
+    metadata,
+    node: /^speaker-(.+)/.exec(metadata.name ?? '')?.[1] ?? '',
+    isInvalid: status.result === 'Invalid',
+    conditions: v.parse(RawList, status.conditions).map((condition) => parseWithFallbacks(Condition, condition)),
+    status,
+  }
+}
+
+/** Returns the condition of this type. All its fields are '' if there is none. */
+export function getCondition({ conditions }: ConfigurationState, type: string): Condition {
+  return conditions.find((condition) => condition.type === type) ?? NO_CONDITION
+}
+
+/** Reports whether the condition of this type has the status True. */
+export function isConditionTrue(state: ConfigurationState, type: string): boolean {
+  return getCondition(state, type).status === 'True'
 }

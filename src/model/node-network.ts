@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the network information that a speaker reports about its node in the status of its ConfigurationState. */
+
 import { createHash } from 'node:crypto'
 import * as v from 'valibot'
+import { getNestedField } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { type Cidr, formatCidr, formatRange, isIpInCidrPrefix, parseCidr } from '../net/prefix.ts'
-import { getStatusField, type StatusField } from './configuration-state.ts'
+import { type StatusField } from './configuration-state.ts'
 import type { Pool } from './pool.ts'
 import { Address, boundedList, type EntriesOf, orElse, parsedBy, RawList, RawText } from './schema.ts'
 
@@ -115,7 +117,7 @@ function parseList<T>(
   item: v.GenericSchema<unknown, T>,
   maxItems: number,
 ): readonly T[] {
-  return v.parse(boundedList(item, maxItems), getStatusField({ status }, field))
+  return v.parse(boundedList(item, maxItems), getNestedField(status, field))
 }
 
 /** Parses `status.networks` of a ConfigurationState. Malformed entries are skipped. */

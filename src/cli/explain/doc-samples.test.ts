@@ -24,6 +24,7 @@ import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { VERSION } from '../../lib/version.ts'
+import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { renderClusterStatus } from '../status/render.ts'
 import { loadErrorCodeDocs } from './error-code-docs.ts'
 import { renderExplanation } from './render.ts'
@@ -92,7 +93,9 @@ async function runCommand(command: string): Promise<string> {
     ...FACTS_WITHOUT_KUBERNETES,
     speakers: speakers,
     conflicts: [],
-    states: [{ metadata: { name: 'speaker-worker-2' }, status: { notAnnounced: [NOT_ANNOUNCED] } }],
+    states: [{ metadata: { name: 'speaker-worker-2' }, status: { notAnnounced: [NOT_ANNOUNCED] } }].map(
+      parseConfigurationState,
+    ),
   }
   const [, , subcommand, kind = '', name = ''] = command.split(' ')
   if (subcommand === 'status') {

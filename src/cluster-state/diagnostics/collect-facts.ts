@@ -23,6 +23,7 @@ import {
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { CustomResource, Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { parseConfigurationState } from '../../model/configuration-state.ts'
 import type { BGPSessionStateStatus, GlobalServiceSpec, GlobalServiceStatus } from '../../model/resources.generated.ts'
 import type { Inventory } from '../speaker-inventory.ts'
 
@@ -75,7 +76,7 @@ export function parseListedFacts(
       speakers: findComponentWorkload(workloads, 'speaker'),
       controllers: findComponentWorkload(workloads, 'controller'),
     },
-    states: objects.configurationStates,
+    states: objects.configurationStates?.map(parseConfigurationState) ?? null,
     sessions: objects.sessionStates?.flatMap(parseSessionRow) ?? null,
     conflicts: conflictEvents && parseAddressConflictEvents(conflictEvents, nowMs),
     serviceCidrs: objects.serviceCidrs,

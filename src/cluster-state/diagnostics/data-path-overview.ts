@@ -21,18 +21,17 @@ import {
 } from '../../diagnostics/data-path-results.ts'
 import { listSkippedDataPaths, mergeDataPathResults, summarizeDataPath } from '../../diagnostics/data-path-summary.ts'
 import { readLastWriteMs } from '../../diagnostics/rollout.ts'
-import { getSpeakerNodeName } from '../../diagnostics/speaker-liveness.ts'
 import {
   type ClusterOverview,
   compareServiceRows,
   type ObservedDataPathResult,
 } from '../../diagnostics/status-response.ts'
 import { ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
-import type { CustomResource } from '../../lib/kube-json.ts'
 import { type Json } from '../../lib/kube-json.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { getTenantOfKey } from '../../lib/tenant-fair-share.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { type ConfigurationState } from '../../model/configuration-state.ts'
 import { formatList } from '../../model/message-format.ts'
 import { parseReportedNetworks } from '../../model/node-network.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
@@ -142,11 +141,11 @@ async function evaluateFailures(
 function listProbeSources(
   { address, from }: ObservedDataPathResult,
   { nodes }: ClusterOverview,
-  states: readonly unknown[],
+  states: readonly ConfigurationState[],
 ): readonly Ip[] {
   const target = parseIp(address)
-  const state = states.find((one) => getSpeakerNodeName(one) === from)
-  const onLink = parseReportedNetworks(getNestedField(state, 'status')).flatMap(({ prefix, nodeAddresses = [] }) => {
+  const state = states.find((one) => one.node === from)
+  const onLink = parseReportedNetworks(state?.status).flatMap(({ prefix, nodeAddresses = [] }) => {
     const network = parseCidr(prefix)
     return target && network && isIpInCidrPrefix(network, target) ? nodeAddresses : []
   })
@@ -164,10 +163,8 @@ function listStalledProbes(
   const stalled = staleNodes.filter((name) => !started.some(({ node }) => node === name))
   const advice = `for ${MAX_DATA_PATH_REPORT_AGE_MS / 60_000} minutes; check the speakers' logs and the nodes' clocks`
   if (stalled.length > 0) return [`no data path probe has been reported from ${formatList(stalled)} ${advice}`]
-  const speakerStates = (states ?? []).filter((state) =>
-    getNestedString(state, 'metadata', 'name').startsWith('speaker-'),
-  )
-  const isSettledWithoutReport = (state: CustomResource<object, object>) => {
+  const speakerStates = (states ?? []).filter((state) => state.node !== '')
+  const isSettledWithoutReport = (state: ConfigurationState) => {
     const writtenMs = readLastWriteMs(state)
     return writtenMs > 0 && nowMs - writtenMs > REPORT_HANDOVER_MS && parseDataPathReport(state).updatedAtMs === 0
   }

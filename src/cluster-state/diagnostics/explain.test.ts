@@ -9,6 +9,7 @@ import { FACTS_WITHOUT_KUBERNETES, type SpeakerInterfaceProblems } from '../../d
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
+import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { explain } from './explain.ts'
 import { test } from 'node:test'
 
@@ -353,7 +354,9 @@ for (const { kind, name, pools, announcer, isIncluded } of OUTSIDE) {
     const message = `pool ${pools} is announced on Layer 2, and no network of this node contains it`
     const conditions = [{ type: 'metallb.io/poolOutsideNetworks', status: 'True', message }]
     const details = [{ code: 'poolOutsideNetworks', message, pools: pools.split(/, | and /) }]
-    const states = [{ metadata: { name: 'speaker-node-1' }, status: { conditions, findings: details } }]
+    const states = [{ metadata: { name: 'speaker-node-1' }, status: { conditions, findings: details } }].map(
+      parseConfigurationState,
+    )
     const announcers = new Map([['shop/a', [{ node: announcer, protocol: 'layer2' } as const]]])
     const { findings } = await runExplain(kind, name, { cluster: { ...FACTS_WITHOUT_KUBERNETES, states }, announcers })
     assert.equal(

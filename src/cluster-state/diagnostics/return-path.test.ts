@@ -15,6 +15,7 @@ import { Controller } from '../../controller/controller.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { CRD_OUTDATED_CONDITION } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
+import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { explain } from './explain.ts'
 import { buildDoctorResponse } from './status-and-doctor-responses.ts'
 
@@ -49,7 +50,9 @@ async function buildSources(context: TestContext, setup: Setup) {
   const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
   await controller.start()
   context.after(() => controller.stop())
-  const states = statuses.map((status, index) => ({ metadata: { name: `speaker-n${index + 1}` }, status }))
+  const states = statuses.map((status, index) =>
+    parseConfigurationState({ metadata: { name: `speaker-n${index + 1}` }, status }),
+  )
   const announcers = new Map([['shop/web', isAnnounced ? [{ node: 'n1', protocol, via: [] }] : []]])
   return {
     view: { ...controller.view, listAnnouncers: () => announcers },

@@ -11,7 +11,6 @@ import { formatRemediation } from '../../diagnostics/finding.ts'
 import { type NotAnnouncedEntry, expandNotAnnouncedEntry, parseNotAnnouncedStatus } from '../../diagnostics/not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
-import { getNestedList } from '../../lib/unstructured.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
 /**
@@ -25,7 +24,7 @@ export function createRemediationResolver(
 ): (row: ServiceStatusRow) => ServiceStatusRow {
   const entries = new Map<string, NotAnnouncedEntry[]>()
   for (const state of states ?? []) {
-    for (const [key, entry] of parseNotAnnouncedStatus(getNestedList(state, 'status', 'notAnnounced'))) {
+    for (const [key, entry] of parseNotAnnouncedStatus(state.status.notAnnounced)) {
       const existing = entries.get(key)
       if (existing) existing.push(entry)
       else if (services.get(key)) entries.set(key, [entry])

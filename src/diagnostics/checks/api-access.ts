@@ -1,18 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that the CRDs exist, that the daemons have their RBAC permissions, and that their informers are in sync. */
 
+import * as v from 'valibot'
+
 import { sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
-import { findCondition } from '../../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import {
-  type AccessProblemCode,
-  type AccessReport,
-  buildAccessFindings,
-  parseAccessProblems,
-} from '../access-problems.ts'
+import { type ConfigurationState, getCondition } from '../../model/configuration-state.ts'
+import { RawList } from '../../model/schema.ts'
+import { type AccessProblemCode, type AccessReport, buildAccessFindings, parseAccessProblems } from '../access-problems.ts'
 import { CONDITION_TYPE_PREFIX } from '../catalogue.ts'
-import { createFinding, type Finding } from '../finding.ts'
-import { getSpeakerNodeName } from '../speaker-liveness.ts'
+import { type Finding, createFinding } from '../finding.ts'
 import type { DiagnosticInput } from '../status-response.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, reportUnreadable } from './check.ts'
 import { listLiveSpeakerStates, reportNoSpeakerStates } from './speaker-reports.ts'
@@ -67,21 +63,21 @@ function createAccessCheck(
 }
 
 /** Returns the ConfigurationStates that a running daemon keeps current. */
-function listCurrentStates(snapshot: ClusterSnapshot): readonly unknown[] {
+function listCurrentStates(snapshot: ClusterSnapshot): readonly ConfigurationState[] {
   const hasLeader = snapshot.overview.unreadable?.Leader === undefined
   return [...(hasLeader ? (snapshot.states ?? []).filter(isControllerState) : []), ...listLiveSpeakerStates(snapshot)]
 }
 
-function isControllerState(state: unknown): boolean {
-  return getNestedString(state, 'metadata', 'name') === 'controller'
+function isControllerState(state: ConfigurationState): boolean {
+  return state.metadata.name === 'controller'
 }
 
 function collectReports(snapshot: ClusterSnapshot): readonly AccessReport[] {
   const fromStates = listCurrentStates(snapshot).map((state): AccessReport => {
-    const problems = parseAccessProblems(getNestedList(state, 'status', 'accessProblems'))
+    const problems = parseAccessProblems(state.status.accessProblems)
     return isControllerState(state)
       ? { component: 'controller', node: '', problems }
-      : { component: 'speaker', node: getSpeakerNodeName(state), problems }
+      : { component: 'speaker', node: state.node, problems }
   })
   const { accessReports = [], speakerAccess } = snapshot
   const problems = 'value' in speakerAccess ? speakerAccess.value : []
@@ -91,8 +87,8 @@ function collectReports(snapshot: ClusterSnapshot): readonly AccessReport[] {
 /** Reads a problem from the conditions of those ConfigurationStates whose outdated CRD lacks `status.accessProblems`. */
 function readConditions(snapshot: ClusterSnapshot, code: AccessProblemCode): readonly Finding[] {
   return listCurrentStates(snapshot).flatMap((state) => {
-    const condition = findCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
-    if (condition['status'] !== 'True' || getNestedList(state, 'status', 'accessProblems').length > 0) return []
-    return createFinding(code, sanitizeStatusMessage(getNestedString(condition, 'message')))
+    const { status, message } = getCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
+    if (status !== 'True' || v.parse(RawList, state.status.accessProblems).length > 0) return []
+    return createFinding(code, sanitizeStatusMessage(message))
   })
 }

@@ -1,29 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks the objects of metallb.io. */
 
+import * as v from 'valibot'
+
 import { sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
-import { findCondition } from '../../lib/kube-object.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+import { type ConfigurationState, getCondition, isConditionTrue } from '../../model/configuration-state.ts'
+import { RawText } from '../../model/schema.ts'
 import { ACCESS_PROBLEM_CODES, CONDITION_TYPE_PREFIX } from '../catalogue.ts'
 import { configProblemsToFindings } from '../config-findings.ts'
-import { createFinding, type Finding } from '../finding.ts'
+import { type Finding, createFinding } from '../finding.ts'
 import { lintAcknowledgedCodes } from '../lint/acknowledged-codes.ts'
 import { lintAdvertisements } from '../lint/advertisements.ts'
 import type { LintRule } from '../lint/lint-context.ts'
 import { lintNodeSelectors } from '../lint/node-selectors.ts'
 import { lintPools } from '../lint/pools.ts'
 import { buildTransitionNote, isWithinRolloutGrace } from '../rollout.ts'
-import { getSpeakerNodeName } from '../speaker-liveness.ts'
 import type { DiagnosticInput } from '../status-response.ts'
-import {
-  type CheckOutcome,
-  type ClusterSnapshot,
-  type DoctorCheck,
-  explainBgpUnused,
-  explainLayer2Unused,
-  summarizeFindings,
-} from './check.ts'
+import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, explainBgpUnused, explainLayer2Unused, summarizeFindings } from './check.ts'
 import { CONTROLLER_CHECKS } from './controller-findings.ts'
 import { createSpeakerCheck, listLiveSpeakerStates } from './speaker-reports.ts'
 
@@ -65,14 +59,14 @@ function checkConfiguration(snapshot: ClusterSnapshot): CheckOutcome {
 }
 
 /** Returns the error that only a speaker sees, because it has another version or cannot use one of its files. */
-function findRejection(state: unknown, nowMs: number): Finding | null {
-  const hasAccessProblem = ACCESS_PROBLEM_CODES.some(
-    (code) => findCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)['status'] === 'True',
+function findRejection(state: ConfigurationState, nowMs: number): Finding | null {
+  const hasAccessProblem = ACCESS_PROBLEM_CODES.some((code) =>
+    isConditionTrue(state, `${CONDITION_TYPE_PREFIX}${code}`),
   )
-  if (getNestedString(state, 'status', 'result') !== 'Invalid' || hasAccessProblem) return null
-  const concerns = [`Node ${getSpeakerNodeName(state)}`] as const
-  const sinceMs = Date.parse(getNestedString(findCondition(state, 'configReconcilerValid'), 'lastTransitionTime'))
-  const summary = sanitizeStatusMessage(getNestedString(state, 'status', 'errorSummary'))
+  if (!state.isInvalid || hasAccessProblem) return null
+  const concerns = [`Node ${state.node}`] as const
+  const sinceMs = Date.parse(getCondition(state, 'configReconcilerValid').lastTransitionTime)
+  const summary = sanitizeStatusMessage(v.parse(RawText, state.status.errorSummary))
   const message = `the speaker cannot use its configuration: ${summary}`
   // A speaker may see a new object before the Secret that it needs.
   if (isWithinRolloutGrace(sinceMs, nowMs)) return buildTransitionNote(message, concerns)

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks for what a previous load balancer has left on our Services and on the nodes' interfaces. */
 
-import { findCondition, type KubeObject } from '../../lib/kube-object.ts'
-import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
+import { type KubeObject, findCondition } from '../../lib/kube-object.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { parseInterfaceAddresses } from '../../model/node-network.ts'
 import { parseIp } from '../../net/ip.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
-import { createFinding, type Finding } from '../finding.ts'
-import { getSpeakerNodeName } from '../speaker-liveness.ts'
+import { type Finding, createFinding } from '../finding.ts'
 import { quoteShellArgument } from '../suggested-object-edit.ts'
 import type { ClusterSnapshot } from './check.ts'
 import { listLiveSpeakerStates } from './speaker-reports.ts'
@@ -87,10 +86,8 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
     return !!ip && poolIndex.find(ip) !== undefined && !nodeAddresses.has(address)
   }
   return listLiveSpeakerStates(snapshot).flatMap((state): readonly Finding[] => {
-    const node = getSpeakerNodeName(state)
-    const found = parseInterfaceAddresses(getNestedField(state, 'status')).filter(({ address }) =>
-      isServiceAddress(address),
-    )
+    const { node } = state
+    const found = parseInterfaceAddresses(state.status).filter(({ address }) => isServiceAddress(address))
     if (found.length === 0 || !nodes.has(node)) return []
     const places = formatList(found.map((one) => `${one.address} on ${one.interface}`))
     const message = `${node} has ${places}, as kube-vip leaves it, and so answers for the Service whichever node announces it. Turn off the program that added the address. If it is the node's own address or the VIP of the API server, give the Service another; otherwise remove it on ${node}`

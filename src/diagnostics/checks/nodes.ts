@@ -8,7 +8,6 @@ import { findSpeakersWithoutForwarding } from '../conn-forwarding-status.ts'
 import { readUncordonTime } from '../drain-report.ts'
 import { createFinding, type Finding } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'
-import { getSpeakerNodeName } from '../speaker-liveness.ts'
 import { checkNodeStatus } from '../status-findings.ts'
 import {
   type CheckOutcome,
@@ -110,7 +109,7 @@ function describeTaints(node: unknown): string {
 function findForgottenDrains({ states, lintContext, nowMs }: ClusterSnapshot): ReadonlyMap<string, Finding> {
   const findings = new Map<string, Finding>()
   for (const state of states ?? []) {
-    const node = lintContext.draft.model.nodes.get(getSpeakerNodeName(state))
+    const node = lintContext.draft.model.nodes.get(state.node)
     const isOverdue = nowMs - Date.parse(readUncordonTime(state) ?? '') >= UNDRAIN_GRACE_MS
     if (!node || node.drain === null || node.cordoned || !isOverdue) continue
     const { name, drain } = node

@@ -2,7 +2,6 @@
 /** Checks that all containers of the speakers and controllers run, that their Pods become ready, and that a fleet controller leads. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
 import { DAEMON_TITLES } from '../access-problems.ts'
 import { ACCESS_PROBLEM_CODES } from '../catalogue.ts'
 import { createFinding, type Finding } from '../finding.ts'
@@ -14,7 +13,7 @@ import {
   isPodInTransition,
   isWithinRolloutGrace,
 } from '../rollout.ts'
-import { findUnresponsiveSpeakers, getSpeakerNodeName } from '../speaker-liveness.ts'
+import { findUnresponsiveSpeakers } from '../speaker-liveness.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, defineCheck } from './check.ts'
 
 const FLEET_CHECK = {
@@ -63,9 +62,9 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
   if (pods.length === 0) return { notApplicable: 'no kubelet has reported on a speaker Pod' }
   // The checks of the nodes and of the configuration explain these Pods.
   const unresponsive = findUnresponsiveSpeakers(overview.nodes, states ?? [])
-  const invalid = (states ?? []).filter((state) => getNestedString(state, 'status', 'result') === 'Invalid')
+  const invalid = (states ?? []).filter((state) => state.isInvalid)
   const drained = overview.nodes.filter((node) => node.drained !== null).map(({ name }) => name)
-  const excused = new Set([...invalid.map(getSpeakerNodeName), ...drained])
+  const excused = new Set([...invalid.map(({ node }) => node), ...drained])
   const findings = pods.flatMap((pod): readonly Finding[] => {
     const { node, failures, isReady, isTerminating } = pod
     if (node === '' || unresponsive.has(node)) return []

@@ -3,7 +3,6 @@
 
 import { ASYMMETRY_CODES } from '../../features/return-path/codes.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { getNestedField } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { parseReportedNetworks } from '../../model/node-network.ts'
 import { doesPoolOverlapNetwork, type Pool } from '../../model/pool.ts'
@@ -129,7 +128,7 @@ function checkOnLink(gateway: PoolGateway, snapshot: ClusterSnapshot): Finding |
  */
 function compareNetworks({ pool, ip }: PoolGateway, snapshot: ClusterSnapshot): string | null {
   const networks = listLiveSpeakerStates(snapshot)
-    .flatMap((state) => parseReportedNetworks(getNestedField(state, 'status')))
+    .flatMap((state) => parseReportedNetworks(state.status))
     .flatMap(({ prefix }) => parseCidr(prefix) ?? [])
     .filter(({ family }) => family === ip.family)
   const { l2ByPool, bgpByPool } = snapshot.lintContext.draft.model

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds checks from the findings that speakers report in their ConfigurationStates. */
 
-import { findCondition } from '../../lib/kube-object.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
-import { CONDITION_TYPE_PREFIX, describeCode, type FixedSeverityCode } from '../catalogue.ts'
+import { type ConfigurationState, isConditionTrue } from '../../model/configuration-state.ts'
+import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, describeCode } from '../catalogue.ts'
 import type { Finding } from '../finding.ts'
 import { L2_PROBES_SKIPPED_CODE } from '../l2-probe-report.ts'
 import { MAX_OBJECT_NAMES_PER_FINDING, parseSpeakerFinding } from '../speaker-findings.ts'
-import { findNodesWithDeadSpeaker, findUnresponsiveSpeakers, getSpeakerNodeName } from '../speaker-liveness.ts'
+import { findNodesWithDeadSpeaker, findUnresponsiveSpeakers } from '../speaker-liveness.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, reportUnreadable } from './check.ts'
 
 export type SpeakerCheckOptions = Pick<DoctorCheck, 'group' | 'subject'> &
@@ -44,12 +43,9 @@ export function createSpeakerCheck(options: SpeakerCheckOptions): DoctorCheck {
 }
 
 /** Returns the ConfigurationStates of the speakers that are not known to be down. */
-export function listLiveSpeakerStates({ states, overview }: ClusterSnapshot): readonly unknown[] {
+export function listLiveSpeakerStates({ states, overview }: ClusterSnapshot): readonly ConfigurationState[] {
   const dead = findNodesWithDeadSpeaker(overview.nodes)
-  return (states ?? []).filter(
-    (state) =>
-      getNestedString(state, 'metadata', 'name').startsWith('speaker-') && !dead.has(getSpeakerNodeName(state)),
-  )
+  return (states ?? []).filter((state) => state.node !== '' && !dead.has(state.node))
 }
 
 /** Returns the outcome of a check that depends on the reports of speakers, if there are none. */
@@ -75,8 +71,8 @@ export function areAllSpeakersRestarting({ overview: { nodes } }: ClusterSnapsho
 
 /** Returns a "not checked" entry if some speakers send no ARP/NDP probes, and so cannot find anything. */
 export function listSkippedProbes(snapshot: ClusterSnapshot): readonly string[] {
-  const { length } = listLiveSpeakerStates(snapshot).filter(
-    (state) => findCondition(state, `${CONDITION_TYPE_PREFIX}${L2_PROBES_SKIPPED_CODE}`)['status'] === 'True',
+  const { length } = listLiveSpeakerStates(snapshot).filter((state) =>
+    isConditionTrue(state, `${CONDITION_TYPE_PREFIX}${L2_PROBES_SKIPPED_CODE}`),
   )
   const speakers = formatPluralizedCount(length, 'speaker sends', 'speakers send')
   return length === 0 ? [] : [`ARP/NDP replies and proxy ARP: ${speakers} no probes`]
@@ -93,8 +89,12 @@ function classifyNodes({ overview: { nodes }, states }: ClusterSnapshot): NodeCl
   }
 }
 
-function readFindings(state: unknown, codes: readonly FixedSeverityCode[], nodes: NodeClasses): readonly Finding[] {
-  const node = getSpeakerNodeName(state)
+function readFindings(
+  state: ConfigurationState,
+  codes: readonly FixedSeverityCode[],
+  nodes: NodeClasses,
+): readonly Finding[] {
+  const { node } = state
   const concerns = [`Node ${node}`] as const
   const work = {
     anyRestart: nodes.restarting.size > 0,

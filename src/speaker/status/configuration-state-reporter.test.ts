@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -10,6 +11,7 @@ import {
 import { systemClock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'
+import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { ConfigurationStateReporter } from './configuration-state-reporter.ts'
 
 const makeProblem = (name: string, severity: Problem['severity'] = 'error'): Problem => ({
@@ -170,7 +172,7 @@ for (const { name, stored = {}, nodes, expected } of UNCORDON_CASES) {
       state.setNode(node)
       state.setProblems([])
     }
-    assert.equal(readUncordonTime({ status: takeWrites().at(-1) }), expected)
+    assert.equal(readUncordonTime(parseConfigurationState({ status: takeWrites().at(-1) })), expected)
   })
 }
 
@@ -178,10 +180,10 @@ test('ConfigurationStateReporter records when a drain has ended', () => {
   const { state, takeWrites, advanceClock } = createFixture()
   state.start()
   state.setProblems([])
-  assert.equal(readUndrainTimeMs({ status: takeWrites().at(-1) }, 0), Number.NaN)
+  assert.equal(readUndrainTimeMs(parseConfigurationState({ status: takeWrites().at(-1) }), 0), Number.NaN)
   const drain = { id: 'kernel', remaining: 0, layer2Services: [], bgpServices: [], memberlistDisabled: false }
   state.setDrainResult({ status: drain, message: 'drained' })
   advanceClock(5000)
   state.setDrainResult(null)
-  assert.equal(readUndrainTimeMs({ status: takeWrites().at(-1) }, 9000), 5000)
+  assert.equal(readUndrainTimeMs(parseConfigurationState({ status: takeWrites().at(-1) }), 9000), 5000)
 })

@@ -6,6 +6,7 @@ import { type ClusterFacts, FACTS_WITHOUT_KUBERNETES } from '../../../../src/dia
 import type { ClusterOverview, NodeStatusRow, ServiceStatusRow } from '../../../../src/diagnostics/status-response.ts'
 import { buildExcludedAddresses } from '../../../../src/ipam/infrastructure-addresses.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
+import { parseConfigurationState } from '../../../../src/model/configuration-state.ts'
 import { loadConfig } from '../../../../src/model/load-config.ts'
 import { buildL2Advertisement, buildNodeObject, buildPoolObject, NAMESPACE } from '../model/kube-objects.ts'
 
@@ -41,6 +42,7 @@ export const WEB: ServiceStatusRow = {
   since: null,
   announcers: null,
 }
+const VALID_STATE = { metadata: { name: 'speaker-n1' }, status: { conditions: [{ type: 'configReconcilerValid' }] } }
 const OVERVIEW_DEFAULTS = { at: '', version: '', isLeader: true, leader: null, configured: true, globalServices: [] }
 
 /** The facts of a cluster whose lookups have found no problem, and whose lists are unknown. */
@@ -53,12 +55,13 @@ export const INSTALLED_FACTS: ClusterFacts = {
   webhookError: { value: null },
 }
 
-export type SnapshotOverrides = Partial<FullSnapshot & Pick<ClusterOverview, 'services'>>
+export type SnapshotOverrides = Partial<Omit<FullSnapshot, 'states'> & Pick<ClusterOverview, 'services'>> &
+  Readonly<{ states?: readonly Parameters<typeof parseConfigurationState>[0][] | null }>
 
 /** Builds the snapshot of a cluster with the given objects, and by default one announced Service. */
 export function buildSnapshot(
   objects: readonly KubeObject[],
-  { services = [WEB], ...fields }: SnapshotOverrides = {},
+  { services = [WEB], states = [VALID_STATE], ...fields }: SnapshotOverrides = {},
 ): FullSnapshot {
   const draft = loadConfig(objects, { namespace: NAMESPACE })
   const taken = [...buildExcludedAddresses(draft.model).values()]
@@ -79,7 +82,7 @@ export function buildSnapshot(
     lintContext: { draft, objects, services: [], networks: [], taken, invalidKinds: new Set() },
     addressConflicts: [],
     unknownAnnotations: [],
-    states: [{ metadata: { name: 'speaker-n1' }, status: { conditions: [{ type: 'configReconcilerValid' }] } }],
+    states: states?.map(parseConfigurationState) ?? null,
     kubeProxy: { value: 'mode: ""\nipvs:\n  strictARP: false\n' },
     certificate: { endMs: NOW_MS + 100 * DAY_MS, secret: 'metallb-webhook-cert' },
     ...fields,
