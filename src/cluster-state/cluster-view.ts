@@ -3,7 +3,6 @@
 
 import type { ConfigStore } from '../daemon/config-store.ts'
 import type { AccessProblem } from '../diagnostics/access-problems.ts'
-import type { DefaultPoolWarning } from '../diagnostics/catalogue.ts'
 import type { ControlPlaneReport } from '../diagnostics/control-plane-report.ts'
 import type { TopicFindings } from '../diagnostics/controller-findings.ts'
 import type { ServiceAnnouncer, UnreadableInputs } from '../diagnostics/status-response.ts'

@@ -4,9 +4,10 @@
  * (docs/dev/decisions/0029-controller-report.md). The built-in `view` role can read it, so it must contain no secret.
  */
 
+import { createHash } from 'node:crypto'
+import * as v from 'valibot'
 import { type AccessProblem, parseAccessProblems } from '../diagnostics/access-problems.ts'
 import type { PodSummary, ServiceBackends, TargetPortProbe } from '../diagnostics/backend-checks.ts'
-import { DEFAULT_POOL_CODES } from '../diagnostics/catalogue.ts'
 import type { Lookup } from '../diagnostics/cluster-facts.ts'
 import { ControlPlaneReportSchema, MAX_CONTROL_PLANE_VIPS } from '../diagnostics/control-plane-report.ts'
 import { TopicFindingsSchema } from '../diagnostics/controller-findings.ts'
@@ -16,9 +17,16 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import { DNS_SUBDOMAIN } from '../lib/object-names.ts'
 import { getNestedField, getNestedString, toStringMap } from '../lib/unstructured.ts'
 import { COMPATIBILITY_MODES } from '../model/compatibility.ts'
-import { Flag, RawText, type Schema, boundedList, lenientObject, orElse, parseOrNull, parsedBy } from '../model/schema.ts'
-import { createHash } from 'node:crypto'
-import * as v from 'valibot'
+import {
+  boundedList,
+  Flag,
+  lenientObject,
+  orElse,
+  parsedBy,
+  parseOrNull,
+  RawText,
+  type Schema,
+} from '../model/schema.ts'
 
 export const CONTROLLER_REPORT_CONFIG_MAP = 'metallb-controller-report'
 export const CONTROLLER_REPORT_KEY = 'report.json'

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the nodes that run a speaker, and the network interface problems that each speaker reports. */
 
+import type { V1Pod } from '@kubernetes/client-node'
 import { isSpeakerContainerRunning, isSpeakerPod, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, GOSSIP_BLOCKED_CODES } from '../diagnostics/catalogue.ts'
 import type { RunningSpeakers, SpeakerFlags, SpeakerInterfaceProblems } from '../diagnostics/cluster-facts.ts'
 import { type ComponentPod, parseComponentPod } from '../diagnostics/rollout.ts'
-import { type ApiResource, CONFIGURATION_STATES, PODS } from '../kube/api-resources.ts'
 import type { KubeApi } from '../kube/api.ts'
+import { type ApiResource, CONFIGURATION_STATES, PODS } from '../kube/api-resources.ts'
 import { listAllObjects } from '../kube/list.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { CustomResource, Json } from '../lib/kube-json.ts'
 import { TimeSlicer } from '../lib/time-slicer.ts'
 import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
-import type { V1Pod } from '@kubernetes/client-node'
 
 /** Time for which the speaker list is cached, because thousands of Services can become unannounced at once. */
 const CACHE_TTL_MS = 10_000

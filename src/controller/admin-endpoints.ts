@@ -7,7 +7,11 @@
 import type { ClusterView } from '../cluster-state/cluster-view.ts'
 import { listAnnouncerChanges } from '../cluster-state/diagnostics/collect-facts.ts'
 import { explain, findExplainedService } from '../cluster-state/diagnostics/explain.ts'
-import { type StatusSources, buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import {
+  buildDoctorResponse,
+  buildStatusResponse,
+  type StatusSources,
+} from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { FACTS_WITHOUT_KUBERNETES } from '../diagnostics/cluster-facts.ts'
 import type { ServiceStatusFields } from '../ipam/service-status.ts'
 import type { Clock } from '../lib/clock.ts'
@@ -17,9 +21,14 @@ import { VERSION } from '../lib/version.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
 import type { ControllerPeersResponse } from '../server/peers-schema.ts'
 import type { RecentLogBuffer } from '../server/recent-log-buffer.ts'
-import { type CollectOptions, type FactSources, collectFacts, createTimedLister } from './diagnostics/facts-collector.ts'
+import {
+  type CollectOptions,
+  collectFacts,
+  createTimedLister,
+  type FactSources,
+} from './diagnostics/facts-collector.ts'
 import { listPlannedRoutes } from './diagnostics/planned-routes.ts'
-import { type ReportSources, buildControllerReport, runReportLookups } from './diagnostics/report-builder.ts'
+import { buildControllerReport, type ReportSources, runReportLookups } from './diagnostics/report-builder.ts'
 
 export type AdminEndpointDeps = Pick<StatusSources, 'view' | 'leader' | 'certificate'> &
   Readonly<{
@@ -66,10 +75,7 @@ export function createControllerAdminEndpoints(sources: AdminEndpointDeps): Admi
     explain: async (query) => {
       const [kind, name] = [query.get('kind') ?? '', query.get('name') ?? '']
       const inputs = await collect({ service: findExplainedService(view, { kind, name }) })
-      return await explain(
-        inputs,
-        { kind, name, nowMs: clock.wallMs() },
-      )
+      return await explain(inputs, { kind, name, nowMs: clock.wallMs() })
     },
     moves: async () => ({
       at: new Date(clock.wallMs()).toISOString(),

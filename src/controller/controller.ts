@@ -15,10 +15,18 @@ import { ConfigProblemLogger } from '../daemon/config-problem-logger.ts'
 import { ConfigStore } from '../daemon/config-store.ts'
 import { formatStaleConfigCause } from '../daemon/stale-config-messages.ts'
 import type { AccessProblem } from '../diagnostics/access-problems.ts'
-import type { DefaultPoolWarning } from '../diagnostics/catalogue.ts'
-import { type ControllerFinding, type ControllerTopic, MAX_FINDINGS_PER_TOPIC, type TopicFindings } from '../diagnostics/controller-findings.ts'
+import {
+  type ControllerFinding,
+  type ControllerTopic,
+  MAX_FINDINGS_PER_TOPIC,
+  type TopicFindings,
+} from '../diagnostics/controller-findings.ts'
 import { parseUnresponsiveAddresses } from '../diagnostics/l2-probe-report.ts'
-import { type NotAnnouncedEntry, expandNotAnnouncedEntry, parseNotAnnouncedStatus } from '../diagnostics/not-announced-report.ts'
+import {
+  expandNotAnnouncedEntry,
+  type NotAnnouncedEntry,
+  parseNotAnnouncedStatus,
+} from '../diagnostics/not-announced-report.ts'
 import { appendRemediation } from '../diagnostics/remediation-hints.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
@@ -36,8 +44,8 @@ import { NewPoolProbeWaiter } from './new-pool-probe-waiter.ts'
 import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
 import { ServiceReconciler } from './service-reconciler.ts'
 import { AnnouncedConditionReconciler } from './status/announced-condition.ts'
-import { type NotAnnouncedReasonSources, attributeToConfigError } from './status/not-announced-reason.ts'
-import { type DesiredPoolOrPeerStatus, buildPeerStatuses } from './status/pool-and-peer-status-writer.ts'
+import { attributeToConfigError, type NotAnnouncedReasonSources } from './status/not-announced-reason.ts'
+import { buildPeerStatuses, type DesiredPoolOrPeerStatus } from './status/pool-and-peer-status-writer.ts'
 
 /** Read-only view of a running controller, for metrics, diagnostics and webhooks. */
 export type ControllerView = ClusterView &

@@ -6,16 +6,16 @@ import { type ConfigurationState } from '../model/configuration-state.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import type { AccessProblem, AccessReport } from './access-problems.ts'
 import type { ServiceBackends } from './backend-checks.ts'
+import type { FixedSeverityCode } from './catalogue.ts'
 import type { Remediation } from './finding.ts'
 import type { ComponentWorkload, RolloutState } from './rollout.ts'
-import type { SpeakerFindingCode } from './speaker-finding-codes.ts'
 import type { AddressConflictRow, BgpSessionStatusRow, GlobalServiceStatusRow } from './status-response.ts'
 
 /** A value, or the reason why it is unreadable. */
 export type Lookup<T> = Readonly<{ value: T } | { error: string }>
 
 /** The messages with which a speaker reports interface and connectivity problems, keyed by code. */
-export type SpeakerInterfaceProblems = Readonly<Partial<Record<SpeakerFindingCode, string>>>
+export type SpeakerInterfaceProblems = Readonly<Partial<Record<FixedSeverityCode, string>>>
 
 /**
  * The running speakers, keyed by node. `drainsOnCordon`: the speaker runs with --drain-on-cordon, a flag that the

@@ -13,7 +13,7 @@ import { findServiceAdvertisements, resolveAssignedAddresses } from '../plan/eli
 import type { ClusterState } from '../plan/planner-input.ts'
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from './catalogue.ts'
 import type { ExplainFact } from './explain-response.ts'
-import { type Finding, createFinding } from './finding.ts'
+import { createFinding, type Finding } from './finding.ts'
 import { hasOutdatedCrd } from './speaker-findings.ts'
 import type { ConnectionForwardingSummary, NodeStatusRow } from './status-response.ts'
 
@@ -31,8 +31,7 @@ export function summarizeConnectionForwarding(
   const byNode = new Map(states.map((state) => [state.node, state]))
   const reports = nodes.flatMap(({ name, ready, speaker }) => {
     const state = byNode.get(name)
-    const has = (code: FixedSeverityCode) =>
-      state !== undefined && isConditionTrue(state, CONDITION_TYPE_PREFIX + code)
+    const has = (code: FixedSeverityCode) => state !== undefined && isConditionTrue(state, CONDITION_TYPE_PREFIX + code)
     const count = state?.status.forwardedConnections
     const forwarded = typeof count === 'number' && Number.isSafeInteger(count) && count >= 0 ? count : undefined
     return ready && speaker !== false

@@ -11,7 +11,7 @@ import { DNS_SUBDOMAIN, SERVICE_KEY } from '../lib/object-names.ts'
 import { interleaveByTenant } from '../lib/tenant-fair-share.ts'
 import { formatApiTime } from '../lib/time-format.ts'
 import type { ConfigurationState, StatusField } from '../model/configuration-state.ts'
-import { Count, type EntriesOf, RawText, boundedList, parseOrNull, parseWithFallbacks } from '../model/schema.ts'
+import { boundedList, Count, type EntriesOf, parseOrNull, parseWithFallbacks, RawText } from '../model/schema.ts'
 import { parseIp } from '../net/ip.ts'
 
 /**

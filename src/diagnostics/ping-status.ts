@@ -11,7 +11,7 @@ import { formatCidr } from '../net/prefix.ts'
 import { isReadyEndpoint, listPingSources } from '../plan/ping.ts'
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from './catalogue.ts'
 import type { ExplainStep } from './explain-response.ts'
-import { type NodeStatusRow, type PingSummary, type StatusResponse, findUnreadableReason } from './status-response.ts'
+import { findUnreadableReason, type NodeStatusRow, type PingSummary, type StatusResponse } from './status-response.ts'
 
 const PROBLEM_CODES: readonly FixedSeverityCode[] = ['pingDisabled', 'nftablesAgentMissing']
 

@@ -9,7 +9,7 @@ import type { ConfigurationState, StatusField } from '../model/configuration-sta
 import { formatList } from '../model/message-format.ts'
 import { sanitizeInterfaceName } from '../model/node-network.ts'
 import type { Pool } from '../model/pool.ts'
-import { type EntriesOf, RawText, boundedList, orElse } from '../model/schema.ts'
+import { boundedList, type EntriesOf, orElse, RawText } from '../model/schema.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { ExplainFact, ExplainStep } from './explain-response.ts'
 import { hasOutdatedCrd, parseSpeakerFinding } from './speaker-findings.ts'

@@ -8,10 +8,23 @@ import * as v from 'valibot'
 
 import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { CRD_OUTDATED_CONDITION } from '../lib/kube-object.ts'
-import { type ConfigurationState, type StatusField, getCondition, isConditionTrue } from '../model/configuration-state.ts'
-import { type EntriesOf, RawList, RawText, boundedText, orElse, parseOrNull, parseWithFallbacks } from '../model/schema.ts'
-import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, describeCode } from './catalogue.ts'
-import { type Finding, type FindingCode, SPEAKER_UNREACHABLE_CAUSES, createFinding, getAffectedObjectNames } from './finding.ts'
+import {
+  type ConfigurationState,
+  getCondition,
+  isConditionTrue,
+  type StatusField,
+} from '../model/configuration-state.ts'
+import {
+  boundedText,
+  type EntriesOf,
+  orElse,
+  parseOrNull,
+  parseWithFallbacks,
+  RawList,
+  RawText,
+} from '../model/schema.ts'
+import { CONDITION_TYPE_PREFIX, describeCode, type FindingCode, type FixedSeverityCode } from './catalogue.ts'
+import { createFinding, type Finding, getAffectedObjectNames, SPEAKER_UNREACHABLE_CAUSES } from './finding.ts'
 
 /** Size limits of `status.findings` in the ConfigurationState CRD. */
 export const MAX_OBJECT_NAMES_PER_FINDING = 256

@@ -5,25 +5,31 @@
  * unchanged status is rewritten only for its heartbeat.
  */
 
+import { isDeepStrictEqual } from 'node:util'
+import type { V1ServiceStatus } from '@kubernetes/client-node'
 import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem } from '../fleet/global-service-problems.ts'
 import { type GlobalServiceStatusPatch, serializeGlobalServiceStatus } from '../fleet/global-service-status-codec.ts'
-import { type MemberProblem, findWorstClusterProblem } from '../fleet/member-problems.ts'
+import { findWorstClusterProblem, type MemberProblem } from '../fleet/member-problems.ts'
 import { serializeMemberStates } from '../fleet/member-states.ts'
 import type { Clock } from '../lib/clock.ts'
-import { type Problem, formatProblem } from '../lib/config-problem.ts'
+import { formatProblem, type Problem } from '../lib/config-problem.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import type { Json } from '../lib/kube-json.ts'
 import { type KubeObject, type StatusWrite, toObjectRef } from '../lib/kube-object.ts'
 import { formatApiTime } from '../lib/time-format.ts'
-import { type UnstructuredObject, isRecord } from '../lib/unstructured.ts'
+import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 import { WorkQueue } from '../lib/workqueue.ts'
-import { FLEET_ADDRESS_ANNOTATION, FLEET_PERMIT_REQUIRED_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION, formatFleetRank, parseFleetRouteRankAnnotation } from '../model/fleet-annotations.ts'
+import {
+  FLEET_ADDRESS_ANNOTATION,
+  FLEET_PERMIT_REQUIRED_ANNOTATION,
+  FLEET_ROUTE_RANK_ANNOTATION,
+  formatFleetRank,
+  parseFleetRouteRankAnnotation,
+} from '../model/fleet-annotations.ts'
 import type { GlobalServiceStatus } from '../model/resources.generated.ts'
 import { formatIp } from '../net/ip.ts'
 import { StatusHeartbeat } from './status-heartbeat.ts'
-import type { V1ServiceStatus } from '@kubernetes/client-node'
-import { isDeepStrictEqual } from 'node:util'
 
 export type GlobalServiceStatusWriterOptions = Readonly<{
   writer: Readonly<{ enqueueStatus(write: StatusWrite): void }>

@@ -9,7 +9,7 @@ import * as v from 'valibot'
 import { UserFields } from '../../src/cli/cluster/kubeconfig.ts'
 import { PODS } from '../../src/kube/api-resources.ts'
 import { getRequiredObject } from '../../src/kube/objects.ts'
-import { type ExactStatus, getStatusField } from '../../src/model/configuration-state.ts'
+import { type ExactStatus, parseConfigurationState } from '../../src/model/configuration-state.ts'
 import { ServiceSpecFields } from '../../src/model/object-schemas.ts'
 import type { NegotiatedFields } from '../../src/server/peers-schema.ts'
 
@@ -25,12 +25,12 @@ test('a misspelled field of an object from the API server does not compile', asy
 
 test('a misspelled status field of a ConfigurationState compiles neither in its writer nor in its reader', () => {
   const state = buildState({ pingEnabled: true })
-  assert.equal(getStatusField(state, 'pingEnabled'), true)
+  assert.equal(parseConfigurationState(state).status.pingEnabled, true)
   // @ts-expect-error The field is pingEnabled.
-  assert.equal(getStatusField(state, 'pingEnabeld'), undefined)
+  assert.equal(parseConfigurationState(state).status.pingEnabeld, undefined)
   const misspelled = { pingEnabeld: true }
   // @ts-expect-error The field is pingEnabled, also in a spread.
-  assert.equal(getStatusField(buildState({ ...misspelled }), 'pingEnabled'), undefined)
+  assert.equal(parseConfigurationState(buildState({ ...misspelled })).status.pingEnabled, undefined)
 })
 
 test("a misspelled field of a speaker's response does not compile", () => {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines `ui` and `failover-test`, which observe a running cluster. */
 
+import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { FailoverTestOptions } from '../live/failover-test.ts'
 import type { ServeUiOptions } from '../live/serve-ui.ts'
-import { DocumentedCommand, createDryRunOption, parseDurationArgument, runCommand } from './define-command.ts'
+import { createDryRunOption, DocumentedCommand, parseDurationArgument, runCommand } from './define-command.ts'
 import { createLocalDaemonOption, findLocalRunDirectory } from './local-daemon.ts'
-import { type Command, InvalidArgumentError, Option } from 'commander'
 
 const MAX_PORT = 65_535
 

@@ -7,7 +7,7 @@
 import { NODES } from '../../kube/api-resources.ts'
 import { patchObject } from '../../kube/objects.ts'
 import { formatTime } from '../../lib/time-format.ts'
-import { parseCondition } from '../../model/configuration-state.ts'
+import { isConditionTrue, parseConfigurationState } from '../../model/configuration-state.ts'
 import { DRAIN_ANNOTATION } from '../../model/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
@@ -90,7 +90,7 @@ export async function waitForDrain(
     const state = await readSpeakerState(cluster, node)
     const report = parseDrainReport(state)
     if (report) return report.id === id ? report : undefined
-    return parseCondition(state, 'metallb.io/nodeDrained').status === 'True' ? 'crdOutdated' : undefined
+    return isConditionTrue(parseConfigurationState(state ?? {}), 'metallb.io/nodeDrained') ? 'crdOutdated' : undefined
   })
   if (reported.outcome !== 'done') return reported
   const report = reported.value

@@ -3,7 +3,7 @@
 
 import { CONFIGURATION_STATES } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
-import { parseCondition } from '../../model/configuration-state.ts'
+import { isConditionTrue, parseConfigurationState } from '../../model/configuration-state.ts'
 import { formatList } from '../../model/message-format.ts'
 import { FAILBACK_ANNOTATION } from '../../model/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -13,7 +13,7 @@ import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { joinKindAndName, NODE_KIND_NAMES, parseNodeName } from '../object-arguments.ts'
 import { pollUntil } from '../poll.ts'
 import { annotateNode } from './drain-node.ts'
-import { requireSpeakerState, SPEAKER_STATE_PREFIX } from './speaker-state.ts'
+import { requireSpeakerState } from './speaker-state.ts'
 
 /** The flags of `failback`. `timeout` is in milliseconds. */
 export type FailbackOptions = Readonly<{ all?: boolean; timeout: number; dryRun: DryRunMode }>
@@ -88,10 +88,9 @@ async function waitForFailback(
 async function readFailbackStates(cluster: Cluster): Promise<ReadonlyMap<string, boolean>> {
   const namespace = await cluster.findMetallbNamespace()
   const isPendingByNode = new Map<string, boolean>()
-  for (const state of await listObjects(cluster.api, CONFIGURATION_STATES, { namespace })) {
-    const name = state.metadata?.name ?? ''
-    const isPending = parseCondition(state, 'metallb.io/failbackPending').status === 'True'
-    if (name.startsWith(SPEAKER_STATE_PREFIX)) isPendingByNode.set(name.slice(SPEAKER_STATE_PREFIX.length), isPending)
+  for (const object of await listObjects(cluster.api, CONFIGURATION_STATES, { namespace })) {
+    const state = parseConfigurationState(object)
+    if (state.node !== '') isPendingByNode.set(state.node, isConditionTrue(state, 'metallb.io/failbackPending'))
   }
   return isPendingByNode
 }

@@ -3,7 +3,7 @@
 
 import * as v from 'valibot'
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { getStatusField, type StatusField } from '../../model/configuration-state.ts'
+import { parseConfigurationState, type StatusField } from '../../model/configuration-state.ts'
 import { formatList, truncateName } from '../../model/message-format.ts'
 import type { EntriesOf } from '../../model/schema.ts'
 import { Flag, parseOrNull, RawText, Strings } from '../../model/schema.ts'
@@ -61,8 +61,8 @@ const DrainStatus = v.object({
 } satisfies EntriesOf<StatusField<'drain'>>)
 
 /** Parses `status.drain` of a ConfigurationState. Returns null if it is absent or has no valid count. */
-export function parseDrainReport(state: unknown): DrainReport | null {
-  const drain = parseOrNull(DrainStatus, getStatusField(state, 'drain'))
+export function parseDrainReport(state: Readonly<{ status?: unknown }> | null): DrainReport | null {
+  const drain = parseOrNull(DrainStatus, parseConfigurationState(state ?? {}).status.drain)
   if (!drain) return null
   const listed = PROTOCOLS.flatMap((protocol) =>
     drain[`${protocol}Services`].map((service) => ({ service: truncateName(service), protocol })),

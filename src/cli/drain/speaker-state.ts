@@ -12,7 +12,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { type NodeAnnouncement, PROTOCOLS } from './handover.ts'
 
 /** The name of a speaker's ConfigurationState is this prefix followed by the name of its node. */
-export const SPEAKER_STATE_PREFIX = 'speaker-'
+const SPEAKER_STATE_PREFIX = 'speaker-'
 
 const STATUS_RESOURCES = { layer2: SERVICE_L2_STATUSES, bgp: SERVICE_BGP_STATUSES }
 const LABELS = {

@@ -9,12 +9,19 @@ import { createObject, getObject, patchObject } from '../../kube/objects.ts'
 import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../../model/fleet-objects.ts'
 import type { CommandContext } from '../command-context.ts'
 import type { DryRunMode } from '../commands/define-command.ts'
-import { EXIT_CODE, createUsageError } from '../exit-codes-and-output.ts'
+import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { pollUntil } from '../poll.ts'
-import { type MemberWithCredentials, assertAllClustersNamed, readMemberWithCredentials } from './fleet-installation.ts'
-import { type FleetMember, assertDistinctNames, connectMembers, describeExpectedError, formatMemberNames, withErrorContext } from './fleet-members.ts'
+import { assertAllClustersNamed, type MemberWithCredentials, readMemberWithCredentials } from './fleet-installation.ts'
+import {
+  assertDistinctNames,
+  connectMembers,
+  describeExpectedError,
+  type FleetMember,
+  formatMemberNames,
+  withErrorContext,
+} from './fleet-members.ts'
 import { assertClusterName, buildWriteQuery, createCommandError, formatDryRunSuffix } from './global-services.ts'
-import { type KubeconfigSecret, buildReaderSecret } from './kubeconfig-secret.ts'
+import { buildReaderSecret, type KubeconfigSecret } from './kubeconfig-secret.ts'
 import { readFleetReport } from './read-report.ts'
 
 export type FleetJoinOptions = Readonly<{

@@ -6,7 +6,11 @@
 
 import { SECRETS } from '../../kube/api-resources.ts'
 import { getObject } from '../../kube/objects.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL, NAME_SERVER_ANNOTATION } from '../../model/fleet-objects.ts'
+import {
+  KUBECONFIG_SECRET_CLUSTER_LABEL,
+  KUBECONFIG_SECRET_LEASES_LABEL,
+  NAME_SERVER_ANNOTATION,
+} from '../../model/fleet-objects.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import { parseIp } from '../../net/ip.ts'
 import type { Cluster } from '../cluster/cluster.ts'

@@ -9,7 +9,7 @@ import type { Clock } from '../../lib/clock.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
 import { FLEET_REPORT_CONFIG_MAP } from '../../model/fleet-objects.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { FLEET_CONTROLLER_LEASE, describeMissingLeader, getClusterTimeMs, readLeader } from '../cluster/installation.ts'
+import { describeMissingLeader, FLEET_CONTROLLER_LEASE, getClusterTimeMs, readLeader } from '../cluster/installation.ts'
 
 /** The current report, or else why there is none. */
 export type FleetReportResult = Readonly<{ report: FleetReport; problem?: never } | { report: null; problem: string }>

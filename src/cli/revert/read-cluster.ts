@@ -1,8 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the objects that the preflight and the verification evaluate. Every function throws KubeError. */
 
-import { ADDRESS_RESERVATIONS, type ApiResource, CONFIGURATION_STATES, CONFIG_MAPS, CONFIG_RESOURCES, DAEMON_SETS, DEPLOYMENTS, GLOBAL_SERVICES, NAMESPACES, NODES, PODS, SECRETS, SERVICES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
-import { type KubeApi, ignoreNotFound } from '../../kube/api.ts'
+import type { V1DaemonSet, V1Deployment, V1Pod } from '@kubernetes/client-node'
+import * as v from 'valibot'
+import { ignoreNotFound, type KubeApi } from '../../kube/api.ts'
+import {
+  ADDRESS_RESERVATIONS,
+  type ApiResource,
+  CONFIG_MAPS,
+  CONFIG_RESOURCES,
+  CONFIGURATION_STATES,
+  DAEMON_SETS,
+  DEPLOYMENTS,
+  GLOBAL_SERVICES,
+  NAMESPACES,
+  NODES,
+  PODS,
+  SECRETS,
+  SERVICE_BGP_STATUSES,
+  SERVICE_L2_STATUSES,
+  SERVICES,
+} from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
@@ -11,10 +29,8 @@ import { asRecord } from '../../lib/unstructured.ts'
 import { parseKubeObject } from '../../manifests/type-meta.ts'
 import { PeerPasswordFields } from '../../model/object-schemas.ts'
 import { describeChartVip } from '../cluster/chart-vip.ts'
-import { type RevertTarget, findContainer } from './target.ts'
-import { type Observation, type PodSummary, isOwnedBy, summarizePod } from './verification.ts'
-import type { V1DaemonSet, V1Deployment, V1Pod } from '@kubernetes/client-node'
-import * as v from 'valibot'
+import { findContainer, type RevertTarget } from './target.ts'
+import { isOwnedBy, type Observation, type PodSummary, summarizePod } from './verification.ts'
 
 /** A cluster, and the namespace in which metallb-ts is installed. */
 export type Installation = Readonly<{ api: KubeApi; namespace: string }>

@@ -1,13 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the API objects that the diagnostics need, in parallel and once each, and records what could not be read. */
 
+import type { CoreV1Event, V1Pod } from '@kubernetes/client-node'
 import { AnnouncementIndex } from '../../cluster-state/announcement-index.ts'
-import { type InputLister, type ListScope, type UncachedObjects, listUncachedObjects } from '../../cluster-state/diagnostics/collect-facts.ts'
+import {
+  type InputLister,
+  type ListScope,
+  listUncachedObjects,
+  type UncachedObjects,
+} from '../../cluster-state/diagnostics/collect-facts.ts'
 import { ACCESS_EVENT_REASON } from '../../diagnostics/access-problems.ts'
 import type { Workload } from '../../diagnostics/rollout.ts'
 import type { DiagnosticInput } from '../../diagnostics/status-response.ts'
-import { ADDRESS_RESERVATIONS, type ApiResource, BGP_PEERS, CONFIG_RESOURCES, DAEMON_SETS, DEPLOYMENTS, EVENTS, NAMESPACES, NODES, PODS, SERVICES, SERVICE_ACCOUNTS, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
-import { type KubeError, hasKubeErrorCode } from '../../kube/api.ts'
+import { hasKubeErrorCode, type KubeError } from '../../kube/api.ts'
+import {
+  ADDRESS_RESERVATIONS,
+  type ApiResource,
+  BGP_PEERS,
+  CONFIG_RESOURCES,
+  DAEMON_SETS,
+  DEPLOYMENTS,
+  EVENTS,
+  NAMESPACES,
+  NODES,
+  PODS,
+  SERVICE_ACCOUNTS,
+  SERVICE_BGP_STATUSES,
+  SERVICE_L2_STATUSES,
+  SERVICES,
+} from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import type { ObjectStore } from '../../kube/reflector-store.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
@@ -17,7 +38,6 @@ import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError, findMissingCrd } from '../cluster/describe-error.ts'
-import type { V1Pod } from '@kubernetes/client-node'
 
 /** Collects why inputs of the diagnostics could not be read. */
 export class ReadFailures {

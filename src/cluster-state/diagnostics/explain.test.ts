@@ -1,8 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import assert from 'node:assert/strict'
-
-import { buildBgpAdvertisement, buildCoreObject, buildL2Advertisement, buildNodeObject, buildPeerObject, buildPoolObject } from '../../../test/framework/builders/model/kube-objects.ts'
+import { test } from 'node:test'
+import {
+  buildBgpAdvertisement,
+  buildCoreObject,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPeerObject,
+  buildPoolObject,
+} from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import { Controller, type ControllerView } from '../../controller/controller.ts'
 import { FACTS_WITHOUT_KUBERNETES, type SpeakerInterfaceProblems } from '../../diagnostics/cluster-facts.ts'
@@ -11,7 +18,6 @@ import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { explain } from './explain.ts'
-import { test } from 'node:test'
 
 const buildService = (name: string, annotations: Record<string, string> = {}) =>
   buildCoreObject(

@@ -8,7 +8,11 @@ import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { ClusterFacts } from '../../diagnostics/cluster-facts.ts'
 import { COMPETING_LOAD_BALANCER_FIXES } from '../../diagnostics/competing-load-balancers.ts'
 import { formatRemediation } from '../../diagnostics/finding.ts'
-import { type NotAnnouncedEntry, expandNotAnnouncedEntry, parseNotAnnouncedStatus } from '../../diagnostics/not-announced-report.ts'
+import {
+  expandNotAnnouncedEntry,
+  type NotAnnouncedEntry,
+  parseNotAnnouncedStatus,
+} from '../../diagnostics/not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import type { ClusterView } from '../cluster-view.ts'

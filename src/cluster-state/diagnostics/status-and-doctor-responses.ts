@@ -11,14 +11,41 @@ import { summarizeConnectionForwarding } from '../../diagnostics/conn-forwarding
 import { formatControlPlaneBackends, formatControlPlaneHeadline } from '../../diagnostics/control-plane-summary.ts'
 import type { OnDemandDataPathProbes } from '../../diagnostics/data-path-results.ts'
 import { formatRemediation } from '../../diagnostics/finding.ts'
-import { createProbeResultMerger, filterLiveProbeReports, parseL2ProbeReports, summarizeL2Probes } from '../../diagnostics/l2-probe-summary.ts'
+import {
+  createProbeResultMerger,
+  filterLiveProbeReports,
+  parseL2ProbeReports,
+  summarizeL2Probes,
+} from '../../diagnostics/l2-probe-summary.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
 import { summarizePing } from '../../diagnostics/ping-status.ts'
 import { listGatewayAddresses, summarizeGateways } from '../../diagnostics/return-path-status.ts'
-import { type DoctorCheckResult, type DoctorResponse, listNotChecked, listUnknownReasons, runDoctorChecks } from '../../diagnostics/run-doctor-checks.ts'
-import { markDeadSpeakerBgpSessionsUnknown, markDeadSpeakerServicesNotAnnounced } from '../../diagnostics/speaker-liveness.ts'
+import {
+  type DoctorCheckResult,
+  type DoctorResponse,
+  listNotChecked,
+  listUnknownReasons,
+  runDoctorChecks,
+} from '../../diagnostics/run-doctor-checks.ts'
+import {
+  markDeadSpeakerBgpSessionsUnknown,
+  markDeadSpeakerServicesNotAnnounced,
+} from '../../diagnostics/speaker-liveness.ts'
 import { canNodeAnnounce } from '../../diagnostics/status-findings.ts'
-import { type AddressConflictRow, type ClusterOverview, type NodeStatusRow, type PoolStatusRow, type PoolUtilization, type ServiceAnnouncer, type ServiceStatusRow, type StaleConfigSection, type StatusResponse, compareServiceRows, findUnreadableReason, formatServiceNotes } from '../../diagnostics/status-response.ts'
+import {
+  type AddressConflictRow,
+  type ClusterOverview,
+  compareServiceRows,
+  findUnreadableReason,
+  formatServiceNotes,
+  type NodeStatusRow,
+  type PoolStatusRow,
+  type PoolUtilization,
+  type ServiceAnnouncer,
+  type ServiceStatusRow,
+  type StaleConfigSection,
+  type StatusResponse,
+} from '../../diagnostics/status-response.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { getPoolCapacity } from '../../ipam/free-ranges.ts'
 import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/infrastructure-addresses.ts'
@@ -30,7 +57,7 @@ import { VERSION } from '../../lib/version.ts'
 import { getConfigPart } from '../../model/config-error-scope.ts'
 import { isFleetManaged } from '../../model/fleet-annotations.ts'
 import { loadConfig } from '../../model/load-config.ts'
-import { type Node, isNodeDrained, isNodeExcluded } from '../../model/node.ts'
+import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node.ts'
 import type { Pool } from '../../model/pool.ts'
 import type { Service } from '../../model/service.ts'
 import { formatIp } from '../../net/ip.ts'
@@ -40,7 +67,7 @@ import type { ClusterView } from '../cluster-view.ts'
 import type { CachedService } from '../service-cache.ts'
 import { findAddressConflicts } from './address-conflicts.ts'
 import { addControlPlane } from './control-plane-overview.ts'
-import { type NetworkPolicyLister, addDataPathResults, mayBgpStatusesBeSampled } from './data-path-overview.ts'
+import { addDataPathResults, mayBgpStatusesBeSampled, type NetworkPolicyLister } from './data-path-overview.ts'
 import { checkNonServiceAddressConflict, collectNonServiceAddresses } from './non-service-addresses.ts'
 import { buildReservationRows } from './reservation-status-rows.ts'
 import { addBackendFindings, findAnnotationMistakes, listLocalServices } from './service-backend-checks.ts'

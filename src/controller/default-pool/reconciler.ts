@@ -2,18 +2,27 @@
 /** Keeps the default pool and its L2Advertisement in line with `--addresses` while this replica is the leader. */
 
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
-import type { DefaultPoolWarning } from '../../diagnostics/catalogue.ts'
+import { getSeverity } from '../../diagnostics/catalogue.ts'
 import type { ControllerFinding, ControllerTopic } from '../../diagnostics/controller-findings.ts'
 import { createWarningEvent } from '../../ipam/validate-existing-addresses.ts'
-import { IP_ADDRESS_POOLS } from '../../kube/api-resources.ts'
 import { type KubeApi, KubeError } from '../../kube/api.ts'
-import { type RequestOptions, createObject, patchObject } from '../../kube/objects.ts'
+import { IP_ADDRESS_POOLS } from '../../kube/api-resources.ts'
+import { createObject, patchObject, type RequestOptions } from '../../kube/objects.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { listAddressesInUse } from './addresses-in-use.ts'
-import { DEFAULT_POOL_NAME, type DefaultPoolWrite, type KeyedWarning, MANAGED_BY, buildNotAppliedWarning, findDefaultObject, planDefaultPool, readList } from './plan.ts'
+import {
+  buildNotAppliedWarning,
+  DEFAULT_POOL_NAME,
+  type DefaultPoolWrite,
+  findDefaultObject,
+  type KeyedWarning,
+  MANAGED_BY,
+  planDefaultPool,
+  readList,
+} from './plan.ts'
 
 export type DefaultPoolOptions = Readonly<{
   /** The entries of `--addresses`. They may be invalid, which is reported as a warning. */
@@ -112,7 +121,7 @@ class DefaultPoolReconciler {
     const published = warnings.map(
       ({ code, message }): ControllerFinding => ({
         code,
-        severity: code === 'defaultPoolNotApplied' ? 'error' : 'warning',
+        severity: getSeverity(code),
         message,
         fix: '',
         concerns: [`IPAddressPool ${DEFAULT_POOL_NAME}`],

@@ -4,20 +4,25 @@
  * uses the Pod addresses that kubelets report, never those of EndpointSlices, which a tenant may be able to write.
  */
 
-import { type PodSummary, type ServiceBackends, type TargetPortProbe, parsePodSummary } from '../../diagnostics/backend-checks.ts'
-import { PODS } from '../../kube/api-resources.ts'
+import { connect, isIP } from 'node:net'
+import type { V1Pod } from '@kubernetes/client-node'
+import * as v from 'valibot'
+import {
+  type PodSummary,
+  parsePodSummary,
+  type ServiceBackends,
+  type TargetPortProbe,
+} from '../../diagnostics/backend-checks.ts'
 import type { KubeApi } from '../../kube/api.ts'
+import { PODS } from '../../kube/api-resources.ts'
 import { copyStringToReleaseParent } from '../../kube/field-size-limiter.ts'
 import { listFirstPage } from '../../kube/list.ts'
-import { type Clock, awaitWithTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import { type ServicePortFields, ServiceSpecFields } from '../../model/object-schemas.ts'
-import type { V1Pod } from '@kubernetes/client-node'
-import { connect, isIP } from 'node:net'
-import * as v from 'valibot'
 
 /**
  * Checks the Pods of Services that have a selector, and returns the results that arrive in time, keyed by

@@ -2,7 +2,6 @@
 /** Defines a check of `metallb doctor`, its input and its possible outcomes. */
 
 import type { KubeObject } from '../../lib/kube-object.ts'
-import type { DefaultPoolWarning } from '../catalogue.ts'
 import type { ClusterFacts } from '../cluster-facts.ts'
 import type { ControlPlaneReport } from '../control-plane-report.ts'
 import type { TopicFindings } from '../controller-findings.ts'

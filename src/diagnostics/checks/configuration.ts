@@ -9,7 +9,7 @@ import { type ConfigurationState, getCondition, isConditionTrue } from '../../mo
 import { RawText } from '../../model/schema.ts'
 import { ACCESS_PROBLEM_CODES, CONDITION_TYPE_PREFIX } from '../catalogue.ts'
 import { configProblemsToFindings } from '../config-findings.ts'
-import { type Finding, createFinding } from '../finding.ts'
+import { createFinding, type Finding } from '../finding.ts'
 import { lintAcknowledgedCodes } from '../lint/acknowledged-codes.ts'
 import { lintAdvertisements } from '../lint/advertisements.ts'
 import type { LintRule } from '../lint/lint-context.ts'
@@ -17,7 +17,14 @@ import { lintNodeSelectors } from '../lint/node-selectors.ts'
 import { lintPools } from '../lint/pools.ts'
 import { buildTransitionNote, isWithinRolloutGrace } from '../rollout.ts'
 import type { DiagnosticInput } from '../status-response.ts'
-import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, explainBgpUnused, explainLayer2Unused, summarizeFindings } from './check.ts'
+import {
+  type CheckOutcome,
+  type ClusterSnapshot,
+  type DoctorCheck,
+  explainBgpUnused,
+  explainLayer2Unused,
+  summarizeFindings,
+} from './check.ts'
 import { CONTROLLER_CHECKS } from './controller-findings.ts'
 import { createSpeakerCheck, listLiveSpeakerStates } from './speaker-reports.ts'
 

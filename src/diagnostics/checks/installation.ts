@@ -51,10 +51,13 @@ function checkKubeProxy({ kubeProxy }: ClusterSnapshot): CheckOutcome {
   if ('error' in kubeProxy) return { unknown: kubeProxy.error }
   if (kubeProxy.value === '') return { notApplicable: 'the cluster has no kube-proxy ConfigMap' }
   const problem = checkStrictArp(kubeProxy.value)
-  return summarizeFindings(problem ? [{ ...problem, code: 'strictArpOff', severity: getSeverity('strictArpOff') }] : [], {
-    passed: 'not configured to answer ARP requests for Services',
-    failed: 'IPVS mode without strictARP',
-  })
+  return summarizeFindings(
+    problem ? [{ ...problem, code: 'strictArpOff', severity: getSeverity('strictArpOff') }] : [],
+    {
+      passed: 'not configured to answer ARP requests for Services',
+      failed: 'IPVS mode without strictARP',
+    },
+  )
 }
 
 function checkObsoleteKinds({ obsoleteKinds }: ClusterSnapshot): CheckOutcome {

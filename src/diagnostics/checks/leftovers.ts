@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks for what a previous load balancer has left on our Services and on the nodes' interfaces. */
 
-import { type KubeObject, findCondition } from '../../lib/kube-object.ts'
+import { findCondition, type KubeObject } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { parseInterfaceAddresses } from '../../model/node-network.ts'
 import { parseIp } from '../../net/ip.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
-import { type Finding, createFinding } from '../finding.ts'
+import { createFinding, type Finding } from '../finding.ts'
 import { quoteShellArgument } from '../suggested-object-edit.ts'
 import type { ClusterSnapshot } from './check.ts'
 import { listLiveSpeakerStates } from './speaker-reports.ts'

@@ -3,7 +3,7 @@
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { type ConfigurationState, isConditionTrue } from '../../model/configuration-state.ts'
-import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, describeCode } from '../catalogue.ts'
+import { CONDITION_TYPE_PREFIX, describeCode, type FixedSeverityCode } from '../catalogue.ts'
 import type { Finding } from '../finding.ts'
 import { L2_PROBES_SKIPPED_CODE } from '../l2-probe-report.ts'
 import { MAX_OBJECT_NAMES_PER_FINDING, parseSpeakerFinding } from '../speaker-findings.ts'

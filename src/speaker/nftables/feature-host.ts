@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Connects the features that write nftables rules to the nftables agent (the `connections` container) and to the speaker. */
+
+import { createFinding } from '../../diagnostics/finding.ts'
 import { type Clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
@@ -8,7 +10,6 @@ import { NftablesAgentClient, type NftablesAgentClientOptions } from '../../nfta
 import { registerNftablesAgentMetrics } from '../metrics.ts'
 import type { ConfigurationStateReporter } from '../status/configuration-state-reporter.ts'
 import { type NftablesFeature } from './feature.ts'
-import { createFinding } from '../../diagnostics/finding.ts'
 import { FeaturePlanHooks } from './feature-plan-hooks.ts'
 import { type ShutdownContext, stopFeatures } from './shutdown.ts'
 

@@ -57,7 +57,8 @@ export class NodeCheckRunner {
       return this.#reported.filter(({ code }) => code === finding.code)
     })
     report(this.#reported)
-    for (const { code } of findings) this.#job.triggerAfter(describeCode(code).pollIntervalMs ?? Number.POSITIVE_INFINITY)
+    for (const { code } of findings)
+      this.#job.triggerAfter(describeCode(code).pollIntervalMs ?? Number.POSITIVE_INFINITY)
   }
 }
 

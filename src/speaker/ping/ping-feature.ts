@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the ping table of the nftables agent in sync with the speaker's plans. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { createFinding } from '../../diagnostics/finding.ts'
 import type { Log } from '../../lib/log.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
-import { type Ip, type IpFamily, formatIp } from '../../net/ip.ts'
+import { formatIp, type Ip, type IpFamily } from '../../net/ip.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
 import type { PingCounters } from '../../nftables-agent/agent-protocol.ts'
 import { MAX_ENTRIES_PER_NAMESPACE } from '../../nftables-agent/entry-table.ts'
 import { listPingEntries } from '../../nftables-agent/ping-entries.ts'
-import { PingSourceIndex } from '../../plan/ping-sources.ts'
 import { planPing } from '../../plan/ping.ts'
+import { PingSourceIndex } from '../../plan/ping-sources.ts'
 import type { ClusterState, PlanContext } from '../../plan/planner-input.ts'
 import { findUnsupportedDataPlane } from '../nftables/data-plane.ts'
 import type { NftablesFeature } from '../nftables/feature.ts'
 import type { ServicePlans } from '../planner.ts'
 import type { CachedService } from '../service-cache.ts'
 import { choosePingTarget } from './ping-target.ts'
-import { isDeepStrictEqual } from 'node:util'
 
 export type PingFeatureOptions = Readonly<{
   node: string

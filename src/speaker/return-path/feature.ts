@@ -1,28 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the entries of the nftables agent's return path table in sync with the pools, the Services and the gateways. */
 
-import { type Finding, createFinding } from '../../diagnostics/finding.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { AddressClaim } from '../../l2/claimed-address-table.ts'
 import type { L2Responder } from '../../l2/responder.ts'
 import type { Timer } from '../../lib/clock.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
-import { type Ip, formatIp, parseIp } from '../../net/ip.ts'
+import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
-import { type GatewayRoute, MAX_GATEWAYS_PER_FAMILY, listAddressEntries, listGatewayEntries } from '../../nftables-agent/return-path-entries.ts'
+import {
+  type GatewayRoute,
+  listAddressEntries,
+  listGatewayEntries,
+  MAX_GATEWAYS_PER_FAMILY,
+} from '../../nftables-agent/return-path-entries.ts'
 import { findServiceAdvertisements, resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import type { ClusterState, PlanContext } from '../../plan/planner-input.ts'
-import { type PoolGateway, listPoolGateways } from '../../plan/return-path.ts'
+import { listPoolGateways, type PoolGateway } from '../../plan/return-path.ts'
 import type { GatewayResults } from '../membership/last-resort-tracker.ts'
 import { findUnsupportedDataPlane } from '../nftables/data-plane.ts'
 import type { NftablesFeature } from '../nftables/feature.ts'
 import type { GatewayStatus } from '../node-checks/checks.ts'
 import type { ServicePlans } from '../planner.ts'
 import type { CachedService } from '../service-cache.ts'
-import { getProbeIntervalMs } from './gateway-monitor.ts'
 import { Gateway, type GatewayOptions } from './gateway.ts'
-import { type GatewaySnapshot, MAX_REPORTED_GATEWAYS, buildGatewayStatus, findGatewayProblem, listGatewayFindings } from './status.ts'
-import { isDeepStrictEqual } from 'node:util'
+import { getProbeIntervalMs } from './gateway-monitor.ts'
+import {
+  buildGatewayStatus,
+  findGatewayProblem,
+  type GatewaySnapshot,
+  listGatewayFindings,
+  MAX_REPORTED_GATEWAYS,
+} from './status.ts'
 
 export type ReturnPathOptions = Omit<GatewayOptions, 'countSpeakers' | 'onChange'> &
   Readonly<{

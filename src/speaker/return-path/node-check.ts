@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import { filterExcludedLinks } from '../../l2/interface-filter.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import { hasSpecificGatewayRoute } from '../../os/procfs.ts'
 import { dumpDefaultRoutes } from '../../os/routes.ts'
 import type { SpeakerComponents } from '../feature.ts'
-import { createFinding } from '../../diagnostics/finding.ts'
 import {
   type AsymmetricPool,
   describeAsymmetricPools,
