@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Hand-written parts of docs/configuration.md, which is otherwise generated from the CRDs. */
-import type { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ServiceAnnotationName } from '../src/model/service-annotations.ts'
+import type {
+  ALLOCATED_FROM_POOL_ANNOTATION_NAME,
+  ServiceAnnotationName,
+} from '../src/model/service/service-annotations.ts'
 
 export const REFERENCE_INTRODUCTION = `<!-- Generated from the CRDs and docs/configuration.yaml by tools/generate.ts: do not edit. -->
 

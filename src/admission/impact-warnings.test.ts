@@ -11,7 +11,7 @@ import {
   withReplacesAnnotation,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { parseService } from '../model/service.ts'
+import { parseService } from '../model/service/service.ts'
 import { buildImpactWarnings } from './impact-warnings.ts'
 
 const services = Object.entries({ db: '192.0.2.1', web: '192.0.2.9', waits: '' }).flatMap(([name, ip]) => {

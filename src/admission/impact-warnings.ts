@@ -5,13 +5,13 @@
  */
 
 import { getObjectKey, type KubeObject } from '../lib/kube-object.ts'
-import type { ConfigModel } from '../model/config-model.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
+import { loadConfig } from '../model/config/load-config.ts'
 import { matchesAnySelector } from '../model/label-selector.ts'
-import { loadConfig } from '../model/load-config.ts'
 import { formatList } from '../model/message-format.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
-import { getAnnotation } from '../model/service-annotations.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Service } from '../model/service/service.ts'
+import { getAnnotation } from '../model/service/service-annotations.ts'
 import { parseIp } from '../net/ip.ts'
 
 /**

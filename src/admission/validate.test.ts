@@ -20,7 +20,7 @@ import type { KubeApi } from '../kube/api.ts'
 import { KubeError } from '../kube/api.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
-import { BGP_PEER_API_V1BETA1 } from '../model/convert-bgp-peer-version.ts'
+import { BGP_PEER_API_V1BETA1 } from '../model/peer/convert-bgp-peer-version.ts'
 
 type Operation = 'CREATE' | 'UPDATE' | 'DELETE'
 

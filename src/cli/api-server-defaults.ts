@@ -7,9 +7,9 @@ import { parseAllocationRequest } from '../ipam/allocation-request.ts'
 import type { AllocationTable } from '../ipam/allocation-table.ts'
 import { convergeService } from '../ipam/converge-service.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { resolveForeignRequest } from '../model/compatibility.ts'
 import { PoolSpecFields, ServiceSpecFields } from '../model/object-schemas.ts'
-import type { Service } from '../model/service.ts'
+import { resolveForeignRequest } from '../model/service/compatibility.ts'
+import type { Service } from '../model/service/service.ts'
 import { getOtherFamily, type IpFamily, parseIp } from '../net/ip.ts'
 
 type Families = readonly IpFamily[]

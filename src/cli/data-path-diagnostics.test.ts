@@ -20,8 +20,8 @@ import {
   buildDataPathStatus,
   type DataPathOutcome,
   type DataPathResult,
-} from '../diagnostics/data-path-report.ts'
-import type { OnDemandDataPathProbes } from '../diagnostics/data-path-results.ts'
+} from '../features/data-path-probe/report.ts'
+import type { OnDemandDataPathProbes } from '../features/data-path-probe/results.ts'
 import { ANNOUNCED_CONDITION } from '../ipam/service-status.ts'
 import { systemClock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'

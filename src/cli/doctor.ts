@@ -9,13 +9,13 @@ import {
   listNotChecked,
   listUnknownReasons,
 } from '../diagnostics/run-doctor-checks.ts'
+import { describeOnDemandProbes, probeClusterDataPaths } from '../features/data-path-probe/cli/probe.ts'
 import { formatPluralizedCount } from '../lib/plural.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import type { DoctorResult } from './bundle/main.ts'
 import type { CommandContext } from './command-context.ts'
 import { queryController } from './daemon-client.ts'
 import { type CommandOutput, createUsageError } from './exit-codes-and-output.ts'
-import { describeOnDemandProbes, probeClusterDataPaths } from './live/probe-data-path.ts'
 import { type DiagnosticOptions, printDiagnostics } from './print-diagnostics.ts'
 import { renderTerminalFindings, toTerminalFinding } from './render-findings.ts'
 import { buildClusterDoctorResponse, describeReportAge, readCluster } from './status/read-cluster.ts'

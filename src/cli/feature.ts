@@ -5,7 +5,7 @@ import type { LintRule } from '../diagnostics/lint/lint-context.ts'
 import type { FlagSet } from '../flags/parse.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import type { Service } from '../model/service.ts'
+import type { Service } from '../model/service/service.ts'
 
 /** The headings in `--help` under which features may list commands next to those of the core. */
 export const HELP_GROUP = {

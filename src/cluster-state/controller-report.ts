@@ -9,14 +9,13 @@ import * as v from 'valibot'
 import { type AccessProblem, parseAccessProblems } from '../diagnostics/access-problems.ts'
 import type { PodSummary, ServiceBackends, TargetPortProbe } from '../diagnostics/backend-checks.ts'
 import type { Lookup } from '../diagnostics/cluster-facts.ts'
-import { ControlPlaneReportSchema, MAX_CONTROL_PLANE_VIPS } from '../diagnostics/control-plane-report.ts'
 import { TopicFindingsSchema } from '../diagnostics/controller-findings.ts'
+import { ControlPlaneReportSchema, MAX_CONTROL_PLANE_VIPS } from '../features/control-plane/report.ts'
 import { BGP_PEERS, CONFIG_MAPS, SECRETS } from '../kube/api-resources.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { DNS_SUBDOMAIN } from '../lib/object-names.ts'
 import { getNestedField, getNestedString, toStringMap } from '../lib/unstructured.ts'
-import { COMPATIBILITY_MODES } from '../model/compatibility.ts'
 import {
   boundedList,
   Flag,
@@ -27,6 +26,7 @@ import {
   RawText,
   type Schema,
 } from '../model/schema.ts'
+import { COMPATIBILITY_MODES } from '../model/service/compatibility.ts'
 
 export const CONTROLLER_REPORT_CONFIG_MAP = 'metallb-controller-report'
 export const CONTROLLER_REPORT_KEY = 'report.json'

@@ -21,7 +21,7 @@ import {
   parseNewPoolProbeProgress,
   parseReportedNetworks,
   type ReportedNetwork,
-} from '../model/node-network.ts'
+} from '../model/node/node-network.ts'
 import { type Cidr, parseCidr } from '../net/prefix.ts'
 
 /**

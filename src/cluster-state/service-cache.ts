@@ -18,8 +18,13 @@ import {
 } from '../ipam/service-status.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import type { KubeObject, ObjectWatchEvent } from '../lib/kube-object.ts'
-import { type CompatibilityMode } from '../model/compatibility.ts'
-import { type CompatibilityOptions, isHandledLoadBalancerClass, parseService, type Service } from '../model/service.ts'
+import { type CompatibilityMode } from '../model/service/compatibility.ts'
+import {
+  type CompatibilityOptions,
+  isHandledLoadBalancerClass,
+  parseService,
+  type Service,
+} from '../model/service/service.ts'
 
 /**
  * A cached Service with its stored and pending status. If it is not `readable`, it is a placeholder (`buildUnparsableServicePlaceholder`) and

@@ -11,7 +11,7 @@ import {
   HOUR_MS,
 } from '../../test/framework/builders/ipam/controller-fixture.ts'
 import { parseServiceStatus } from '../ipam/service-status.ts'
-import { RESERVATION_ANNOTATION } from '../model/reservation.ts'
+import { RESERVATION_ANNOTATION } from '../model/pool/reservation.ts'
 
 const FIRST = '192.0.2.1'
 

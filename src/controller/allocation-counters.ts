@@ -10,8 +10,8 @@ import type { AllocationErrorCode } from '../ipam/allocation-error.ts'
 import type { AllocationTable } from '../ipam/allocation-table.ts'
 import type { ConvergeResult } from '../ipam/converge-service.ts'
 import type { Clock } from '../lib/clock.ts'
-import type { Service } from '../model/service.ts'
-import { getAnnotation } from '../model/service-annotations.ts'
+import type { Service } from '../model/service/service.ts'
+import { getAnnotation } from '../model/service/service-annotations.ts'
 
 /** Interval at which a persistent allocation failure is counted again. */
 const FAILURE_RECOUNT_INTERVAL_MS = 60_000

@@ -6,7 +6,7 @@ import * as fc from 'fast-check'
 import { ControllerFixture } from '../../test/framework/builders/ipam/controller-fixture.ts'
 import { buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { parseServiceStatus } from '../ipam/service-status.ts'
-import { COMPATIBILITY_MODES, type CompatibilityMode } from '../model/compatibility.ts'
+import { COMPATIBILITY_MODES, type CompatibilityMode } from '../model/service/compatibility.ts'
 
 const IPS = 'lbipam.cilium.io/ips'
 const KEY = 'lbipam.cilium.io/sharing-key'

@@ -7,7 +7,7 @@ import { SimClock } from '../../test/framework/fake/clock.ts'
 import { PODS } from '../kube/api-resources.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
 import { createLog } from '../lib/log.ts'
-import { loadConfig } from '../model/load-config.ts'
+import { loadConfig } from '../model/config/load-config.ts'
 import { ControlPlaneIndex, VIP_RETENTION_MS } from './control-plane-index.ts'
 
 const NODES = [buildNodeObject('cp-1', { 'node-role.kubernetes.io/control-plane': '' }), buildNodeObject('worker')]

@@ -21,13 +21,14 @@ import {
   MAX_FINDINGS_PER_TOPIC,
   type TopicFindings,
 } from '../diagnostics/controller-findings.ts'
-import { parseUnresponsiveAddresses } from '../diagnostics/l2-probe-report.ts'
 import {
   expandNotAnnouncedEntry,
   type NotAnnouncedEntry,
   parseNotAnnouncedStatus,
 } from '../diagnostics/not-announced-report.ts'
 import { appendRemediation } from '../diagnostics/remediation-hints.ts'
+import { createControlPlaneReader } from '../features/control-plane/controller/status-reader.ts'
+import { parseUnresponsiveAddresses } from '../features/l2-probe/report.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import { ReservationStore } from '../ipam/reservation-store.ts'
@@ -35,11 +36,10 @@ import { CoalescingTaskRunner } from '../lib/coalescing-task-runner.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { ObjectWatchEvent } from '../lib/kube-object.ts'
-import { needsAnnouncePermit } from '../model/fleet-annotations.ts'
+import { needsAnnouncePermit } from '../model/fleet/fleet-annotations.ts'
 import type { Cidr } from '../net/prefix.ts'
 import { AllocationCounters } from './allocation-counters.ts'
 import { ControlPlaneIndex } from './control-plane-index.ts'
-import { createControlPlaneReader } from './diagnostics/control-plane-reader.ts'
 import { NewPoolProbeWaiter } from './new-pool-probe-waiter.ts'
 import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
 import { ServiceReconciler } from './service-reconciler.ts'

@@ -10,7 +10,7 @@ import { readLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
 import { type Clock, systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
-import { EMPTY_MERGED_CONFIG, type LastGoodConfig, mergeWithLastGoodConfig } from '../model/merge-last-good.ts'
+import { EMPTY_MERGED_CONFIG, type LastGoodConfig, mergeWithLastGoodConfig } from '../model/config/merge-last-good.ts'
 import { LastGoodConfigWriter } from './last-good-config-writer.ts'
 
 /** A clock on which one second takes 5 ms. */

@@ -14,7 +14,7 @@ import { computeRetryDelayMs } from '../kube/retry-backoff.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
-import type { LastGoodConfig } from '../model/merge-last-good.ts'
+import type { LastGoodConfig } from '../model/config/merge-last-good.ts'
 
 export type LastGoodConfigWriterOptions = KubeApiWithNamespace &
   Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>

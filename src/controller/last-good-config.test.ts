@@ -17,7 +17,7 @@ import { runInBackground } from '../lib/background-task.ts'
 import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
-import type { LastGoodConfig } from '../model/merge-last-good.ts'
+import type { LastGoodConfig } from '../model/config/merge-last-good.ts'
 import { Controller } from './controller.ts'
 
 const buildService = (name: string): KubeObject =>

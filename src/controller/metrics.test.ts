@@ -13,7 +13,7 @@ import { AllocationTable } from '../ipam/allocation-table.ts'
 import { convergeService } from '../ipam/converge-service.ts'
 import type { Clock } from '../lib/clock.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
-import type { Service } from '../model/service.ts'
+import type { Service } from '../model/service/service.ts'
 import { AllocationCounters } from './allocation-counters.ts'
 import { registerAllocatorMetrics, registerWebhookMetrics } from './metrics.ts'
 

@@ -12,7 +12,7 @@ import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
 import { getNestedList, getNestedString } from '../lib/unstructured.ts'
-import { RESERVATION_ANNOTATION } from '../model/reservation.ts'
+import { RESERVATION_ANNOTATION } from '../model/pool/reservation.ts'
 import { Controller } from './controller.ts'
 
 const MARK = 'secret'

@@ -11,7 +11,7 @@ import {
 import { SimClock } from '../../test/framework/fake/clock.ts'
 import type { NewPoolProbeProgress } from '../cluster-state/node-networks.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { formatPoolNameWithRangeHash } from '../model/node-network.ts'
+import { formatPoolNameWithRangeHash } from '../model/node/node-network.ts'
 import { MAX_NEW_POOL_PROBE_WAIT_MS, NewPoolProbeWaiter } from './new-pool-probe-waiter.ts'
 
 const LAN = buildPoolObject('lan', ['192.0.2.100-192.0.2.110'])

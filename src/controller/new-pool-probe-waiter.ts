@@ -7,9 +7,9 @@
 
 import type { NewPoolProbeProgress } from '../cluster-state/node-networks.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
-import type { ConfigModel } from '../model/config-model.ts'
-import { formatPoolNameWithRangeHash } from '../model/node-network.ts'
-import { doesPoolOverlapNetwork, type Pool } from '../model/pool.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
+import { formatPoolNameWithRangeHash } from '../model/node/node-network.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../model/pool/pool.ts'
 import { parseCidr } from '../net/prefix.ts'
 
 /**

@@ -10,8 +10,8 @@ import {
   APPROVED_ADDRESSES_CONFIG_MAP,
   MAX_APPROVED_ADDRESSES,
   parseApprovedAddresses,
-} from '../model/other-class-address-allowlist.ts'
-import { PoolIndex } from '../model/pool-index.ts'
+} from '../model/pool/other-class-address-allowlist.ts'
+import { PoolIndex } from '../model/pool/pool-index.ts'
 import { MAX_APPROVED_ADDRESSES_PER_NAMESPACE, OtherClassAddressApprover } from './other-class-address-approver.ts'
 
 const namespace = 'metallb-system'

@@ -11,7 +11,7 @@ import { hasKubeErrorCode } from '../kube/api.ts'
 import type { Clock } from '../lib/clock.ts'
 import { type KubeObject, type ObjectWatchEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import type { ConfigModel } from '../model/config-model.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
 import {
   APPROVED_ADDRESSES_CONFIG_MAP,
   formatApprovedAddressEntry,
@@ -19,9 +19,9 @@ import {
   isApprovedAddressesConfigMap,
   MAX_APPROVED_ADDRESSES,
   parseApprovedAddresses,
-} from '../model/other-class-address-allowlist.ts'
-import { getNamespaceOfServiceKey } from '../model/reservation.ts'
-import { NO_LB_CLASS, type SpeakerCachedService } from '../model/service.ts'
+} from '../model/pool/other-class-address-allowlist.ts'
+import { getNamespaceOfServiceKey } from '../model/pool/reservation.ts'
+import { NO_LB_CLASS, type SpeakerCachedService } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 
 export type OtherClassAddressApproverOptions = KubeApiWithNamespace &
@@ -43,7 +43,7 @@ const WRITE_INTERVAL_MS = 1000
 
 /**
  * Publishes a ConfigMap with the addresses that speakers may announce for Services of other load balancer classes
- * (model/other-class-address-allowlist.ts). An address is approved if its pool lists the class and it is not reserved or retained
+ * (model/pool/other-class-address-allowlist.ts). An address is approved if its pool lists the class and it is not reserved or retained
  * for another Service. Every replica tracks the objects; only the leader writes.
  */
 export class OtherClassAddressApprover {

@@ -21,7 +21,7 @@ import {
   getRetentionRecordName,
   parseRetentionRecordName,
   type RetentionRecord,
-} from '../model/reservation.ts'
+} from '../model/pool/reservation.ts'
 
 export type ReservationReconcilerOptions = Readonly<{
   reservationStore: ReservationStore

@@ -16,7 +16,7 @@ import {
   withReplacesAnnotation,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getConfigPart } from '../model/config-error-scope.ts'
+import { getConfigPart } from '../model/config/config-error-scope.ts'
 import { ConfigStore } from './config-store.ts'
 import { serializeLastGoodConfig } from './last-good-config-codec.ts'
 

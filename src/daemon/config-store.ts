@@ -9,18 +9,18 @@ import {
   getConfigPart,
   getNodesMatchingObjectSelectors,
   type StaleConfigPart,
-} from '../model/config-error-scope.ts'
-import type { ConfigModel } from '../model/config-model.ts'
-import { isConfigObject } from '../model/group-by-kind.ts'
-import type { LoadConfigOptions } from '../model/load-config.ts'
+} from '../model/config/config-error-scope.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
+import { isConfigObject } from '../model/config/group-by-kind.ts'
+import type { LoadConfigOptions } from '../model/config/load-config.ts'
 import {
   type ConfigWithLastGoodFallback,
   EMPTY_MERGED_CONFIG,
   type LastGoodConfig,
   mergeWithLastGoodConfig,
-} from '../model/merge-last-good.ts'
-import { parseNode } from '../model/node.ts'
-import { pickConfigAnnotations } from '../model/replaces-annotation.ts'
+} from '../model/config/merge-last-good.ts'
+import { pickConfigAnnotations } from '../model/config/replaces-annotation.ts'
+import { parseNode } from '../model/node/node.ts'
 import { STALE_CONFIG_CODE } from './config-problem-logger.ts'
 import { parseLastGoodConfig } from './last-good-config-codec.ts'
 import { buildStaleConfigWarnings, formatStaleConfigCause } from './stale-config-messages.ts'
@@ -28,7 +28,7 @@ import { buildStaleConfigWarnings, formatStaleConfigCause } from './stale-config
 /**
  * Stores the configuration objects and builds the model that is in use. An error affects only the part of the
  * configuration (pools, Layer 2 or BGP) to which its object belongs: that part keeps its last valid version, while the
- * other parts are updated (model/merge-last-good.ts).
+ * other parts are updated (model/config/merge-last-good.ts).
  *
  * Objects in an API server were validated by the CRDs that were installed when they were written, which may be
  * MetalLB's, or not at all. This class therefore validates every object against the schema regardless of its source,

@@ -9,7 +9,7 @@ import { createKubeClient } from '../kube/client.ts'
 import { loadInClusterConfig } from '../kube/config.ts'
 import type { WatchedResource } from '../kube/informer-set.ts'
 import { VERSION } from '../lib/version.ts'
-import { APPROVED_ADDRESSES_CONFIG_MAP } from '../model/other-class-address-allowlist.ts'
+import { APPROVED_ADDRESSES_CONFIG_MAP } from '../model/pool/other-class-address-allowlist.ts'
 import type { DaemonName } from './lifecycle.ts'
 
 /** A Kubernetes API client together with the namespace whose metallb.io objects take effect. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Name of the ConfigMap from which speakers learn which fleet controller issues permits, the time-limited
- * authorizations to announce a single-active address (fleet/announce-permit-codec.ts). Tenants cannot write to the daemons'
+ * authorizations to announce a single-active address (model/fleet/announce-permit-codec.ts). Tenants cannot write to the daemons'
  * namespace, so they cannot choose where speakers send permit requests or whose signature is trusted.
  *
  * The Lease of the fleet controllers is not used for this, because every renewal would be sent to every speaker and

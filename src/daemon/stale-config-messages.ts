@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the messages that describe which parts of the configuration are stale because of an error. */
 import { createProblemWithoutObject, type Problem } from '../lib/config-problem.ts'
-import { type ConfigPart, getConfigPart, type StaleConfigPart } from '../model/config-error-scope.ts'
+import { type ConfigPart, getConfigPart, type StaleConfigPart } from '../model/config/config-error-scope.ts'
 import { formatList } from '../model/message-format.ts'
 import { formatFirstConfigError, STALE_CONFIG_CODE } from './config-problem-logger.ts'
 

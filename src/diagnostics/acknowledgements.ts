@@ -2,7 +2,7 @@
 /** Decides which warnings an administrator has acknowledged, and builds the command that acknowledges one. */
 
 import { ACKNOWLEDGED_WARNINGS_ANNOTATION, type KubeObject } from '../lib/kube-object.ts'
-import { listAcknowledgedCodes } from '../model/acknowledgement-annotation.ts'
+import { listAcknowledgedCodes } from '../model/config/acknowledgement-annotation.ts'
 import { type Finding, getAffectedObjectNames } from './finding.ts'
 import { quoteShellArgument } from './suggested-object-edit.ts'
 

@@ -7,7 +7,7 @@
 
 import type { AllocationErrorCode } from '../ipam/allocation-error.ts'
 import type { ADDRESS_CONFLICT_CODES } from '../ipam/unallocated-pool-address-use.ts'
-import type { ConfigProblemCode } from '../model/problem-codes.ts'
+import type { ConfigProblemCode } from '../model/config/problem-codes.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import type { CodeDescription, CodeDescriptions, Severity } from './code-description.ts'
 import { FEATURE_CODES } from './feature-codes.ts'

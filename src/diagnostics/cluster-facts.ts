@@ -3,7 +3,7 @@
 
 import type { KubeObject } from '../lib/kube-object.ts'
 import { type ConfigurationState } from '../model/configuration-state.ts'
-import type { Endpoint } from '../model/endpoint-slice.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import type { AccessProblem, AccessReport } from './access-problems.ts'
 import type { ServiceBackends } from './backend-checks.ts'
 import type { FixedSeverityCode } from './catalogue.ts'

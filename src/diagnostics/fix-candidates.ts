@@ -10,12 +10,12 @@ import type { AllocationTable } from '../ipam/allocation-table.ts'
 import { findClosestMatch } from '../lib/did-you-mean.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
-import type { ConfigModel } from '../model/config-model.ts'
-import type { Endpoint } from '../model/endpoint-slice.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
 import { formatList, getNames } from '../model/message-format.ts'
-import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import { EXCLUDE_FROM_LB_LABEL } from '../model/node/node.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import type { Service } from '../model/service/service.ts'
 import {
   ANNOTATION_PREFIX,
   findUnknownAnnotations,
@@ -24,8 +24,8 @@ import {
   LEGACY_ANNOTATION_PREFIX,
   type ServiceAnnotationName,
   suggestAnnotation,
-} from '../model/service-annotations.ts'
-import { isInSameNamespace } from '../model/tenant-redaction.ts'
+} from '../model/service/service-annotations.ts'
+import { isInSameNamespace } from '../model/service/tenant-redaction.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 import { isIpInCidrPrefix, parseCidr } from '../net/prefix.ts'
 import { getRestrictions, listAdvertisementTemplates } from './fix-policy.ts'

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds to findings the typed fields that say which of them have the same cause. */
 
+import { parseL2ProbeReports } from '../features/l2-probe/summary.ts'
 import { describeCode, type FindingCode } from './catalogue.ts'
 import type { FullSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
 import { type CauseReference, type Finding, getAffectedObjectNames, type ObjectLabel } from './finding.ts'
-import { parseL2ProbeReports } from './l2-probe-summary.ts'
 import { fillPlaceholders, type NotAnnouncedEntry, parseNotAnnouncedStatus } from './not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
 import type { ServiceStatusRow } from './status-response.ts'

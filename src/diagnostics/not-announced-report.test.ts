@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildService } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { FLEET_PERMIT_REQUIRED_ANNOTATION } from '../model/fleet-annotations.ts'
+import { FLEET_PERMIT_REQUIRED_ANNOTATION } from '../model/fleet/fleet-annotations.ts'
 import {
   buildNotAnnouncedStatus,
   ENTRY_PLACEHOLDERS,

@@ -7,9 +7,9 @@
 import * as v from 'valibot'
 import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { type StatusField } from '../model/configuration-state.ts'
-import { needsAnnouncePermit } from '../model/fleet-annotations.ts'
+import { needsAnnouncePermit } from '../model/fleet/fleet-annotations.ts'
 import { boundedText, type EntriesOf, parseOrNull, RawList, RawText } from '../model/schema.ts'
-import type { SpeakerCachedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service/service.ts'
 import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import { SKIP_REASONS } from '../plan/skip-reason.ts'
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
+import { EXCLUDE_FROM_LB_LABEL } from '../model/node/node.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import { formatRemediation, type Remediation } from './finding.ts'
 

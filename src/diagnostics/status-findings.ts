@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives findings from the Service, node and BGP session rows of the status response. */
-import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
+import { EXCLUDE_FROM_LB_LABEL } from '../model/node/node.ts'
 import { LAST_RESORT_PHRASES } from '../plan/last-resort.ts'
 import { type FindingCode, getSeverity } from './catalogue.ts'
 import { adoptFindingCode, createFinding, type Finding, getAffectedObjectNames } from './finding.ts'

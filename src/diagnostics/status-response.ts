@@ -7,11 +7,11 @@
  * Lists are sorted with unhealthy entries first, then by name.
  */
 
+import type { ControlPlaneSummary } from '../features/control-plane/summary.ts'
+import type { DataPathResult } from '../features/data-path-probe/report.ts'
 import { compareStrings } from '../lib/compare.ts'
 import type { Problem } from '../lib/config-problem.ts'
-import type { ConfigPart } from '../model/config-error-scope.ts'
-import type { ControlPlaneSummary } from './control-plane-summary.ts'
-import type { DataPathResult } from './data-path-report.ts'
+import type { ConfigPart } from '../model/config/config-error-scope.ts'
 import type { Finding, Remediation } from './finding.ts'
 import type { ContainerFailure } from './rollout.ts'
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the types of command-line flags and their parsers. A flag may fall back to an environment variable. */
 
-import { parseDuration } from '../model/duration.ts'
+import { parseDuration } from '../model/config/duration.ts'
 import { type Ip, parseIp } from '../net/ip.ts'
 import { type Cidr, parseCidr } from '../net/prefix.ts'
 

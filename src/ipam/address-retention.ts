@@ -18,9 +18,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { getNamespaceOfServiceKey, type RetentionRecord } from '../model/reservation.ts'
-import type { Service } from '../model/service.ts'
-import { describeServiceForTenant } from '../model/tenant-redaction.ts'
+import { getNamespaceOfServiceKey, type RetentionRecord } from '../model/pool/reservation.ts'
+import type { Service } from '../model/service/service.ts'
+import { describeServiceForTenant } from '../model/service/tenant-redaction.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import type { Allocation, AllocationTable } from './allocation-table.ts'
 import { getSharingParams, isSharing } from './ip-sharing.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { describeServiceForTenant } from '../model/tenant-redaction.ts'
+import { describeServiceForTenant } from '../model/service/tenant-redaction.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
 import {
   type AllocationError,

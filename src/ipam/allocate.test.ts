@@ -12,8 +12,8 @@ import {
   withPorts,
   withServiceAllocation,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Service } from '../model/service/service.ts'
 import { formatIp } from '../net/ip.ts'
 import { findAllocation } from './allocate.ts'
 import type { AllocationErrorCode } from './allocation-error.ts'

@@ -7,7 +7,7 @@
  */
 
 import { getNames } from '../model/message-format.ts'
-import type { Pool } from '../model/pool.ts'
+import type { Pool } from '../model/pool/pool.ts'
 import { formatIp, type Ip, type IpFamily, parseIp } from '../net/ip.ts'
 import {
   type AllocateResult,

@@ -2,13 +2,17 @@
 /**
  * Defines the errors that explain why a Service gets no address. The codes are stable, and docs/errors.md explains each
  * one. A message keeps the phrases that MetalLB users grep for, names both sides of a conflict unless one is in another
- * namespace (model/tenant-redaction.ts), and ends with the smallest change that would fix the problem, if there is one.
+ * namespace (model/service/tenant-redaction.ts), and ends with the smallest change that would fix the problem, if there is one.
  */
 
 import type { Diagnostic } from '../lib/diagnostic.ts'
-import { CILIUM_CROSS_NAMESPACE_ANNOTATIONS } from '../model/compatibility.ts'
 import { formatDidYouMeanHint, formatList, joinClauses, quoteUserString } from '../model/message-format.ts'
-import { describeServiceForTenant, describeServicesForTenant, isInSameNamespace } from '../model/tenant-redaction.ts'
+import { CILIUM_CROSS_NAMESPACE_ANNOTATIONS } from '../model/service/compatibility.ts'
+import {
+  describeServiceForTenant,
+  describeServicesForTenant,
+  isInSameNamespace,
+} from '../model/service/tenant-redaction.ts'
 import { formatIp, IP_FAMILY_NAMES, type Ip, type IpFamily } from '../net/ip.ts'
 import { describeExcludedAddress, type ExcludedAddress } from './infrastructure-addresses.ts'
 import type { FamilySet } from './ip-family.ts'

@@ -15,7 +15,7 @@
  */
 
 import { getNames } from '../model/message-format.ts'
-import type { Pool } from '../model/pool.ts'
+import type { Pool } from '../model/pool/pool.ts'
 import { getOtherFamily, type IpFamily } from '../net/ip.ts'
 import { type AllocateResult, checkAddressConflicts, createAllocateFailure } from './allocate-requested.ts'
 import {

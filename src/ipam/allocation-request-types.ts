@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the types of the IP allocation request that is parsed from a Service. */
 
-import type { Reservation } from '../model/reservation.ts'
-import type { Service } from '../model/service.ts'
+import type { Reservation } from '../model/pool/reservation.ts'
+import type { Service } from '../model/service/service.ts'
 import type { Ip } from '../net/ip.ts'
 import type { AllocationError } from './allocation-error.ts'
 import type { CandidateAllocation } from './allocation-table.ts'

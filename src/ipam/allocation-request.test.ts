@@ -7,7 +7,7 @@ import {
   withMetallbAnnotations,
   withPorts,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Service } from '../model/service.ts'
+import type { Service } from '../model/service/service.ts'
 import { formatIp } from '../net/ip.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { type ForeignRequest, resolveForeignRequest } from '../model/compatibility.ts'
-import { FLEET_ADDRESS_ANNOTATION } from '../model/fleet-annotations.ts'
+import { FLEET_ADDRESS_ANNOTATION } from '../model/fleet/fleet-annotations.ts'
 import { quoteUserString } from '../model/message-format.ts'
-import type { Service } from '../model/service.ts'
-import { getAnnotation } from '../model/service-annotations.ts'
+import { type ForeignRequest, resolveForeignRequest } from '../model/service/compatibility.ts'
+import type { Service } from '../model/service/service.ts'
+import { getAnnotation } from '../model/service/service-annotations.ts'
 import { formatIp, type Ip, isSameIp, parseIp } from '../net/ip.ts'
 import type { AllocationRequest, RequestedIps } from './allocation-request-types.ts'
 import type { AllocationTable } from './allocation-table.ts'

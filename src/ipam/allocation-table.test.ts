@@ -9,7 +9,7 @@ import {
   withMetallbAnnotations,
   withPorts,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Pool } from '../model/pool.ts'
+import type { Pool } from '../model/pool/pool.ts'
 import { type Allocation, AllocationTable } from './allocation-table.ts'
 import { convergeService } from './converge-service.ts'
 

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
-import type { Pool } from '../model/pool.ts'
-import { PoolIndex } from '../model/pool-index.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import { PoolIndex } from '../model/pool/pool-index.ts'
 import { formatIp, type Ip, type IpFamily, isSameIp, parseIp } from '../net/ip.ts'
 import { isBuggyIp, UNBOUNDED_CAPACITY } from './free-ranges.ts'
 import { type ExcludedAddress, type ExcludedAddresses, isWithheld } from './infrastructure-addresses.ts'

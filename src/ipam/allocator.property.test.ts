@@ -11,8 +11,8 @@ import {
   withServiceAllocation,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
 import { runRetentionHistories } from '../../test/framework/builders/ipam/retention-histories.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Service } from '../model/service/service.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { findAllocation } from './allocate.ts'
 import { parseAllocationRequest } from './allocation-request.ts'

@@ -7,7 +7,7 @@ import {
   withIngressIps,
   withMetallbAnnotations,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Service } from '../model/service.ts'
+import type { Service } from '../model/service/service.ts'
 import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
 
 const buildEntry = (item: Service, readable = true): AllocatorServiceEntry => ({

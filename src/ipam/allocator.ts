@@ -9,9 +9,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { ConfigModel } from '../model/config-model.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Service } from '../model/service/service.ts'
 import { AddressRetentionTracker } from './address-retention.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import { AllocationTable } from './allocation-table.ts'

@@ -12,8 +12,8 @@ import {
   withMetallbAnnotations,
   withPorts,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Service } from '../model/service/service.ts'
 import { AllocationTable } from './allocation-table.ts'
 import { convergeServiceBatch, convergeServiceBatchIncrementally } from './converge-service-batch.ts'
 

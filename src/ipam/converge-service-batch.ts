@@ -12,8 +12,8 @@
  */
 
 import { compareResourceVersions } from '../lib/kube-object.ts'
-import { resolveForeignRequest } from '../model/compatibility.ts'
-import type { Service } from '../model/service.ts'
+import { resolveForeignRequest } from '../model/service/compatibility.ts'
+import type { Service } from '../model/service/service.ts'
 import { formatIp, getOtherFamily, parseIp } from '../net/ip.ts'
 import { findAllocation } from './allocate.ts'
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'

@@ -14,8 +14,8 @@ import {
   withPorts,
   withServiceAllocation,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Service } from '../model/service/service.ts'
 import { AllocationTable } from './allocation-table.ts'
 import { type ConvergeResult, convergeService } from './converge-service.ts'
 

@@ -25,15 +25,15 @@
  * addresses, and an address of a GlobalService, a reservation or another load balancer's annotation that it cannot get.
  */
 
-import { checkCompatibleAnnotations } from '../model/foreign-address-annotations.ts'
 import { joinClauses } from '../model/message-format.ts'
-import type { Service } from '../model/service.ts'
+import { checkCompatibleAnnotations } from '../model/service/foreign-address-annotations.ts'
+import type { Service } from '../model/service/service.ts'
 import {
   ALLOCATED_FROM_POOL_ANNOTATION_NAME,
   ANNOTATION_PREFIX,
   findUnknownAnnotations,
   isDeprecatedAnnotation,
-} from '../model/service-annotations.ts'
+} from '../model/service/service-annotations.ts'
 import { formatIp, getOtherFamily, IP_FAMILY_NAMES, type Ip, isSameIp } from '../net/ip.ts'
 import { findAllocation, findSecondAddress } from './allocate.ts'
 import { type AllocationError, createNotConfiguredError, formatIpList } from './allocation-error.ts'

@@ -14,8 +14,8 @@ import {
   withMetallbAnnotations,
   withPorts,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Service } from '../model/service/service.ts'
 
 const V4 = '192.0.2.10-192.0.2.19'
 const OLD_V6 = '2001:db8:1::/120'

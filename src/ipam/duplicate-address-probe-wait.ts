@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defers an allocation until the first free addresses of its pool have been probed (duplicate address detection). */
 
-import type { Service } from '../model/service.ts'
+import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { Allocation, AllocationTable } from './allocation-table.ts'

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { buildPool } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Pool } from '../model/pool.ts'
+import type { Pool } from '../model/pool/pool.ts'
 import { formatIp, type IpFamily, parseIp } from '../net/ip.ts'
 import { FreeAddressRanges, getPoolCapacity, isBuggyIp, UNBOUNDED_CAPACITY } from './free-ranges.ts'
 

@@ -14,7 +14,7 @@ import {
   removeSortedMapEntry,
   type SortedMap,
 } from '../lib/sorted-map.ts'
-import type { AddressBlock, Pool } from '../model/pool.ts'
+import type { AddressBlock, Pool } from '../model/pool/pool.ts'
 import { ADDRESS_BITS, type Ip, type IpFamily } from '../net/ip.ts'
 import { findWidestPrefixLength } from '../net/prefix.ts'
 

@@ -18,7 +18,7 @@ import {
   withPorts,
   withServiceAllocation,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Service } from '../model/service.ts'
+import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { buildExcludedAddresses, type ExcludedAddresses } from './infrastructure-addresses.ts'
 

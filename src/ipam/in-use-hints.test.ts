@@ -11,8 +11,8 @@ import {
   withPorts,
   withServiceAllocation,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
 import { buildExcludedAddresses, findAssignedInfrastructureAddress } from './infrastructure-addresses.ts'

@@ -14,9 +14,9 @@ import {
   buildPoolObject,
   NAMESPACE,
 } from '../../test/framework/builders/model/kube-objects.ts'
-import { loadConfig } from '../model/load-config.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import { loadConfig } from '../model/config/load-config.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
 import {

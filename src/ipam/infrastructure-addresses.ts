@@ -23,14 +23,14 @@
  * never causes a retained address to be reassigned.
  */
 
-import { resolveForeignRequest } from '../model/compatibility.ts'
-import type { ConfigModel } from '../model/config-model.ts'
-import type { Node } from '../model/node.ts'
-import type { HostUsingPoolAddress, InterfaceAddress, ReportedNetwork } from '../model/node-network.ts'
-import type { Peer } from '../model/peer.ts'
-import type { PoolIndex } from '../model/pool-index.ts'
-import type { Service } from '../model/service.ts'
-import { getAnnotation } from '../model/service-annotations.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
+import type { Node } from '../model/node/node.ts'
+import type { HostUsingPoolAddress, InterfaceAddress, ReportedNetwork } from '../model/node/node-network.ts'
+import type { Peer } from '../model/peer/peer.ts'
+import type { PoolIndex } from '../model/pool/pool-index.ts'
+import { resolveForeignRequest } from '../model/service/compatibility.ts'
+import type { Service } from '../model/service/service.ts'
+import { getAnnotation } from '../model/service/service-annotations.ts'
 import { ADDRESS_BITS, formatIp, type Ip, parseIp } from '../net/ip.ts'
 import { convertCidrToRange, parseCidr } from '../net/prefix.ts'
 import { getPoolCapacity, isBuggyIp } from './free-ranges.ts'

@@ -7,9 +7,9 @@
  */
 
 import { findTruncatedField, type SizeLimitedField } from '../lib/cached-field-size-limits.ts'
-import { findCiliumSharing, sharesImplicitly } from '../model/compatibility.ts'
-import type { Service } from '../model/service.ts'
-import { getAnnotation, hasAnnotation } from '../model/service-annotations.ts'
+import { findCiliumSharing, sharesImplicitly } from '../model/service/compatibility.ts'
+import type { Service } from '../model/service/service.ts'
+import { getAnnotation, hasAnnotation } from '../model/service/service-annotations.ts'
 
 /** Properties of a Service that decide whether it may share an address with another Service. */
 export type SharingParams = Readonly<{

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Diagnoses LoadBalancer Services of a foreign loadBalancerClass that appear to rely on this load balancer. */
 
-import { findModeOfClass, formatCompatibilityHint } from '../model/compatibility.ts'
-import type { ConfigModel } from '../model/config-model.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
 import { quoteUserString } from '../model/message-format.ts'
+import { findModeOfClass, formatCompatibilityHint } from '../model/service/compatibility.ts'
 import {
   describeLoadBalancerClass,
   NO_LB_CLASS,
   type Service,
   selectOtherClassAddressesToAnnounce,
-} from '../model/service.ts'
-import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, stripAnnotationPrefix } from '../model/service-annotations.ts'
+} from '../model/service/service.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, stripAnnotationPrefix } from '../model/service/service-annotations.ts'
 import { parseIp } from '../net/ip.ts'
 import { createWarningEvent, type ServiceEvent } from './validate-existing-addresses.ts'
 

@@ -6,9 +6,9 @@
  */
 
 import { describeExceededFieldLimit, findTruncatedField } from '../lib/cached-field-size-limits.ts'
-import { findCiliumSharing } from '../model/compatibility.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import { findCiliumSharing } from '../model/service/compatibility.ts'
+import type { Service } from '../model/service/service.ts'
 import type { AllocationError } from './allocation-error.ts'
 import { findTruncatedSharingField } from './ip-sharing.ts'
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseService } from '../model/service.ts'
+import { parseService } from '../model/service/service.ts'
 import { PendingServiceQueue } from './pending-queue.ts'
 
 function buildService(name: string, { day = 1, annotations = {}, port = 80 } = {}) {

@@ -10,7 +10,7 @@
 
 import { compareStrings } from '../lib/compare.ts'
 import { findIndexByBinarySearch } from '../lib/sorted-map.ts'
-import type { Service } from '../model/service.ts'
+import type { Service } from '../model/service/service.ts'
 import { formatIp } from '../net/ip.ts'
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { AllocationTable } from './allocation-table.ts'

@@ -3,8 +3,8 @@
 import { findTruncatedField } from '../lib/cached-field-size-limits.ts'
 import { type LabelRequirement, matchesSelector, type Selector } from '../model/label-selector.ts'
 import { formatList, joinClauses } from '../model/message-format.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Service } from '../model/service/service.ts'
 
 /**
  * Returns why the pool's serviceAllocation excludes the Service, as a phrase that follows the pool's name, or null if

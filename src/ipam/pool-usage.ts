@@ -11,7 +11,7 @@ import {
   removeSortedMapEntry,
   type SortedMap,
 } from '../lib/sorted-map.ts'
-import type { Pool } from '../model/pool.ts'
+import type { Pool } from '../model/pool/pool.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
 import { FreeAddressRanges, getPoolCapacity } from './free-ranges.ts'
 import type { ExcludedAddress } from './infrastructure-addresses.ts'

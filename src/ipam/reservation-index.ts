@@ -4,7 +4,7 @@
  * reservation-policy.ts defines what they mean for a Service, and address-retention.ts and reservation-tracker.ts keep them up to date.
  */
 import { compareStrings } from '../lib/compare.ts'
-import { getNamespaceOfServiceKey, type Reservation, type RetentionRecord } from '../model/reservation.ts'
+import { getNamespaceOfServiceKey, type Reservation, type RetentionRecord } from '../model/pool/reservation.ts'
 import { ServiceAddressIndex } from './service-address-index.ts'
 
 /**

@@ -17,9 +17,13 @@ import {
   RESERVATION_ANNOTATION,
   type Reservation,
   type RetentionRecord,
-} from '../model/reservation.ts'
-import type { Service } from '../model/service.ts'
-import { describeReservationForTenant, describeServiceForTenant, isInSameNamespace } from '../model/tenant-redaction.ts'
+} from '../model/pool/reservation.ts'
+import type { Service } from '../model/service/service.ts'
+import {
+  describeReservationForTenant,
+  describeServiceForTenant,
+  isInSameNamespace,
+} from '../model/service/tenant-redaction.ts'
 import { formatIp, IP_FAMILY_NAMES, type Ip, parseIp } from '../net/ip.ts'
 import { type AllocationError, createControlPlaneAddressError } from './allocation-error.ts'
 import type { AllocationRequest, RequestedIps } from './allocation-request-types.ts'

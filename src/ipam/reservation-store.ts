@@ -21,7 +21,7 @@ import {
   type Reservation,
   type RetentionRecord,
   validateReservationObject,
-} from '../model/reservation.ts'
+} from '../model/pool/reservation.ts'
 import type { AllocationTable } from './allocation-table.ts'
 
 export type StoredReservation = Readonly<{

@@ -13,8 +13,8 @@ import {
   withMetallbAnnotations,
   withPorts,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import { RESERVATION_ANNOTATION, type Reservation } from '../model/reservation.ts'
-import type { Service } from '../model/service.ts'
+import { RESERVATION_ANNOTATION, type Reservation } from '../model/pool/reservation.ts'
+import type { Service } from '../model/service/service.ts'
 
 const POOLS = [
   buildPool('p', '192.0.2.1-192.0.2.9 2001:db8::/125', { retainMs: 1000 }),

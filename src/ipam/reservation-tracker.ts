@@ -12,9 +12,9 @@ import {
   type Reservation,
   type ReservationMoveAndBindStatus,
   type ReservationRejectionReason,
-} from '../model/reservation.ts'
-import type { Service } from '../model/service.ts'
-import { isInSameNamespace } from '../model/tenant-redaction.ts'
+} from '../model/pool/reservation.ts'
+import type { Service } from '../model/service/service.ts'
+import { isInSameNamespace } from '../model/service/tenant-redaction.ts'
 import { formatIp } from '../net/ip.ts'
 import { allocateRequested } from './allocate-requested.ts'
 import { parseAllocationRequest } from './allocation-request.ts'

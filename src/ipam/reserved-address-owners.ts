@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { isAddressRetentionRecord, type ObjectWatchEvent, toObjectRef } from '../lib/kube-object.ts'
-import { parseReservation, parseRetentionRecord, parseRetentionRecordName } from '../model/reservation.ts'
+import { parseReservation, parseRetentionRecord, parseRetentionRecordName } from '../model/pool/reservation.ts'
 import { ReservationIndex } from './reservation-index.ts'
 import { mayUseReservedAddress } from './reservation-policy.ts'
 import { ServiceAddressIndex } from './service-address-index.ts'

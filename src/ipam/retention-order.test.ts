@@ -11,7 +11,7 @@ import {
   withIngressIps,
   withMetallbAnnotations,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Service } from '../model/service.ts'
+import type { Service } from '../model/service/service.ts'
 import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
 
 const [OWNED, OTHER] = ['192.0.2.1', '192.0.2.2']

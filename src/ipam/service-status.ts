@@ -14,8 +14,8 @@ import {
   getNestedString,
   type UnstructuredObject,
 } from '../lib/unstructured.ts'
-import { CILIUM_CROSS_NAMESPACE_ANNOTATIONS, CILIUM_SHARING_KEY_ANNOTATIONS } from '../model/compatibility.ts'
-import { type CompatibilityOptions, parseService, type Service } from '../model/service.ts'
+import { CILIUM_CROSS_NAMESPACE_ANNOTATIONS, CILIUM_SHARING_KEY_ANNOTATIONS } from '../model/service/compatibility.ts'
+import { type CompatibilityOptions, parseService, type Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from './converge-service.ts'
 

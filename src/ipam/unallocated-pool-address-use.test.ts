@@ -10,8 +10,8 @@ import {
   withPorts,
   withServiceAllocation,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import type { Service } from '../model/service/service.ts'
 import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
 
 const [A, B, C] = ['192.0.2.0', '192.0.2.1', '192.0.2.2']

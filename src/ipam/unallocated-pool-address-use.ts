@@ -12,9 +12,9 @@
  */
 
 import { describeExceededFieldLimit, findTruncatedField } from '../lib/cached-field-size-limits.ts'
-import type { Pool } from '../model/pool.ts'
-import { describeLoadBalancerClass, type Service } from '../model/service.ts'
-import { describeServiceForTenant } from '../model/tenant-redaction.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import { describeLoadBalancerClass, type Service } from '../model/service/service.ts'
+import { describeServiceForTenant } from '../model/service/tenant-redaction.ts'
 import { parseIp } from '../net/ip.ts'
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { AllocationTable } from './allocation-table.ts'

@@ -4,8 +4,8 @@
  * allocation table, so that after a restart all Services can be validated before any address is allocated.
  */
 
-import { FLEET_ADDRESS_ANNOTATION } from '../model/fleet-annotations.ts'
-import type { Service } from '../model/service.ts'
+import { FLEET_ADDRESS_ANNOTATION } from '../model/fleet/fleet-annotations.ts'
+import type { Service } from '../model/service/service.ts'
 import { formatIp, type Ip, isSameIp, parseIp } from '../net/ip.ts'
 import {
   type AllocateResult,

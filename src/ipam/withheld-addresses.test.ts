@@ -15,10 +15,10 @@ import {
   withPorts,
   withServiceAllocation,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import type { HostUsingPoolAddress } from '../model/node-network.ts'
-import type { Pool } from '../model/pool.ts'
-import { PoolIndex } from '../model/pool-index.ts'
-import type { Service } from '../model/service.ts'
+import type { HostUsingPoolAddress } from '../model/node/node-network.ts'
+import type { Pool } from '../model/pool/pool.ts'
+import { PoolIndex } from '../model/pool/pool-index.ts'
+import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { buildExcludedAddresses, findAssignedInfrastructureAddress } from './infrastructure-addresses.ts'
 

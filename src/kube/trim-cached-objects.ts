@@ -65,7 +65,7 @@ const KINDS_WITH_ANNOTATIONS: ReadonlySet<string> = new Set(['Service', 'Secret'
  * Matches annotations under metallb.io, its subdomains and the legacy metallb.universe.tf prefix.
  */
 const METALLB_ANNOTATION_PATTERN = /^(?:(?:[a-z]+\.)?metallb\.io|metallb\.universe\.tf)\//
-/** Matches the annotations of Cilium and kube-vip that affect decisions with --compatibility (model/compatibility.ts). */
+/** Matches the annotations of Cilium and kube-vip that affect decisions with --compatibility (model/service/compatibility.ts). */
 const COMPATIBLE_ANNOTATION_PATTERN =
   /^(?:lbipam\.cilium\.io\/|io\.cilium\/lb-ipam-|kube-vip\.io\/(?:loadbalancerIPs|ignore)$)/
 /**

@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { buildCoreObject, buildNodeObject, loadTestConfig } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { formatIp } from '../net/ip.ts'
-import { type Endpoint, parseEndpointSlice } from './endpoint-slice.ts'
-import { getExcludeLabelEffect, type Node, parseNode } from './node.ts'
+import { getExcludeLabelEffect, type Node, parseNode } from './node/node.ts'
+import { type Endpoint, parseEndpointSlice } from './service/endpoint-slice.ts'
 
 const buildSlice = (endpoints: unknown, labels: Record<string, string> = { 'kubernetes.io/service-name': 'web' }) =>
   buildCoreObject('EndpointSlice', 'web-x1', { endpoints }, { namespace: 'default', labels })

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the BGP routes of one Service for one peer from the Service's BGPAdvertisements. */
 import type { BgpRoute } from '../bgp/route.ts'
-import type { BgpAdvertisement, BgpCommunity } from '../model/advertisement.ts'
-import { isIbgpPeer, type Peer } from '../model/peer.ts'
+import type { BgpAdvertisement, BgpCommunity } from '../model/advertisement/advertisement.ts'
+import { isIbgpPeer, type Peer } from '../model/peer/peer.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
 import { type Cidr, isSameCidr, maskIp } from '../net/prefix.ts'
 

@@ -13,8 +13,8 @@ import {
   buildService,
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import type { Endpoint } from '../model/endpoint-slice.ts'
-import type { Service } from '../model/service.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { formatCidr } from '../net/prefix.ts'
 import { planBgp, removeRoutesToUnusablePeers } from './bgp.ts'

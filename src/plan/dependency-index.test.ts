@@ -17,6 +17,8 @@ import {
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { buildMembershipView } from '../../test/framework/builders/speaker/membership-view-fixture.ts'
+import { planConnectionForwarding } from '../features/forwarding/plan.ts'
+import { assignProbeTargets } from '../features/l2-probe/plan.ts'
 import { parseCidr } from '../net/prefix.ts'
 import { HealthCheckAggregator } from '../speaker/membership/health-check-aggregator.ts'
 import { diffMembershipViews, type LiveMember, LiveMemberMetadataIndex } from '../speaker/membership/member-view.ts'
@@ -24,11 +26,9 @@ import { decodeSpeakerMetadata, type SpeakerMetadata } from '../speaker/membersh
 import { createNotAnnouncedQuery } from '../speaker/read-only-state-view.ts'
 import type { CachedService } from '../speaker/service-cache.ts'
 import { planBgp } from './bgp.ts'
-import { planConnectionForwarding } from './conn-forwarding.ts'
 import { PlanDependencyIndex } from './dependency-index.ts'
 import { isBgpStatusReporter } from './elect-bgp-status-writer.ts'
 import { planL2 } from './l2.ts'
-import { assignProbeTargets } from './l2-probe-node-assignment.ts'
 import { OnLinkNodeSet } from './on-link-nodes.ts'
 import type { ClusterState, PlanContext } from './planner-input.ts'
 

@@ -10,8 +10,8 @@ import {
   buildService,
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import type { Endpoint } from '../model/endpoint-slice.ts'
-import type { Service } from '../model/service.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { planBgp } from './bgp.ts'
 import { findOtherBgpAnnouncer, isBgpStatusReporter } from './elect-bgp-status-writer.ts'

@@ -5,8 +5,8 @@
  * new reporter.
  */
 import { hash } from 'node:crypto'
-import type { Endpoint } from '../model/endpoint-slice.ts'
-import type { SpeakerCachedService } from '../model/service.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import type { SpeakerCachedService } from '../model/service/service.ts'
 import { findNodesThatMayPeerWith, planBgp } from './bgp.ts'
 import { sampleMatchingNodes } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext } from './planner-input.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Applies the multi-cluster rules to a Service whose address several clusters announce (see model/fleet-annotations.ts). The rules
+ * Applies the multi-cluster rules to a Service whose address several clusters announce (see model/fleet/fleet-annotations.ts). The rules
  * do not apply while the Service still has a different address, which no other cluster announces.
  */
 
@@ -10,8 +10,8 @@ import {
   type FleetRoutePreference,
   needsAnnouncePermit,
   parseFleetRouteRankAnnotation,
-} from '../model/fleet-annotations.ts'
-import type { SpeakerCachedService } from '../model/service.ts'
+} from '../model/fleet/fleet-annotations.ts'
+import type { SpeakerCachedService } from '../model/service/service.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { AssignedAddresses } from './eligibility.ts'
 import type { ClusterState } from './planner-input.ts'

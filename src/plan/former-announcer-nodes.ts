@@ -3,7 +3,7 @@
  * Tracks the nodes that announced an address while it pointed to other Pods. After `kubectl metallb move`, or a change
  * of the selector or the traffic policy, those Pods still run, and their nodes still hold connections.
  */
-import type { SpeakerCachedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service/service.ts'
 
 export type CurrentAndFormerAnnouncerNodes = Readonly<{
   /** The Service and traffic policy that `current` belongs to. */

@@ -3,9 +3,9 @@
  * Implements the per-node health check of a Service: an HTTP port that each node probes on itself before it announces.
  */
 
-import { mayShareAddress } from '../model/compatibility.ts'
-import type { SpeakerCachedService } from '../model/service.ts'
-import { getAnnotation } from '../model/service-annotations.ts'
+import { mayShareAddress } from '../model/service/compatibility.ts'
+import type { SpeakerCachedService } from '../model/service/service.ts'
+import { getAnnotation } from '../model/service/service-annotations.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 
 /** HTTP health check that a node runs against itself, as `GET http://<node address>:<port><path>`. */

@@ -11,9 +11,9 @@ import {
   buildReadyEndpoint,
   buildService,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
+import { assignProbeTargets } from '../features/l2-probe/plan.ts'
 import { parseCidr } from '../net/prefix.ts'
 import { planL2, runL2Election } from './l2.ts'
-import { assignProbeTargets } from './l2-probe-node-assignment.ts'
 import { NodeSubnetIndex } from './node-subnet-index.ts'
 import type { ClusterState } from './planner-input.ts'
 

@@ -13,7 +13,7 @@
  * interfere.
  */
 import { hash } from 'node:crypto'
-import type { L2Advertisement } from '../model/advertisement.ts'
+import type { L2Advertisement } from '../model/advertisement/advertisement.ts'
 import type { ClusterState } from './planner-input.ts'
 
 /**

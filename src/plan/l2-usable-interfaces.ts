@@ -2,9 +2,9 @@
 /** Determines from a speaker's reported interfaces whether its node can answer ARP/NDP for an L2Advertisement. */
 
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
-import type { L2Advertisement } from '../model/advertisement.ts'
-import type { ConfigModel } from '../model/config-model.ts'
-import { doesPoolOverlapNetwork, type Pool } from '../model/pool.ts'
+import type { L2Advertisement } from '../model/advertisement/advertisement.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../model/pool/pool.ts'
 import { type Link, listAttachedNetworks } from '../net/links.ts'
 import type { NeighborProtocol } from '../net/neighbor-fast-path.ts'
 

@@ -11,8 +11,8 @@ import {
   buildService,
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import type { Endpoint } from '../model/endpoint-slice.ts'
-import type { Service } from '../model/service.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import type { Service } from '../model/service/service.ts'
 import { parseCidr } from '../net/prefix.ts'
 import type { HealthCheckKey } from './health-check.ts'
 import { planL2, runL2Election } from './l2.ts'

@@ -4,12 +4,12 @@
  * addresses.
  */
 import type { AddressClaim } from '../l2/claimed-address-table.ts'
-import type { L2Advertisement } from '../model/advertisement.ts'
-import type { Endpoint } from '../model/endpoint-slice.ts'
+import type { L2Advertisement } from '../model/advertisement/advertisement.ts'
 import { matchesAnySelector } from '../model/label-selector.ts'
 import { formatList } from '../model/message-format.ts'
-import type { SpeakerCachedService } from '../model/service.ts'
-import { hasAnnotation } from '../model/service-annotations.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import type { SpeakerCachedService } from '../model/service/service.ts'
+import { hasAnnotation } from '../model/service/service-annotations.ts'
 import {
   buildEligibilityInput,
   buildNotAnnouncedServiceResult,

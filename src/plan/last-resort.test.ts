@@ -12,7 +12,7 @@ import {
   buildService,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { mustParseIp } from '../../test/framework/builders/plan/return-path-fixture.ts'
-import type { Node } from '../model/node.ts'
+import type { Node } from '../model/node/node.ts'
 import { planBgp } from './bgp.ts'
 import { PlanDependencyIndex } from './dependency-index.ts'
 import { groupEquivalentBgpNodes } from './equivalent-bgp-nodes.ts'

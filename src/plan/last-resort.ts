@@ -3,8 +3,8 @@
  * Determines which nodes are a last resort: they stay eligible, but announce a Service only if no other node can serve
  * it (docs/concepts/election.md#last-resort). Layer 2, BGP and the diagnostics all use this definition.
  */
-import { getExcludeLabelEffect, type Node } from '../model/node.ts'
-import type { Pool } from '../model/pool.ts'
+import { getExcludeLabelEffect, type Node } from '../model/node/node.ts'
+import type { Pool } from '../model/pool/pool.ts'
 import { formatIp } from '../net/ip.ts'
 import { getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import type { ClusterState, LastResortState } from './planner-input.ts'

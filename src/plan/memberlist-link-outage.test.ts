@@ -10,7 +10,7 @@ import {
   buildReadyEndpoint,
   buildService as service,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import type { Node } from '../model/node.ts'
+import type { Node } from '../model/node/node.ts'
 import { parseCidr } from '../net/prefix.ts'
 import { planBgpDuringLinkOutage, planL2DuringLinkOutage } from './memberlist-link-outage.ts'
 import type { CarrierLossRestrictions, PlanContext } from './planner-input.ts'

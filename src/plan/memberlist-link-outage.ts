@@ -6,8 +6,8 @@
  */
 
 import type { AddressClaim } from '../l2/claimed-address-table.ts'
-import type { Endpoint } from '../model/endpoint-slice.ts'
-import type { SpeakerCachedService } from '../model/service.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import type { SpeakerCachedService } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { isIpInCidrPrefix } from '../net/prefix.ts'
 import { type BgpPlan, planBgp } from './bgp.ts'

@@ -12,9 +12,9 @@ import {
   buildService,
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import type { Endpoint } from '../model/endpoint-slice.ts'
-import { FLEET_PERMIT_REQUIRED_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../model/fleet-annotations.ts'
-import type { Service } from '../model/service.ts'
+import { FLEET_PERMIT_REQUIRED_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../model/fleet/fleet-annotations.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import type { Service } from '../model/service/service.ts'
 import { NodeSubnetIndex } from './node-subnet-index.ts'
 import {
   checkAnyNodeAnnounces,

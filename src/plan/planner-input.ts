@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
-import type { ConfigModel } from '../model/config-model.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
 import type { Cidr } from '../net/prefix.ts'
 import type { HealthCheckKey, SharedIpHealthCheckMismatchIndex } from './health-check.ts'
 import type { NodeSubnetIndex } from './node-subnet-index.ts'

@@ -5,7 +5,7 @@
  * log, `simulate` and `explain` all use this list.
  */
 
-import type { SpeakerCachedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service/service.ts'
 
 export const SKIP_REASONS = [
   // Both protocols.

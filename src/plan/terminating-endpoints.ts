@@ -4,8 +4,8 @@
  * sends traffic only to its local Pods. A terminating Pod soon refuses new connections, so its node announces only if
  * no node with a ready endpoint can. kube-proxy orders endpoints the same way (KEP-1669).
  */
-import type { Endpoint } from '../model/endpoint-slice.ts'
-import type { SpeakerCachedService } from '../model/service.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import type { SpeakerCachedService } from '../model/service/service.ts'
 import type { ClusterState } from './planner-input.ts'
 
 const NO_NODES: ReadonlySet<string> = new Set()

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the callbacks through which the speaker notifies other components of its announcement decisions. */
 import type { Problem } from '../lib/config-problem.ts'
-import type { Node } from '../model/node.ts'
+import type { Node } from '../model/node/node.ts'
 import type { BgpPlan } from '../plan/bgp.ts'
 import type { NodeHealthCheck } from '../plan/health-check.ts'
 import type { L2Plan } from '../plan/l2.ts'

@@ -4,17 +4,17 @@ import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import { SimClock } from '../../test/framework/fake/clock.ts'
 import { PERMIT_ISSUER_CONFIG_MAP } from '../daemon/permit-issuer-configmap.ts'
+import type { ObjectWatchEvent } from '../lib/kube-object.ts'
+import { createLog } from '../lib/log.ts'
+import { getTenantOfKey } from '../lib/tenant-fair-share.ts'
 import {
   decodePermitRequest,
   encodePermitResponse,
   formatPermitIssuer,
+  LEASE_RENEW_DEADLINE_MS,
   parsePermitIssuer,
-} from '../fleet/announce-permit-codec.ts'
-import { LEASE_RENEW_DEADLINE_MS } from '../fleet/single-active-lease-election.ts'
-import type { ObjectWatchEvent } from '../lib/kube-object.ts'
-import { createLog } from '../lib/log.ts'
-import { getTenantOfKey } from '../lib/tenant-fair-share.ts'
-import { FLEET_PERMIT_REQUIRED_ANNOTATION, getPermitAnnotation } from '../model/fleet-annotations.ts'
+} from '../model/fleet/announce-permit-codec.ts'
+import { FLEET_PERMIT_REQUIRED_ANNOTATION, getPermitAnnotation } from '../model/fleet/fleet-annotations.ts'
 import { formatIp } from '../net/ip.ts'
 import { AnnouncePermitClient, MAX_NAMESPACE_PERMIT_REQUESTS_PER_SECOND } from './announce-permit-client.ts'
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Client for announce leases (permits), which determine the Services of single-active (`strict`) GlobalServices that
- * this node may announce. The speaker renews each lease with the fleet controller once a second (fleet/announce-permit-codec.ts).
+ * this node may announce. The speaker renews each lease with the fleet controller once a second (model/fleet/announce-permit-codec.ts).
  * Leases expire by the speaker's local clock, so a partitioned cluster stops announcing without receiving any message.
  *
  * A ConfigMap in the MetalLB namespace names the issuer. A tenant can set the `permits` annotation, but that only
@@ -9,6 +9,10 @@
  */
 import { randomBytes } from 'node:crypto'
 import { readPermitIssuer } from '../daemon/permit-issuer-configmap.ts'
+import type { Clock, Timer } from '../lib/clock.ts'
+import type { ObjectWatchEvent } from '../lib/kube-object.ts'
+import type { Log } from '../lib/log.ts'
+import { getTenantOfKey, interleaveByTenant, TenantQuota } from '../lib/tenant-fair-share.ts'
 import {
   ANNOUNCE_PERMIT_PORT,
   encodePermitRequest,
@@ -16,11 +20,7 @@ import {
   type PermitIssuer,
   parsePermitIssuer,
   verifyPermitResponse,
-} from '../fleet/announce-permit-codec.ts'
-import type { Clock, Timer } from '../lib/clock.ts'
-import type { ObjectWatchEvent } from '../lib/kube-object.ts'
-import type { Log } from '../lib/log.ts'
-import { getTenantOfKey, interleaveByTenant, TenantQuota } from '../lib/tenant-fair-share.ts'
+} from '../model/fleet/announce-permit-codec.ts'
 import type { Ip } from '../net/ip.ts'
 import { AnnouncePermitSocketPool } from './announce-permit-sockets.ts'
 

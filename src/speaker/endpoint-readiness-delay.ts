@@ -8,7 +8,7 @@
  * speakers see the same EndpointSlice update, so their delays end at about the same time.
  */
 import type { Clock, Timer } from '../lib/clock.ts'
-import type { Endpoint } from '../model/endpoint-slice.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import { findNodesWithOnlyTerminatingEndpoints } from '../plan/terminating-endpoints.ts'
 
 /**

@@ -6,14 +6,14 @@ import { Socket } from 'node:net'
 import { test } from 'node:test'
 import { SimClock } from '../../test/framework/fake/clock.ts'
 import { MemoryKubeApi } from '../../test/framework/fake/memory-kube-api.ts'
-import type { NodeTrafficRates } from '../diagnostics/traffic-rates.ts'
+import { createDataPathProbeHandler } from '../features/data-path-probe/speaker/setup.ts'
+import { createWhoHasHandler } from '../features/l2-probe/speaker/prober-setup.ts'
+import type { NodeTrafficRates } from '../features/traffic/rates.ts'
+import { measureTraffic } from '../features/traffic/speaker/live-endpoint.ts'
 import { SERVICES } from '../kube/api-resources.ts'
 import { createLog } from '../lib/log.ts'
 import { createLiveHandler } from '../server/live-handler.ts'
-import { createDataPathProbeHandler } from './data-path-probe/setup.ts'
-import { createWhoHasHandler } from './l2-probe/prober-setup.ts'
 import { createSpeakerLiveApi, type SpeakerLiveApiOptions } from './live-api.ts'
-import { measureTraffic } from './traffic/live-endpoint.ts'
 
 const RESULT = { attempts: 100, failed: 0, longestOutageMs: 0 }
 const SERVICE = {

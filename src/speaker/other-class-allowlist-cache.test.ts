@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { APPROVED_ADDRESSES_CONFIG_MAP } from '../model/other-class-address-allowlist.ts'
+import { APPROVED_ADDRESSES_CONFIG_MAP } from '../model/pool/other-class-address-allowlist.ts'
 import { OtherClassAddressAllowlistCache } from './other-class-allowlist-cache.ts'
 
 test('the speaker treats only the listed Service and address as approved, and keeps the approvals when their ConfigMap is deleted', () => {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { ObjectWatchEvent } from '../lib/kube-object.ts'
-import { formatApprovedAddressEntry, parseApprovedAddresses } from '../model/other-class-address-allowlist.ts'
+import { formatApprovedAddressEntry, parseApprovedAddresses } from '../model/pool/other-class-address-allowlist.ts'
 
 /**
  * Caches the addresses that the controller has approved for Services of other load balancer classes
- * (model/other-class-address-allowlist.ts).
+ * (model/pool/other-class-address-allowlist.ts).
  */
 export class OtherClassAddressAllowlistCache {
   #approvals: ReadonlySet<string> = new Set()

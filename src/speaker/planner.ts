@@ -5,7 +5,7 @@
  * for a slow or unavailable controller.
  */
 import type { Log } from '../lib/log.ts'
-import type { ConfigModel } from '../model/config-model.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
 import { type BgpPlan, planBgp } from '../plan/bgp.ts'
 import { type L2Plan, planL2 } from '../plan/l2.ts'
 import { planBgpDuringLinkOutage, planL2DuringLinkOutage } from '../plan/memberlist-link-outage.ts'

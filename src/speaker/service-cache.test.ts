@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildPool } from '../../test/framework/builders/ipam/parsed-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { PoolIndex } from '../model/pool-index.ts'
+import { PoolIndex } from '../model/pool/pool-index.ts'
 import { ServiceCache } from './service-cache.ts'
 
 const buildService = (name: string, spec: object = {}): KubeObject => ({

@@ -5,16 +5,16 @@ import { ReservedAddressOwnerCache } from '../ipam/reserved-address-owners.ts'
 import { ServiceAddressIndex } from '../ipam/service-address-index.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { type KubeObject, type ObjectWatchEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
-import { type CompatibilityMode } from '../model/compatibility.ts'
-import { type Endpoint, parseEndpointSlice } from '../model/endpoint-slice.ts'
-import { isApprovedAddressesConfigMap } from '../model/other-class-address-allowlist.ts'
-import { PoolIndex } from '../model/pool-index.ts'
+import { isApprovedAddressesConfigMap } from '../model/pool/other-class-address-allowlist.ts'
+import { PoolIndex } from '../model/pool/pool-index.ts'
+import { type CompatibilityMode } from '../model/service/compatibility.ts'
+import { type Endpoint, parseEndpointSlice } from '../model/service/endpoint-slice.ts'
 import {
   isHandledLoadBalancerClass,
   parseService,
   type SpeakerCachedService,
   selectOtherClassAddressesToAnnounce,
-} from '../model/service.ts'
+} from '../model/service/service.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { SharedIpHealthCheckMismatchIndex } from '../plan/health-check.ts'
 import type { EndpointReadinessDelay } from './endpoint-readiness-delay.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the set of speakers from the Nodes when the memberlist is disabled. */
-import type { ConfigModel } from '../model/config-model.ts'
-import { listDrainedNodes } from '../model/node.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
+import { listDrainedNodes } from '../model/node/node.ts'
 import type { ClusterState } from '../plan/planner-input.ts'
 
 /** The subset of the speaker's options that the static member view needs. */

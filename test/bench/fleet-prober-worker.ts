@@ -5,8 +5,11 @@
  */
 
 import { enableLowMemoryMode } from '../../src/daemon/lifecycle.ts'
-import type { HealthCheckConfig } from '../../src/fleet/global-service.ts'
-import { MemberHealthProber, type ProbedMember } from '../../src/fleet-controller/probing/health-prober.ts'
+import {
+  MemberHealthProber,
+  type ProbedMember,
+} from '../../src/features/fleet/fleet-controller/probing/health-prober.ts'
+import type { HealthCheckConfig } from '../../src/features/fleet/policy/global-service.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { estimateWorkingSetMb } from '../framework/netns/working-set.ts'
 

@@ -8,7 +8,7 @@ import { performance } from 'node:perf_hooks'
 import { AllocationTable } from '../../src/ipam/allocation-table.ts'
 import { convergeService } from '../../src/ipam/converge-service.ts'
 import { convergeServiceBatch } from '../../src/ipam/converge-service-batch.ts'
-import type { Service } from '../../src/model/service.ts'
+import type { Service } from '../../src/model/service/service.ts'
 import {
   applyAllocationToService,
   buildPool,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Measures one planning pass of the speaker: L2 and BGP for one node, for all Services or for a single one. */
 import { performance } from 'node:perf_hooks'
-import type { Endpoint } from '../../src/model/endpoint-slice.ts'
-import type { Service } from '../../src/model/service.ts'
+import type { Endpoint } from '../../src/model/service/endpoint-slice.ts'
+import type { Service } from '../../src/model/service/service.ts'
 import { planBgp } from '../../src/plan/bgp.ts'
 import { planL2 } from '../../src/plan/l2.ts'
 import type { PlanContext } from '../../src/plan/planner-input.ts'

@@ -5,9 +5,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseGlobalService } from '../../src/fleet/parse-global-service.ts'
+import { parseGlobalService } from '../../src/features/fleet/policy/parse-global-service.ts'
 import { validateAgainstCrdSchema } from '../../src/manifests/validate-against-crd.ts'
-import { loadConfig } from '../../src/model/load-config.ts'
+import { loadConfig } from '../../src/model/config/load-config.ts'
 import { readCrds } from '../../tools/read-crds.ts'
 import {
   buildBgpAdvertisement,

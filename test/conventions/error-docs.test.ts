@@ -9,12 +9,12 @@ import { test } from 'node:test'
 import { WEBHOOK_DENIAL_CODES } from '../../src/admission/denial-codes.ts'
 import { STALE_CONFIG_CODE } from '../../src/daemon/config-problem-logger.ts'
 import { FINDING_CODES } from '../../src/diagnostics/lint/acknowledged-codes.ts'
-import { GLOBAL_SERVICE_PROBLEM_CODES } from '../../src/fleet/global-service-problems.ts'
-import { MEMBER_PROBLEM_CODES } from '../../src/fleet/member-problems.ts'
-import { GLOBAL_SERVICE_VALIDATION_CODES } from '../../src/fleet/parse-global-service.ts'
+import { GLOBAL_SERVICE_PROBLEM_CODES } from '../../src/features/fleet/policy/global-service-problems.ts'
+import { MEMBER_PROBLEM_CODES } from '../../src/features/fleet/policy/member-problems.ts'
+import { GLOBAL_SERVICE_VALIDATION_CODES } from '../../src/features/fleet/policy/parse-global-service.ts'
 import { MANIFEST_PROBLEM_CODES } from '../../src/manifests/problem-codes.ts'
 import { SCHEMA_PROBLEM_CODES } from '../../src/manifests/validate-against-crd.ts'
-import { CONFIG_PROBLEM_CODES } from '../../src/model/problem-codes.ts'
+import { CONFIG_PROBLEM_CODES } from '../../src/model/config/problem-codes.ts'
 import { listRepoFiles, readRepoFile } from './repo-files.ts'
 
 const ERRORS_DOC = readRepoFile('docs/errors.md')
@@ -52,7 +52,7 @@ test('docs/errors.md has no duplicate sections and no sections for unknown codes
 
 test('every code in CONFIG_PROBLEM_CODES appears in both the sources and the tests of the configuration model', () => {
   const sources = listRepoFiles().filter(
-    (path) => path.startsWith('src/model/') && path !== 'src/model/problem-codes.ts',
+    (path) => path.startsWith('src/model/') && path !== 'src/model/config/problem-codes.ts',
   )
   const texts = sources.map((path) => ({ tested: path.endsWith('.test.ts'), text: readRepoFile(path) }))
   const missing = CONFIG_PROBLEM_CODES.filter((code) => {

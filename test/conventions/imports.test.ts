@@ -56,6 +56,36 @@ const CASES: Readonly<{ name: string; path: string; source: string; expected: Re
     source: "import type { V1Pod } from '@kubernetes/client-node'",
     expected: null,
   },
+  {
+    name: 'an import of a feature from the core',
+    path: 'src/speaker/a.ts',
+    source: "import type { B } from '../features/ping/plan.ts'",
+    expected: /only a list of features/,
+  },
+  {
+    name: 'an import of a feature from a list',
+    path: 'src/speaker/features.ts',
+    source: "import { B } from '../features/ping/speaker.ts'",
+    expected: null,
+  },
+  {
+    name: 'an import of one feature from another',
+    path: 'src/features/traffic/speaker.ts',
+    source: "import { b } from '../ping/plan.ts'",
+    expected: /only a list of features/,
+  },
+  {
+    name: 'an import of a command from the speaker code of its feature',
+    path: 'src/features/traffic/speaker/a.ts',
+    source: "import { b } from '../cli/main.ts'",
+    expected: /src\/speaker may import from/,
+  },
+  {
+    name: 'an import of os from the pure code of a feature',
+    path: 'src/features/ping/status.ts',
+    source: "import { b } from '../../os/b.ts'",
+    expected: /src\/diagnostics may import from/,
+  },
   { name: 'an import within lib', path: 'src/lib/a.ts', source: "import { b } from './b.ts'", expected: null },
   {
     name: 'an import of model from lib',

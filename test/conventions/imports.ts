@@ -6,7 +6,7 @@ import manifest from '../../package.json' with { type: 'json' }
 export type Import = Readonly<{ specifier: string; typeOnly: boolean }>
 
 const BASE = ['lib', 'net']
-const POLICY = ['diagnostics', 'plan', 'ipam', 'fleet', 'model']
+const POLICY = ['diagnostics', 'plan', 'ipam', 'model']
 const PROTOCOLS = ['l2', 'bgp', 'bfd', 'gossip', 'health', 'nftables-agent']
 const IO_LAYERS = [...PROTOCOLS, 'kube', 'manifests', 'os']
 const LIBRARIES = [...POLICY, ...IO_LAYERS, ...BASE]
@@ -22,12 +22,12 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   model: BASE,
   plan: ['model', ...BASE],
   ipam: ['model', ...BASE],
-  fleet: ['model', ...BASE],
-  diagnostics: ['plan', 'ipam', 'fleet', 'model', ...BASE],
+  diagnostics: ['plan', 'ipam', 'model', ...BASE],
   ...Object.fromEntries(IO_LAYERS.map((layer) => [layer, BASE])),
   ...Object.fromEntries(SHARED.map((name, index) => [name, [...SHARED.slice(index + 1), ...LIBRARIES]])),
   ...Object.fromEntries(COMPONENTS.map((name) => [name, [...SHARED, ...LIBRARIES]])),
-  'commands.ts': [...COMPONENTS, 'flags', 'lib'],
+  'commands.ts': ['features.ts', ...COMPONENTS, 'flags', 'lib'],
+  'features.ts': [...COMPONENTS, 'flags'],
   'main.ts': ['commands.ts'],
 }
 
@@ -37,6 +37,11 @@ const MAY_IMPORT_TYPES: Readonly<Record<string, readonly string[]>> = {
   plan: PROTOCOLS,
   kube: ['model'],
 }
+
+/** The lists of features, which are the only files of the core that may import one. */
+const FEATURE_LIST = /\/(?:features|feature-codes)\.ts$/
+/** Entry files of a feature whose layer has another name. */
+const LAYER_OF_ENTRY: Readonly<Record<string, string>> = { daemon: 'features.ts', diagnostics: 'cluster-state' }
 
 /** The only file outside src/ that src/ may import, because it holds the version. */
 const PACKAGE_JSON = 'package.json'
@@ -87,24 +92,23 @@ export function parseImports(source: string): Import[] {
 export function checkImports(path: string, source: string): string[] {
   const problems = parseImports(source).flatMap((found) => checkImport(path, found) ?? [])
   const inSource = path.startsWith('src/')
-  if (inSource && getTopLevelDir(path) !== 'os' && NATIVE.test(source))
-    problems.push('only src/os/ may load native code')
-  if (inSource && getTopLevelDir(path) !== 'kube' && RESOURCE_PATH.test(source))
+  if (inSource && getLayer(path) !== 'os' && NATIVE.test(source)) problems.push('only src/os/ may load native code')
+  if (inSource && getLayer(path) !== 'kube' && RESOURCE_PATH.test(source))
     problems.push('only src/kube/ may build resource paths; use the verbs of kube/objects.ts')
-  if (inSource && getTopLevelDir(path) !== 'cli' && path !== CONFIG_MAP_PUBLISHER && CONFIG_MAP_WRITE.test(source))
+  if (inSource && getLayer(path) !== 'cli' && path !== CONFIG_MAP_PUBLISHER && CONFIG_MAP_WRITE.test(source))
     problems.push(`only ${CONFIG_MAP_PUBLISHER} may write ConfigMaps in a daemon`)
   return problems
 }
 
 function checkImport(path: string, { specifier, typeOnly }: Import): string | undefined {
-  const from = getTopLevelDir(path)
+  const from = getLayer(path)
   if (specifier === '' && path === SANDBOX_ENTRY) return undefined
   if (specifier === '')
     return 'an import must name its module in quotes, because tools cannot resolve a computed import'
   if (!specifier.startsWith('.'))
     return from === undefined ? undefined : checkPackageImport({ specifier, typeOnly }, from)
   const target = posix.join(posix.dirname(path), specifier)
-  const to = getTopLevelDir(target)
+  const to = getLayer(target)
   if (from === undefined) {
     if (path === FLAGS_REFERENCE_GENERATOR) return undefined
     if (path === COMMAND_REFERENCE_GENERATOR && target.startsWith('src/cli/commands/')) return undefined
@@ -115,6 +119,9 @@ function checkImport(path: string, { specifier, typeOnly }: Import): string | un
   if (to === undefined) {
     return target === PACKAGE_JSON && from === 'lib' ? undefined : `imports ${target}, which is outside src/`
   }
+  const feature = getFeature(target)
+  if (feature !== undefined && feature !== getFeature(path) && !FEATURE_LIST.test(path))
+    return `imports the feature ${feature}, which only a list of features (features.ts) may import`
   const allowed = MAY_IMPORT[from]
   if (allowed === undefined) return `src/${from} is not a directory listed in ARCHITECTURE.md`
   if (to === from || allowed.includes(to)) return undefined
@@ -130,11 +137,20 @@ function checkPackageImport({ specifier, typeOnly }: Import, from: string): stri
   return DEPENDENCIES.has(name) ? undefined : `imports ${name}, which is not listed under dependencies in package.json`
 }
 
+/** Returns NAME for a path in src/features/NAME/. */
+function getFeature(path: string): string | undefined {
+  return /^src\/features\/([^/]+)\//.exec(path)?.[1]
+}
+
 /**
- * Returns the top-level directory of a path in src/ (`src/plan/l2.ts` → `plan`), the file name for a file directly in
- * src/, or undefined for a path outside src/.
+ * Returns the layer of a path in src/, or undefined for a path outside it. In the core, that is the top-level directory
+ * (`src/plan/l2.ts` → `plan`), or the name of a file directly in src/. A feature's file or directory that is named after
+ * a layer belongs to it (`src/features/ping/speaker.ts` → `speaker`). Its other files are pure, like `diagnostics`.
  */
-function getTopLevelDir(path: string): string | undefined {
-  const [root, folder] = path.split('/')
-  return root === 'src' ? folder : undefined
+export function getLayer(path: string): string | undefined {
+  const [root, folder, , entry = ''] = path.split('/')
+  if (root !== 'src') return undefined
+  if (folder !== 'features') return folder
+  const name = entry.replace(/\.ts$/, '')
+  return LAYER_OF_ENTRY[name] ?? (Object.hasOwn(MAY_IMPORT, name) ? name : 'diagnostics')
 }

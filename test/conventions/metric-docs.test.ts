@@ -11,24 +11,24 @@ import {
 } from '../../src/controller/metrics.ts'
 import { registerK8sClientMetrics } from '../../src/daemon/k8s-client-metrics.ts'
 import type { DaemonName } from '../../src/daemon/lifecycle.ts'
-import { registerFleetMetrics } from '../../src/fleet-controller/metrics.ts'
+import { registerControlPlaneMetrics } from '../../src/features/control-plane/speaker/metrics.ts'
+import { registerDataPathMetrics } from '../../src/features/data-path-probe/speaker/setup.ts'
+import { registerFleetMetrics } from '../../src/features/fleet/fleet-controller/metrics.ts'
+import { registerForwardingMetrics } from '../../src/features/forwarding/speaker/setup.ts'
+import { registerL2ProbeMetrics } from '../../src/features/l2-probe/speaker/prober-setup.ts'
+import { registerPingMetrics } from '../../src/features/ping/speaker/ping-feature.ts'
+import { registerReturnPathMetrics } from '../../src/features/return-path/speaker/feature.ts'
+import { registerTrafficMetrics } from '../../src/features/traffic/speaker/metrics.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { MetricRegistry } from '../../src/lib/metric-registry.ts'
 import { registerProcessMetrics } from '../../src/server/process-metrics.ts'
 import { registerPeerMetrics } from '../../src/speaker/bgp/metrics.ts'
 import { CheckpointHealth } from '../../src/speaker/checkpoint/checkpoint-health.ts'
-import { registerForwardingMetrics } from '../../src/speaker/conn-forwarding/setup.ts'
-import { registerControlPlaneMetrics } from '../../src/speaker/control-plane/metrics.ts'
-import { registerDataPathMetrics } from '../../src/speaker/data-path-probe/setup.ts'
-import { registerL2ProbeMetrics } from '../../src/speaker/l2-probe/prober-setup.ts'
 import {
   registerMemberlistMetrics,
   registerNftablesAgentMetrics,
   registerSpeakerMetrics,
 } from '../../src/speaker/metrics.ts'
-import { registerPingMetrics } from '../../src/speaker/ping/ping-feature.ts'
-import { registerReturnPathMetrics } from '../../src/speaker/return-path/feature.ts'
-import { registerTrafficMetrics } from '../../src/speaker/traffic/metrics.ts'
 import { listRepoFiles, readRepoFile } from './repo-files.ts'
 
 type MetricRow = Readonly<{ name: string; type: string; labels: string; component: string }>

@@ -43,7 +43,7 @@ const PATH_CASES: Readonly<{ path: string; isValid: boolean }>[] = [
   { path: 'test/integration/contract/object-source-kill.long.test.ts', isValid: true },
   { path: 'src/ipam/Ledger.ts', isValid: false },
   { path: 'src/ipam/converge_all.ts', isValid: false },
-  { path: 'src/model/pool-index.ts', isValid: true },
+  { path: 'src/model/pool/pool-index.ts', isValid: true },
   { path: 'tools/emit-crd-types.ts', isValid: true },
   { path: 'src/ipam/index.ts', isValid: false },
   { path: 'src/model/types.ts', isValid: true },

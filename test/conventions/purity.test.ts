@@ -34,7 +34,13 @@ for (const { name, source, expected } of CASES) {
 }
 
 test('the check for side-effect-free modules does not apply to tests, I/O modules, Markdown and files outside src/', () => {
-  const exempt = ['src/plan/l2.test.ts', 'src/l2/responder.ts', 'src/bgp/README.md', 'demo/arp.ts']
-  const paths = ['src/plan/l2.ts', 'src/l2/arp.ts', ...exempt]
-  assert.deepEqual(paths.filter(isPure), ['src/plan/l2.ts', 'src/l2/arp.ts'])
+  const exempt = [
+    'src/features/ping/speaker/a.ts',
+    'src/plan/l2.test.ts',
+    'src/l2/responder.ts',
+    'src/bgp/README.md',
+    'demo/arp.ts',
+  ]
+  const paths = ['src/features/ping/status.ts', 'src/plan/l2.ts', 'src/l2/arp.ts', ...exempt]
+  assert.deepEqual(paths.filter(isPure), ['src/features/ping/status.ts', 'src/plan/l2.ts', 'src/l2/arp.ts'])
 })

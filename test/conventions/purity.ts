@@ -3,10 +3,10 @@
  * Directories of pure decision logic. It receives time and randomness as input, so that the same input always gives the
  * same result.
  */
-import { parseImports } from './imports.ts'
+import { getLayer, parseImports } from './imports.ts'
 import { stripComments } from './strip-comments.ts'
 
-const PURE_DIRS = ['src/model/', 'src/plan/', 'src/ipam/', 'src/fleet/', 'src/diagnostics/']
+const PURE_LAYERS = new Set(['model', 'plan', 'ipam', 'diagnostics'])
 /** Protocol directories, which are pure except for their I/O modules. */
 const PROTOCOL_DIRS = ['src/bfd/', 'src/bgp/', 'src/gossip/']
 const IO_MODULES = [
@@ -38,7 +38,7 @@ const IMPURE =
 export function isPure(path: string): boolean {
   if (!/^src\/.*\.ts$/.test(path) || path.endsWith('.test.ts')) return false
   if (PROTOCOL_DIRS.some((folder) => path.startsWith(folder))) return !IO_MODULES.some((pattern) => pattern.test(path))
-  return PURE_DIRS.some((folder) => path.startsWith(folder)) || PURE_FILES.some((name) => path.endsWith(`/${name}`))
+  return PURE_LAYERS.has(getLayer(path) ?? '') || PURE_FILES.some((name) => path.endsWith(`/${name}`))
 }
 
 /** Returns a message for each impure import or call in a file that `isPure` selects. */

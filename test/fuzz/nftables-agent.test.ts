@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fuzzes the input parsers of the nftables agent with libFuzzer and AddressSanitizer. */
+
+import { listPingEntries } from '../../src/features/ping/nftables-entries.ts'
+import { listAddressEntries, listGatewayEntries } from '../../src/features/return-path/nftables-entries.ts'
 import {
   encodeAgentCommand,
   encodeAllowedInterfaceRecord,
@@ -10,8 +13,6 @@ import {
   encodeTableEntryRecord,
   encodeWholeRecord,
 } from '../../src/nftables-agent/agent-protocol.ts'
-import { listPingEntries } from '../../src/nftables-agent/ping-entries.ts'
-import { listAddressEntries, listGatewayEntries } from '../../src/nftables-agent/return-path-entries.ts'
 import { encodeTrafficKey, toTrafficEntry } from '../../src/nftables-agent/traffic-protocol.ts'
 import { defineParserFuzzTests } from './libfuzzer-harness.ts'
 

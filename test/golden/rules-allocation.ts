@@ -197,7 +197,7 @@ export const ALLOCATION_RULES = [
       'checkServiceAllocation',
     ],
   ]),
-  ...defineRules(`${AREA}-pools`, 'src/model/parse-pool.ts', [
+  ...defineRules(`${AREA}-pools`, 'src/model/pool/parse-pool.ts', [
     [
       'namespace-labels',
       "a pool's namespaceSelectors allow the namespaces that they match",

@@ -166,7 +166,7 @@ export const BGP_RULES = [
       '',
     ],
   ]),
-  ...defineRules(AREA, 'src/model/parse-bgp-advertisement.ts', [
+  ...defineRules(AREA, 'src/model/advertisement/parse-bgp-advertisement.ts', [
     [
       'local-pref-zero',
       'localPref 0 is treated as unset',
@@ -174,7 +174,7 @@ export const BGP_RULES = [
       'localPref: spec.localPref ?? null',
     ],
   ]),
-  ...defineRules(AREA, 'src/model/parse-community.ts', [
+  ...defineRules(AREA, 'src/model/advertisement/parse-community.ts', [
     [
       'alias-first',
       'a community is resolved as an alias before it is parsed as a number',

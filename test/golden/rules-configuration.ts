@@ -3,7 +3,7 @@
 import { defineRules } from './behavior-rule.ts'
 
 export const CONFIGURATION_RULES = [
-  ...defineRules('pool', 'src/model/parse-pool.ts', [
+  ...defineRules('pool', 'src/model/pool/parse-pool.ts', [
     ['empty', 'a pool must have at least one address', 'if (addresses.length === 0) {', 'if (false) {'],
     [
       'unreadable',
@@ -24,10 +24,10 @@ export const CONFIGURATION_RULES = [
       '',
     ],
   ]),
-  ...defineRules('ext-pool', 'src/model/parse-pool.ts', [
+  ...defineRules('ext-pool', 'src/model/pool/parse-pool.ts', [
     ['mixed-range', 'an address range must not mix IPv4 and IPv6', 'if (family !== last.family) {', 'if (false) {'],
   ]),
-  ...defineRules('pool', 'src/model/load-config.ts', [
+  ...defineRules('pool', 'src/model/config/load-config.ts', [
     [
       'overlap',
       'address ranges must not overlap, within a pool or across pools',
@@ -41,7 +41,7 @@ export const CONFIGURATION_RULES = [
       'other.order < entry.order ? [entry, other] : [other, entry]',
     ],
   ]),
-  ...defineRules('community', 'src/model/parse-community.ts', [
+  ...defineRules('community', 'src/model/advertisement/parse-community.ts', [
     ['readable', 'a community value must be well-formed', "if (typeof community === 'string') {", 'if (false) {'],
     [
       'alias-twice',
@@ -63,7 +63,7 @@ export const CONFIGURATION_RULES = [
     ],
     ['large-marker', 'a community with four fields must start with "large"', "fields[0] !== 'large' || ", ''],
   ]),
-  ...defineRules('selection', 'src/model/resolve-selectors.ts', [
+  ...defineRules('selection', 'src/model/config/resolve-selectors.ts', [
     [
       'name-twice',
       'an advertisement must not list a pool or a peer twice',
@@ -77,7 +77,7 @@ export const CONFIGURATION_RULES = [
       'return',
     ],
   ]),
-  ...defineRules('selection', 'src/model/parse-selector.ts', [
+  ...defineRules('selection', 'src/model/config/parse-selector.ts', [
     [
       'selector-twice',
       'a selector must not be listed twice',
@@ -121,7 +121,7 @@ export const CONFIGURATION_RULES = [
       'return null',
     ],
   ]),
-  ...defineRules('advertisement', 'src/model/parse-bgp-advertisement.ts', [
+  ...defineRules('advertisement', 'src/model/advertisement/parse-bgp-advertisement.ts', [
     [
       'community-twice',
       'a BGPAdvertisement must not list a community twice',
@@ -147,7 +147,7 @@ export const CONFIGURATION_RULES = [
       'false',
     ],
   ]),
-  ...defineRules('advertisement', 'src/model/parse-l2-advertisement.ts', [
+  ...defineRules('advertisement', 'src/model/advertisement/parse-l2-advertisement.ts', [
     [
       'service-selector-twice-l2',
       'an L2Advertisement must not list a service selector twice',
@@ -155,7 +155,7 @@ export const CONFIGURATION_RULES = [
       'parseLabelSelectors(spec.serviceSelectors?.slice(1), ',
     ],
   ]),
-  ...defineRules('advertisement', 'src/model/parse-bgp-advertisement.ts', [
+  ...defineRules('advertisement', 'src/model/advertisement/parse-bgp-advertisement.ts', [
     [
       'service-selector-twice-bgp',
       'a BGPAdvertisement must not list a service selector twice',
@@ -175,7 +175,7 @@ export const CONFIGURATION_RULES = [
       "for (const key of ['aggregationLength'] as const) {",
     ],
   ]),
-  ...defineRules('advertisement', 'src/model/bgp-advertisement-conflicts.ts', [
+  ...defineRules('advertisement', 'src/model/advertisement/bgp-advertisement-conflicts.ts', [
     [
       'wider-than-pool',
       "an aggregated route must not be wider than the pool's prefix",
@@ -195,7 +195,7 @@ export const CONFIGURATION_RULES = [
       'bits: 128',
     ],
   ]),
-  ...defineRules('advertisement', 'src/model/local-pref-conflicts.ts', [
+  ...defineRules('advertisement', 'src/model/advertisement/local-pref-conflicts.ts', [
     [
       'local-pref-conflict',
       'two BGPAdvertisements must not set different localPrefs for one prefix',
@@ -240,7 +240,7 @@ export const CONFIGURATION_RULES = [
     ],
     ['local-pref-pools', 'different localPrefs are allowed for different pools', 'laterPools.has(pool) && ', ''],
   ]),
-  ...defineRules('advertisement', 'src/model/bgp-advertisement-conflicts.ts', [
+  ...defineRules('advertisement', 'src/model/advertisement/bgp-advertisement-conflicts.ts', [
     [
       'echo-ipv6',
       'an IPv6 pool must not be advertised to a peer with BFD echo mode',
@@ -248,7 +248,7 @@ export const CONFIGURATION_RULES = [
       'return',
     ],
   ]),
-  ...defineRules('ext-advertisement', 'src/model/bgp-advertisement-conflicts.ts', [
+  ...defineRules('ext-advertisement', 'src/model/advertisement/bgp-advertisement-conflicts.ts', [
     [
       'local-pref-external',
       'localPref causes a warning if all peers are eBGP',
@@ -274,7 +274,7 @@ export const CONFIGURATION_RULES = [
       'peer.remoteAs === asn',
     ],
   ]),
-  ...defineRules('ext-bgpextras', 'src/model/load-config.ts', [
+  ...defineRules('ext-bgpextras', 'src/model/config/load-config.ts', [
     [
       'refused',
       'raw FRR configuration in bgpextras is rejected instead of ignored',
@@ -283,7 +283,7 @@ export const CONFIGURATION_RULES = [
     ],
     ['empty', 'an empty bgpextras is accepted', " || extras === '') return", ') return'],
   ]),
-  ...defineRules('configuration', 'src/model/merge-last-good.ts', [
+  ...defineRules('configuration', 'src/model/config/merge-last-good.ts', [
     [
       'part-stays',
       'an invalid part of the configuration keeps its last valid state',
@@ -297,7 +297,7 @@ export const CONFIGURATION_RULES = [
       'true',
     ],
   ]),
-  ...defineRules('configuration', 'src/model/merge-last-good-bgp.ts', [
+  ...defineRules('configuration', 'src/model/config/merge-last-good-bgp.ts', [
     [
       'bgp-nodes',
       'a BGP configuration error affects only the nodes that the invalid object selects',

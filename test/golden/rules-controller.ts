@@ -8,7 +8,7 @@ import { defineRules } from './behavior-rule.ts'
 const AREA = 'controller'
 
 export const CONTROLLER_RULES = [
-  ...defineRules(`${AREA}-annotation`, 'src/model/service-annotations.ts', [
+  ...defineRules(`${AREA}-annotation`, 'src/model/service/service-annotations.ts', [
     [
       'current-first',
       'a metallb.io annotation takes precedence over the same one with the legacy prefix',
@@ -49,7 +49,7 @@ export const CONTROLLER_RULES = [
       'if (false) {',
     ],
   ]),
-  ...defineRules(`${AREA}-class`, 'src/model/service.ts', [
+  ...defineRules(`${AREA}-class`, 'src/model/service/service.ts', [
     [
       'flag-excludes-none',
       'with --lb-class, a Service without a class is not handled',

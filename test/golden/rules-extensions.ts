@@ -5,7 +5,7 @@ import { defineRules } from './behavior-rule.ts'
 const AREA = 'ext'
 
 export const EXTENSION_RULES = [
-  ...defineRules(AREA, 'src/model/service.ts', [
+  ...defineRules(AREA, 'src/model/service/service.ts', [
     [
       'class-prefix',
       'without --lb-class, every class with the prefix metallb.io/ is handled',

@@ -165,7 +165,7 @@ export const LAYER2_RULES = [
       'if (digest > winner.digest)',
     ],
   ]),
-  ...defineRules(AREA, 'src/model/parse-l2-advertisement.ts', [
+  ...defineRules(AREA, 'src/model/advertisement/parse-l2-advertisement.ts', [
     [
       'score-of-selected',
       'preferences apply only to nodes that the same L2Advertisement selects',
@@ -179,7 +179,7 @@ export const LAYER2_RULES = [
       'matchesSelector(selector, labels) ? weight : total',
     ],
   ]),
-  ...defineRules(AREA, 'src/model/advertisement.ts', [
+  ...defineRules(AREA, 'src/model/advertisement/advertisement.ts', [
     [
       'preferences-stack',
       'the preferences of two L2Advertisements that differ only in name are counted twice',
@@ -187,7 +187,7 @@ export const LAYER2_RULES = [
       'getEquivalenceKey(advertisement)',
     ],
   ]),
-  ...defineRules('endpoint', 'src/model/endpoint-slice.ts', [
+  ...defineRules('endpoint', 'src/model/service/endpoint-slice.ts', [
     ['ready-unset', 'an endpoint without a ready condition can serve', "('ready') ?? true", "('ready') ?? false"],
     [
       'serving-unready',
@@ -202,7 +202,7 @@ export const LAYER2_RULES = [
       " && !(conditions.getBoolean('terminating') ?? false)",
     ],
   ]),
-  ...defineRules('node', 'src/model/node.ts', [
+  ...defineRules('node', 'src/model/node/node.ts', [
     [
       'unavailable-is-true',
       'the condition NetworkUnavailable applies only if its status is True',
@@ -216,7 +216,7 @@ export const LAYER2_RULES = [
       "excluded: labels[EXCLUDE_FROM_LB_LABEL] === 'true'",
     ],
   ]),
-  ...defineRules('select', 'src/model/resolve-selectors.ts', [
+  ...defineRules('select', 'src/model/config/resolve-selectors.ts', [
     [
       'nodes',
       'an advertisement applies only to nodes that match its nodeSelectors',

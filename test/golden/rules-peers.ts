@@ -3,7 +3,7 @@
 import { defineRules } from './behavior-rule.ts'
 
 export const PEER_RULES = [
-  ...defineRules('peer', 'src/model/parse-peer.ts', [
+  ...defineRules('peer', 'src/model/peer/parse-peer.ts', [
     ['my-asn', 'myASN is required', 'if (!myASN) reporter.error(', 'if (myASN === -1) reporter.error('],
     ['asn-missing', 'either peerASN or dynamicASN is required', 'if (!peerASN && !dynamicASN) {', 'if (false) {'],
     [
@@ -51,7 +51,7 @@ export const PEER_RULES = [
       'return',
     ],
   ]),
-  ...defineRules('peer', 'src/model/parse-bgp-timers.ts', [
+  ...defineRules('peer', 'src/model/peer/parse-bgp-timers.ts', [
     ['hold-short', 'a non-zero hold time must be at least 3 seconds', '(holdMs !== 0 && holdMs < 3000)', 'false'],
     ['hold-zero', 'a hold time of 0 is allowed', '(holdMs !== 0 && holdMs < 3000)', 'holdMs < 3000'],
     [
@@ -79,7 +79,7 @@ export const PEER_RULES = [
       'false',
     ],
   ]),
-  ...defineRules('peer', 'src/model/parse-bgp-timers.ts', [
+  ...defineRules('peer', 'src/model/peer/parse-bgp-timers.ts', [
     ['duration', 'a timer field must be a valid duration', 'if (ms === undefined) {', 'if (false) {'],
     [
       'hold-unset',
@@ -94,7 +94,7 @@ export const PEER_RULES = [
       "readDuration(spec.keepaliveTime ?? '30s', ",
     ],
   ]),
-  ...defineRules('ext-peer', 'src/model/parse-bgp-timers.ts', [
+  ...defineRules('ext-peer', 'src/model/peer/parse-bgp-timers.ts', [
     [
       'restart-time',
       'gracefulRestart.restartTime must be from 1 s to 4095 s',
@@ -108,7 +108,7 @@ export const PEER_RULES = [
       'if (false) {',
     ],
   ]),
-  ...defineRules('peer', 'src/model/group-by-kind.ts', [
+  ...defineRules('peer', 'src/model/config/group-by-kind.ts', [
     [
       'old-version',
       'a v1beta1 BGPPeer is accepted',
@@ -116,7 +116,7 @@ export const PEER_RULES = [
       "apiVersion.startsWith(kind === 'BGPPeer' ? 'metallb.io/v1beta2' : 'metallb.io/') && CONFIGURATION_KINDS.has(kind)",
     ],
   ]),
-  ...defineRules('peer', 'src/model/parse-bgp-password.ts', [
+  ...defineRules('peer', 'src/model/peer/parse-bgp-password.ts', [
     ['password-twice', 'password and passwordSecret must not both be set', 'if (spec.password) {', 'if (false) {'],
     [
       'secret-missing',
@@ -137,7 +137,7 @@ export const PEER_RULES = [
       '',
     ],
   ]),
-  ...defineRules('ext-peer', 'src/model/parse-bgp-password.ts', [
+  ...defineRules('ext-peer', 'src/model/peer/parse-bgp-password.ts', [
     [
       'secret-opaque',
       'a password Secret of type Opaque is accepted',
@@ -151,7 +151,7 @@ export const PEER_RULES = [
       "const { name = '' } = spec.passwordSecret ?? {}\n  const key = DEFAULT_PASSWORD_SECRET_KEY",
     ],
   ]),
-  ...defineRules('peer', 'src/model/peer-conflicts.ts', [
+  ...defineRules('peer', 'src/model/peer/peer-conflicts.ts', [
     [
       'same-place',
       'two peers with the same address must not select the same node',
@@ -171,7 +171,7 @@ export const PEER_RULES = [
       '',
     ],
   ]),
-  ...defineRules('ext-peer', 'src/model/peer-conflicts.ts', [
+  ...defineRules('ext-peer', 'src/model/peer/peer-conflicts.ts', [
     [
       'bfd-profiles',
       'two peers that share a BFD session must use the same BFDProfile',
@@ -191,7 +191,7 @@ export const PEER_RULES = [
       'const path = [sourceAddress && formatIp(sourceAddress), vrf]',
     ],
   ]),
-  ...defineRules('ext-peer', 'src/model/peer-conflicts.ts', [
+  ...defineRules('ext-peer', 'src/model/peer/peer-conflicts.ts', [
     [
       'ports-apart',
       'two peers with the same address are allowed on different ports',

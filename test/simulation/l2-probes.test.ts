@@ -5,14 +5,14 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { L2ProbeReport } from '../../src/diagnostics/l2-probe-report.ts'
+import type { L2ProbeReport } from '../../src/features/l2-probe/report.ts'
+import type { L2Prober } from '../../src/features/l2-probe/speaker/prober.ts'
+import { createL2Prober } from '../../src/features/l2-probe/speaker/prober-setup.ts'
 import { decodeArpFrame } from '../../src/l2/arp.ts'
 import type { EventWrite } from '../../src/lib/kube-object.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { formatIp } from '../../src/net/ip.ts'
-import type { L2Prober } from '../../src/speaker/l2-probe/prober.ts'
-import { createL2Prober } from '../../src/speaker/l2-probe/prober-setup.ts'
-import { createProbeReplySenderIdentifier } from '../../src/speaker/l2-probe/reply-sender-identifier-setup.ts'
+import { createProbeReplySenderIdentifier } from '../../src/speaker/address-probe/reply-sender-identifier-setup.ts'
 import { buildArpReply, SimArpProbeSocket } from '../framework/fake/arp-probe-socket.ts'
 import {
   buildServiceObjects,

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseGlobalService } from '../../src/fleet/parse-global-service.ts'
+import { parseGlobalService } from '../../src/features/fleet/policy/parse-global-service.ts'
 import { AllocationTable } from '../../src/ipam/allocation-table.ts'
 import { convergeService } from '../../src/ipam/converge-service.ts'
 import { buildStatusWrite } from '../../src/ipam/service-status.ts'
@@ -15,7 +15,7 @@ import { createStatusWriter } from '../../src/kube/status-writer.ts'
 import { ObjectTrimmer } from '../../src/kube/trim-cached-objects.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import type { KubeObject } from '../../src/lib/kube-object.ts'
-import { parseService, trimServiceForSpeaker } from '../../src/model/service.ts'
+import { parseService, trimServiceForSpeaker } from '../../src/model/service/service.ts'
 import { resolveAssignedAddresses } from '../../src/plan/eligibility.ts'
 import {
   buildL2Advertisement,

@@ -10,8 +10,8 @@ import {
   CILIUM_CROSS_NAMESPACE_ANNOTATIONS,
   CILIUM_SHARING_KEY_ANNOTATIONS,
   KUBE_VIP_IGNORE_ANNOTATION,
-} from '../../model/compatibility.ts'
-import { FOREIGN_ADDRESS_ANNOTATIONS } from '../../model/foreign-address-annotations.ts'
+} from '../../model/service/compatibility.ts'
+import { FOREIGN_ADDRESS_ANNOTATIONS } from '../../model/service/foreign-address-annotations.ts'
 import { CLI_FEATURES } from '../features.ts'
 
 /** Returns the space-separated `names` as paths below `parent`. */

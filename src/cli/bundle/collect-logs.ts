@@ -5,7 +5,7 @@ import { isMetallbTsPod } from '../../daemon/speaker-pods.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { streamPodLog } from '../../kube/objects.ts'
 import type { Json } from '../../lib/kube-json.ts'
-import { hasControlPlaneLabel } from '../../model/control-plane-pod.ts'
+import { hasControlPlaneLabel } from '../../model/node/control-plane-pod.ts'
 import { DAEMON_CONTAINERS } from './allowlist.ts'
 import { type BundleSource, tolerateFailure } from './collect-objects.ts'
 

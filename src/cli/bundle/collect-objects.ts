@@ -31,7 +31,7 @@ import {
   CONTROL_PLANE_POD_SELECTOR,
   hasControlPlaneLabel,
   STATIC_POD_NAMESPACE,
-} from '../../model/control-plane-pod.ts'
+} from '../../model/node/control-plane-pod.ts'
 import { StringMap } from '../../model/object-schemas.ts'
 import { lenientObject, RawText } from '../../model/schema.ts'
 import { describeError } from '../cluster/describe-error.ts'

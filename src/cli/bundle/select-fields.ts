@@ -3,11 +3,11 @@
 
 import * as v from 'valibot'
 import { asRecord, isRecord, toStringMap, tryParseJson } from '../../lib/unstructured.ts'
-import { CILIUM_SHARING_KEY_ANNOTATIONS } from '../../model/compatibility.ts'
-import { CONTROL_PLANE_COMMAND } from '../../model/control-plane.ts'
+import { CONTROL_PLANE_COMMAND } from '../../model/node/control-plane.ts'
 import { PeerPasswordFields, StringMap } from '../../model/object-schemas.ts'
 import { lenientObject, RawObject, RawText, RawValue } from '../../model/schema.ts'
-import { suggestAnnotation } from '../../model/service-annotations.ts'
+import { CILIUM_SHARING_KEY_ANNOTATIONS } from '../../model/service/compatibility.ts'
+import { suggestAnnotation } from '../../model/service/service-annotations.ts'
 import {
   ALLOWED_ANNOTATIONS,
   ALLOWED_FIELDS,

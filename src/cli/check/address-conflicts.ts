@@ -15,7 +15,7 @@ import { hasIngressIp } from '../../ipam/validate-existing-addresses.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { formatFieldPath } from '../../lib/config-problem.ts'
 import { buildObjectKey, getObjectKey } from '../../lib/kube-object.ts'
-import type { Service } from '../../model/service.ts'
+import type { Service } from '../../model/service/service.ts'
 import { parseServiceHealthCheck, SharedIpHealthCheckMismatchIndex } from '../../plan/health-check.ts'
 import { buildOtherClassAllocationTable } from './unsatisfiable-address-requests.ts'
 

@@ -7,8 +7,8 @@ import { SERVICES } from '../../kube/api-resources.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject } from '../../lib/kube-object.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
-import { COMPATIBILITY_MODES } from '../../model/compatibility.ts'
-import { parseService } from '../../model/service.ts'
+import { COMPATIBILITY_MODES } from '../../model/service/compatibility.ts'
+import { parseService } from '../../model/service/service.ts'
 import { type CollectProblemsOptions, collectProblems } from './collect-problems.ts'
 
 /**

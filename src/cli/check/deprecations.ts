@@ -12,7 +12,7 @@ import {
   findUnknownAnnotations,
   isDeprecatedAnnotation,
   LEGACY_ANNOTATION_PREFIX,
-} from '../../model/service-annotations.ts'
+} from '../../model/service/service-annotations.ts'
 
 const DEPRECATED_PEER_VERSION = 'metallb.io/v1beta1'
 const CURRENT_PEER_VERSION = 'metallb.io/v1beta2'

@@ -12,7 +12,7 @@ import { groupDefinitionsByObjectKey, mergeManifestFiles } from '../../manifests
 import type { ManifestFile } from '../../manifests/parse-manifest.ts'
 import { isMetallbRelated } from '../../manifests/unrelated-and-template-documents.ts'
 import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
-import { loadConfig } from '../../model/load-config.ts'
+import { loadConfig } from '../../model/config/load-config.ts'
 
 type Files = readonly ManifestFile[]
 

@@ -22,16 +22,16 @@ import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { formatFieldPath } from '../../lib/config-problem.ts'
 import { buildObjectKey, getObjectKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
-import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet-annotations.ts'
-import { checkForeignAnnotations } from '../../model/foreign-address-annotations.ts'
+import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet/fleet-annotations.ts'
 import { formatList, quoteUserString } from '../../model/message-format.ts'
-import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
-import type { Service } from '../../model/service.ts'
+import { RESERVATION_ANNOTATION } from '../../model/pool/reservation.ts'
+import { checkForeignAnnotations } from '../../model/service/foreign-address-annotations.ts'
+import type { Service } from '../../model/service/service.ts'
 import {
   ANNOTATION_PREFIX,
   LEGACY_ANNOTATION_PREFIX,
   type ServiceAnnotationName,
-} from '../../model/service-annotations.ts'
+} from '../../model/service/service-annotations.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import { listNamespacesWithUnknownLabels, NAMESPACE_DEPENDENT_ERROR_CODES } from '../api-server-defaults.ts'
 

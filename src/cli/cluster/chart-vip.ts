@@ -2,7 +2,7 @@
 /** Recognizes the chart's DaemonSet for the API server's VIP, which the commands that remove a release must not overlook. */
 import type { V1DaemonSet, V1Deployment } from '@kubernetes/client-node'
 import type { Json } from '../../lib/kube-json.ts'
-import { CONTROL_PLANE_APP_NAME } from '../../model/control-plane.ts'
+import { CONTROL_PLANE_APP_NAME } from '../../model/node/control-plane.ts'
 
 /** Returns a warning about the loss of the VIP if one of the workloads provides it, or else null. */
 export function describeChartVip(workloads: readonly Json<V1DaemonSet | V1Deployment>[]): string | null {

@@ -3,7 +3,7 @@
 
 import { Command, InvalidArgumentError, Option, type ParseOptionsResult } from 'commander'
 import { COMPATIBILITY_FLAG } from '../../flags/daemon-flags.ts'
-import { parseDuration } from '../../model/duration.ts'
+import { parseDuration } from '../../model/config/duration.ts'
 import type { CommandContext } from '../command-context.ts'
 
 /** What the arguments of a command are completed with. */

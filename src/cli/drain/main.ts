@@ -2,7 +2,7 @@
 /** Implements `drain` and `undrain`. */
 import { hasKubeErrorCode } from '../../kube/api.ts'
 import { escapeForTerminal } from '../../lib/terminal-escape.ts'
-import { DRAIN_ANNOTATION } from '../../model/node.ts'
+import { DRAIN_ANNOTATION } from '../../model/node/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
 import type { DryRunMode } from '../commands/define-command.ts'

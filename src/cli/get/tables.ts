@@ -7,7 +7,7 @@ import type {
   PoolStatusRow,
   ServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import { formatIp } from '../../net/ip.ts'
 import { formatTable } from '../table.ts'
 

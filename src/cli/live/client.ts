@@ -7,7 +7,7 @@
 import type { AuthenticationV1TokenRequest, V1Pod } from '@kubernetes/client-node'
 import * as v from 'valibot'
 import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../../daemon/speaker-pods.ts'
-import { type OnDemandL2ProbeResult, parseOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
+import { type OnDemandL2ProbeResult, parseOnDemandL2ProbeResult } from '../../features/l2-probe/on-demand-result.ts'
 import { hasKubeErrorCode, KubeError, type KubeRequest } from '../../kube/api.ts'
 import { defineResource, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { createObject, getThroughServiceProxy, listObjects } from '../../kube/objects.ts'

@@ -6,7 +6,7 @@
 import type { V1Endpoint, V1EndpointSlice, V1Service } from '@kubernetes/client-node'
 import type { Json } from '../../lib/kube-json.ts'
 import { formatList, quoteUserString } from '../../model/message-format.ts'
-import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX } from '../../model/service-annotations.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX } from '../../model/service/service-annotations.ts'
 import type { Move } from './move-request.ts'
 import { listServiceAddresses } from './plan-move.ts'
 

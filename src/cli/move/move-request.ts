@@ -16,7 +16,7 @@ import {
   parseReservation,
   type Reservation,
   type ReservationRejectionReason,
-} from '../../model/reservation.ts'
+} from '../../model/pool/reservation.ts'
 import { lenientObject, RawText, RawValue } from '../../model/schema.ts'
 
 /** The source and the target of a move, as `namespace/name`. */

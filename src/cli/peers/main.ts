@@ -4,7 +4,7 @@
 import type { BgpSessionStatusRow, StatusResponse } from '../../diagnostics/status-response.ts'
 import { formatProblem } from '../../lib/config-problem.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getConfigPart } from '../../model/config-error-scope.ts'
+import { getConfigPart } from '../../model/config/config-error-scope.ts'
 import type { CommandContext, CommandIo } from '../command-context.ts'
 import { queryController } from '../daemon-client.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'

@@ -4,7 +4,7 @@
  * FRR, BIRD or Cisco IOS configuration.
  */
 
-import type { ConfigModel } from '../../model/config-model.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
 import { ADDRESS_BITS, type IpFamily } from '../../net/ip.ts'
 import { type Cidr, convertCidrToRange, formatCidr, type IpRange, maskIp } from '../../net/prefix.ts'
 

@@ -5,7 +5,7 @@
  */
 
 import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
-import { loadConfig } from '../../model/load-config.ts'
+import { loadConfig } from '../../model/config/load-config.ts'
 import { formatProblemLine } from '../check/report.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { loadManifests } from '../load-manifests.ts'

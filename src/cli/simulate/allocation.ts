@@ -16,13 +16,13 @@ import { buildUnparsableServicePlaceholder, parseServiceStatus } from '../../ipa
 import { hasIngressIp, type ServiceEvent } from '../../ipam/validate-existing-addresses.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
-import type { ConfigModel } from '../../model/config-model.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
 import {
   type CompatibilityOptions,
   isHandledLoadBalancerClass,
   type Service,
   selectOtherClassAddressesToAnnounce,
-} from '../../model/service.ts'
+} from '../../model/service/service.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import { chooseIpFamilies, listPossibleFamilies } from '../api-server-defaults.ts'
 import { listGivenObjects, type SimulatedCluster } from './cluster.ts'

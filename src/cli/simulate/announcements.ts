@@ -3,7 +3,7 @@
 
 import { type BgpRoute, mergeRoutes } from '../../bgp/route.ts'
 import { compareStrings } from '../../lib/compare.ts'
-import { type Endpoint, parseEndpointSlice } from '../../model/endpoint-slice.ts'
+import { type Endpoint, parseEndpointSlice } from '../../model/service/endpoint-slice.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
 import { groupEquivalentBgpNodes } from '../../plan/equivalent-bgp-nodes.ts'

@@ -2,9 +2,9 @@
 /** Lists the facts on which the result of `simulate` depends, but which the manifests and flags do not contain. */
 import type { Problem } from '../../lib/config-problem.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
-import type { ConfigModel } from '../../model/config-model.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
 import { formatList } from '../../model/message-format.ts'
-import { hasAnnotation, suggestAnnotation } from '../../model/service-annotations.ts'
+import { hasAnnotation, suggestAnnotation } from '../../model/service/service-annotations.ts'
 import { listNamespacesWithUnknownLabels, listPossibleFamilies } from '../api-server-defaults.ts'
 import { hasIpv6Pool, type SimulatedService } from './allocation.ts'
 import type { AnnouncementSimulator } from './announcements.ts'

@@ -8,7 +8,7 @@ import type { ObjectRef, Problem } from '../../lib/config-problem.ts'
 import { getObjectRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
-import { type CompatibilityOptions, parseService, type Service } from '../../model/service.ts'
+import { type CompatibilityOptions, parseService, type Service } from '../../model/service/service.ts'
 import { addNamespaceDefaults } from '../api-server-defaults.ts'
 
 /**

@@ -7,15 +7,15 @@ import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
-import type { StaleConfigPart } from '../../model/config-error-scope.ts'
+import type { StaleConfigPart } from '../../model/config/config-error-scope.ts'
 import {
   type ConfigWithLastGoodFallback,
   EMPTY_MERGED_CONFIG,
   mergeWithLastGoodConfig,
-} from '../../model/merge-last-good.ts'
+} from '../../model/config/merge-last-good.ts'
+import { CEL_VALIDATED_CODES } from '../../model/config/problem-codes.ts'
 import { formatDidYouMeanHint } from '../../model/message-format.ts'
-import { listDrainedNodes } from '../../model/node.ts'
-import { CEL_VALIDATED_CODES } from '../../model/problem-codes.ts'
+import { listDrainedNodes } from '../../model/node/node.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'

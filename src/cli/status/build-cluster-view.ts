@@ -15,9 +15,9 @@ import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { findCondition, type KubeObject } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
-import { listPasswordSecretKeys } from '../../model/bgp-passwords-secret.ts'
-import { buildPlaceholderSecret } from '../../model/redact-bgp-passwords.ts'
-import { NO_LB_CLASS } from '../../model/service.ts'
+import { listPasswordSecretKeys } from '../../model/peer/bgp-passwords-secret.ts'
+import { buildPlaceholderSecret } from '../../model/peer/redact-bgp-passwords.ts'
+import { NO_LB_CLASS } from '../../model/service/service.ts'
 import type { ClusterObjects, ReadFailures } from './list-cluster-objects.ts'
 
 export type ViewInputs = Readonly<{

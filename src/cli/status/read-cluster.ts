@@ -13,7 +13,7 @@ import type { DoctorCheckResult, DoctorResponse } from '../../diagnostics/run-do
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
-import type { Endpoint } from '../../model/endpoint-slice.ts'
+import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError } from '../cluster/describe-error.ts'
 import { getClusterTimeMs } from '../cluster/installation.ts'

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders the controller's `status` response as a human-readable cluster overview. */
 
-import { formatControlPlaneBackends, formatControlPlaneHeadline } from '../../diagnostics/control-plane-summary.ts'
 import { computeExitStatus } from '../../diagnostics/exit-status.ts'
 import {
   compareFindings,
@@ -22,6 +21,7 @@ import {
   type ServiceStatusRow,
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
+import { formatControlPlaneBackends, formatControlPlaneHeadline } from '../../features/control-plane/summary.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'

@@ -7,13 +7,13 @@ import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
 import { type ApiResource, defineResource } from '../../kube/api-resources.ts'
 import { discoverGroups, discoverResources, listObjects } from '../../kube/objects.ts'
 import type { AnyObject } from '../../lib/kube-json.ts'
-import { BGP_PASSWORDS_SECRET_NAME } from '../../model/bgp-passwords-secret.ts'
 import {
   FLEET_REPORT_CONFIG_MAP,
   KUBECONFIG_SECRET_CLUSTER_LABEL,
   KUBECONFIG_SECRET_LEASES_LABEL,
-} from '../../model/fleet-objects.ts'
-import { APPROVED_ADDRESSES_CONFIG_MAP } from '../../model/other-class-address-allowlist.ts'
+} from '../../model/fleet/fleet-objects.ts'
+import { BGP_PASSWORDS_SECRET_NAME } from '../../model/peer/bgp-passwords-secret.ts'
+import { APPROVED_ADDRESSES_CONFIG_MAP } from '../../model/pool/other-class-address-allowlist.ts'
 import { hasOurLabels } from '../cluster/discovery.ts'
 import { CONTROLLER_LEASE, FLEET_CONTROLLER_LEASE } from '../cluster/installation.ts'
 

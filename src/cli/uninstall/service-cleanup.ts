@@ -5,7 +5,7 @@ import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../ipam/converge-service.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
 import type { Json } from '../../lib/kube-json.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
-import { FLEET_ANNOTATIONS } from '../../model/fleet-annotations.ts'
+import { FLEET_ANNOTATIONS } from '../../model/fleet/fleet-annotations.ts'
 
 /** `patch` is a merge patch of the status subresource. `addresses` are those that it removes. */
 export type ServiceCleanup = Readonly<{ namespace: string; name: string; addresses: readonly string[]; patch: object }>

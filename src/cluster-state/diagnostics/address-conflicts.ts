@@ -12,7 +12,7 @@ import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { AddressConflictChecker } from '../../ipam/unallocated-pool-address-use.ts'
 import { formatList } from '../../model/message-format.ts'
-import { type Service, selectOtherClassAddressesToAnnounce } from '../../model/service.ts'
+import { type Service, selectOtherClassAddressesToAnnounce } from '../../model/service/service.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import { ServiceDryRunner } from './service-dry-run.ts'
 

@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb explain` for addresses, pools, BGP peers and nodes. */
 
-import { ROUTER_POLICY_NOT_CHECKED } from '../../diagnostics/data-path-messages.ts'
-import { isDataPathFailure } from '../../diagnostics/data-path-report.ts'
 import { type ExplainFact, type ExplainStep, NOT_CHECKED_STEP_TITLE } from '../../diagnostics/explain-response.ts'
 import { formatObjectLabel } from '../../diagnostics/finding.ts'
-import { explainOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
-import { explainPoolReturnPath } from '../../diagnostics/return-path-status.ts'
 import {
   canNodeAnnounce,
   listBgpOnlyNodes,
@@ -19,16 +15,20 @@ import {
   formatPoolUtilization,
   type ServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
+import { ROUTER_POLICY_NOT_CHECKED } from '../../features/data-path-probe/messages.ts'
+import { isDataPathFailure } from '../../features/data-path-probe/report.ts'
+import { explainOnDemandL2ProbeResult } from '../../features/l2-probe/on-demand-result.ts'
+import { explainPoolReturnPath } from '../../features/return-path/status.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
 import { listAutoAssignPoolGroups } from '../../ipam/pool-selection.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
-import { getConfigPart } from '../../model/config-error-scope.ts'
+import { getConfigPart } from '../../model/config/config-error-scope.ts'
 import { formatList } from '../../model/message-format.ts'
-import type { Node } from '../../model/node.ts'
-import type { Peer } from '../../model/peer.ts'
-import type { Pool } from '../../model/pool.ts'
-import { describeLoadBalancerClass } from '../../model/service.ts'
+import type { Node } from '../../model/node/node.ts'
+import type { Peer } from '../../model/peer/peer.ts'
+import type { Pool } from '../../model/pool/pool.ts'
+import { describeLoadBalancerClass } from '../../model/service/service.ts'
 import { compareIp, formatIp, parseIp } from '../../net/ip.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
 

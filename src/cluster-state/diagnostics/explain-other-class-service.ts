@@ -10,7 +10,11 @@ import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { explainIgnoredStatusAddress } from '../../ipam/unallocated-pool-address-use.ts'
 import { formatList } from '../../model/message-format.ts'
-import { describeLoadBalancerClass, type Service, selectOtherClassAddressesToAnnounce } from '../../model/service.ts'
+import {
+  describeLoadBalancerClass,
+  type Service,
+  selectOtherClassAddressesToAnnounce,
+} from '../../model/service/service.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { assumeEndpointsOnAllNodes, buildPerNodeExplanationSteps } from './explain-service.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'

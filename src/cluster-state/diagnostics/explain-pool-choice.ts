@@ -5,11 +5,11 @@ import { findAllocation } from '../../ipam/allocate.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
 import { checkServiceAllocation, describeServiceAllocation } from '../../ipam/pool-selection.ts'
-import type { ConfigModel } from '../../model/config-model.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
 import { formatList } from '../../model/message-format.ts'
-import type { Pool } from '../../model/pool.ts'
-import type { Service } from '../../model/service.ts'
-import { ANNOTATION_PREFIX, getAnnotation } from '../../model/service-annotations.ts'
+import type { Pool } from '../../model/pool/pool.ts'
+import type { Service } from '../../model/service/service.ts'
+import { ANNOTATION_PREFIX, getAnnotation } from '../../model/service/service-annotations.ts'
 
 /**
  * Returns the step that evaluates each pool for the Service, in name order as the allocator does. A pool is at fault

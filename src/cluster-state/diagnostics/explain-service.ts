@@ -6,13 +6,9 @@
 
 import { explainBackendPods } from '../../diagnostics/backend-checks.ts'
 import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
-import { explainConnectionForwarding } from '../../diagnostics/conn-forwarding-status.ts'
-import { explainDataPath } from '../../diagnostics/data-path-summary.ts'
 import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
-import { explainPing } from '../../diagnostics/ping-status.ts'
-import { explainServiceReturnPath } from '../../diagnostics/return-path-status.ts'
 import { stripFixCommand } from '../../diagnostics/status-findings.ts'
 import {
   type BgpSessionStatusRow,
@@ -23,22 +19,26 @@ import {
   type ServiceStatusRow,
   type UnreadableInputs,
 } from '../../diagnostics/status-response.ts'
+import { explainDataPath } from '../../features/data-path-probe/summary.ts'
+import { explainConnectionForwarding } from '../../features/forwarding/status.ts'
+import { explainPing } from '../../features/ping/status.ts'
+import { explainServiceReturnPath } from '../../features/return-path/status.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import { findCiliumSharing, resolveForeignRequest } from '../../model/compatibility.ts'
-import type { ConfigModel } from '../../model/config-model.ts'
-import type { Endpoint } from '../../model/endpoint-slice.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
 import {
   FLEET_ADDRESS_ANNOTATION,
   isFleetManaged,
   parseFleetRouteRankAnnotation,
-} from '../../model/fleet-annotations.ts'
-import { checkForeignAnnotations } from '../../model/foreign-address-annotations.ts'
+} from '../../model/fleet/fleet-annotations.ts'
 import { formatList } from '../../model/message-format.ts'
-import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
-import type { Service } from '../../model/service.ts'
-import { ANNOTATION_PREFIX, findUnknownAnnotations, getAnnotation } from '../../model/service-annotations.ts'
+import { RESERVATION_ANNOTATION } from '../../model/pool/reservation.ts'
+import { findCiliumSharing, resolveForeignRequest } from '../../model/service/compatibility.ts'
+import type { Endpoint } from '../../model/service/endpoint-slice.ts'
+import { checkForeignAnnotations } from '../../model/service/foreign-address-annotations.ts'
+import type { Service } from '../../model/service/service.ts'
+import { ANNOTATION_PREFIX, findUnknownAnnotations, getAnnotation } from '../../model/service/service-annotations.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import { convertIpToRange, doRangesOverlap, formatCidr } from '../../net/prefix.ts'
 import { planBgp } from '../../plan/bgp.ts'

@@ -3,8 +3,8 @@
 
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
 import type { ObjectLabel } from '../../diagnostics/finding.ts'
-import type { OnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import type { ServiceAnnouncer, StatusResponse } from '../../diagnostics/status-response.ts'
+import type { OnDemandL2ProbeResult } from '../../features/l2-probe/on-demand-result.ts'
 import type { RecentLogBuffer } from '../../server/recent-log-buffer.ts'
 import type { StatusSources } from './status-and-doctor-responses.ts'
 

@@ -10,7 +10,7 @@ import {
 import { type Finding, getAffectedObjectNames, needsAttention } from '../../diagnostics/finding.ts'
 import { findClosestMatch } from '../../lib/did-you-mean.ts'
 import { formatList, getNames, quoteUserString } from '../../model/message-format.ts'
-import { type Service } from '../../model/service.ts'
+import { type Service } from '../../model/service/service.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import type { CachedService, OtherClassService } from '../service-cache.ts'

@@ -15,8 +15,8 @@ import {
   listInfrastructureAddresses,
 } from '../../ipam/infrastructure-addresses.ts'
 import { type KubeObject } from '../../lib/kube-object.ts'
-import type { ConfigModel } from '../../model/config-model.ts'
-import type { Service } from '../../model/service.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
+import type { Service } from '../../model/service/service.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
 /** Returns the addresses and cluster networks that no pool should contain. `serviceCidrs` is null if they are unknown. */

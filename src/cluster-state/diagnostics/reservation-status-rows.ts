@@ -5,7 +5,7 @@ import type { ReservationStatusRow } from '../../diagnostics/status-response.ts'
 import { formatTime } from '../../lib/time-format.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
-import { formatRetentionExpiry, getRetentionRecordName } from '../../model/reservation.ts'
+import { formatRetentionExpiry, getRetentionRecordName } from '../../model/pool/reservation.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
 /**

@@ -7,19 +7,8 @@ import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { FullSnapshot } from '../../diagnostics/checks/check.ts'
 import { type ClusterFacts, NO_KUBERNETES, type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
-import { summarizeConnectionForwarding } from '../../diagnostics/conn-forwarding-status.ts'
-import { formatControlPlaneBackends, formatControlPlaneHeadline } from '../../diagnostics/control-plane-summary.ts'
-import type { OnDemandDataPathProbes } from '../../diagnostics/data-path-results.ts'
 import { formatRemediation } from '../../diagnostics/finding.ts'
-import {
-  createProbeResultMerger,
-  filterLiveProbeReports,
-  parseL2ProbeReports,
-  summarizeL2Probes,
-} from '../../diagnostics/l2-probe-summary.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
-import { summarizePing } from '../../diagnostics/ping-status.ts'
-import { listGatewayAddresses, summarizeGateways } from '../../diagnostics/return-path-status.ts'
 import {
   type DoctorCheckResult,
   type DoctorResponse,
@@ -46,6 +35,23 @@ import {
   type StaleConfigSection,
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
+import { addControlPlane } from '../../features/control-plane/overview.ts'
+import { formatControlPlaneBackends, formatControlPlaneHeadline } from '../../features/control-plane/summary.ts'
+import {
+  addDataPathResults,
+  mayBgpStatusesBeSampled,
+  type NetworkPolicyLister,
+} from '../../features/data-path-probe/overview.ts'
+import type { OnDemandDataPathProbes } from '../../features/data-path-probe/results.ts'
+import { summarizeConnectionForwarding } from '../../features/forwarding/status.ts'
+import {
+  createProbeResultMerger,
+  filterLiveProbeReports,
+  parseL2ProbeReports,
+  summarizeL2Probes,
+} from '../../features/l2-probe/summary.ts'
+import { summarizePing } from '../../features/ping/status.ts'
+import { listGatewayAddresses, summarizeGateways } from '../../features/return-path/status.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { getPoolCapacity } from '../../ipam/free-ranges.ts'
 import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/infrastructure-addresses.ts'
@@ -54,20 +60,18 @@ import { compareStrings } from '../../lib/compare.ts'
 import { findCondition } from '../../lib/kube-object.ts'
 import { asRecord, getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
-import { getConfigPart } from '../../model/config-error-scope.ts'
-import { isFleetManaged } from '../../model/fleet-annotations.ts'
-import { loadConfig } from '../../model/load-config.ts'
-import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node.ts'
-import type { Pool } from '../../model/pool.ts'
-import type { Service } from '../../model/service.ts'
+import { getConfigPart } from '../../model/config/config-error-scope.ts'
+import { loadConfig } from '../../model/config/load-config.ts'
+import { isFleetManaged } from '../../model/fleet/fleet-annotations.ts'
+import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node/node.ts'
+import type { Pool } from '../../model/pool/pool.ts'
+import type { Service } from '../../model/service/service.ts'
 import { formatIp } from '../../net/ip.ts'
 import { findLastResortReason } from '../../plan/last-resort.ts'
 import { isIntentionallyNotAnnounced } from '../../plan/not-announced-reason.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { CachedService } from '../service-cache.ts'
 import { findAddressConflicts } from './address-conflicts.ts'
-import { addControlPlane } from './control-plane-overview.ts'
-import { addDataPathResults, mayBgpStatusesBeSampled, type NetworkPolicyLister } from './data-path-overview.ts'
 import { checkNonServiceAddressConflict, collectNonServiceAddresses } from './non-service-addresses.ts'
 import { buildReservationRows } from './reservation-status-rows.ts'
 import { addBackendFindings, findAnnotationMistakes, listLocalServices } from './service-backend-checks.ts'

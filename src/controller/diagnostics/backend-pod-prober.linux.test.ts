@@ -12,7 +12,7 @@ import type { KubeApi } from '../../kube/api.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
-import { parseNode } from '../../model/node.ts'
+import { parseNode } from '../../model/node/node.ts'
 import { createBackendPodProber, MAX_POD_CHECKED_SERVICES_PER_QUERY } from './backend-pod-prober.ts'
 
 /** Avoids 127.0.0.1, where other processes may be listening. */

@@ -16,7 +16,7 @@ import type { KubeApi } from '../../kube/api.ts'
 import { listObjects } from '../../kube/objects.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { Service } from '../../model/service.ts'
+import type { Service } from '../../model/service/service.ts'
 import type { BackendPodProber } from './backend-pod-prober.ts'
 import type { InstallationReader } from './installation-facts-reader.ts'
 

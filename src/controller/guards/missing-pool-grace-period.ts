@@ -13,7 +13,7 @@ import { validateStatusAddresses } from '../../ipam/validate-existing-addresses.
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import type { Service } from '../../model/service.ts'
+import type { Service } from '../../model/service/service.ts'
 import { parseIp } from '../../net/ip.ts'
 
 /**

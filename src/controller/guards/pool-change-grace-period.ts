@@ -9,8 +9,8 @@
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../ipam/converge-service.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import type { Service } from '../../model/service.ts'
-import { getAnnotation } from '../../model/service-annotations.ts'
+import type { Service } from '../../model/service/service.ts'
+import { getAnnotation } from '../../model/service/service-annotations.ts'
 import { parseIp } from '../../net/ip.ts'
 
 const GRACE_PERIOD_MS = 3000

@@ -7,7 +7,7 @@ import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.
 import { createApiError, ScriptedKubeApi } from '../../../test/framework/fake/scripted-api.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
-import { BGP_PASSWORDS_SECRET_NAME } from '../../model/bgp-passwords-secret.ts'
+import { BGP_PASSWORDS_SECRET_NAME } from '../../model/peer/bgp-passwords-secret.ts'
 import { BgpPasswordCopier } from './bgp-password-copier.ts'
 
 const buildSecret = (name: string, password: string) =>

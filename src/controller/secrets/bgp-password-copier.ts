@@ -10,8 +10,8 @@ import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject, ObjectSource, ObjectWatchEvent, ObjectWatchListener } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { asRecord } from '../../lib/unstructured.ts'
-import { BGP_PASSWORDS_SECRET_NAME, buildBgpPasswordsSecretData } from '../../model/bgp-passwords-secret.ts'
-import { redactBgpPasswords } from '../../model/redact-bgp-passwords.ts'
+import { BGP_PASSWORDS_SECRET_NAME, buildBgpPasswordsSecretData } from '../../model/peer/bgp-passwords-secret.ts'
+import { redactBgpPasswords } from '../../model/peer/redact-bgp-passwords.ts'
 
 export type BgpPasswordCopierOptions = Readonly<{
   api: KubeApi
@@ -25,7 +25,7 @@ export type BgpPasswordCopierOptions = Readonly<{
 
 /**
  * Wraps an object source and copies the passwords that BGPPeers reference into one Secret for the speakers
- * (model/bgp-passwords-secret.ts). Nothing is written until a BGPPeer references a Secret.
+ * (model/peer/bgp-passwords-secret.ts). Nothing is written until a BGPPeer references a Secret.
  */
 export class BgpPasswordCopier implements ObjectSource {
   readonly #source: ObjectSource

@@ -5,6 +5,7 @@
  * different keys. `metallb uninstall` deletes it.
  */
 import { randomBytes } from 'node:crypto'
+import { generateMtlsKeys } from '../../features/fleet/lib/mtls-keys.ts'
 import type { ControllerFlags } from '../../flags/daemon-flags.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
 import { SECRETS } from '../../kube/api-resources.ts'
@@ -12,7 +13,6 @@ import { createObject, listPage } from '../../kube/objects.ts'
 import { computeRetryDelayMs } from '../../kube/retry-backoff.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { systemClock as clock, sleep } from '../../lib/clock.ts'
-import { generateMtlsKeys } from '../../lib/dns-haproxy-mtls-keys.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 

@@ -10,8 +10,8 @@ import {
   buildService,
   type ClusterStateSpec,
 } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { FLEET_PERMIT_REQUIRED_ANNOTATION } from '../../model/fleet-annotations.ts'
-import type { Service } from '../../model/service.ts'
+import { FLEET_PERMIT_REQUIRED_ANNOTATION } from '../../model/fleet/fleet-annotations.ts'
+import type { Service } from '../../model/service/service.ts'
 import type { NotAnnouncedStatus } from '../../plan/not-announced-reason.ts'
 import { attributeToConfigError, findNotAnnouncedReason } from './not-announced-reason.ts'
 

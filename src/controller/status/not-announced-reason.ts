@@ -13,8 +13,8 @@ import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { needsAnnouncePermit } from '../../model/fleet-annotations.ts'
-import type { Service } from '../../model/service.ts'
+import { needsAnnouncePermit } from '../../model/fleet/fleet-annotations.ts'
+import type { Service } from '../../model/service/service.ts'
 import {
   buildNoSpeakerStatus,
   checkServiceHasAdvertisement,

@@ -15,7 +15,7 @@ import type { Json } from '../../lib/kube-json.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { Labels } from '../../model/label-selector.ts'
 import { formatList } from '../../model/message-format.ts'
-import type { Service } from '../../model/service.ts'
+import type { Service } from '../../model/service/service.ts'
 import type { NotAnnouncedStatus } from '../../plan/not-announced-reason.ts'
 
 /** Tenants write these objects, so their number and size and the time for listing them are limited. */

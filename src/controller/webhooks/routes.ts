@@ -18,8 +18,12 @@ import type { ScheduleTaskFn } from '../../lib/fair-scheduler.ts'
 import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
-import { BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2, convertBgpPeer } from '../../model/convert-bgp-peer-version.ts'
-import { findUnknownAnnotations } from '../../model/service-annotations.ts'
+import {
+  BGP_PEER_API_V1BETA1,
+  BGP_PEER_API_V1BETA2,
+  convertBgpPeer,
+} from '../../model/peer/convert-bgp-peer-version.ts'
+import { findUnknownAnnotations } from '../../model/service/service-annotations.ts'
 import { WEBHOOK_PROBE_OBJECT_NAME } from './ca-injection.ts'
 
 type WebhookRouteDeps = Readonly<{

@@ -9,7 +9,7 @@ import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
 import { AllocationTable } from '../../ipam/allocation-table.ts'
 import type { AdmissionDecision } from '../../kube/admission-review.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { validateReservationObject } from '../../model/reservation.ts'
+import { validateReservationObject } from '../../model/pool/reservation.ts'
 import type { ControllerView } from '../controller.ts'
 
 /** Returns the admission decision for a new or updated AddressReservation, based on the controller's caches. */

@@ -8,7 +8,7 @@ import {
   buildPoolObject,
   NAMESPACE,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { loadConfig } from '../../model/load-config.ts'
+import { loadConfig } from '../../model/config/load-config.ts'
 import { findAggregatedLocalServices } from './aggregates.ts'
 
 const BASE = [

@@ -2,8 +2,8 @@
 /** Checks that no aggregate route attracts the traffic of a Local Service to a node without one of its endpoints. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import type { BgpAdvertisement } from '../../model/advertisement.ts'
-import type { ConfigModel } from '../../model/config-model.ts'
+import type { BgpAdvertisement } from '../../model/advertisement/advertisement.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
 import { formatList } from '../../model/message-format.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import { formatCidr } from '../../net/prefix.ts'

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines a check of `metallb doctor`, its input and its possible outcomes. */
 
+import type { ControlPlaneReport } from '../../features/control-plane/report.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { ClusterFacts } from '../cluster-facts.ts'
-import type { ControlPlaneReport } from '../control-plane-report.ts'
 import type { TopicFindings } from '../controller-findings.ts'
 import type { Finding } from '../finding.ts'
 import type { LintContext } from '../lint/lint-context.ts'

@@ -4,7 +4,7 @@
 import { findCondition, type KubeObject } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
-import { parseInterfaceAddresses } from '../../model/node-network.ts'
+import { parseInterfaceAddresses } from '../../model/node/node-network.ts'
 import { parseIp } from '../../net/ip.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
 import { createFinding, type Finding } from '../finding.ts'

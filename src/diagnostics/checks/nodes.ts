@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks the nodes, their speaker Pods and what the speakers report about their hosts. */
 
+import { findSpeakersWithoutForwarding } from '../../features/forwarding/status.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
-import { findSpeakersWithoutForwarding } from '../conn-forwarding-status.ts'
 import { readUncordonTime } from '../drain-report.ts'
 import { createFinding, type Finding } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'

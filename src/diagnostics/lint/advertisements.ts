@@ -3,10 +3,10 @@
 
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import type { BgpAdvertisement } from '../../model/advertisement.ts'
+import type { BgpAdvertisement } from '../../model/advertisement/advertisement.ts'
 import { formatList } from '../../model/message-format.ts'
-import { haveCommonNode } from '../../model/node-overlap.ts'
-import type { Peer } from '../../model/peer.ts'
+import { haveCommonNode } from '../../model/node/node-overlap.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
 import { lintIneffectiveRestrictions } from './ineffective-restrictions.ts'
 import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'

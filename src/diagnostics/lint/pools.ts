@@ -2,7 +2,7 @@
 /** Lint rules for pools that overlap addresses in use, are too large, or are not advertised. */
 import type { Problem } from '../../lib/config-problem.ts'
 import { quoteUserString } from '../../model/message-format.ts'
-import type { Pool } from '../../model/pool.ts'
+import type { Pool } from '../../model/pool/pool.ts'
 import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
 import { getAddressFieldPath, lintPoolOverlaps } from './pool-overlaps.ts'
 

@@ -6,7 +6,7 @@ import {
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { collectProblems } from '../../cli/check/collect-problems.ts'
-import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
+import { RESERVATION_ANNOTATION } from '../../model/pool/reservation.ts'
 
 const IP = '192.0.2.5'
 const lan = buildPoolObject('lan', ['192.0.2.0/28'])

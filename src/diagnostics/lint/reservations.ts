@@ -7,7 +7,7 @@ import type { AllocationTable } from '../../ipam/allocation-table.ts'
 import { validateReservation } from '../../ipam/reservation-policy.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { isAddressRetentionRecord, type KubeObject, RESERVATION_KIND, toObjectRef } from '../../lib/kube-object.ts'
-import { parseReservation } from '../../model/reservation.ts'
+import { parseReservation } from '../../model/pool/reservation.ts'
 import { buildLintWarning } from './lint-context.ts'
 
 /**

@@ -4,12 +4,12 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { type CommandHelp, DocumentedCommand, runCommand } from '../../cli/commands/define-command.ts'
 import { createStructuredOutputOption } from '../../cli/commands/output-option.ts'
-import type { ManifestOptions } from '../../cli/control-plane/manifest.ts'
-import type { ControlPlaneStatusOptions } from '../../cli/control-plane/status.ts'
 import type { CliFeature } from '../../cli/feature.ts'
 import { splitCommaList } from '../../flags/flag-types.ts'
 import { VERSION } from '../../lib/version.ts'
-import { CONTROL_PLANE_KEY_DIRECTORY, CONTROL_PLANE_PORTS } from '../../model/control-plane.ts'
+import { CONTROL_PLANE_KEY_DIRECTORY, CONTROL_PLANE_PORTS } from '../../model/node/control-plane.ts'
+import type { ManifestOptions } from './cli/manifest.ts'
+import type { ControlPlaneStatusOptions } from './cli/status.ts'
 import { CONTROL_PLANE_FLAGS } from './flags.ts'
 
 /** tools/bundle.ts defines it in a build. */
@@ -68,7 +68,7 @@ function defineKeyCommand(): Command {
   })
     .option('--key-dir <directory>', 'directory of the file secretkey', CONTROL_PLANE_KEY_DIRECTORY)
     .action(({ keyDir }: { keyDir: string }, command: Command) =>
-      runCommand(command, async ({ io }) => (await import('../../cli/control-plane/key.ts')).runKey(io, keyDir)),
+      runCommand(command, async ({ io }) => (await import('./cli/key.ts')).runKey(io, keyDir)),
     )
 }
 
@@ -97,9 +97,7 @@ function defineManifestCommand(): Command {
       new Option('--log-level <level>', 'log level').choices(['debug', 'info', 'warn', 'error']).default('info'),
     )
     .action((options: ManifestOptions, command: Command) =>
-      runCommand(command, async ({ io }) =>
-        (await import('../../cli/control-plane/manifest.ts')).runManifest(io, options),
-      ),
+      runCommand(command, async ({ io }) => (await import('./cli/manifest.ts')).runManifest(io, options)),
     )
 }
 
@@ -122,9 +120,7 @@ function defineStatusCommand(): Command {
     .addOption(createPortOption('--metrics-port', 'TCP port of /status on the nodes', CONTROL_PLANE_PORTS.metrics))
     .addOption(createStructuredOutputOption())
     .action((options: ControlPlaneStatusOptions, command: Command) =>
-      runCommand(command, async ({ io }) =>
-        (await import('../../cli/control-plane/status.ts')).runControlPlaneStatus(io, options),
-      ),
+      runCommand(command, async ({ io }) => (await import('./cli/status.ts')).runControlPlaneStatus(io, options)),
     )
 }
 

@@ -6,6 +6,5 @@ export const CONTROL_PLANE_SPEAKER = defineCommand({
   name: 'control-plane-speaker',
   description: 'Provides a virtual IP for the Kubernetes API server. Run one per control-plane node.',
   flags: CONTROL_PLANE_FLAGS,
-  run: async ({ values, warnings }) =>
-    await (await import('../../speaker/control-plane/main.ts')).main(values, warnings),
+  run: async ({ values, warnings }) => await (await import('./speaker/main.ts')).main(values, warnings),
 })

@@ -14,7 +14,7 @@ import {
   CONTROL_PLANE_KEY_DIRECTORY,
   CONTROL_PLANE_PORTS,
   CONTROL_PLANE_STATE_DIRECTORY,
-} from '../../model/control-plane.ts'
+} from '../../model/node/control-plane.ts'
 
 export const CONTROL_PLANE_FLAGS = {
   address: defineStringFlag({ help: 'the VIP: an unused IP address in the network of the nodes', defaultValue: '' }),

@@ -7,7 +7,7 @@ import { DATA_PATH_PROBE_FLAGS } from './flags.ts'
 export const DATA_PATH_PROBE: SpeakerFeature<typeof DATA_PATH_PROBE_FLAGS> = {
   flags: DATA_PATH_PROBE_FLAGS,
   async setUp(context, flags) {
-    const { setUpDataPathProbes } = await import('../../speaker/data-path-probe/setup.ts')
+    const { setUpDataPathProbes } = await import('./speaker/setup.ts')
     setUpDataPathProbes(context, flags['data-path-probes'])
   },
 }

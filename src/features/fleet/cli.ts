@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the `fleet` commands, and adds GlobalServices to `check` and `simulate`. */
 import type { Command } from 'commander'
-import { checkGlobalServices } from '../../cli/check/global-services.ts'
 import { DocumentedCommand } from '../../cli/commands/define-command.ts'
 import type { CliFeature } from '../../cli/feature.ts'
-import { evaluateGlobalServices } from '../../cli/global-service-manifests.ts'
-import { defineFleetMembershipCommands } from './cli-membership-commands.ts'
-import { defineFleetTrafficCommands } from './cli-traffic-commands.ts'
+import { checkGlobalServices } from './cli/check-global-services.ts'
+import { evaluateGlobalServices } from './cli/global-service-manifests.ts'
+import { defineFleetMembershipCommands } from './cli/membership-commands.ts'
+import { defineFleetTrafficCommands } from './cli/traffic-commands.ts'
 import { FLEET_FLAGS } from './flags.ts'
 
 export const FLEET_CLI: CliFeature = {

@@ -10,7 +10,7 @@ export const FORWARDING: SpeakerFeature<typeof FORWARDING_FLAGS> = {
     forwards || rejects ? { table: 'forwarding', keepsPorts: forwards } : {},
   async setUp(context, { 'connection-forwarding': connectionForwarding, 'reject-unused-ports': rejectUnusedPorts }) {
     if (!connectionForwarding && !rejectUnusedPorts) return
-    const { setUpConnectionForwarding } = await import('../../speaker/conn-forwarding/setup.ts')
+    const { setUpConnectionForwarding } = await import('./speaker/setup.ts')
     setUpConnectionForwarding(context, { connectionForwarding, rejectUnusedPorts })
   },
 }

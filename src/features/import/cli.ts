@@ -33,7 +33,7 @@ The manifests go to stdout. stderr lists the Helm values to set, the settings th
     .addOption(createOutputOption(['yaml', 'json']))
     .action((paths: string[], { output }: { output: 'yaml' | 'json' }, command: DocumentedCommand) =>
       runCommand(command, async (context) => {
-        const { runImportCommand } = await import('../../cli/import/main.ts')
+        const { runImportCommand } = await import('./cli/main.ts')
         return await runImportCommand(context, paths, { output, namespace: getOfflineNamespace(command) })
       }),
     )

@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { createOutputOption, DocumentedCommand, runCommand } from '../../cli/commands/define-command.ts'
 import { createRunDirOption } from '../../cli/commands/node-local.ts'
 import { type CliFeature, HELP_GROUP } from '../../cli/feature.ts'
-import type { ProbeOptions } from '../../cli/probe-address/main.ts'
+import type { ProbeOptions } from './cli/probe-address.ts'
 
 const MAX_PROBE_SETTING = 3600
 
@@ -23,7 +23,7 @@ function defineWhoHasCommand(): DocumentedCommand {
     .argument('<address>', 'IPv4 or IPv6 address')
     .addOption(createRunDirOption())
     .action((address: string, { runDir }: { runDir: string }, command: Command) =>
-      runCommand(command, async ({ io }) => (await import('../../cli/who-has.ts')).main(io, address, runDir)),
+      runCommand(command, async ({ io }) => (await import('./cli/who-has.ts')).main(io, address, runDir)),
     )
 }
 
@@ -43,7 +43,7 @@ function defineProbeAddressCommand(): DocumentedCommand {
     .addOption(createOutputOption(['text', 'json']))
     .action((endpoint: string, options: ProbeOptions, command: Command) =>
       runCommand(command, async () => {
-        await (await import('../../cli/probe-address/main.ts')).main(endpoint, options)
+        await (await import('./cli/probe-address.ts')).main(endpoint, options)
         return 0
       }),
     )

@@ -9,7 +9,7 @@ export const PING: SpeakerFeature<typeof PING_FLAGS> = {
   getRequirements: ({ ping }) => (ping ? { table: 'ping' } : {}),
   async setUp(context, { ping }) {
     if (!ping) return
-    const { PingFeature } = await import('../../speaker/ping/ping-feature.ts')
+    const { PingFeature } = await import('./speaker/ping-feature.ts')
     context.nftables?.add((agent) => new PingFeature({ ...context, agent }))
   },
 }

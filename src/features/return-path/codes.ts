@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { CodeDescriptions } from '../../diagnostics/code-description.ts'
-import { GATEWAY_PATCH_PATTERN } from '../../diagnostics/gateway-patch.ts'
+import { GATEWAY_PATCH_PATTERN } from './gateway-patch.ts'
 
 /** Polled slowly, because a working cluster may have these findings permanently, and the check reads the routing tables. */
 const ASYMMETRY = { mergeBy: 'cause', allowedCommand: GATEWAY_PATCH_PATTERN, pollIntervalMs: 30_000 } as const

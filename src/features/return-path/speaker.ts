@@ -8,8 +8,8 @@ export const RETURN_PATH: SpeakerFeature<typeof RETURN_PATH_FLAGS> = {
   flags: RETURN_PATH_FLAGS,
   getRequirements: (flags) => (flags['return-path'] ? { table: 'returnPath' } : {}),
   async setUp(context, flags) {
-    const { checkReturnPaths } = await import('../../speaker/return-path/node-check.ts')
+    const { checkReturnPaths } = await import('./speaker/node-check.ts')
     context.extensions.nodeChecks.push(() => checkReturnPaths(context))
-    if (flags['return-path']) (await import('../../speaker/return-path/setup.ts')).setUpReturnPath(context)
+    if (flags['return-path']) (await import('./speaker/setup.ts')).setUpReturnPath(context)
   },
 }

@@ -84,7 +84,7 @@ function runRevertCommand(command: DocumentedCommand): Promise<void> {
   ]
   const usesHelm = command.args.length > 0 || helmFlags.length > 0
   return runCommand(command, async (context) =>
-    (await import('../../cli/revert/main.ts')).runRevert(context, {
+    (await import('./cli/main.ts')).runRevert(context, {
       connection: command.optsWithGlobals<ConnectionOptions>(),
       upgrade: usesHelm ? { release, chart, flags: helmFlags } : null,
       checkManifests,

@@ -5,8 +5,8 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DocumentedCommand, parseDurationArgument, runCommand } from '../../cli/commands/define-command.ts'
 import { createStructuredOutputOption } from '../../cli/commands/output-option.ts'
 import { type CliFeature, HELP_GROUP } from '../../cli/feature.ts'
-import type { TopOptions } from '../../cli/top/main.ts'
 import { MAX_TRAFFIC_INTERVAL_MS, MIN_TRAFFIC_INTERVAL_MS } from '../../server/live-protocol.ts'
+import type { TopOptions } from './cli/main.ts'
 import { TRAFFIC_FLAGS } from './flags.ts'
 
 export const TRAFFIC_CLI: CliFeature = {
@@ -46,9 +46,7 @@ function defineTopCommand(): DocumentedCommand {
     .addOption(interval)
     .option('--no-headers', 'omit the header line of the table')
     .action((...[, , options, command]: [string, string | undefined, TopOptions, Command]) =>
-      runCommand(command, async (context) =>
-        (await import('../../cli/top/main.ts')).runTop(context, command.args, options),
-      ),
+      runCommand(command, async (context) => (await import('./cli/main.ts')).runTop(context, command.args, options)),
     )
 }
 

@@ -3,8 +3,8 @@
  * Derives the BFD session configuration for a BGPPeer: single-hop (RFC 5881) or multihop (RFC 5883). Performs no I/O.
  */
 import type { BfdSessionConfig } from '../../bfd/session-manager.ts'
-import type { BfdProfile } from '../../model/bfd-profile.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { BfdProfile } from '../../model/peer/bfd-profile.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { KernelRoute, Link } from '../../net/links.ts'
 import { isAddressAssignedToLinks, listLinksTowardPeer } from './local-addresses.ts'

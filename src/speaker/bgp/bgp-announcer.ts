@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { BgpNotDialingReason, BgpPeerEvent } from '../../bgp/peer-config.ts'
-import type { ConfigModel } from '../../model/config-model.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
 import type { PeerRoute } from '../../plan/bgp.ts'
 
 /**

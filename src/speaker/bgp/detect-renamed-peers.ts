@@ -4,8 +4,8 @@
  * no I/O.
  */
 
-import type { Peer } from '../../model/peer.ts'
-import { describePeerEndpoint } from '../../model/peer-conflicts.ts'
+import type { Peer } from '../../model/peer/peer.ts'
+import { describePeerEndpoint } from '../../model/peer/peer-conflicts.ts'
 import { formatIp } from '../../net/ip.ts'
 
 /**

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { Node } from '../../model/node.ts'
+import type { Node } from '../../model/node/node.ts'
 import { BgpDrainController, getNodeDrainReason, type NodeDrainReason } from './graceful-shutdown.ts'
 
 const makeNode = (fields: Partial<Node> = {}): Node => ({

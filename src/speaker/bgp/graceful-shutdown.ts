@@ -4,7 +4,7 @@
  * announced with the lowest preference for the drain time, and only then withdrawn.
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
-import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node.ts'
+import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node/node.ts'
 
 /** The reason why a node drains and withdraws its BGP routes. */
 export type NodeDrainReason = Readonly<{

@@ -2,8 +2,8 @@
 /** Selects the local addresses of a BGP session: source address, next hops and router ID. Performs no I/O. */
 import { crc32 } from 'node:zlib'
 import type { NextHopAddresses } from '../../bgp/outbound-attributes.ts'
-import type { Node } from '../../model/node.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { Node } from '../../model/node/node.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import { formatIp, type Ip, type IpFamily, parseIp } from '../../net/ip.ts'
 import type { KernelRoute, Link } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'

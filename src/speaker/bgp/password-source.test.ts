@@ -9,7 +9,7 @@ import {
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { BGP_PASSWORDS_SECRET_NAME, buildBgpPasswordsSecretData } from '../../model/bgp-passwords-secret.ts'
+import { BGP_PASSWORDS_SECRET_NAME, buildBgpPasswordsSecretData } from '../../model/peer/bgp-passwords-secret.ts'
 import { BgpPasswordSource } from './password-source.ts'
 
 const makeSecret = (name: string, password = 'x') =>

@@ -7,7 +7,7 @@ import {
   buildUncopiedSecretPlaceholder,
   getPasswordSecretName,
   parseBgpPasswordsSecret,
-} from '../../model/bgp-passwords-secret.ts'
+} from '../../model/peer/bgp-passwords-secret.ts'
 
 /**
  * Maximum time that a BGPPeer waits for the copy of its password, which the controller has to write. A longer

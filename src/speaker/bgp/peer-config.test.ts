@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { buildPeer } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { buildLink } from '../../../test/framework/fake/link-builder.ts'
 import type { BgpPeerConfig } from '../../bgp/peer-config.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import { type BgpPeerContext, buildBgpPeerConfig } from './peer-config.ts'
 

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import type { KernelRoute, LinkMonitor } from '../../net/links.ts'
 
 /**

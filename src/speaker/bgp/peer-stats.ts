@@ -7,7 +7,7 @@ import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
 import type { AdvertisedRoute, SuppressedRoute } from '../../bgp/rib.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 
 /** The BGPPeer fields that are displayed with its session. Excludes the password. */
 export type BgpPeerDisplayConfig = Pick<

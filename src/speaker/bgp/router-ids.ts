@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import type { Link } from '../../net/links.ts'
 import { selectRouterId } from './local-addresses.ts'
 

@@ -3,7 +3,7 @@
 
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import type { BfdFastPath } from '../../net/bfd-fast-path.ts'
 import type { BgpSockets, OtherProcessTcpConnection } from '../../net/bgp-sockets.ts'
 import type { Ip } from '../../net/ip.ts'

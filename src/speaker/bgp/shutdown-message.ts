@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { BgpStopReason } from '../../bgp/fsm.ts'
 import type { BgpSessionStatus } from '../../bgp/session-status.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import type { NodeDrainReason } from './graceful-shutdown.ts'
 
 /**

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Explains a BGP connection from an address that the router probably does not know. */
-import type { Node } from '../../model/node.ts'
+import type { Node } from '../../model/node/node.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import { isLinkLocal } from '../../net/prefix.ts'
 

@@ -5,7 +5,7 @@
  */
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import type { RouterDiscovery } from '../../net/router-discovery.ts'
 
 /** Maximum number of sessions per interface, because a host on the link could forge any number of routers. */

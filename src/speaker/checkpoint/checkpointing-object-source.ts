@@ -18,7 +18,7 @@ import {
 } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { asRecord } from '../../lib/unstructured.ts'
-import { type ServiceTrimOptions, trimServiceForSpeaker } from '../../model/service.ts'
+import { type ServiceTrimOptions, trimServiceForSpeaker } from '../../model/service/service.ts'
 import type { CheckpointFile } from './checkpoint-file.ts'
 import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
 

@@ -6,7 +6,7 @@
 import type { L2Responder } from '../../l2/responder.ts'
 import type { Log } from '../../lib/log.ts'
 import { describeUnusableInterfaces, type UnusableInterface } from '../../lib/unusable-interface.ts'
-import type { ConfigModel } from '../../model/config-model.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
 import type { NeighborProtocol } from '../../net/neighbor-fast-path.ts'
 import { listPoolNeighborProtocols } from '../../plan/l2-usable-interfaces.ts'
 

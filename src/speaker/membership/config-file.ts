@@ -5,7 +5,7 @@
  */
 import type { GossipConfig } from '../../gossip/config.ts'
 import { isRecord } from '../../lib/unstructured.ts'
-import { parseDuration } from '../../model/duration.ts'
+import { parseDuration } from '../../model/config/duration.ts'
 
 export type MemberlistFileParseResult =
   | Readonly<{ ok: true; gossip: GossipConfig; warnings: readonly string[] }>

@@ -6,8 +6,8 @@
 
 import { isUsableWithCarrier } from '../../l2/interface-filter.ts'
 import type { L2Responder } from '../../l2/responder.ts'
-import type { ConfigModel } from '../../model/config-model.ts'
-import { doesPoolOverlapNetwork, type Pool } from '../../model/pool.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../../model/pool/pool.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { getNeighborProtocol } from '../../net/neighbor-fast-path.ts'
 import type { Cidr } from '../../net/prefix.ts'

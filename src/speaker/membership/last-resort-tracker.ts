@@ -7,7 +7,7 @@
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import type { ConfigModel } from '../../model/config-model.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import { listPoolLinks } from '../../plan/l2-usable-interfaces.ts'

@@ -9,7 +9,7 @@ import { filterExcludedLinks, type InterfaceNamePattern, supportsArp, supportsNd
 import { runInBackground } from '../../lib/background-task.ts'
 import { awaitWithTimeout, type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import type { Node } from '../../model/node.ts'
+import type { Node } from '../../model/node/node.ts'
 import { type Link, type LinkMonitor as Links, listAttachedNetworks } from '../../net/links.ts'
 import { isSameCidr } from '../../net/prefix.ts'
 import type { SocketAddress } from '../../net/socket-interfaces.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { L2Responder } from '../../l2/responder.ts'
-import type { ConfigModel } from '../../model/config-model.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
 import type { MembershipView } from './member-view.ts'
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Node } from '../../model/node.ts'
+import type { Node } from '../../model/node/node.ts'
 import { formatIp } from '../../net/ip.ts'
 
 /** Holds the Nodes of the current configuration for the membership components. It is empty until the first update. */

@@ -7,7 +7,7 @@ import {
   loadTestConfig,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { ETH0 } from '../../../test/simulation/peering-fixture.ts'
-import { MAX_REPORTED_INTERFACE_ADDRESSES } from '../../model/node-network.ts'
+import { MAX_REPORTED_INTERFACE_ADDRESSES } from '../../model/node/node-network.ts'
 import { listInterfaceAddresses } from './interface-addresses.ts'
 
 const NODE = buildNodeObject('a', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.11' }] })

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the addresses of this node that are not in its Node object, so that the controller does not allocate them. */
 
-import type { ConfigModel } from '../../model/config-model.ts'
-import { type InterfaceAddress, MAX_REPORTED_INTERFACE_ADDRESSES } from '../../model/node-network.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
+import { type InterfaceAddress, MAX_REPORTED_INTERFACE_ADDRESSES } from '../../model/node/node-network.ts'
 import { compareIp, formatIp, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 

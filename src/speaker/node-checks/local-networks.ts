@@ -4,9 +4,9 @@
  * whose name sorts first reports it.
  */
 
-import type { ConfigModel } from '../../model/config-model.ts'
-import { buildReportedNetwork, MAX_REPORTED_NETWORKS, type ReportedNetwork } from '../../model/node-network.ts'
-import { doesPoolOverlapNetwork } from '../../model/pool.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
+import { buildReportedNetwork, MAX_REPORTED_NETWORKS, type ReportedNetwork } from '../../model/node/node-network.ts'
+import { doesPoolOverlapNetwork } from '../../model/pool/pool.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { type Cidr, isIpInCidrPrefix } from '../../net/prefix.ts'
 import type { MembershipView } from '../membership/member-view.ts'

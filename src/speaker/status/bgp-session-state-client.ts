@@ -6,7 +6,7 @@ import { createObject, deleteObject, listPage, patchObject } from '../../kube/ob
 import type { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import type { OwnerReference } from '../../kube/status-writer.ts'
 import { buildObjectKey } from '../../lib/kube-object.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import { type BgpSessionStatus, formatPeerLabel } from './bgp-session-state-content.ts'
 import type { SessionStateClient } from './bgp-session-state-reconciler.ts'
 import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'

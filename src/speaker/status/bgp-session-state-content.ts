@@ -11,7 +11,7 @@ import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
 import { describeMissingCapabilities } from '../../bgp/session-status.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import type { Peer } from '../../model/peer.ts'
+import type { Peer } from '../../model/peer/peer.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import { type BgpPeerStats, selectRepresentativeSessions } from '../bgp/peer-stats.ts'
 

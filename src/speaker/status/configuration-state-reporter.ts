@@ -18,8 +18,8 @@ import type { Problem } from '../../lib/config-problem.ts'
 import { findCondition, type ObjectWatchEvent, type StatusWrite } from '../../lib/kube-object.ts'
 import { asRecord, type UnstructuredObject } from '../../lib/unstructured.ts'
 import type { ExactStatus, StatusFields } from '../../model/configuration-state.ts'
-import type { Node } from '../../model/node.ts'
-import { EMPTY_NODE_NETWORK_INFO, type NodeNetworkInfo } from '../../model/node-network.ts'
+import type { Node } from '../../model/node/node.ts'
+import { EMPTY_NODE_NETWORK_INFO, type NodeNetworkInfo } from '../../model/node/node-network.ts'
 import type { DrainResult } from './drain-status.ts'
 
 export type ConfigurationStateReporterOptions = Readonly<{

@@ -8,7 +8,7 @@ import { StatusWriteRecorder } from '../../../test/framework/fake/status-write-r
 import type { KubeApi } from '../../kube/api.ts'
 import { createLog } from '../../lib/log.ts'
 import { getNestedList } from '../../lib/unstructured.ts'
-import { EMPTY_NODE_NETWORK_INFO } from '../../model/node-network.ts'
+import { EMPTY_NODE_NETWORK_INFO } from '../../model/node/node-network.ts'
 import { SpeakerStatusReporter } from './status-reporter.ts'
 
 /** With 300 speakers, each may write about every 4 s. */

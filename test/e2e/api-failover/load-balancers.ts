@@ -2,8 +2,8 @@
 /** Runs the two providers of the VIP that the failover tests compare: the control-plane speaker, and keepalived with HAProxy. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { CONTROL_PLANE_STATUS_PATH, type ControlPlaneStatus } from '../../../src/diagnostics/control-plane-status.ts'
-import { CONTROL_PLANE_PORTS } from '../../../src/model/control-plane.ts'
+import { CONTROL_PLANE_STATUS_PATH, type ControlPlaneStatus } from '../../../src/features/control-plane/status.ts'
+import { CONTROL_PLANE_PORTS } from '../../../src/model/node/control-plane.ts'
 import { generateToken } from '../../framework/apiserver/credentials.ts'
 import { buildControlPlaneCommands } from '../../framework/netns/control-plane-commands.ts'
 import { API_PORT, type ControlPlaneNode, type Family, VIP, waitFor } from './cluster.ts'

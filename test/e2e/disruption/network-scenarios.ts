@@ -2,7 +2,7 @@
 /** Failure scenarios for the network and for whole nodes. Each scenario restores all connectivity at its end. */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { DRAIN_ANNOTATION } from '../../../src/model/node.ts'
+import { DRAIN_ANNOTATION } from '../../../src/model/node/node.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { healSwitch, partitionSwitch } from '../../framework/netns/bridge-network.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the Pods and statuses of control-plane speakers. */
-import type { ControlPlaneStatus } from '../../../src/diagnostics/control-plane-status.ts'
+import type { ControlPlaneStatus } from '../../../src/features/control-plane/status.ts'
 
 export const VIP = '192.0.2.1'
 

@@ -2,15 +2,15 @@
 /** Builds GlobalServices and reports for the tests of the CLI's `fleet` commands. */
 
 import { FLEET_CONTROLLER_LEASE } from '../../../src/cli/cluster/installation.ts'
-import { type FleetReportContent, serializeFleetReport } from '../../../src/fleet/fleet-report.ts'
-import type { FleetClusterSummary } from '../../../src/fleet/status-response.ts'
+import { type FleetReportContent, serializeFleetReport } from '../../../src/features/fleet/policy/fleet-report.ts'
+import type { FleetClusterSummary } from '../../../src/features/fleet/policy/status-response.ts'
 import { CONFIG_MAPS } from '../../../src/kube/api-resources.ts'
 import {
   DRAIN_ANNOTATION,
   SWITCH_ORDER_ANNOTATION,
   SWITCHED_TO_ANNOTATION,
-} from '../../../src/model/fleet-annotations.ts'
-import { FLEET_REPORT_CONFIG_MAP } from '../../../src/model/fleet-objects.ts'
+} from '../../../src/model/fleet/fleet-annotations.ts'
+import { FLEET_REPORT_CONFIG_MAP } from '../../../src/model/fleet/fleet-objects.ts'
 import type { FakeCluster } from './cli-context.ts'
 
 /** Set-title and clear-screen sequences, a carriage return, a backspace and a right-to-left override. */

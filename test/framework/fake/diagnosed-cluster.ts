@@ -20,7 +20,7 @@ import {
   SERVICES,
 } from '../../../src/kube/api-resources.ts'
 import { VERSION } from '../../../src/lib/version.ts'
-import { buildPlaceholderSecret } from '../../../src/model/redact-bgp-passwords.ts'
+import { buildPlaceholderSecret } from '../../../src/model/peer/redact-bgp-passwords.ts'
 import {
   buildBgpAdvertisement,
   buildL2Advertisement,

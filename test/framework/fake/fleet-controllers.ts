@@ -4,23 +4,27 @@
  * same trimming and parsing as from an API server. Each has a fake DNS server that resolves wildcards as in RFC 4592.
  */
 import assert from 'node:assert/strict'
-import { DnsZoneBuilder } from '../../../src/fleet/dns-zone-builder.ts'
-import { applyZoneContent, type DnsRecordSet, listAncestorDomains } from '../../../src/fleet/dns-zone-records.ts'
-import type { GlobalServiceEvaluation } from '../../../src/fleet/global-service-evaluation-types.ts'
-import type { RemoteAddressAllowlist } from '../../../src/fleet/remote-address-allowlist.ts'
-import { LocalClusterCache } from '../../../src/fleet-controller/local-cluster-cache.ts'
-import { PoolOverlapChecker } from '../../../src/fleet-controller/pool-overlap-check.ts'
-import type { ProbedMember } from '../../../src/fleet-controller/probing/health-prober.ts'
-import type { TrafficTargetPublisher } from '../../../src/fleet-controller/publish/traffic-target-publisher.ts'
-import { GlobalServiceReconciler } from '../../../src/fleet-controller/reconciler.ts'
-import { ClusterConnectivityTracker } from '../../../src/fleet-controller/remote/connectivity.ts'
+import { LocalClusterCache } from '../../../src/features/fleet/fleet-controller/local-cluster-cache.ts'
+import { PoolOverlapChecker } from '../../../src/features/fleet/fleet-controller/pool-overlap-check.ts'
+import type { ProbedMember } from '../../../src/features/fleet/fleet-controller/probing/health-prober.ts'
+import type { TrafficTargetPublisher } from '../../../src/features/fleet/fleet-controller/publish/traffic-target-publisher.ts'
+import { GlobalServiceReconciler } from '../../../src/features/fleet/fleet-controller/reconciler.ts'
+import { ClusterConnectivityTracker } from '../../../src/features/fleet/fleet-controller/remote/connectivity.ts'
 import {
   parseRemoteGlobalService,
   type RemoteGlobalService,
   trimRemoteObject,
-} from '../../../src/fleet-controller/remote/remote-cluster.ts'
-import type { RemoteClusterReader } from '../../../src/fleet-controller/remote/remote-cluster-manager.ts'
-import { GlobalServiceStatusWriter } from '../../../src/fleet-controller/status-writer.ts'
+} from '../../../src/features/fleet/fleet-controller/remote/remote-cluster.ts'
+import type { RemoteClusterReader } from '../../../src/features/fleet/fleet-controller/remote/remote-cluster-manager.ts'
+import { GlobalServiceStatusWriter } from '../../../src/features/fleet/fleet-controller/status-writer.ts'
+import { DnsZoneBuilder } from '../../../src/features/fleet/policy/dns-zone-builder.ts'
+import {
+  applyZoneContent,
+  type DnsRecordSet,
+  listAncestorDomains,
+} from '../../../src/features/fleet/policy/dns-zone-records.ts'
+import type { GlobalServiceEvaluation } from '../../../src/features/fleet/policy/global-service-evaluation-types.ts'
+import type { RemoteAddressAllowlist } from '../../../src/features/fleet/policy/remote-address-allowlist.ts'
 import type { KubeObject, StatusWrite } from '../../../src/lib/kube-object.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import { buildCoreObject } from '../builders/model/kube-objects.ts'

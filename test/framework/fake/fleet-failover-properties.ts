@@ -2,7 +2,7 @@
 /** Property test with random histories of fleet failures: after each history, clients must reach a healthy cluster. */
 import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
-import type { RouteRankInput } from '../../../src/fleet/route-rank.ts'
+import type { RouteRankInput } from '../../../src/features/fleet/policy/route-rank.ts'
 import { FleetModel } from './fleet-model.ts'
 
 const SERVICES: readonly RouteRankInput['service'][] = [

@@ -5,11 +5,11 @@
  * arbitrary lease intents.
  */
 import assert from 'node:assert/strict'
-import { LEASE_DURATION_MS, type LeaseIntent } from '../../../src/fleet/single-active-lease-election.ts'
 import type {
   SingleActiveLeaseRenewer,
   SingleActiveLeaseRenewerOptions,
-} from '../../../src/fleet-controller/quorum/lease-renewer.ts'
+} from '../../../src/features/fleet/fleet-controller/quorum/lease-renewer.ts'
+import { LEASE_DURATION_MS, type LeaseIntent } from '../../../src/features/fleet/policy/single-active-lease-election.ts'
 import { KubeError, type KubeErrorCode, type KubeRequest } from '../../../src/kube/api.ts'
 import { sleep } from '../../../src/lib/clock.ts'
 import { asRecord, getNestedField, getNestedList, getNestedString } from '../../../src/lib/unstructured.ts'

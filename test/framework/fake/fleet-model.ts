@@ -4,11 +4,15 @@
  * clients arrive by address, DNS and balancer.
  */
 
-import type { MemberClusterReport } from '../../../src/fleet/global-service-status-codec.ts'
-import { createHealthProbeHistory, observeMemberHealth } from '../../../src/fleet/member-health.ts'
-import { decideRouteRank, type RouteRankDecision, type RouteRankInput } from '../../../src/fleet/route-rank.ts'
-import { selectTrafficTargets } from '../../../src/fleet/traffic-targets.ts'
-import type { FleetRoutePreference } from '../../../src/model/fleet-annotations.ts'
+import type { MemberClusterReport } from '../../../src/features/fleet/policy/global-service-status-codec.ts'
+import { createHealthProbeHistory, observeMemberHealth } from '../../../src/features/fleet/policy/member-health.ts'
+import {
+  decideRouteRank,
+  type RouteRankDecision,
+  type RouteRankInput,
+} from '../../../src/features/fleet/policy/route-rank.ts'
+import { selectTrafficTargets } from '../../../src/features/fleet/policy/traffic-targets.ts'
+import type { FleetRoutePreference } from '../../../src/model/fleet/fleet-annotations.ts'
 import { parseIp } from '../../../src/net/ip.ts'
 
 export type FleetModelMember = {

@@ -5,7 +5,7 @@
  * without routes, and one that is down.
  */
 import { stringify } from 'yaml'
-import { type RevertOptions, runRevert } from '../../../src/cli/revert/main.ts'
+import { type RevertOptions, runRevert } from '../../../src/features/revert/cli/main.ts'
 import {
   BGP_SESSION_STATES,
   CONFIGURATION_STATES,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the commands of the two containers of the control-plane Pod, each with the capabilities of its container. */
 import { join } from 'node:path'
-import { CONTROL_PLANE_COMMAND } from '../../../src/model/control-plane.ts'
+import { CONTROL_PLANE_COMMAND } from '../../../src/model/node/control-plane.ts'
 
 export type ControlPlaneCommandOptions = Readonly<{
   node: string

@@ -5,7 +5,7 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { generateMtlsKeys } from '../../../src/lib/dns-haproxy-mtls-keys.ts'
+import { generateMtlsKeys } from '../../../src/features/fleet/lib/mtls-keys.ts'
 import type { ApiClient, Manifest } from '../apiserver/api-client.ts'
 import { NAMESPACE } from '../apiserver/credentials.ts'
 import { LoggedProcess } from './logged-process.ts'

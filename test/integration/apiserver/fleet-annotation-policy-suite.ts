@@ -6,7 +6,7 @@ import {
   FLEET_ADDRESS_ANNOTATION,
   FLEET_PERMIT_REQUIRED_ANNOTATION,
   FLEET_ROUTE_RANK_ANNOTATION,
-} from '../../../src/model/fleet-annotations.ts'
+} from '../../../src/model/fleet/fleet-annotations.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 import { createServiceAccountUser } from '../../framework/apiserver/credentials.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'

@@ -249,7 +249,7 @@ test('the runbooks find a configuration that was never valid and a controller wi
 })
 
 test('every runbook is covered by a test', () => {
-  // These need no cluster, and src/cli/control-plane/status.linux.test.ts runs their commands.
+  // These need no cluster, and src/features/control-plane/cli/status.linux.test.ts runs their commands.
   const vipRunbooks = ['NoOwner', 'NoReadyBackend', 'NodeProblem'].map((name) => `MetalLBControlPlane${name}.md`)
   assert.deepEqual(
     [...followedRunbooks, ...FLEET_RUNBOOKS, ...vipRunbooks].toSorted(),

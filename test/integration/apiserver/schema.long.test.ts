@@ -9,12 +9,12 @@
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { parseGlobalService } from '../../../src/fleet/parse-global-service.ts'
+import { parseGlobalService } from '../../../src/features/fleet/policy/parse-global-service.ts'
 import type { Problem } from '../../../src/lib/config-problem.ts'
 import type { KubeObject } from '../../../src/lib/kube-object.ts'
 import { extractObjects } from '../../../src/manifests/extract-objects.ts'
 import { validateAgainstCrdSchema } from '../../../src/manifests/validate-against-crd.ts'
-import { loadConfig } from '../../../src/model/load-config.ts'
+import { loadConfig } from '../../../src/model/config/load-config.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import {

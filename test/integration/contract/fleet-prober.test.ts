@@ -8,10 +8,13 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
-import type { HealthCheckConfig } from '../../../src/fleet/global-service.ts'
-import type { HealthProbeHistory } from '../../../src/fleet/member-health.ts'
-import { MemberHealthProber, type ProbedMember } from '../../../src/fleet-controller/probing/health-prober.ts'
-import { WitnessProbe } from '../../../src/fleet-controller/probing/witness-probe.ts'
+import {
+  MemberHealthProber,
+  type ProbedMember,
+} from '../../../src/features/fleet/fleet-controller/probing/health-prober.ts'
+import { WitnessProbe } from '../../../src/features/fleet/fleet-controller/probing/witness-probe.ts'
+import type { HealthCheckConfig } from '../../../src/features/fleet/policy/global-service.ts'
+import type { HealthProbeHistory } from '../../../src/features/fleet/policy/member-health.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
 import { SimClock } from '../../framework/fake/clock.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'

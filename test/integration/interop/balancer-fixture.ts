@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
-import type { HaproxyBackendTargets } from '../../../src/fleet/haproxy-backend.ts'
+import type { HaproxyBackendTargets } from '../../../src/features/fleet/policy/haproxy-backend.ts'
 import { parseIp } from '../../../src/net/ip.ts'
 import { run } from '../../framework/netns/run-command.ts'
 

@@ -6,8 +6,8 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
-import { DNS_HAPROXY_POD_CONTROL_PORT } from '../../../src/fleet-controller/publish/dns-haproxy-control-client.ts'
-import { generateMtlsKeys } from '../../../src/lib/dns-haproxy-mtls-keys.ts'
+import { DNS_HAPROXY_POD_CONTROL_PORT } from '../../../src/features/fleet/fleet-controller/publish/dns-haproxy-control-client.ts'
+import { generateMtlsKeys } from '../../../src/features/fleet/lib/mtls-keys.ts'
 
 /**
  * Sends `request` with and without valid credentials. Asserts that only the fleet controller's key gets a response, and

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import {
   type OnDemandL2ProbeResult,
   parseOnDemandL2ProbeResult,
-} from '../../../src/diagnostics/on-demand-l2-probe-result.ts'
+} from '../../../src/features/l2-probe/on-demand-result.ts'
 import { buildOnDemandL2ProbeRequest } from '../../../src/server/admin-commands.ts'
 import { sendLocalCommand } from '../../../src/server/admin-socket-client.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'

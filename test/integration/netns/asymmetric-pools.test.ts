@@ -4,13 +4,13 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
-import { GATEWAY_PATCH_PATTERN } from '../../../src/diagnostics/gateway-patch.ts'
 import { ASYMMETRY_CODES } from '../../../src/features/return-path/codes.ts'
+import { GATEWAY_PATCH_PATTERN } from '../../../src/features/return-path/gateway-patch.ts'
+import { findAsymmetricPools } from '../../../src/features/return-path/speaker/asymmetric-pools.ts'
+import { listAsymmetryFindings, readRouting } from '../../../src/features/return-path/speaker/node-check.ts'
 import type { KubeObject } from '../../../src/lib/kube-object.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
-import { findAsymmetricPools } from '../../../src/speaker/node-checks/asymmetric-pools.ts'
 import { runNodeChecks } from '../../../src/speaker/node-checks/checks.ts'
-import { listAsymmetryFindings, readRouting } from '../../../src/speaker/return-path/node-check.ts'
 import {
   buildBgpAdvertisement,
   buildL2Advertisement,

@@ -14,8 +14,8 @@ import {
   type ControlPlanePhase,
   type ControlPlaneProblemCode,
   type ControlPlaneStatus,
-} from '../../../src/diagnostics/control-plane-status.ts'
-import { CONTROL_PLANE_PORTS } from '../../../src/model/control-plane.ts'
+} from '../../../src/features/control-plane/status.ts'
+import { CONTROL_PLANE_PORTS } from '../../../src/model/node/control-plane.ts'
 import { generateCertificates } from '../../framework/apiserver/credentials.ts'
 import { addHosts, buildNetwork } from '../../framework/netns/bridge-network.ts'
 import { buildControlPlaneCommands } from '../../framework/netns/control-plane-commands.ts'

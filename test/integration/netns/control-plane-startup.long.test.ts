@@ -4,7 +4,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { suite, test } from 'node:test'
-import { CONTROL_PLANE_PORTS } from '../../../src/model/control-plane.ts'
+import { CONTROL_PLANE_PORTS } from '../../../src/model/node/control-plane.ts'
 import { FAMILIES, type Host, KEY, Subnet, startPair } from './control-plane-fixture.ts'
 
 const OTHER_KEY = { key: 'the key of another cluster' }

@@ -4,18 +4,18 @@
  * which has kube-proxy's kind of NAT rules and a Pod behind it.
  */
 import assert from 'node:assert/strict'
+import type { DataPathProber } from '../../../src/features/data-path-probe/speaker/prober.ts'
+import { createDataPathProber } from '../../../src/features/data-path-probe/speaker/setup.ts'
 import { selectProbeSource } from '../../../src/l2/probe-sender-address.ts'
 import { systemClock as clock } from '../../../src/lib/clock.ts'
 import { createLog } from '../../../src/lib/log.ts'
-import type { SpeakerCachedService } from '../../../src/model/service.ts'
+import type { SpeakerCachedService } from '../../../src/model/service/service.ts'
 import { parseIp } from '../../../src/net/ip.ts'
 import { type Link, type LinkMonitor, listAttachedNetworks } from '../../../src/net/links.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { openArpNdpProbeSocket } from '../../../src/os/packet-sockets.ts'
 import { NodeSubnetIndex } from '../../../src/plan/node-subnet-index.ts'
-import type { DataPathProber } from '../../../src/speaker/data-path-probe/prober.ts'
-import { createDataPathProber } from '../../../src/speaker/data-path-probe/setup.ts'
-import { ProbeQueue } from '../../../src/speaker/l2-probe/probe-queue.ts'
+import { ProbeQueue } from '../../../src/speaker/address-probe/probe-queue.ts'
 import {
   buildBgpAdvertisement,
   buildClusterState,

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Evaluates manifests without a network, by combining the pure configuration, allocation and announcement logic. */
 
-import { evaluateGlobalServices } from '../../../src/cli/global-service-manifests.ts'
+import { evaluateGlobalServices } from '../../../src/features/fleet/cli/global-service-manifests.ts'
 import { AllocationTable } from '../../../src/ipam/allocation-table.ts'
 import { convergeService } from '../../../src/ipam/converge-service.ts'
 import type { Problem } from '../../../src/lib/config-problem.ts'
 import type { KubeObject } from '../../../src/lib/kube-object.ts'
 import { parseManifestFile } from '../../../src/manifests/parse-manifest.ts'
-import type { ConfigModel } from '../../../src/model/config-model.ts'
-import { type Endpoint, parseEndpointSlice } from '../../../src/model/endpoint-slice.ts'
-import { parseService, type Service } from '../../../src/model/service.ts'
+import type { ConfigModel } from '../../../src/model/config/config-model.ts'
+import { type Endpoint, parseEndpointSlice } from '../../../src/model/service/endpoint-slice.ts'
+import { parseService, type Service } from '../../../src/model/service/service.ts'
 import { formatCidr } from '../../../src/net/prefix.ts'
 import { planBgp } from '../../../src/plan/bgp.ts'
 import { planL2 } from '../../../src/plan/l2.ts'

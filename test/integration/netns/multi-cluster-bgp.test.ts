@@ -5,7 +5,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../../../src/model/fleet-annotations.ts'
+import { FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../../../src/model/fleet/fleet-annotations.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'

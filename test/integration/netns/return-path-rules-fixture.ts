@@ -14,15 +14,15 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { systemClock } from '../../../src/lib/clock.ts'
-import type { IpFamily } from '../../../src/net/ip.ts'
-import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
-import type { AgentTable } from '../../../src/nftables-agent/agent-protocol.ts'
 import {
   type GatewayRoute,
   listAddressEntries,
   listGatewayEntries,
-} from '../../../src/nftables-agent/return-path-entries.ts'
+} from '../../../src/features/return-path/nftables-entries.ts'
+import { systemClock } from '../../../src/lib/clock.ts'
+import type { IpFamily } from '../../../src/net/ip.ts'
+import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
+import type { AgentTable } from '../../../src/nftables-agent/agent-protocol.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import {
   applyNftScript,

@@ -9,6 +9,8 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { after, test } from 'node:test'
+import { listAddressEntries, listGatewayEntries } from '../../../src/features/return-path/nftables-entries.ts'
+import { MIN_PAUSE_MS } from '../../../src/features/traffic/speaker/counter-poller.ts'
 import { type Clock, systemClock } from '../../../src/lib/clock.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
 import {
@@ -17,7 +19,6 @@ import {
   encodeTableEntryRecord,
   encodeWholeRecord,
 } from '../../../src/nftables-agent/agent-protocol.ts'
-import { listAddressEntries, listGatewayEntries } from '../../../src/nftables-agent/return-path-entries.ts'
 import {
   encodeTrafficKey,
   TRAFFIC_MESSAGE_BYTES,
@@ -25,7 +26,6 @@ import {
   TrafficReadingDecoder,
   toTrafficEntry,
 } from '../../../src/nftables-agent/traffic-protocol.ts'
-import { MIN_PAUSE_MS } from '../../../src/speaker/traffic/counter-poller.ts'
 import { buildTrafficMetrics } from '../../framework/builders/speaker/traffic-metrics-fixture.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { isTestVariant } from '../../framework/netns/test-variant.ts'

@@ -1,7 +1,7 @@
 {{/*
 SPDX-License-Identifier: Apache-2.0
 The control-plane speakers, which provide a virtual IP (VIP) for the API server. The checks repeat those of
-src/model/control-plane.ts, so that a mistake stops Helm and not the Pods.
+src/model/node/control-plane.ts, so that a mistake stops Helm and not the Pods.
 */}}
 
 {{/* The label of the static Pods, too. The Pods have none of the labels by which the ordinary speakers are selected. */}}

@@ -6,8 +6,8 @@ import { type ClusterFacts, FACTS_WITHOUT_KUBERNETES } from '../../../../src/dia
 import type { ClusterOverview, NodeStatusRow, ServiceStatusRow } from '../../../../src/diagnostics/status-response.ts'
 import { buildExcludedAddresses } from '../../../../src/ipam/infrastructure-addresses.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
+import { loadConfig } from '../../../../src/model/config/load-config.ts'
 import { parseConfigurationState } from '../../../../src/model/configuration-state.ts'
-import { loadConfig } from '../../../../src/model/load-config.ts'
 import { buildL2Advertisement, buildNodeObject, buildPoolObject, NAMESPACE } from '../model/kube-objects.ts'
 
 export const buildNode = (name: string, address: string, labels: Record<string, string> = {}) =>

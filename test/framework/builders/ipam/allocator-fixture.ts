@@ -10,9 +10,9 @@ import {
 import type { ExcludedAddresses } from '../../../../src/ipam/infrastructure-addresses.ts'
 import type { ReservationStatus } from '../../../../src/ipam/reservation-tracker.ts'
 import type { ServiceEvent } from '../../../../src/ipam/validate-existing-addresses.ts'
-import type { Pool } from '../../../../src/model/pool.ts'
-import type { Reservation } from '../../../../src/model/reservation.ts'
-import type { Service } from '../../../../src/model/service.ts'
+import type { Pool } from '../../../../src/model/pool/pool.ts'
+import type { Reservation } from '../../../../src/model/pool/reservation.ts'
+import type { Service } from '../../../../src/model/service/service.ts'
 
 /**
  * Drives an allocator like a controller without API writes, delays or failures. Each Service's status follows its

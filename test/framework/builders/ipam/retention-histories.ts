@@ -7,8 +7,12 @@
  */
 import assert from 'node:assert/strict'
 import { Allocator, type AllocatorServiceEntry } from '../../../../src/ipam/allocator.ts'
-import { RESERVATION_ANNOTATION, type Reservation, type RetentionRecord } from '../../../../src/model/reservation.ts'
-import type { Service } from '../../../../src/model/service.ts'
+import {
+  RESERVATION_ANNOTATION,
+  type Reservation,
+  type RetentionRecord,
+} from '../../../../src/model/pool/reservation.ts'
+import type { Service } from '../../../../src/model/service/service.ts'
 import {
   buildPool,
   buildReservation,

@@ -3,8 +3,8 @@
 
 import type { Problem } from '../../../../src/lib/config-problem.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
-import type { ConfigModel } from '../../../../src/model/config-model.ts'
-import { loadConfig } from '../../../../src/model/load-config.ts'
+import type { ConfigModel } from '../../../../src/model/config/config-model.ts'
+import { loadConfig } from '../../../../src/model/config/load-config.ts'
 
 export const NAMESPACE = 'metallb-system'
 

@@ -3,15 +3,19 @@
  * Builders of planner input for tests and benchmarks. Each provides defaults for the fields that a case does not set.
  */
 
-import type { BgpAdvertisement, BgpCommunity, L2Advertisement } from '../../../../src/model/advertisement.ts'
-import type { ConfigModel } from '../../../../src/model/config-model.ts'
-import type { Endpoint } from '../../../../src/model/endpoint-slice.ts'
+import type {
+  BgpAdvertisement,
+  BgpCommunity,
+  L2Advertisement,
+} from '../../../../src/model/advertisement/advertisement.ts'
+import type { ConfigModel } from '../../../../src/model/config/config-model.ts'
 import type { Labels, Selector } from '../../../../src/model/label-selector.ts'
-import type { Node } from '../../../../src/model/node.ts'
-import type { Peer } from '../../../../src/model/peer.ts'
-import type { Pool } from '../../../../src/model/pool.ts'
-import { PoolIndex } from '../../../../src/model/pool-index.ts'
-import type { Service } from '../../../../src/model/service.ts'
+import type { Node } from '../../../../src/model/node/node.ts'
+import type { Peer } from '../../../../src/model/peer/peer.ts'
+import type { Pool } from '../../../../src/model/pool/pool.ts'
+import { PoolIndex } from '../../../../src/model/pool/pool-index.ts'
+import type { Endpoint } from '../../../../src/model/service/endpoint-slice.ts'
+import type { Service } from '../../../../src/model/service/service.ts'
 import { parseIp } from '../../../../src/net/ip.ts'
 import { convertCidrToRange, formatCidr, parseCidr } from '../../../../src/net/prefix.ts'
 import type { ClusterState } from '../../../../src/plan/planner-input.ts'

@@ -4,8 +4,9 @@
  * each event one at a time, and every connection sends several packets in between. Each node uses the real planner
  * functions.
  */
+
+import { type ForwardingStateBetweenPlans, planConnectionForwarding } from '../../../../src/features/forwarding/plan.ts'
 import { planBgp } from '../../../../src/plan/bgp.ts'
-import { type ForwardingStateBetweenPlans, planConnectionForwarding } from '../../../../src/plan/conn-forwarding.ts'
 import { runL2Election } from '../../../../src/plan/l2.ts'
 import { OnLinkNodeSet } from '../../../../src/plan/on-link-nodes.ts'
 import { createSeededRandom } from '../../../fuzz/manifest-mutator.ts'

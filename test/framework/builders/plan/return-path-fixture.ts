@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builders for the tests of the return path: a pool `dmz` with gateways, and the interfaces of a node. */
 import assert from 'node:assert/strict'
-import type { ConfigModel } from '../../../../src/model/config-model.ts'
+import type { ConfigModel } from '../../../../src/model/config/config-model.ts'
 import { type Ip, parseIp } from '../../../../src/net/ip.ts'
 import type { Link } from '../../../../src/net/links.ts'
 import { buildLink } from '../../fake/link-builder.ts'

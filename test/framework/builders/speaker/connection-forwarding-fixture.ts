@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fixture for a speaker with connection forwarding on in-memory objects. Node `node-N` has the address 192.168.1.N. */
+
+import {
+  ForwardingRuleSync,
+  type ForwardingRuleSyncOptions,
+} from '../../../../src/features/forwarding/speaker/rule-sync.ts'
 import { L2Responder } from '../../../../src/l2/responder.ts'
 import { systemClock } from '../../../../src/lib/clock.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
 import { createLog, type Log } from '../../../../src/lib/log.ts'
 import type { NftablesAgentClient } from '../../../../src/nftables-agent/agent-client.ts'
 import type { BgpAnnouncer } from '../../../../src/speaker/bgp/bgp-announcer.ts'
-import {
-  ForwardingRuleSync,
-  type ForwardingRuleSyncOptions,
-} from '../../../../src/speaker/conn-forwarding/rule-sync.ts'
 import type { NftablesFeature } from '../../../../src/speaker/nftables/feature.ts'
 import { FeaturePlanHooks } from '../../../../src/speaker/nftables/feature-plan-hooks.ts'
 import { Speaker } from '../../../../src/speaker/reconciler.ts'

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the speaker's traffic metrics without a speaker. */
+
+import { createTrafficMetrics, type TrafficMetricsOptions } from '../../../../src/features/traffic/speaker/setup.ts'
 import type { Link } from '../../../../src/net/links.ts'
-import { createTrafficMetrics, type TrafficMetricsOptions } from '../../../../src/speaker/traffic/setup.ts'
 import { buildClusterState, buildPool, buildService } from '../plan/cluster-state-fixture.ts'
 
 /** Returns the feature, its warnings, and functions that plan a Service and replace the node's interfaces. */

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks the VIP of the API server, in clusters that have one. */
+
+import {
+  type CheckOutcome,
+  type ClusterSnapshot,
+  type DoctorCheck,
+  defineCheck,
+} from '../../diagnostics/checks/check.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
+import { canonicalizeAddresses, getStatusAddresses } from '../../ipam/service-address-index.ts'
+import type { Service } from '../../model/service/service.ts'
+import { buildControlPlaneFinding, diagnoseControlPlane } from './findings.ts'
+import type { ControlPlaneReport } from './report.ts'
+import { formatControlPlaneHeadline } from './summary.ts'
+
+export const CONTROL_PLANE_CHECK: DoctorCheck = defineCheck({
+  group: 'control plane',
+  subject: 'VIP of the API server',
+  inputs: ['ControllerReport'],
+  isInstalled: ({ controlPlane }) => controlPlane !== undefined,
+  run: checkControlPlane,
+})
+
+function checkControlPlane({ controlPlane, overview }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
+  const { reports = [], serviceFindings = [] } = controlPlane ?? {}
+  // The statuses of a stale report have been dropped, which says nothing about the Pods.
+  const isCurrent = overview.unreadable?.ControllerReport === undefined
+  const visible = reports.filter(({ arePodsHidden }) => !arePodsHidden)
+  const findings = [...(isCurrent ? visible.flatMap(diagnoseVip) : []), ...serviceFindings]
+  const notChecked = reports.flatMap(({ address, arePodsHidden }) =>
+    arePodsHidden ? `the static Pods of the VIP ${address}: rbac.listPods is false` : [],
+  )
+  if (visible.length === 0 && findings.length === 0) return { notApplicable: 'its Pods are not watched', notChecked }
+  const clauses = (overview.controlPlane ?? []).map(formatControlPlaneHeadline)
+  return { findings, summary: clauses.join('; '), notChecked }
+}
+
+function diagnoseVip({ address, observations }: ControlPlaneReport): readonly Finding[] {
+  if (observations.length > 0) return diagnoseControlPlane(address, observations)
+  const message = `no node has a control-plane speaker for the VIP ${address}; if it was removed on purpose, unset the Helm value controlPlane.address, and the address is released 10 minutes after its last Pod`
+  return [buildControlPlaneFinding('controlPlaneStatusUnavailable', message)]
+}
+
+/**
+ * Returns a warning for each Service that has a VIP in spec.externalIPs, and for each one in `foreign` (of another
+ * load balancer class) that has it in its status.
+ */
+export function findServicesClaimingVip(
+  vips: ReadonlySet<string>,
+  { handled, foreign }: Readonly<Record<'handled' | 'foreign', readonly Service[]>>,
+): readonly Finding[] {
+  const warn = ({ key }: Service, addresses: readonly string[], advice: string) =>
+    addresses
+      .filter((address) => vips.has(address))
+      .map((address) => ({
+        ...buildControlPlaneFinding('controlPlaneAddressClaimed', `${address} is the VIP of the API server; ${advice}`),
+        concerns: [`Service ${key}` as const],
+      }))
+  return [
+    ...[...handled, ...foreign].flatMap((service) =>
+      warn(
+        service,
+        canonicalizeAddresses(service.externalIps),
+        'remove it from spec.externalIPs, because kube-proxy on worker nodes may send their API requests to this Service',
+      ),
+    ),
+    ...foreign.flatMap((service) =>
+      warn(
+        service,
+        getStatusAddresses(service),
+        'another load balancer has assigned it to this Service, so choose another address there',
+      ),
+    ),
+  ]
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `control-plane status`, which asks the control-plane speakers directly and needs no API server. */
+
+import type { CommandIo } from '../../../cli/command-context.ts'
+import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
+import { printDiagnostics } from '../../../cli/print-diagnostics.ts'
+import { renderTerminalFindings, toTerminalFinding } from '../../../cli/render-findings.ts'
+import { formatTable } from '../../../cli/table.ts'
+import type { TerminalLayout } from '../../../cli/terminal.ts'
+import { computeExitStatus } from '../../../diagnostics/exit-status.ts'
+import type { Finding } from '../../../diagnostics/finding.ts'
+import { mergeFindings } from '../../../diagnostics/merge-findings.ts'
+import { OperationalError } from '../../../lib/errors.ts'
+import { parseIp } from '../../../net/ip.ts'
+import { fetchControlPlaneStatus } from '../cluster-state/fetch-status.ts'
+import { diagnoseControlPlane } from '../findings.ts'
+import type { ControlPlaneStatus } from '../status.ts'
+import {
+  type ControlPlaneObservation,
+  type ControlPlaneSummary,
+  formatBackendStates,
+  formatControlPlaneHeadline,
+  summarizeControlPlane,
+} from '../summary.ts'
+
+export type ControlPlaneStatusOptions = Readonly<{ host: string; metricsPort: number; output: string }>
+
+/** `unknown` says what the nodes have not found out yet. */
+type Report = ControlPlaneSummary & Readonly<{ findings: readonly Finding[]; unknown: readonly string[] }>
+
+/** Prints the state of the VIP and returns the exit status. Throws an OperationalError if `host` does not answer. */
+export async function runControlPlaneStatus(io: CommandIo, options: ControlPlaneStatusOptions): Promise<number> {
+  const host = parseIp(options.host)
+  if (!host)
+    throw createUsageError(
+      `--host: ${JSON.stringify(options.host.slice(0, 64))} is not an IP address; expected the address of a control-plane node`,
+    )
+  const first = await fetchControlPlaneStatus({ host, port: options.metricsPort })
+  if ('error' in first)
+    throw new OperationalError(
+      { code: 'noControlPlaneSpeaker' },
+      `cannot read the control-plane speaker at ${first.endpoint}: ${first.error}. Run this command on a control-plane ` +
+        'node, or give the address of one (not the VIP) with --host. On the node, "crictl ps -a" shows whether the Pod runs',
+    )
+  const observations = [first, ...(await fetchOtherNodes(first.status, options.metricsPort))]
+  const report = buildReport(first.status.address, observations)
+  const text = renderReport(report, io.getLayout())
+  await printDiagnostics(io, { response: { ...report, observations }, text, warnings: [] }, options.output)
+  return computeExitStatus(report.findings, report.unknown)
+}
+
+/** Asks the backends too, because a node that is blocked or has another key is missing from the members. */
+async function fetchOtherNodes(status: ControlPlaneStatus, port: number): Promise<ControlPlaneObservation[]> {
+  const nodes = new Map([...status.backends, ...status.members].map(({ address, node }) => [address, node]))
+  const requests = [...nodes].flatMap(([address, node]) => {
+    const host = parseIp(address)
+    return host && node !== status.node ? fetchControlPlaneStatus({ host, port, ...(node !== null && { node }) }) : []
+  })
+  // A node that has not joined may not know which of the backends is its own.
+  return (await Promise.all(requests)).filter(({ node }) => node !== status.node)
+}
+
+function buildReport(address: string, observations: readonly ControlPlaneObservation[]): Report {
+  const summary = summarizeControlPlane(address, observations)
+  const findings = mergeFindings(diagnoseControlPlane(address, observations)).map(({ finding }) => finding)
+  const unprobed = summary.backends.filter(({ states }) => states.every(({ state }) => state === 'Unknown'))
+  const unknown = [
+    ...summary.nodes.flatMap(({ name, phase }) => (phase === 'Starting' ? `${name} is still starting` : [])),
+    ...unprobed.map((backend) => `the API server ${backend.address} has not been probed`),
+    ...(summary.backends.length === 0 ? ['no node reports an API server'] : []),
+  ]
+  return { ...summary, findings, unknown }
+}
+
+function renderReport(report: Report, layout: TerminalLayout): string {
+  const sortedNodes = report.nodes.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
+  const nodes = formatTable(sortedNodes, {
+    NODE: ({ name }) => name,
+    PHASE: ({ phase }) => phase ?? 'unknown',
+    OWNER: ({ name }) => (report.owners.includes(name) ? 'yes' : '-'),
+  })
+  const backends = formatTable(report.backends, {
+    'API SERVER': ({ address }) => address,
+    NODE: ({ node }) => node ?? '-',
+    STATE: formatBackendStates,
+    'USED BY': ({ selectedBy }) => selectedBy.toSorted().join(', ') || '-',
+  })
+  const sections = [
+    [`VIP ${formatControlPlaneHeadline(report)}`],
+    [nodes.trimEnd()],
+    report.backends.length > 0 ? [backends.trimEnd()] : [],
+    renderTerminalFindings(report.findings.map(toTerminalFinding), layout, 0),
+    report.unknown.map((reason) => `Unknown: ${reason}.`),
+  ]
+  return `${sections.flatMap((lines) => (lines.length > 0 ? lines.join('\n') : [])).join('\n\n')}\n`
+}

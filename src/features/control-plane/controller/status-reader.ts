@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Collects the statuses of the control-plane speakers for the controller's report and its diagnostics. */
+import { isDeepStrictEqual } from 'node:util'
+import type { ControlPlaneVip } from '../../../controller/control-plane-index.ts'
+import type { Clock } from '../../../lib/clock.ts'
+import type { ControlPlanePod } from '../../../model/node/control-plane-pod.ts'
+import { fetchControlPlaneStatus } from '../cluster-state/fetch-status.ts'
+import type { ControlPlaneReport } from '../report.ts'
+import type { ControlPlaneObservation } from '../summary.ts'
+
+export type ControlPlaneReaderOptions = Readonly<{
+  listVips(): readonly ControlPlaneVip[]
+  /** False if the controller does not watch kube-system. */
+  watchesStaticPods?: boolean
+  clock: Pick<Clock, 'monotonicMs'>
+}>
+
+/** The CLI waits 2 s for a fresh report. */
+const FETCH_TIMEOUT_MS = 1500
+const DEFAULT_MAX_AGE_MS = 1000
+/** The share of the report's ConfigMap that all statuses together may take. */
+const MAX_TOTAL_STATUS_BYTES = 150_000
+
+/**
+ * Returns a function that reads the statuses, or reuses those of the last `maxAgeMs`. Its result is the same array as
+ * long as nothing changes. Without a VIP, it sends no request.
+ */
+export function createControlPlaneReader(
+  options: ControlPlaneReaderOptions,
+): (maxAgeMs?: number) => Promise<readonly ControlPlaneReport[]> {
+  let last: readonly ControlPlaneReport[] = []
+  let cached = { vips: [] as readonly ControlPlaneVip[], atMs: 0, reports: Promise.resolve(last) }
+  const read = async (vips: readonly ControlPlaneVip[]) => {
+    const maxBytes = MAX_TOTAL_STATUS_BYTES / vips.flatMap(({ pods }) => pods).length
+    const reports = await Promise.all(
+      vips.map(async ({ pods, ...vip }) => ({
+        ...vip,
+        observations: await Promise.all(pods.map((pod) => observePod(pod, maxBytes))),
+        arePodsHidden: pods.length === 0 && options.watchesStaticPods === false,
+      })),
+    )
+    if (!isDeepStrictEqual(reports, last)) last = reports
+    return last
+  }
+  return (maxAgeMs = DEFAULT_MAX_AGE_MS) => {
+    const [vips, atMs] = [options.listVips(), options.clock.monotonicMs()]
+    if (vips !== cached.vips || atMs - cached.atMs >= maxAgeMs) cached = { vips, atMs, reports: read(vips) }
+    return cached.reports
+  }
+}
+
+async function observePod(
+  { node, hostIp: host, statusPort: port }: ControlPlanePod,
+  maxBytes: number,
+): Promise<ControlPlaneObservation> {
+  if (!host) return { endpoint: '', node, error: 'its Pod has not started' }
+  if (port === 0) return { endpoint: '', node, error: 'its flag --port disables /status' }
+  const observation = await fetchControlPlaneStatus({ host, port, node }, FETCH_TIMEOUT_MS)
+  if (Buffer.byteLength(JSON.stringify(observation)) <= maxBytes) return observation
+  return { endpoint: observation.endpoint, node, error: 'its status is too large for the report' }
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Derives findings about the VIP of the API server from the statuses of the control-plane speakers. */
+
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import { formatList, joinClauses } from '../../model/message-format.ts'
+import type { CONTROL_PLANE_CODES } from './codes.ts'
+import type { ControlPlaneProblemCode, ControlPlaneStatus } from './status.ts'
+import {
+  type ControlPlaneObservation,
+  type ControlPlaneSummary,
+  formatBackendName,
+  formatBackendStates,
+  isBackendReady,
+  listControlPlaneStatuses,
+  summarizeControlPlane,
+} from './summary.ts'
+
+/** The problems with which a node still forwards and announces. */
+const WARNING_CODES: ReadonlySet<ControlPlaneProblemCode> = new Set(['keyExposed', 'stateNotSaved'])
+
+/**
+ * Returns the findings about the VIP `address`, which is in canonical form. A node whose status could not be read is a
+ * warning, and no finding depends on what that node might have reported.
+ */
+export function diagnoseControlPlane(
+  address: string,
+  observations: readonly ControlPlaneObservation[],
+): readonly Finding[] {
+  const summary = summarizeControlPlane(address, observations)
+  const statuses = listControlPlaneStatuses(address, observations)
+  const active = statuses.filter(({ phase }) => phase === 'Active')
+  return [
+    ...checkOwner(summary, active),
+    ...statuses.flatMap(listNodeProblems),
+    ...checkAgreement(address, active),
+    ...checkStandby(summary, statuses),
+    ...checkBackends(summary),
+    ...observations.flatMap((one) => checkAvailability(address, one)),
+  ]
+}
+
+/** Builds a finding about the VIP that concerns the given nodes. */
+export function buildControlPlaneFinding(
+  code: keyof typeof CONTROL_PLANE_CODES,
+  message: string,
+  nodes: readonly string[] = [],
+): Finding {
+  return createFinding(code, message, { concerns: nodes.map((node) => `Node ${node}` as const) })
+}
+
+function checkOwner(summary: ControlPlaneSummary, active: readonly ControlPlaneStatus[]): readonly Finding[] {
+  const { address, owners, nodes } = summary
+  const claimants = active.flatMap(({ node, owner }) => (owner === node ? node : []))
+  if (claimants.length > 1) {
+    const message = `${claimants.length} nodes answer for the VIP ${address}; check that all nodes have the same key, and that the firewall allows their memberlist port (by default 7950, TCP and UDP)`
+    return [buildControlPlaneFinding('controlPlaneSeveralOwners', message, claimants)]
+  }
+  // During a migration, keepalived or kube-vip still answers for the VIP.
+  const mayHaveOwner = nodes.some(({ phase }) => phase === null || phase === 'Standby')
+  if (owners.length > 0 || nodes.length === 0 || mayHaveOwner) return []
+  const message = `no control-plane speaker answers for the VIP ${address}, so clients cannot reach the API server through it; read the logs of the control-plane speakers`
+  return [buildControlPlaneFinding('controlPlaneNoOwner', message)]
+}
+
+function listNodeProblems({ node, phase, problems }: ControlPlaneStatus): readonly Finding[] {
+  const findings = problems.map(({ code, message }) => {
+    const isWarning = WARNING_CODES.has(code)
+    return phase === 'Blocked' && !isWarning
+      ? buildControlPlaneFinding('controlPlaneBlocked', `${code}: ${message}`, [node])
+      : {
+          ...buildControlPlaneFinding('controlPlaneProblem', `${code}: ${message}`, [node]),
+          ...(isWarning && { severity: 'warning' as const }),
+        }
+  })
+  if (phase !== 'Blocked' || findings.some(({ code }) => code === 'controlPlaneBlocked')) return findings
+  const message = 'the control-plane speaker neither forwards nor announces the VIP; read its log for the cause'
+  return [buildControlPlaneFinding('controlPlaneBlocked', message, [node]), ...findings]
+}
+
+function checkAgreement(address: string, active: readonly ControlPlaneStatus[]): readonly Finding[] {
+  const names = active.map(({ node }) => node)
+  const unseen = active.flatMap(({ node, members }) => {
+    const missing = names.filter((name) => name !== node && !members.some((member) => member.node === name))
+    return missing.length > 0 ? `${node} does not see ${formatList(missing)}` : []
+  })
+  const listDifferences = (describe: (status: ControlPlaneStatus) => string) => {
+    const groups = [...Map.groupBy(active, describe)]
+    return groups.length > 1
+      ? groups.map(([text, group]) => `${text} on ${formatList(group.map(({ node }) => node))}`)
+      : []
+  }
+  const owners = listDifferences(({ owner }) => `the owner is ${owner ?? 'unknown'}`)
+  const differences = [
+    {
+      clauses: unseen.length > 0 ? unseen : owners,
+      advice: 'if this lasts, check the key and the firewall between the nodes',
+    },
+    {
+      clauses: listDifferences(({ ports }) => `--ports is ${ports.join(',')}`),
+      advice: 'use the same manifest on all nodes',
+    },
+  ]
+  return differences.flatMap(({ clauses, advice }) => {
+    if (clauses.length === 0) return []
+    const message = `the nodes of the VIP ${address} disagree: ${joinClauses(clauses, '; ')}; ${advice}`
+    const finding = buildControlPlaneFinding('controlPlaneMembersDisagree', message, names)
+    return clauses === unseen || clauses === owners
+      ? { ...finding, causedBy: [{ code: 'controlPlaneSeveralOwners' }] }
+      : finding
+  })
+}
+
+function checkStandby({ address, owners }: ControlPlaneSummary, statuses: readonly ControlPlaneStatus[]): Finding[] {
+  const nodes = statuses.flatMap(({ node, phase }) => (phase === 'Standby' ? node : []))
+  const message =
+    owners.length > 0
+      ? `the control-plane speaker still waits for the VIP ${address}, although ${formatList(owners)} has taken it over; stop keepalived or kube-vip on this node, and compare its key with the owner's`
+      : `the control-plane speaker runs with --migrate and waits for another program to release the VIP ${address}; stop keepalived or kube-vip on each node to finish the migration`
+  return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneStandby', message, nodes)] : []
+}
+
+function checkBackends({ address, backends, nodes }: ControlPlaneSummary): readonly Finding[] {
+  const isAnyUsable = backends.some(({ states }) => states.some(({ state }) => isBackendReady(state)))
+  const areAllActive = nodes.every(({ phase }) => phase === 'Active')
+  return backends.flatMap((row) => {
+    const known = row.states.filter(({ state }) => state !== 'Unknown')
+    const isReady = known.some(({ state }) => isBackendReady(state))
+    if (known.some(({ state }) => !isBackendReady(state))) {
+      const advice = isReady
+        ? 'check the network and the firewall between these nodes'
+        : `${row.node === null ? 'this is normal until that node has joined the cluster; otherwise ' : ''}check kube-apiserver and etcd on that node, or remove it from --peers if it is gone`
+      const message = `API server ${formatBackendName(row)} behind the VIP ${address} is ${formatBackendStates(row)}; ${advice}`
+      const severity = isAnyUsable ? 'warning' : 'error'
+      return {
+        ...buildControlPlaneFinding('controlPlaneBackendUnhealthy', message, row.node ? [row.node] : []),
+        severity,
+      }
+    }
+    if (!isReady || row.node !== null || !areAllActive) return []
+    const message = `${row.address} runs an API server but is no member of the VIP ${address}, so it cannot take the VIP over; put the manifest and the key on that node`
+    return buildControlPlaneFinding('controlPlaneMemberMissing', message)
+  })
+}
+
+function checkAvailability(address: string, observation: ControlPlaneObservation): readonly Finding[] {
+  const { endpoint, node } = observation
+  if ('status' in observation && observation.status.address === address) return []
+  const reason =
+    'error' in observation
+      ? `${observation.error}; check that it runs, and that the firewall allows this port`
+      : `it reports the VIP ${observation.status.address} instead of ${address}; use the same manifest on all nodes`
+  const message = `the state of the control-plane speaker${endpoint && ` at ${endpoint}`} is unknown: ${reason}`
+  return [buildControlPlaneFinding('controlPlaneStatusUnavailable', message, node === null ? [] : [node])]
+}

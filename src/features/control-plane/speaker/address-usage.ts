@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Decides from the replies to ARP or NDP probes whether another host uses the VIP. It performs no I/O. */
+import { setEvictingOldest } from '../../../lib/bounded-map.ts'
+import { formatIp, type Ip } from '../../../net/ip.ts'
+import { type Cidr, convertCidrToRange, isIpInCidrPrefix } from '../../../net/prefix.ts'
+
+/**
+ * The interval between two probes, and the numbers of probes that must go unanswered: from the start, and after a host has
+ * replied.
+ */
+export type ProbeTiming = Readonly<{ intervalMs: number; initialProbes: number; silentProbes: number }>
+
+/** A host that has the address may only be rebooting, so it must be silent for a minute. */
+export const FIRST_START_TIMING: ProbeTiming = { intervalMs: 500, initialProbes: 4, silentProbes: 120 }
+/** With --migrate, clients wait while the address is silent. The rate stays below the 15 per second of ARP inspection. */
+export const MIGRATION_TIMING: ProbeTiming = { intervalMs: 150, initialProbes: 14, silentProbes: 2 }
+
+/** `holder` is a MAC address, or the name of a local interface. */
+export type AddressUsage =
+  | Readonly<{ state: 'checking' | 'free' }>
+  | Readonly<{ state: 'used'; holder: string; isLocal: boolean }>
+
+const CONTROL_ADDRESSES = 4
+/** A single control address may be the holder's own, so its reply would not prove proxy ARP. */
+const MIN_CONTROL_ADDRESSES = 2
+const MAX_HOSTS = 64
+
+type Host = { lastProbe: number | null; isLocal: boolean; readonly controlReplies: Set<string> }
+
+/**
+ * Time is counted in probes, so silence proves nothing while none can be sent. A host that also replies for all control
+ * addresses does proxy ARP, and is ignored.
+ */
+export class AddressUsageTracker {
+  readonly #timing: ProbeTiming
+  readonly #vip: string
+  readonly #controlAddresses: ReadonlySet<string>
+  readonly #hosts = new Map<string, Host>()
+  #probes = 0
+
+  constructor(timing: ProbeTiming, vip: string, controlAddresses: readonly string[]) {
+    this.#timing = timing
+    this.#vip = vip
+    this.#controlAddresses = new Set(controlAddresses)
+  }
+
+  recordProbe(): void {
+    this.#probes++
+  }
+
+  recordReply({ ip, mac }: Readonly<{ ip: string; mac: string }>): void {
+    if (ip === this.#vip) this.#getHost(mac).lastProbe = this.#probes
+    else if (this.#controlAddresses.has(ip)) this.#hosts.get(mac)?.controlReplies.add(ip)
+  }
+
+  /** Records that an interface of this node has the VIP. A node does not receive its own replies. */
+  recordLocalInterface(name: string): void {
+    Object.assign(this.#getHost(name), { lastProbe: this.#probes, isLocal: true })
+  }
+
+  /** The host that has most recently answered for the VIP, unless that was too long ago or it does proxy ARP. */
+  get holder(): Readonly<{ holder: string; isLocal: boolean }> | null {
+    const { size } = this.#controlAddresses
+    const found = [...this.#hosts].findLast(
+      ([, { lastProbe, controlReplies }]) =>
+        lastProbe !== null &&
+        this.#probes - lastProbe < this.#timing.silentProbes &&
+        (size < MIN_CONTROL_ADDRESSES || controlReplies.size < size),
+    )
+    return found ? { holder: found[0], isLocal: found[1].isLocal } : null
+  }
+
+  /** Read it only after the last probe has had one interval for its replies. */
+  get usage(): AddressUsage {
+    if (this.#probes < this.#timing.initialProbes) return { state: 'checking' }
+    const { holder } = this
+    return holder ? { state: 'used', ...holder } : { state: 'free' }
+  }
+
+  #getHost(key: string): Host {
+    const value = this.#hosts.get(key) ?? { lastProbe: null, isLocal: false, controlReplies: new Set<string>() }
+    this.#hosts.delete(key)
+    setEvictingOldest(this.#hosts, { key, value, maxSize: MAX_HOSTS })
+    return value
+  }
+}
+
+/**
+ * Returns up to four addresses in the network of the VIP that no single host has: two other nodes, and addresses spread
+ * over the network. They are far apart, because a load balancer often has consecutive addresses.
+ */
+export function chooseControlAddresses(network: Cidr, peers: readonly Ip[], excluded: readonly Ip[]): string[] {
+  const { family, first, last } = convertCidrToRange(network)
+  const isAllowed = (ip: Ip) => isIpInCidrPrefix(network, ip) && !excluded.some(({ bits }) => bits === ip.bits)
+  const spread = [1n, 6n, 3n, 5n, 2n, 4n]
+    .map((sevenths) => ({ family, bits: first + ((last - first) * sevenths) / 7n }))
+    .filter(({ bits }) => bits !== first)
+  const candidates = [...peers.filter(isAllowed).slice(0, 2), ...spread.filter(isAllowed)]
+  return [...new Set(candidates.map(formatIp))].slice(0, CONTROL_ADDRESSES)
+}

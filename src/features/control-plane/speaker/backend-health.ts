@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Derives the state of an API server from the results of its probes, and ranks the API servers. It performs no I/O. */
+import { BACKEND_STATES, type BackendState } from '../status.ts'
+
+/**
+ * The health endpoints of kube-apiserver. `live` excludes etcd, because no other server would do better without it.
+ * `readyButForShutdown` tells a server that shuts down gracefully from one that has failed.
+ */
+export const PROBE_PATHS = {
+  ready: '/readyz',
+  live: '/livez?exclude=etcd',
+  readyButForShutdown: '/readyz?exclude=shutdown',
+} as const
+export type ProbeKind = keyof typeof PROBE_PATHS
+
+/**
+ * - `passed`: status 200.
+ * - `unauthorized`: status 401 or 403, which k3s and RKE2 send to every request without credentials.
+ * - `failed`: any other status.
+ * - `refused`: the node refused or closed a new connection.
+ * - `unreachable`: there is no route or no neighbor for the node.
+ */
+export type ProbeOutcome = 'passed' | 'unauthorized' | 'failed' | 'refused' | 'unreachable'
+
+/** The readiness and liveness probes take turns at this interval, so each runs twice per second. */
+export const PROBE_TICK_MS = 250
+/** Each of these allows for the interval between two probes, and adds one or two seconds for the answer. */
+const UNRESPONSIVE_AFTER_MS = PROBE_TICK_MS + 1000
+const READINESS_EXPIRES_AFTER_MS = 2 * PROBE_TICK_MS + 1000
+const RESET_UNRESPONSIVE_AFTER_MS = PROBE_TICK_MS + 2000
+/** A server that has lost its etcd member keeps its watches open, but sends no more events on them. */
+const RESET_NOT_READY_AFTER_MS = 10_000
+/** A starting server answers several seconds before it is ready, and a 401 does not show the difference. */
+const ASSUME_READY_AFTER_MS = 30_000
+
+/**
+ * Tracks the health of one API server. Time advances only through `tick`, so a pause of this process is not mistaken for
+ * silence of the server.
+ */
+export class BackendHealth {
+  readonly #outcomes: Record<ProbeKind, ProbeOutcome | null> = { ready: null, live: null, readyButForShutdown: null }
+  #silentMs = 0
+  #readinessAgeMs = 0
+  #notReadyMs = 0
+  /** It starts at the threshold, because the wait applies only to a server that this node has seen fail. */
+  #unauthorizedMs = ASSUME_READY_AFTER_MS
+
+  record(kind: ProbeKind, outcome: ProbeOutcome): void {
+    this.#outcomes[kind] = outcome
+    if (outcome !== 'unreachable') this.#silentMs = 0
+    if (kind === 'ready') this.#readinessAgeMs = 0
+    if (outcome === 'refused' || outcome === 'unreachable') {
+      this.#outcomes.ready = this.#outcomes.live = outcome
+      // A lost path to the server says nothing about whether it has restarted, and the silence is counted separately.
+      if (outcome === 'refused') this.#unauthorizedMs = 0
+    }
+  }
+
+  /** Advances the time by PROBE_TICK_MS. */
+  tick(): void {
+    this.#silentMs += PROBE_TICK_MS
+    this.#readinessAgeMs += PROBE_TICK_MS
+    const { ready } = this.#outcomes
+    const isCurrent = this.#readinessAgeMs < READINESS_EXPIRES_AFTER_MS
+    const mayHaveRestarted = !isCurrent || this.#silentMs >= RESET_UNRESPONSIVE_AFTER_MS
+    if (mayHaveRestarted || ready === 'failed') this.#unauthorizedMs = 0
+    else if (ready === 'unauthorized') this.#unauthorizedMs += PROBE_TICK_MS
+    const isNotReady = ready !== 'unauthorized' && (this.state === 'Alive' || this.state === 'Failing')
+    this.#notReadyMs = isNotReady ? this.#notReadyMs + PROBE_TICK_MS : 0
+    if (!isNotReady) this.#outcomes.readyButForShutdown = null
+  }
+
+  get state(): BackendState {
+    if (this.#silentMs >= UNRESPONSIVE_AFTER_MS) return 'Unresponsive'
+    const { live } = this.#outcomes
+    const ready = this.#readinessAgeMs < READINESS_EXPIRES_AFTER_MS ? this.#outcomes.ready : 'failed'
+    if (ready === 'passed') return 'Ready'
+    if (ready === 'unauthorized') return this.#unauthorizedMs >= ASSUME_READY_AFTER_MS ? 'AssumedReady' : 'Alive'
+    if (ready === null) return 'Unknown'
+    if (live === 'passed' || live === 'unauthorized') return 'Alive'
+    if (ready === 'failed' || live === 'failed') return 'Failing'
+    return ready === 'refused' ? 'Down' : 'Unresponsive'
+  }
+
+  /** Whether the `readyButForShutdown` probe should run, because a reset depends on its result. */
+  get needsShutdownProbe(): boolean {
+    return this.#notReadyMs >= RESET_NOT_READY_AFTER_MS / 2
+  }
+
+  /**
+   * Returns whether the connections to this server should be reset, if new ones go to another server that is in the state
+   * `replacement`. A server that has exited or is shutting down closes its connections itself.
+   */
+  shouldResetConnections(replacement: BackendState): boolean {
+    if (this.#silentMs >= RESET_UNRESPONSIVE_AFTER_MS) return getRank(replacement) <= getRank('Alive')
+    const isShuttingDown = this.#outcomes.readyButForShutdown === 'passed'
+    const isReplacementReady = getRank(replacement) <= getRank('AssumedReady')
+    return this.#notReadyMs >= RESET_NOT_READY_AFTER_MS && !isShuttingDown && isReplacementReady
+  }
+}
+
+/** Returns 0 for the best state. All states in which a server cannot serve a request have the same rank. */
+function getRank(state: BackendState): number {
+  return Math.min(BACKEND_STATES.indexOf(state), BACKEND_STATES.indexOf('Down'))
+}
+
+/** Returns whether an API server in this state answers requests. */
+export function isAnswering(state: BackendState): boolean {
+  return getRank(state) < getRank('Down')
+}
+
+/**
+ * Returns the addresses of the API servers, best first. Among servers in the same state, this node's own comes first,
+ * and then the `current` one. The others follow from the next higher address, so that the nodes spread their load.
+ */
+export function rankBackends(
+  states: ReadonlyMap<string, BackendState>,
+  { local, current }: Readonly<{ local: string; current: string }>,
+): string[] {
+  const getPreference = (address: string) => (address === local ? 0 : address === current ? 1 : address > local ? 2 : 3)
+  return [...states]
+    .toSorted(
+      ([a, stateOfA], [b, stateOfB]) =>
+        getRank(stateOfA) - getRank(stateOfB) || getPreference(a) - getPreference(b) || (a < b ? -1 : 1),
+    )
+    .map(([address]) => address)
+}

@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Connects the two independent halves of the VIP: the speaker's election decides which node answers ARP or NDP, and the
+ * forwarder decides to which API server a connection goes.
+ *
+ * A node starts in three steps. It makes sure that no other host uses the VIP, then writes its nftables rules, and only
+ * then takes part in the election.
+ */
+
+import { runInBackground } from '../../../lib/background-task.ts'
+import { systemClock as clock } from '../../../lib/clock.ts'
+import { formatIp, type Ip } from '../../../net/ip.ts'
+import { lookUpNeighborMac } from '../../../os/procfs.ts'
+import { isLiveMember } from '../../../speaker/membership/join-loop.ts'
+import { decodeSpeakerMetadata } from '../../../speaker/membership/node-meta.ts'
+import { Speaker } from '../../../speaker/reconciler.ts'
+import type { ControlPlaneStatus } from '../status.ts'
+import { AddressCheck } from './address-check.ts'
+import { FIRST_START_TIMING, MIGRATION_TIMING } from './address-usage.ts'
+import { Forwarder } from './forwarder.ts'
+import { recordJoined } from './host-files.ts'
+import { findInterfaceWithVip } from './local-network.ts'
+import { MemberObjectSource, VIP_NAMESPACE } from './member-objects.ts'
+import { diagnoseNode, type NodeObservations } from './node-diagnosis.ts'
+import { OtherKeyDetector } from './other-key-detector.ts'
+import type { ControlPlaneHost, ControlPlaneResources } from './setup.ts'
+import { StartupGate } from './startup-gate.ts'
+
+/** The containers of a Pod start one after the other, so the agent may be missing for a while. */
+const AGENT_START_GRACE_MS = 5000
+/** How long a gratuitous ARP or NDP packet of another host for the VIP is reported. */
+const CONFLICT_REPORT_MS = 60_000
+
+export class ControlPlaneSpeaker {
+  readonly forwarder: Forwarder
+  readonly #host: ControlPlaneHost
+  readonly #resources: ControlPlaneResources
+  readonly #source: MemberObjectSource
+  readonly #gate = new StartupGate()
+  readonly #speaker: Speaker
+  readonly #otherKeys: OtherKeyDetector
+  readonly #startedMs = clock.monotonicMs()
+  /** Null once this node may use the VIP. */
+  #check: AddressCheck | null = null
+  #deadMembers: ReadonlySet<string> = new Set()
+  #conflict: Readonly<{ mac: string; atMs: number }> | null = null
+  #stateError: string | null = null
+  #isStopping = false
+
+  constructor(host: ControlPlaneHost, resources: ControlPlaneResources) {
+    const { flags, settings, node, responder, log } = host
+    const { membership, local, proxies, probeSources } = resources
+    this.#host = host
+    this.#resources = resources
+    this.#source = new MemberObjectSource(settings.address)
+    this.#speaker = new Speaker({
+      planHooks: this.#gate.hooks,
+      source: this.#source,
+      responder,
+      membership,
+      log,
+      node,
+      namespace: VIP_NAMESPACE,
+      classes: [],
+      needsApprovals: false,
+      ignoreExcludeLabel: true,
+      drainOnCordon: false,
+    })
+    probeSources.setSpeaker(this.#speaker)
+    const onChange = () => this.#reconcile()
+    const ports = { proxyPort: flags['proxy-port'], socketPath: flags['nftables-agent-socket'] }
+    this.forwarder = new Forwarder({ ...ports, settings, localIp: local.localIp, proxies, onChange, clock, log })
+    const listSuspects = () => (membership.speakerList.hasReceivedUndecryptableGossip ? this.#listMissingPeers() : [])
+    this.#otherKeys = new OtherKeyDetector({ port: flags['ml-bindport'], listSuspects, clock })
+    membership.speakerList.onChange(onChange)
+    responder.onConflict(({ mac }) => {
+      if (!membership.speakerList.hasMac(mac)) this.#conflict = { mac, atMs: clock.monotonicMs() }
+    })
+  }
+
+  /** Resolves when this node takes part in the election, which may be never. */
+  async start(): Promise<void> {
+    const { flags, findNetwork } = this.#host
+    if (this.#resources.hasJoined) this.forwarder.enable()
+    else {
+      const getLink = () => {
+        const network = findNetwork()
+        return network.ok ? network.link : null
+      }
+      const timing = flags.migrate ? MIGRATION_TIMING : FIRST_START_TIMING
+      const { local } = this.#resources
+      this.#check = new AddressCheck({
+        ...this.#host,
+        local,
+        timing,
+        getLink,
+        onChange: () => this.#reconcile(),
+        clock,
+      })
+    }
+    this.#reconcile()
+    await this.#speaker.start()
+  }
+
+  /** Hands the VIP over to another node, and forwards until that node has announced it. */
+  async stop(): Promise<void> {
+    this.#isStopping = true
+    this.#check?.close()
+    this.#otherKeys.close()
+    await this.#speaker.stop()
+    this.forwarder.close()
+  }
+
+  readStatus(): Pick<ControlPlaneStatus, 'phase' | 'owner' | 'members' | 'backends' | 'problems'> {
+    const { speakerList } = this.#resources.membership
+    const members = speakerList.members()
+    const { backends } = this.forwarder
+    return {
+      ...diagnoseNode(this.#observe()),
+      owner: this.#findOwner(),
+      members: members.filter(isLiveMember).map(({ name, address }) => ({ node: name, address })),
+      backends: Array.from(backends.listStates(), ([address, state]) => ({
+        address,
+        node: members.find((member) => member.address === address)?.name ?? null,
+        state,
+        isSelected: this.forwarder.isForwarding && address === backends.selected,
+      })),
+    }
+  }
+
+  /** The address of this node in the memberlist and in the rules. */
+  get localIp(): Ip {
+    return this.#resources.local.localIp
+  }
+
+  #findOwner(): string | null {
+    const { node, settings, responder } = this.#host
+    if (responder.has(formatIp(settings.address))) return node
+    // The election also counts this node while it is starting or deferring to an unreachable one.
+    const [elected] = this.#speaker.view.leaders()
+    return elected?.leader === node ? null : (elected?.leader ?? null)
+  }
+
+  #reconcile(): void {
+    if (this.#isStopping) return
+    if (this.#check && this.#mayUseAddress(this.#check)) {
+      this.#check.close()
+      this.#check = null
+      this.forwarder.enable()
+    }
+    if (!this.#gate.isOpen && this.forwarder.isForwarding) {
+      this.#gate.open()
+      if (!this.#resources.hasJoined) runInBackground('recording the join', this.#recordJoined())
+    }
+    this.#updateMembers()
+  }
+
+  #mayUseAddress({ usage }: AddressCheck): boolean {
+    const peers = this.#resources.membership.speakerList.listLivePeers()
+    // Only a holder of the key can claim this, and it has made the same check or has joined a node that did.
+    if (peers.some(({ meta }) => decodeSpeakerMetadata(meta)?.announces)) return true
+    return usage.state === 'free' && !this.#isExcludedByKey
+  }
+
+  get #isExcludedByKey(): boolean {
+    return this.#resources.membership.speakerList.isAlone && this.#otherKeys.listPeers().length > 0
+  }
+
+  /** Unlike `SpeakerList.listMissing`, it does not wait for the first join, which an absent peer delays. */
+  #listMissingPeers(): readonly string[] {
+    const { membership, local } = this.#resources
+    const present = membership.speakerList.listLivePeers().map(({ address }) => address)
+    return [
+      ...new Set(this.#host.settings.peers.map(formatIp)).difference(new Set([formatIp(local.localIp), ...present])),
+    ]
+  }
+
+  async #recordJoined(): Promise<void> {
+    this.#stateError = await recordJoined(this.#host.flags['state-dir'], this.#resources.key)
+  }
+
+  #updateMembers(): void {
+    const { node, settings } = this.#host
+    const { membership, local } = this.#resources
+    const others = membership.speakerList.members().filter(({ name }) => name !== node)
+    // A node whose rules are not up to date keeps the VIP only if no other node can take it.
+    const isDrained = this.#gate.isOpen && !this.forwarder.isForwarding
+    this.#source.setNodes([
+      { name: node, address: formatIp(local.localIp), isDrained },
+      ...others.map(({ name, address }) => ({ name, address, isDrained: false })),
+    ])
+    const { backends } = this.forwarder
+    backends.setBackends([...settings.peers.map(formatIp), ...others.map(({ address }) => address)])
+    const dead = new Set(others.flatMap(({ state, address }) => (state === 'dead' ? [address] : [])))
+    for (const address of dead.difference(this.#deadMembers)) backends.markUnreachable(address)
+    this.#deadMembers = dead
+  }
+
+  #observe(): NodeObservations {
+    const { flags, settings, links, findNetwork } = this.#host
+    const { membership, key } = this.#resources
+    const { speakerList } = membership
+    const nowMs = clock.monotonicMs()
+    const network = findNetwork()
+    const usage = this.#check?.usage ?? null
+    const isAgentDue = this.#gate.isOpen || nowMs - this.#startedMs > AGENT_START_GRACE_MS
+    const missingPeers = this.#listMissingPeers()
+    return {
+      vip: formatIp(settings.address),
+      memberlistPort: flags['ml-bindport'],
+      isMigrating: flags.migrate,
+      hasStarted: this.#gate.isOpen,
+      usage,
+      holderPeer: missingPeers.find((ip) => usage?.state === 'used' && lookUpNeighborMac(ip) === usage.holder) ?? null,
+      isProbeStalled: this.#check?.isStalled ?? false,
+      interfaceWithVip: findInterfaceWithVip(settings.address, links.list()),
+      conflictingMac: this.#conflict && nowMs - this.#conflict.atMs < CONFLICT_REPORT_MS ? this.#conflict.mac : null,
+      peersWithOtherKey: this.#otherKeys.listPeers(),
+      isAlone: speakerList.isAlone,
+      networkError: network.ok ? null : network.message,
+      agentError: isAgentDue ? this.forwarder.agentError : null,
+      nameConflict: speakerList.nameConflictReason,
+      keyWarning: key.warning,
+      stateError: this.#stateError,
+      busyBfdPort: membership.portConflicts.length > 0 ? flags['l2-bfd-port'] : null,
+    }
+  }
+}

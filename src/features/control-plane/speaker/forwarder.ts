@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Sends the connections to the VIP that reach this node to the selected API server, through the nftables agent. */
+import { runInBackground } from '../../../lib/background-task.ts'
+import type { Clock, Timer } from '../../../lib/clock.ts'
+import type { Log } from '../../../lib/log.ts'
+import type { ControlPlaneSettings } from '../../../model/node/control-plane.ts'
+import { formatIp, type Ip } from '../../../net/ip.ts'
+import { NftablesAgentClient } from '../../../nftables-agent/agent-client.ts'
+import { listControlPlaneEntries } from '../nftables-entries.ts'
+import { ApiServerProbe } from './api-server-probe.ts'
+import { BackendMonitor } from './backend-monitor.ts'
+import type { TcpProxy } from './tcp-proxy.ts'
+
+export type ForwarderOptions = Readonly<{
+  settings: ControlPlaneSettings
+  localIp: Ip
+  /** The port of the first proxy. */
+  proxyPort: number
+  /** One listening proxy for each port of the VIP. */
+  proxies: readonly TcpProxy[]
+  socketPath: string
+  /** Called when `isForwarding` or `agentError` may have changed. */
+  onChange(): void
+  clock: Clock
+  log: Log
+}>
+
+const HEARTBEAT_INTERVAL_MS = 1000
+/** Counting intervals keeps a pause of this process from being mistaken for one of the agent. */
+const MAX_MISSED_HEARTBEATS = 3
+
+export class Forwarder {
+  readonly backends: BackendMonitor
+  readonly #options: ForwarderOptions
+  readonly #agent: NftablesAgentClient
+  #isEnabled = false
+  #hasWrittenEntries = false
+  #heartbeatTimer: Timer
+  #missedHeartbeats = 0
+
+  /** Starts probing the API servers. The table stays empty until `enable`, which already shows whether the agent works. */
+  constructor(options: ForwarderOptions) {
+    const { settings, localIp, socketPath, onChange, clock, log } = options
+    this.#options = options
+    this.#agent = new NftablesAgentClient({ socketPath, tables: ['controlPlane'], clock, onChange })
+    this.#agent.start()
+    this.#heartbeatTimer = clock.after(HEARTBEAT_INTERVAL_MS, () => this.#checkAgent())
+    this.backends = new BackendMonitor({
+      localAddress: formatIp(localIp),
+      port: settings.ports[0].targetPort,
+      createProbe: (probe) => new ApiServerProbe(probe),
+      onSelected: () => this.#writeEntries(),
+      resetConnections: (address) => this.#resetConnections(address),
+      clock,
+      log,
+    })
+  }
+
+  /** Starts to translate the VIP. Call it only when no other host is known to use the address. */
+  enable(): void {
+    this.#isEnabled = true
+    this.#writeEntries()
+  }
+
+  /** Whether the kernel has the rules and the agent keeps them up to date. */
+  get isForwarding(): boolean {
+    return this.#hasWrittenEntries && this.#agent.state.code === 'writing' && !this.#isAgentHung
+  }
+
+  /** Returns the backends for the proxies. There are none before `enable`, because no rule protects their ports yet. */
+  listCandidates(): readonly string[] {
+    return this.#isEnabled ? this.backends.listCandidates() : []
+  }
+
+  get agentError(): string | null {
+    if (this.#isAgentHung)
+      return 'the nftables agent (container "connections") has not answered for several seconds; restart that container'
+    return 'reason' in this.#agent.state ? this.#agent.state.reason : null
+  }
+
+  get proxyConnectionCount(): number {
+    return this.#options.proxies.reduce((sum, { connectionCount }) => sum + connectionCount, 0)
+  }
+
+  /** The agent deletes its table when the connection closes. The proxies' resets come first, because they need its NAT. */
+  close(): void {
+    this.#heartbeatTimer.cancel()
+    this.backends.close()
+    for (const proxy of this.#options.proxies) proxy.close()
+    setImmediate(() => this.#agent.close())
+  }
+
+  get #isAgentHung(): boolean {
+    return this.#missedHeartbeats > MAX_MISSED_HEARTBEATS
+  }
+
+  /** A hung agent keeps its socket open, but neither changes the backend nor renews the rules before they expire. */
+  #checkAgent(): void {
+    const { clock, onChange } = this.#options
+    this.#heartbeatTimer = clock.after(HEARTBEAT_INTERVAL_MS, () => this.#checkAgent())
+    if (++this.#missedHeartbeats === 1) runInBackground('checking the nftables agent', this.#sendHeartbeat())
+    if (this.#missedHeartbeats === MAX_MISSED_HEARTBEATS + 1) onChange()
+  }
+
+  /** The agent answers this request without any work, because it has no Service addresses whose connections it counts. */
+  async #sendHeartbeat(): Promise<void> {
+    await this.#agent.countOpenConnections()
+    const wasHung = this.#isAgentHung
+    this.#missedHeartbeats = 0
+    if (wasHung) this.#options.onChange()
+  }
+
+  #writeEntries(): void {
+    const { settings, localIp, proxyPort: firstProxyPort } = this.#options
+    const { selected } = this.backends
+    if (!this.#isEnabled || selected === null) return
+    const ports = settings.ports.map(({ port, targetPort }, index) => {
+      const proxyPort = firstProxyPort + index
+      return { port, proxyPort, targetPort: selected === formatIp(localIp) ? targetPort : proxyPort }
+    })
+    this.#agent.setEntries('controlPlane', 'vip', listControlPlaneEntries(settings.address, localIp, ports))
+    if (!this.#hasWrittenEntries) runInBackground('writing the rules of the VIP', this.#awaitFirstWrite())
+  }
+
+  async #awaitFirstWrite(): Promise<void> {
+    await this.#agent.waitUntilWritten()
+    // The node's earlier connections bypass the rules, and would hang when the VIP moves here or leaves its interface.
+    this.#agent.resetStaleConnections()
+    this.#hasWrittenEntries = true
+    this.#options.onChange()
+  }
+
+  #resetConnections(address: string): boolean {
+    const { proxies, localIp, log } = this.#options
+    if (!this.#isEnabled) return false
+    if (address === formatIp(localIp) && !this.#agent.resetStaleConnections()) return false
+    for (const proxy of proxies) proxy.resetConnections(address)
+    log.info(`reset any connections to the failed API server at ${address}`, { event: 'backendReset', peer: address })
+    return true
+  }
+}

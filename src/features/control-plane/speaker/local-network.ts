@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds the interface on which this node announces the VIP, and the address by which the other nodes know it. */
+import { explainUnusableLink } from '../../../l2/interface-filter.ts'
+import type { ControlPlaneSettings } from '../../../model/node/control-plane.ts'
+import { formatIp, type Ip } from '../../../net/ip.ts'
+import { type Link, listAttachedNetworks } from '../../../net/links.ts'
+import { findOnLinkInterface } from '../../../net/on-link.ts'
+import { type Cidr, convertCidrToRange, formatCidr, isIpInCidrPrefix } from '../../../net/prefix.ts'
+
+/** `network` is the longest prefix of `link` that contains the VIP. */
+export type LocalNetwork = Readonly<{ link: Link; network: Cidr; localIp: Ip }>
+export type LocalNetworkResult = (Readonly<{ ok: true }> & LocalNetwork) | Readonly<{ ok: false; message: string }>
+
+/** kube-proxy in IPVS mode puts every externalIP on this interface, so a tenant could add the VIP or a peer's address. */
+const IPVS_INTERFACE = 'kube-ipvs0'
+const MAX_LISTED_NETWORKS = 8
+
+/**
+ * Returns this node's place in the network of the VIP. The VIP itself does not count as an address of the node, since
+ * keepalived or kube-vip may still have it on an interface.
+ */
+export function findLocalNetwork(
+  { address: vip, peers }: Pick<ControlPlaneSettings, 'address' | 'peers'>,
+  allLinks: readonly Link[],
+): LocalNetworkResult {
+  const text = formatIp(vip)
+  const links = allLinks
+    .filter(({ name }) => name !== IPVS_INTERFACE)
+    .map((link) => ({
+      ...link,
+      addresses: link.addresses.filter(({ address }) => address !== text),
+    }))
+  const listedIp = peers.find((peer) => links.some((link) => hasAddress(link, formatIp(peer))))
+  const hasListedIp = (link: Link) => Number(listedIp !== undefined && hasAddress(link, formatIp(listedIp)))
+  const ethernet = links
+    .filter((link) => [null, 'down'].includes(explainUnusableLink(link, 'arp')))
+    .toSorted((a, b) => hasListedIp(b) - hasListedIp(a))
+  const match = findOnLinkInterface(vip, ethernet)
+  const [network] = listAttachedNetworks(match ? [match.link] : [])
+    .filter((one) => isIpInCidrPrefix(one, vip))
+    .toSorted((a, b) => b.prefixBits - a.prefixBits)
+  if (!match || !network) return { ok: false, message: describeMissingNetwork(vip, ethernet) }
+  const { first, last } = convertCidrToRange(network)
+  if (last - first > 1n && (vip.bits === first || (vip.bits === last && vip.family === 'ipv4'))) {
+    const message = `the VIP ${text} is reserved in the network ${formatCidr(network)} of ${match.link.name}; set --address to a host address`
+    return { ok: false, message }
+  }
+  const [besidePeer] = peers.flatMap((peer) => findOnLinkInterface(peer, ethernet)?.localIp ?? [])
+  return { ok: true, link: match.link, network, localIp: listedIp ?? besidePeer ?? match.localIp }
+}
+
+/**
+ * Returns whether the node should use `current` instead of `bound`, to which its sockets and rules refer. That is the case
+ * if it no longer has `bound`, or if its address in --peers has appeared only later, as it can during a boot.
+ */
+export function shouldRebind(
+  { bound, current }: Readonly<{ bound: Ip; current: Ip }>,
+  peers: readonly Ip[],
+  links: readonly Link[],
+): boolean {
+  if (current.bits === bound.bits) return false
+  return peers.some(({ bits }) => bits === current.bits) || !links.some((link) => hasAddress(link, formatIp(bound)))
+}
+
+/** Returns the name of the interface of this node that has the VIP, or null. */
+export function findInterfaceWithVip(vip: Ip, links: readonly Link[]): string | null {
+  const text = formatIp(vip)
+  return links.find((link) => link.name !== IPVS_INTERFACE && hasAddress(link, text))?.name ?? null
+}
+
+function hasAddress({ addresses }: Link, text: string): boolean {
+  return addresses.some(({ address }) => address === text)
+}
+
+function describeMissingNetwork(vip: Ip, links: readonly Link[]): string {
+  const idle = links.find(
+    (link) => link.addresses.length > 0 && listAttachedNetworks([link]).some((one) => isIpInCidrPrefix(one, vip)),
+  )
+  if (idle)
+    return `the interface ${idle.name} is in the network of the VIP ${formatIp(vip)}, but is down or has no route to it; check "ip link" and "ip route"`
+  const networks = links.flatMap((link) =>
+    listAttachedNetworks(link.addresses.length > 0 ? [link] : [])
+      .filter(({ family }) => family === vip.family)
+      .map((network) => `${formatCidr(network)} on ${link.name}`),
+  )
+  const known = networks.slice(0, MAX_LISTED_NETWORKS).join(', ') || 'none in this IP family'
+  return `the VIP ${formatIp(vip)} is in no Ethernet network of this node (its networks: ${known}); set --address to an unused address in a network that all control-plane nodes share`
+}

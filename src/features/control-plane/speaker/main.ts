@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Entry point of `metallb control-plane-speaker`, which provides a virtual IP (VIP) for the Kubernetes API server. It
+ * never uses the API, except to probe its health. Only an invalid flag or a new node address ends it: it waits for any other
+ * problem to be fixed, because the kubelet would restart it with a delay of up to five minutes.
+ */
+import { hostname } from 'node:os'
+import { type DaemonContext, initializeDaemon, runUntilStopped } from '../../../daemon/lifecycle.ts'
+import { COMMON_FLAGS } from '../../../flags/daemon-flags.ts'
+import { parseFlags } from '../../../flags/parse.ts'
+import { sleep } from '../../../lib/clock.ts'
+import { OperationalError } from '../../../lib/errors.ts'
+import { VERSION } from '../../../lib/version.ts'
+import {
+  type ControlPlaneSettings,
+  formatControlPlanePort,
+  parseControlPlaneSettings,
+} from '../../../model/node/control-plane.ts'
+import { formatIp, type Ip } from '../../../net/ip.ts'
+import type { ControlPlaneFlags } from '../flags.ts'
+import type { ControlPlaneProblem, ControlPlaneStatus } from '../status.ts'
+import { ControlPlaneSpeaker } from './control-plane-speaker.ts'
+import { shouldRebind } from './local-network.ts'
+import { registerControlPlaneMetrics } from './metrics.ts'
+import { acquireResources, type ControlPlaneHost, openHost } from './setup.ts'
+
+const RETRY_INTERVAL_MS = 2000
+const LOG_INTERVAL_MS = 1000
+
+/** The daemon's progress. `problem` is why there is no `speaker` yet. */
+type Progress = { speaker: ControlPlaneSpeaker | null; problem: ControlPlaneProblem | null }
+
+/** Runs the control-plane speaker until SIGTERM or SIGINT. Throws an OperationalError if a flag is invalid. */
+export async function main(flags: ControlPlaneFlags, warnings: readonly string[]): Promise<void> {
+  const settings = parseSettings(flags)
+  const serverFlags = { ...parseFlags(COMMON_FLAGS, [], {}).values, ...flags, 'metrics-secure': false }
+  const daemon = await initializeDaemon('control-plane-speaker', serverFlags, warnings)
+  const host = openHost({ flags, settings, node: flags['node-name'] || hostname().toLowerCase(), log: daemon.log })
+  const progress: Progress = { speaker: null, problem: null }
+  registerObservability(daemon, host, progress)
+  const speaker = await createSpeakerWhenPossible(daemon, host, progress)
+  if (speaker) {
+    const stopped = Promise.race([daemon.stopped, waitForNewAddress(host, speaker.localIp)])
+    await runUntilStopped({ ...daemon, stopped }, speaker)
+  }
+  await daemon.close()
+}
+
+/** Resolves when the node has another address than `bound`. The memberlist cannot change its address without a restart. */
+function waitForNewAddress({ settings, links, findNetwork, log }: ControlPlaneHost, bound: Ip): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  const check = () => {
+    const network = findNetwork()
+    if (!network.ok || !shouldRebind({ bound, current: network.localIp }, settings.peers, links.list())) return
+    const change = `from ${formatIp(bound)} to ${formatIp(network.localIp)}`
+    log.warn(`the address of this node has changed ${change}; exiting, so that the kubelet restarts this container`)
+    resolve()
+  }
+  links.onChange(check)
+  check()
+  return promise
+}
+
+function parseSettings(flags: ControlPlaneFlags): ControlPlaneSettings {
+  const result = parseControlPlaneSettings(flags)
+  const message = result.ok ? findPortConflict(flags, result.settings) : result.message
+  if (result.ok && message === null) return result.settings
+  throw new OperationalError({ code: 'badFlag' }, message ?? '')
+}
+
+/** A listener of ours on a target port would keep the API server from starting, and the proxy would connect to itself. */
+function findPortConflict(flags: ControlPlaneFlags, { ports }: ControlPlaneSettings): string | null {
+  const used = new Map(ports.map(({ targetPort }) => [targetPort, 'ports']))
+  const own = (['ml-bindport', 'l2-bfd-port', 'port', 'health-probe-port'] as const).map(
+    (flag) => [flags[flag], flag] as const,
+  )
+  for (const [port, flag] of [
+    ...own,
+    ...ports.map((_, index) => [flags['proxy-port'] + index, 'proxy-port'] as const),
+  ]) {
+    if (port !== 0 && used.has(port))
+      return `--${flag} and --${used.get(port)} both use port ${port}; change one of them`
+    used.set(port, flag)
+  }
+  return null
+}
+
+/** Waits until the node has a key, a network for the VIP and free ports. Returns null if the daemon is stopped first. */
+async function createSpeakerWhenPossible(
+  { clock, stopped }: DaemonContext,
+  host: ControlPlaneHost,
+  progress: Progress,
+): Promise<ControlPlaneSpeaker | null> {
+  const stopping = new AbortController()
+  void stopped.then(() => stopping.abort())
+  for (; !stopping.signal.aborted; await sleep(clock, RETRY_INTERVAL_MS, stopping.signal)) {
+    const result = await acquireResources(host, () => progress.speaker?.forwarder.listCandidates() ?? [])
+    progress.problem = result.ok ? null : result.problem
+    if (result.ok) return (progress.speaker = new ControlPlaneSpeaker(host, result))
+  }
+  return null
+}
+
+function buildStatus({ node, settings }: ControlPlaneHost, { speaker, problem }: Progress): ControlPlaneStatus {
+  return {
+    version: VERSION,
+    node,
+    address: formatIp(settings.address),
+    ports: settings.ports.map(formatControlPlanePort),
+    ...(speaker?.readStatus() ?? {
+      phase: problem ? 'Blocked' : 'Starting',
+      owner: null,
+      members: [],
+      backends: [],
+      problems: problem ? [problem] : [],
+    }),
+  }
+}
+
+/** Serves the status as JSON, metrics and readiness, and logs its changes. */
+function registerObservability(daemon: DaemonContext, host: ControlPlaneHost, progress: Progress): void {
+  const { metrics, readiness, exposed } = daemon
+  const readStatus = (): ControlPlaneStatus => {
+    const status = buildStatus(host, progress)
+    const busyPorts = daemon.portConflicts().map((message) => ({ code: 'portInUse', message }) as const)
+    return { ...status, problems: [...status.problems, ...busyPorts] }
+  }
+  exposed.readPublicStatus = readStatus
+  const readCounters = () => {
+    const forwarder = progress.speaker?.forwarder
+    return {
+      changes: 0,
+      resets: 0,
+      ...forwarder?.backends.counters,
+      proxyConnections: forwarder?.proxyConnectionCount ?? 0,
+    }
+  }
+  registerControlPlaneMetrics(metrics, { readStatus, readCounters })
+  readiness.markReady('files')
+  readiness.setCheck('vip', () => {
+    const { phase, problems } = readStatus()
+    return phase === 'Active' || phase === 'Standby'
+      ? null
+      : `is ${phase}${phase === 'Blocked' ? `: ${problems[0]?.message}` : ''}`
+  })
+  logChanges(daemon, readStatus, null)
+}
+
+function logChanges(
+  daemon: DaemonContext,
+  readStatus: () => ControlPlaneStatus,
+  before: ControlPlaneStatus | null,
+): void {
+  const { clock, log } = daemon
+  clock.after(LOG_INTERVAL_MS, () => {
+    const status = readStatus()
+    const { phase, problems, address } = status
+    for (const { code, message } of problems)
+      if (!before?.problems.some((one) => one.message === message))
+        log[phase === 'Blocked' ? 'error' : 'warn'](message, { code })
+    for (const { code } of before?.problems ?? [])
+      if (!problems.some((one) => one.code === code)) log.info(`the problem ${code} is resolved`, { code })
+    if (phase !== before?.phase) log.info(`this node is ${phase} for the VIP ${address}`, { event: 'phaseChanged' })
+    logChanges(daemon, readStatus, status)
+  })
+}

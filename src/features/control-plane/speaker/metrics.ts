@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Registers the metrics of the control-plane speaker. docs/metrics.md describes them. */
+
+import type { MetricRegistry } from '../../../lib/metric-registry.ts'
+import { BACKEND_STATES, CONTROL_PLANE_PROBLEM_CODES, type ControlPlaneStatus } from '../status.ts'
+
+export type ControlPlaneMetricSources = Readonly<{
+  readStatus(): ControlPlaneStatus
+  readCounters(): Readonly<{ changes: number; resets: number; proxyConnections: number }>
+}>
+
+export function registerControlPlaneMetrics(
+  metrics: MetricRegistry,
+  { readStatus, readCounters }: ControlPlaneMetricSources,
+): void {
+  const register = (
+    type: 'gauge' | 'counter',
+    [name, help]: readonly [string, string],
+    read: (status: ControlPlaneStatus) => number,
+  ) =>
+    metrics[type](name, help, ['address']).setCollector(() => {
+      const status = readStatus()
+      return [[{ address: status.address }, read(status)]]
+    })
+  register(
+    'gauge',
+    ['metallb_control_plane_owner', 'Whether this node answers ARP or NDP for the VIP of the API server.'],
+    ({ owner, node }) => Number(owner === node),
+  )
+  register(
+    'gauge',
+    [
+      'metallb_control_plane_active',
+      'Whether this node forwards connections to the VIP and takes part in the election.',
+    ],
+    ({ phase }) => Number(phase === 'Active'),
+  )
+  register(
+    'gauge',
+    ['metallb_control_plane_members', 'Live members of the control-plane memberlist, including this node.'],
+    ({ members }) => members.length,
+  )
+  register(
+    'gauge',
+    [
+      'metallb_control_plane_proxy_connections',
+      'Open connections through this node’s proxy to the API servers of other nodes.',
+    ],
+    () => readCounters().proxyConnections,
+  )
+  register(
+    'counter',
+    ['metallb_control_plane_backend_changes_total', 'Times that this node has selected another API server.'],
+    () => readCounters().changes,
+  )
+  register(
+    'counter',
+    [
+      'metallb_control_plane_backend_resets_total',
+      'Times that this node has reset its connections to a failed API server.',
+    ],
+    () => readCounters().resets,
+  )
+  registerLabelledMetrics(metrics, readStatus)
+}
+
+function registerLabelledMetrics(metrics: MetricRegistry, readStatus: () => ControlPlaneStatus): void {
+  metrics
+    .gauge('metallb_control_plane_backend_state', 'Whether an API server is in this state, as seen from this node.', [
+      'address',
+      'backend',
+      'state',
+    ])
+    .setCollector(() => {
+      const { address, backends } = readStatus()
+      return backends.flatMap((backend) =>
+        BACKEND_STATES.map(
+          (state) => [{ address, backend: backend.address, state }, Number(state === backend.state)] as const,
+        ),
+      )
+    })
+  metrics
+    .gauge('metallb_control_plane_backend_selected', 'Whether this node sends new connections to this API server.', [
+      'address',
+      'backend',
+    ])
+    .setCollector(() => {
+      const { address, backends } = readStatus()
+      return backends.map((backend) => [{ address, backend: backend.address }, Number(backend.isSelected)])
+    })
+  metrics
+    .gauge('metallb_control_plane_problem', 'Whether the control-plane speaker of this node has this problem.', [
+      'address',
+      'code',
+    ])
+    .setCollector(() => {
+      const { address, problems } = readStatus()
+      return CONTROL_PLANE_PROBLEM_CODES.map((code) => [
+        { address, code },
+        Number(problems.some((one) => one.code === code)),
+      ])
+    })
+}

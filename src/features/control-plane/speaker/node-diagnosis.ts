@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Derives the phase and the problems of a control-plane speaker from what it has observed. It performs no I/O. */
+import {
+  CONTROL_PLANE_PROBLEM_CODES,
+  type ControlPlanePhase,
+  type ControlPlaneProblem,
+  type ControlPlaneProblemCode,
+  type ControlPlaneStatus,
+} from '../status.ts'
+import type { AddressUsage } from './address-usage.ts'
+
+/** Each field that is a message or names something is null if there is nothing to report. */
+export type NodeObservations = Readonly<{
+  vip: string
+  memberlistPort: number
+  isMigrating: boolean
+  /** Whether this node has written its rules and entered the election. */
+  hasStarted: boolean
+  /** The result of the check for other hosts, or null if it is over or was not needed. */
+  usage: AddressUsage | null
+  /** The address in --peers whose MAC address answers for the VIP, although that node is not a member. */
+  holderPeer: string | null
+  isProbeStalled: boolean
+  interfaceWithVip: string | null
+  /** A host that has recently announced the VIP while this node owned it. */
+  conflictingMac: string | null
+  /** The peers that run a speaker but are not members, if gossip has arrived that cannot be decrypted. */
+  peersWithOtherKey: readonly string[]
+  isAlone: boolean
+  networkError: string | null
+  agentError: string | null
+  nameConflict: string | null
+  keyWarning: string | null
+  stateError: string | null
+  busyBfdPort: number | null
+}>
+
+export function diagnoseNode(seen: NodeObservations): Pick<ControlPlaneStatus, 'phase' | 'problems'> {
+  const { usage, nameConflict, busyBfdPort } = seen
+  const isChecking = usage !== null
+  const keyMismatch = describeKeyMismatch(seen)
+  // During a key rotation, the first node with the new key is alone, and waits for the owner as in any migration.
+  const isExcludedByKey = isChecking && seen.isAlone && !(seen.isMigrating && usage.state === 'used')
+  const blocking = toProblems({
+    keyMismatch: isExcludedByKey ? keyMismatch : null,
+    addressInUse: usage?.state === 'used' && !seen.isMigrating ? describeHolder(seen, usage) : null,
+    noLocalNetwork: seen.networkError ?? (seen.isProbeStalled ? describeStalledProbe(seen) : null),
+    agentFailed: seen.agentError,
+    nameConflict: nameConflict && `this node ${nameConflict}; give each node its own name`,
+  })
+  const others = toProblems({
+    keyMismatch: isExcludedByKey ? null : keyMismatch,
+    addressInUse: isChecking ? null : describeLateConflict(seen),
+    portInUse:
+      busyBfdPort === null
+        ? null
+        : `port ${busyBfdPort}/UDP for BFD was in use by another program, so a failure of this node is detected seconds later; free it and restart this Pod, or choose another with --l2-bfd-port`,
+    keyExposed: seen.keyWarning,
+    stateNotSaved: seen.stateError,
+  })
+  return { phase: blocking.length > 0 ? 'Blocked' : getUnblockedPhase(seen), problems: [...blocking, ...others] }
+}
+
+function getUnblockedPhase({ hasStarted, usage }: NodeObservations): ControlPlanePhase {
+  if (hasStarted) return 'Active'
+  return usage?.state === 'used' ? 'Standby' : 'Starting'
+}
+
+function toProblems(messages: Partial<Record<ControlPlaneProblemCode, string | null>>): ControlPlaneProblem[] {
+  return CONTROL_PLANE_PROBLEM_CODES.flatMap((code) => {
+    const message = messages[code]
+    return message ? [{ code, message }] : []
+  })
+}
+
+const MIGRATE_HINT = 'to take it over from keepalived or kube-vip, add --migrate'
+
+function describeHolder(
+  { vip, holderPeer, memberlistPort }: NodeObservations,
+  { holder, isLocal }: Extract<AddressUsage, { state: 'used' }>,
+): string {
+  const until = 'this node leaves it alone until it has been unused for 60 s'
+  if (isLocal)
+    return `the VIP ${vip} is or was on the interface ${holder} of this node, so ${until}; remove it there, or, ${MIGRATE_HINT}`
+  if (holderPeer === null)
+    return `another host (MAC address ${holder}) answers for the VIP ${vip}, so ${until}; set --address to an unused address, or, ${MIGRATE_HINT}`
+  return `the node ${holderPeer} (MAC address ${holder}) answers for the VIP ${vip}, but is not in this node’s memberlist, so ${until}; check that both have the same key and that port ${memberlistPort}/TCP and UDP is open between them, or, ${MIGRATE_HINT}`
+}
+
+function describeLateConflict({ vip, interfaceWithVip, conflictingMac }: NodeObservations): string | null {
+  if (interfaceWithVip !== null)
+    return `the VIP ${vip} is also on the interface ${interfaceWithVip} of this node; stop keepalived or kube-vip, and remove the address with "ip address delete"`
+  if (conflictingMac === null) return null
+  return `another host (MAC address ${conflictingMac}) also announces the VIP ${vip}, so clients may reach it instead; remove the address from that host`
+}
+
+function describeKeyMismatch({ peersWithOtherKey }: NodeObservations): string | null {
+  if (peersWithOtherKey.length === 0) return null
+  return `gossip arrives that this node cannot decrypt, and it cannot join ${peersWithOtherKey.join(', ')}; give all control-plane nodes the same key file and --address, and restart the Pod on the node that you change`
+}
+
+function describeStalledProbe({ vip }: NodeObservations): string {
+  return `cannot check whether another host uses the VIP ${vip}; its interface needs a carrier and a permanent address`
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Acquires what the control-plane speaker needs from its node: the key, a network for the VIP, and its ports. */
+
+import { LAN_GOSSIP_CONFIG } from '../../../gossip/config.ts'
+import type { InterfaceNamePattern } from '../../../l2/interface-filter.ts'
+import { OperationalError } from '../../../lib/errors.ts'
+import type { Log } from '../../../lib/log.ts'
+import type { ControlPlaneSettings } from '../../../model/node/control-plane.ts'
+import { formatIp } from '../../../net/ip.ts'
+import type { Link } from '../../../net/links.ts'
+import { ProbeSenderAddressPolicy } from '../../../speaker/layer2/probe-sender-policy.ts'
+import { createLayer2Responder, type Layer2Components, watchLinks } from '../../../speaker/layer2/setup.ts'
+import { DETECT_MULT, DETECTOR_INTERVAL_MS, type MemberlistConfig } from '../../../speaker/membership/config.ts'
+import {
+  createSpeakerMembership,
+  getProcessPauseThresholdMs,
+  type MembershipComponents,
+} from '../../../speaker/membership/setup.ts'
+import type { ControlPlaneFlags } from '../flags.ts'
+import type { ControlPlaneProblem } from '../status.ts'
+import { type GossipKey, hasJoinedBefore, readGossipKey } from './host-files.ts'
+import { findLocalNetwork, type LocalNetwork, type LocalNetworkResult } from './local-network.ts'
+import { TcpProxy } from './tcp-proxy.ts'
+
+/** The validated flags, and the Layer 2 responder, which does not depend on anything that may be missing at first. */
+export type ControlPlaneHost = Layer2Components &
+  Readonly<{
+    flags: ControlPlaneFlags
+    settings: ControlPlaneSettings
+    node: string
+    log: Log
+    /** Returns this node's current place in the network of the VIP. The result is the same until an interface changes. */
+    findNetwork(): LocalNetworkResult
+    /** Matches every interface except the one in the network of the VIP. */
+    excludeInterfaces: readonly InterfaceNamePattern[]
+  }>
+
+export type ControlPlaneResources = Readonly<{
+  key: GossipKey
+  hasJoined: boolean
+  local: LocalNetwork
+  proxies: readonly TcpProxy[]
+  membership: MembershipComponents
+  probeSources: ProbeSenderAddressPolicy
+}>
+
+export type AcquireResult =
+  | (Readonly<{ ok: true }> & ControlPlaneResources)
+  | Readonly<{ ok: false; problem: ControlPlaneProblem }>
+
+/** Starts watching the interfaces, and creates a responder that uses only the one in the network of the VIP. */
+export function openHost(options: Pick<ControlPlaneHost, 'flags' | 'settings' | 'node' | 'log'>): ControlPlaneHost {
+  const { flags, settings, log } = options
+  const links = watchLinks(log)
+  let cache: Readonly<{ links: readonly Link[]; result: LocalNetworkResult }> | undefined
+  const findNetwork = () => {
+    if (cache?.links !== links.list()) cache = { links: links.list(), result: findLocalNetwork(settings, links.list()) }
+    return cache.result
+  }
+  const searchOtherInterface = (name: string) => {
+    const network = findNetwork()
+    return network.ok && network.link.name === name ? -1 : 0
+  }
+  const excludeInterfaces = [{ [Symbol.search]: searchOtherInterface }]
+  const pauseMs = getProcessPauseThresholdMs({ bfd: buildBfdConfig(flags) })
+  const layer2 = createLayer2Responder({ log, links, excludeInterfaces, repeatSeconds: 0, pauseMs })
+  return { ...options, ...layer2, findNetwork, excludeInterfaces }
+}
+
+/**
+ * Reads the key and binds the ports. On failure it holds nothing, so it can be called again. `listCandidates` returns the
+ * backends for the proxies.
+ */
+export async function acquireResources(
+  host: ControlPlaneHost,
+  listCandidates: () => readonly string[],
+): Promise<AcquireResult> {
+  const { flags, settings } = host
+  if (host.l2Disabled)
+    return fail('layer2Disabled', 'cannot answer ARP or NDP for the VIP; give the container the capability NET_RAW')
+  const proxies = settings.ports.map(({ targetPort }) => new TcpProxy({ targetPort, listCandidates }))
+  let binding = ''
+  try {
+    const key = await readGossipKey(flags['key-dir'], settings.address)
+    const hasJoined = await hasJoinedBefore(flags['state-dir'], key)
+    const local = host.findNetwork()
+    if (!local.ok) return fail('noLocalNetwork', local.message)
+    for (const [index, proxy] of proxies.entries()) {
+      binding = `${flags['proxy-port'] + index}/TCP for the proxy (--proxy-port)`
+      await proxy.listen(formatIp(local.localIp), flags['proxy-port'] + index)
+    }
+    binding = `${flags['ml-bindport']} for the memberlist (--ml-bindport)`
+    const probeSources = new ProbeSenderAddressPolicy({ isEnabled: true })
+    const membership = await createMembership(host, { key, local, probeSources })
+    return { ok: true, key, hasJoined, local, proxies, membership, probeSources }
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError)) throw thrown
+    for (const proxy of proxies) proxy.close()
+    if (thrown.kind.code === 'keyUnusable') return fail('keyUnusable', thrown.message)
+    if (thrown.kind.code !== 'addressInUse') return fail('noLocalNetwork', `port ${binding}: ${thrown.message}`)
+    const fix =
+      'find it with "ss -tulpn" and stop it, or choose a free port on all nodes; a node can run only one control-plane speaker'
+    return fail('portInUse', `port ${binding} is in use by another program; ${fix}`)
+  }
+}
+
+function fail(code: ControlPlaneProblem['code'], message: string): AcquireResult {
+  return { ok: false, problem: { code, message } }
+}
+
+function buildBfdConfig(flags: ControlPlaneFlags): MemberlistConfig['bfd'] {
+  const intervalMs = flags['l2-bfd-interval'] ?? DETECTOR_INTERVAL_MS
+  return intervalMs === 0 ? null : { intervalMs, detectMult: DETECT_MULT, port: flags['l2-bfd-port'] }
+}
+
+function createMembership(
+  host: ControlPlaneHost,
+  { key, local, probeSources }: Pick<ControlPlaneResources, 'key' | 'local' | 'probeSources'>,
+): Promise<MembershipComponents> {
+  const { flags, settings } = host
+  const bind = { address: formatIp(local.localIp), port: flags['ml-bindport'] }
+  return createSpeakerMembership({
+    ...host,
+    probeSources,
+    config: { gossip: LAN_GOSSIP_CONFIG, bind, key: key.bytes, bfd: buildBfdConfig(flags) },
+    // Moving the VIP back would end every watch a second time.
+    failback: 'manual',
+    hasChartValues: false,
+    allowsAnyPort: false,
+    drainOnCordon: false,
+    refreshObjects: () => Promise.resolve(),
+    discover: ({ nodes, port }) => ({
+      listPeers() {
+        const known = [...settings.peers, ...[...nodes()].flatMap(({ addresses }) => addresses)].map(formatIp)
+        const others = new Set(known).difference(new Set([bind.address]))
+        return Promise.resolve(Array.from(others, (address) => ({ address, port })))
+      },
+    }),
+  })
+}

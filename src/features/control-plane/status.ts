@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Defines the status that each control-plane speaker serves as JSON on its metrics port. The controller collects it for
+ * `status` and `doctor`, and `metallb control-plane status` reads it directly while the API server is down.
+ */
+import * as v from 'valibot'
+import { MAX_CONTROL_PLANE_PEERS, MAX_CONTROL_PLANE_PORTS } from '../../model/node/control-plane.ts'
+import { Address, boundedList, boundedText, Flag, Name, orElse, parseOrNull } from '../../model/schema.ts'
+
+/** Nodes that are not in --peers can join too. */
+export const MAX_CONTROL_PLANE_NODES = 2 * MAX_CONTROL_PLANE_PEERS
+const MAX_VERSION_LENGTH = 64
+
+export const CONTROL_PLANE_STATUS_PATH = '/status'
+
+/**
+ * The health of an API server as one node observes it, from best to worst.
+ *
+ * - `Ready`: /readyz returns 200.
+ * - `AssumedReady`: /readyz requires credentials (401 or 403), and has answered for 30 s or since the first probe.
+ * - `Alive`: /readyz does not pass, but /livez?exclude=etcd returns 200, 401 or 403.
+ * - `Failing`: it answers, but neither check passes.
+ * - `Down`: it refuses or closes connections.
+ * - `Unresponsive`: it does not answer, or its node is unreachable.
+ * - `Unknown`: the first probe has not ended.
+ */
+export const BACKEND_STATES = ['Ready', 'AssumedReady', 'Alive', 'Failing', 'Down', 'Unresponsive', 'Unknown'] as const
+export type BackendState = (typeof BACKEND_STATES)[number]
+
+/**
+ * - `Starting`: the node is joining the memberlist, or checking that no other host uses the VIP.
+ * - `Blocked`: a problem keeps the node from forwarding and announcing. It retries without a restart.
+ * - `Standby`: with --migrate, the node waits for the previous owner to release the VIP.
+ * - `Active`: the node forwards connections and takes part in the election.
+ */
+export const CONTROL_PLANE_PHASES = ['Starting', 'Blocked', 'Standby', 'Active'] as const
+export type ControlPlanePhase = (typeof CONTROL_PLANE_PHASES)[number]
+
+/**
+ * - `keyUnusable`: the key file is missing, unreadable or too short.
+ * - `keyExposed`: users other than root can read the key file.
+ * - `keyMismatch`: other nodes appear to have a different key or VIP.
+ * - `noLocalNetwork`: no interface of this node is in the network of the VIP.
+ * - `portInUse`: another process uses one of the host ports.
+ * - `addressInUse`: another host, or an interface of this node, has the VIP.
+ * - `nameConflict`: another member has this node's name.
+ * - `agentFailed`: the nftables agent is missing or cannot write the rules.
+ * - `layer2Disabled`: the process may not answer ARP or NDP.
+ * - `stateNotSaved`: the node cannot record that it has joined the VIP, so it checks for other hosts at each start.
+ */
+export const CONTROL_PLANE_PROBLEM_CODES = [
+  'keyUnusable',
+  'keyExposed',
+  'keyMismatch',
+  'noLocalNetwork',
+  'portInUse',
+  'addressInUse',
+  'nameConflict',
+  'agentFailed',
+  'layer2Disabled',
+  'stateNotSaved',
+] as const
+export type ControlPlaneProblemCode = (typeof CONTROL_PLANE_PROBLEM_CODES)[number]
+
+/** The message says what is wrong and what to do. */
+const Problem = v.object({ code: v.picklist(CONTROL_PLANE_PROBLEM_CODES), message: boundedText() })
+export type ControlPlaneProblem = Readonly<v.InferOutput<typeof Problem>>
+
+const Backend = v.object({
+  address: Address,
+  /** The name of the member at this address, or null if none is known. */
+  node: orElse(Name, null),
+  state: orElse(v.picklist(BACKEND_STATES), 'Unknown'),
+  /** Whether this node sends new connections to this backend. */
+  isSelected: Flag,
+})
+export type ControlPlaneBackend = Readonly<v.InferOutput<typeof Backend>>
+
+/** Lists are sorted, so that equal statuses have equal JSON. */
+export const ControlPlaneStatusSchema = v.object({
+  version: boundedText(MAX_VERSION_LENGTH),
+  node: Name,
+  /** The VIP in canonical text form. */
+  address: Address,
+  /** The ports as in --ports, such as `6443` or `8443:6443`. */
+  ports: boundedList(v.pipe(v.string(), v.regex(/^\d{1,5}(?::\d{1,5})?$/)), MAX_CONTROL_PLANE_PORTS),
+  phase: v.picklist(CONTROL_PLANE_PHASES),
+  /** The node that answers ARP or NDP for the VIP according to this node's election, or null if none is known. */
+  owner: orElse(Name, null),
+  /** The live members of the memberlist, including this node. */
+  members: boundedList(v.object({ node: Name, address: Address }), MAX_CONTROL_PLANE_NODES, compareAddresses),
+  backends: boundedList(Backend, MAX_CONTROL_PLANE_NODES, compareAddresses),
+  problems: v.pipe(
+    boundedList(Problem, MAX_CONTROL_PLANE_NODES),
+    v.transform((problems): readonly ControlPlaneProblem[] => problems.slice(0, CONTROL_PLANE_PROBLEM_CODES.length)),
+  ),
+})
+export type ControlPlaneStatus = Readonly<v.InferOutput<typeof ControlPlaneStatusSchema>>
+
+/**
+ * Returns the status in untrusted JSON, or null if it lacks a valid node, address or phase. Invalid and excess list
+ * items are dropped, and a backend state of a later version becomes `Unknown`.
+ */
+export function parseControlPlaneStatus(value: unknown): ControlPlaneStatus | null {
+  return parseOrNull(ControlPlaneStatusSchema, value)
+}
+
+function compareAddresses(a: Readonly<{ address: string }>, b: Readonly<{ address: string }>): number {
+  return a.address.length - b.address.length || Number(a.address > b.address) - Number(a.address < b.address)
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Merges the statuses of the control-plane speakers into the owner and the backends of their VIP, and formats them. */
+import { formatPluralizedCount } from '../../lib/plural.ts'
+import { formatList } from '../../model/message-format.ts'
+import { BACKEND_STATES, type BackendState, type ControlPlanePhase, type ControlPlaneStatus } from './status.ts'
+
+/** The status of one node, or why it could not be read. `endpoint` is the `host:port` that was asked, or ''. */
+export type ControlPlaneObservation = Readonly<{ endpoint: string; node: string | null }> &
+  (Readonly<{ status: ControlPlaneStatus }> | Readonly<{ error: string }>)
+
+export type ControlPlaneBackendRow = Readonly<{
+  address: string
+  node: string | null
+  /** The nodes that observe each state, from the best state to the worst. */
+  states: readonly Readonly<{ state: BackendState; observers: readonly string[] }>[]
+  /** The nodes that send new connections to this backend. */
+  selectedBy: readonly string[]
+}>
+
+export type ControlPlaneSummary = Readonly<{
+  address: string
+  ports: readonly string[]
+  /**
+   * The nodes that say that they own the VIP. If none does, these are the owners that the active nodes name and whose
+   * own status is unknown.
+   */
+  owners: readonly string[]
+  /** The phase is null if the node's status is unknown. `name` is the endpoint if the node's name is unknown too. */
+  nodes: readonly Readonly<{ name: string; phase: ControlPlanePhase | null }>[]
+  backends: readonly ControlPlaneBackendRow[]
+}>
+
+/** Returns the statuses among the observations that are about the VIP `address`. */
+export function listControlPlaneStatuses(
+  address: string,
+  observations: readonly ControlPlaneObservation[],
+): readonly ControlPlaneStatus[] {
+  return observations.flatMap((one) => ('status' in one && one.status.address === address ? one.status : []))
+}
+
+/** Summarizes what the nodes report about the VIP `address`, which is in canonical form. */
+export function summarizeControlPlane(
+  address: string,
+  observations: readonly ControlPlaneObservation[],
+): ControlPlaneSummary {
+  const statuses = listControlPlaneStatuses(address, observations)
+  const active = statuses.filter(({ phase }) => phase === 'Active')
+  const claimants = active.flatMap(({ node, owner }) => (owner === node ? node : []))
+  const named = active.flatMap(({ owner }) => owner ?? []).filter((name) => !statuses.some(({ node }) => node === name))
+  return {
+    address,
+    ports: [...new Set(statuses.flatMap(({ ports }) => ports))],
+    owners: claimants.length > 0 ? claimants : [...new Set(named)],
+    nodes: observations.map((one) => ({
+      name: one.node ?? one.endpoint,
+      phase: listControlPlaneStatuses(address, [one])[0]?.phase ?? null,
+    })),
+    backends: mergeBackends(statuses),
+  }
+}
+
+function mergeBackends(statuses: readonly ControlPlaneStatus[]): readonly ControlPlaneBackendRow[] {
+  const reports = statuses.flatMap(({ node, backends }) => backends.map((backend) => ({ ...backend, observer: node })))
+  return Array.from(
+    Map.groupBy(reports, ({ address }) => address),
+    ([address, rows]) => ({
+      address,
+      node: rows.find(({ node }) => node !== null)?.node ?? null,
+      states: BACKEND_STATES.flatMap((state) => {
+        const observers = rows.flatMap((row) => (row.state === state ? row.observer : []))
+        return observers.length > 0 ? { state, observers } : []
+      }),
+      selectedBy: rows.flatMap(({ isSelected, observer }) => (isSelected ? observer : [])),
+    }),
+  )
+}
+
+/** Reports whether an API server in this state passes its readiness check, or is assumed to. */
+export function isBackendReady(state: BackendState): boolean {
+  return state === 'Ready' || state === 'AssumedReady'
+}
+
+/** Formats one line, such as `192.0.2.10 is owned by cp-1, 3 of 3 nodes active, 3 of 3 API servers ready`. */
+export function formatControlPlaneHeadline({ address, owners, nodes, backends }: ControlPlaneSummary): string {
+  const noOwner = nodes.length > 0 && nodes.every(({ phase }) => phase !== null) ? 'no owner' : 'no known owner'
+  const active = nodes.filter(({ phase }) => phase === 'Active').length
+  const ready = backends.filter(({ states }) => states.some(({ state }) => isBackendReady(state))).length
+  return [
+    owners.length > 0 ? `${address} is owned by ${formatList(owners)}` : `${address} has ${noOwner}`,
+    ...(nodes.length > 0 ? [`${active} of ${formatPluralizedCount(nodes.length, 'node')} active`] : []),
+    ...(backends.length > 0 ? [`${ready} of ${formatPluralizedCount(backends.length, 'API server')} ready`] : []),
+  ].join(', ')
+}
+
+/** Formats a backend as its address and, if it is known, its node: `192.0.2.11 (cp-1)`. */
+export function formatBackendName({ address, node }: ControlPlaneBackendRow): string {
+  return node === null ? address : `${address} (${node})`
+}
+
+/** Formats the state of a backend, with its observers only if they disagree: `Ready from cp-1; Down from cp-2`. */
+export function formatBackendStates({ states }: ControlPlaneBackendRow): string {
+  return states
+    .map(({ state, observers }) => (states.length > 1 ? `${state} from ${formatList(observers)}` : state))
+    .join('; ')
+}
+
+/** Formats a line for each backend, such as `API server 192.0.2.11 (cp-1)  Ready, used by cp-1`. */
+export function formatControlPlaneBackends({ backends }: ControlPlaneSummary): readonly string[] {
+  const width = Math.max(0, ...backends.map((row) => formatBackendName(row).length))
+  return backends.map((row) => {
+    const users = row.selectedBy.length > 0 ? `, used by ${formatList(row.selectedBy)}` : ''
+    return `API server ${formatBackendName(row).padEnd(width)}  ${formatBackendStates(row)}${users}`
+  })
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks that traffic to a Service gets through the node that announces it. */
+
+import {
+  type CheckOutcome,
+  type ClusterSnapshot,
+  type DoctorCheck,
+  defineCheck,
+} from '../../diagnostics/checks/check.ts'
+import { listLiveSpeakerStates } from '../../diagnostics/checks/speaker-reports.ts'
+import { hasOutdatedCrd } from '../../diagnostics/speaker-findings.ts'
+import { formatDataPathSummary } from '../../diagnostics/status-response.ts'
+import { formatApproximateAge } from '../../lib/time-format.ts'
+import { PROBE_LIMITS_NOT_CHECKED, ROUTER_POLICY_NOT_CHECKED } from './messages.ts'
+
+export const DATA_PATH_CHECKS: readonly DoctorCheck[] = [
+  defineCheck({
+    group: 'data path',
+    subject: 'TCP probes of Services',
+    inputs: ['Node', 'ConfigurationState', 'ServiceL2Status', 'ServiceBGPStatus'],
+    run: checkDataPath,
+  }),
+]
+
+/**
+ * A Service that has not been probed yet is listed as not checked and is not unknown, because every start of a speaker
+ * and every new Service passes through that state. A speaker whose probes have stalled is in `errors`.
+ */
+function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOutcome {
+  const { overview, nowMs, dataPath: { findings = [], notChecked: skipped = [], errors = [] } = {} } = snapshot
+  const { services, dataPath: counts } = overview
+  const isAnnounced = services.some(({ state }) => state === 'Announced')
+  const usesBgp = services.some(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'bgp'))
+  const isIncomplete = counts ? counts.pending > 0 : isAnnounced
+  const notChecked = [
+    ...skipped,
+    ...(isIncomplete ? ['the data paths that no speaker has probed yet; doctor --probe probes them now'] : []),
+    ...(counts && counts.ok > 0 ? [PROBE_LIMITS_NOT_CHECKED] : []),
+    ...(usesBgp ? [ROUTER_POLICY_NOT_CHECKED] : []),
+  ]
+  const summary = counts ? formatDataPathSummary(counts) : 'no speaker has reported a probe yet'
+  if (findings.length > 0) return { findings, summary, notChecked: [...notChecked, ...errors] }
+  if (errors.length > 0) return { unknown: errors.join('; '), notChecked }
+  if (!counts && !isAnnounced) return { notApplicable: 'no Service is announced', notChecked }
+  // An outdated CRD prunes the status field that holds the probe results.
+  if (listLiveSpeakerStates(snapshot).some(hasOutdatedCrd)) return { unknown: 'the ConfigurationState CRD is outdated' }
+  if (!counts?.oldestProbeAt) return { notApplicable: summary, notChecked }
+  const age = formatApproximateAge(counts.oldestProbeAt, nowMs)
+  return { findings, summary: `${summary}; the oldest result is ${age} old`, notChecked }
+}

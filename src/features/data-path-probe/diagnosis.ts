@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Turns failed data path probes into findings. It compares the results of different Services and nodes to tell a broken
+ * node from a blocked Service.
+ */
+
+import type { Finding } from '../../diagnostics/finding.ts'
+import type { ObservedDataPathResult } from '../../diagnostics/status-response.ts'
+import { formatList } from '../../model/message-format.ts'
+import {
+  DATA_PATH_FAILED_CODE,
+  DATA_PATH_FAILURE_LABELS,
+  DATA_PATH_OPT_OUT_HINT,
+  describeDataPathFailure,
+  describeLikelyCauses,
+  describeNodeCauses,
+} from './messages.ts'
+import { type DataPathFailure, isDataPathFailure } from './report.ts'
+import type { CurrentDataPathResults } from './results.ts'
+
+export type DataPathServiceFacts = Readonly<{
+  /** Whether the check of the Service's Pods has found a closed targetPort. */
+  hasClosedTargetPort(service: string): boolean
+  /**
+   * Whether the Service may admit outside clients although it rejects the probe: it has `externalTrafficPolicy: Local`, so
+   * its Pods see the address of the probing node, and its NetworkPolicies are not known to reject all clients.
+   */
+  mayAdmitOnlyClients(service: string): boolean
+}>
+
+type Failure = ObservedDataPathResult & Readonly<{ outcome: DataPathFailure }>
+/** The announcing nodes, and the ports of Services (`getPortKey`), for which a probe has succeeded. */
+type Successes = Readonly<{ nodes: ReadonlySet<string>; ports: ReadonlySet<string> }>
+
+const BASE = { code: DATA_PATH_FAILED_CODE, severity: 'error', fix: '' } as const
+
+/** Returns one finding for each node that is the likely cause, followed by one for each other failing Service. */
+export function diagnoseDataPath(
+  { listed, unlisted }: CurrentDataPathResults,
+  facts: DataPathServiceFacts,
+): readonly Finding[] {
+  const failures = listed.filter((result): result is Failure => isDataPathFailure(result.outcome))
+  const passed = listed.filter(({ outcome }) => outcome === 'ok' || outcome === 'intermittent')
+  const successes = {
+    nodes: new Set([...passed, ...unlisted.filter(({ ok }) => ok > 0)].map(({ node }) => node)),
+    ports: new Set(passed.filter(({ outcome }) => outcome === 'ok').map(getPortKey)),
+  }
+  const suspects = failures.filter(
+    ({ service, outcome }) => outcome !== 'intermittent' && !facts.hasClosedTargetPort(service),
+  )
+  const byNode = [...Map.groupBy(suspects, ({ node }) => node).values()]
+  const ofBrokenNodes = byNode.filter((ofNode) => isNodeTheCause(ofNode, successes))
+  const explained = new Set(ofBrokenNodes.flat())
+  const byService = Map.groupBy(
+    failures.filter((failure) => !explained.has(failure)),
+    ({ service }) => service,
+  )
+  const listedNodes = new Set(failures.map(({ node }) => node))
+  const unlistedNodes = new Set(unlisted.flatMap(({ node, failed }) => (failed > 0 ? node : []))).difference(
+    listedNodes,
+  )
+  return [
+    ...ofBrokenNodes.flatMap((ofNode) => buildNodeFinding(ofNode, successes)),
+    ...Array.from(unlistedNodes, buildUnlistedFinding),
+    ...[...byService.values()].flatMap((ofService) => buildServiceFinding(ofService, successes, facts)),
+  ]
+}
+
+/**
+ * A node is the cause if a port that fails through it works through another node, or if several Services get no
+ * reply through it. Its successes prove nothing, because they may be older than the fault. A refused connection usually
+ * comes from a Pod, so it counts only if nothing works through the node.
+ */
+function isNodeTheCause(ofNode: readonly Failure[], successes: Successes): boolean {
+  const significant = ofNode.filter(({ node, outcome }) => outcome !== 'reset' || !successes.nodes.has(node))
+  return countServices(significant) > 1 || ofNode.some((failure) => successes.ports.has(getPortKey(failure)))
+}
+
+function getPortKey({ service, address, port }: ObservedDataPathResult): string {
+  return `${service} ${address} ${port}`
+}
+
+function countServices(failures: readonly Failure[]): number {
+  return new Set(failures.map(({ service }) => service)).size
+}
+
+function buildNodeFinding(failures: readonly Failure[], successes: Successes): readonly Finding[] {
+  const [first] = failures
+  if (!first) return []
+  const { node, outcome, from } = first
+  const count = countServices(failures)
+  const scope = successes.nodes.has(node) ? `${count} Services do not connect` : 'no probed Service connects'
+  const symptom =
+    count === 1
+      ? `${first.address}: ${describeDataPathFailure(first, outcome, from)}`
+      : `${scope} through ${node} (${DATA_PATH_FAILURE_LABELS[outcome]}, probed from ${from})`
+  const concerns = [`Node ${node}` as const, ...new Set(failures.map(({ service }) => `Service ${service}` as const))]
+  // Nodes that fail in the same way share a finding, because the cause is then likely to be the same.
+  const sharedMessage = `Services do not connect through these nodes (${DATA_PATH_FAILURE_LABELS[outcome]}); ${describeLikelyCauses(outcome, 'each')}`
+  return [{ ...BASE, message: `${symptom}; ${describeLikelyCauses(outcome, node)}`, sharedMessage, concerns }]
+}
+
+/** Covers a node whose failures did not fit into any speaker's list. */
+function buildUnlistedFinding(node: string): Finding {
+  const message = `Services do not connect through ${node}; ${describeNodeCauses(node)}`
+  return { ...BASE, message, concerns: [`Node ${node}`] }
+}
+
+function buildServiceFinding(
+  failures: readonly Failure[],
+  successes: Successes,
+  facts: DataPathServiceFacts,
+): readonly Finding[] {
+  const [first] = failures
+  if (!first) return []
+  const { service, address, port, outcome, from } = first
+  const nodes = [...new Set(failures.map(({ node }) => node))].toSorted()
+  const symptom = describeDataPathFailure({ port, node: formatList(nodes) }, outcome, from)
+  const where = nodes.length === 1 ? first.node : 'each'
+  const othersWork = nodes.every((node) => successes.nodes.has(node))
+  const causes =
+    othersWork && outcome !== 'reset' && outcome !== 'intermittent'
+      ? `the last probes of other ports or Services succeeded, so check first whether a NetworkPolicy blocks the Pods (${DATA_PATH_OPT_OUT_HINT}); otherwise ${describeNodeCauses(where)}`
+      : describeLikelyCauses(outcome, where)
+  const mayBeIntended = outcome === 'timeout' && facts.mayAdmitOnlyClients(service)
+  const concerns = [`Service ${service}`] as const
+  return [
+    {
+      ...BASE,
+      severity: mayBeIntended ? 'warning' : 'error',
+      message: `${address}: ${symptom}; ${causes}`,
+      ...(outcome === 'intermittent' && {
+        sharedMessage: `some connections through ${formatList(nodes)} fail; ${causes}`,
+      }),
+      concerns,
+      causedBy: [{ code: 'targetPortClosed', objects: concerns }],
+    },
+  ]
+}

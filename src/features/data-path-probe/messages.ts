@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Words the results of data path probes, for Events and for the CLI. No text mentions another Service by name. */
+import { formatList } from '../../model/message-format.ts'
+import { selectDataPathProbePorts } from '../../model/service/service.ts'
+import type { ServicePort } from '../../model/service/service-types.ts'
+import type { DataPathFailure, DataPathResult, DataPathSkipReason } from './report.ts'
+
+export const DATA_PATH_FAILED_CODE = 'dataPathFailed'
+export const DATA_PATH_PROBE_ANNOTATION = 'metallb.io/data-path-probes'
+
+export const DATA_PATH_FAILURE_LABELS: Readonly<Record<DataPathFailure, string>> = {
+  timeout: 'timeout',
+  reset: 'connection refused',
+  unreachable: 'ICMP unreachable',
+  intermittent: 'some probes fail',
+}
+
+const DATA_PATH_SKIP_LABELS: Readonly<Record<DataPathSkipReason, string>> = {
+  noTcpPort: 'only TCP is probed, not UDP or SCTP',
+  noPeerOnLink: 'no other node reaches the announcing node on a shared link',
+  sourceRanges: 'loadBalancerSourceRanges exclude the probing node',
+  noReadyEndpoints: 'there is no ready endpoint',
+  turnedOff: 'probes are turned off, for example because a NetworkPolicy admits only outside clients',
+}
+
+/** Says why a result with a skip reason is not checked. */
+export function describeSkipReason(reason: DataPathSkipReason, networkPolicy: string | undefined): string {
+  if (networkPolicy === undefined) return DATA_PATH_SKIP_LABELS[reason]
+  return `the NetworkPolicy ${networkPolicy} admits outside clients but not the probing node; ${DATA_PATH_PROBE_ANNOTATION}=false on the Service stops the Events and the alert about its probes`
+}
+
+/** What no speaker can observe about BGP. FRR, for example, discards all eBGP routes unless it has an import policy. */
+export const ROUTER_POLICY_NOT_CHECKED =
+  'whether the router accepts the routes: check its import policy and its routing table'
+
+/** What a successful probe does not prove. */
+export const PROBE_LIMITS_NOT_CHECKED =
+  'filters that treat outside clients differently, because the probes come from nodes; a fault of only some Pods may take minutes to show'
+
+/** Names the ports that are not probed although others of the Service are. Returns null if there are none. */
+export function describeUnprobedPorts(ports: readonly ServicePort[]): string | null {
+  const probed = new Set(selectDataPathProbePorts(ports))
+  const others = ports.filter((port) => !probed.has(port)).map(({ port, protocol }) => `${port}/${protocol}`)
+  return probed.size === 0 || others.length === 0 ? null : `port${others.length === 1 ? '' : 's'} ${formatList(others)}`
+}
+
+export const UNPROBED_PORTS_REASON = 'UDP and SCTP ports, and TCP ports after the first four, are not probed'
+
+/** The way out for a Service that rejects the probes on purpose. */
+export const DATA_PATH_OPT_OUT_HINT = `if it admits only outside clients on purpose, annotate the Service with ${DATA_PATH_PROBE_ANNOTATION}=false`
+
+/** Describes a failure, such as `port 80 does not connect through node-3 (timeout, probed from node-1)`. */
+export function describeDataPathFailure(
+  { port, node }: Pick<DataPathResult, 'port' | 'node'>,
+  failure: DataPathFailure,
+  from: string,
+): string {
+  const verb = failure === 'intermittent' ? 'does not always connect' : 'does not connect'
+  return `port ${port} ${verb} through ${node} (${DATA_PATH_FAILURE_LABELS[failure]}, probed from ${from})`
+}
+
+/** Lists the causes on an announcing node that can make a probe fail. `node` may be a name or a noun phrase. */
+export function describeNodeCauses(node: string): string {
+  return `check that kube-proxy runs on ${node} and has its rules, that no host firewall there drops forwarded packets, and that IP forwarding is on`
+}
+
+/** Lists all likely causes of a failure, for a reader who has no results of other Services or nodes to compare. */
+export function describeLikelyCauses(failure: DataPathFailure, node: string): string {
+  if (failure === 'intermittent')
+    return `check that the selector matches only Pods that listen on the targetPort, and that ${node} reaches the Pods of all nodes (the routes of the Pod network, the CNI plugin)`
+  if (failure === 'reset')
+    return `check that the Pods listen on the targetPort, that kube-proxy runs on ${node} and has its rules, and that no firewall or NetworkPolicy rejects the connection`
+  return `${describeNodeCauses(node)}; a NetworkPolicy may also block the Pods: ${DATA_PATH_OPT_OUT_HINT}`
+}

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides which node probes the data path of a Service, and which ports. All Services that a node announces in one
+ * network are probed by the next speaker in that network, in the order of the node names. A speaker therefore computes
+ * the plans of only one or two other nodes at any cluster size, and sees a fault of a whole node by itself.
+ */
+import type { Endpoint } from '../../model/service/endpoint-slice.ts'
+import { type SpeakerCachedService, selectDataPathProbePorts } from '../../model/service/service.ts'
+import { getAnnotation } from '../../model/service/service-annotations.ts'
+import { formatIp, type Ip } from '../../net/ip.ts'
+import { isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
+import { planBgp } from '../../plan/bgp.ts'
+import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
+import { planL2 } from '../../plan/l2.ts'
+import type { ClusterState, PlanContext } from '../../plan/planner-input.ts'
+
+/** An address of a Service, and a node that announces it. */
+export type DataPathAssignment = Readonly<{
+  address: string
+  node: string
+  protocol: 'layer2' | 'bgp'
+  /**
+   * The address that selects the link for the probe, and for which the announcing node answers ARP or NDP there. It is
+   * the Service's address if clients resolve that directly, and otherwise the Node's. Null if no node can send the
+   * probe, which the announcing node then reports itself.
+   */
+  nextHop: string | null
+}>
+
+export type DataPathPlanSkipReason = 'turnedOff' | 'noTcpPort' | 'noReadyEndpoints' | 'noPeerOnLink'
+
+/** Returns the announcements of a Service whose data path the node in `context` must probe or report as not checked. */
+export function assignDataPathProbes(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  { clusterState, node: prober }: PlanContext,
+): readonly DataPathAssignment[] {
+  if (clusterState.linkOutage) return [] // This node's view of the others is outdated, and its probes would be lost.
+  const { speakers, routedNodes, otherNodesState } = getProberView(clusterState, prober)
+  const assignments: DataPathAssignment[] = []
+  const assigned = resolveAssignedAddresses(service, clusterState.model)
+  for (const [address, ip] of assigned.ok ? assigned.ips : []) {
+    const isOnLink = createSubnetPredicate(ip, clusterState)
+    const neighbors = listProbedNodes(prober, { speakers, clusterState, isOnLink })
+    for (const node of new Set([...neighbors, ...routedNodes.keys()])) {
+      const context = { clusterState: node === prober ? clusterState : otherNodesState, node }
+      const isDirect = isOnLink(node)
+      const mayProbeL2 = isDirect ? neighbors.includes(node) : routedNodes.has(node)
+      const l2 = mayProbeL2 ? planL2(service, endpoints, context) : null
+      const routedNextHop = routedNodes.get(node) ?? null
+      if (l2?.announce) {
+        const directNextHop = node === prober ? null : address
+        assignments.push({ address, node, protocol: 'layer2', nextHop: isDirect ? directNextHop : routedNextHop })
+      } else if (routedNodes.has(node) && announcesRoute(ip, { service, endpoints, context }))
+        assignments.push({ address, node, protocol: 'bgp', nextHop: routedNextHop })
+    }
+  }
+  return assignments
+}
+
+/** Returns the TCP ports to probe for an announcement, or the reason why none is probed. */
+export function selectDataPathPorts(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  { node, nextHop }: Pick<DataPathAssignment, 'node' | 'nextHop'>,
+): readonly number[] | DataPathPlanSkipReason {
+  if (getAnnotation(service, 'data-path-probes')?.toLowerCase() === 'false') return 'turnedOff'
+  const ports = selectDataPathProbePorts(service.ports).map(({ port }) => port)
+  if (ports.length === 0) return 'noTcpPort'
+  const isReady = ({ canServe, isTerminating, addresses, nodeName }: Endpoint) =>
+    canServe && !isTerminating && addresses > 0 && (service.externalTrafficPolicy === 'Cluster' || nodeName === node)
+  if (!endpoints.some(isReady)) return 'noReadyEndpoints'
+  return nextHop === null ? 'noPeerOnLink' : ports
+}
+
+/** Reports whether spec.loadBalancerSourceRanges admits a client. An empty list admits all clients. */
+export function isAllowedSource(sourceRanges: readonly string[], source: Ip): boolean {
+  const ranges = sourceRanges.flatMap((text) => parseCidr(text.trim()) ?? [])
+  return sourceRanges.length === 0 || ranges.some((range) => isIpInCidrPrefix(range, source))
+}
+
+type AnnouncementInput = Readonly<{
+  service: SpeakerCachedService
+  endpoints: readonly Endpoint[]
+  context: PlanContext
+}>
+
+/** Reports whether routers may send traffic for the address to a node. A node without any BGP session gets none. */
+function announcesRoute(ip: Ip, { service, endpoints, context }: AnnouncementInput): boolean {
+  const { model, noBgpSession } = context.clusterState
+  if (model.bgpByPool.size === 0 || noBgpSession?.has(context.node)) return false
+  const plan = planBgp(service, endpoints, context)
+  return plan.announce && plan.routes.some(({ route }) => isIpInCidrPrefix(route.prefix, ip))
+}
+
+type ProberView = Readonly<{
+  prober: string
+  speakers: readonly string[]
+  /** The nodes that this node probes in the network of their Node address, with the `nextHop` for each. */
+  routedNodes: ReadonlyMap<string, string | null>
+  otherNodesState: ClusterState
+}>
+
+const proberViews = new WeakMap<ClusterState, ProberView>()
+
+/** Returns the part of the assignment that is the same for all Services. It is computed once per cluster state. */
+function getProberView(clusterState: ClusterState, prober: string): ProberView {
+  const cached = proberViews.get(clusterState)
+  if (cached?.prober === prober) return cached
+  const speakers = [...clusterState.speakers].toSorted()
+  const routedNodes = new Map<string, string | null>()
+  for (const node of speakers) {
+    const ip = clusterState.model.nodes.get(node)?.addresses[0]
+    const isOnLink = ip ? createSubnetPredicate(ip, clusterState) : () => false
+    const isAssigned = listProbedNodes(prober, { speakers, clusterState, isOnLink }).includes(node)
+    if (node === prober && (isAssigned || !isOnLink(node))) routedNodes.set(node, null)
+    else if (ip && isAssigned) routedNodes.set(node, formatIp(ip))
+  }
+  // `draining` applies only to the local node.
+  const view = { prober, speakers, routedNodes, otherNodesState: { ...clusterState, draining: false } }
+  proberViews.set(clusterState, view)
+  return view
+}
+
+type Network = Readonly<{ speakers: readonly string[]; clusterState: ClusterState; isOnLink(node: string): boolean }>
+
+/**
+ * Returns the nodes of one network that a speaker probes: the previous speaker that can send probes, and those in
+ * between. If there is no other such speaker, the list includes the speaker itself.
+ */
+function listProbedNodes(prober: string, { speakers, clusterState, isOnLink }: Network): readonly string[] {
+  const canProbe = (node: string) => !clusterState.l2Disabled?.has(node) && !clusterState.legacySpeakers?.has(node)
+  const position = isOnLink(prober) ? speakers.indexOf(prober) : -1
+  if (position < 0) return []
+  if (!canProbe(prober)) return speakers.some((node) => isOnLink(node) && canProbe(node)) ? [] : [prober]
+  const nodes: string[] = []
+  for (let step = 1; step <= speakers.length; step++) {
+    const node = speakers.at(position - step) ?? prober
+    if (!isOnLink(node)) continue
+    nodes.push(node)
+    if (canProbe(node)) break
+  }
+  return nodes
+}
+
+/** Without a memberlist, no speaker knows the networks of the others. */
+function createSubnetPredicate(ip: Ip, { networks }: ClusterState): (node: string) => boolean {
+  return networks?.createContainsPredicate(ip) ?? (() => false)
+}

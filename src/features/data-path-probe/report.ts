@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes and reads the results of a speaker's data path probes (a TCP SYN to a Service through the node that announces
+ * it): `status.dataPath` of its ConfigurationState, and the response to an on-demand probe. The size of a report does
+ * not depend on the number of Services: it lists a limited number of results, and counts all of them by announcing node.
+ */
+
+import * as v from 'valibot'
+
+import { DNS_SUBDOMAIN, SERVICE_KEY } from '../../lib/object-names.ts'
+import { interleaveByTenant } from '../../lib/tenant-fair-share.ts'
+import { formatApiTime } from '../../lib/time-format.ts'
+import type { ConfigurationState, StatusField } from '../../model/configuration-state.ts'
+import { boundedList, Count, type EntriesOf, parseOrNull, parseWithFallbacks, RawText } from '../../model/schema.ts'
+import { parseIp } from '../../net/ip.ts'
+
+/**
+ * How probes can fail: no reply, a TCP reset, or an ICMP destination unreachable message. `intermittent` means that they
+ * keep alternating between one of these and success.
+ */
+export const DATA_PATH_FAILURES = ['timeout', 'reset', 'unreachable', 'intermittent'] as const
+export type DataPathFailure = (typeof DATA_PATH_FAILURES)[number]
+
+/** Why no probe is sent. `turnedOff` stands for both the annotation of the Service and the flag of the speaker. */
+export const DATA_PATH_SKIP_REASONS = [
+  'noTcpPort',
+  'noPeerOnLink',
+  'sourceRanges',
+  'noReadyEndpoints',
+  'turnedOff',
+] as const
+export type DataPathSkipReason = (typeof DATA_PATH_SKIP_REASONS)[number]
+
+/** `ok` means that a SYN-ACK arrived, and `pending` that there is no result yet. A failure has been confirmed. */
+export type DataPathOutcome = 'ok' | 'pending' | DataPathFailure | DataPathSkipReason
+const OUTCOMES: readonly DataPathOutcome[] = ['ok', 'pending', ...DATA_PATH_FAILURES, ...DATA_PATH_SKIP_REASONS]
+
+/** The latest result for one address and port of a Service through one announcing node. */
+export type DataPathResult = Readonly<{
+  /** `namespace/name`. */
+  service: string
+  address: string
+  /** The TCP port, or 0 if no probe is sent. */
+  port: number
+  protocol: 'layer2' | 'bgp'
+  /** The announcing node through which the probe is sent. The result no longer applies once it stops announcing. */
+  node: string
+  outcome: DataPathOutcome
+  /** Wall-clock time of the probe in milliseconds since the epoch, or 0 if none was sent. */
+  probedAtMs: number
+}>
+
+/** Counts all results of one speaker for one announcing node, including those that the report does not list. */
+export type DataPathNodeCounts = Readonly<{
+  node: string
+  ok: number
+  failed: number
+  pending: number
+  skipped: number
+  /** Time of the oldest successful probe, or 0 if there is none. */
+  oldestProbeAtMs: number
+}>
+
+export type DataPathReport = Readonly<{
+  /** When the speaker built the report, or when its probes stalled. It is 0 if the speaker has published none. */
+  updatedAtMs: number
+  nodes: readonly DataPathNodeCounts[]
+  /** Failures first. */
+  results: readonly DataPathResult[]
+}>
+
+/** Asks a speaker to probe now: the given Service (`namespace/name`), or with null those that most need a probe. */
+export type OnDemandDataPathRequest = Readonly<{ service: string | null }>
+
+/**
+ * The fresh results of an on-demand probe, in which `pending` is a failure that is not confirmed yet. `omitted` counts the
+ * targets that the speaker did not probe.
+ */
+export type OnDemandDataPathResult = Readonly<{ results: readonly DataPathResult[]; omitted: number }>
+
+/** Number of targets that one speaker probes for one on-demand request. */
+export const MAX_ON_DEMAND_DATA_PATH_TARGETS = 16
+/** A speaker rewrites its report at this interval. Readers ignore a report that has missed two of these writes. */
+export const DATA_PATH_REPORT_INTERVAL_MS = 300_000
+export const MAX_DATA_PATH_REPORT_AGE_MS = 3 * DATA_PATH_REPORT_INTERVAL_MS
+/** The API server deletes Events after an hour, so a speaker repeats the Event about a persistent failure. */
+export const DATA_PATH_EVENT_INTERVAL_MS = 1_800_000
+/** Size limits of `status.dataPath`. `maxItems` in the ConfigurationState CRD matches them. */
+export const MAX_LISTED_DATA_PATH_FAILURES = 100
+const MAX_LISTED_OTHER_RESULTS = 100
+const MAX_NODES = 256
+
+/** Reports whether a probe was sent and failed. */
+export function isDataPathFailure(outcome: DataPathOutcome): outcome is DataPathFailure {
+  return DATA_PATH_FAILURES.some((failure) => failure === outcome)
+}
+
+/** Reports whether an outcome is a reason for sending no probe. */
+export function isDataPathSkipReason(outcome: DataPathOutcome): outcome is DataPathSkipReason {
+  return DATA_PATH_SKIP_REASONS.some((reason) => reason === outcome)
+}
+
+/** Returns what identifies the target of a result among those of one speaker. */
+export function getDataPathTargetKey({ service, address, port, protocol, node }: DataPathResult): string {
+  return `${service} ${address} ${port} ${protocol} ${node}`
+}
+
+/**
+ * Builds the bounded report from all results of a speaker. If there are too many to list, each namespace gets a fair
+ * share of the list. Pending results are only counted.
+ */
+export function buildDataPathReport(all: Iterable<DataPathResult>, wallMs: number): DataPathReport {
+  const results = [...all]
+  const select = (isListed: (outcome: DataPathOutcome) => boolean, limit: number) =>
+    interleaveByTenant(
+      results.filter(({ outcome }) => isListed(outcome)),
+      ({ service }) => service,
+    )
+      .slice(0, limit)
+      .map((result) => ({ ...result })) // The prober modifies its results in place.
+  const nodes = Array.from(
+    Map.groupBy(results, ({ node }) => node),
+    ([node, ofNode]) => countResults(node, ofNode),
+  )
+  return {
+    updatedAtMs: wallMs,
+    nodes: nodes.toSorted((a, b) => b.failed - a.failed || (a.node < b.node ? -1 : 1)).slice(0, MAX_NODES),
+    results: [
+      ...select(isDataPathFailure, MAX_LISTED_DATA_PATH_FAILURES),
+      ...select((outcome) => outcome === 'ok' || isDataPathSkipReason(outcome), MAX_LISTED_OTHER_RESULTS),
+    ],
+  }
+}
+
+function countResults(node: string, results: readonly DataPathResult[]): DataPathNodeCounts {
+  const counts = { node, ok: 0, failed: 0, pending: 0, skipped: 0, oldestProbeAtMs: 0 }
+  for (const { outcome, probedAtMs } of results) {
+    if (outcome === 'ok' || outcome === 'pending') counts[outcome]++
+    else counts[isDataPathFailure(outcome) ? 'failed' : 'skipped']++
+    if (outcome === 'ok') counts.oldestProbeAtMs = Math.min(counts.oldestProbeAtMs || probedAtMs, probedAtMs)
+  }
+  return counts
+}
+
+/** Builds `status.dataPath`. Returns null if the speaker has nothing to probe. */
+export function buildDataPathStatus({ updatedAtMs, nodes, results }: DataPathReport) {
+  if (nodes.length === 0) return null
+  return {
+    updateTime: formatApiTime(updatedAtMs),
+    nodes: nodes.map(({ oldestProbeAtMs, ...counts }) => ({
+      ...counts,
+      ...(oldestProbeAtMs > 0 && { oldestProbeTime: formatApiTime(oldestProbeAtMs) }),
+    })),
+    results: results.map(serializeResult),
+  }
+}
+
+/** An RFC 3339 time, in milliseconds since the epoch. Anything else is 0. */
+const Time = v.pipe(
+  RawText,
+  v.transform((text) => Math.max(0, Date.parse(text) || 0)),
+)
+const NodeName = v.pipe(v.string(), v.regex(DNS_SUBDOMAIN))
+
+const Result = v.pipe(
+  v.object({
+    service: v.pipe(v.string(), v.regex(SERVICE_KEY)),
+    address: v.pipe(
+      v.string(),
+      v.check((text) => Boolean(parseIp(text))),
+    ),
+    port: v.pipe(Count, v.maxValue(65_535)),
+    protocol: v.picklist(['layer2', 'bgp']),
+    node: NodeName,
+    outcome: v.picklist(OUTCOMES),
+    probeTime: Time,
+  } satisfies EntriesOf<StatusField<'results', StatusField<'dataPath'>>>),
+  v.transform(({ probeTime, ...result }) => ({ ...result, probedAtMs: probeTime })),
+)
+
+const NodeCounts = v.pipe(
+  v.object({
+    node: NodeName,
+    ok: Count,
+    failed: Count,
+    pending: Count,
+    skipped: Count,
+    oldestProbeTime: Time,
+  } satisfies EntriesOf<StatusField<'nodes', StatusField<'dataPath'>>>),
+  v.transform(({ oldestProbeTime, ...counts }) => ({ ...counts, oldestProbeAtMs: oldestProbeTime })),
+)
+
+const Status = v.object({
+  updateTime: Time,
+  nodes: boundedList(NodeCounts, MAX_NODES),
+  results: boundedList(Result, MAX_LISTED_DATA_PATH_FAILURES + MAX_LISTED_OTHER_RESULTS),
+} satisfies EntriesOf<StatusField<'dataPath'>>)
+
+const OnDemandResult = v.object({
+  results: v.pipe(v.custom<unknown>(Array.isArray), boundedList(Result, MAX_ON_DEMAND_DATA_PATH_TARGETS)),
+  omitted: Count,
+})
+
+/** Parses `status.dataPath` of a ConfigurationState, which may come from a compromised node. Skips invalid entries. */
+export function parseDataPathReport(state: ConfigurationState): DataPathReport {
+  const { updateTime, nodes, results } = parseWithFallbacks(Status, state.status.dataPath)
+  return { updatedAtMs: updateTime, nodes, results }
+}
+
+/** Builds the JSON body with which a speaker responds to an on-demand probe. */
+export function serializeOnDemandDataPathResult({
+  results,
+  omitted,
+}: OnDemandDataPathResult): Record<keyof OnDemandDataPathResult, unknown> {
+  return { results: results.map(serializeResult), omitted }
+}
+
+/** Parses the response to an on-demand probe, which may come from a compromised node. Returns null if it is invalid. */
+export function parseOnDemandDataPathResult(body: unknown): OnDemandDataPathResult | null {
+  return parseOrNull(OnDemandResult, body)
+}
+
+function serializeResult({ probedAtMs, service, address, port, protocol, node, outcome }: DataPathResult) {
+  const probeTime = probedAtMs > 0 && { probeTime: formatApiTime(probedAtMs) }
+  return { service, address, port, protocol, node, outcome, ...probeTime }
+}

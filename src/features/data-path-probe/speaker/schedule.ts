@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides which target a speaker probes next. Retries come first, then on-demand probes, then changed Services, and then
+ * the other Services of a node through which a probe has just failed. Periodic probes get every other remaining slot when
+ * they are due, so that neither frequent changes nor a large fault can starve them.
+ */
+import { FairQueue } from '../../../lib/tenant-fair-share.ts'
+
+export type ScheduledTarget = Readonly<{ service: string; node: string; address: string }>
+
+/** Limits the priority of bulk changes. Further targets wait for their periodic probe. */
+const MAX_CHANGED_TARGETS = 32
+export const MAX_SUSPECT_TARGETS = 64
+/** Up to this number of targets, each is probed once per `roundMs` if the rate limit allows. */
+const MAX_TARGETS_PER_ROUND = 100
+/** Interval between periodic probes with more targets. It bounds the CPU usage, and still finds a fault of a node. */
+const LARGE_CLUSTER_GAP_MS = 2000
+/** Even a single target is probed this often, so that a fault of its node is reported within 20 s. */
+const MAX_GAP_MS = 4000
+
+/** Identifies the targets that a fault of a node affects together: those of one node and IP family. */
+export function formatPathKey({ node, address }: ScheduledTarget): string {
+  return address.includes(':') ? `${node}/ipv6` : node
+}
+
+/** Targets that are probed periodically. Each announcing node and IP family is served in turn. */
+class PeriodicQueue<Target extends ScheduledTarget> {
+  readonly #targets = new FairQueue<Target>()
+  readonly #roundMs: number
+  #size = 0
+  #lastMs = Number.NEGATIVE_INFINITY
+
+  constructor(roundMs: number) {
+    this.#roundMs = roundMs
+  }
+
+  get dueMs(): number {
+    if (this.#size === 0) return Number.POSITIVE_INFINITY
+    const isLarge = this.#size > MAX_TARGETS_PER_ROUND
+    return this.#lastMs + (isLarge ? LARGE_CLUSTER_GAP_MS : Math.min(MAX_GAP_MS, this.#roundMs / this.#size))
+  }
+
+  /** Adds a target that is not in the queue. */
+  add(target: Target): void {
+    this.#targets.add(formatPathKey(target), target)
+    this.#size++
+  }
+
+  delete(target: Target): void {
+    if (this.#targets.delete(formatPathKey(target), target)) this.#size--
+  }
+
+  takeDue(nowMs: number): Target | undefined {
+    if (this.dueMs > nowMs) return undefined
+    this.#lastMs = nowMs
+    return this.take()
+  }
+
+  take(path?: string): Target | undefined {
+    const target = this.#targets.take((key) => path === undefined || key === path)
+    if (target) this.#size--
+    return target
+  }
+}
+
+/** The queues of a speaker's data path probes. A target is in at most one queue, and `take` removes it. */
+export class DataPathSchedule<Target extends ScheduledTarget> {
+  /** The due time of each retry. There are few, because no other probe starts while one is due. */
+  readonly #retries = new Map<Target, number>()
+  readonly #onDemand = new Set<Target>()
+  readonly #changed = new Set<Target>()
+  readonly #suspect = new Set<Target>()
+  readonly #periodic = { failed: new PeriodicQueue<Target>(8000), healthy: new PeriodicQueue<Target>(15_000) }
+  #wasPeriodic = false
+
+  /** The monotonic time at which the next probe is due, or infinity if there are no targets. */
+  get dueMs(): number {
+    if (this.#onDemand.size > 0 || this.#changed.size > 0 || this.#suspect.size > 0) return Number.NEGATIVE_INFINITY
+    return Math.min(this.#periodic.failed.dueMs, this.#periodic.healthy.dueMs, ...this.#retries.values())
+  }
+
+  addRetry(target: Target, dueMs: number): void {
+    this.delete(target)
+    this.#retries.set(target, dueMs)
+  }
+
+  addOnDemand(target: Target): void {
+    this.delete(target)
+    this.#onDemand.add(target)
+  }
+
+  addChanged(target: Target): void {
+    if (this.#changed.size >= MAX_CHANGED_TARGETS) return this.addPeriodic(target, 'healthy')
+    this.delete(target)
+    this.#changed.add(target)
+  }
+
+  /** Has a target probed again soon, without delaying changed Services or starving the periodic probes. */
+  addSuspect(target: Target): void {
+    this.delete(target)
+    this.#suspect.add(target)
+  }
+
+  addPeriodic(target: Target, queue: 'failed' | 'healthy'): void {
+    this.delete(target)
+    this.#periodic[queue].add(target)
+  }
+
+  /** Gives priority to the targets of a node (`formatPathKey`) that have waited longest in a periodic queue. */
+  prioritizePath(path: string, queue: 'failed' | 'healthy'): void {
+    for (let count = 0; count < MAX_SUSPECT_TARGETS; count++) {
+      const target = this.#periodic[queue].take(path)
+      if (!target) return
+      this.#suspect.add(target)
+    }
+  }
+
+  delete(target: Target): void {
+    this.#retries.delete(target)
+    this.#onDemand.delete(target)
+    this.#changed.delete(target)
+    this.#suspect.delete(target)
+    this.#periodic.failed.delete(target)
+    this.#periodic.healthy.delete(target)
+  }
+
+  /** Removes and returns the next target that is due, if there is one. */
+  take(nowMs: number): Target | undefined {
+    for (const [target, dueMs] of this.#retries) if (dueMs <= nowMs && this.#retries.delete(target)) return target
+    for (const target of this.#onDemand) if (this.#onDemand.delete(target)) return target
+    const { failed, healthy } = this.#periodic
+    const mayBePeriodic = !this.#wasPeriodic || (this.#changed.size === 0 && this.#suspect.size === 0)
+    const periodic = mayBePeriodic ? (failed.dueMs <= healthy.dueMs ? failed : healthy).takeDue(nowMs) : undefined
+    this.#wasPeriodic = periodic !== undefined
+    const target = periodic ?? this.#changed.values().next().value ?? this.#suspect.values().next().value
+    if (target) this.delete(target)
+    return target
+  }
+}

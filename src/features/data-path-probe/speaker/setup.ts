@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Creates the data path prober and subscribes it to the speaker's plans. */
+
+import { crc32 } from 'node:zlib'
+import { SynSender } from '../../../daemon/tcp-probe/syn-sender.ts'
+import type { Clock, Timer } from '../../../lib/clock.ts'
+import type { Log } from '../../../lib/log.ts'
+import type { MetricRegistry } from '../../../lib/metric-registry.ts'
+import { formatIp, type Ip, parseIp } from '../../../net/ip.ts'
+import type { Link, LinkMonitor } from '../../../net/links.ts'
+import { MAX_SPEAKERS_FOR_FULL_ELECTION } from '../../../plan/plan-node-dependencies.ts'
+import { buildJsonResponse, buildTextResponse, type HttpResponse } from '../../../server/http-response.ts'
+import type { ProbeQueue } from '../../../speaker/address-probe/probe-queue.ts'
+import type { ProbeReplySenderIdentifier } from '../../../speaker/address-probe/reply-sender-identifier.ts'
+import type { SpeakerContext } from '../../../speaker/feature.ts'
+import type { ProbeSenderAddressPolicy } from '../../../speaker/layer2/probe-sender-policy.ts'
+import type { Speaker } from '../../../speaker/reconciler.ts'
+import type { CachedService } from '../../../speaker/service-cache.ts'
+import { assignDataPathProbes, isAllowedSource, selectDataPathPorts } from '../plan.ts'
+import {
+  buildDataPathStatus,
+  type DataPathReport,
+  isDataPathFailure,
+  serializeOnDemandDataPathResult,
+} from '../report.ts'
+import { DataPathProber } from './prober.ts'
+import { DataPathReporter } from './reporter.ts'
+import type { DataPathTargetSpec } from './target-table.ts'
+import { DataPathTransport } from './transport.ts'
+
+export type DataPathProberDeps = Readonly<{
+  /** The value of --data-path-probes. */
+  isEnabled: boolean
+  speaker: Readonly<{
+    view: Pick<Speaker['view'], 'query' | 'isOnLink' | 'members'>
+    services: Speaker['services']
+    observe: Speaker['observe']
+  }>
+  probeQueue: ProbeQueue
+  probeSources: Pick<ProbeSenderAddressPolicy, 'select'>
+  macResolver: Pick<ProbeReplySenderIdentifier, 'findNode'>
+  links: Pick<LinkMonitor, 'onChange'>
+  clock: Clock
+  log: Log
+}>
+
+/** Delay of the update of all targets after a membership change in a large cluster, which replans only some Services. */
+const FULL_SYNC_DELAY_MS = 60_000
+
+/** Adds the data path probes to the speaker, with their status, Events, metrics and live API endpoint. */
+export function setUpDataPathProbes(context: SpeakerContext, isEnabled: boolean): void {
+  const { node, speaker, status, extensions, metrics, signal, clock } = context
+  const prober = createDataPathProber({ ...context, isEnabled })
+  const reporter = new DataPathReporter({
+    node,
+    buildReport: () => prober.report(),
+    getUid: (service) => speaker.services.get(service)?.uid,
+    publish: (report) => status?.state.setFindings([], 'dataPath', { dataPath: buildDataPathStatus(report) }),
+    event: (event) => status?.event(event),
+    clock,
+  })
+  prober.listen((previous, current) => reporter.onChange(previous, current))
+  registerDataPathMetrics(metrics, () => reporter.report)
+  extensions.liveEndpoints['data-path-probe'] = createDataPathProbeHandler(prober)
+  extensions.onStart.push(() => prober.start())
+  signal.addEventListener('abort', () => {
+    prober.stop()
+    reporter.close()
+  })
+}
+
+/** Creates the prober. It opens no socket and sends nothing until `start` is called. */
+export function createDataPathProber(deps: DataPathProberDeps): DataPathProber {
+  const { speaker, probeQueue, macResolver, links, clock, log } = deps
+  const { view, services } = speaker
+  const sender = new SynSender({ clock, log })
+  const transport = new DataPathTransport({
+    probeQueue,
+    sender,
+    selectSource: createSourceSelector(deps),
+    findNode: (mac) => macResolver.findNode(mac),
+    clock,
+  })
+  let fullSync: Timer | null = null
+  const prober = new DataPathProber({
+    listTargets: createTargetLister(deps, transport),
+    waitForSlot: () => probeQueue.waitForSlot(),
+    transport,
+    onStop() {
+      fullSync?.cancel()
+      sender.closeSockets()
+    },
+    clock,
+    log,
+  })
+  const onMembersChanged = () => {
+    transport.clearMacCache()
+    prober.onMembersChanged()
+    if (view.members().size <= MAX_SPEAKERS_FOR_FULL_ELECTION) return
+    fullSync ??= clock.after(FULL_SYNC_DELAY_MS, () => {
+      fullSync = null
+      for (const key of services.keys()) prober.onServicePlanned(key)
+    })
+  }
+  speaker.observe({ onPlanned: ({ key }) => prober.onServicePlanned(key), onMembersChanged })
+  links.onChange(() => sender.closeSockets(probeQueue.links))
+  return prober
+}
+
+function createTargetLister(
+  { isEnabled, speaker: { view, services }, probeQueue }: DataPathProberDeps,
+  transport: DataPathTransport,
+): (key: string) => readonly DataPathTargetSpec[] {
+  return (key) => {
+    const cached = services.get(key)
+    if (!cached) return []
+    const { service, endpoints } = cached
+    return (view.query(key, assignDataPathProbes) ?? []).flatMap((assignment): readonly DataPathTargetSpec[] => {
+      const skip = (outcome: DataPathTargetSpec['outcome']) => [{ ...assignment, port: 0, revision: 0, outcome }]
+      // Without ARP and NDP probes, the MAC address of the announcing node is unknown.
+      if (!isEnabled || !probeQueue.isEnabled) return skip('turnedOff')
+      const ports = selectDataPathPorts(service, endpoints, assignment)
+      if (typeof ports === 'string') return skip(ports)
+      if (service.sourceRanges) {
+        const path = transport.findPath(assignment)
+        if (!path || !isAllowedSource(service.sourceRanges, path.source))
+          return skip(path ? 'sourceRanges' : 'noPeerOnLink')
+      }
+      const revision = computeRevision(cached)
+      return ports.map((port) => ({ ...assignment, port, revision, outcome: 'pending' }))
+    })
+  }
+}
+
+/** Selects a permanent address in a network of the announcing node, so that the reply returns on the same link. */
+function createSourceSelector({ speaker: { view, services }, probeSources }: DataPathProberDeps) {
+  return (link: Link, target: Ip, node: string): Ip | null => {
+    // The sender of NDP probes is link-local, and a node does not forward packets from such an address.
+    const candidates =
+      target.family === 'ipv4'
+        ? [probeSources.select(link, formatIp(target)) ?? '']
+        : link.addresses.flatMap(({ address, mayFloat }) => (mayFloat || services.hasAddress(address) ? [] : address))
+    const sources = candidates.flatMap((address) => parseIp(address) ?? [])
+    return sources.find((source) => source.family === target.family && view.isOnLink(node, source)) ?? null
+  }
+}
+
+/** Hashes what decides where kube-proxy sends a connection. The order of the endpoints does not matter. */
+function computeRevision({ uid, service, endpoints }: CachedService): number {
+  let revision = crc32(uid + service.externalTrafficPolicy) | 0
+  for (const { nodeName, canServe, isTerminating } of endpoints)
+    if (canServe) revision = (revision + crc32(`${nodeName}/${isTerminating}`)) | 0
+  return revision
+}
+
+/**
+ * Creates the live API's endpoint `data-path-probe`, which runs one request at a time. The prober selects the targets, so
+ * a client cannot choose an address or a port.
+ */
+export function createDataPathProbeHandler(
+  prober: Pick<DataPathProber, 'probeOnDemand'>,
+): (params: URLSearchParams) => Promise<HttpResponse> {
+  let isProbing = false
+  return async (params) => {
+    if (isProbing) return buildTextResponse(429, 'another on-demand data path probe is running on this node')
+    isProbing = true
+    try {
+      return buildJsonResponse(
+        serializeOnDemandDataPathResult(await prober.probeOnDemand({ service: params.get('service') || null })),
+      )
+    } finally {
+      isProbing = false
+    }
+  }
+}
+
+/** Registers gauges for the results of this speaker's data path probes. The report limits the number of series. */
+export function registerDataPathMetrics(metrics: MetricRegistry, getReport: () => DataPathReport): void {
+  metrics
+    .gauge('metallb_data_path_probes', 'Data paths that this speaker probes with TCP, by result.', ['result'])
+    .setCollector(() =>
+      (['ok', 'failed', 'pending', 'skipped'] as const).map((result) => [
+        { result },
+        getReport().nodes.reduce((sum, counts) => sum + counts[result], 0),
+      ]),
+    )
+  metrics
+    .gauge('metallb_data_path_probe_failed', 'The first 100 data paths whose TCP probe failed. Always 1.', [
+      'service',
+      'ip',
+      'port',
+      'protocol',
+      'announcing_node',
+      'outcome',
+    ])
+    .setCollector(function* () {
+      for (const { service, address, port, protocol, node, outcome } of getReport().results) {
+        if (isDataPathFailure(outcome))
+          yield [{ service, ip: address, port: String(port), protocol, announcing_node: node, outcome }, 1]
+      }
+    })
+}

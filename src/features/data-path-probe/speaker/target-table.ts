@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Holds the targets of a speaker's data path probes, turns single probes into confirmed results, and schedules the next
+ * probe of each target. It performs no I/O.
+ */
+
+import type { DataPathAssignment } from '../plan.ts'
+import { type DataPathOutcome, type DataPathResult, type DataPathSkipReason, isDataPathFailure } from '../report.ts'
+import { FlapDetector } from './flap-detector.ts'
+import { DataPathSchedule, formatPathKey } from './schedule.ts'
+import type { DataPathAttemptOutcome } from './transport.ts'
+
+/** What to probe. A target with a skip reason has port 0 and is never probed. */
+export type DataPathTargetSpec = DataPathAssignment &
+  Readonly<{
+    port: number
+    outcome: 'pending' | DataPathSkipReason
+    /** A hash of the Service's endpoints and policy. A result applies only to the revision that was probed. */
+    revision: number
+  }>
+
+export type DataPathTarget = Omit<DataPathTargetSpec, 'outcome'> &
+  Pick<DataPathResult, 'service'> & { outcome: DataPathOutcome; probedAtMs: number }
+
+/** Called when the outcome of a target changes. `previous` is null for a new target, and `current` for a removed one. */
+export type DataPathResultListener = (previous: DataPathResult | null, current: DataPathResult | null) => void
+
+export type ProbeTime = Readonly<{ monotonicMs: number; wallMs: number }>
+
+/** Consecutive failed probes. `isIsolated` is set once another target of the same node has passed between two of them. */
+type FailureStreak = Readonly<{ count: number; lastMs: number; isIsolated: boolean }>
+
+const RETRY_DELAY_MS = 2000
+/** The probes of a failure span several seconds, in which Kubernetes can remove the endpoint of a Pod that has exited. */
+const ATTEMPTS_TO_CONFIRM = 3
+/** A target that has never passed gets more time, because kube-proxy and a new Pod may lag behind the API server. */
+const ATTEMPTS_TO_CONFIRM_NEW = 5
+/** An intermittent failure becomes a complete one only after more failures in a row than chance explains. */
+const ATTEMPTS_TO_CONFIRM_FLAPPING = 10
+const MIN_PRIORITIZE_INTERVAL_MS = 60_000
+
+export class DataPathTargetTable {
+  readonly schedule = new DataPathSchedule<DataPathTarget>()
+  readonly flaps = new FlapDetector<DataPathTarget>()
+  readonly #onChange: DataPathResultListener
+  readonly #targets = new Map<string, readonly DataPathTarget[]>()
+  readonly #streaks = new Map<DataPathTarget, FailureStreak>()
+  /** When a probe last passed, and when the other targets last got priority, by `formatPathKey`. */
+  readonly #passedMs = new Map<string, number>()
+  readonly #prioritizedMs = new Map<string, number>()
+
+  constructor(onChange: DataPathResultListener) {
+    this.#onChange = onChange
+  }
+
+  get(service: string): readonly DataPathTarget[] {
+    return this.#targets.get(service) ?? []
+  }
+
+  *values(): Generator<DataPathTarget> {
+    for (const targets of this.#targets.values()) yield* targets
+  }
+
+  /** Returns the targets whose last probe failed, whether or not the failure is confirmed. */
+  listFailing(): readonly DataPathTarget[] {
+    return [...this.#streaks.keys()]
+  }
+
+  isFailing(target: DataPathTarget): boolean {
+    return this.#streaks.has(target)
+  }
+
+  /** Replaces the targets of a Service. Unchanged ones keep their results, and with `isChange` new ones get priority. */
+  set(service: string, specs: readonly DataPathTargetSpec[], isChange: boolean): void {
+    const before = this.get(service)
+    const targets = specs.map((spec) => before.find((one) => isSameTarget(one, spec)) ?? createTarget(service, spec))
+    if (targets.length > 0) this.#targets.set(service, targets)
+    else this.#targets.delete(service)
+    for (const target of before.filter((one) => !targets.includes(one))) {
+      this.schedule.delete(target)
+      this.#streaks.delete(target)
+      this.flaps.delete(target)
+      this.#onChange(target, null)
+    }
+    for (const target of targets.filter((one) => !before.includes(one))) {
+      if (target.port !== 0 && isChange) this.schedule.addChanged(target)
+      else if (target.port !== 0) this.schedule.addPeriodic(target, 'healthy')
+      this.#onChange(null, target)
+    }
+  }
+
+  /** Records a single probe and schedules the next one. It is ignored if the target has been replaced meanwhile. */
+  record(target: DataPathTarget, outcome: DataPathAttemptOutcome, time: ProbeTime): void {
+    if (!this.get(target.service).includes(target)) return
+    if (isDataPathFailure(outcome)) return this.#recordFailure(target, outcome, time)
+    if (outcome === 'ok') return this.#recordPass(target, time)
+    this.#streaks.delete(target)
+    this.flaps.delete(target)
+    this.schedule.addPeriodic(target, 'healthy')
+    this.#setOutcome(target, outcome, 0)
+  }
+
+  #recordPass(target: DataPathTarget, { monotonicMs, wallMs }: ProbeTime): void {
+    const streak = this.#streaks.get(target)
+    const hadFailed = isCompleteFailure(target.outcome)
+    this.#streaks.delete(target)
+    if (streak && target.outcome === 'ok') this.flaps.observe(target)
+    this.flaps.recordPass(target, streak !== undefined)
+    if (this.flaps.isObserved(target)) this.schedule.addSuspect(target)
+    else this.schedule.addPeriodic(target, 'healthy')
+    this.#setOutcome(target, this.flaps.isFlapping(target) ? 'intermittent' : 'ok', wallMs)
+    const path = formatPathKey(target)
+    this.#passedMs.set(path, monotonicMs)
+    if (!hadFailed) return
+    this.schedule.prioritizePath(path, 'failed')
+    if (!streak?.isIsolated) this.#withdrawNodeFailures(path)
+  }
+
+  #recordFailure(target: DataPathTarget, outcome: DataPathOutcome, { monotonicMs, wallMs }: ProbeTime): void {
+    const path = formatPathKey(target)
+    const streak = this.#streaks.get(target)
+    const count = (streak?.count ?? 0) + 1
+    const hasOtherPassed = (this.#passedMs.get(path) ?? -Infinity) > (streak?.lastMs ?? Infinity)
+    this.#streaks.set(target, { count, lastMs: monotonicMs, isIsolated: streak?.isIsolated === true || hasOtherPassed })
+    if (!streak && monotonicMs - (this.#prioritizedMs.get(path) ?? -Infinity) >= MIN_PRIORITIZE_INTERVAL_MS) {
+      this.#prioritizedMs.set(path, monotonicMs)
+      this.schedule.prioritizePath(path, 'healthy')
+    }
+    const neededCount = target.outcome === 'ok' ? ATTEMPTS_TO_CONFIRM : ATTEMPTS_TO_CONFIRM_NEW
+    if (count < neededCount && !isDataPathFailure(target.outcome))
+      return this.schedule.addRetry(target, monotonicMs + RETRY_DELAY_MS)
+    this.schedule.addPeriodic(target, 'failed')
+    if (count >= ATTEMPTS_TO_CONFIRM_FLAPPING) this.flaps.delete(target)
+    this.#setOutcome(target, this.flaps.isFlapping(target) ? 'intermittent' : outcome, wallMs)
+  }
+
+  /**
+   * Resets the failures of a node that has recovered to `pending`, because the rate limit would need minutes to probe
+   * them all. A failure stays if it occurred while other Services of the node worked.
+   */
+  #withdrawNodeFailures(path: string): void {
+    for (const [target, { isIsolated }] of this.#streaks) {
+      if (isIsolated || formatPathKey(target) !== path || !isCompleteFailure(target.outcome)) continue
+      this.#streaks.delete(target)
+      this.#setOutcome(target, 'pending', 0)
+    }
+  }
+
+  #setOutcome(target: DataPathTarget, outcome: DataPathOutcome, probedAtMs: number): void {
+    const previous = target.outcome === outcome ? null : { ...target }
+    target.outcome = outcome
+    target.probedAtMs = probedAtMs
+    if (previous) this.#onChange(previous, target)
+  }
+}
+
+function isCompleteFailure(outcome: DataPathOutcome): boolean {
+  return isDataPathFailure(outcome) && outcome !== 'intermittent'
+}
+
+/** Lists each field, because an object that is built with spread syntax takes more memory. */
+function createTarget(service: string, spec: DataPathTargetSpec): DataPathTarget {
+  const { address, node, protocol, nextHop, port, revision, outcome } = spec
+  return { service, address, node, protocol, nextHop, port, revision, outcome, probedAtMs: 0 }
+}
+
+function isSameTarget(target: DataPathTarget, spec: DataPathTargetSpec): boolean {
+  const fields = ['address', 'node', 'protocol', 'nextHop', 'port', 'revision'] as const
+  return fields.every((field) => target[field] === spec[field]) && (spec.port !== 0 || target.outcome === spec.outcome)
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../../test/framework/fake/clock.ts'
+import { buildLink } from '../../../../test/framework/fake/link-builder.ts'
+import type { SynResult } from '../../../daemon/tcp-probe/syn-sender.ts'
+import { parseIp } from '../../../net/ip.ts'
+import { type DataPathAttemptOutcome, DataPathTransport } from './transport.ts'
+
+const TARGET = { address: '10.0.0.1', port: 80, node: 'a', nextHop: '192.168.1.1' }
+const NODE_BY_MAC: Readonly<Record<string, string>> = { 'mac-a': 'a', 'mac-c': 'c' }
+const synAckFrom = (senderMac: string): SynResult => ({ type: 'synAck', senderMac })
+
+function createTransport(replies: readonly SynResult[], arpReplies: string[]) {
+  const clock = new SimClock()
+  const sent: string[] = []
+  const transport = new DataPathTransport({
+    probeQueue: {
+      links: [buildLink({ addresses: [{ address: '192.168.1.2', prefixBits: 24 }] })],
+      probe: () => Promise.resolve(new Set(arpReplies)),
+      waitForSlot: () => Promise.resolve(),
+    },
+    sender: {
+      send: ({ mac, ttl = 64 }) => Promise.resolve(replies[sent.push(`${mac} ${ttl}`) - 1] ?? { type: 'timeout' }),
+    },
+    selectSource: () => parseIp('192.168.1.2') ?? null,
+    findNode: (mac) => NODE_BY_MAC[mac] ?? null,
+    clock,
+  })
+  return { transport, sent, clock }
+}
+
+const CASES: readonly Readonly<{
+  name: string
+  replies: readonly SynResult[]
+  arpReplies?: string[]
+  nextHop?: string
+  expected: DataPathAttemptOutcome
+  /** The destination MAC address and the TTL of each SYN. */
+  expectedSyns: readonly string[]
+}>[] = [
+  { name: 'the node replies', replies: [synAckFrom('mac-a')], expected: 'ok', expectedSyns: ['mac-a 64'] },
+  {
+    name: 'the reply comes through a router',
+    replies: [synAckFrom('router')],
+    expected: 'ok',
+    expectedSyns: ['mac-a 64'],
+  },
+  {
+    name: 'another node replies with direct server return',
+    replies: [synAckFrom('mac-c'), synAckFrom('mac-c')],
+    expected: 'ok',
+    expectedSyns: ['mac-a 64', 'mac-a 3'],
+  },
+  {
+    name: 'another node replies only because a router passed the SYN on',
+    replies: [synAckFrom('mac-c')],
+    expected: 'timeout',
+    expectedSyns: ['mac-a 64', 'mac-a 3'],
+  },
+  {
+    name: 'another host also answers ARP',
+    replies: [synAckFrom('mac-a')],
+    arpReplies: ['other', 'mac-a'],
+    expected: 'ok',
+    expectedSyns: ['mac-a 64'],
+  },
+  {
+    name: 'only another host answers ARP',
+    replies: [],
+    arpReplies: ['other'],
+    expected: 'noPeerOnLink',
+    expectedSyns: [],
+  },
+  {
+    name: 'the next hop is on no link',
+    replies: [],
+    nextHop: '172.16.0.1',
+    expected: 'noPeerOnLink',
+    expectedSyns: [],
+  },
+  {
+    name: 'no socket can be opened',
+    replies: [{ type: 'notSent' }],
+    expected: 'pending',
+    expectedSyns: ['mac-a 64'],
+  },
+]
+for (const { name, replies, arpReplies = ['mac-a'], nextHop = TARGET.nextHop, expected, expectedSyns } of CASES) {
+  test(`DataPathTransport returns ${expected} if ${name}`, async () => {
+    const { transport, sent } = createTransport(replies, arpReplies)
+    assert.equal(await transport.probe({ ...TARGET, nextHop }, false), expected)
+    assert.deepEqual(sent, expectedSyns)
+  })
+}
+
+test('DataPathTransport does not confirm a failure if the node no longer answers ARP', async () => {
+  const arpReplies = ['mac-a']
+  const { transport, clock } = createTransport([synAckFrom('mac-a')], arpReplies)
+  assert.equal(await transport.probe(TARGET, false), 'ok')
+  arpReplies.length = 0
+  await clock.advance(10_000)
+  assert.equal(await transport.probe(TARGET, false), 'timeout')
+  assert.equal(await transport.probe(TARGET, true), 'noPeerOnLink')
+})

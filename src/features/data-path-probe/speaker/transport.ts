@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Sends a data path probe through an announcing node: selects the link and the source, and resolves the node's MAC. */
+
+import type { SynSender } from '../../../daemon/tcp-probe/syn-sender.ts'
+import type { Clock } from '../../../lib/clock.ts'
+import { type Ip, parseIp } from '../../../net/ip.ts'
+import type { Link } from '../../../net/links.ts'
+import { findOnLinkInterface } from '../../../net/on-link.ts'
+import type { ProbeQueue } from '../../../speaker/address-probe/probe-queue.ts'
+import type { DataPathAssignment } from '../plan.ts'
+import type { DataPathFailure } from '../report.ts'
+
+export type DataPathTransportOptions = Readonly<{
+  probeQueue: Pick<ProbeQueue, 'links' | 'probe' | 'waitForSlot'>
+  sender: Pick<SynSender, 'send'>
+  /** Returns an address of the link from which a probe for `target` can be sent through the node, or null. */
+  selectSource(link: Link, target: Ip, node: string): Ip | null
+  /** Returns the node that has a MAC address, or null if it is unknown. */
+  findNode(mac: string): string | null
+  clock: Clock
+}>
+
+/**
+ * The result of a single probe. `noPeerOnLink` means that this node does not reach the other on a link, and `pending`
+ * that it could not open a socket.
+ */
+export type DataPathAttemptOutcome = 'ok' | 'noPeerOnLink' | 'pending' | Exclude<DataPathFailure, 'intermittent'>
+
+type Destination = Pick<DataPathAssignment, 'address' | 'node' | 'nextHop'>
+type ResolvedMac = Readonly<{ mac: Promise<string | null>; atMs: number }>
+
+/** Age after which a MAC address that is missing or in doubt is resolved again. */
+const MAC_RECHECK_MS = 5000
+/** Enough to reach a Pod on another node, but not if the announcing node first returns the packet to a router. */
+const DIRECT_PATH_TTL = 3
+
+export class DataPathTransport {
+  /** Set once a Pod's node has replied directly. The replies of Pods on this node then never appear on the link. */
+  hasSeenDirectServerReturn = false
+  readonly #options: DataPathTransportOptions
+  /** The MAC addresses of the probed nodes, by node and interface index. */
+  readonly #macs = new Map<string, ResolvedMac>()
+
+  constructor(options: DataPathTransportOptions) {
+    this.#options = options
+  }
+
+  /** Returns the link and the addresses for a probe, or null if this node has no suitable link or source address. */
+  findPath({ address, node, nextHop }: Destination): Readonly<{ link: Link; source: Ip; ip: Ip }> | null {
+    const { probeQueue, selectSource } = this.#options
+    const [ip, nextHopIp] = [parseIp(address), parseIp(nextHop ?? '')]
+    const link = nextHopIp && findOnLinkInterface(nextHopIp, probeQueue.links)?.link
+    const source = ip && link && selectSource(link, ip, node)
+    return ip && link && source ? { link, source, ip } : null
+  }
+
+  /**
+   * Sends one probe, for which the caller has obtained a rate-limit slot. With `verifiesLink`, the node must have
+   * replied to ARP or NDP in the last seconds, so that a fault of this node's own link is not reported as the other's.
+   */
+  async probe(
+    target: Destination & Readonly<{ port: number }>,
+    verifiesLink: boolean,
+  ): Promise<DataPathAttemptOutcome> {
+    const { sender, probeQueue, findNode } = this.#options
+    const path = this.findPath(target)
+    const mac = path && (await this.#resolveMac(target, path.link, verifiesLink))
+    if (!path || !mac) return 'noPeerOnLink'
+    const request = { ...path, mac, port: target.port }
+    let result = await sender.send(request)
+    // Another node replies with direct server return. It also replies if the probed node has no rules for the Service
+    // and routes the SYN to a router, which passes it to another announcing node. Only the second path is too long.
+    if (result.type === 'synAck' && (findNode(result.senderMac) ?? target.node) !== target.node) {
+      await probeQueue.waitForSlot()
+      result = await sender.send({ ...request, ttl: DIRECT_PATH_TTL })
+      this.hasSeenDirectServerReturn ||= result.type === 'synAck'
+    }
+    if (result.type === 'notSent') return 'pending'
+    return result.type === 'synAck' ? 'ok' : result.type
+  }
+
+  /** Forgets all MAC addresses. Call it when the members change, so that those of removed nodes do not accumulate. */
+  clearMacCache(): void {
+    this.#macs.clear()
+  }
+
+  async #resolveMac({ node, nextHop }: Destination, link: Link, mustBeRecent: boolean): Promise<string | null> {
+    const { probeQueue, findNode, clock } = this.#options
+    const key = `${node}/${link.index}`
+    const cached = this.#macs.get(key)
+    const known = await cached?.mac
+    const isRecent = cached !== undefined && clock.monotonicMs() - cached.atMs < MAC_RECHECK_MS
+    if (isRecent || (known && !mustBeRecent)) return known ?? null
+    // Any host can reply, so only a MAC address that is known to be the node's counts.
+    const mac = probeQueue.probe(nextHop ?? '', link).then((all) => all.values().find((one) => findNode(one) === node))
+    const resolved = { mac: mac.then((found) => found ?? null), atMs: clock.monotonicMs() }
+    this.#macs.set(key, resolved)
+    return await resolved.mac
+  }
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Merges the results of the speakers' data path probes into the status response, and explains them for a Service. */
+
+import { type ExplainFact, type ExplainStep, NOT_CHECKED_STEP_TITLE } from '../../diagnostics/explain-response.ts'
+import type {
+  ClusterOverview,
+  DataPathSummary,
+  ObservedDataPathResult,
+  ServiceStatusRow,
+} from '../../diagnostics/status-response.ts'
+import { formatPluralizedCount } from '../../lib/plural.ts'
+import { formatApproximateAge } from '../../lib/time-format.ts'
+import { formatList } from '../../model/message-format.ts'
+import type { ServicePort } from '../../model/service/service-types.ts'
+import {
+  DATA_PATH_FAILED_CODE,
+  describeDataPathFailure,
+  describeSkipReason,
+  describeUnprobedPorts,
+  PROBE_LIMITS_NOT_CHECKED,
+  UNPROBED_PORTS_REASON,
+} from './messages.ts'
+import { DATA_PATH_SKIP_REASONS, isDataPathFailure, isDataPathSkipReason } from './report.ts'
+import { type CurrentDataPathResults, getCountField } from './results.ts'
+
+/** With BGP, a Service has a result for each of up to hundreds of nodes. */
+const MAX_RESULTS_PER_SERVICE = 8
+
+/** Adds each Service's results to its row. An announced Service with a failed probe becomes `Unreachable`. */
+export function mergeDataPathResults(
+  rows: readonly ServiceStatusRow[],
+  { listed }: CurrentDataPathResults,
+): readonly ServiceStatusRow[] {
+  const byService = Map.groupBy(listed, ({ service }) => service)
+  return rows.map((row) => {
+    const dataPath = byService
+      .get(row.service)
+      ?.toSorted((a, b) => Number(isDataPathFailure(b.outcome)) - Number(isDataPathFailure(a.outcome)))
+      .slice(0, MAX_RESULTS_PER_SERVICE)
+    const first = dataPath?.[0]
+    if (!dataPath || !first) return row
+    if (row.state !== 'Announced' || !isDataPathFailure(first.outcome)) return { ...row, dataPath }
+    const message = `${first.address}: ${describeDataPathFailure(first, first.outcome, first.from)}`
+    return { ...row, dataPath, state: 'Unreachable', code: DATA_PATH_FAILED_CODE, message, since: null }
+  })
+}
+
+/** Counts the results. `rows` must have the results merged in. */
+export function summarizeDataPath(
+  rows: readonly ServiceStatusRow[],
+  { listed, unlisted }: CurrentDataPathResults,
+): DataPathSummary {
+  const counts = { ok: 0, failed: 0, pending: 0, skipped: 0 }
+  for (const ofNode of unlisted) {
+    for (const field of ['ok', 'failed', 'pending', 'skipped'] as const) counts[field] += ofNode[field]
+  }
+  // No speaker has counted a Service that is new, or whose probing speaker is down.
+  const withoutResult = rows.filter(({ state, dataPath }) => state === 'Announced' && !dataPath).length
+  counts.pending = Math.max(counts.pending, withoutResult - counts.ok - counts.failed - counts.skipped)
+  for (const { outcome } of listed) counts[getCountField(outcome)]++
+  const times = [
+    ...listed.flatMap(({ outcome, probedAtMs }) => (outcome === 'ok' ? probedAtMs : [])),
+    ...unlisted.flatMap(({ ok, oldestProbeAtMs }) => (ok > 0 ? oldestProbeAtMs : [])),
+  ]
+  const oldestMs = times.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)
+  return { ...counts, oldestProbeAt: times.length === 0 ? null : new Date(oldestMs).toISOString() }
+}
+
+/** Returns one line for each reason why Services are not probed. */
+export function listSkippedDataPaths({ listed, unlisted }: CurrentDataPathResults): readonly string[] {
+  const byOutcome = Map.groupBy(listed, ({ outcome }) => outcome)
+  const lines = DATA_PATH_SKIP_REASONS.flatMap((reason) => {
+    const byText = Map.groupBy(byOutcome.get(reason) ?? [], (one) => describeSkipReason(reason, one.networkPolicy))
+    return Array.from(byText, ([text, results]) => {
+      const services = [...new Set(results.map(({ service }) => service))].toSorted()
+      return `the data path of ${formatList(services)}: ${text}`
+    })
+  })
+  const more = unlisted.reduce((sum, { skipped }) => sum + skipped, 0)
+  return [
+    ...lines,
+    ...(more > 0 ? [`the data path of ${formatPluralizedCount(more, 'more address')}: no probe is sent`] : []),
+  ]
+}
+
+/** Builds the step of `metallb explain` about a Service's data path. There is none unless a node announces it. */
+export function explainDataPath(
+  { service, state, dataPath = [] }: ServiceStatusRow,
+  { at, dataPath: summary }: Pick<ClusterOverview, 'at' | 'dataPath'>,
+  ports: readonly ServicePort[],
+): readonly ExplainStep[] {
+  if (dataPath.length === 0 && state !== 'Announced') return []
+  const facts = dataPath.map((result) => buildResultFact(result, Date.parse(at)))
+  const missing =
+    summary?.pending === 0 && summary.failed === 0
+      ? `no speaker reports a failure, but none lists its result either; doctor --probe=${service} probes it now`
+      : `not checked: no speaker lists a result yet; doctor --probe=${service} probes it now`
+  const unprobed = describeUnprobedPorts(ports)
+  const notes = [
+    ...(facts.length === 0 ? [missing] : []),
+    ...(unprobed === null ? [] : [`not checked: ${unprobed}; ${UNPROBED_PORTS_REASON}`]),
+  ]
+  const limits = { title: NOT_CHECKED_STEP_TITLE, facts: [{ ok: null, subject: '', text: PROBE_LIMITS_NOT_CHECKED }] }
+  return [
+    { title: 'Data path', facts: [...facts, ...notes.map((text) => ({ ok: null, subject: '', text }))] },
+    ...(facts.some(({ ok }) => ok) ? [limits] : []),
+  ]
+}
+
+function buildResultFact(result: ObservedDataPathResult, nowMs: number): ExplainFact {
+  const { address: subject, port, node, outcome, from, probedAtMs } = result
+  const origin = `${from} ${formatApproximateAge(probedAtMs, nowMs)} ago`
+  if (isDataPathFailure(outcome))
+    return {
+      ok: false,
+      subject,
+      text: describeDataPathFailure(result, outcome, origin),
+      restates: DATA_PATH_FAILED_CODE,
+    }
+  if (outcome === 'ok')
+    return { ok: true, subject, text: `port ${port} connects through ${node} (probed from ${origin})` }
+  const reason = isDataPathSkipReason(outcome)
+    ? describeSkipReason(outcome, result.networkPolicy)
+    : 'no probe has finished yet'
+  return { ok: null, subject, text: `not checked through ${node}: ${reason}` }
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks for GlobalServices whose address this cluster would not announce, and for shared pools that could assign one
+ * address in several clusters. Reports nothing if the manifests contain no pools.
+ */
+
+import { adoptFindingCode } from '../../../diagnostics/finding.ts'
+import {
+  buildLintWarning,
+  type LintContext,
+  type LintWarningDetails,
+  listMetallbObjects,
+} from '../../../diagnostics/lint/lint-context.ts'
+import type { Problem } from '../../../lib/config-problem.ts'
+import { buildObjectKey, getObjectKey, type KubeObject } from '../../../lib/kube-object.ts'
+import { getNestedString } from '../../../lib/unstructured.ts'
+import { MULTI_CLUSTER_POOL_ANNOTATION } from '../../../model/fleet/fleet-annotations.ts'
+import type { IPAddressPoolSpec } from '../../../model/resources.generated.ts'
+import { formatIp, type Ip } from '../../../net/ip.ts'
+import type { GlobalService } from '../policy/global-service.ts'
+import { checkLocalMember, type MemberProblem } from '../policy/member-problems.ts'
+import { parseGlobalServices } from './global-service-manifests.ts'
+
+/**
+ * Yields the `metallb check` warnings for pools that several clusters share and then for GlobalServices, each in
+ * manifest order.
+ */
+export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
+  const { objects, draft, invalidKinds } = subject
+  if (draft.model.pools.length === 0 || invalidKinds.has('IPAddressPool')) return
+  const pools = listMetallbObjects(subject, 'IPAddressPool').filter(
+    ({ metadata }) => metadata.annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true',
+  )
+  yield* pools.filter(isAutoAssign).map((pool) => buildLintWarning(pool, AUTO_ASSIGN_WARNING))
+  const shared = new Set(pools.map(({ metadata }) => metadata.name))
+  const objectsByKey = new Map(objects.map((object) => [getObjectKey(object), object]))
+  for (const service of parseGlobalServices(objects).valid.values()) {
+    const { namespace, name, address } = service
+    const object = objectsByKey.get(buildObjectKey('GlobalService', namespace, name))
+    if (!object) continue
+    const member = objectsByKey.get(buildObjectKey('Service', namespace, name)) ?? null
+    const problem = member || !invalidKinds.has('Service') ? checkMemberService(service, member) : null
+    if (problem)
+      yield buildLintWarning(object, { field: 'metadata.name', ...problem, code: adoptFindingCode(problem.code) })
+    if (address) yield* checkGlobalAddress(address, subject, shared).map((details) => buildLintWarning(object, details))
+  }
+}
+
+/**
+ * Checks the Service that backs a GlobalService, using the fleet controller's messages. Allocation failures of a
+ * LoadBalancer Service are reported separately by `checkAddressRequests`.
+ */
+function checkMemberService(service: GlobalService, member: KubeObject | null): MemberProblem | null {
+  const type = getNestedString(member?.spec, 'type') || 'ClusterIP'
+  if (member && type === 'LoadBalancer') return null
+  const unassigned = { type, ips: [], allocationError: null, notAnnouncedReason: null, probeAt: [], ports: [] }
+  return checkLocalMember(service, { member: member && unassigned, endpoints: 0 })
+}
+
+function checkGlobalAddress(
+  address: Ip,
+  { draft, invalidKinds }: LintContext,
+  shared: ReadonlySet<string>,
+): readonly LintWarningDetails[] {
+  const field = 'spec.address'
+  const text = formatIp(address)
+  const pool = draft.model.poolIndex.find(address)
+  if (!pool) {
+    const message = `no IPAddressPool contains ${text}, so this cluster cannot announce it; add the address to a pool`
+    return [{ field, code: 'addressInNoPool', message }]
+  }
+  const warnings: LintWarningDetails[] = []
+  if (!shared.has(pool.name)) {
+    const message = `IPAddressPool ${pool.name} contains ${text}, but is not marked as shared with other clusters; set its annotation ${MULTI_CLUSTER_POOL_ANNOTATION}: "true"`
+    warnings.push({ field, code: 'poolNotShared', message })
+  }
+  if (!draft.model.bgpByPool.has(pool.name) && !invalidKinds.has('BGPAdvertisement')) {
+    const message = `${text} can be announced only with BGP, but no BGPAdvertisement selects its pool ${pool.name}; add a BGPAdvertisement`
+    warnings.push({ field, code: 'sharedByClusters', message })
+  }
+  return warnings
+}
+
+const AUTO_ASSIGN_WARNING: LintWarningDetails = {
+  field: 'spec.autoAssign',
+  code: 'sharedPoolAutoAssign',
+  message:
+    'other clusters also allocate from this pool, so different Services could get the same address; set autoAssign: false',
+}
+
+/** Returns true if the IPAddressPool assigns addresses to Services that do not request it (`spec.autoAssign`). */
+function isAutoAssign({ spec }: KubeObject): boolean {
+  return ((spec ?? {}) as Partial<IPAddressPoolSpec>).autoAssign !== false
+}

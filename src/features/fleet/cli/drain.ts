@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `fleet drain` and `fleet undrain`, which set and remove an annotation on a cluster's GlobalServices. */
+
+import type { Cluster } from '../../../cli/cluster/cluster.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import type { DryRunMode } from '../../../cli/commands/define-command.ts'
+import { EXIT_CODE } from '../../../cli/exit-codes-and-output.ts'
+import { pollUntil } from '../../../cli/poll.ts'
+import { ignoreNotFound } from '../../../kube/api.ts'
+import { DRAIN_ANNOTATION, SWITCHED_TO_ANNOTATION } from '../../../model/fleet/fleet-annotations.ts'
+import { type DrainOutcome, evaluateDrain, getDrainExitStatus } from './drain-report.ts'
+import { withErrorContext } from './fleet-members.ts'
+import {
+  annotateGlobalService,
+  assertClusterName,
+  createCommandError,
+  findReportedClusterName,
+  formatDryRunSuffix,
+  formatOutcomeLine,
+  type GlobalServiceCopy,
+  listGlobalServices,
+} from './global-services.ts'
+
+export type FleetDrainOptions = Readonly<{ dryRun: DryRunMode; timeout?: number }>
+
+type DrainedCluster = Readonly<{ name: string; cluster: Cluster; copies: readonly GlobalServiceCopy[] }>
+
+const DEFAULT_TIMEOUT_MS = 10_000
+/** Another cluster can serve a strict GlobalService only after its Leases have expired. */
+const DEFAULT_STRICT_TIMEOUT_MS = 40_000
+const POLL_INTERVAL_MS = 500
+
+/** Drains the cluster `name`, waits until other clusters serve, and prints what became of each GlobalService. */
+export async function runFleetDrain(
+  context: CommandContext,
+  name: string,
+  { dryRun, timeout }: FleetDrainOptions,
+): Promise<number> {
+  const { io, clock } = context
+  const drained = await readCluster(context, name)
+  const { cluster, copies } = drained
+  const signal = context.trapInterrupts()
+  const advice = `To continue, run ${context.formatCommand('fleet', 'drain', name)}. To undo it, run ${context.formatCommand('fleet', 'undrain', name)}`
+  await withErrorContext(
+    annotateAll(drained, { value: 'true', dryRun }, signal),
+    (cause) =>
+      `${cause}. ${dryRun === 'none' ? `Cluster ${name} may be partly drained. ${advice}` : 'Nothing was changed'}`,
+  )
+  if (dryRun !== 'none') return printDrainPreview(context, drained, dryRun)
+
+  io.showProgress(`Waiting for other clusters to take over from ${name}`)
+  const timeoutMs = timeout ?? (copies.some((one) => one.isStrict) ? DEFAULT_STRICT_TIMEOUT_MS : DEFAULT_TIMEOUT_MS)
+  let outcomes: readonly DrainOutcome[] = []
+  const waited = await withErrorContext(
+    pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS, signal }, async () => {
+      outcomes = evaluateDrain(name, copies, await listGlobalServices(cluster.api))
+      return getDrainExitStatus(outcomes) === EXIT_CODE.ok ? true : undefined
+    }),
+    (cause) => `${cause}. Cluster ${name} is marked as drained, but may still serve. ${advice}`,
+  )
+  for (const { outcome, key, message } of outcomes) io.print(formatOutcomeLine(outcome, key, message))
+  if (outcomes.length === 0) io.print(`Cluster ${name} is drained. It was not serving any GlobalService`)
+  if (waited.outcome !== 'done') io.warn(`Cluster ${name} remains marked as drained. ${advice}`)
+  return waited.outcome === 'interrupted' ? EXIT_CODE.fatal : getDrainExitStatus(outcomes)
+}
+
+/** Ends the drain of the cluster `name`. A switch to another cluster stays in effect. */
+export async function runFleetUndrain(
+  context: CommandContext,
+  name: string,
+  { dryRun }: FleetDrainOptions,
+): Promise<number> {
+  const drained = await readCluster(context, name)
+  await withErrorContext(
+    annotateAll(drained, { value: '', dryRun }, context.trapInterrupts()),
+    (cause) => `${cause}. Cluster ${name} may still be drained. Run the command again`,
+  )
+  context.io.print(`Cluster ${name} is no longer drained${formatDryRunSuffix(dryRun)}`)
+  if (drained.copies.some(({ annotations }) => (annotations[SWITCHED_TO_ANNOTATION] || name) !== name)) {
+    const command = context.formatCommand('fleet', 'switch', '--back')
+    context.io.print(`Some GlobalServices remain switched to another cluster. To return them, run: ${command}`)
+  }
+  return EXIT_CODE.ok
+}
+
+async function readCluster(context: CommandContext, name: string): Promise<DrainedCluster> {
+  const cluster = await context.connect()
+  const copies = await listGlobalServices(cluster.api)
+  assertClusterName(cluster, findReportedClusterName(cluster, copies), name)
+  return { name, cluster, copies }
+}
+
+async function annotateAll(
+  { cluster, copies }: DrainedCluster,
+  change: Readonly<{ value: string; dryRun: DryRunMode }>,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const copy of copies) {
+    if (signal.aborted) throw createCommandError('interrupted')
+    if ((copy.annotations[DRAIN_ANNOTATION] ?? '') === change.value) continue
+    await ignoreNotFound(annotateGlobalService(cluster.api, copy, { annotation: DRAIN_ANNOTATION, ...change }))
+  }
+}
+
+function printDrainPreview({ io }: CommandContext, { name, copies }: DrainedCluster, dryRun: DryRunMode): number {
+  for (const { key, status } of copies)
+    if (status?.serving.includes(name)) io.print(formatOutcomeLine('drain', key, status.message))
+  io.print(`Cluster ${name} would be drained${formatDryRunSuffix(dryRun)}`)
+  return EXIT_CODE.ok
+}

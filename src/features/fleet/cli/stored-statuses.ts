@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Converts the stored statuses of GlobalServices to the form in which the fleet controller's admin API returns them. */
+
+import * as v from 'valibot'
+import { formatApproximateAge } from '../../../lib/time-format.ts'
+import { lenientObject, listOf, RawText, RawValue } from '../../../model/schema.ts'
+import { formatIp } from '../../../net/ip.ts'
+import { parseGlobalServiceStatus } from '../policy/global-service-status-codec.ts'
+import { parseMemberState } from '../policy/member-states.ts'
+import type { FleetMemberSummary, GlobalServiceSummary } from '../policy/status-response.ts'
+import { findStaleStatus } from '../policy/status-staleness.ts'
+import { parseGlobalServiceCopy } from './global-services.ts'
+
+/** The last written status of a GlobalService. `updated` is its age, or '' if it has none. */
+export type StoredStatus = Readonly<{
+  namespace: string
+  name: string
+  traffic: string
+  updated: string
+  message: string
+}>
+
+const MAX_CONDITION_LENGTH = 2000
+
+const WithStatus = lenientObject({ status: RawValue })
+/** What `parseGlobalServiceStatus` does not read. */
+const StatusDetails = lenientObject({
+  lastHeartbeatTime: RawText,
+  members: listOf(v.looseObject({ cluster: RawText })),
+  conditions: listOf(lenientObject({ type: RawText, message: RawText })),
+})
+
+/** Summarizes the GlobalServices of one cluster, given as API objects. Throws if one has an invalid name. */
+export function summarizeGlobalServices(objects: readonly unknown[], nowMs: number): readonly GlobalServiceSummary[] {
+  return objects.map((object) => {
+    const { namespace, name, address, hostnames, policy, isStrict, status: parsed } = parseGlobalServiceCopy(object)
+    const { status } = v.parse(WithStatus, object)
+    return {
+      namespace,
+      name,
+      address,
+      hostnames,
+      policy,
+      isStrict,
+      serving: parsed?.serving ?? [],
+      // The status of an invalid GlobalService has only conditions.
+      message: parsed?.message ?? (readConditionLines(status, 'Ready').join('; ') || 'it has no status yet'),
+      warnings: readConditionLines(status, 'Warning'),
+      members: summarizeMembers(status, address !== ''),
+      ...findStaleStatus(status, objects.length, nowMs),
+    }
+  })
+}
+
+/** Lists the stored statuses with their age, for when no fleet controller keeps them up to date. */
+export function listStoredStatuses(objects: readonly unknown[], nowMs: number): readonly StoredStatus[] {
+  return objects.map((object) => {
+    const { namespace, name, status } = parseGlobalServiceCopy(object)
+    const writtenAt = v.parse(StatusDetails, v.parse(WithStatus, object).status).lastHeartbeatTime
+    const updated = Number.isNaN(Date.parse(writtenAt)) ? '' : `${formatApproximateAge(writtenAt, nowMs)} ago`
+    return { namespace, name, traffic: status?.serving.join(',') ?? '', updated, message: status?.message ?? '' }
+  })
+}
+
+function summarizeMembers(status: unknown, hasSharedAddress: boolean): readonly FleetMemberSummary[] {
+  const parsed = parseGlobalServiceStatus(status)
+  if (!parsed) return []
+  const entries = new Map(v.parse(StatusDetails, status).members.map((one) => [one.cluster, one]))
+  return [...parsed.report.observedHealth].map(([cluster, { health, sinceMs, reason }]) => ({
+    cluster,
+    health,
+    sinceMs,
+    ...parseMemberState(entries.get(cluster)),
+    addresses: hasSharedAddress ? [] : (parsed.addresses.get(cluster) ?? []).map(formatIp),
+    code: parsed.problems.get(cluster)?.code,
+    problem: parsed.problems.get(cluster)?.message ?? reason,
+  }))
+}
+
+/** Returns the message of a condition, which has one line per problem. */
+function readConditionLines(status: unknown, type: string): readonly string[] {
+  const condition = v.parse(StatusDetails, status).conditions.find((one) => one.type === type)
+  return (condition?.message ?? '').slice(0, MAX_CONDITION_LENGTH).split('\n').filter(Boolean)
+}

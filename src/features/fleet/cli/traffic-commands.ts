@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the `fleet` commands that show and move the traffic of GlobalServices. */
+import type { Command } from 'commander'
+import {
+  type CommandHelp,
+  createDryRunOption,
+  createDurationOption,
+  DocumentedCommand,
+  runCommand,
+} from '../../../cli/commands/define-command.ts'
+import { createLocalDaemonOption, findLocalRunDirectory } from '../../../cli/commands/local-daemon.ts'
+import { createStructuredOutputOption } from '../../../cli/commands/output-option.ts'
+import type { DiagnosticOptions } from '../../../cli/print-diagnostics.ts'
+import { appendClusterNames, appendNames, parseClusterName } from './arguments.ts'
+import type { FleetDrainOptions } from './drain.ts'
+import type { FleetFailoverTestOptions } from './failover.ts'
+import type { FleetSwitchOptions } from './switch.ts'
+
+export function defineFleetTrafficCommands(): DocumentedCommand[] {
+  return [
+    defineStatusCommand(),
+    defineDnsCommand(),
+    defineDrainCommand(),
+    defineUndrainCommand(),
+    defineSwitchCommand(),
+    defineFailoverTestCommand(),
+  ]
+}
+
+function defineStatusCommand(): DocumentedCommand {
+  return new DocumentedCommand('status', {
+    summary: 'Show which clusters serve each GlobalService, and why',
+    description:
+      'Show the GlobalServices, the clusters and the witness as one cluster sees them, and what the loss of each ' +
+      'cluster would leave. The command needs only read access.\n\n' +
+      'If no fleet controller is the leader, it says so and prints the stored statuses with their age.',
+    exitStatus: '0 if all is healthy, 1 if something needs attention, and 2 if the current state is unknown.',
+    examples: [
+      { comment: 'Show the fleet as cluster a sees it', args: 'fleet status --context a' },
+      { comment: 'List all GlobalServices for a script', args: 'fleet status -o json' },
+    ],
+  })
+    .addOption(createStructuredOutputOption())
+    .addOption(createLocalDaemonOption())
+    .action(({ output }: DiagnosticOptions, command: Command) =>
+      runCommand(command, async (context) =>
+        (await import('./status.ts')).runFleetStatus(context, {
+          output,
+          runDir: findLocalRunDirectory(command, 'fleet'),
+        }),
+      ),
+    )
+}
+
+function defineDnsCommand(): DocumentedCommand {
+  return new DocumentedCommand('dns', {
+    summary: "Print the delegation of the fleet's DNS zones",
+    description:
+      "Print the records that delegate each zone to the fleet's DNS servers, and a CoreDNS server block with which " +
+      'Pods resolve it. The command needs only read access.',
+    exitStatus: '0 on success, 1 if the cluster has no DNS server, and 2 if its configuration is unknown.',
+    examples: [{ comment: 'Print the records for the parent zone', args: 'fleet dns --context a' }],
+  })
+    .addOption(createStructuredOutputOption())
+    .addOption(createLocalDaemonOption())
+    .action(({ output }: DiagnosticOptions, command: Command) =>
+      runCommand(command, async (context) =>
+        (await import('./print-dns-delegation.ts')).runFleetDns(context, {
+          output,
+          runDir: findLocalRunDirectory(command, 'fleet'),
+        }),
+      ),
+    )
+}
+
+function defineDrainCommand(): DocumentedCommand {
+  return new DocumentedCommand('drain', {
+    summary: "Move a cluster's traffic to other clusters before maintenance",
+    description:
+      'Set the annotation fleet.metallb.io/drain on all GlobalServices of the cluster, wait until other clusters serve ' +
+      'them, and print what became of each. A GlobalService that no other cluster can serve remains. The cluster ' +
+      'stays drained until you run fleet undrain, even if this command is interrupted or times out.',
+    exitStatus:
+      '0 if all traffic has moved, 1 if a GlobalService remains or has an outage, and 2 if the fleet controller did not ' +
+      'confirm the drain.',
+    examples: [{ comment: 'Drain cluster a before an upgrade', args: 'fleet drain a --context a' }],
+  })
+    .argument('<cluster>', 'name of the cluster that the context belongs to', parseClusterName)
+    .addOption(
+      createDurationOption(
+        '--timeout <duration>',
+        'how long to wait (default: 10s, or 40s with strict GlobalServices)',
+      ),
+    )
+    .addOption(createDryRunOption('only list what the cluster serves'))
+    .action((name: string, options: FleetDrainOptions, command: Command) =>
+      runCommand(command, async (context) => (await import('./drain.ts')).runFleetDrain(context, name, options)),
+    )
+}
+
+function defineUndrainCommand(): DocumentedCommand {
+  return new DocumentedCommand('undrain', {
+    summary: 'Let a drained cluster serve again',
+    description:
+      'Remove the annotation fleet.metallb.io/drain from all GlobalServices of the cluster. This does not end a fleet ' +
+      'switch to another cluster.',
+    examples: [{ comment: 'End the maintenance of cluster a', args: 'fleet undrain a --context a' }],
+  })
+    .argument('<cluster>', 'name of the cluster that the context belongs to', parseClusterName)
+    .addOption(createDryRunOption('change nothing'))
+    .action((name: string, options: FleetDrainOptions, command: Command) =>
+      runCommand(command, async (context) => (await import('./drain.ts')).runFleetUndrain(context, name, options)),
+    )
+}
+
+const SWITCH_HELP: CommandHelp = {
+  summary: 'Move the traffic of GlobalServices to one cluster, or back',
+  description:
+    'Print how the named GlobalServices, or all of them, would move, and ask for confirmation. Then move one after ' +
+    'the other, in the order of the arguments or of the annotation fleet.metallb.io/switch-order. Nothing moves if ' +
+    'the target cannot serve one of them. After an error, a timeout or Ctrl-C, the GlobalService in progress is ' +
+    'restored, and those that have moved stay.\n\n' +
+    'The command connects to all clusters, through the contexts that are named after them or those of --contexts.',
+  exitStatus:
+    '0 if everything has moved, 1 if a GlobalService is blocked or timed out or you declined, and 2 otherwise.',
+  examples: [
+    { comment: 'Preview a switch to cluster b', args: 'fleet switch --to b --dry-run' },
+    { comment: 'Move one GlobalService while cluster c is lost', args: 'fleet switch --to b default/shop --without c' },
+    { comment: 'Return all traffic to where the specs send it', args: 'fleet switch --back' },
+  ],
+  completes: ['globalService'],
+}
+
+function defineSwitchCommand(): DocumentedCommand {
+  return new DocumentedCommand('switch', SWITCH_HELP)
+    .argument('[globalservice...]', 'NAME or NAMESPACE/NAME (default: all, in all namespaces)')
+    .option('--to <cluster>', 'cluster that gets the traffic', parseClusterName)
+    .option('--back', 'end the switch')
+    .option('--contexts <contexts>', 'comma-separated contexts of all clusters', appendNames)
+    .option('--without <clusters>', 'comma-separated lost clusters to skip', appendClusterNames)
+    .option('-y, --yes', 'do not ask for confirmation')
+    .addOption(createDurationOption('--timeout <duration>', 'how long to wait for each GlobalService', '60s'))
+    .addOption(createDryRunOption('only print the plan'))
+    .action((names: string[], _options: FleetSwitchOptions, command: Command) =>
+      runCommand(command, async (context) =>
+        (await import('./switch.ts')).runFleetSwitch(context, names, command.optsWithGlobals()),
+      ),
+    )
+}
+
+function defineFailoverTestCommand(): DocumentedCommand {
+  return new DocumentedCommand('failover-test', {
+    summary: 'Measure the failover of a GlobalService by scaling its Pods to 0',
+    description:
+      "Scale the Deployments and StatefulSets behind a GlobalService to 0 in the context's cluster, wait until another " +
+      'cluster serves, and restore them. Meanwhile this machine sends five HTTP requests per second, without a proxy, ' +
+      'and reports the longest gap. The replicas are also restored after an error or Ctrl-C.\n\n' +
+      'The command needs permission to list and scale Deployments and StatefulSets in the namespace of the GlobalService.',
+    exitStatus:
+      '0 if another cluster took over and no gap exceeded --within, 1 if not, and 2 if the test did not run to its end.',
+    examples: [
+      { comment: 'Test the loss of cluster a', args: 'fleet failover-test shop --context a' },
+      {
+        comment: 'Request another URL',
+        args: 'fleet failover-test default/shop --url https://shop.example.com/health',
+      },
+    ],
+    completes: ['globalService'],
+  })
+    .argument('<globalservice>', 'NAME or NAMESPACE/NAME')
+    .option('--url <url>', "URL to request (default: the address or first hostname, at the Service's first port)")
+    .addOption(
+      createDurationOption('--within <duration>', 'longest acceptable gap (default: 10s, plus the TTL of a hostname)'),
+    )
+    .option('--force', 'run the test even if no other cluster can take over')
+    .addOption(createDryRunOption('only list what would be scaled'))
+    .action((name: string, _options: FleetFailoverTestOptions, command: Command) =>
+      runCommand(command, async (context) =>
+        (await import('./failover.ts')).runFleetFailoverTest(context, name, command.optsWithGlobals()),
+      ),
+    )
+}

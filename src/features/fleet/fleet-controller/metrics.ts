@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Defines the metallb_fleet_* metrics. Only the leader exports them, so that sums across replicas are correct. DNS and
+ * balancer problems are the exception: every replica exports them, because all replicas configure PowerDNS and HAProxy
+ * while there is no leader.
+ */
+
+import type { Problem } from '../../../lib/config-problem.ts'
+import type { MetricRegistry } from '../../../lib/metric-registry.ts'
+import type { MetricSample } from '../../../lib/metric-types.ts'
+import type { GlobalServiceEvaluation } from '../policy/global-service-evaluation-types.ts'
+import type { TrafficTargetPublisher } from './publish/traffic-target-publisher.ts'
+
+export type FleetMetricSources = Readonly<{
+  isLeader(): boolean
+  fleet: Readonly<{ evaluations: ReadonlyMap<string, GlobalServiceEvaluation> }>
+  /** Connectivity of the remote clusters. */
+  states: Readonly<{ all: ReadonlyMap<string, Readonly<{ isReachable: boolean }>> }>
+  /** Problems of the local pools. */
+  pools: Readonly<{ problems: readonly Problem[] }>
+  publishers: readonly Pick<TrafficTargetPublisher, 'getProblem'>[]
+}>
+
+const MEMBER_LABELS = ['namespace', 'name', 'cluster'] as const
+type MemberLabel = (typeof MEMBER_LABELS)[number]
+
+/** Registers the metallb_fleet_* gauges, which are computed from the given sources on each scrape. */
+export function registerFleetMetrics(
+  metrics: MetricRegistry,
+  { isLeader, fleet, states, pools, publishers }: FleetMetricSources,
+): void {
+  const collectPerMember = (value: (evaluation: GlobalServiceEvaluation, cluster: string) => boolean | null) => {
+    return function* (): Generator<MetricSample<MemberLabel>> {
+      if (!isLeader()) return
+      for (const evaluation of fleet.evaluations.values()) {
+        const { namespace, name } = evaluation.service
+        for (const cluster of evaluation.members) {
+          const result = value(evaluation, cluster)
+          if (result !== null) yield [{ namespace, name, cluster }, Number(result)]
+        }
+      }
+    }
+  }
+  metrics
+    .gauge('metallb_fleet_cluster_up', '1 for each remote cluster whose fleet controller can be read, else 0.', [
+      'cluster',
+    ])
+    .setCollector(() =>
+      isLeader()
+        ? [...states.all].map(([cluster, { isReachable }]) => [{ cluster }, Number(isReachable)] as const)
+        : [],
+    )
+  metrics
+    .gauge('metallb_fleet_member_up', '1 for each cluster of a GlobalService that can serve, else 0.', MEMBER_LABELS)
+    .setCollector(
+      collectPerMember(({ status }, cluster) => {
+        const health = status.report.observedHealth.get(cluster)?.health ?? 'unknown'
+        return health === 'unknown' ? null : health === 'up'
+      }),
+    )
+  metrics
+    .gauge('metallb_fleet_serving', '1 for each cluster that clients of a GlobalService reach, else 0.', MEMBER_LABELS)
+    .setCollector(collectPerMember(({ status }, cluster) => status.serving.includes(cluster)))
+  metrics
+    .gauge('metallb_fleet_problems', 'Problems of GlobalServices and clusters, by code.', ['code'])
+    .setCollector(() => {
+      const counts = new Map<string, number>()
+      const members = [...fleet.evaluations.values()].flatMap(({ status }) => [...status.problems.values()])
+      const shared = isLeader() ? [...members, ...pools.problems] : []
+      const publishProblems = [...fleet.evaluations.keys()].flatMap((key) =>
+        publishers.flatMap((one) => one.getProblem(key) ?? []),
+      )
+      for (const { code } of [...shared, ...publishProblems]) counts.set(code, (counts.get(code) ?? 0) + 1)
+      return [...counts].map(([code, count]) => [{ code }, count] as const)
+    })
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Compares the local pools with those of the remote clusters, and reports overlaps in the ConfigurationState `fleet`.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { ConfigProblemLogger, formatConfigErrorSummary } from '../../../daemon/config-problem-logger.ts'
+import { buildConfigurationStateStatus } from '../../../daemon/configuration-state-status.ts'
+import type { Clock } from '../../../lib/clock.ts'
+import type { Problem } from '../../../lib/config-problem.ts'
+import type { KubeObject, StatusWrite } from '../../../lib/kube-object.ts'
+import type { Log } from '../../../lib/log.ts'
+import type { UnstructuredObject } from '../../../lib/unstructured.ts'
+import { type ClusterPools, findCrossClusterPoolProblems } from '../policy/pool-overlaps.ts'
+
+export type PoolOverlapCheckerOptions = Readonly<{
+  self: string
+  namespace: string
+  writer: Readonly<{ enqueueStatus(write: StatusWrite): void }>
+  /** Returns whether this replica is the leader and may write. */
+  isLeader(): boolean
+  clock: Clock
+  log: Log
+}>
+
+/** Name of the fleet controller's ConfigurationState. */
+const STATE_NAME = 'fleet'
+const CONDITION_TYPE = 'fleetPoolsValid'
+
+/** Reports local IPAddressPools that overlap the pools of remote clusters. */
+export class PoolOverlapChecker {
+  readonly #options: PoolOverlapCheckerOptions
+  readonly #log: ConfigProblemLogger
+  #problems: readonly Problem[] = []
+  /** The fields that determine overlaps, from the pools that were compared last. */
+  #compared: readonly unknown[] = []
+  /** Status of the ConfigurationState in the API server, or null if it does not exist. */
+  #storedStatus: UnstructuredObject | null = null
+  /** The stored status, or the status queued for writing since then. */
+  #latestStatus: UnstructuredObject | null = null
+
+  constructor(options: PoolOverlapCheckerOptions) {
+    this.#options = options
+    this.#log = new ConfigProblemLogger(options.log, (problem) => problem)
+  }
+
+  /** Overlaps between the local pools and those of remote clusters. */
+  get problems(): readonly Problem[] {
+    return this.#problems
+  }
+
+  /** Records the status of the ConfigurationState from a watch event. */
+  setStoredStatus(status: UnstructuredObject | null): void {
+    this.#storedStatus = this.#latestStatus = status
+  }
+
+  /** Discards the queued status, which may never have been sent. Call it when this replica becomes the leader. */
+  onStartedLeading(): void {
+    this.#latestStatus = this.#storedStatus
+  }
+
+  /**
+   * Checks the local pools for overlaps with the remote pools, which are keyed by cluster. The leader also updates the
+   * ConfigurationState.
+   */
+  checkOverlaps(localPools: readonly KubeObject[], remotePools: ReadonlyMap<string, readonly KubeObject[]>): void {
+    const { self, namespace, writer, isLeader, clock } = this.#options
+    const clusters = [...remotePools].map(([name, pools]) => ({ name: `cluster ${name}`, pools }))
+    const all = [...clusters, { name: self, pools: localPools }]
+    const compared = all.map(({ name, pools }) => [name, ...pools.map(extractComparedFields)])
+    if (!isDeepStrictEqual(compared, this.#compared)) {
+      this.#compared = compared
+      this.#problems = findLastClusterOverlaps(all)
+    }
+    if (!isLeader()) return
+    this.#log.report(this.#problems)
+    const summary = formatConfigErrorSummary(this.#problems)
+    const status = buildConfigurationStateStatus({
+      type: CONDITION_TYPE,
+      summary,
+      currentStatus: this.#latestStatus,
+      wallMs: clock.wallMs(),
+    })
+    if (!status) return
+    this.#latestStatus = status
+    writer.enqueueStatus({
+      object: { kind: 'ConfigurationState', namespace, name: STATE_NAME },
+      status,
+      annotations: {},
+    })
+  }
+}
+
+function extractComparedFields({ metadata: { name, annotations }, spec }: KubeObject): readonly unknown[] {
+  return [name, annotations, spec]
+}
+
+/**
+ * Returns all overlaps that involve the last cluster in the list. An overlap is attributed to the later of its
+ * clusters, so none is missed.
+ */
+function findLastClusterOverlaps(clusters: readonly ClusterPools[]): readonly Problem[] {
+  return findCrossClusterPoolProblems(clusters).flatMap(({ cluster, problem }) => {
+    return cluster === clusters.length - 1 && problem.code === 'poolOverlapsCluster' ? problem : []
+  })
+}

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Publishes the hostnames of all GlobalServices to the PowerDNS Pods, and checks that the zones are delegated to them.
+ */
+import { Resolver } from 'node:dns/promises'
+import { isDeepStrictEqual } from 'node:util'
+import { runInBackground } from '../../../../lib/background-task.ts'
+import type { Clock, Timer } from '../../../../lib/clock.ts'
+import type { Log } from '../../../../lib/log.ts'
+import { DnsZoneBuilder } from '../../policy/dns-zone-builder.ts'
+import { buildSoaRecord, type DnsZoneContent } from '../../policy/dns-zone-records.ts'
+import type { GlobalServiceEvaluation } from '../../policy/global-service-evaluation-types.ts'
+import type { GlobalServiceProblem, GlobalServiceProblemCode } from '../../policy/global-service-problems.ts'
+import type { HostnameOwnership } from '../../policy/hostname-ownership.ts'
+import { buildDelegationRecords, type FleetDnsConfig, formatNameServerHostname } from '../../policy/name-servers.ts'
+import type { RemoteHostnames } from '../../policy/untrusted-remote-spec.ts'
+import type { DnsOrHaproxyControlClient } from './dns-haproxy-control-client.ts'
+import { type DnsOrHaproxyPodSource, DnsOrHaproxySyncerManager } from './dns-haproxy-pod-syncers.ts'
+import { PowerDnsClient } from './powerdns-client.ts'
+import { PowerDnsZoneSyncer } from './powerdns-zone-syncer.ts'
+import type { TrafficTargetPublisher } from './traffic-target-publisher.ts'
+
+type PowerDnsPublisherOptions = Readonly<{
+  config: FleetDnsConfig
+  servers: DnsOrHaproxyPodSource
+  /** Resolver for the delegation check as `address:port`, or null for the system resolver. */
+  resolver: string | null
+  /** Returns whether the GlobalServices of all remote clusters are known. */
+  isEveryClusterRead(): boolean
+  /** Whether ExternalDNS also publishes the hostnames, so that those outside the fleet's zones are served elsewhere. */
+  hasExternalDns: boolean
+  clock: Clock
+  random(): number
+  log: Log
+  /** Called when the result of `getProblem` changes for the GlobalService `namespace/name`. */
+  onChange(service: string): void
+}>
+
+/** Keeps the zones of all PowerDNS Pods in sync with the hostnames of local and remote GlobalServices. */
+export class PowerDnsPublisher implements TrafficTargetPublisher {
+  readonly #options: PowerDnsPublisherOptions
+  readonly #syncers: DnsOrHaproxySyncerManager<PowerDnsZoneSyncer>
+  /**
+   * Desired content of each zone. Empty until the GlobalServices are known, so that a running server keeps its records
+   * and a new one responds with REFUSED.
+   */
+  readonly #contents = new Map<string, DnsZoneContent>()
+  readonly #delegations: DelegationChecker
+  readonly #builder = new DnsZoneBuilder()
+  #hostnames: HostnameOwnership = { owners: new Map(), problems: new Map() }
+  #isRebuildScheduled = false
+  /** Whether the initial GlobalServices have been received. */
+  #hasSynced = false
+  #isComplete = false
+  /** The name servers that the zones currently list. */
+  #nameServers: FleetDnsConfig['nameServers'] = []
+
+  constructor(options: PowerDnsPublisherOptions) {
+    const { config, servers, clock, resolver } = options
+    this.#options = options
+    this.#syncers = new DnsOrHaproxySyncerManager({
+      servers,
+      createSyncer: (port) => this.#createSyncer(port),
+      clock,
+      onChange: () => {
+        for (const zone of config.zones) this.#reportZoneState(zone, 'dnsUnreachable', this.#syncers.persistentFailure)
+      },
+    })
+    this.#delegations = new DelegationChecker({
+      config,
+      resolver,
+      clock,
+      onChange: (zone) => this.#reportZoneState(zone, 'zoneNotDelegated', this.#delegations.getProblem(zone)),
+    })
+  }
+
+  /**
+   * Publishes the hostnames of a local GlobalService. The initial GlobalServices must all be passed in one event loop
+   * iteration, or the hostnames of the remaining ones would be deleted temporarily.
+   */
+  publish(key: string, evaluation: GlobalServiceEvaluation | null): void {
+    if (this.#builder.setLocal(key, evaluation) || !this.#hasSynced) this.#schedule()
+  }
+
+  publishRemote(key: string, remote: RemoteHostnames, evaluation: GlobalServiceEvaluation | null): void {
+    if (this.#builder.setRemote(key, remote, evaluation)) this.#schedule()
+  }
+
+  onSyncComplete(): void {
+    const hasServers = isDeepStrictEqual(this.#nameServers, this.#options.config.nameServers)
+    if (!this.#hasSynced || !hasServers || this.#isComplete !== this.#options.isEveryClusterRead()) this.#schedule()
+  }
+
+  getProblem(key: string): GlobalServiceProblem | null {
+    const hostnameProblem = this.#hostnames.problems.get(key)
+    if (hostnameProblem) return hostnameProblem
+    const names = this.#builder.listLocalHostnames(key)
+    const zones = [...this.#hostnames.owners].flatMap(([zone, owners]) =>
+      names.some((name) => owners.get(name) === key) ? zone : [],
+    )
+    for (const zone of zones) {
+      const reason = this.#syncers.persistentFailure
+      if (reason !== '') return { code: 'dnsUnreachable', message: `cannot update the records of ${zone}: ${reason}` }
+    }
+    for (const zone of zones) {
+      const reason = this.#delegations.getProblem(zone)
+      if (reason !== '') return { code: 'zoneNotDelegated', message: `clients cannot resolve ${zone}: ${reason}` }
+    }
+    return null
+  }
+
+  close(): void {
+    this.#syncers.close()
+    this.#delegations.close()
+  }
+
+  #createSyncer(port: DnsOrHaproxyControlClient): PowerDnsZoneSyncer {
+    const { config, clock, random } = this.#options
+    const syncer = new PowerDnsZoneSyncer({
+      server: new PowerDnsClient(port, this.#options.log),
+      buildSoa: (zone) => buildSoaRecord(zone, config),
+      clock,
+      random,
+    })
+    for (const [zone, content] of this.#contents) syncer.set(zone, content)
+    return syncer
+  }
+
+  #schedule(): void {
+    this.#hasSynced = true
+    if (this.#isRebuildScheduled) return
+    this.#isRebuildScheduled = true
+    // Batch all changes of this event loop iteration into one write.
+    this.#options.clock.after(0, () => this.#rebuildZones())
+  }
+
+  #rebuildZones(): void {
+    this.#isRebuildScheduled = false
+    const { config, hasExternalDns, log, onChange } = this.#options
+    const before = this.#hostnames.problems
+    this.#isComplete = this.#options.isEveryClusterRead()
+    this.#nameServers = config.nameServers
+    const { owners, problems: found, zones } = this.#builder.build(config, this.#isComplete)
+    const problems = new Map([...found].filter(([, { code }]) => !hasExternalDns || code !== 'hostnameInNoZone'))
+    this.#hostnames = { owners, problems }
+    for (const [zone, content] of zones) {
+      this.#contents.set(zone, content)
+      for (const syncer of this.#syncers.all) syncer.set(zone, content)
+    }
+    for (const key of new Set([...before.keys(), ...problems.keys()])) {
+      const problem = problems.get(key)
+      if (before.get(key)?.message === problem?.message) continue
+      if (problem) log.warn(problem.message, { code: problem.code, service: key })
+      onChange(key)
+    }
+  }
+
+  #listZoneOwners(zone: string): readonly string[] {
+    return [...new Set(this.#hostnames.owners.get(zone)?.values())]
+  }
+
+  #reportZoneState(zone: string, code: GlobalServiceProblemCode, reason: string): void {
+    const { log, onChange } = this.#options
+    if (reason === '') log.info(`DNS zone ${zone} has recovered`, { details: { was: code } })
+    else log.warn(`DNS zone ${zone}: ${reason}`, { code })
+    for (const key of this.#listZoneOwners(zone)) onChange(key)
+  }
+}
+
+type DelegationCheckerOptions = Readonly<{
+  config: FleetDnsConfig
+  /** Resolver as `address:port` with IPv6 in brackets, or null for the system resolver. */
+  resolver: string | null
+  clock: Clock
+  /** Called when the result of `getProblem` changes for this zone. */
+  onChange(zone: string): void
+}>
+
+/** Delay before the first delegation check, by which time the local name server has its zones and an address. */
+const INITIAL_DELAY_MS = 10_000
+const CHECK_INTERVAL_MS = 60_000
+/** Error codes that mean the resolver itself did not respond, which reveals nothing about the zone. */
+const RESOLVER_FAILURE_CODES: ReadonlySet<string> = new Set(['ETIMEOUT', 'ECONNREFUSED', 'ECANCELLED'])
+
+/** Periodically queries a resolver to check that the parent zones delegate to the fleet's name servers. */
+class DelegationChecker {
+  readonly #options: DelegationCheckerOptions
+  readonly #resolver = new Resolver({ timeout: 5000, tries: 2 })
+  readonly #problems = new Map<string, string>()
+  #timer: Timer
+
+  constructor(options: DelegationCheckerOptions) {
+    this.#options = options
+    if (options.resolver !== null) this.#resolver.setServers([options.resolver])
+    this.#timer = options.clock.after(INITIAL_DELAY_MS, () => this.#checkAllZones())
+  }
+
+  /**
+   * Returns why resolvers cannot find the zone's name servers, with the records to add. Returns '' if the delegation
+   * works or has not been checked.
+   */
+  getProblem(zone: string): string {
+    return this.#problems.get(zone) ?? ''
+  }
+
+  close(): void {
+    this.#timer.cancel()
+    this.#resolver.cancel()
+  }
+
+  #checkAllZones(): void {
+    this.#timer = this.#options.clock.after(CHECK_INTERVAL_MS, () => this.#checkAllZones())
+    for (const zone of this.#options.config.zones)
+      runInBackground(`looking up the name servers of ${zone}`, this.#checkZone(zone))
+  }
+
+  async #checkZone(zone: string): Promise<void> {
+    const { config, onChange } = this.#options
+    const found = await this.#resolver.resolveNs(zone).catch((error: unknown) => getErrorCode(error))
+    if (typeof found === 'string' && RESOLVER_FAILURE_CODES.has(found)) return
+    const expected = new Set(config.nameServers.map((server) => formatNameServerHostname(server, zone)))
+    const isDelegated = typeof found !== 'string' && found.some((name) => expected.has(name.toLowerCase()))
+    const problem = isDelegated
+      ? ''
+      : `${describeLookupResult(found)}. The parent zone needs: ${buildDelegationRecords(zone, config).join('; ')}`
+    if (this.getProblem(zone) === problem) return
+    this.#problems.set(zone, problem)
+    onChange(zone)
+  }
+}
+
+function getErrorCode(error: unknown): string {
+  return error instanceof Error && 'code' in error ? String(error.code) : String(error)
+}
+
+function describeLookupResult(found: readonly string[] | string): string {
+  if (typeof found !== 'string') return `the resolver finds other name servers: ${found.join(', ')}`
+  if (found !== 'ESERVFAIL') return 'the resolver finds no name servers'
+  return 'the resolver reaches none of its name servers; they must be reachable at port 53 by UDP and TCP'
+}

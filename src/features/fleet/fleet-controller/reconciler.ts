@@ -1,0 +1,463 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reconciles GlobalServices: evaluates each one when its inputs change, and passes the result to the status writer and
+ * the publishers.
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import { Job } from '../../../daemon/job.ts'
+import { findTruncatedField } from '../../../lib/cached-field-size-limits.ts'
+import type { Clock } from '../../../lib/clock.ts'
+import type { Problem } from '../../../lib/config-problem.ts'
+import type { KubeObject } from '../../../lib/kube-object.ts'
+import type { Log } from '../../../lib/log.ts'
+import { getTenantOfKey } from '../../../lib/tenant-fair-share.ts'
+import {
+  FLEET_ADDRESS_ANNOTATION,
+  isClusterDrained,
+  parseFleetRouteRankAnnotation,
+} from '../../../model/fleet/fleet-annotations.ts'
+import type { Ip } from '../../../net/ip.ts'
+import { evaluateGlobalService } from '../policy/evaluate-global-service.ts'
+import type { GlobalService } from '../policy/global-service.ts'
+import type {
+  GlobalServiceEvaluation,
+  GlobalServiceEvaluationInput,
+} from '../policy/global-service-evaluation-types.ts'
+import { parseGlobalServiceStatus } from '../policy/global-service-status-codec.ts'
+import {
+  createHealthProbeHistory,
+  type HealthObservationInput,
+  type ObservedHealth,
+  observeMemberHealth,
+} from '../policy/member-health.ts'
+import { parseGlobalService } from '../policy/parse-global-service.ts'
+import type { RemoteAddressAllowlist } from '../policy/remote-address-allowlist.ts'
+import type { RouteRankState } from '../policy/route-rank.ts'
+import { decideLeaseIntent } from '../policy/single-active.ts'
+import { computeFingerprint, computeSpecFingerprints, type SpecFingerprints } from '../policy/spec-fingerprint.ts'
+import { UnreachableHaproxyBackendTracker } from '../policy/unreachable-haproxy-backends.ts'
+import { chooseRemoteCopyForDns, collectRemoteHostnames, sanitizeRemoteSpec } from '../policy/untrusted-remote-spec.ts'
+import type { LocalClusterCache } from './local-cluster-cache.ts'
+import type { PoolOverlapChecker } from './pool-overlap-check.ts'
+import type { MemberHealthProber, ProbedMember } from './probing/health-prober.ts'
+import type { TrafficTargetPublisher } from './publish/traffic-target-publisher.ts'
+import type { SingleActiveCoordinator } from './quorum/single-active-coordinator.ts'
+import type { ClusterConnectivityTracker } from './remote/connectivity.ts'
+import { listRemoteGlobalServiceCopies, readRemoteMemberStatuses } from './remote/read-member-status.ts'
+import type { RemoteClusterReader } from './remote/remote-cluster-manager.ts'
+import type { GlobalServiceStatusWriter } from './status-writer.ts'
+
+export type GlobalServiceReconcilerOptions = Readonly<{
+  /** Name of the local cluster. */
+  self: string
+  /** Namespace in which the fleet controller runs. */
+  namespace: string
+  local: LocalClusterCache
+  remotes: RemoteClusterReader
+  /** Addresses that remote clusters are allowed to report. */
+  allowlist: RemoteAddressAllowlist
+  connectivity: ClusterConnectivityTracker
+  poolChecker: PoolOverlapChecker
+  prober: Pick<MemberHealthProber, 'set' | 'getHistory'>
+  /** The witness probe, or null if no witness is configured. */
+  witness: Readonly<{ isReachable: boolean }> | null
+  singleActive: Pick<SingleActiveCoordinator, 'getQuorumState' | 'setIntent' | 'forget'>
+  statusWriter: GlobalServiceStatusWriter
+  publishers: readonly TrafficTargetPublisher[]
+  /** Returns whether this replica is the leader and may write. */
+  isLeader(): boolean
+  clock: Clock
+  log: Log
+}>
+
+/** Cached state of one GlobalService. */
+type Entry = {
+  /** Whether the GlobalService exists in the local cluster. If not, it is tracked only for its hostnames. */
+  isLocal: boolean
+  /** Hash of the raw spec. `fingerprints` has the hashes of its parsed fields. */
+  fingerprint: string
+  fingerprints: SpecFingerprints
+  /** The last valid version of the spec. */
+  service: GlobalService
+  /** Validation errors of the current version. */
+  problems: readonly Problem[]
+  evaluation: GlobalServiceEvaluation | null
+  observedHealth: ReadonlyMap<string, ObservedHealth>
+  /** Last known addresses, keyed by cluster. */
+  addresses: ReadonlyMap<string, readonly Ip[]>
+}
+
+/**
+ * Interval at which GlobalServices with delayed or manual failback are requeued, because their evaluation depends on
+ * time.
+ */
+const TICK_MS = 1000
+/** Maximum pause after a sync, which also appears long if the process was suspended during it. */
+const MAX_PAUSE_MS = 1000
+
+/**
+ * Reconciles all GlobalServices of the fleet. Every replica evaluates them, and only the leader writes to the API
+ * server.
+ */
+export class GlobalServiceReconciler {
+  readonly #options: GlobalServiceReconcilerOptions
+  readonly #entries = new Map<string, Entry>()
+  /** Probed members, keyed by GlobalService and then by cluster. */
+  readonly #probed = new Map<string, ReadonlyMap<string, ProbedMember>>()
+  readonly #unreachableBackends: UnreachableHaproxyBackendTracker
+  #dirty = new Set<string>()
+  /** Whether the next sync must reconcile all GlobalServices and compare the pools. */
+  #needsFullSync = false
+  readonly #syncJob: Job
+  #isStarted = false
+
+  constructor(options: GlobalServiceReconcilerOptions) {
+    this.#options = options
+    this.#unreachableBackends = new UnreachableHaproxyBackendTracker(options.namespace, (key) =>
+      options.local.globalServices.has(key),
+    )
+    this.#syncJob = new Job({
+      name: 'reconciling GlobalServices',
+      run: () => this.#sync(),
+      // A remote cluster can trigger a full reconcile with each change, so half of the time is kept for Lease renewals
+      // and for responses to speakers.
+      minIntervalMs: (runMs) => Math.min(runMs, MAX_PAUSE_MS),
+      clock: options.clock,
+    })
+  }
+
+  /** Latest evaluations of the local GlobalServices, keyed by `namespace/name`. */
+  get evaluations(): ReadonlyMap<string, GlobalServiceEvaluation> {
+    return new Map(
+      [...this.#entries].flatMap(([key, { evaluation, isLocal }]) =>
+        evaluation && isLocal ? [[key, evaluation]] : [],
+      ),
+    )
+  }
+
+  /**
+   * Starts reconciling. Existing routes and statuses are left unchanged until every remote cluster has been read or
+   * found unreadable.
+   */
+  start(): void {
+    this.#isStarted = true
+    this.#tick()
+    this.enqueue(null)
+  }
+
+  stop(): void {
+    this.#isStarted = false
+  }
+
+  /**
+   * Discards evaluations that were never written, so that the state stored on the Services takes precedence. Call it
+   * when this replica becomes the leader.
+   */
+  onStartedLeading(): void {
+    this.#options.statusWriter.onStartedLeading()
+    this.#options.poolChecker.onStartedLeading()
+    for (const entry of this.#entries.values()) entry.evaluation = null
+    this.enqueue(null)
+  }
+
+  /**
+   * Records that the local objects have been relisted since this replica became the leader. `leaderSince` is the
+   * `acquireTime` of its Lease.
+   */
+  confirmLeadership(leaderSince: string): void {
+    this.#options.statusWriter.confirmLeadership(leaderSince)
+    this.enqueue(null)
+  }
+
+  /** Schedules a reconcile of the GlobalService `namespace/name`, or of all GlobalServices if `key` is null. */
+  enqueue(key: string | null): void {
+    if (key === null) this.#needsFullSync = true
+    else this.#dirty.add(key)
+    this.#syncJob.triggerAfter(0)
+  }
+
+  #tick(): void {
+    if (!this.#isStarted) return
+    for (const [key, { service }] of this.#entries) {
+      if (service.failbackMs !== 0) this.enqueue(key)
+    }
+    this.#options.clock.after(TICK_MS, () => this.#tick())
+  }
+
+  #sync(): void {
+    if (!this.#isStarted) return
+    const { local, remotes, connectivity, poolChecker, prober } = this.#options
+    connectivity.update(remotes)
+    if (!remotes.hasSynced) return
+    if (this.#needsFullSync) {
+      const remotePools = remotes.names.map((name) => [name, remotes.get(name)?.pools ?? []] as const)
+      poolChecker.checkOverlaps([...local.pools.values()], new Map(remotePools))
+      const all = [local.globalServices.keys(), local.orphanedServices, remotes.services, this.#entries.keys()]
+      for (const keys of all) for (const key of keys) this.#dirty.add(key)
+    }
+    this.#needsFullSync = false
+    const dirty = this.#dirty
+    this.#dirty = new Set()
+    let isProbingChanged = false
+    for (const key of dirty) isProbingChanged = this.#reconcile(key) || isProbingChanged
+    for (const publisher of this.#options.publishers) publisher.onSyncComplete?.()
+    if (isProbingChanged) prober.set(this.#listAllProbed())
+  }
+
+  /** Reconciles one GlobalService. Returns whether the set of probed members has changed. */
+  #reconcile(key: string): boolean {
+    const { local, remotes, publishers } = this.#options
+    const copies = listRemoteGlobalServiceCopies(remotes, key)
+    // A resolver may query any of the DNS servers, including that of a cluster without the GlobalService.
+    const object = local.globalServices.get(key) ?? chooseRemoteCopyForDns(copies)
+    const isProbingChanged =
+      !local.pendingFetch.has(key) && (object ? this.#reconcileExisting(key, object) : this.#reconcileDeleted(key))
+    const entry = this.#entries.get(key)
+    const remote = collectRemoteHostnames(copies, entry?.isLocal ? entry.fingerprints : null)
+    for (const publisher of publishers) publisher.publishRemote?.(key, remote, entry?.evaluation ?? null)
+    return isProbingChanged
+  }
+
+  /** Cleans up after a deleted GlobalService. Returns whether the set of probed members has changed. */
+  #reconcileDeleted(key: string): boolean {
+    this.#entries.delete(key)
+    this.#options.singleActive.forget(key)
+    this.#publish(key, null)
+    this.#options.statusWriter.release(key, this.#options.local.getService(key))
+    return this.#setProbed(key, new Map())
+  }
+
+  /**
+   * Evaluates a GlobalService, then publishes and writes the result. Returns whether the set of probed members has
+   * changed.
+   */
+  #reconcileExisting(key: string, object: KubeObject): boolean {
+    const { statusWriter, local, isLeader } = this.#options
+    const { entry, problems } = this.#updateEntry(key, object)
+    if (!entry) {
+      this.#entries.delete(key)
+      this.#options.singleActive.forget(key)
+      this.#publish(key, null)
+      if (local.globalServices.has(key)) statusWriter.writeInvalid(key, object, problems)
+      return this.#setProbed(key, new Map())
+    }
+    const { input, probed } = this.#buildInput(key, entry, object)
+    const evaluation = this.#evaluate(key, entry, input)
+    if (isLeader() && entry.isLocal)
+      this.#logTrafficChange(key, entry.evaluation?.status.serving ?? readServingClusters(object), evaluation)
+    entry.evaluation = evaluation
+    entry.observedHealth = input.observedHealth
+    entry.addresses = input.addresses
+    this.#publish(key, entry.isLocal ? evaluation : null)
+    const { publishers, prober, self } = this.#options
+    if (!entry.isLocal) {
+      statusWriter.release(key, local.getService(key))
+      return this.#setProbed(key, probed)
+    }
+    const publishProblems = publishers.flatMap((publisher) => publisher.getProblem(key) ?? [])
+    const isConfirmed =
+      !probed.has(self) || (prober.getHistory(formatMemberKey(key, self))?.health ?? 'unknown') !== 'unknown'
+    statusWriter.write(key, {
+      evaluation,
+      object,
+      service: local.getService(key),
+      problems,
+      publishProblems,
+      isConfirmed,
+    })
+    return this.#setProbed(key, probed)
+  }
+
+  #evaluate(key: string, { isLocal, service }: Entry, input: GlobalServiceEvaluationInput): GlobalServiceEvaluation {
+    const { singleActive, local } = this.#options
+    if (!isLocal || !service.isStrict) {
+      singleActive.forget(key)
+      return evaluateGlobalService(input)
+    }
+    const evaluation = evaluateGlobalService({
+      ...input,
+      leases: singleActive.getQuorumState(key),
+      withdrawal: local.findWithdrawalProblem(key),
+    })
+    singleActive.setIntent(key, input.members, decideLeaseIntent(evaluation, input))
+    return evaluation
+  }
+
+  #publish(key: string, evaluation: GlobalServiceEvaluation | null): void {
+    for (const publisher of this.#options.publishers) publisher.publish(key, evaluation)
+    for (const balancer of this.#unreachableBackends.update(key, evaluation)) this.enqueue(balancer)
+  }
+
+  /** Parses a GlobalService into its cache entry. While the object is invalid, its last valid version stays in use. */
+  #updateEntry(key: string, object: KubeObject): Readonly<{ entry: Entry | null; problems: readonly Problem[] }> {
+    const { self, local, remotes } = this.#options
+    const isLocal = local.globalServices.has(key)
+    const before = this.#entries.get(key)
+    const existing = before?.isLocal === isLocal ? before : null
+    const truncated = findTruncatedField(object.metadata, 'spec', 'metadata.annotations')
+    const fingerprint = computeFingerprint([object['spec'], isLocal ? truncated : remotes.names])
+    if (existing?.fingerprint === fingerprint) return { entry: existing, problems: existing.problems }
+    const parsed = parseGlobalService(object)
+    const fingerprints = computeSpecFingerprints(object)
+    if (!parsed.ok) {
+      if (existing) Object.assign(existing, { fingerprint, fingerprints, problems: parsed.problems })
+      return { entry: existing, problems: parsed.problems }
+    }
+    const storedStatus = parseGlobalServiceStatus(object['status'])
+    const observedHealth = storedStatus?.report.observedHealth ?? new Map<string, ObservedHealth>()
+    const entry = {
+      evaluation: null,
+      observedHealth,
+      addresses: storedStatus?.addresses ?? new Map<string, readonly Ip[]>(),
+      ...existing,
+      fingerprint,
+      fingerprints,
+      isLocal,
+      service: isLocal ? parsed.service : sanitizeRemoteSpec(parsed.service, self, remotes.names),
+      problems: [],
+    }
+    this.#entries.set(key, entry)
+    return { entry, problems: [] }
+  }
+
+  #buildInput(key: string, entry: Entry, object: KubeObject) {
+    const { self, local, remotes, witness, clock, isLeader } = this.#options
+    const { service, fingerprints, evaluation } = entry
+    const members = service.clusters ?? [self, ...remotes.names].toSorted()
+    const remoteMembers = members.filter((name) => name !== self)
+    const { member, endpoints } = entry.isLocal ? local.getMember(key, service) : { member: null, endpoints: 0 }
+    const shared = [...(service.address ? [service.address] : []), ...(member?.ips ?? [])]
+    const query = { key, fingerprints, shared, addresses: entry.addresses }
+    const { probeAddresses, addresses, ...remote } = readRemoteMemberStatuses(this.#options, query, remoteMembers)
+    const probeAt = new Map([...probeAddresses, [self, member?.probeAt ?? []]])
+    const probed = buildProbedMembers(service, probeAt, getTenantOfKey(key))
+    const input: GlobalServiceEvaluationInput = {
+      service,
+      self,
+      members,
+      local: { member, endpoints, isDrained: isClusterDrained(object.metadata.annotations, self) },
+      ...remote,
+      observedHealth: new Map(
+        members.map((name) => {
+          const report = name === self ? { endpoints } : remote.remoteStatuses.get(name)?.report
+          return [
+            name,
+            this.#observeHealth(formatMemberKey(key, name), {
+              isLocal: name === self,
+              isProbed: probed.has(name),
+              reason: name === self ? this.#unreachableBackends.checkBalancer(key, object) : '',
+              report,
+              previous: entry.observedHealth.get(name),
+            }),
+          ]
+        }),
+      ),
+      addresses: new Map([...addresses, [self, member?.ips ?? []] as const]),
+      isConnected: (witness?.isReachable ?? false) || remoteMembers.some((name) => this.#isReachable(key, name)),
+      hasWitness: witness !== null,
+      previous: (isLeader() ? evaluation?.decision : null) ?? restoreRouteState(service, local.getService(key), object),
+      nowMs: clock.monotonicMs(),
+    }
+    return { input, probed }
+  }
+
+  /** Returns the observed health of a member. A non-empty `reason` marks it as down regardless of the probes. */
+  #observeHealth(
+    member: string,
+    {
+      isProbed,
+      reason,
+      ...observation
+    }: Pick<HealthObservationInput, 'isLocal' | 'report' | 'previous'> &
+      Readonly<{ isProbed: boolean; reason: string }>,
+  ): ObservedHealth {
+    const { prober, clock } = this.#options
+    const nowMs = clock.wallMs()
+    const probed = isProbed ? (prober.getHistory(member) ?? createHealthProbeHistory(nowMs)) : undefined
+    return observeMemberHealth({
+      ...observation,
+      probeHistory: reason === '' ? probed : { ...createHealthProbeHistory(nowMs), health: 'down', reason },
+      nowMs,
+    })
+  }
+
+  /** Returns whether a member's API server responds or its last probe succeeded. */
+  #isReachable(key: string, cluster: string): boolean {
+    const { remotes, prober } = this.#options
+    if (remotes.get(cluster)?.isResponding) return true
+    return (prober.getHistory(formatMemberKey(key, cluster))?.streak ?? 0) > 0
+  }
+
+  /** Replaces the probed members of a GlobalService, keyed by cluster. Returns whether they have changed. */
+  #setProbed(key: string, probed: ReadonlyMap<string, ProbedMember>): boolean {
+    if (isDeepStrictEqual(this.#probed.get(key) ?? new Map(), probed)) return false
+    if (probed.size > 0) this.#probed.set(key, probed)
+    else this.#probed.delete(key)
+    return true
+  }
+
+  /** Returns the probed members of all GlobalServices, keyed as the prober expects. */
+  #listAllProbed(): ReadonlyMap<string, ProbedMember> {
+    const all = new Map<string, ProbedMember>()
+    for (const [key, members] of this.#probed) {
+      for (const [cluster, member] of members) all.set(formatMemberKey(key, cluster), member)
+    }
+    return all
+  }
+
+  #logTrafficChange(
+    service: string,
+    before: readonly string[],
+    { status: { serving, message, report } }: GlobalServiceEvaluation,
+  ): void {
+    if (isDeepStrictEqual(before, serving)) return
+    // The move is attributed to the latest health transition among the clusters that started or stopped serving.
+    const moved = new Set(before).symmetricDifference(new Set(serving))
+    const sinceMs = Math.max(0, ...[...moved].map((cluster) => report.observedHealth.get(cluster)?.sinceMs ?? 0))
+    const details = { from: before, to: serving, since: new Date(sinceMs).toISOString() }
+    this.#options.log.info(`traffic: ${message}`, { event: 'trafficMoved', service, details })
+  }
+}
+
+/** Returns the prober's key for one member of a GlobalService. */
+function formatMemberKey(service: string, cluster: string): string {
+  return `${service}/${cluster}`
+}
+
+/**
+ * Returns the members to probe, keyed by cluster. The tenant combines the namespace and the cluster, because either can
+ * make a probe hang.
+ */
+function buildProbedMembers(
+  { healthCheck: check }: GlobalService,
+  probeAddresses: ReadonlyMap<string, readonly string[]>,
+  namespace: string,
+): ReadonlyMap<string, ProbedMember> {
+  if (!check) return new Map()
+  const probed = [...probeAddresses].filter(([, at]) => at.length > 0)
+  return new Map(probed.map(([name, at]) => [name, { check, probeAddresses: at, tenant: `${namespace}/${name}` }]))
+}
+
+/**
+ * Restores the route that a previous process or another replica decided. With a shared address it is read from the
+ * Service annotations, which the speakers act on, and otherwise from the status.
+ */
+function restoreRouteState(
+  { address }: GlobalService,
+  service: KubeObject | null,
+  { status }: KubeObject,
+): RouteRankState | null {
+  const state = { healthySinceMs: new Map<string, number>(), isRestored: true } as const
+  if (!address) {
+    const rank = parseGlobalServiceStatus(status)?.report.rank
+    if (rank === undefined) return null
+    return { ...state, route: rank === null ? { announces: false } : { announces: true, rank } }
+  }
+  if (service?.metadata.annotations[FLEET_ADDRESS_ANNOTATION] === undefined) return null
+  return { ...state, route: parseFleetRouteRankAnnotation(service.metadata) }
+}
+
+function readServingClusters({ status }: KubeObject): readonly string[] {
+  return parseGlobalServiceStatus(status)?.serving ?? []
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { Ip } from '../../../../net/ip.ts'
+import type { MemberClusterStatus } from '../../policy/global-service-status-codec.ts'
+import { checkRemoteMember, type MemberProblem } from '../../policy/member-problems.ts'
+import { filterAllowedAddresses, type RemoteAddressAllowlist } from '../../policy/remote-address-allowlist.ts'
+import { diffSpecFingerprints, type SpecFingerprints } from '../../policy/spec-fingerprint.ts'
+import type { RemoteGlobalServiceCopy } from '../../policy/untrusted-remote-spec.ts'
+import type { RemoteClusterReader } from './remote-cluster-manager.ts'
+
+/** A GlobalService, identified by `namespace/name`, with the fingerprints of its local spec. */
+type MemberQuery = Readonly<{
+  key: string
+  fingerprints: SpecFingerprints
+  /** Last known Service addresses, keyed by cluster. */
+  addresses: ReadonlyMap<string, readonly Ip[]>
+  /** Addresses that the local Service has or should have. */
+  shared: readonly Ip[]
+}>
+
+export type RemoteMemberStatuses = Readonly<{
+  /** Statuses of the clusters that are alive and have confirmed them, keyed by cluster. */
+  remoteStatuses: ReadonlyMap<string, MemberClusterStatus>
+  /** Statuses of the clusters that have become reachable again and have not rewritten them since. */
+  unconfirmed: ReadonlyMap<string, MemberClusterStatus>
+  problems: ReadonlyMap<string, MemberProblem>
+  /** Probe addresses of each cluster, including clusters that are no longer reachable. */
+  probeAddresses: ReadonlyMap<string, readonly string[]>
+  /** Last known addresses, keyed by cluster. */
+  addresses: ReadonlyMap<string, readonly Ip[]>
+}>
+
+/**
+ * Returns the statuses, problems and addresses that these remote clusters report for a GlobalService. Addresses outside
+ * the allowlist are removed.
+ */
+export function readRemoteMemberStatuses(
+  { remotes, allowlist }: Readonly<{ remotes: RemoteClusterReader; allowlist: RemoteAddressAllowlist }>,
+  { key, fingerprints, shared, addresses: lastKnown }: MemberQuery,
+  clusters: readonly string[],
+): RemoteMemberStatuses {
+  const remoteStatuses = new Map<string, MemberClusterStatus>()
+  const unconfirmed = new Map<string, MemberClusterStatus>()
+  const problems = new Map<string, MemberProblem>()
+  const places = new Map<string, readonly string[]>()
+  const addresses = new Map<string, readonly Ip[]>()
+  for (const name of clusters) {
+    const cluster = remotes.get(name)
+    const copy = cluster?.getGlobalService(key)
+    const status = copy?.status ?? null
+    const isWrongCluster = status !== null && status.report.cluster !== name
+    const access =
+      remotes.getProblem(name) ?? (isWrongCluster ? buildWrongClusterProblem(name, status.report.cluster) : null)
+    const hasValidStatus = status && !isWrongCluster
+    // Once the GlobalService is deleted there, its address may have been assigned to another Service.
+    const isDeleted = cluster?.isAlive === true && !copy
+    const reported = hasValidStatus
+      ? { probeAddresses: status.probeAt, addresses: status.addresses.get(name) ?? [] }
+      : { probeAddresses: [], addresses: (!isDeleted && lastKnown.get(name)) || [] }
+    const allowed = filterAllowedAddresses({ cluster: name, shared, ...reported }, allowlist)
+    places.set(name, allowed.probeAddresses)
+    addresses.set(name, allowed.addresses)
+    const statuses = cluster?.isStatusConfirmed(key) ? remoteStatuses : unconfirmed
+    if (hasValidStatus && cluster?.isAlive) statuses.set(name, status)
+    if (!access && !cluster?.isAlive) continue // The connection has only just been created.
+    const violation = access ? null : allowed.violation
+    const problem =
+      violation ??
+      checkRemoteMember(name, {
+        accessProblem: access,
+        reportedProblem: status?.problems.get(name) ?? null,
+        differences: copy ? diffSpecFingerprints(fingerprints, copy.fingerprints) : null,
+        clockSkewMs: cluster?.clockSkewMs ?? 0,
+      })
+    if (problem) problems.set(name, problem)
+  }
+  return { remoteStatuses, unconfirmed, problems, probeAddresses: places, addresses }
+}
+
+/** Returns the copies of the GlobalService `namespace/name` in all remote clusters, including those that cannot be read now. */
+export function listRemoteGlobalServiceCopies(
+  remotes: RemoteClusterReader,
+  key: string,
+): readonly RemoteGlobalServiceCopy[] {
+  return remotes.names.flatMap((name) => {
+    const cluster = remotes.get(name)
+    const copy = cluster?.getGlobalService(key)
+    return cluster && copy
+      ? { isAlive: cluster.isAlive, fingerprints: copy.fingerprints, storedObject: copy.storedObject }
+      : []
+  })
+}
+
+function buildWrongClusterProblem(name: string, found: string): MemberProblem {
+  const message = `the kubeconfig of cluster ${name} points to a cluster that identifies itself as ${found}; correct the Secret, or --cluster in that cluster`
+  return { code: 'badKubeconfig', message }
+}

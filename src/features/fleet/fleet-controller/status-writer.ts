@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes the status of each GlobalService and the fleet annotations of its Service. Only changes are written. Changes
+ * that affect only messages have a stricter rate limit, because each failed probe may have a different error. An
+ * unchanged status is rewritten only for its heartbeat.
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import type { V1ServiceStatus } from '@kubernetes/client-node'
+import type { Clock } from '../../../lib/clock.ts'
+import { formatProblem, type Problem } from '../../../lib/config-problem.ts'
+import { convertCodeToApiReason } from '../../../lib/event-condition-reason.ts'
+import type { Json } from '../../../lib/kube-json.ts'
+import { type KubeObject, type StatusWrite, toObjectRef } from '../../../lib/kube-object.ts'
+import { formatApiTime } from '../../../lib/time-format.ts'
+import { isRecord, type UnstructuredObject } from '../../../lib/unstructured.ts'
+import { WorkQueue } from '../../../lib/workqueue.ts'
+import {
+  FLEET_ADDRESS_ANNOTATION,
+  FLEET_PERMIT_REQUIRED_ANNOTATION,
+  FLEET_ROUTE_RANK_ANNOTATION,
+  formatFleetRank,
+  parseFleetRouteRankAnnotation,
+} from '../../../model/fleet/fleet-annotations.ts'
+import type { GlobalServiceStatus } from '../../../model/resources.generated.ts'
+import { formatIp } from '../../../net/ip.ts'
+import type { GlobalServiceEvaluation } from '../policy/global-service-evaluation-types.ts'
+import type { GlobalServiceProblem } from '../policy/global-service-problems.ts'
+import { type GlobalServiceStatusPatch, serializeGlobalServiceStatus } from '../policy/global-service-status-codec.ts'
+import { findWorstClusterProblem, type MemberProblem } from '../policy/member-problems.ts'
+import { serializeMemberStates } from '../policy/member-states.ts'
+import { StatusHeartbeat } from './status-heartbeat.ts'
+
+export type GlobalServiceStatusWriterOptions = Readonly<{
+  writer: Readonly<{ enqueueStatus(write: StatusWrite): void }>
+  /** Returns whether this replica is the leader and may write. */
+  isLeader(): boolean
+  clock: Clock
+  /** Requests another reconcile of the GlobalService `namespace/name`, because a write is pending. */
+  onDue(key: string): void
+}>
+
+export type GlobalServiceReconcileResult = Readonly<{
+  evaluation: GlobalServiceEvaluation
+  /** The GlobalService object. */
+  object: KubeObject
+  service: KubeObject | null
+  /** Validation errors of the GlobalService. */
+  problems: readonly Problem[]
+  /** Problems that keep DNS or the balancer from publishing the result. */
+  publishProblems: readonly GlobalServiceProblem[]
+  /**
+   * Whether this process has determined the local member's health itself, instead of repeating what a previous process
+   * wrote.
+   */
+  isConfirmed?: boolean
+}>
+
+type StatusProblem = Problem | MemberProblem | GlobalServiceProblem
+
+type StatusContent = Readonly<{
+  fields: GlobalServiceStatusPatch
+  messageWithoutProbeErrors: string
+  problems: readonly StatusProblem[]
+  warnings: readonly StatusProblem[]
+}>
+
+/** The value last queued for writing to an object, and the object's resourceVersion at that time. */
+type QueuedWrite<Value> = Readonly<{ value: Value; version: string; atMs: number }>
+
+type QueuedStatus = QueuedWrite<GlobalServiceStatusPatch> & Pick<StatusContent, 'messageWithoutProbeErrors'>
+
+const MIN_WRITE_INTERVAL_MS = 200
+const MIN_MESSAGE_WRITE_INTERVAL_MS = 30_000
+
+/** Rate-limited writer of GlobalService statuses and of the fleet annotations on their Services. */
+export class GlobalServiceStatusWriter {
+  readonly #options: GlobalServiceStatusWriterOptions
+  readonly #statuses = new Map<string, QueuedStatus>()
+  readonly #annotations = new Map<string, QueuedWrite<UnstructuredObject>>()
+  /** The GlobalServices whose next write is delayed by the rate limit. */
+  readonly #delayed: WorkQueue
+  readonly #heartbeat: StatusHeartbeat
+  #leaderSince = ''
+
+  constructor(options: GlobalServiceStatusWriterOptions) {
+    const { clock, onDue } = options
+    this.#options = options
+    this.#delayed = new WorkQueue({
+      name: 'requeueing the status',
+      workers: 1,
+      work: onDue,
+      clock,
+      random: Math.random,
+    })
+    this.#heartbeat = new StatusHeartbeat(clock, onDue)
+  }
+
+  close(): void {
+    this.#delayed.close()
+    this.#heartbeat.close()
+  }
+
+  /** Forgets the queued writes, which may never have been sent. Call it when this replica becomes the leader. */
+  onStartedLeading(): void {
+    this.#statuses.clear()
+    this.#annotations.clear()
+    this.#leaderSince = ''
+  }
+
+  /** Sets the `leaderSince` field of subsequent statuses to the `acquireTime` of this leader's Lease. */
+  confirmLeadership(leaderSince: string): void {
+    this.#leaderSince = leaderSince
+  }
+
+  /**
+   * Writes the Service annotations and the GlobalService status for one reconcile result. Does nothing unless this
+   * replica is the leader.
+   */
+  write(
+    key: string,
+    { evaluation, object, service, problems, publishProblems, isConfirmed }: GlobalServiceReconcileResult,
+  ): void {
+    const { route, hasService, service: wanted } = evaluation
+    const address = hasService && wanted.address ? formatIp(wanted.address) : null
+    const isStrict = hasService && wanted.isStrict
+    this.#annotate(key, service, {
+      [FLEET_ADDRESS_ANNOTATION]: address,
+      [FLEET_ROUTE_RANK_ANNOTATION]: address !== null || isStrict ? formatFleetRank(route) : null,
+      [FLEET_PERMIT_REQUIRED_ANNOTATION]: isStrict ? 'required' : null,
+    })
+    const worst = findWorstClusterProblem(evaluation.status.problems)
+    const { isServed, standby, warnings, status } = evaluation
+    const notServing: readonly GlobalServiceProblem[] = isServed
+      ? []
+      : [{ code: 'noClusterServes', message: status.message }]
+    const allProblems = [...problems, ...publishProblems, ...(worst ? [worst[1]] : []), ...notServing]
+    const leaderSince = (isConfirmed && this.#leaderSince) || getStoredStatus(object)?.leaderSince || null
+    this.#writeStatus(key, object, {
+      fields: {
+        ...serializeGlobalServiceStatus(status, serializeMemberStates(evaluation)),
+        standby: standby.length > 0 ? standby : null,
+        leaderSince,
+      },
+      messageWithoutProbeErrors: evaluation.messageWithoutProbeErrors,
+      problems: allProblems,
+      warnings,
+    })
+  }
+
+  /** Writes the validation errors of a GlobalService that has never had a valid version to its Ready condition. */
+  writeInvalid(key: string, object: KubeObject, problems: readonly Problem[]): void {
+    this.#writeStatus(key, object, { fields: {}, messageWithoutProbeErrors: '', problems, warnings: [] })
+  }
+
+  /**
+   * Removes the fleet annotations from the Service of a deleted GlobalService. A Service that has withdrawn the shared
+   * address keeps them, so that it does not announce that address again.
+   */
+  release(key: string, service: KubeObject | null): void {
+    this.#statuses.delete(key)
+    this.#heartbeat.forget(key)
+    if (service && mustStayWithdrawn(service)) return
+    this.#annotate(key, service, {
+      [FLEET_ADDRESS_ANNOTATION]: null,
+      [FLEET_ROUTE_RANK_ANNOTATION]: null,
+      [FLEET_PERMIT_REQUIRED_ANNOTATION]: null,
+    })
+    if (!service) this.#annotations.delete(key)
+  }
+
+  #annotate(key: string, service: KubeObject | null, annotations: Readonly<Record<string, string | null>>): void {
+    if (!service || !this.#options.isLeader()) return
+    const queued = this.#annotations.get(key)
+    const version = service.metadata.resourceVersion ?? ''
+    const current = Object.fromEntries(
+      Object.keys(annotations).map((name) => [name, service.metadata.annotations[name] ?? null]),
+    )
+    if (isDeepStrictEqual(queued?.version === version ? queued.value : current, annotations)) return
+    this.#annotations.set(key, { value: annotations, version, atMs: 0 })
+    this.#options.writer.enqueueStatus({ object: toObjectRef(service), status: {}, annotations })
+  }
+
+  /**
+   * Writes the status of a GlobalService if it has changed and the rate limit allows. The problems are ordered most
+   * severe first.
+   */
+  #writeStatus(key: string, object: KubeObject, content: StatusContent): void {
+    const { fields, messageWithoutProbeErrors, problems, warnings } = content
+    const { isLeader, clock, writer } = this.#options
+    if (!isLeader()) return
+    const queued = this.#statuses.get(key)
+    const version = object.metadata.resourceVersion ?? ''
+    const stored = { ...getStoredStatus(object), lastHeartbeatTime: null }
+    const current = queued?.version === version ? queued.value : stored
+    const ready: ConditionInput = { type: 'Ready', status: problems.length > 0 ? 'False' : 'True', problems }
+    const warning: ConditionInput[] =
+      warnings.length > 0 ? [{ type: 'Warning', status: 'True', problems: warnings }] : []
+    const status: GlobalServiceStatusPatch = {
+      ...fields,
+      conditions: [ready, ...warning].map((one) => buildCondition(current, one, clock.wallMs())),
+    }
+    // Only the conditions of an invalid GlobalService are written, so its heartbeat must not make the other fields
+    // appear current.
+    const isComplete = Object.keys(fields).length > 0
+    const isHeartbeatDue = isComplete && this.#heartbeat.isDue(key)
+    if (!isHeartbeatDue && isDeepStrictEqual(omitNullFields(current), omitNullFields(status))) return
+    const isSignificant =
+      isHeartbeatDue ||
+      messageWithoutProbeErrors !== queued?.messageWithoutProbeErrors ||
+      !isDeepStrictEqual(omitMessages(current), omitMessages(status))
+    const nowMs = clock.monotonicMs()
+    const waitMs =
+      (queued?.atMs ?? Number.NEGATIVE_INFINITY) +
+      (isSignificant ? MIN_WRITE_INTERVAL_MS : MIN_MESSAGE_WRITE_INTERVAL_MS) -
+      nowMs
+    if (waitMs > 0) return this.#delayed.addAfter(key, waitMs)
+    this.#statuses.set(key, { value: status, version, atMs: nowMs, messageWithoutProbeErrors })
+    if (isComplete) this.#heartbeat.recordWrite(key)
+    const heartbeat: GlobalServiceStatusPatch = isComplete ? { lastHeartbeatTime: formatApiTime(clock.wallMs()) } : {}
+    writer.enqueueStatus({ object: toObjectRef(object), status: { ...status, ...heartbeat }, annotations: {} })
+  }
+}
+
+function getStoredStatus({ status }: KubeObject): GlobalServiceStatus | undefined {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the local API server has validated the object
+  return status as GlobalServiceStatus | undefined
+}
+
+function mustStayWithdrawn({ metadata, status }: KubeObject): boolean {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the local API server has validated the object
+  const ingress = (status as Json<V1ServiceStatus> | undefined)?.loadBalancer?.ingress ?? []
+  const hasSharedAddress = ingress.some(({ ip = '' }) => ip === metadata.annotations[FLEET_ADDRESS_ANNOTATION])
+  return !parseFleetRouteRankAnnotation(metadata).announces && hasSharedAddress
+}
+
+type Condition = NonNullable<GlobalServiceStatus['conditions']>[number]
+type ConditionInput = Readonly<{ type: string; status: 'True' | 'False'; problems: readonly StatusProblem[] }>
+
+/**
+ * Builds a status condition, keeping the `lastTransitionTime` in `currentStatus` if its value is unchanged. The message
+ * has one line per problem, and the code of the first problem is the reason.
+ */
+function buildCondition(
+  currentStatus: GlobalServiceStatusPatch,
+  { type, status, problems }: ConditionInput,
+  wallMs: number,
+): Condition {
+  const before = currentStatus.conditions?.find((one) => one.type === type)
+  const since = before?.status === status ? before.lastTransitionTime : ''
+  return {
+    type,
+    status,
+    reason: convertCodeToApiReason(problems[0]?.code ?? 'Ready'),
+    message: problems.map((problem) => ('severity' in problem ? formatProblem(problem) : problem.message)).join('\n'),
+    lastTransitionTime: since || formatApiTime(wallMs),
+  }
+}
+
+/** Returns the fields without the null values, which a write removes. */
+function omitNullFields(fields: UnstructuredObject): UnstructuredObject {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null))
+}
+
+/** Returns a GlobalService status without null fields and without its own, its members' and its conditions' messages. */
+function omitMessages(fields: UnstructuredObject): UnstructuredObject {
+  const kept = Object.entries(fields).filter(([key, value]) => key !== 'message' && value !== null)
+  return Object.fromEntries(
+    kept.map(([key, value]) => [
+      key,
+      Array.isArray(value) ? value.map((one) => (isRecord(one) ? omitMessages(one) : one)) : value,
+    ]),
+  )
+}

@@ -1,0 +1,285 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Builds the PowerDNS record sets of a zone (SOA, NS, glue, and the addresses of the serving clusters) and diffs them
+ * against a server's state.
+ */
+import { formatIp, type Ip } from '../../../net/ip.ts'
+import {
+  ADDRESS_RECORD_TYPES,
+  type FleetDnsConfig,
+  formatNameServerHostname,
+  NAME_SERVER_TTL_SECONDS,
+} from './name-servers.ts'
+import type { TrafficTarget } from './traffic-targets.ts'
+
+/** All DNS records of one name and type (an RRset), as the PowerDNS API represents them. */
+export type DnsRecordSet = Readonly<{
+  /** Fully qualified owner name, with a trailing dot. */
+  name: string
+  /** Record type. A `LUA` record is a script that PowerDNS runs to produce the answer, such as A or AAAA records. */
+  type: string
+  ttlSeconds: number
+  /** Data of each record. An empty list means that the record set does not exist. */
+  contents: readonly string[]
+}>
+
+/** The TTL and the target clusters of the DNS records for the hostnames of one GlobalService. */
+export type HostnameTargets = Readonly<{ ttlSeconds: number; targets: readonly TrafficTarget[] }>
+
+export type DnsZoneContent = Readonly<{
+  sets: readonly DnsRecordSet[]
+  /** Fully qualified names whose targets are unknown. The server's existing records for them are preserved. */
+  preservedNames: ReadonlySet<string>
+  /** SERVFAIL records for preserved names. Each is written only if the server has no records for its name. */
+  placeholders?: readonly DnsRecordSet[]
+}>
+
+/** TTL for negative caching in seconds, which bounds how long a new hostname takes to become resolvable. */
+const NEGATIVE_TTL_SECONDS = 10
+
+/** Maximum length of a DNS name without the trailing dot (RFC 1035 §2.3.4). */
+const MAX_NAME_LENGTH = 253
+
+type ZoneInput = Readonly<{
+  /** Records of the zone, keyed by hostname without a trailing dot. An empty list means that no address is known. */
+  names: ReadonlyMap<string, readonly DnsRecordSet[]>
+  /** The hostnames in `names` that get SERVFAIL, so that resolvers try another server. */
+  servfailNames?: ReadonlySet<string>
+  /** Whether `names` includes all hostnames that any cluster may have. If not, unknown names get SERVFAIL. */
+  isComplete: boolean
+}>
+
+/**
+ * Returns the desired content of a DNS zone: name server records, hostname records with expanded wildcards, and
+ * SERVFAIL records.
+ */
+export function buildZoneContent(zone: string, config: FleetDnsConfig, input: ZoneInput): DnsZoneContent {
+  const [names, servfailNames] = [new Map(input.names), new Set(input.servfailNames)]
+  if (!input.isComplete && !names.has(`*.${zone}`)) {
+    names.set(`*.${zone}`, [])
+    servfailNames.add(`*.${zone}`)
+  }
+  const sets = [...buildNameServerRecords(zone, config)]
+  const origins = expandWildcards(zone, names)
+  for (const server of config.nameServers) origins.delete(formatNameServerHostname(server, zone))
+  // A resolver with QNAME minimisation (RFC 9156) queries the ancestors of a name first, and may give up on SERVFAIL.
+  let parents: ReadonlySet<string> | undefined
+  const isParentOfAnswer = (name: string) => {
+    parents ??= new Set(
+      [...names.keys()].flatMap((one) => (servfailNames.has(one) ? [] : listAncestorDomains(one, zone))),
+    )
+    return parents.has(name)
+  }
+  const [preservedNames, placeholders] = [new Set<string>(), new Array<DnsRecordSet>()]
+  for (const [name, origin] of origins) {
+    const records = names.get(origin) ?? []
+    if (servfailNames.has(origin) && !isParentOfAnswer(name)) sets.push(buildServfailSet(name))
+    else if (records.length > 0) sets.push(...(name === origin ? records : renameSets(records, name)))
+    else if (!servfailNames.has(origin)) {
+      preservedNames.add(`${name}.`)
+      if (name !== zone && !isParentOfAnswer(name)) placeholders.push(buildServfailSet(name))
+    }
+  }
+  // A GlobalService may use the zone apex, so its LUA records must be merged with the LUA record for the name servers.
+  return {
+    sets: [...Map.groupBy(sets, formatRecordSetKey).values()].flatMap(mergeRecordSets),
+    preservedNames,
+    placeholders,
+  }
+}
+
+/** Returns the ancestor domains of a DNS name up to and including its zone, closest first. */
+export function listAncestorDomains(name: string, zone: string): readonly string[] {
+  const ancestors: string[] = []
+  for (let at = name; at.length > zone.length; ancestors.push(at)) at = at.slice(at.indexOf('.') + 1)
+  return ancestors
+}
+
+/**
+ * Maps each owner name that the zone needs to the hostname whose records it gets. A DNS wildcard matches only below the
+ * closest existing name (RFC 4592 §3.3.1), so adding `a.b.zone` would stop `*.zone` from matching `b.zone`, `c.b.zone`
+ * and `c.a.b.zone`. The wildcard is therefore repeated at each of these levels, so that adding a hostname never removes
+ * an answer.
+ */
+function expandWildcards(zone: string, names: ReadonlyMap<string, unknown>): Map<string, string> {
+  const origins = new Map(names.keys().map((name) => [name, name]))
+  if (!names.keys().some((name) => name.startsWith('*.'))) return origins
+  for (const hostname of names.keys()) {
+    let wildcard: string | undefined
+    for (const name of [hostname, ...listAncestorDomains(hostname, zone)].toReversed()) {
+      if (name.startsWith('*.')) break
+      if (wildcard && !names.has(name)) origins.set(name, wildcard)
+      const below = `*.${name}`
+      if (names.has(below)) wildcard = below
+      else if (wildcard && below.length <= MAX_NAME_LENGTH) origins.set(below, wildcard)
+    }
+  }
+  return origins
+}
+
+function renameSets(sets: readonly DnsRecordSet[], name: string): readonly DnsRecordSet[] {
+  return sets.map((set) => ({ ...set, name: `${name}.` }))
+}
+
+/**
+ * Lua script that makes PowerDNS respond with SERVFAIL, so that resolvers try another name server. PowerDNS logs the
+ * error text.
+ */
+const SERVFAIL_SCRIPT = `"error('not known here, or a cluster cannot be read that may serve this name')"`
+
+function buildServfailSet(name: string): DnsRecordSet {
+  const contents = ADDRESS_RECORD_TYPES.map(([, type]) => `${type} ${SERVFAIL_SCRIPT}`)
+  return { name: `${name}.`, type: 'LUA', ttlSeconds: NEGATIVE_TTL_SECONDS, contents }
+}
+
+function mergeRecordSets([first, ...others]: readonly DnsRecordSet[]): readonly DnsRecordSet[] {
+  if (!first) return []
+  const ttlSeconds = Math.min(first.ttlSeconds, ...others.map((set) => set.ttlSeconds))
+  return [{ ...first, ttlSeconds, contents: [first, ...others].flatMap(({ contents }) => contents) }]
+}
+
+/** Returns the SOA record of a new zone. The server increments its serial number. */
+export function buildSoaRecord(zone: string, { nameServers: [first] }: FleetDnsConfig): DnsRecordSet {
+  const host = first ? formatNameServerHostname(first, zone) : zone
+  const times = ['3600', '600', '604800', String(NEGATIVE_TTL_SECONDS)]
+  const content = [`${host}.`, `hostmaster.${zone}.`, '0', ...times].join(' ')
+  return { name: `${zone}.`, type: 'SOA', ttlSeconds: NAME_SERVER_TTL_SECONDS, contents: [content] }
+}
+
+/**
+ * Lua prefix that forces NS queries to use TCP, because the long NS response could be abused for amplification with a
+ * spoofed UDP source. PowerDNS has no setting for this, but it truncates responses over 512 bytes, which these dummy
+ * names exceed.
+ */
+const FORCE_TCP_SCRIPT = `;local x=(('x'):rep(60)..'.'):rep(4) if not tcp then return {x..'1.',x..'2.',x..'3.'} end return `
+
+function buildNameServerRecords(zone: string, { nameServers }: FleetDnsConfig): readonly DnsRecordSet[] {
+  const ttlSeconds = NAME_SERVER_TTL_SECONDS
+  const hosts = Map.groupBy(nameServers, (server) => `${formatNameServerHostname(server, zone)}.`)
+  const glue = [...hosts].flatMap(([name, servers]) =>
+    ADDRESS_RECORD_TYPES.map(([family, type]) => {
+      const ips = servers.flatMap((server) => server.ips.filter((ip) => ip.family === family))
+      return { name, type, ttlSeconds, contents: ips.map(formatIp) }
+    }),
+  )
+  // A character string in a record is limited to 255 characters, so the script is split into parts.
+  const script = [`${FORCE_TCP_SCRIPT}{`, ...[...hosts.keys()].map((name) => `'${name}',`), '}']
+  const servers = { name: `${zone}.`, type: 'LUA', ttlSeconds, contents: [`NS "${script.join('" "')}"`] }
+  return [servers, ...glue.filter(({ contents }) => contents.length > 0)]
+}
+
+/**
+ * Returns the DNS records of one hostname, or none if no address is known. Each response contains a single address,
+ * picked by weight, because resolvers shuffle multiple addresses and would give every cluster the same share.
+ */
+export function buildHostnameRecords(
+  hostname: string,
+  { ttlSeconds, targets }: HostnameTargets,
+): readonly DnsRecordSet[] {
+  const name = `${hostname}.`
+  const strictScripts = buildStrictScripts(targets)
+  if (strictScripts) return [{ name, type: 'LUA', ttlSeconds, contents: strictScripts }]
+  const choices = ADDRESS_RECORD_TYPES.map(([family, type]) => ({
+    type,
+    weighted: [...sumWeightsByAddress(family, targets)],
+  }))
+  const plain = choices.flatMap(({ type, weighted: [first, ...others] }) =>
+    first && others.length === 0 ? { name, type, ttlSeconds, contents: [first[0]] } : [],
+  )
+  const scripts = choices.flatMap(({ type, weighted }) => {
+    const pairs = weighted.map(([address, weight]) => `{${weight},'${address}'}`)
+    // The script is split explicitly, because PowerDNS would split a long string anywhere and insert a space.
+    return pairs.length > 1 ? `${type} "pickwrandom({${pairs.join('," "')}})"` : []
+  })
+  return scripts.length === 0 ? plain : [...plain, { name, type: 'LUA', ttlSeconds, contents: scripts }]
+}
+
+/** Lua statement that causes SERVFAIL for a strict GlobalService without a known Lease holder. */
+const NO_HOLDER_SCRIPT = `error('no cluster is known to hold the Leases of this name')`
+
+/**
+ * Returns the Lua records of a strict GlobalService, which cause SERVFAIL after the local deadline or without a Lease
+ * holder. Returns null if no deadline is needed, because another cluster serves or the GlobalService is not strict.
+ */
+function buildStrictScripts(targets: readonly TrafficTarget[]): readonly string[] | null {
+  const serving = targets.find(({ isServing }) => isServing)
+  if (!serving)
+    return targets.length === 0 ? null : ADDRESS_RECORD_TYPES.map(([, type]) => `${type} "${NO_HOLDER_SCRIPT}"`)
+  if (serving.untilSeconds === undefined) return null
+  return ADDRESS_RECORD_TYPES.flatMap(([family, type]) => {
+    const ip = serving.ips.find((one) => one.family === family)
+    return ip
+      ? `${type} ";if os.time()<${serving.untilSeconds} then return '${formatIp(ip)}' end ${NO_HOLDER_SCRIPT}"`
+      : []
+  })
+}
+
+/**
+ * Returns the total weight of the serving targets for each address of one IP family. Clusters that share an address
+ * form one entry.
+ */
+function sumWeightsByAddress(family: Ip['family'], targets: readonly TrafficTarget[]): ReadonlyMap<string, number> {
+  const weights = new Map<string, number>()
+  for (const { ips, weight, isServing } of targets) {
+    const ip = isServing ? ips.find((one) => one.family === family) : undefined
+    if (ip) weights.set(formatIp(ip), (weights.get(formatIp(ip)) ?? 0) + weight)
+  }
+  return weights
+}
+
+/**
+ * Returns the record sets to write to bring a DNS zone from `current` to `desired`. A set without contents is a
+ * deletion.
+ */
+export function diffZoneRecords(current: readonly DnsRecordSet[], desired: DnsZoneContent): readonly DnsRecordSet[] {
+  const before = new Map(current.map((set) => [formatRecordSetKey(set), set]))
+  const obsolete = listUndesiredSets(current, desired).filter((set) => !isPreserved(set, desired))
+  return [
+    ...obsolete.map((set) => ({ ...set, contents: [] })),
+    ...desired.sets.filter((set) => !isSameRecordSet(before.get(formatRecordSetKey(set)), set)),
+    ...findMissingPlaceholders(current, desired),
+  ]
+}
+
+/** Returns the record sets that a DNS zone has after it is updated from `current` to `desired`. */
+export function applyZoneContent(current: readonly DnsRecordSet[], desired: DnsZoneContent): readonly DnsRecordSet[] {
+  const preserved = listUndesiredSets(current, desired).filter((set) => isPreserved(set, desired))
+  return [...desired.sets, ...preserved, ...findMissingPlaceholders(current, desired)]
+}
+
+function findMissingPlaceholders(
+  current: readonly DnsRecordSet[],
+  { placeholders = [] }: DnsZoneContent,
+): readonly DnsRecordSet[] {
+  if (placeholders.length === 0) return []
+  const present = new Set(current.map(({ name }) => name))
+  return placeholders.filter(({ name }) => !present.has(name))
+}
+
+function listUndesiredSets(current: readonly DnsRecordSet[], { sets }: DnsZoneContent): readonly DnsRecordSet[] {
+  const desired = new Set(sets.map(formatRecordSetKey))
+  return current.filter((set) => !desired.has(formatRecordSetKey(set)))
+}
+
+function isPreserved(
+  { name, type, contents }: DnsRecordSet,
+  { preservedNames, placeholders }: DnsZoneContent,
+): boolean {
+  if (!preservedNames.has(name)) return type === 'SOA'
+  // An earlier SERVFAIL record must be removed when its name becomes the parent of another name.
+  const isServfail = contents.every((content) => content.endsWith(SERVFAIL_SCRIPT))
+  return !isServfail || (placeholders ?? []).some((one) => one.name === name)
+}
+
+function isSameRecordSet(old: DnsRecordSet | undefined, set: DnsRecordSet): boolean {
+  if (old === set) return true
+  return old?.ttlSeconds === set.ttlSeconds && joinSorted(old.contents) === joinSorted(set.contents)
+}
+
+function formatRecordSetKey({ name, type }: DnsRecordSet): string {
+  return `${name} ${type}`
+}
+
+function joinSorted(contents: readonly string[]): string {
+  return contents.toSorted().join('\n')
+}

@@ -1,0 +1,244 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Evaluates one GlobalService in the local cluster: computes its routes, its traffic targets, its status and the
+ * problems of each member.
+ */
+import type { FleetRoutePreference } from '../../../model/fleet/fleet-annotations.ts'
+import type {
+  GlobalServiceEvaluation,
+  GlobalServiceEvaluationInput,
+  TrafficRouting,
+} from './global-service-evaluation-types.ts'
+import { listGlobalServiceWarnings } from './global-service-problems.ts'
+import type { MemberClusterReport } from './global-service-status-codec.ts'
+import {
+  filterHealthyServingClusters,
+  formatServingMessage,
+  listStandbyClusters,
+} from './global-service-status-message.ts'
+import {
+  checkDuplicateMemberAddress,
+  checkLocalMember,
+  findWorstProblem,
+  hasRequiredAddress,
+} from './member-problems.ts'
+import {
+  computeWorstRouteRank,
+  decideRouteRank,
+  listRankedMemberClusters,
+  type RankedMemberCluster,
+  type RouteRankDecision,
+} from './route-rank.ts'
+import { computeRoutingFromLeaseHolder } from './single-active.ts'
+import { selectTrafficTargets, type TrafficTarget } from './traffic-targets.ts'
+
+/**
+ * Evaluates one GlobalService from the local Service, the remote statuses and the probe results. Returns the local
+ * route, the DNS and balancer targets, and the status to write.
+ */
+export function evaluateGlobalService(input: GlobalServiceEvaluationInput): GlobalServiceEvaluation {
+  const {
+    service,
+    self,
+    members,
+    local,
+    remoteStatuses,
+    observedHealth,
+    addresses,
+    isConnected,
+    hasWitness,
+    previous,
+    nowMs,
+  } = input
+  const isMember = members.includes(self)
+  const hasAddress = hasRequiredAddress(local.member, service)
+  const report = { cluster: self, endpoints: local.endpoints, isDrained: local.isDrained, isConnected, observedHealth }
+  const isUnannounced = !hasAddress || local.member?.notAnnouncedReason !== null
+  // Endpoints cannot serve unless the Service has the address and a node announces it.
+  const localReport = {
+    ...report,
+    endpoints: isUnannounced ? 0 : local.endpoints,
+    rank: previous ? getRouteRank(previous.route) : 0,
+  }
+  const view = {
+    self,
+    members,
+    hasWitness,
+    service,
+    reports: new Map([...extractReports(remoteStatuses, input), ...(isMember ? [[self, localReport] as const] : [])]),
+  }
+  const decision = isMember
+    ? decideRouteRank({ ...view, unconfirmed: extractReports(input.unconfirmed, input), previous, nowMs })
+    : null
+  const candidates =
+    decision?.candidates ??
+    inferUnreadableMembers(listRankedMemberClusters({ ...view, lastReports: new Map() }), remoteStatuses)
+  const { route, targets, serving } = service.isStrict
+    ? computeRoutingFromLeaseHolder(input, candidates)
+    : routeByRanks(input, candidates, decision)
+  const localProblems = [
+    checkLocalMember(service, local),
+    input.leases?.problem,
+    input.withdrawal,
+    checkDuplicateMemberAddress(self, service, addresses),
+  ]
+  const problem = isMember && findWorstProblem(localProblems.filter((one) => one !== null && one !== undefined))
+  const problems = new Map([...(problem ? [[self, problem] as const] : []), ...input.problems])
+  const summaries = candidates.map(({ name: cluster, impairment }) => ({
+    cluster,
+    impairment,
+    reason: observedHealth.get(cluster)?.reason ?? '',
+    code: problems.get(cluster)?.code ?? null,
+  }))
+  const formatMessage = (clusters: typeof summaries) => {
+    const servingMessage = formatServingMessage(service, serving, clusters)
+    return isMember ? servingMessage : `${servingMessage}; ${self} is not one of its clusters`
+  }
+  const status = {
+    report: { ...report, rank: isUnannounced ? null : getRouteRank(route) },
+    serving,
+    message: formatMessage(summaries),
+    probeAt: isMember ? (local.member?.probeAt ?? []) : [],
+    addresses,
+    problems,
+  }
+  const reports = new Map([...view.reports, [self, status.report]])
+  return {
+    service,
+    members,
+    decision,
+    hasService: isMember || hasAddress,
+    route,
+    status,
+    messageWithoutProbeErrors: formatMessage(summaries.map((summary) => ({ ...summary, reason: '' }))),
+    isServed: filterHealthyServingClusters(serving, summaries).length > 0,
+    standby: listStandbyClusters(serving, summaries),
+    warnings: listGlobalServiceWarnings(input),
+    candidates,
+    targets,
+    areTargetsGuessed: areTargetsGuessed(input, candidates, targets),
+    reports,
+  }
+}
+
+/**
+ * Infers the state of unreadable members in a non-member cluster, which stores neither ranks nor drains. Whether an
+ * unreadable member serves is taken from `status.traffic` of the readable members.
+ */
+function inferUnreadableMembers(
+  candidates: readonly RankedMemberCluster[],
+  remoteStatuses: GlobalServiceEvaluationInput['remoteStatuses'],
+): readonly RankedMemberCluster[] {
+  const serving = listReportedServing(remoteStatuses)
+  return candidates.map((candidate) => {
+    if (remoteStatuses.has(candidate.name) || candidate.impairment !== null) return candidate
+    return serving.has(candidate.name) ? { ...candidate, rank: 0 } : { ...candidate, impairment: 'unknown', rank: null }
+  })
+}
+
+function listReportedServing(remoteStatuses: GlobalServiceEvaluationInput['remoteStatuses']): ReadonlySet<string> {
+  return new Set(remoteStatuses.values().flatMap(({ serving }) => serving))
+}
+
+/**
+ * Returns whether the local targets are only a guess. They never are with a shared address, where routers decide, or
+ * with `strict`, where the Leases decide.
+ */
+function areTargetsGuessed(
+  { service, self, remoteStatuses }: GlobalServiceEvaluationInput,
+  candidates: readonly RankedMemberCluster[],
+  targets: readonly TrafficTarget[],
+): boolean {
+  if (service.address || service.isStrict) return false
+  const chosen = targets.filter(({ isServing }) => isServing)
+  const local = candidates.find(({ name }) => name === self)
+  if (local)
+    return (
+      local.impairment === 'withoutEndpoints' &&
+      remoteStatuses.size === 0 &&
+      service.policy === 'failover' &&
+      chosen.length > 1
+    )
+  // The address of the serving member may be unknown here or rejected by the allowlist. The standby must not replace
+  // it.
+  const serving = listReportedServing(remoteStatuses)
+  return remoteStatuses.size === 0 || (serving.size > 0 && !chosen.some(({ cluster }) => serving.has(cluster)))
+}
+
+/**
+ * Computes the route and targets of a non-strict GlobalService. With a shared address, routers decide which cluster
+ * serves. Otherwise DNS and the balancer do.
+ */
+function routeByRanks(
+  input: GlobalServiceEvaluationInput,
+  candidates: readonly RankedMemberCluster[],
+  decision: RouteRankDecision | null,
+): TrafficRouting {
+  const { service, members, remoteStatuses, addresses, previous } = input
+  // A cluster that was removed from the members withdraws once a member announces, and does not resume when it loses
+  // contact with that member.
+  const shouldWithdraw =
+    previous?.route.announces === false || [...remoteStatuses.values()].some(({ report: { rank } }) => rank !== null)
+  const route: FleetRoutePreference =
+    decision?.route ??
+    (shouldWithdraw ? { announces: false } : { announces: true, rank: computeWorstRouteRank(members) })
+  const targets = selectTrafficTargets({ service, candidates, addresses })
+  if (service.address) {
+    return {
+      route,
+      targets,
+      serving: decision
+        ? predictRoutedClusters(candidates, remoteStatuses)
+        : ([...remoteStatuses.values()][0]?.serving ?? []),
+    }
+  }
+  const served = new Set(
+    candidates.filter(({ impairment }) => impairment !== 'withoutEndpoints').map(({ name }) => name),
+  )
+  const serving = targets.flatMap(({ cluster, isServing }) => (isServing && served.has(cluster) ? cluster : []))
+  return { route, targets, serving }
+}
+
+/**
+ * Returns the clusters to which routers send traffic: those with the lowest rank, including an override with rank 0.
+ * Returns none if those clusters fail and the state of another is unknown, because its route may win.
+ */
+function predictRoutedClusters(
+  candidates: readonly RankedMemberCluster[],
+  remoteStatuses: GlobalServiceEvaluationInput['remoteStatuses'],
+): readonly string[] {
+  const getEffectiveRank = ({ name, rank }: RankedMemberCluster) =>
+    rank === null ? NaN : (remoteStatuses.get(name)?.report.rank ?? rank)
+  const lowest = Math.min(...candidates.map(getEffectiveRank).filter(Number.isFinite))
+  const best = candidates.filter((candidate) => getEffectiveRank(candidate) === lowest)
+  const isUndetermined =
+    best.every(({ impairment }) => impairment === 'failing') &&
+    candidates.some(({ impairment }) => impairment === 'unknown')
+  return isUndetermined ? [] : best.map(({ name }) => name)
+}
+
+function extractReports(
+  remoteStatuses: GlobalServiceEvaluationInput['remoteStatuses'] | undefined,
+  input: GlobalServiceEvaluationInput,
+): GlobalServiceEvaluation['reports'] {
+  return new Map(
+    [...(remoteStatuses ?? [])].map(([cluster, { report }]) => [cluster, clampReportedRank(report, input)]),
+  )
+}
+
+/**
+ * Clamps the rank that a remote cluster reports, so that it is never better than its position in `spec.clusters`
+ * allows.
+ */
+function clampReportedRank(
+  report: MemberClusterReport,
+  { service, members }: GlobalServiceEvaluationInput,
+): MemberClusterReport {
+  const { cluster, rank } = report
+  if (rank === null || service.policy !== 'failover') return report
+  return { ...report, rank: Math.max(rank, 1 + members.indexOf(cluster)) }
+}
+
+function getRouteRank(route: FleetRoutePreference): number | null {
+  return route.announces ? (route.rank ?? 0) : null
+}

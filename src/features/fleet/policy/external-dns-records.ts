@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Computes the DNS records that ExternalDNS publishes for a GlobalService. ExternalDNS allows one owner per record, so
+ * only one cluster writes them: the first member whose fleet controller is running.
+ * docs/dev/decisions/0023-dns-and-haproxy.md describes what happens when the writer changes.
+ */
+import { formatIp } from '../../../net/ip.ts'
+import type { GlobalServiceEvaluation } from './global-service-evaluation-types.ts'
+import { ADDRESS_RECORD_TYPES } from './name-servers.ts'
+
+/** An entry of `spec.endpoints` of a DNSEndpoint. */
+export type DnsEndpointRecord = Readonly<{
+  dnsName: string
+  recordType: 'A' | 'AAAA'
+  recordTTL: number
+  targets: readonly string[]
+}>
+
+type RecordInput = Pick<GlobalServiceEvaluation, 'members' | 'reports' | 'service' | 'targets'> &
+  Readonly<{ status: Pick<GlobalServiceEvaluation['status'], 'report'> }>
+
+/**
+ * Returns the DNSEndpoint records that the local cluster writes for a GlobalService, or an empty list if another
+ * cluster is the writer. Returns null if no target is serving, in which case the existing records are kept.
+ */
+export function buildDnsEndpointRecords(
+  evaluation: RecordInput,
+  hasWitness: boolean,
+): readonly DnsEndpointRecord[] | null {
+  const { service, targets } = evaluation
+  if (service.hostnames.length === 0 || !isWriter(evaluation, hasWitness)) return []
+  if (!targets.some(({ isServing }) => isServing)) return null
+  const hasFamily = ({ ips }: (typeof targets)[number], wanted: string) => ips.some(({ family }) => family === wanted)
+  // ExternalDNS is not allowed to delete records here, so a record type that only some clusters have would remain after
+  // those clusters are lost.
+  const common = ADDRESS_RECORD_TYPES.filter(([family]) => targets.every((target) => hasFamily(target, family)))
+  return (common.length > 0 ? common : ADDRESS_RECORD_TYPES).flatMap(([family, recordType]) => {
+    const serving = targets.filter(({ isServing }) => isServing).flatMap(({ ips }) => ips)
+    const addresses = new Set(serving.filter((ip) => ip.family === family).map(formatIp))
+    if (addresses.size === 0) return []
+    const record = { recordType, recordTTL: service.ttlSeconds, targets: [...addresses].toSorted() }
+    return service.hostnames.map((dnsName) => ({ dnsName, ...record }))
+  })
+}
+
+/**
+ * Returns whether the local cluster writes the DNS records. With two clusters and no witness, a cluster cannot tell
+ * whether it is isolated, so it writes.
+ */
+function isWriter({ members, reports, status: { report } }: RecordInput, hasWitness: boolean): boolean {
+  const isIsolated = !report.isConnected && (hasWitness || members.length > 2)
+  return !isIsolated && members.find((cluster) => reports.has(cluster)) === report.cluster
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Formats `status.message` of a GlobalService: which clusters serve, and why the others do not. */
+import { formatList } from '../../../model/message-format.ts'
+import type { GlobalService } from './global-service.ts'
+import type { MemberImpairment } from './member-impairment.ts'
+import type { MemberProblemCode } from './member-problems.ts'
+
+export type MemberSummary = Readonly<{
+  cluster: string
+  impairment: MemberImpairment
+  /** Why the member's last probe failed, or '' if it succeeded or the member is not probed. */
+  reason: string
+  code: MemberProblemCode | null
+}>
+
+/** A message fragment in its singular and plural forms. */
+type Clause = readonly [one: string, several: string]
+
+const PROBLEM_CLAUSES: Readonly<Partial<Record<MemberProblemCode, Clause>>> = {
+  memberMissing: ['has no such Service', 'have no such Service'],
+  addressInNoPool: ['has no pool with the address', 'have no pool with the address'],
+  memberWithoutAddress: ['does not have the address', 'do not have the address'],
+  memberNotAnnounced: ['has no node that announces it', 'have no node that announces it'],
+  noQuorum: ['cannot use two Leases', 'cannot use two Leases'],
+  permitNotRequested: ['has no node that announces it', 'have no node that announces it'],
+  notApplied: ['lacks the GlobalService', 'lack the GlobalService'],
+}
+
+/**
+ * Filters `reached`, the clusters that receive a GlobalService's traffic, down to those that are neither failing nor of
+ * unknown health.
+ */
+export function filterHealthyServingClusters(
+  reached: readonly string[],
+  members: readonly MemberSummary[],
+): readonly string[] {
+  return reached.filter(
+    (name) => !members.some(({ cluster, impairment }) => cluster === name && isUnknownOrFailing(impairment)),
+  )
+}
+
+/** Returns the clusters that receive no traffic but could take over, in order of preference. */
+export function listStandbyClusters(reached: readonly string[], members: readonly MemberSummary[]): readonly string[] {
+  const canServe = ({ impairment, code }: MemberSummary) => impairment === null && !(code && PROBLEM_CLAUSES[code])
+  return members.filter((member) => canServe(member) && !reached.includes(member.cluster)).map(({ cluster }) => cluster)
+}
+
+function isUnknownOrFailing(impairment: MemberImpairment): boolean {
+  return impairment === 'unknown' || impairment === 'failing'
+}
+
+/**
+ * Formats the status message of a GlobalService, such as "b serves; a is drained". `reached` are the clusters that
+ * receive traffic, and `members` are in order of preference.
+ */
+export function formatServingMessage(
+  service: Pick<GlobalService, 'address' | 'failbackMs' | 'isStrict'>,
+  reached: readonly string[],
+  members: readonly MemberSummary[],
+): string {
+  const serving = filterHealthyServingClusters(reached, members)
+  const none = members.some(({ impairment }) => isUnknownOrFailing(impairment))
+    ? 'no cluster is known to serve'
+    : 'no cluster serves'
+  const names = serving.length === 0 ? none : `${formatList(serving)} ${serving.length === 1 ? 'serves' : 'serve'}`
+  const first = members.findIndex(({ cluster }) => serving.includes(cluster))
+  const clauses = new Map<string, { clause: Clause; clusters: string[] }>()
+  for (const [index, member] of members.entries()) {
+    if (serving.includes(member.cluster)) continue
+    const baseClause = buildClause(member, index < first ? service.failbackMs : 0)
+    const clause = addTrafficQualifier(baseClause, reached.includes(member.cluster), service)
+    const known = clauses.get(clause[0])
+    if (known) known.clusters.push(member.cluster)
+    else clauses.set(clause[0], { clause, clusters: [member.cluster] })
+  }
+  const others = clauses.values().map(({ clause: [singular, plural], clusters }) => {
+    return `${formatList(clusters)} ${clusters.length === 1 ? singular : plural}`
+  })
+  const isAwaitingHolder = reached.length === 0 && members.some(({ impairment }) => impairment !== 'withoutEndpoints')
+  const leases = service.isStrict && isAwaitingHolder ? ['the Leases have no holder yet'] : []
+  return [names, ...others, ...leases].join('; ')
+}
+
+const UNREACHABLE_CLAUSE: Clause = ['cannot be reached', 'cannot be reached']
+
+/** Extends the clause of a non-serving cluster to state that it still receives traffic, or may. */
+function addTrafficQualifier(
+  clause: Clause,
+  isReachable: boolean,
+  { address, isStrict }: Pick<GlobalService, 'address' | 'isStrict'>,
+): Clause {
+  if (isReachable) return [`gets traffic, but ${clause[0]}`, `get traffic, but ${clause[1]}`]
+  if (clause !== UNREACHABLE_CLAUSE || isStrict) return clause
+  // Its routes may still be announced, and its DNS server may still return its address.
+  const qualified = `${clause[0]} and ${address ? 'may still announce' : 'may serve, too'}`
+  return [qualified, qualified]
+}
+
+/**
+ * Returns the clause that explains why a member does not serve. `failbackMs` is 0 unless the member is preferred to the
+ * serving cluster.
+ */
+function buildClause({ impairment, reason, code }: MemberSummary, failbackMs: GlobalService['failbackMs']): Clause {
+  const known = code && PROBLEM_CLAUSES[code]
+  if (known) return known
+  switch (impairment) {
+    case 'unknown':
+      return UNREACHABLE_CLAUSE
+    case 'withoutEndpoints':
+      return ['has no endpoints', 'have no endpoints']
+    case 'failing':
+      return reason === ''
+        ? ['fails the health check', 'fail the health check']
+        : [`fails the health check (${reason})`, `fail the health check (${reason})`]
+    case 'drained':
+      return ['is drained', 'are drained']
+    case null:
+      return failbackMs === 0
+        ? ['is on standby', 'are on standby']
+        : ['can serve again and waits for its failback', 'can serve again and wait for their failback']
+  }
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Parses the state of HAProxy backends and builds the runtime API commands that point them at the serving clusters.
+ *
+ * Each port of the balancer has one backend with fixed server slots: `active1` is for the first member cluster,
+ * `active2` for the second, and `backup1` for the cluster that is tried first when no active server responds. A slot
+ * without a cluster is in maintenance. A newly started HAProxy queues clients in the slot `waiting` until a cluster is
+ * assigned. For a strict GlobalService, the local cluster has the slot `own`, which HAProxy uses only until a deadline.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { formatIp } from '../../../net/ip.ts'
+import type { GlobalServiceEvaluation } from './global-service-evaluation-types.ts'
+import type { TrafficTarget } from './traffic-targets.ts'
+
+/** Current state of one server slot in an HAProxy backend. */
+type ServerSlot = Readonly<{ server: string; ip: string; port: number; weight: number; isEnabled: boolean }>
+
+export type HaproxyBackend = Readonly<{
+  /** Backend name: `80:default:shop`, or `80:default:shop:8080` if the Service port differs from the listening port. */
+  name: string
+  /** `namespace/name` of the GlobalService. */
+  service: string
+  /** Port of the Service in the member clusters. */
+  targetPort: number
+  slots: readonly ServerSlot[]
+}>
+
+/** The member clusters of a GlobalService and the targets to which HAProxy should send its clients. */
+export type HaproxyBackendTargets = Pick<GlobalServiceEvaluation, 'members' | 'targets'>
+
+/** Bits of srv_admin_state that `state ready` clears: maintenance and drain, both as forced through the runtime API. */
+const MAINT_OR_DRAIN_MASK = 0x01 | 0x08
+/** Maximum server weight that HAProxy accepts. */
+const MAX_SERVER_WEIGHT = 256
+
+/**
+ * Parses the response to HAProxy's `show servers state`. Skips backends whose names do not refer to a GlobalService.
+ * Returns null if the response is not a server state dump.
+ */
+export function parseHaproxyBackends(response: string): readonly HaproxyBackend[] | null {
+  const lines = response.split('\n')
+  const columns = lines
+    .find((line) => line.startsWith('# '))
+    ?.slice(2)
+    .split(' ')
+  if (!columns?.includes('srv_admin_state')) return null
+  const backends = new Map<string, HaproxyBackend & { slots: ServerSlot[] }>()
+  for (const line of lines) {
+    const values = line.split(' ')
+    if (line.startsWith('#') || values.length !== columns.length) continue
+    const readColumn = (column: string) => values[columns.indexOf(column)] ?? ''
+    const name = readColumn('be_name')
+    const port = backends.get(name) ?? parseBackendName(name)
+    if (!port) continue
+    backends.set(name, port)
+    port.slots.push({
+      server: readColumn('srv_name'),
+      ip: readColumn('srv_addr'),
+      port: Number(readColumn('srv_port')),
+      weight: Number(readColumn('srv_uweight')),
+      isEnabled: (Number(readColumn('srv_admin_state')) & MAINT_OR_DRAIN_MASK) === 0,
+    })
+  }
+  return [...backends.values()]
+}
+
+function parseBackendName(name: string): (HaproxyBackend & { slots: ServerSlot[] }) | null {
+  const [, listenPort = '', namespace = '', service = '', target = listenPort] =
+    /^(\d+):([^:]+):([^:]+)(?::(\d+))?$/.exec(name) ?? []
+  return service === '' ? null : { name, service: `${namespace}/${service}`, targetPort: Number(target), slots: [] }
+}
+
+/**
+ * Returns the runtime API commands that move an HAProxy backend from its current state to the desired targets. No
+ * command closes a connection.
+ *
+ * Clusters that no longer serve are disabled first, so that no client reaches them once another cluster gets traffic.
+ * If they are the only enabled servers, they are disabled last. Without targets, the backend is left unchanged.
+ */
+export function buildHaproxyCommands(
+  { name, targetPort, slots }: HaproxyBackend,
+  { members, targets }: HaproxyBackendTargets,
+): readonly string[] {
+  const desired = assignServerSlots(members, targets)
+  if (desired.size === 0) return []
+  const enableCommands = slots.flatMap((slot) => {
+    const target = desired.get(slot.server)
+    return target ? buildSlotCommands(slot, { ...target, port: targetPort }) : []
+  })
+  const [kept = [], obsolete = []] = [true, false].map((isWanted) => {
+    return slots.filter(({ server, isEnabled }) => isEnabled && desired.has(server) === isWanted)
+  })
+  const disableCommands = obsolete.map(({ server }) => `${server} state maint`)
+  const changes = kept.length > 0 ? [...disableCommands, ...enableCommands] : [...enableCommands, ...disableCommands]
+  return changes.map((change) => `set server ${name}/${change}`)
+}
+
+/**
+ * Returns the HAProxy command that sets the deadline after which the local cluster's server slot (`own`) gets no more
+ * clients. Returns no command if the GlobalService is not single-active. HAProxy 2.6 accepts `set var` only in
+ * experimental mode.
+ */
+export function buildHaproxyDeadlineCommands(
+  { name }: HaproxyBackend,
+  { targets }: HaproxyBackendTargets,
+): readonly string[] {
+  return targets.flatMap(({ untilSeconds }) =>
+    untilSeconds === undefined
+      ? []
+      : `experimental-mode on; set var ${formatHaproxyDeadlineVariable(name)} int(${untilSeconds})`,
+  )
+}
+
+/** Returns the name of the HAProxy variable that stores a backend's deadline, in Unix seconds. */
+export function formatHaproxyDeadlineVariable(backend: string): string {
+  return `proc.until_${backend.split(':', 1)[0]}`
+}
+
+type DesiredServer = Readonly<{ ip: string; weight: number }>
+
+/** Assigns the targets to HAProxy server slots. Returns the desired address and weight, keyed by slot name. */
+function assignServerSlots(
+  members: readonly string[],
+  targets: readonly TrafficTarget[],
+): ReadonlyMap<string, DesiredServer> {
+  const maxWeight = Math.max(...targets.map(({ weight }) => weight))
+  const scaleWeight = (weight: number) =>
+    maxWeight > MAX_SERVER_WEIGHT ? Math.ceil((weight * MAX_SERVER_WEIGHT) / maxWeight) : weight
+  const local = targets.filter(({ untilSeconds }) => untilSeconds !== undefined)
+  // From inside this cluster, Kubernetes routes the address to the local Pods even if another cluster announces it.
+  const regularTargets = targets.filter(({ ips }) => !local.some((target) => isDeepStrictEqual(target.ips[0], ips[0])))
+  const active = regularTargets.filter(({ isServing }) => isServing)
+  const backups = regularTargets.filter(({ isServing }) => !isServing)
+  const found = [
+    ...local.map((target) => ['own', target.ips[0], 0] as const),
+    ...active.map(
+      (target) => [`active${members.indexOf(target.cluster) + 1}`, target.ips[0], scaleWeight(target.weight)] as const,
+    ),
+    ...backups.map((target, index) => [`backup${index + 1}`, target.ips[0], 1] as const),
+  ]
+  return new Map(found.flatMap(([server, ip, weight]) => (ip ? [[server, { ip: formatIp(ip), weight }]] : [])))
+}
+
+function buildSlotCommands(
+  current: ServerSlot,
+  { ip, port, weight }: DesiredServer & Readonly<{ port: number }>,
+): readonly string[] {
+  const { server, isEnabled } = current
+  const isMoved = current.ip !== ip || current.port !== port
+  return [
+    ...(isMoved ? [`${server} addr ${ip} port ${port}`] : []),
+    // HAProxy's health check results refer to the cluster that occupied this slot before.
+    ...(isMoved && isEnabled ? [`${server} health up`] : []),
+    ...(current.weight === weight ? [] : [`${server} weight ${weight}`]),
+    ...(isEnabled ? [] : [`${server} state ready`]),
+  ]
+}

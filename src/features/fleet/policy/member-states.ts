@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Derives what a cluster concludes about each member of a GlobalService, and converts it to and from the fields of
+ * `status.members`. These fields are for users and the CLI. No fleet controller reads them.
+ */
+import * as v from 'valibot'
+import { type EntriesOf, Flag, orElse, parseOrNull, RawText } from '../../../model/schema.ts'
+import type { GlobalServiceEvaluation } from './global-service-evaluation-types.ts'
+import type { MemberEntry } from './global-service-status-codec.ts'
+import { MEMBER_IMPAIRMENTS, type MemberImpairment } from './member-impairment.ts'
+import type { FleetMemberSummary } from './status-response.ts'
+
+type MemberState = Pick<FleetMemberSummary, 'impairment' | 'announces' | 'endpoints'>
+
+const STATE_VALUES = {
+  available: 'Available',
+  drained: 'Drained',
+  unknown: 'Unknown',
+  failing: 'Failing',
+  withoutEndpoints: 'NoEndpoints',
+} as const
+
+const StateFields = v.object({
+  state: RawText,
+  announces: Flag,
+  endpoints: orElse(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), null),
+} satisfies EntriesOf<MemberEntry>)
+
+/** Returns the state of each member cluster, keyed by name, in order of preference. */
+export function listMemberStates({ candidates, reports }: GlobalServiceEvaluation): ReadonlyMap<string, MemberState> {
+  return new Map(
+    candidates.map(({ name, impairment }) => {
+      const report = reports.get(name)
+      const announces = report !== undefined && report.rank !== null
+      return [name, { impairment, announces, endpoints: report?.endpoints ?? null }]
+    }),
+  )
+}
+
+/** Returns the fields `state`, `announces` and `endpoints` of each entry in `status.members`, keyed by cluster. */
+export function serializeMemberStates(evaluation: GlobalServiceEvaluation): ReadonlyMap<string, MemberEntry> {
+  return new Map(
+    [...listMemberStates(evaluation)].map(([cluster, { impairment, announces, endpoints }]) => [
+      cluster,
+      {
+        state: formatState(impairment),
+        ...(endpoints !== null && ({ announces, endpoints } satisfies MemberEntry)),
+      } satisfies MemberEntry,
+    ]),
+  )
+}
+
+/** Parses an entry of `status.members`. A missing or unrecognized `state` counts as unknown. */
+export function parseMemberState(member: unknown): MemberState {
+  const { state, announces = false, endpoints = null } = parseOrNull(StateFields, member) ?? {}
+  const impairment = MEMBER_IMPAIRMENTS.find((one) => formatState(one) === state)
+  return { impairment: impairment === undefined ? 'unknown' : impairment, announces, endpoints }
+}
+
+function formatState(impairment: MemberImpairment): NonNullable<MemberEntry['state']> {
+  return STATE_VALUES[impairment ?? 'available']
+}

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import { describeExceededFieldLimit, findTruncatedField } from '../../../lib/cached-field-size-limits.ts'
+import type { Problem } from '../../../lib/config-problem.ts'
+import { type KubeObject, toObjectRef } from '../../../lib/kube-object.ts'
+import { reportDuplicateListEntries } from '../../../model/config/duplicate-entries.ts'
+import { parseDuration } from '../../../model/config/duration.ts'
+import { FieldErrorCollector, FieldReader } from '../../../model/config/field-reader.ts'
+import { parseIp } from '../../../net/ip.ts'
+import type { GlobalService, HealthCheckConfig, HealthProbeConfig } from './global-service.ts'
+import { isValidClusterName } from './global-service-status-codec.ts'
+
+/**
+ * Error codes for conflicting or oversized fields of a GlobalService. A field that is invalid by itself has the code
+ * `schema`.
+ */
+export const GLOBAL_SERVICE_VALIDATION_CODES = [
+  'missingClusters',
+  'invalidHealthCheck',
+  'invalidFailback',
+  'invalidWeight',
+  'invalidStrict',
+  'objectTooLarge',
+] as const
+
+export type ParsedGlobalService =
+  | Readonly<{ ok: true; service: GlobalService }>
+  | Readonly<{ ok: false; problems: readonly Problem[] }>
+
+/**
+ * Validates a GlobalService from any source and applies the defaults. Enforces the rules of the CRD and additional
+ * cross-field rules. Returns all problems if the object is invalid.
+ */
+export function parseGlobalService(object: KubeObject): ParsedGlobalService {
+  const { namespace, name, creationTimestamp = '' } = object.metadata
+  const errors = new FieldErrorCollector(toObjectRef(object))
+  const truncated = findTruncatedField(object.metadata, 'spec', 'metadata.annotations')
+  if (truncated)
+    errors.error('objectTooLarge', truncated, `${describeExceededFieldLimit(truncated)}; make that field smaller`)
+  const spec = new FieldReader(object.spec, 'spec', errors)
+  const policy = spec.getEnum('policy', ['all', 'failover', 'weighted']) ?? 'all'
+  const members = spec.getSections('clusters')
+  const clusters = readClusters(members, errors)
+  const address = readAddress(spec)
+  if (policy === 'failover' && clusters.length === 0) {
+    const message = 'the policy failover needs the clusters in order of preference; list them here'
+    errors.error('missingClusters', 'spec.clusters', message)
+  }
+  const isStrict = spec.getBoolean('strict') ?? false
+  if (isStrict && policy !== 'failover') {
+    errors.error('invalidStrict', 'spec.strict', `strict only works with policy: failover; the policy is ${policy}`)
+  }
+  const service = {
+    namespace,
+    name,
+    createdMs: Date.parse(creationTimestamp) || 0,
+    address,
+    hostnames: readHostnames(spec, errors),
+    ttlSeconds: Math.round((readDuration(spec, 'ttl', { least: '1s', most: '24h' }) ?? 10_000) / 1000),
+    clusters: clusters.length === 0 ? null : clusters,
+    policy,
+    weights: readWeights(members, { policy, address }, errors),
+    healthCheck: spec.has('healthCheck') ? readHealthCheck(spec.getSection('healthCheck'), errors) : null,
+    failbackMs: readFailback(spec, policy, errors),
+    isStrict,
+  }
+  return errors.problems.length === 0 ? { ok: true, service } : { ok: false, problems: errors.problems }
+}
+
+function readAddress(spec: FieldReader): GlobalService['address'] {
+  const text = spec.getString('address')
+  if (text === undefined) return null
+  const ip = parseIp(text)
+  if (!ip) spec.reportInvalid('address', 'one IPv4 or IPv6 address, without a prefix length', text)
+  return ip ?? null
+}
+
+function readClusters(members: readonly FieldReader[], errors: FieldErrorCollector): readonly string[] {
+  const names = members.map((cluster) => {
+    const name = cluster.getString('name') ?? ''
+    if (!isValidClusterName(name))
+      cluster.reportInvalid('name', 'a name of at most 63 letters and digits, with "-", "_" and "." between them', name)
+    return name
+  })
+  reportDuplicateListEntries(names, 'spec.clusters', { reporter: errors, what: 'this cluster' })
+  return names
+}
+
+/** Matches an RFC 1123 hostname, optionally with a leading wildcard label (RFC 4592). */
+const HOSTNAME_PATTERN =
+  /^(?=.{1,253}$)(?:\*\.)?(?:[a-z\d](?:[-a-z\d]{0,61}[a-z\d])?\.)+[a-z\d](?:[-a-z\d]{0,61}[a-z\d])?$/
+
+/**
+ * Maximum number of hostnames per GlobalService. It is limited because all GlobalServices of a zone share one DNS
+ * server.
+ */
+const MAX_HOSTNAMES = 100
+
+function readHostnames(spec: FieldReader, errors: FieldErrorCollector): readonly string[] {
+  const names = spec.getStrings('hostnames').map((text) => text.toLowerCase())
+  if (names.length > MAX_HOSTNAMES) {
+    const message = `found ${names.length} hostnames, but a GlobalService may have at most ${MAX_HOSTNAMES}; remove some`
+    errors.error('schema', 'spec.hostnames', message)
+  }
+  for (const [index, name] of names.entries()) {
+    if (!HOSTNAME_PATTERN.test(name)) errors.add(`spec.hostnames[${index}]`, 'a name such as shop.example.com', name)
+  }
+  reportDuplicateListEntries(names, 'spec.hostnames', { reporter: errors, what: 'this name' })
+  return names
+}
+
+const MAX_WEIGHT = 1000
+
+function readWeights(
+  members: readonly FieldReader[],
+  { policy, address }: Pick<GlobalService, 'policy' | 'address'>,
+  errors: FieldErrorCollector,
+): GlobalService['weights'] {
+  const weights = new Map<string, number>()
+  for (const cluster of members) {
+    const weight = cluster.getInteger('weight', { min: 0, max: MAX_WEIGHT })
+    if (weight !== undefined) weights.set(cluster.getString('name') ?? '', weight)
+  }
+  const reportInvalid = (field: string, message: string) => errors.error('invalidWeight', field, message)
+  if (policy !== 'weighted' && weights.size > 0) {
+    reportInvalid('spec.clusters', `a weight requires policy: weighted; the policy is ${policy}`)
+  }
+  if (policy === 'weighted' && address) {
+    reportInvalid(
+      'spec.address',
+      'routers cannot share one address by weight; remove it, so that each cluster has its own, and set hostnames',
+    )
+  }
+  return weights
+}
+
+const THRESHOLD_RANGE = { min: 1, max: 100 }
+
+function readHealthCheck(section: FieldReader, errors: FieldErrorCollector): HealthCheckConfig {
+  const [http, tcp] = [section.has('http'), section.has('tcp')]
+  if (http === tcp) {
+    const message = http
+      ? 'http and tcp are both set; remove one of the two'
+      : 'neither http nor tcp is set; add one of the two, such as http: {path: /health}'
+    errors.error('invalidHealthCheck', 'spec.healthCheck', message)
+  }
+  return {
+    probe: http
+      ? readHttp(section.getSection('http'))
+      : { type: 'tcp', port: section.getSection('tcp').getPort('port') ?? null },
+    intervalMs: readDuration(section, 'interval', { least: '1s', most: '1h' }) ?? 5000,
+    timeoutMs: readDuration(section, 'timeout', { least: '100ms', most: '1m' }) ?? 1000,
+    successThreshold: section.getInteger('successThreshold', THRESHOLD_RANGE) ?? 2,
+    failureThreshold: section.getInteger('failureThreshold', THRESHOLD_RANGE) ?? 3,
+  }
+}
+
+const HOST_PATTERN = /^[a-zA-Z\d][-.a-zA-Z\d]{0,252}$/
+
+function readHttp(http: FieldReader): HealthProbeConfig {
+  const path = http.getString('path') ?? '/'
+  if (!/^\/[!-~]*$/.test(path)) http.reportInvalid('path', 'a path that starts with "/" and has no spaces', path)
+  const host = http.getString('host') ?? null
+  if (host !== null && !HOST_PATTERN.test(host))
+    http.reportInvalid('host', 'a name such as shop.example.com, without a port', host)
+  const type = http.getEnum('scheme', ['HTTP', 'HTTPS']) === 'HTTPS' ? 'https' : 'http'
+  return { type, path, host, port: http.getPort('port') ?? null }
+}
+
+type DurationRange = Readonly<{ least: string; most: string }>
+
+/**
+ * Returns a duration field in milliseconds, or undefined if it is unset or invalid. Reports an error for an invalid or
+ * out-of-range value.
+ */
+function readDuration(section: FieldReader, key: string, { least, most }: DurationRange): number | undefined {
+  const text = section.getString(key)
+  const ms = parseDuration(text ?? '') ?? NaN
+  const isInRange = ms >= (parseDuration(least) ?? 0) && ms <= (parseDuration(most) ?? 0)
+  if (text !== undefined && !isInRange) section.reportInvalid(key, `a duration from ${least} to ${most}`, text)
+  return isInRange ? ms : undefined
+}
+
+function readFailback(
+  spec: FieldReader,
+  policy: GlobalService['policy'],
+  errors: FieldErrorCollector,
+): GlobalService['failbackMs'] {
+  const text = spec.getString('failback') ?? 'immediate'
+  if (text === 'immediate') return 0
+  const ms = text === 'manual' ? text : (parseDuration(text) ?? 0)
+  if (ms !== 'manual' && ms <= 0) spec.reportInvalid('failback', 'immediate, manual, or a duration such as 5m', text)
+  const missing = policy === 'failover' ? (spec.has('healthCheck') ? null : 'a healthCheck') : 'the policy failover'
+  if (missing !== null) {
+    const message = `only immediate works without ${missing}; add that, or remove failback`
+    errors.error('invalidFailback', 'spec.failback', message)
+  }
+  return ms
+}

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Detects overlapping IPAddressPools in different clusters. */
+
+import type { Problem } from '../../../lib/config-problem.ts'
+import { type KubeObject, toObjectRef } from '../../../lib/kube-object.ts'
+import { ProblemCollector } from '../../../model/config/problem-collector.ts'
+import { MULTI_CLUSTER_POOL_ANNOTATION } from '../../../model/fleet/fleet-annotations.ts'
+import { formatList, quoteUserString } from '../../../model/message-format.ts'
+import { parsePool } from '../../../model/pool/parse-pool.ts'
+import type { IpRange } from '../../../net/prefix.ts'
+
+export type ClusterPools = Readonly<{
+  /** Display name of the cluster: a path, a kubeconfig context, or a cluster name. */
+  name: string
+  /** The cluster's IPAddressPools, which have passed schema validation. */
+  pools: readonly KubeObject[]
+}>
+/** A problem with an IPAddressPool of one cluster. `cluster` is an index into the input list. */
+export type ClusterPoolProblem = Readonly<{ cluster: number; problem: Problem }>
+
+type PoolRange = Readonly<{
+  cluster: number
+  pool: KubeObject
+  field: string
+  text: string
+  range: IpRange
+  shared: boolean
+}>
+
+/**
+ * Returns the validation errors of individual pools, and a problem for each range that overlaps a range of an earlier
+ * cluster.
+ *
+ * It sweeps the ranges by first address and compares each with the furthest-reaching range of every other cluster.
+ * Pools within one cluster do not overlap, so no overlap is missed. Runs in O(ranges × clusters).
+ */
+export function findCrossClusterPoolProblems(clusters: readonly ClusterPools[]): readonly ClusterPoolProblem[] {
+  const parsed = clusters.map(({ pools }, cluster) => parsePoolRanges(pools, cluster))
+  const overlaps = new Map<PoolRange, PoolRange[]>()
+  const furthest = new Map<string, PoolRange>()
+  for (const entry of parsed.flatMap(({ entries }) => entries).toSorted(compareByRange)) {
+    for (const other of furthest.values()) {
+      if (!isConflict(entry, other)) continue
+      const [earlier, later] = other.cluster < entry.cluster ? [other, entry] : [entry, other]
+      const found = overlaps.get(later)
+      if (found) found.push(earlier)
+      else overlaps.set(later, [earlier])
+    }
+    const key = `${entry.cluster} ${entry.range.family} ${entry.shared}`
+    const known = furthest.get(key)
+    if (!known || known.range.last < entry.range.last) furthest.set(key, entry)
+  }
+  const found = [...overlaps].map(([entry, others]) => {
+    return { cluster: entry.cluster, problem: buildOverlapProblem(entry, others, clusters) }
+  })
+  return [...parsed.flatMap(({ errors }) => errors), ...found]
+}
+
+function parsePoolRanges(pools: readonly KubeObject[], cluster: number) {
+  const report = new ProblemCollector('')
+  const entries = pools.flatMap((object): PoolRange[] => {
+    const { pool, positions } = parsePool(object, new Map(), report.forObject(toObjectRef(object)))
+    const shared = object.metadata.annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true'
+    return pool.blocks.map(({ text, range }, index) => {
+      return { cluster, pool: object, field: `spec.addresses[${positions[index]}]`, text, range, shared }
+    })
+  })
+  const errors = report.list().filter(({ severity }) => severity === 'error')
+  return { entries, errors: errors.map((problem) => ({ cluster, problem })) }
+}
+
+function isConflict(entry: PoolRange, earlier: PoolRange): boolean {
+  const isDisjoint = earlier.range.family !== entry.range.family || earlier.range.last < entry.range.first
+  return !isDisjoint && earlier.cluster !== entry.cluster && !(earlier.shared && entry.shared)
+}
+
+function compareByRange({ range: a }: PoolRange, { range: b }: PoolRange): number {
+  if (a.family !== b.family) return a.family === 'ipv4' ? -1 : 1
+  return a.first === b.first ? 0 : a.first < b.first ? -1 : 1
+}
+
+function buildOverlapProblem(
+  { pool, field, text }: PoolRange,
+  others: readonly PoolRange[],
+  clusters: readonly ClusterPools[],
+): Problem {
+  const descriptions = others.map((other) => {
+    return `${quoteUserString(other.text)} of pool ${other.pool.metadata.name} in ${clusters[other.cluster]?.name}`
+  })
+  const message = `${quoteUserString(text)} overlaps ${formatList(descriptions)}; give each cluster its own range, or if they share it on purpose, set the annotation ${MULTI_CLUSTER_POOL_ANNOTATION}: "true" on all of these pools`
+  return { severity: 'error', object: toObjectRef(pool), field, code: 'poolOverlapsCluster', message, transient: false }
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Restricts the addresses that a remote cluster may report. Health checks, DNS and the balancer send traffic to them.
+ * The cluster may be compromised, so it must not be able to direct that traffic into the local cluster or outside the
+ * networks that the administrator has configured for it.
+ */
+import { formatIp, type Ip, isSameIp } from '../../../net/ip.ts'
+import { type Cidr, convertCidrToRange, type IpRange } from '../../../net/prefix.ts'
+import { parseProbeAddressIp } from './global-service-status-codec.ts'
+import type { MemberProblem } from './member-problems.ts'
+import { type ProtectedNetwork, rangeContainsIp } from './protected-networks.ts'
+
+export type RemoteClusterReportedAddresses = Readonly<{
+  /** Addresses at which the cluster is probed, as `ip:port` with IPv6 in brackets. */
+  probeAddresses: readonly string[]
+  /** Load balancer addresses of the cluster's Service. */
+  addresses: readonly Ip[]
+}>
+
+/** A network that the administrator has configured for the cluster with this name. */
+type ClusterNetwork = Readonly<{ name: string; value: Cidr }>
+
+export type RemoteAddressAllowlist = Readonly<{
+  /**
+   * Networks that may contain Service addresses. A cluster without an entry may use any address outside the protected
+   * networks.
+   */
+  services: readonly ClusterNetwork[]
+  /** Networks of the clusters' nodes. Health checks may also be sent there. */
+  nodes: readonly ClusterNetwork[]
+  /** Returns the local and forbidden networks that contain an address. */
+  findProtectedNetworks(ip: Ip): readonly ProtectedNetwork[]
+}>
+
+type AllowlistInput = RemoteClusterReportedAddresses &
+  Readonly<{
+    cluster: string
+    /** Addresses that the cluster may share with the local Service. They never come from a remote spec. */
+    shared: readonly Ip[]
+  }>
+
+/**
+ * Filters the Service and probe addresses that a remote cluster reports through the allowlist. Returns the allowed
+ * addresses, and a problem that describes the first rejected one.
+ */
+export function filterAllowedAddresses(
+  { cluster, probeAddresses, addresses, shared }: AllowlistInput,
+  { services, nodes, findProtectedNetworks }: RemoteAddressAllowlist,
+): RemoteClusterReportedAddresses & Readonly<{ violation: MemberProblem | null }> {
+  const listClusterRanges = (networks: RemoteAddressAllowlist['nodes']) =>
+    networks.flatMap(({ name, value }) => (name === cluster ? convertCidrToRange(value) : []))
+  const [serviceRanges, nodeRanges] = [listClusterRanges(services), listClusterRanges(nodes)]
+  // An allowed network does not cover narrower protected networks: allowing 10.0.0.0/8 is not meant to include the
+  // local Pods.
+  const isWithinRanges = (ranges: readonly IpRange[], ip: Ip) =>
+    ranges.some(
+      (one) =>
+        rangeContainsIp(one, ip) &&
+        findProtectedNetworks(ip).every(({ range }) => getRangeSize(one) <= getRangeSize(range)),
+    )
+  const mayServe = (ip: Ip) =>
+    serviceRanges.length > 0 ? isWithinRanges(serviceRanges, ip) : findProtectedNetworks(ip).length === 0
+  // A shared address is in a local pool. Sharing exempts no other protected network, such as cluster IPs or a metadata
+  // server.
+  const isShared = (ip: Ip) =>
+    shared.some((one) => isSameIp(one, ip)) && findProtectedNetworks(ip).every(({ isPool }) => isPool)
+  const isAllowedAddress = (ip: Ip) => mayServe(ip) || isShared(ip)
+  const isAllowedProbeAddress = (probeAddress: string) => {
+    const ip = parseProbeAddressIp(probeAddress)
+    return ip !== undefined && (mayServe(ip) || isWithinRanges(nodeRanges, ip))
+  }
+  const address = addresses.find((ip) => !isAllowedAddress(ip))
+  const ip = address ?? parseProbeAddressIp(probeAddresses.find((probeAddress) => !isAllowedProbeAddress(probeAddress)))
+  const value = `fleet.${address ? 'clusterNetworks' : 'clusterNodeNetworks'}.${cluster}`
+  const message =
+    ip &&
+    `cluster ${cluster} reports ${formatIp(ip)}, which is ${findProtectedNetworks(ip)[0]?.description ?? `outside the networks of ${value}`}, so no traffic is sent there; if the address is correct, add it to the chart value ${value}`
+  return {
+    probeAddresses: probeAddresses.filter(isAllowedProbeAddress),
+    addresses: addresses.filter(isAllowedAddress),
+    violation: message === undefined ? null : { code: 'addressNotAllowed', message },
+  }
+}
+
+function getRangeSize({ first, last }: IpRange): bigint {
+  return last - first
+}

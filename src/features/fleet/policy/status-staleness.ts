@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines how often the status of a GlobalService is refreshed, and when readers consider it stale. */
+import { getNestedString } from '../../../lib/unstructured.ts'
+import type { GlobalServiceSummary } from './status-response.ts'
+
+export const HEARTBEAT_PERIOD_MS = 30_000
+/**
+ * Minimum time between heartbeats across all GlobalServices. With more than 30 of them, the period grows instead of the
+ * load.
+ */
+export const MIN_HEARTBEAT_GAP_MS = 1000
+
+/**
+ * Returns when a GlobalService's stored status was last written, if that was more than three heartbeat periods ago. The
+ * period depends on the number of GlobalServices in the cluster.
+ */
+export function findStaleStatus(
+  status: unknown,
+  globalServiceCount: number,
+  nowMs: number,
+): Pick<GlobalServiceSummary, 'staleSinceMs'> {
+  const writtenMs = Date.parse(getNestedString(status, 'lastHeartbeatTime'))
+  const periodMs = Math.max(HEARTBEAT_PERIOD_MS, globalServiceCount * MIN_HEARTBEAT_GAP_MS)
+  return nowMs - writtenMs > 3 * periodMs ? { staleSinceMs: writtenMs } : {}
+}

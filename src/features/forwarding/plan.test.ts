@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildNode,
+  buildPeer,
+  buildReadyEndpoint,
+  buildService,
+} from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
+import { rankL2Candidates } from '../../plan/l2-election.ts'
+import { OnLinkNodeSet } from '../../plan/on-link-nodes.ts'
+import { type ConnectionResetRisk, planConnectionForwarding } from './plan.ts'
+
+/** Nodes are numbered by their rank in the election, which in these tests is also the order of their addresses. */
+type ForwardingCase = Readonly<{
+  self: number
+  nodes?: number
+  owners?: readonly number[]
+  drained?: readonly number[]
+  /** Nodes with Pods. Setting this selects externalTrafficPolicy Local. */
+  pods?: readonly number[]
+  /** The subset of `pods` that is terminating. */
+  terminating?: readonly number[]
+  withoutRules?: readonly number[]
+  offSegment?: readonly number[]
+  /** Control-plane nodes with the exclude label. */
+  labelled?: readonly number[]
+  routed?: true
+  /** Whether the owners announced the address for another Service. */
+  moved?: true
+}>
+
+function planCase({
+  self,
+  nodes = 30,
+  owners = [],
+  drained = [],
+  pods,
+  terminating = [],
+  withoutRules = [],
+  offSegment = [],
+  labelled = [],
+  routed,
+  moved,
+}: ForwardingCase): Readonly<{
+  hops: number[]
+  returnTo: number | undefined
+  resetRisk: ConnectionResetRisk | undefined
+}> {
+  const names = rankL2Candidates({
+    candidates: Array.from({ length: nodes }, (_, at) => `n${at}`),
+    ads: [],
+    ip: '10.0.0.1',
+  })
+  const toNames = (numbers: readonly number[]) => numbers.map((at) => names[at] ?? '')
+  const ads = routed
+    ? { bgp: [buildBgpAdvertisement(names)], peers: [buildPeer('tor', names)] }
+    : { l2: [buildL2Advertisement(names)] }
+  const labels = { 'node-role.kubernetes.io/control-plane': '' }
+  const clusterState = buildClusterState(
+    { nodes: names.map((name, at) => buildNode(name, { labels, excluded: labelled.includes(at) })), ...ads },
+    { drained: new Set(toNames(drained)), ignoreExcludeLabel: null },
+  )
+  const linked = names.flatMap((name, at) => {
+    return offSegment.includes(at)
+      ? []
+      : { name, address: { family: 'ipv4', bits: BigInt(at) } as const, canForward: !withoutRules.includes(at) }
+  })
+  const segment = new OnLinkNodeSet(linked, (name) => toNames(drained).includes(name))
+  const isL2Owner =
+    !routed && self === (pods ?? [...names.keys()]).find((at) => ![...drained, ...terminating].includes(at))
+  const context = {
+    clusterState,
+    node: names[self] ?? '',
+    segments: { ipv4: segment, ipv6: segment },
+    owners: toNames(owners),
+    announcers: moved && { source: 'default/old Local', current: toNames(owners), former: [] },
+    isL2Owner,
+  }
+  const svc = buildService({ externalTrafficPolicy: pods ? 'Local' : 'Cluster' })
+  const endpoints = (pods ?? [0]).map((at) => ({
+    ...buildReadyEndpoint(names[at] ?? ''),
+    ...(terminating.includes(at) && { isTerminating: true as const }),
+  }))
+  const [forwarding] = planConnectionForwarding(svc, endpoints, context).forwardings
+  const hops = forwarding?.targets.map(({ name }) => names.indexOf(name)) ?? []
+  return {
+    hops,
+    resetRisk: forwarding?.resetRisk,
+    returnTo: forwarding?.returnTo && names.indexOf(forwarding.returnTo.name),
+  }
+}
+
+const CASES: readonly Readonly<{ name: string; spec: ForwardingCase; expected: readonly number[] }>[] = [
+  { name: 'forwards from a restarted owner to its successors in the election', spec: { self: 0 }, expected: [1, 1, 2] },
+  {
+    name: 'forwards from the successor to the drained former owner',
+    spec: { self: 1, owners: [0], drained: [0] },
+    expected: [0, 0, 2],
+  },
+  { name: 'skips a control-plane node with the exclude label', spec: { self: 0, labelled: [1] }, expected: [2, 2, 3] },
+  {
+    name: 'forwards between control-plane nodes with the exclude label',
+    spec: { self: 0, nodes: 3, labelled: [0, 1, 2] },
+    expected: [1, 1, 2],
+  },
+  { name: 'forwards to the previous owners first', spec: { self: 0, owners: [20, 9] }, expected: [20, 20, 9] },
+  {
+    name: 'lets a target continue with its local owner history',
+    spec: { self: 20, owners: [20, 9, 7] },
+    expected: [0, 9, 7],
+  },
+  { name: 'forwards from any other node to the current owner', spec: { self: 25 }, expected: [0, 0, 0] },
+  { name: 'forwards from a top-ranked node among 1,000 nodes', spec: { self: 7, nodes: 1000 }, expected: [0, 0, 0] },
+  { name: 'does not forward from a lower-ranked node among 1,000 nodes', spec: { self: 8, nodes: 1000 }, expected: [] },
+  {
+    name: 'forwards only to nodes with Pods under policy Local',
+    spec: { self: 3, pods: [3, 11, 17], owners: [5] },
+    expected: [11, 11, 17],
+  },
+  {
+    name: 'forwards first to the owner for the previous Service under policy Local',
+    spec: { self: 3, pods: [3, 11, 17], owners: [5], moved: true },
+    expected: [5, 5, 11],
+  },
+  {
+    name: 'skips the owner for the previous Service if it has no forwarding rules',
+    spec: { self: 3, pods: [3, 11, 17], owners: [5], moved: true, withoutRules: [5] },
+    expected: [11, 11, 17],
+  },
+  { name: 'has no targets for a single Pod under policy Local', spec: { self: 3, pods: [3] }, expected: [] },
+  {
+    name: 'keeps the node of a terminating Pod as a target under policy Local',
+    spec: { self: 17, pods: [3, 17], terminating: [3], owners: [3] },
+    expected: [3, 3, 3],
+  },
+  {
+    name: 'uses a node without the nftables agent as the last hop',
+    spec: { self: 0, owners: [1], withoutRules: [1] },
+    expected: [2, 2, 1],
+  },
+  {
+    name: 'uses a node without the nftables agent as the first hop if there is no other',
+    spec: { self: 0, nodes: 2, withoutRules: [1] },
+    expected: [1, 1, 1],
+  },
+  {
+    name: 'does not forward to a node in another subnet',
+    spec: { self: 0, owners: [1], offSegment: [1, 2] },
+    expected: [3, 3, 4],
+  },
+  { name: 'forwards in a cycle among four BGP nodes', spec: { self: 3, nodes: 4, routed: true }, expected: [0, 0, 0] },
+  {
+    name: 'ends the BGP cycle at a node without the nftables agent',
+    spec: { self: 3, nodes: 4, routed: true, withoutRules: [0] },
+    expected: [1, 1, 0],
+  },
+  {
+    name: 'forwards in a cycle among the BGP nodes with Pods under policy Local',
+    spec: { self: 9, routed: true, pods: [2, 9, 20] },
+    expected: [20, 20, 20],
+  },
+  {
+    name: 'forwards to the adjacent nodes among many BGP nodes',
+    spec: { self: 10, routed: true },
+    expected: [9, 12, 7],
+  },
+  {
+    name: 'keeps the node of a terminating Pod as a target among many BGP nodes',
+    spec: { self: 3, routed: true, pods: [1, 2, 3, 4, 5, 6, 7], terminating: [7] },
+    expected: [2, 5, 7],
+  },
+  {
+    name: 'uses a drained BGP node as the last hop',
+    spec: { self: 10, routed: true, drained: [9] },
+    expected: [8, 12, 9],
+  },
+]
+for (const { name, spec, expected } of CASES) {
+  test(`the plan for forwarding established connections between nodes ${name}`, () =>
+    assert.deepEqual(planCase(spec).hops, expected))
+}
+
+/** Follows a packet that no node claims, and returns the node whose kube-proxy gets it. */
+function findLastNode(spec: ForwardingCase): number {
+  let self = spec.self
+  for (let hop = 0; hop < 4 && !spec.withoutRules?.includes(self); hop++) {
+    const { hops, returnTo } = planCase({ ...spec, self })
+    const next = hops.length === 0 ? undefined : (hops[hop] ?? returnTo)
+    if (next === undefined) break
+    self = next
+  }
+  return self
+}
+
+for (const nodes of [1, 2, 3, 4, 5, 6, 30]) {
+  test(`connection forwarding among ${nodes} nodes returns a packet to its ingress node if no node has the connection`, () => {
+    const all = Array.from({ length: nodes }, (_, at) => at)
+    assert.equal(findLastNode({ self: 0, nodes }), 0)
+    assert.equal(findLastNode({ self: 0, nodes, pods: all, owners: all.toReversed() }), 0)
+    assert.equal(findLastNode({ self: 0, nodes, pods: [0], owners: all.toReversed(), moved: true }), 0)
+    assert.deepEqual(
+      all.map((self) => findLastNode({ self, nodes, routed: true })),
+      all,
+    )
+  })
+}
+
+const SIX_PODS = { self: 2, nodes: 6, pods: [0, 1, 2, 3, 4, 5], routed: true } as const
+const RISKS: readonly Readonly<{ title: string; spec: ForwardingCase; risk?: ConnectionResetRisk }>[] = [
+  { title: 'all targets have the forwarding rules', spec: { self: 0, pods: [0, 1, 2] } },
+  {
+    title: 'a target has no forwarding rules',
+    spec: { self: 0, pods: [0, 1, 2], withoutRules: [2] },
+    risk: 'targetWithoutRules',
+  },
+  { title: 'six nodes announce over BGP', spec: SIX_PODS },
+  { title: 'one of four nodes is drained', spec: { ...SIX_PODS, pods: [0, 1, 2, 3], drained: [3] } },
+  { title: 'one of six nodes is drained', spec: { ...SIX_PODS, drained: [4] }, risk: 'tooManyNodes' },
+  { title: 'one of six Pods is terminating', spec: { ...SIX_PODS, terminating: [4] }, risk: 'tooManyNodes' },
+]
+for (const { title, spec, risk } of RISKS) {
+  test(`connection forwarding reports a risk of resets only if a packet that no node recognizes does not return to its ingress node: ${title}`, () => {
+    assert.deepEqual([planCase(spec).resetRisk, findLastNode(spec) === spec.self], [risk, risk === undefined])
+  })
+}

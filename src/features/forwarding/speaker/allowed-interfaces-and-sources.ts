@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides from which interfaces and source addresses a node may forward packets. Performs no I/O.
+ *
+ * A packet is copied before the host's reverse-path filter and firewall see it. If the copy stays in the network on
+ * which the packet arrived, the next node filters it as this node would have. A copy that crosses into another network
+ * bypasses those filters, so it is made only after a strict reverse-path check, or from the interface of the pool's
+ * gateway, which is the reverse path.
+ */
+
+import { type IpFamily } from '../../../net/ip.ts'
+import { type Cidr, formatCidr, parseCidr, splitToAlignedPrefixes } from '../../../net/prefix.ts'
+import {
+  type ForwardingInterface,
+  isNftSafeInterfaceName,
+  SOURCE_PREFIX_LENGTH_STEP_BITS,
+} from '../../../nftables-agent/agent-protocol.ts'
+
+/**
+ * Maximum number of source range entries in the connection forwarding rules for one Service address. Each range needs
+ * one entry per port on every node.
+ */
+export const MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS = 256
+
+/**
+ * Input for choosing the interfaces on which one node forwards the packets of one address. All strings are interface
+ * names.
+ */
+export type AllowedIngressLinksInput = Readonly<{
+  /** Interfaces on which the address is announced. */
+  ingress: readonly string[]
+  /**
+   * Interface of the node's InternalIP. Nodes that share no ingress network with this node forward their packets to it.
+   */
+  internalIpLink: string | undefined
+  /** Outgoing interface for each forwarding target. */
+  egress: readonly (string | undefined)[]
+  /** Whether the host accepts packets on the interface although its replies leave by another one. */
+  isAsymmetric(link: string): boolean
+  /**
+   * The interface through which the return path sends the replies of the address. It is the reverse path to every
+   * client, whatever the main routing table says.
+   */
+  gatewayLink?: string | null
+}>
+
+/**
+ * Returns the interfaces from which packets for a Service address may be forwarded to other nodes, each with the
+ * reverse-path check that applies to it.
+ */
+export function listAllowedIngressLinks({
+  ingress,
+  internalIpLink,
+  egress,
+  isAsymmetric,
+  gatewayLink,
+}: AllowedIngressLinksInput): readonly ForwardingInterface[] {
+  const isOnlyEgress = (link: string) => egress.every((name) => name === link)
+  const links = ingress.map(
+    (name): ForwardingInterface => ({
+      name,
+      role: name === gatewayLink || (isOnlyEgress(name) && isAsymmetric(name)) ? 'asymmetric' : 'ingress',
+    }),
+  )
+  // If `internalIpLink` is the only ingress interface, a copy passes the same check as the original, so a low TTL
+  // grants no exemption.
+  if (internalIpLink !== undefined && isOnlyEgress(internalIpLink) && ingress.some((name) => name !== internalIpLink))
+    links.push({ name: internalIpLink, role: 'transit' })
+  return links.filter(({ name }) => isNftSafeInterfaceName(name))
+}
+
+/**
+ * Returns a message with a suggested fix if connections to `address` arrive on an interface on which the host accepts
+ * them but from which they are not forwarded (see `listAllowedIngressLinks`). Returns null otherwise. `defaultLink` is the
+ * interface of the IPv4 default route. `hasTransitSenders` is true if some node that announces the address reaches this
+ * node only through the InternalIP interface.
+ */
+export function explainDisallowedIngressLinks(
+  address: string,
+  { ingress, internalIpLink, egress, isAsymmetric, gatewayLink }: AllowedIngressLinksInput,
+  { defaultLink, hasTransitSenders }: Readonly<{ defaultLink: string | null; hasTransitSenders: boolean }>,
+): string | null {
+  const leavesNetwork = (link: string) => egress.some((name) => name !== link)
+  const remediation = 'announce the address on one interface, on which all nodes have addresses in one network'
+  const isRoutedBack = defaultLink === null || ingress.includes(defaultLink)
+  const strict = isRoutedBack
+    ? undefined
+    : ingress.find((name) => name !== gatewayLink && leavesNetwork(name) && isAsymmetric(name))
+  if (strict !== undefined) {
+    return (
+      `connections to ${address} that arrive on ${strict} are not forwarded if the route to their client uses ${defaultLink}; ` +
+      `${remediation}, or route the clients by ${strict} and set rp_filter=1 there`
+    )
+  }
+  if (
+    internalIpLink === undefined ||
+    ingress.includes(internalIpLink) ||
+    !hasTransitSenders ||
+    !leavesNetwork(internalIpLink)
+  )
+    return null
+  return (
+    `connections to ${address} that other nodes forward to ${internalIpLink} are not forwarded further, because only some nodes ` +
+    `share a network on the announcing interface; ${remediation}`
+  )
+}
+
+/**
+ * Source prefixes whose connections may be forwarded. `ranges` is undefined if any source is allowed. `isTruncated` is
+ * true if some allowed sources were omitted because of the entry limit.
+ */
+export type AllowedSourceRanges = Readonly<{ ranges: readonly Cidr[] | undefined; isTruncated: boolean }>
+
+/**
+ * Converts spec.loadBalancerSourceRanges to the prefixes of one IP family that the nftables agent accepts, for a
+ * Service with `portCount` forwarded ports. The result never allows more than `sourceRanges` does: malformed ranges and
+ * ranges over the limit are omitted.
+ */
+export function listAllowedSourceRanges(
+  sourceRanges: readonly string[],
+  family: IpFamily,
+  portCount: number,
+): AllowedSourceRanges {
+  // The API server allows spaces around a range.
+  const parsed = sourceRanges.flatMap((text) => parseCidr(text.trim()) ?? []).filter((range) => range.family === family)
+  if (sourceRanges.length === 0 || parsed.some(({ prefixBits }) => prefixBits === 0))
+    return { ranges: undefined, isTruncated: false }
+  const aligned = parsed.flatMap((range) => splitToAlignedPrefixes(range, SOURCE_PREFIX_LENGTH_STEP_BITS))
+  const ranges = [...new Map(aligned.map((range) => [formatCidr(range), range])).values()]
+  const limit = Math.floor(MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS / portCount)
+  return { ranges: ranges.slice(0, limit), isTruncated: ranges.length > limit }
+}
+
+/**
+ * Returns a message with a suggested fix for the Service `namespace/name`, whose source ranges exceed the limit on the
+ * number of connection forwarding entries.
+ */
+export function explainTruncatedSourceRanges(service: string): string {
+  return (
+    `connections to ${service} are forwarded for only some of its loadBalancerSourceRanges, because ranges times TCP ports ` +
+    `exceed ${MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS}; use fewer of them, and prefix lengths that are multiples of ${SOURCE_PREFIX_LENGTH_STEP_BITS}`
+  )
+}

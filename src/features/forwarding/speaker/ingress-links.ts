@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Determines the interfaces on which the packets for a Service address arrive at this node. Performs no I/O. */
+
+import type { BgpAdvertisement, L2Advertisement } from '../../../model/advertisement/advertisement.ts'
+import type { Peer } from '../../../model/peer/peer.ts'
+import type { Ip } from '../../../net/ip.ts'
+import type { Link } from '../../../net/links.ts'
+import { findOnLinkInterface } from '../../../net/on-link.ts'
+import { doesAdvertisementTargetPeer } from '../../../plan/bgp-routes.ts'
+
+/**
+ * The advertisements of one Service, with the BGP peers and links needed to find its ingress interfaces on one node.
+ */
+export type IngressLinkLookupInput = Readonly<{
+  node: string
+  l2: readonly L2Advertisement[]
+  bgp: readonly BgpAdvertisement[]
+  peers: readonly Peer[]
+  /** The links of the node that have an address. */
+  links: readonly Link[]
+}>
+
+/**
+ * Returns the sorted names of the interfaces on which packets for `ip` arrive. Returns null if the configuration does
+ * not determine them: for an address outside the node's networks whose L2Advertisement names no interface, and for a
+ * multihop BGP peer.
+ */
+export function findIngressLinks(ip: Ip, input: IngressLinkLookupInput): readonly string[] | null {
+  const names = [...findLayer2Links(ip, input), ...findBgpLinks(input)]
+  const known = names.filter((name) => name !== undefined)
+  return known.length === 0 || known.length < names.length ? null : [...new Set(known)].toSorted()
+}
+
+/**
+ * Returns the ingress interfaces for Layer 2. Clients and routers resolve an address only on the network that contains
+ * it.
+ */
+function findLayer2Links(ip: Ip, { node, l2, links }: IngressLinkLookupInput): readonly (string | undefined)[] {
+  const ads = preferLocalAdvertisements(l2, node)
+  if (ads.length === 0) return []
+  if (ads.some(({ interfaces }) => interfaces.length === 0)) return [findOnLinkInterface(ip, links)?.link.name]
+  const named = ads.flatMap(({ interfaces }) => interfaces)
+  const present = links.filter(({ name }) => named.includes(name))
+  const inNetwork = findOnLinkInterface(ip, present)
+  return inNetwork ? [inNetwork.link.name] : named
+}
+
+function findBgpLinks({ node, bgp, peers, links }: IngressLinkLookupInput): readonly (string | undefined)[] {
+  const ads = preferLocalAdvertisements(bgp, node)
+  if (ads.length === 0) return []
+  return peers
+    .filter((peer) => peer.nodes.has(node) && ads.some((ad) => doesAdvertisementTargetPeer(ad, peer)))
+    .map(
+      ({ address, interface: name }) => name ?? (address ? findOnLinkInterface(address, links)?.link.name : undefined),
+    )
+}
+
+/**
+ * Returns the advertisements that select the node, or all of them if none does. A node that is no longer selected still
+ * forwards connections, on the interfaces that the other nodes use.
+ */
+function preferLocalAdvertisements<Ad extends Readonly<{ nodes: ReadonlySet<string> }>>(
+  ads: readonly Ad[],
+  node: string,
+): readonly Ad[] {
+  const local = ads.filter(({ nodes }) => nodes.has(node))
+  return local.length > 0 ? local : ads
+}

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../../test/framework/fake/clock.ts'
+import { sleep } from '../../../lib/clock.ts'
+import { OperationalError } from '../../../lib/errors.ts'
+import { createLog } from '../../../lib/log.ts'
+import { type ForwardTargetWithMetadata, NodeReachability } from './node-reachability.ts'
+
+const TARGET = { name: 'a', at: { address: '192.0.2.1', port: 7946 } }
+const FORWARDING = { announces: true, forwardsConnections: true }
+const STARTING = { announces: false }
+
+/** Simulated result of a TCP probe. `linkDown` means that probes time out while the local link is down. */
+type ProbeResult = 'refused' | 'timeout' | 'unreachable' | 'linkDown'
+
+/** A test step: the memberlist state of node `a`, or the result of its probes for the next `forMs` milliseconds. */
+type Step = ForwardTargetWithMetadata['metadata'] | 'gone' | 'expected' | readonly [answer: ProbeResult, forMs: number]
+
+const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; expected: boolean | undefined }>[] = [
+  {
+    name: 'NodeReachability treats a speaker with forwarding rules as able to forward',
+    steps: [FORWARDING],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability treats a speaker without forwarding rules as unable to forward',
+    steps: [{ announces: true }],
+    expected: false,
+  },
+  { name: 'NodeReachability treats an upstream MetalLB speaker as unable to forward', steps: [null], expected: false },
+  { name: 'NodeReachability excludes a node that never had a speaker', steps: ['gone'], expected: undefined },
+  {
+    name: 'NodeReachability keeps forwarding through a running node after its speaker exits',
+    steps: [FORWARDING, 'gone', ['refused', 60_000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability keeps forwarding through a node while its next speaker starts',
+    steps: [FORWARDING, 'gone', ['refused', 5000], STARTING],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability treats a node as unable to forward once its next speaker announces without rules',
+    steps: [FORWARDING, 'gone', STARTING, { announces: true }],
+    expected: false,
+  },
+  {
+    name: 'NodeReachability drops a powered-off node after 3 s of probe timeouts',
+    steps: [FORWARDING, 'gone', ['timeout', 3001]],
+    expected: undefined,
+  },
+  {
+    name: 'NodeReachability keeps a node through a link flap',
+    steps: [FORWARDING, 'gone', ['timeout', 2400], ['refused', 5000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability keeps a node through a link flap with ICMP errors',
+    steps: [FORWARDING, 'gone', ['unreachable', 2400], ['refused', 5000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability drops a node after 3 s of ICMP errors',
+    steps: [FORWARDING, 'gone', ['unreachable', 3001]],
+    expected: undefined,
+  },
+  {
+    name: 'NodeReachability ignores failed probes while the local link is down',
+    steps: [FORWARDING, 'gone', ['linkDown', 60_000], ['timeout', 2400]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability counts failed probes again when the local link is back up',
+    steps: [FORWARDING, 'gone', ['linkDown', 60_000], ['timeout', 3001]],
+    expected: undefined,
+  },
+  {
+    name: 'NodeReachability tolerates a single lost probe',
+    steps: [FORWARDING, 'gone', ['timeout', 400], ['refused', 5000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability assumes that a rebooted node has no forwarding rules',
+    steps: [FORWARDING, 'gone', ['timeout', 3001], 'expected', STARTING],
+    expected: false,
+  },
+  {
+    name: 'NodeReachability stops probing a node when its speaker rejoins',
+    steps: [FORWARDING, 'gone', FORWARDING, ['timeout', 5000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability forwards through a node whose speaker exited before the local speaker started',
+    steps: ['expected', ['refused', 5000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability drops an unreachable node whose speaker exited before the local speaker started',
+    steps: ['expected', ['timeout', 3001], 'expected'],
+    expected: undefined,
+  },
+]
+for (const { name, steps, expected } of CASES) {
+  test(name, async () => {
+    const clock = new SimClock()
+    let code = 'refused'
+    let notified: boolean | undefined
+    const connectStream = async (_: unknown, { timeoutMs }: Readonly<{ timeoutMs: number }>) => {
+      await sleep(clock, 0)
+      const errorCode = code === 'linkDown' ? 'timeout' : code
+      if (errorCode === 'timeout') await sleep(clock, timeoutMs)
+      throw new OperationalError({ code: errorCode }, errorCode)
+    }
+    const log = createLog('error', () => {})
+    const onChange = () => void (notified = reachability.canForward('a'))
+    const reachability: NodeReachability = new NodeReachability({
+      network: { connectStream },
+      clock,
+      log,
+      isNode: () => true,
+      isDetectionSuspended: () => code === 'linkDown',
+      onChange,
+    })
+    for (const step of steps) {
+      if (typeof step === 'string') reachability.update([], step === 'expected' ? [TARGET] : [])
+      else if (step === null || 'announces' in step) reachability.update([{ ...TARGET, metadata: step }], [])
+      else {
+        code = step[0]
+        await clock.advance(step[1])
+      }
+    }
+    assert.deepEqual([reachability.canForward('a'), notified], [expected, expected])
+    reachability.close()
+  })
+}

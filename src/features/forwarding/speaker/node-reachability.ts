@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tracks the nodes to which connections can be forwarded. A node whose speaker is down may still have its connections
+ * and forwarding rules. It may also have lost power, in which case forwarded packets are dropped and clients hang
+ * instead of receiving a reset. A TCP probe of the node's memberlist port distinguishes the two cases, because a
+ * running kernel refuses the connection.
+ */
+
+import { runInBackground } from '../../../lib/background-task.ts'
+import { type Clock, sleep } from '../../../lib/clock.ts'
+import { OperationalError } from '../../../lib/errors.ts'
+import type { Log } from '../../../lib/log.ts'
+import type { SocketAddress, SocketFactory } from '../../../net/socket-interfaces.ts'
+import type { SpeakerMetadata } from '../../../speaker/membership/node-meta.ts'
+
+/** A node that runs or should run a speaker, with its memberlist address and port. */
+export type ForwardTarget = Readonly<{ name: string; at: SocketAddress }>
+
+/**
+ * A node to which connections can be forwarded and whose speaker is alive in the memberlist. `metadata` is null for an
+ * upstream MetalLB speaker.
+ */
+export type ForwardTargetWithMetadata = ForwardTarget &
+  Readonly<{ metadata: Pick<SpeakerMetadata, 'announces' | 'forwardsConnections'> | null }>
+
+export type NodeReachabilityOptions = Readonly<{
+  network: Pick<SocketFactory, 'connectStream'>
+  clock: Clock
+  log: Log
+  /** Returns whether a Node with this name still exists in the cluster. */
+  isNode(name: string): boolean
+  /**
+   * Returns whether the local link is down, in which case a failed probe does not indicate that the other node failed.
+   */
+  isDetectionSuspended(): boolean
+  /** Called when the result of `canForward` changes for any node. */
+  onChange(): void
+}>
+
+const PROBE_TIMEOUT_MS = 500
+/**
+ * Time of continuous probe failures after which a node is treated as down. Until then the connections forwarded through
+ * it stall; afterwards the connections that it held are reset. The value covers a link flap of 1 s and the subsequent
+ * ARP retry.
+ */
+const MAX_UNREACHABLE_MS = 3000
+/** Interval between successful TCP probes. It is shorter than any reboot, which clears the node's forwarding rules. */
+const PROBE_INTERVAL_MS = 2000
+
+type Entry = { endpoint: SocketAddress; canForward: boolean; isProbing: boolean }
+
+/** Tracks which nodes can receive forwarded connections, using the memberlist and TCP probes. */
+export class NodeReachability {
+  readonly #options: NodeReachabilityOptions
+  readonly #entries = new Map<string, Entry>()
+  readonly #closing = new AbortController()
+  /** Nodes that failed their probes. They stay excluded until their speaker rejoins. */
+  #unreachable = new Set<string>()
+
+  constructor(options: NodeReachabilityOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Returns whether the node has rules that forward a packet to the next hop, or undefined if the node cannot be a
+   * forwarding target at all.
+   */
+  canForward(name: string): boolean | undefined {
+    return this.#entries.get(name)?.canForward
+  }
+
+  /**
+   * Updates the forwarding targets from the other live members and from the nodes whose expected speaker is missing,
+   * and starts probing the nodes without a live speaker.
+   */
+  update(members: readonly ForwardTargetWithMetadata[], withoutSpeaker: readonly ForwardTarget[]): void {
+    let hasChanged = false
+    for (const { name, at, metadata } of members) {
+      const before = this.canForward(name)
+      // While a speaker starts, the rules of the previous speaker are still in effect.
+      const canForward =
+        metadata !== null && (metadata.forwardsConnections === true || (!metadata.announces && before === true))
+      this.#entries.set(name, { endpoint: at, canForward, isProbing: false })
+      this.#unreachable.delete(name)
+      hasChanged ||= canForward !== before
+    }
+    this.#unreachable = new Set(this.#unreachable.values().filter((name) => this.#options.isNode(name)))
+    for (const { name, at } of withoutSpeaker) {
+      if (this.#entries.has(name) || this.#unreachable.has(name)) continue
+      // The speakers that saw it leave assume that its rules remain, and the forwarding chain works only if all
+      // speakers agree.
+      this.#entries.set(name, { endpoint: at, canForward: true, isProbing: false })
+      hasChanged = true
+    }
+    const live = new Set(members.map(({ name }) => name))
+    for (const [name, entry] of this.#entries) {
+      if (!live.has(name) && !entry.isProbing) runInBackground('probing a node', this.#probeUntilResolved(name, entry))
+    }
+    if (hasChanged) this.#options.onChange()
+  }
+
+  /** Stops all TCP probes. */
+  close(): void {
+    this.#entries.clear()
+    this.#closing.abort()
+  }
+
+  /** Probes a node until it is unreachable or its speaker rejoins. */
+  async #probeUntilResolved(name: string, entry: Entry): Promise<void> {
+    const { clock, log, isNode, isDetectionSuspended, onChange } = this.#options
+    entry.isProbing = true
+    for (let failingSinceMs = clock.monotonicMs(); isNode(name); ) {
+      const startMs = clock.monotonicMs()
+      const isReachable = await this.#probe(entry.endpoint)
+      // An ICMP error fails a probe immediately. Wait for the rest of the timeout so that it does not count faster than
+      // a timed-out probe.
+      const waitMs = isReachable ? PROBE_INTERVAL_MS : startMs + PROBE_TIMEOUT_MS - clock.monotonicMs()
+      if (waitMs > 0) await sleep(clock, waitMs, this.#closing.signal)
+      if (this.#entries.get(name) !== entry) return
+      if (isReachable || isDetectionSuspended()) failingSinceMs = clock.monotonicMs()
+      else if (clock.monotonicMs() - failingSinceMs >= MAX_UNREACHABLE_MS) break
+    }
+    log.info(`node ${name} is unreachable, so connections are no longer forwarded to it`)
+    this.#entries.delete(name)
+    this.#unreachable.add(name)
+    onChange()
+  }
+
+  async #probe(endpoint: SocketAddress): Promise<boolean> {
+    try {
+      const stream = await this.#options.network.connectStream(endpoint, { timeoutMs: PROBE_TIMEOUT_MS })
+      stream.destroy()
+      return true
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown
+      // A local error does not indicate that the other node is down.
+      return thrown.kind.code !== 'timeout' && thrown.kind.code !== 'unreachable'
+    }
+  }
+}

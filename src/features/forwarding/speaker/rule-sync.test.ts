@@ -1,0 +1,289 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import {
+  buildBgpAdvertisement,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPeerObject,
+} from '../../../../test/framework/builders/model/kube-objects.ts'
+import {
+  buildLocalService,
+  createForwardingFixture,
+  type ForwardingFixtureOptions,
+  UPLINK,
+} from '../../../../test/framework/builders/speaker/connection-forwarding-fixture.ts'
+import { SimClock } from '../../../../test/framework/fake/clock.ts'
+import { asRecord } from '../../../lib/unstructured.ts'
+import { trimServiceForSpeaker } from '../../../model/service/service.ts'
+import { formatIp, parseIp } from '../../../net/ip.ts'
+import type { Link } from '../../../net/links.ts'
+import { formatCidr } from '../../../net/prefix.ts'
+import type { ServiceForwardingRules } from '../../../nftables-agent/agent-protocol.ts'
+
+/**
+ * Starts a speaker in a cluster of three nodes with one Service, whose Pods run on the nodes `pods`. The nftables
+ * agent has not yet confirmed the rules.
+ */
+async function beginSpeakerStart(t: TestContext, pods: readonly number[], options: ForwardingFixtureOptions = {}) {
+  const lists = new Map<string, ServiceForwardingRules>()
+  const [begun, written] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const clock = new SimClock()
+  const rules = {
+    set: (key: string, list: ServiceForwardingRules) => void lists.set(key, list),
+    retain: (key: string, copy: string) => void lists.set(copy, lists.get(key) ?? assert.fail(key)),
+    start: begun.resolve,
+    waitUntilWritten: () => written.promise,
+  }
+  const fixture = createForwardingFixture(3, rules, { ...options, clock })
+  t.after(() => fixture.speaker.stop())
+  fixture.objects.apply(...buildLocalService(1, pods))
+  const started = fixture.speaker.start()
+  await begun.promise
+  const listRules = async () => {
+    await fixture.speaker.waitUntilIdle()
+    return lists
+      .get('default/web-1')
+      ?.forwards.map(({ ip, port, targets }) => `${formatIp(ip)}:${port} ${formatIp(targets[0] ?? ip)}`)
+  }
+  const isAnnouncing = () => [...fixture.speaker.view.decisions('layer2')].some(([, { ips }]) => ips.length > 0)
+  return { ...fixture, lists, clock, started, finishWrite: written.resolve, listRules, isAnnouncing }
+}
+
+test('a starting speaker announces only after its connection forwarding rules are written', async (t) => {
+  const { started, finishWrite, isAnnouncing, speaker } = await beginSpeakerStart(t, [1])
+  await speaker.waitUntilIdle()
+  assert.equal(isAnnouncing(), false)
+  finishWrite()
+  await started
+  assert.equal(isAnnouncing(), true)
+})
+
+test('a starting speaker announces after 2 s if the nftables agent does not respond', async (t) => {
+  const { started, clock, isAnnouncing } = await beginSpeakerStart(t, [1])
+  await clock.advance(2000)
+  await started
+  assert.equal(isAnnouncing(), true)
+})
+
+test('the speaker installs TCP forwarding rules before the node owns the address and removes them when the Service is deleted', async (t) => {
+  const { started, finishWrite, objects, listRules } = await beginSpeakerStart(t, [2])
+  finishWrite()
+  await started
+  assert.deepEqual(await listRules(), ['10.0.0.1:80 192.168.1.2'])
+  objects.delete('Service', 'default', 'web-1')
+  await new Promise(setImmediate)
+  assert.deepEqual(await listRules(), [])
+})
+
+test('connection forwarding creates rules for only the first 100 TCP ports of a Service with 20,000 ports', async (t) => {
+  const { started, finishWrite, objects, listRules } = await beginSpeakerStart(t, [2])
+  finishWrite()
+  await started
+  const [service] = buildLocalService(1, [2])
+  const ports = Array.from({ length: 20_000 }, (_, at) => ({ port: at + 1, protocol: at % 2 ? 'TCP' : 'UDP' }))
+  objects.apply({ ...service, spec: { ...asRecord(service.spec), ports } })
+  await new Promise(setImmediate)
+  const all = await listRules()
+  assert.deepEqual([all?.length, all?.at(-1)], [100, '10.0.0.1:200 192.168.1.2'])
+})
+
+test('without a memberlist, the speaker does not forward connections to a Node whose Ready condition is Unknown', async (t) => {
+  const { started, finishWrite, objects, listRules } = await beginSpeakerStart(t, [2])
+  finishWrite()
+  await started
+  const addresses = [{ type: 'InternalIP', address: '192.168.1.2' }]
+  objects.apply(buildNodeObject('node-2', {}, { addresses, conditions: [{ type: 'Ready', status: 'Unknown' }] }))
+  await new Promise(setImmediate)
+  assert.deepEqual(await listRules(), ['10.0.0.1:80 10.0.0.1'])
+})
+
+type StartingSpeaker = Awaited<ReturnType<typeof beginSpeakerStart>>
+
+/** Completes the speaker's start, and returns a function that lists a Service's forwarding target for each hop. */
+async function finishStart({ finishWrite, started, speaker, lists }: StartingSpeaker) {
+  finishWrite()
+  await started
+  return async (service = 'default/web-1') => {
+    await new Promise(setImmediate)
+    await speaker.waitUntilIdle()
+    return lists.get(service)?.forwards[0]?.targets.map(formatIp)
+  }
+}
+
+for (const protocol of ['Layer 2', 'BGP']) {
+  test(`ForwardingRuleSync forwards to the previous node after an address moves to another Service, with ${protocol}`, async (t) => {
+    const running = await beginSpeakerStart(t, [2])
+    const { objects, lists, clock } = running
+    const listTargets = await finishStart(running)
+    if (protocol === 'BGP') {
+      objects.delete('L2Advertisement', 'metallb-system', 'a')
+      objects.apply(buildBgpAdvertisement('a'), buildPeerObject('router', { peerAddress: '192.168.1.254' }))
+    }
+    await listTargets()
+    const [old] = buildLocalService(1, [2])
+    objects.apply({ ...old, status: {} })
+    await listTargets()
+    const countEntries = () => lists.values().reduce((sum, { forwards }) => sum + forwards.length, 0)
+    assert.equal(countEntries(), 1, 'the rules stay while no Service has the address')
+    const [next, slice] = buildLocalService(2, [1])
+    objects.apply({ ...next, status: old.status }, slice)
+    assert.equal((await listTargets('default/web-2'))?.[0], '192.168.1.2')
+    await clock.advance(60_000)
+    running.finder.requestReplan()
+    assert.deepEqual([(await listTargets('default/web-2'))?.[0], countEntries()], ['192.168.1.2', 1])
+  })
+}
+
+const INDEPENDENT_FEATURE_CASES = [
+  { name: 'forwarding alone', options: { rejectsUnusedPorts: false }, link: 'cni0', forwards: 1, rejects: [] },
+  { name: 'reject alone', options: { isForwardingEnabled: false }, link: 'cni0', forwards: 0, rejects: ['10.0.0.1'] },
+  {
+    name: 'reject alone beside an eBPF data plane',
+    options: { isForwardingEnabled: false },
+    link: 'cilium_host',
+    forwards: 0,
+    rejects: ['10.0.0.1'],
+  },
+]
+for (const { name, options, link, forwards, rejects } of INDEPENDENT_FEATURE_CASES) {
+  test(`ForwardingRuleSync writes only the entries of the enabled feature, and reports no problem, for ${name}`, async (t) => {
+    const running = await beginSpeakerStart(t, [1, 2], options)
+    const listTargets = await finishStart(running)
+    running.links.replace([UPLINK, { ...UPLINK, index: 3, name: link, addresses: [] }])
+    running.objects.apply(buildBgpAdvertisement('a'), buildPeerObject('router', { peerAddress: '192.168.1.254' }))
+    await listTargets()
+    const list = running.lists.get('default/web-1')
+    assert.deepEqual([list?.forwards.length, list?.rejects.map(formatIp)], [forwards, rejects])
+    assert.equal(running.finder.disabledReason, null)
+  })
+}
+
+test('the speaker forwards connections on the advertised network and skips nodes whose rp_filter would drop the packets', async (t) => {
+  const running = await beginSpeakerStart(t, [1, 2])
+  const { objects, links, strictLinks, finder } = running
+  const listTargets = await finishStart(running)
+  const outside: Link = { ...UPLINK, index: 3, name: 'ext0', addresses: [{ address: '172.16.0.1', prefixBits: 24 }] }
+  links.replace([UPLINK, outside])
+  objects.apply(buildL2Advertisement('a', { interfaces: ['ext0'] }))
+  strictLinks.add('ext0')
+  assert.deepEqual([(await listTargets())?.[0], finder.limitation], ['192.168.1.2', null])
+  strictLinks.add('eth0')
+  finder.refresh()
+  assert.deepEqual(await listTargets(), [])
+  assert.match(
+    finder.limitation ?? '',
+    /^connections to 10.0.0.1 are not forwarded to node-2 and node-3: they arrive on ext0/,
+  )
+  const addresses = [parseIp('172.16.0.2') ?? assert.fail()]
+  finder.topology.updateRemote([
+    { name: 'node-2', forwarding: { addresses, isStrict: true } },
+    { name: 'node-3', forwarding: { addresses: [], isStrict: true } },
+  ])
+  assert.deepEqual([(await listTargets())?.[0], finder.limitation], ['172.16.0.2', null])
+  finder.topology.updateRemote([])
+  finder.requestReplan()
+  assert.equal((await listTargets())?.[0], '172.16.0.2', 'the node address stays cached while its speaker is down')
+})
+
+test("connection forwarding accepts packets only on the advertised interface and tracks that interface's rp_filter setting", async (t) => {
+  const running = await beginSpeakerStart(t, [1, 2])
+  const { objects, links, strictLinks, finder, lists } = running
+  const listTargets = await finishStart(running)
+  const listLinks = async () => {
+    await listTargets()
+    return lists.get('default/web-1')?.forwards[0]?.links?.map(({ role, name }) => `${role} ${name}`)
+  }
+  links.replace([UPLINK, { ...UPLINK, index: 3, name: 'ext0', addresses: [{ address: '172.16.0.1', prefixBits: 24 }] }])
+  assert.deepEqual(await listLinks(), ['ingress eth0'])
+  objects.apply(buildL2Advertisement('a', { interfaces: ['ext0'] }))
+  assert.deepEqual(await listLinks(), ['ingress ext0', 'transit eth0'])
+  finder.topology.updateRemote(
+    [2, 3].map((at) => ({
+      name: `node-${at}`,
+      forwarding: { addresses: [parseIp(`172.16.0.${at}`) ?? assert.fail()], isStrict: false },
+    })),
+  )
+  assert.deepEqual(await listLinks(), ['asymmetric ext0'])
+  strictLinks.add('ext0')
+  finder.refresh()
+  assert.deepEqual(await listLinks(), ['ingress ext0'])
+  objects.delete('L2Advertisement', 'metallb-system', 'a')
+  objects.apply(buildBgpAdvertisement('a'), buildPeerObject('router', { peerAddress: '192.168.1.254' }))
+  assert.deepEqual(await listLinks(), ['ingress eth0'])
+})
+
+test('the speaker reports when its reverse-path check excludes connections from connection forwarding', async (t) => {
+  const running = await beginSpeakerStart(t, [1, 2, 3])
+  const { objects, links, strictLinks, finder } = running
+  const listTargets = await finishStart(running)
+  const readLimitation = async (nodesOnExt: readonly number[]) => {
+    finder.topology.updateRemote(
+      [2, 3].map((at) => ({
+        name: `node-${at}`,
+        forwarding: {
+          addresses: [parseIp(`172.16.${nodesOnExt.includes(at) ? 0 : at}.${at}`) ?? assert.fail()],
+          isStrict: false,
+        },
+      })),
+    )
+    finder.refresh()
+    await listTargets()
+    return finder.limitation ?? ''
+  }
+  links.replace([UPLINK, { ...UPLINK, index: 3, name: 'ext0', addresses: [{ address: '172.16.0.1', prefixBits: 24 }] }])
+  assert.equal(await readLimitation([]), '')
+  objects.delete('L2Advertisement', 'metallb-system', 'a')
+  objects.apply(buildBgpAdvertisement('a'), buildPeerObject('router', { peerAddress: '172.16.0.254' }))
+  assert.match(await readLimitation([]), /^connections to 10.0.0.1 that arrive on ext0 .* route .* uses eth0/)
+  strictLinks.add('ext0')
+  assert.equal(await readLimitation([]), '', 'the host drops such packets anyway')
+  assert.match(await readLimitation([2]), /^connections to 10.0.0.1 that other nodes forward to eth0 /)
+  strictLinks.clear()
+  assert.equal(await readLimitation([2, 3]), '')
+})
+
+test("connection forwarding applies a Service's loadBalancerSourceRanges and reports when they exceed the limit", async (t) => {
+  const running = await beginSpeakerStart(t, [2])
+  const listTargets = await finishStart(running)
+  const [service] = buildLocalService(1, [2])
+  const listRanges = async (loadBalancerSourceRanges: readonly string[]) => {
+    const changed = { ...service, spec: { ...asRecord(service.spec), loadBalancerSourceRanges } }
+    running.objects.apply(trimServiceForSpeaker(changed, { keepsPorts: true }))
+    await listTargets()
+    return running.lists.get('default/web-1')?.forwards[0]?.sourceRanges?.map(formatCidr)
+  }
+  assert.deepEqual(await listRanges(['192.0.2.0/23']), ['192.0.2.0/24', '192.0.3.0/24'])
+  await listRanges(Array.from({ length: 64 }, (_, at) => `10.${at}.0.0/17`))
+  assert.match(running.finder.limitation ?? '', /^connections to default\/web-1 are forwarded for only some of its/)
+  assert.deepEqual([await listRanges([]), running.finder.limitation], [undefined, null])
+})
+
+const makeLink = (name: string): Link => ({ ...UPLINK, index: 3, name, addresses: [] })
+const DISABLING_LINKS: readonly Readonly<{ changedLinks: readonly Link[]; expectedReason: RegExp }>[] = [
+  { changedLinks: [UPLINK, makeLink('kube-ipvs0')], expectedReason: /^kube-proxy is in IPVS mode/ },
+  { changedLinks: [UPLINK, makeLink('cilium_host')], expectedReason: /^Cilium forwards with eBPF/ },
+  { changedLinks: [UPLINK, makeLink('bpfin.cali')], expectedReason: /^Calico forwards with eBPF/ },
+  {
+    changedLinks: [{ ...UPLINK, addresses: [{ address: '192.168.1.1', prefixBits: 32 }] }],
+    expectedReason: /^no other node has its InternalIP/,
+  },
+  {
+    changedLinks: [{ ...UPLINK, name: 'wg0', mac: null, noArp: true }],
+    expectedReason: /^no other node has its InternalIP/,
+  },
+]
+for (const { changedLinks, expectedReason } of DISABLING_LINKS) {
+  test(`the speaker disables connection forwarding while the node has the unsupported links ${changedLinks.map(({ name }) => name).join()}, then re-enables it`, async (t) => {
+    const { started, finishWrite, links, finder, listRules } = await beginSpeakerStart(t, [2])
+    finishWrite()
+    await started
+    links.replace(changedLinks)
+    await new Promise(setImmediate)
+    assert.deepEqual(await listRules(), [])
+    assert.match(finder.disabledReason ?? '', expectedReason)
+    links.replace([UPLINK, makeLink('cali1234')])
+    await new Promise(setImmediate)
+    assert.deepEqual([await listRules(), finder.disabledReason], [['10.0.0.1:80 192.168.1.2'], null])
+  })
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Computes the connection forwarding status that the speaker reports in its ConfigurationState. */
+
+import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
+import type { ForwardingCounters } from '../../../nftables-agent/agent-protocol.ts'
+import { type ConnectionResetRisk, MAX_NODES_PER_FORWARDED_PACKET } from '../plan.ts'
+
+/** A snapshot of the connection forwarding state on this node. */
+export type ForwardingStatus = Readonly<{
+  /** Whether the speaker is configured to forward connections. */
+  isForwardingEnabled: boolean
+  /** The reason why connection forwarding is disabled on this node, or null. */
+  disabledReason: string | null
+  /** The reason why the connections of a Service are not forwarded to some nodes, or null. */
+  limitation: string | null
+  /** A Service for which forwarding can reset a connection whose conntrack entry was lost. */
+  resetRisk?: Readonly<{ service: string; cause: ConnectionResetRisk }> | null
+  /** The error that prevents the nftables agent from writing rules, or null. */
+  agentError: string | null
+  counters: ForwardingCounters
+}>
+
+const RESET_CAUSES: Readonly<Record<ConnectionResetRisk, string>> = {
+  targetWithoutRules: 'a forwarding target lacks the rules; turn on connection forwarding on all nodes',
+  tooManyNodes: `one of its nodes is drained, has only terminating Pods or announces it on Layer 2 as well; let at most ${MAX_NODES_PER_FORWARDED_PACKET} nodes announce it by BGP`,
+}
+
+/** Returns the problems with connection forwarding that two consecutive snapshots of its state show. */
+export function listForwardingFindings(before: ForwardingStatus, now: ForwardingStatus): readonly Finding[] {
+  const { isForwardingEnabled, disabledReason, limitation, agentError, counters } = now
+  if (disabledReason !== null)
+    return [createFinding('forwardingDisabled', `connection forwarding is disabled: ${disabledReason}`)]
+  if (!isForwardingEnabled || (agentError !== null && before.agentError !== null)) return []
+  const blocked =
+    'forwarded packets cannot leave this node; configure its firewall to accept `ct state untracked` in OUTPUT'
+  const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
+  // The addresses of starting speakers are not known yet, so a limitation is reported only if both snapshots have it.
+  const cause = isBlocked ? blocked : before.limitation && limitation
+  const findings = cause ? [createFinding('forwardingDisabled', cause)] : []
+  if (!before.resetRisk || !now.resetRisk) return findings
+  const message = `a connection to ${now.resetRisk.service} that loses its conntrack entry is reset instead of resumed, because ${RESET_CAUSES[now.resetRisk.cause]}`
+  return [...findings, createFinding('forwardingResetRisk', message)]
+}
+
+/**
+ * Returns the speaker's status field `status.forwardedConnections`, computed from two consecutive snapshots of the
+ * forwarding state, or null if the node does not forward connections.
+ */
+export function countForwardedConnections(
+  before: ForwardingStatus,
+  { isForwardingEnabled, disabledReason, agentError, counters }: ForwardingStatus,
+): number | null {
+  return isForwardingEnabled && disabledReason === null && (agentError === null || before.agentError === null)
+    ? counters.found
+    : null
+}

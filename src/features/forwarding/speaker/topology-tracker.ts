@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tracks the interface addresses and rp_filter settings of all nodes, which determine the next hop of a forwarded
+ * packet.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { filterExcludedLinks, type InterfaceNamePattern } from '../../../l2/interface-filter.ts'
+import type { Node } from '../../../model/node/node.ts'
+import type { Link } from '../../../net/links.ts'
+import type { ForwardingMetadata } from '../../../speaker/membership/forwarding-metadata.ts'
+import { buildLocalForwardingMetadata } from './forwarding-targets.ts'
+
+export type ForwardingTopologyTrackerOptions = Readonly<{
+  node: string
+  excludeInterfaces: readonly InterfaceNamePattern[]
+  /** Reads the settings of this node's kernel. */
+  kernel: Readonly<{ isStrict(link: string): boolean; defaultLink(): string | null }>
+  /** Called when `published`, `defaultLink` or a result of `isAsymmetric` changes. */
+  onChange(): void
+}>
+
+export class ForwardingTopologyTracker {
+  /**
+   * Forwarding metadata by node name. An entry is kept while the speaker is down, because its node still holds
+   * connections.
+   */
+  readonly published = new Map<string, ForwardingMetadata>()
+  /** The interface of the IPv4 default route. */
+  defaultLink: string | null = null
+  readonly #options: ForwardingTopologyTrackerOptions
+  /**
+   * Whether rp_filter is strict, by interface. Holds only the interfaces passed to `isAsymmetric`, because Pods add
+   * many others.
+   */
+  readonly #strictLinks = new Map<string, boolean>()
+
+  constructor(options: ForwardingTopologyTrackerOptions) {
+    this.#options = options
+  }
+
+  /** The forwarding metadata that this node publishes; undefined before the first `updateLocal`. */
+  get local(): ForwardingMetadata | undefined {
+    return this.published.get(this.#options.node)
+  }
+
+  /**
+   * Returns whether replies to routed clients of `link` leave through another interface and the rp_filter of `link`
+   * allows that.
+   */
+  isAsymmetric(link: string): boolean {
+    if (this.defaultLink === null || this.defaultLink === link) return false
+    const isStrict = this.#strictLinks.get(link) ?? this.#options.kernel.isStrict(link)
+    this.#strictLinks.set(link, isStrict)
+    return !isStrict
+  }
+
+  /**
+   * Rereads this node's forwarding settings and drops the entries of deleted Nodes. `links` holds the links that have
+   * an address.
+   */
+  updateLocal(nodes: ReadonlyMap<string, Node>, links: readonly Link[]): void {
+    const { node, excludeInterfaces, kernel, onChange } = this.#options
+    for (const name of this.published.keys()) if (name !== node && !nodes.has(name)) this.published.delete(name)
+    const internalIps = nodes.get(node)?.addresses ?? []
+    const { addresses } = buildLocalForwardingMetadata(
+      [...filterExcludedLinks(links, excludeInterfaces).values()],
+      internalIps,
+      () => false,
+    )
+    // The InternalIP may be on an interface that is excluded from Layer 2.
+    const { isStrict } = buildLocalForwardingMetadata(links, internalIps, kernel.isStrict)
+    const hasChanged = this.#store(node, { addresses, isStrict })
+    const before = this.defaultLink
+    this.defaultLink = kernel.defaultLink()
+    const hasFilterChanged = this.#strictLinks
+      .entries()
+      .some(([link, wasStrict]) => kernel.isStrict(link) !== wasStrict)
+    if (hasFilterChanged) this.#strictLinks.clear()
+    if (hasChanged || hasFilterChanged || this.defaultLink !== before) onChange()
+  }
+
+  /** Stores the forwarding metadata that the other live speakers publish. */
+  updateRemote(members: readonly Readonly<{ name: string; forwarding: ForwardingMetadata | undefined }>[]): void {
+    const changed = members.filter(({ name, forwarding }) => forwarding && this.#store(name, forwarding))
+    if (changed.length > 0) this.#options.onChange()
+  }
+
+  /** Stores a node's forwarding metadata and returns whether it changed. */
+  #store(name: string, metadata: ForwardingMetadata): boolean {
+    const before = this.published.get(name)
+    this.published.set(name, metadata)
+    return before !== metadata && !isDeepStrictEqual(before, metadata)
+  }
+}

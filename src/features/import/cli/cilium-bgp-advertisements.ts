@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Turns Cilium's advertisements, which may overlap with different local preferences, into BGPAdvertisements. */
+import { isDeepStrictEqual } from 'node:util'
+import type { Selector } from '../../../model/label-selector.ts'
+import type { AdvertisedServices } from './cilium-l2.ts'
+import type { PoolDraft } from './pool-draft.ts'
+import { formatSelectors } from './selectors.ts'
+import type { SourceField } from './source-field.ts'
+import { listPoolNames, type Translation } from './translation.ts'
+
+export type AdvertisementDraft = AdvertisedServices &
+  Readonly<{
+    name: string
+    source: SourceField
+    peers: readonly string[]
+    aggregationLength?: number | undefined
+    aggregationLengthV6?: number | undefined
+    communities?: readonly string[] | undefined
+    localPref?: number | undefined
+  }>
+
+/**
+ * Adds the BGPAdvertisements. Ours must agree on the localPref of a route, so those that can select the same Service for
+ * one peer and pool all get the highest, and a draft is split if that differs between its peers or pools.
+ */
+export function addBgpAdvertisements(translation: Translation, drafts: readonly AdvertisementDraft[]): void {
+  for (const draft of drafts) {
+    const { name, source, pools, labels, peers, localPref: _, ...attributes } = draft
+    const parts = peers.flatMap((peer) => {
+      const resolve = (pool?: PoolDraft) => resolveLocalPref(translation, draft, listOverlapping(drafts, peer, pool))
+      const groups = pools.length === 0 ? new Map([[resolve(), []]]) : Map.groupBy(pools, (pool) => resolve(pool))
+      return Array.from(groups, ([localPref, group]) => ({ peer, localPref, ipAddressPools: listPoolNames(group) }))
+    })
+    for (const group of Map.groupBy(parts, (part) => JSON.stringify([part.localPref, part.ipAddressPools])).values()) {
+      translation.add('BGPAdvertisement', name, source, {
+        ipAddressPools: group[0]?.ipAddressPools,
+        peers: group.map(({ peer }) => peer),
+        serviceSelectors: formatSelectors(labels),
+        ...attributes,
+        localPref: group[0]?.localPref,
+      })
+    }
+  }
+}
+
+function listOverlapping(drafts: readonly AdvertisementDraft[], peer: string, pool?: PoolDraft) {
+  return drafts.filter(({ peers, pools }) => peers.includes(peer) && (!pool || pools.includes(pool)))
+}
+
+function resolveLocalPref(
+  translation: Translation,
+  draft: AdvertisementDraft,
+  candidates: readonly AdvertisementDraft[],
+): number | undefined {
+  // A Set also visits the entries that are added during the loop, so this finds indirect overlaps.
+  const connected = new Set([draft])
+  for (const { labels } of connected)
+    for (const other of candidates) if (!areDisjoint(labels, other.labels)) connected.add(other)
+  const highest = Math.max(...Array.from(connected, ({ localPref = 0 }) => localPref))
+  const coversDraft = ({ localPref = 0, labels }: AdvertisementDraft): boolean =>
+    localPref === highest && (labels.requirements.length === 0 || isDeepStrictEqual(labels, draft.labels))
+  if (!connected.values().some(coversDraft)) {
+    const message = `overlaps an advertisement with local preference ${highest}, which now applies to both; make their selectors exclude each other`
+    translation.drop(draft.source, message)
+  }
+  return highest || undefined
+}
+
+/** Returns true only if no labels can match both selectors. */
+function areDisjoint(a: Selector, b: Selector): boolean {
+  return hasContradiction(a, b) || hasContradiction(b, a)
+}
+
+function hasContradiction(first: Selector, second: Selector): boolean {
+  return first.requirements.some(({ key, operator, values }) => {
+    const others = second.requirements.filter((other) => other.key === key)
+    if (operator === 'DoesNotExist') return others.some((other) => /^(?:In|Exists)$/.test(other.operator))
+    const isRejected = (value: string): boolean =>
+      others.some((other) => other.operator === (other.values.includes(value) ? 'NotIn' : 'In'))
+    return operator === 'In' && values.every(isRejected)
+  })
+}

@@ -1,0 +1,333 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Translates both generations of Cilium's BGP resources: CiliumBGPPeeringPolicy, and CiliumBGPClusterConfig. */
+import { matchesSelector, type Selector } from '../../../model/label-selector.ts'
+import { formatIp, getOtherFamily, type Ip } from '../../../net/ip.ts'
+import { findWidestPrefixLength } from '../../../net/prefix.ts'
+import { type AdvertisementDraft, addBgpAdvertisements } from './cilium-bgp-advertisements.ts'
+import { type AdvertisedServices, EXTERNAL_IPS_MESSAGE, translateServiceSelector } from './cilium-l2.ts'
+import { formatSelectors, readSelector, readStrings } from './selectors.ts'
+import { MAX_UINT32, type SourceField } from './source-field.ts'
+import type { Translation } from './translation.ts'
+
+const POD_ROUTES_MESSAGE =
+  "only load balancer addresses are advertised; if the routers need these routes, keep Cilium's sessions, and give ours another peer or source address"
+const PER_NODE_MESSAGE = 'set routerID and sourceAddress in a BGPPeer that selects only this node'
+
+/** The names that Cilium accepts for the IANA's well-known communities. */
+const WELL_KNOWN_COMMUNITIES = new Map(
+  Object.entries({
+    internet: 0,
+    'planned-shut': 0xffff_0000,
+    'accept-own': 0xffff_0001,
+    'route-filter-translated-v4': 0xffff_0002,
+    'route-filter-v4': 0xffff_0003,
+    'route-filter-translated-v6': 0xffff_0004,
+    'route-filter-v6': 0xffff_0005,
+    'llgr-stale': 0xffff_0006,
+    'no-llgr': 0xffff_0007,
+    blackhole: 0xffff_029a,
+    'no-export': 0xffff_ff01,
+    'no-advertise': 0xffff_ff02,
+    'no-export-subconfed': 0xffff_ff03,
+    'no-peer': 0xffff_ff04,
+  }),
+)
+
+/** The fields of a session, which the two generations keep in different places. */
+type Session = Readonly<{
+  name: string
+  router: SourceField
+  peer: SourceField
+  address: Ip
+  nodes: Selector
+  /** The parent of authSecretRef, families and gracefulRestart. */
+  config: SourceField
+  timers: SourceField
+  port: SourceField
+  multihopTtl: SourceField
+}>
+
+/** Adds the BGPPeers and BGPAdvertisements for Cilium's BGP resources. */
+export function translateCiliumBgp(translation: Translation): void {
+  for (const root of translation.list('CiliumBGPPeeringPolicy')) {
+    const spec = root.get('spec')
+    const nodes = readSelector(spec.get('nodeSelector'))
+    for (const router of spec.get('virtualRouters').getItems()) translateVirtualRouter(translation, router, nodes)
+    translation.dropUnread(spec)
+  }
+  translateClusterConfigs(translation)
+  for (const root of translation.list('CiliumBGPNodeConfigOverride'))
+    translation.drop(root.get('spec'), PER_NODE_MESSAGE)
+  for (const root of translation.list('Node')) {
+    for (const [key, field] of root.get('metadata', 'annotations').getEntries())
+      if (key.startsWith('cilium.io/bgp-virtual-router.')) translation.drop(field, PER_NODE_MESSAGE)
+  }
+}
+
+function translateVirtualRouter(translation: Translation, router: SourceField, nodes: Selector): void {
+  const policy = router.object.metadata.name
+  if (router.get('exportPodCIDR').getBoolean()) translation.drop(router.get('exportPodCIDR'), POD_ROUTES_MESSAGE)
+  if (router.get('podIPPoolSelector').isSet) translation.drop(router.get('podIPPoolSelector'), POD_ROUTES_MESSAGE)
+  const types = router.get('serviceAdvertisements')
+  const selected = selectServices(translation, router.get('serviceSelector'), { types, nodes: [nodes] })
+  const drafts: AdvertisementDraft[] = []
+  const neighbors = router.get('neighbors').getItems()
+  const peers = neighbors.map((peer) => {
+    const field = peer.get('peerAddress')
+    const address = field.getIp(field.getString().replace(/\/\d+$/, ''))
+    const [port, multihopTtl] = [peer.get('peerPort'), peer.get('eBGPMultihopTTL')]
+    const session = { router, peer, address, nodes, config: peer, timers: peer, port, multihopTtl }
+    const name = addPeer(translation, { ...session, name: `${policy}-${formatIp(address)}` })
+    for (const attributes of peer.get('advertisedPathAttributes').getItems()) {
+      if (attributes.get('selectorType').getString() !== 'CiliumLoadBalancerIPPool') {
+        translation.drop(attributes, POD_ROUTES_MESSAGE)
+        continue
+      }
+      const selector = readSelector(attributes.get('selector'))
+      const pools = selected?.pools.filter(({ source }) => matchesSelector(selector, source.object.metadata.labels))
+      if (selected && pools?.length) {
+        drafts.push({ ...selected, ...readAttributes(attributes), name, source: attributes, pools, peers: [name] })
+      } else translation.drop(attributes, 'selects no advertised pool of the input')
+    }
+    return name
+  })
+  if (selected) addBgpAdvertisements(translation, [{ ...selected, name: policy, source: router, peers }, ...drafts])
+}
+
+function translateClusterConfigs(translation: Translation): void {
+  const configs = translation.list('CiliumBGPPeerConfig')
+  const sessions = translation.list('CiliumBGPClusterConfig').flatMap((root) => {
+    const spec = root.get('spec')
+    const nodes = readSelector(spec.get('nodeSelector'))
+    const routers = spec.get('bgpInstances').getItems()
+    const found = routers.flatMap((router) => {
+      router.get('name')
+      const peers = router.get('peers').getItems()
+      return peers.flatMap((peer) => translateInstancePeer(translation, { router, peer, nodes }, configs) ?? [])
+    })
+    translation.dropUnread(spec)
+    return found
+  })
+  const drafts = translation.list('CiliumBGPAdvertisement').flatMap((root) => {
+    const isSelected = (selector: Selector | null): boolean =>
+      selector !== null && matchesSelector(selector, root.object.metadata.labels)
+    const users = sessions.filter(({ advertisements }) => advertisements.some(isSelected))
+    if (users.some(({ advertisements }) => !advertisements.every(isSelected)))
+      translation.drop(root.get('metadata', 'labels'), 'selected for only one address family, but now applies to both')
+    if (users.length === 0) translation.drop(root.get('spec'), 'no peer of the input selects it, so it is left out')
+    const entries = users.length === 0 ? [] : root.get('spec', 'advertisements').getItems()
+    const found = entries.flatMap((entry) => readAdvertisement(translation, entry, users) ?? [])
+    translation.dropUnread(root.get('spec'))
+    return found
+  })
+  addBgpAdvertisements(translation, drafts)
+  for (const root of configs) {
+    if (sessions.some(({ config }) => config.object === root.object)) translation.dropUnread(root.get('spec'))
+    else translation.drop(root.get('spec'), 'no peer of the input refers to it, so it is left out')
+  }
+}
+
+/** `advertisements` has the selector of each address family, or null for a family without one. */
+type TranslatedPeer = Readonly<{
+  name: string
+  nodes: Selector
+  config: SourceField
+  advertisements: (Selector | null)[]
+}>
+
+function translateInstancePeer(
+  translation: Translation,
+  { router, peer, nodes }: Pick<Session, 'router' | 'peer' | 'nodes'>,
+  configs: readonly SourceField[],
+): TranslatedPeer | null {
+  const reason = explainUntranslatablePeer(router, peer)
+  if (reason) {
+    translation.drop(peer, reason)
+    return null
+  }
+  const reference = peer.get('peerConfigRef')
+  const configName = reference.get('name').getString()
+  reference.skip()
+  const root = configs.find(({ object }) => object.metadata.name === configName)
+  if (!root) translation.review(reference, 'names no CiliumBGPPeerConfig of the input, so the peer gets no routes')
+  // A peer has no field `spec`, so every setting has its default without a CiliumBGPPeerConfig.
+  const config = (root ?? peer).get('spec')
+  const name = addPeer(translation, {
+    name: `${peer.object.metadata.name}-${peer.get('name').getString()}`,
+    router,
+    peer,
+    address: peer.get('peerAddress').getIp(),
+    nodes,
+    config,
+    timers: config.get('timers'),
+    port: config.get('transport', 'peerPort'),
+    multihopTtl: config.get('ebgpMultihop'),
+  })
+  const families = config.get('families').getItems().filter(isUnicastFamily)
+  const selectors = families.map((family) => family.get('advertisements'))
+  return { name, nodes, config, advertisements: selectors.map((field) => (field.isSet ? readSelector(field) : null)) }
+}
+
+/** Returns why a peer that Cilium accepts cannot become a BGPPeer, or null if it can. */
+function explainUntranslatablePeer(router: SourceField, peer: SourceField): string | null {
+  const address = peer.get('peerAddress')
+  if (!address.isSet && peer.get('autoDiscovery').isSet)
+    return 'the peer is discovered automatically; write a BGPPeer with its address or interface'
+  if (address.getString().includes('%') || peer.get('peerInterface').isSet)
+    return 'the peer is reached through a named interface; write a BGPPeer with spec.interface'
+  if (router.get('localASN').isSet) return null
+  return 'its instance has no localASN, so each node has its own; write a BGPPeer for each node'
+}
+
+function isUnicastFamily(family: SourceField): boolean {
+  return /^ipv[46]\/unicast$/.test(`${family.get('afi').getString()}/${family.get('safi').getString()}`)
+}
+
+function addPeer(translation: Translation, session: Session): string {
+  const { router, peer, address, config, timers, port, multihopTtl } = session
+  const myASN = router.get('localASN').getInteger(1, MAX_UINT32)
+  const peerASN = peer.get('peerASN').getInteger(0, MAX_UINT32, 0)
+  if (peerASN === 0)
+    translation.review(peer.get('peerASN'), 'accepts any AS, and became dynamicASN: external; use internal for iBGP')
+  const isMultihop = multihopTtl.getInteger(1, 255, 1) > 1 && peerASN !== myASN
+  if (isMultihop) translation.review(multihopTtl, 'became ebgpMultiHop: true, which does not limit the number of hops')
+  const [hold, keepalive] = [timers.get('holdTimeSeconds'), timers.get('keepAliveTimeSeconds')]
+  const holdSeconds = hold.getInteger(3, 65_535, 90)
+  const restart = config.get('gracefulRestart')
+  const restartTime = readSeconds(restart.get('restartTimeSeconds'), 4095)
+  const secret = config.get('authSecretRef')
+  if (!/^[a-z0-9.-]*$/.test(secret.getString())) secret.fail('expected the name of a Secret')
+  return translation.add('BGPPeer', session.name, peer, {
+    myASN,
+    ...(peerASN === 0 ? { dynamicASN: 'external' } : { peerASN }),
+    peerAddress: formatIp(address),
+    peerPort: port.getInteger(1, 65_535, 179) === 179 ? undefined : port.value,
+    ebgpMultiHop: isMultihop || undefined,
+    holdTime: hold.isSet || keepalive.isSet ? `${holdSeconds}s` : undefined,
+    keepaliveTime: readSeconds(keepalive, holdSeconds),
+    connectTime: readSeconds(timers.get('connectRetryTimeSeconds'), 65_535),
+    gracefulRestart: restart.get('enabled').getBoolean() ? { enabled: true, restartTime } : undefined,
+    passwordSecret: secret.getString() ? translation.referToPasswordSecret(secret, secret.getString()) : undefined,
+    bfdProfile: addBfdProfile(translation, config.get('bfd')),
+    dualStackAddressFamily: needsOtherFamily(translation, session) || undefined,
+    nodeSelectors: formatSelectors(session.nodes),
+  })
+}
+
+function readSeconds(field: SourceField, max: number): string | undefined {
+  return field.isSet ? `${field.getInteger(1, max)}s` : undefined
+}
+
+function addBfdProfile(translation: Translation, bfd: SourceField): string | undefined {
+  const spec = {
+    transmitInterval: bfd.get('transmitIntervalMilliseconds').getInteger(1, MAX_UINT32, 100),
+    receiveInterval: bfd.get('receiveIntervalMilliseconds').getInteger(1, MAX_UINT32, 100),
+    detectMultiplier: bfd.get('detectionMultiplier').getInteger(1, 255, 3),
+  }
+  if (!bfd.get('enabled').getBoolean()) return undefined
+  return translation.add('BFDProfile', bfd.object.metadata.name, bfd, spec)
+}
+
+/** Returns whether the session carries routes of the family that its peer's address does not have. */
+function needsOtherFamily(translation: Translation, { address, config }: Session): boolean {
+  const other = getOtherFamily(address.family)
+  const families = config.get('families').getItems()
+  for (const family of families)
+    if (!isUnicastFamily(family)) translation.drop(family, 'only IPv4 and IPv6 unicast are supported')
+  const names = new Set(families.filter(isUnicastFamily).map((family) => family.get('afi').getString()))
+  if (names.size === 1 && names.has(other))
+    translation.review(config.get('families'), `the session now also carries ${address.family} routes`)
+  if (translation.pools.length === 0) return names.has(other)
+  const hasAddresses = translation.pools.some(({ ranges }) => ranges.some(({ family }) => family === other))
+  return hasAddresses && (families.length === 0 || names.has(other))
+}
+
+function selectServices(
+  translation: Translation,
+  selector: SourceField,
+  { types, nodes }: Readonly<{ types: SourceField; nodes: readonly Selector[] }>,
+): AdvertisedServices | null {
+  const names = types.isSet ? readStrings(types) : ['LoadBalancerIP']
+  for (const item of types.getItems()) {
+    if (item.value === 'ExternalIP') translation.drop(item, EXTERNAL_IPS_MESSAGE)
+    else if (item.value === 'ClusterIP') translation.drop(item, `cluster IPs: ${POD_ROUTES_MESSAGE}`)
+    else if (item.value !== 'LoadBalancerIP') item.fail('expected LoadBalancerIP, ExternalIP or ClusterIP')
+  }
+  if (!selector.isSet) {
+    translation.review(selector, 'is not set, so Cilium advertises no Service, and there is no BGPAdvertisement')
+    return null
+  }
+  return translateServiceSelector(translation, selector, {
+    protocol: 'bgp',
+    nodes,
+    announcesLoadBalancerIps: names.includes('LoadBalancerIP'),
+    announcesExternalIps: names.includes('ExternalIP'),
+  })
+}
+
+function readAdvertisement(
+  translation: Translation,
+  entry: SourceField,
+  peers: readonly TranslatedPeer[],
+): AdvertisementDraft | null {
+  const type = entry.get('advertisementType')
+  if (!/^\w{1,40}$/.test(type.getString())) type.fail('expected a type such as Service or PodCIDR')
+  if (type.value !== 'Service') {
+    translation.drop(entry, `${type.getString()}: ${POD_ROUTES_MESSAGE}`)
+    return null
+  }
+  const nodes = peers.map((peer) => peer.nodes)
+  const types = entry.get('service', 'addresses')
+  if (!types.isSet)
+    translation.review(types, 'is not set, and LoadBalancerIP is assumed; Cilium may have advertised nothing')
+  const selected = selectServices(translation, entry.get('selector'), { types, nodes })
+  if (!selected) {
+    entry.skip()
+    return null
+  }
+  const readAggregation = (key: string, family: string, maxBits: number): number | undefined => {
+    const field = entry.get('service', key)
+    if (!field.isSet) return undefined
+    const bits = field.getInteger(0, maxBits)
+    const ranges = selected.pools.flatMap((pool) => pool.ranges).filter((range) => range.family === family)
+    const fitsPools = ranges.every((range) => findWidestPrefixLength(range) <= bits)
+    if (fitsPools && selected.labels.requirements.length === 0) return bits
+    const cause = fitsPools ? 'cannot be combined with a Service selector' : 'must not be wider than the pools'
+    translation.drop(field, `an aggregate ${cause}, so each address gets its own route; the routers must accept these`)
+    return undefined
+  }
+  return {
+    ...selected,
+    name: entry.object.metadata.name,
+    source: entry,
+    peers: peers.map(({ name }) => name),
+    aggregationLength: readAggregation('aggregationLengthIPv4', 'ipv4', 32),
+    aggregationLengthV6: readAggregation('aggregationLengthIPv6', 'ipv6', 128),
+    ...readAttributes(entry.get('attributes')),
+  }
+}
+
+function readAttributes(attributes: SourceField): Pick<AdvertisementDraft, 'communities' | 'localPref'> {
+  const list = (key: string): readonly SourceField[] => attributes.get('communities', key).getItems()
+  const communities = [
+    ...list('standard').map((item) => {
+      const text = item.getString()
+      if (/^\d+$/.test(text) && Number(text) <= MAX_UINT32) return formatCommunity(Number(text))
+      return /^\d+:\d+$/.test(text) ? text : item.reject(text, 'a community such as 64500:100')
+    }),
+    ...list('wellKnown').map((item) =>
+      formatCommunity(
+        WELL_KNOWN_COMMUNITIES.get(item.getString()) ?? item.reject(item.getString(), 'a well-known community'),
+      ),
+    ),
+    ...list('large').map((item) => `large:${item.getString()}`),
+  ]
+  return {
+    communities: communities.length > 0 ? [...new Set(communities)] : undefined,
+    localPref: attributes.get('localPreference').getInteger(0, MAX_UINT32, 0) || undefined,
+  }
+}
+
+function formatCommunity(value: number): string {
+  return `${value >>> 16}:${value & 0xffff}`
+}

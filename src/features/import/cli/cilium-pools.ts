@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Translates CiliumLoadBalancerIPPools. */
+
+import { isDeepStrictEqual } from 'node:util'
+import * as v from 'valibot'
+import { compareStrings } from '../../../lib/compare.ts'
+import { findCondition } from '../../../lib/kube-object.ts'
+import { WorkloadFields } from '../../../model/object-schemas.ts'
+import type { IpRange } from '../../../net/prefix.ts'
+import { buildRange, containsIp, normalizeRanges, type PoolDraft, readCidrRange, removeRanges } from './pool-draft.ts'
+import { formatSelectors, readServiceSelector } from './selectors.ts'
+import type { SourceField } from './source-field.ts'
+import type { Translation } from './translation.ts'
+
+/** The minor version of Cilium 1 since which allowFirstLastIPs defaults to Yes. */
+const FIRST_MINOR_WITH_ENDS = 16
+
+/** Adds a pool for each CiliumLoadBalancerIPPool. */
+export function translateCiliumPools(translation: Translation): void {
+  // Of two overlapping pools, Cilium uses the older one.
+  const roots = translation.list('CiliumLoadBalancerIPPool').toSorted((a, b) => compareStrings(getRank(a), getRank(b)))
+  for (const root of roots) {
+    const pool = readPool(translation, root)
+    for (const other of translation.pools) {
+      if (!removeRanges(pool, other.ranges)) continue
+      pool.autoAssign = false
+      const outcome = pool.ranges.length > 0 ? 'its other addresses have autoAssign: false' : 'it is left out'
+      translation.review(root, `overlaps pool ${other.name}, and Cilium allocates from only one of them; ${outcome}`)
+    }
+    translation.pools.push(pool)
+    translation.dropUnread(pool.source)
+  }
+  joinDualStackPools(translation)
+}
+
+function readPool(translation: Translation, root: SourceField): PoolDraft {
+  const spec = root.get('spec')
+  const blocks = [...spec.get('blocks').getItems(), ...spec.get('cidrs').getItems()]
+  if (blocks.length === 0) translation.review(spec, 'has no blocks, so the pool is left out')
+  const skipsEnds = shouldSkipEnds(translation, spec, blocks)
+  // For a /24, avoidBuggyIPs has the same effect, and the whole prefix can still be advertised as an aggregate.
+  const avoidBuggyIPs = skipsEnds && blocks.every((block) => /^[\d.]+\/24$/.test(block.get('cidr').getString()))
+  const ranges = blocks.map((block): IpRange => {
+    const [cidr, start, stop] = [block.get('cidr'), block.get('start'), block.get('stop')]
+    if (cidr.isSet && !start.isSet && !stop.isSet)
+      return readCidrRange(cidr, cidr.getString(), skipsEnds && !avoidBuggyIPs)
+    if (cidr.isSet || !start.isSet) block.fail('expected either cidr, or start and an optional stop')
+    return buildRange(block, start.getIp(), (stop.isSet ? stop : start).getIp())
+  })
+  const isDisabled = spec.get('disabled').getBoolean()
+  if (isDisabled)
+    translation.review(spec.get('disabled'), 'became autoAssign: false; a Service can still request an address')
+  const field = spec.get('serviceSelector')
+  const selector = readServiceSelector(field)
+  const listed = selector.namespace.find(({ operator }) => operator === 'In')
+  const namespaces = listed?.values.filter((name) => selector.allowsNamespace(name))
+  const selectsNothing =
+    namespaces?.length === 0 || selector.namespace.some(({ operator }) => operator === 'DoesNotExist')
+  if (selectsNothing) translation.review(field, 'selects no namespace, so the pool has autoAssign: false')
+  if (selector.selectsName) {
+    translation.drop(
+      field,
+      `a pool cannot select a Service by name, so it has autoAssign: false; a Service keeps its address, but needs the annotation metallb.io/address-pool or a requested address before it is recreated`,
+    )
+  }
+  const byName = selector.namespace.map((requirement) => ({ ...requirement, key: 'kubernetes.io/metadata.name' }))
+  return {
+    name: root.object.metadata.name,
+    source: spec,
+    ranges: normalizeRanges(ranges),
+    avoidBuggyIPs,
+    autoAssign: !isDisabled && !selectsNothing && !selector.selectsName,
+    namespaces: selectsNothing ? undefined : namespaces,
+    selectors: {
+      namespaceSelectors: listed || selectsNothing ? undefined : formatSelectors({ requirements: byName }),
+      serviceSelectors: formatSelectors(selector.labels),
+    },
+  }
+}
+
+/** Returns whether Cilium reserves the first and last address of the pool's CIDRs. */
+function shouldSkipEnds(translation: Translation, spec: SourceField, blocks: readonly SourceField[]): boolean {
+  const field = spec.get('allowFirstLastIPs')
+  if (field.isSet) {
+    if (field.value !== 'Yes' && field.value !== 'No') field.fail('expected "Yes" or "No", in quotes')
+    return field.value === 'No'
+  }
+  const cidrs = blocks.map((block) => block.get('cidr')).filter(({ isSet }) => isSet)
+  if (spec.object.apiVersion === 'cilium.io/v2' || cidrs.length === 0) return false
+  const minor = findCiliumMinorVersion(translation)
+  if (minor !== null) return minor < FIRST_MINOR_WITH_ENDS
+  const ends = cidrs.flatMap((cidr) => {
+    const { family, first, last } = readCidrRange(cidr, cidr.getString(), false)
+    return last - first > 1n ? [first, last].map((bits) => ({ family, first: bits, last: bits })) : []
+  })
+  const addresses = translation.services.flatMap((service) => service.addresses)
+  if (ends.length === 0 || addresses.some((ip) => containsIp({ ranges: ends }, ip))) return false
+  const isOld = spec.get('cidrs').isSet
+  translation.review(
+    field,
+    `is not set, and defaults to No before Cilium 1.16 and to Yes since; ${isOld ? 'No' : 'Yes'} is assumed; set it, or add Cilium's DaemonSet to the input`,
+  )
+  return isOld
+}
+
+function findCiliumMinorVersion({ input }: Translation): number | null {
+  const agent = input.objects.find(({ kind, metadata }) => kind === 'DaemonSet' && metadata.name === 'cilium')
+  const [container] = v.parse(WorkloadFields, agent).spec.template.spec.containers
+  const minor = /:v1\.(\d+)\./.exec(container?.image ?? '')?.[1]
+  return minor === undefined ? null : Number(minor)
+}
+
+/** Cilium takes each family from any pool, while our dual-stack Services have both addresses from one pool. */
+function joinDualStackPools(translation: Translation): void {
+  for (const { addresses, service } of translation.services) {
+    if (new Set(addresses.map(({ family }) => family)).size < 2) continue
+    const [first, second] = translation.pools.filter((pool) => addresses.some((ip) => containsIp(pool, ip)))
+    if (!first || !second) continue
+    if (!isDeepStrictEqual(getSettings(first), getSettings(second))) {
+      const reason = `its addresses are in pools ${first.name} and ${second.name}, whose settings differ; put both into one pool`
+      translation.changeReasons.set(service.key, reason)
+      continue
+    }
+    first.ranges = normalizeRanges([...first.ranges, ...second.ranges])
+    first.avoidBuggyIPs ||= second.avoidBuggyIPs ?? false
+    second.ranges = []
+    translation.review(second.source, `joined with pool ${first.name}, because a dual-stack Service needs one pool`)
+  }
+  if (listFamilies(translation.pools).size > 1 && translation.pools.every((pool) => listFamilies([pool]).size < 2))
+    translation.review(null, 'no pool has both IPv4 and IPv6 addresses; join two before you add a dual-stack Service')
+}
+
+function getRank({ object }: SourceField): string {
+  const types = ['cilium.io/PoolConflict', 'io.cilium/conflict']
+  const isConflicting = types.some((type) => findCondition(object, type)['status'] === 'True')
+  return `${Number(isConflicting)}${object.metadata.creationTimestamp ?? '~'}`
+}
+
+function getSettings({ autoAssign, namespaces, selectors }: PoolDraft) {
+  return [autoAssign, namespaces, selectors]
+}
+
+function listFamilies(pools: readonly PoolDraft[]) {
+  return new Set(pools.flatMap(({ ranges }) => ranges.map(({ family }) => family)))
+}

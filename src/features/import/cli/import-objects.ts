@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Translates the objects of Cilium, kube-vip and k3s ServiceLB, and reports what the switch would change. */
+
+import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
+import { COMPATIBILITY_MODES, KUBE_VIP_IGNORE_ANNOTATION } from '../../../model/service/compatibility.ts'
+import { translateCiliumBgp } from './cilium-bgp.ts'
+import { translateCiliumL2Policies } from './cilium-l2.ts'
+import { translateCiliumPools } from './cilium-pools.ts'
+import { INTERFACE_ANNOTATION, translateKubeVipAnnouncements, translateKubeVipPools } from './kube-vip.ts'
+import { describeKubeVipSetting } from './kube-vip-workloads.ts'
+import { type AddressChange, type LostAnnouncement, simulateSwitch } from './simulate-switch.ts'
+import type { ImportInput } from './source-field.ts'
+import {
+  CILIUM_KEY_PATTERN,
+  getServiceLbKey,
+  IMPORT_TOOLS,
+  type ImportTool,
+  KUBE_VIP_KEY_PATTERN,
+  REQUEST_ANNOTATIONS,
+} from './source-services.ts'
+import { type ImportNote, type Manifest, Translation } from './translation.ts'
+
+/** The result of `metallb import`, which is also its JSON output. */
+export type ImportResult = Readonly<{
+  tools: readonly ImportTool[]
+  /** The chart values to set. A nested value has a key with dots. */
+  helmValues: Readonly<Record<string, string | boolean | readonly string[]>>
+  manifests: readonly Manifest[]
+  /** The number of LoadBalancer Services in the input. */
+  services: number
+  changes: readonly AddressChange[]
+  unannounced: readonly LostAnnouncement[]
+  notes: readonly ImportNote[]
+}>
+
+/** Annotations that the compatibility modes honor, or with which kube-vip records its state. */
+const COVERED_ANNOTATION_PATTERN =
+  /^(?:lbipam\.cilium\.io\/|io\.cilium\/lb-ipam-)sharing-(?:key|cross-namespace)$|^kube-vip\.io\/(?:vipHost|active-endpoint.*)$/
+
+/** Runs the import without any I/O. Throws a usage error for malformed input, or if there is nothing to import. */
+export function importObjects(input: ImportInput): ImportResult {
+  const translation = new Translation(input)
+  const { tools } = translation
+  if (input.objects.some(({ kind }) => kind.startsWith('Cilium'))) tools.add('cilium')
+  if (input.objects.some((object) => getServiceLbKey(object) !== null)) tools.add('k3s')
+  translateCiliumPools(translation)
+  const kubeVip = translateKubeVipPools(translation)
+  if (tools.size === 0 && kubeVip.workloads.length === 0) {
+    throw createUsageError(
+      "found no objects of Cilium, kube-vip or k3s ServiceLB; expected Cilium's pools and policies, kube-vip's ConfigMap and DaemonSet, or the Services and Nodes of k3s. Helm values are not read. Without a path, import reads the current cluster",
+    )
+  }
+  translation.addPools()
+  translateCiliumL2Policies(translation)
+  translateCiliumBgp(translation)
+  translateKubeVipAnnouncements(translation, kubeVip)
+  dropServiceSettings(translation)
+  const services = translation.services.filter(({ service }) => service.type === 'LoadBalancer').length
+  noteMissingInput(translation, services)
+  const compatibility = COMPATIBILITY_MODES.filter((mode) => tools.has(mode))
+  const { changes, unannounced, needsExcludedNodes } = simulateSwitch(translation, compatibility)
+  return {
+    tools: IMPORT_TOOLS.filter((tool) => tools.has(tool)),
+    helmValues: {
+      ...(compatibility.length > 0 && { compatibility }),
+      ...(translation.classes.length > 0 && { loadBalancerClass: translation.classes.join() }),
+      ...(needsExcludedNodes && { 'speaker.ignoreExcludeLB': true }),
+    },
+    manifests: translation.listManifests(),
+    services,
+    changes,
+    unannounced,
+    notes: translation.listNotes(),
+  }
+}
+
+function dropServiceSettings(translation: Translation): void {
+  for (const { root, service, usesDhcp } of translation.services) {
+    if (usesDhcp) translation.drop(root.get('spec'), 'requests a DHCP lease; addresses come only from pools')
+    for (const [key, field] of root.get('metadata', 'annotations').getEntries()) {
+      const isCovered = REQUEST_ANNOTATIONS.includes(key) || COVERED_ANNOTATION_PATTERN.test(key)
+      if (isCovered || key === INTERFACE_ANNOTATION || field.value === 'false') continue
+      if (key === KUBE_VIP_IGNORE_ANNOTATION) translation.drop(field, 'only a loadBalancerClass exempts a Service')
+      else if (KUBE_VIP_KEY_PATTERN.test(key)) translation.drop(field, describeKubeVipSetting(key))
+      else if (CILIUM_KEY_PATTERN.test(key))
+        translation.drop(
+          field,
+          'only Cilium reads this annotation, so it no longer affects allocation and announcements',
+        )
+    }
+    for (const key of Object.keys(service.labels).filter((name) => name.startsWith('svccontroller.k3s.cattle.io/')))
+      translation.drop(root.get('metadata', 'labels', key), 'choose the nodes with nodeSelectors of an advertisement')
+  }
+}
+
+function noteMissingInput(translation: Translation, services: number): void {
+  const { tools, pools, nodes, input } = translation
+  if (tools.size === 0) return
+  if (pools.length === 0 && !input.objects.some(({ kind }) => kind === 'IPAddressPool')) {
+    const advice = tools.has('k3s')
+      ? 'write an IPAddressPool with free addresses and an L2Advertisement, and add them to the input to see the new addresses'
+      : "add the old load balancer's pools and Services"
+    translation.review(null, `the input has no pool; ${advice}`)
+  }
+  if (services === 0) translation.review(null, 'the input has no LoadBalancer Service, so no address was compared')
+  else if (nodes.length === 0)
+    translation.review(null, 'the input has no Nodes, so each node selector is assumed to match one that may announce')
+}

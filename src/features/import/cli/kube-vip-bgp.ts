@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Translates kube-vip's BGP variables. They contain passwords, so no message shows a part of their values. */
+import type { Selector } from '../../../model/label-selector.ts'
+import { formatIp, parseIp } from '../../../net/ip.ts'
+import type { KubeVipWorkload } from './kube-vip-workloads.ts'
+import type { PoolDraft } from './pool-draft.ts'
+import { formatSelectors } from './selectors.ts'
+import { MAX_UINT32, type SourceField } from './source-field.ts'
+import { isInterfaceName, listPoolNames, type Translation } from './translation.ts'
+
+/** The AS that kube-vip uses for itself and for bgp_peeraddress unless another is set. */
+const DEFAULT_ASN = 65_000
+
+type Peer = Readonly<{
+  source: SourceField
+  endpoint: Readonly<{ peerAddress: string } | { interface: string }>
+  asn: number
+  hasPassword: boolean
+  isMultihop: boolean
+  port?: number | undefined
+}>
+
+/** Adds the BGPPeers of the workloads and one BGPAdvertisement. Static Pods with equal sessions share a BGPPeer. */
+export function translateKubeVipBgp(
+  translation: Translation,
+  workloads: readonly KubeVipWorkload[],
+  pools: readonly PoolDraft[],
+): void {
+  const families = new Set(pools.flatMap(({ ranges }) => ranges.map(({ family }) => family)))
+  const sessions = workloads.flatMap((workload) => {
+    const readSeconds = (name: string): string | undefined => {
+      const seconds = readNumber(workload.get(name), 65_535)
+      return seconds === undefined ? undefined : `${seconds}s`
+    }
+    const myASN = readNumber(workload.get('bgp_as'), MAX_UINT32) ?? DEFAULT_ASN
+    const timers = { holdTime: readSeconds('bgp_hold_time'), keepaliveTime: readSeconds('bgp_keepalive_interval') }
+    const nodes: readonly Selector[] = workload.readNodeSelectors()
+    const peers = readPeers(translation, workload)
+    if (peers.length === 0) translation.review(workload.container, 'names no BGP peer; write the BGPPeers yourself')
+    return peers.map(({ source, endpoint, asn, hasPassword, isMultihop, port }) => {
+      const family = 'peerAddress' in endpoint ? parseIp(endpoint.peerAddress)?.family : undefined
+      const spec = {
+        myASN,
+        ...(asn === 0 ? { dynamicASN: 'external' } : { peerASN: asn }),
+        ...endpoint,
+        peerPort: port,
+        ebgpMultiHop: (isMultihop && asn !== myASN) || undefined,
+        ...timers,
+        dualStackAddressFamily: (family && [...families].some((other) => other !== family)) || undefined,
+      }
+      return { source, spec, nodes, hasPassword, name: `kube-vip-${Object.values(endpoint).join()}` }
+    })
+  })
+  const groups = Map.groupBy(sessions, ({ spec, hasPassword }) => JSON.stringify([spec, hasPassword]))
+  const peers = [...groups.values()].flatMap((group) =>
+    group.slice(0, 1).map(({ name, source, spec, hasPassword }) => {
+      const secretName = `${name.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-')}-password`
+      return translation.add('BGPPeer', name, source, {
+        ...spec,
+        passwordSecret: hasPassword ? translation.referToPasswordSecret(source, secretName) : undefined,
+        nodeSelectors: formatSelectors(...group.flatMap(({ nodes }) => nodes)),
+      })
+    }),
+  )
+  const [first] = sessions
+  const ipAddressPools = listPoolNames(pools)
+  if (first && (pools.length > 0 || translation.pools.length === 0))
+    translation.add('BGPAdvertisement', 'kube-vip', first.source, { ipAddressPools, peers })
+}
+
+function readNumber(field: SourceField | undefined, max: number, text = field?.getString() ?? ''): number | undefined {
+  if (text === '') return undefined
+  const isValid = /^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= max
+  return isValid ? Number(text) : field?.fail(`expected a whole number from 1 to ${max}`)
+}
+
+function readPeers(translation: Translation, workload: KubeVipWorkload): readonly Peer[] {
+  const list = workload.get('bgp_peers')
+  const texts = list?.getString().split(',') ?? []
+  const peers = texts.flatMap((text) => (list && text.trim() ? parsePeer(translation, list, text.trim()) : []))
+  const source = workload.get('bgp_peeraddress')
+  const asn = readNumber(workload.get('bgp_peeras'), MAX_UINT32) ?? DEFAULT_ASN
+  const [hasPassword, isMultihop] = [workload.has('bgp_peerpass'), workload.isEnabled('bgp_multihop')]
+  if (!source) return peers
+  const endpoint = { peerAddress: formatIp(source.getIp()) }
+  const isListed = peers.some((peer) => Object.values(peer.endpoint).includes(endpoint.peerAddress))
+  return isListed ? peers : [...peers, { source, endpoint, asn, hasPassword, isMultihop }]
+}
+
+/** Parses `ADDRESS:AS[:PASSWORD[:MULTIHOP[:PORT]]]`, where ADDRESS may be `[IPv6]` or `unnumbered:INTERFACE`. */
+function parsePeer(translation: Translation, source: SourceField, text: string): Peer {
+  const [, device, bracketed, plain, rest = ''] =
+    /^(?:unnumbered:([^:]*)|\[(.*?)\]|([^:]*))(?::(.*))?$/.exec(text) ?? []
+  const [asnText = '', password = '', multihopText = '', portText = '', ...options] = rest.split(':')
+  const [multihop = '', ...legacyOptions] = multihopText.split('/')
+  const address = parseIp(bracketed ?? plain ?? '')
+  const hasEndpoint = device === undefined ? address !== undefined && asnText !== '' : isInterfaceName(device)
+  if (!hasEndpoint || !/^(?:1|t|true|0|f|false|)$/i.test(multihop))
+    source.fail('bgp_peers: expected ADDRESS:AS[:PASSWORD[:MULTIHOP[:PORT]]] for each peer, separated by commas')
+  const [port = '', ...portOptions] = portText.split('/')
+  if ([...options, ...legacyOptions, ...portOptions].some(Boolean))
+    translation.drop(source, 'bgp_peers: the MP-BGP and BFD options are not translated; for BFD, add a BFDProfile')
+  return {
+    source,
+    endpoint: address ? { peerAddress: formatIp(address) } : { interface: device ?? '' },
+    asn: readNumber(source, MAX_UINT32, asnText) ?? 0,
+    hasPassword: password !== '',
+    isMultihop: /^[1t]/i.test(multihop),
+    port: readNumber(source, 65_535, port),
+  }
+}

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Translates the ConfigMap of kube-vip's cloud provider, and derives a pool for the addresses outside of it. */
+
+import { isDeepStrictEqual } from 'node:util'
+import * as v from 'valibot'
+import type { KubeObject } from '../../../lib/kube-object.ts'
+import { asRecord } from '../../../lib/unstructured.ts'
+import { PoolSpecFields } from '../../../model/object-schemas.ts'
+import { parseAddressBlock } from '../../../model/pool/parse-pool.ts'
+import { formatIp, type Ip } from '../../../net/ip.ts'
+import { convertIpToRange, type IpRange } from '../../../net/prefix.ts'
+import { readKubeVipFlag } from './kube-vip-workloads.ts'
+import { buildRange, containsIp, normalizeRanges, type PoolDraft, readCidrRange, removeRanges } from './pool-draft.ts'
+import type { SourceField } from './source-field.ts'
+import { listNodeAddresses, type SourceService } from './source-services.ts'
+import type { Translation } from './translation.ts'
+
+export const KUBE_VIP_CONFIG_MAP = 'kubevip'
+export const GLOBAL_SCOPE = 'global'
+
+/** Returns whether an object is the cloud provider's ConfigMap, which may have another name than `kubevip`. */
+export function isKubeVipConfigMap({ kind, metadata, data }: KubeObject): boolean {
+  if (kind !== 'ConfigMap') return false
+  const keys = Object.keys(asRecord(data))
+  if (metadata.name === KUBE_VIP_CONFIG_MAP || keys.some((key) => /^(?:cidr|range)-global$/.test(key))) return true
+  return /kube-?vip/.test(metadata.name) && keys.some((key) => /^(?:cidr|range)-/.test(key))
+}
+
+/** Adds the pools of the ConfigMap, and returns the fields of its interfaces by namespace or `global`. */
+export function translateKubeVipConfigMap(
+  translation: Translation,
+  root: SourceField,
+): ReadonlyMap<string, SourceField> {
+  const data = root.get('data')
+  const skipsEnds = readKubeVipFlag(data.get('skip-end-ips-in-cidr'))
+  const interfaces = new Map<string, SourceField>()
+  const pools: PoolDraft[] = []
+  for (const [key, field] of data.getEntries()) {
+    const [, type, scope = ''] = /^(cidr|range|interface|allow-share)-([a-z0-9-]+)$/.exec(key) ?? []
+    if (type === 'interface') interfaces.set(scope, field)
+    else if (type === 'allow-share') {
+      const message = 'a new Service shares an address only if it requests it, and only within its namespace'
+      if (readKubeVipFlag(field)) translation.drop(field, message)
+    } else if (key === 'search-order') {
+      if (field.getString() === 'desc') translation.drop(field, 'addresses are allocated in ascending order')
+    } else if (type) {
+      const preferred = [`cidr-${scope}`, 'cidr-global'].find((other) => type === 'range' && data.get(other).isSet)
+      if (preferred)
+        translation.review(field, `the cloud provider prefers ${preferred}, so this pool has autoAssign: false`)
+      const ranges = readRanges(field, type === 'cidr', skipsEnds)
+      pools.push({
+        name: `kube-vip-${scope}${preferred === `cidr-${scope}` ? '-range' : ''}`,
+        source: field,
+        ranges,
+        autoAssign: preferred === undefined,
+        // The cloud provider never chooses an address that ends in .0 or .255.
+        avoidBuggyIPs: ranges.some(
+          ({ family, first, last }) => family === 'ipv4' && (first - 1n) >> 8n !== (last + 1n) >> 8n,
+        ),
+        namespaces: scope === GLOBAL_SCOPE ? undefined : [scope],
+      })
+    } else if (key !== 'skip-end-ips-in-cidr') translation.drop(field, 'this key is not translated')
+  }
+  for (const pool of pools.toSorted((a, b) => getRank(a) - getRank(b))) addWithoutOverlap(translation, pool)
+  return interfaces
+}
+
+function readRanges(field: SourceField, isCidr: boolean, skipsEnds: boolean): readonly IpRange[] {
+  const texts = field.getString().split(',')
+  const ranges = texts.flatMap((text) => {
+    if (text.trim() === '') return []
+    if (isCidr) return readCidrRange(field, text, skipsEnds && !text.includes(':'))
+    const [start = '', end, extra] = text.split('-')
+    if (end === undefined || extra !== undefined) return field.reject(text, 'a range such as 192.0.2.10-192.0.2.20')
+    return buildRange(field, field.getIp(start), field.getIp(end))
+  })
+  return normalizeRanges(ranges)
+}
+
+/** The cloud provider allows pools to overlap, and we do not. */
+function addWithoutOverlap(translation: Translation, pool: PoolDraft): void {
+  for (const other of translation.pools) {
+    const isTwin = isDeepStrictEqual([other.ranges, other.autoAssign], [pool.ranges, pool.autoAssign])
+    if (isTwin && other.source.object === pool.source.object) {
+      other.namespaces = other.namespaces && pool.namespaces && [...other.namespaces, ...pool.namespaces]
+      return translation.review(pool.source, `has the same addresses as pool ${other.name}, which now serves both`)
+    }
+    if (removeRanges(pool, other.ranges))
+      translation.review(pool.source, `overlaps pool ${other.name}, which gets the common addresses`)
+  }
+  translation.pools.push(pool)
+}
+
+/**
+ * Adds a pool for the addresses that kube-vip announces although no pool would give them to their Services. kube-vip
+ * accepts any requested address, with or without a cloud provider. `vips` are those of the API server.
+ */
+export function deriveStaticPool(translation: Translation, services: readonly SourceService[], vips: readonly Ip[]) {
+  const { objects } = translation.input
+  const users = new Map<string, string>([
+    ...objects.flatMap(listNodeAddresses).map((address) => [address, 'belongs to a node'] as const),
+    ...vips.map((ip) => [formatIp(ip), 'is the VIP of the API server'] as const),
+  ])
+  const own = translation.pools.filter(({ source }) => source.object.kind === 'ConfigMap')
+  const existing = objects.filter(
+    ({ kind, metadata }) => kind === 'IPAddressPool' && !metadata.name.startsWith('kube-vip-'),
+  )
+  const otherPools = [...translation.pools.filter((pool) => !own.includes(pool)), ...existing.map(readPoolRanges)]
+  const candidates = services.filter(({ service, addresses, usesDhcp }) => {
+    const taken = addresses.map(formatIp).find((address) => users.has(address))
+    if (taken) translation.changeReasons.set(service.key, `${taken} ${users.get(taken)}; request another address`)
+    return !taken && !usesDhcp && !addresses.some((ip) => otherPools.some((pool) => containsIp(pool, ip)))
+  })
+  const pinned = new Set<SourceService>()
+  // Taking an address out of a pool affects the other Services that share it, so this repeats until nothing changes.
+  for (let size = -1; size !== pinned.size; ) {
+    size = pinned.size
+    for (const one of candidates) {
+      if (one.addresses.length === 0 || pinned.has(one) || own.some((pool) => admitsService(pool, one))) continue
+      pinned.add(one)
+      for (const pool of own) removeRanges(pool, one.addresses.map(convertIpToRange))
+    }
+  }
+  const [first] = pinned
+  if (!first) return
+  const ranges = normalizeRanges([...pinned].flatMap(({ addresses }) => addresses.map(convertIpToRange)))
+  translation.pools.push({ name: 'kube-vip-static', source: first.root, ranges, autoAssign: false })
+  translation.review(
+    null,
+    'pool kube-vip-static has the addresses of Services that no pool of the cloud provider covers; check them, and add an address to it before a new Service requests it',
+  )
+}
+
+function admitsService(pool: PoolDraft, { service, addresses }: SourceService): boolean {
+  if (pool.namespaces && !pool.namespaces.includes(service.namespace)) return false
+  return addresses.every((ip) => containsIp(pool, ip) && !(pool.avoidBuggyIPs && isAvoided(ip)))
+}
+
+function readPoolRanges({ spec }: KubeObject): Pick<PoolDraft, 'ranges'> {
+  const blocks = v.parse(PoolSpecFields, spec).addresses.map((text) => parseAddressBlock(String(text)))
+  return { ranges: blocks.flatMap((block) => ('range' in block ? block.range : [])) }
+}
+
+/** Orders the pools by their claim to common addresses: a namespace's own pool comes before the global one. */
+function getRank({ autoAssign, namespaces }: PoolDraft): number {
+  return (autoAssign ? 0 : 2) + (namespaces ? 0 : 1)
+}
+
+/** Returns whether an address ends in .0 or .255. */
+function isAvoided({ family, bits }: Ip): boolean {
+  return family === 'ipv4' && (bits + 1n) % 256n < 2n
+}

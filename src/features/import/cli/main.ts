@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `metallb import`, which translates the configuration of Cilium, kube-vip or k3s ServiceLB into ours. */
+
+import type { CommandContext } from '../../../cli/command-context.ts'
+import { createUsageError, EXIT_CODE, formatJsonOutput } from '../../../cli/exit-codes-and-output.ts'
+import { DEFAULT_METALLB_NAMESPACE } from '../../../cli/load-manifests.ts'
+import { formatStructuredOutput } from '../../../cli/structured-output.ts'
+import { DNS_LABEL } from '../../../lib/object-names.ts'
+import { quoteUserString } from '../../../model/message-format.ts'
+import { type ImportResult, importObjects } from './import-objects.ts'
+import { readCluster, readFiles } from './read-input.ts'
+import type { ImportNote } from './translation.ts'
+
+type ImportOptions = Readonly<{ output: 'yaml' | 'json'; namespace: string | undefined }>
+
+const TOOL_NAMES = { cilium: 'Cilium', 'kube-vip': 'kube-vip', k3s: 'k3s ServiceLB' }
+const GUIDE_NAMES = { cilium: 'cilium', 'kube-vip': 'kube-vip', k3s: 'servicelb' }
+
+/** Runs `metallb import` and returns its exit status. Throws an OperationalError before it prints anything. */
+export async function runImportCommand(
+  context: CommandContext,
+  paths: readonly string[],
+  { output, namespace }: ImportOptions,
+): Promise<number> {
+  if (namespace !== undefined && !DNS_LABEL.test(namespace))
+    throw createUsageError(`invalid namespace ${quoteUserString(namespace)}`)
+  const input =
+    paths.length > 0
+      ? await readFiles(paths, namespace ?? null)
+      : await readCluster((await context.connect()).api, namespace ?? DEFAULT_METALLB_NAMESPACE)
+  const result = importObjects(input)
+  if (output === 'json') context.io.write(formatJsonOutput(result))
+  else {
+    const documents = await Promise.all(result.manifests.map((manifest) => formatStructuredOutput(manifest, 'yaml')))
+    context.io.write(documents.join('---\n'))
+    for (const line of renderReport(result)) context.io.warn(line)
+  }
+  return result.changes.length + result.unannounced.length > 0 ? EXIT_CODE.problemsFound : EXIT_CODE.ok
+}
+
+function renderReport({ tools, helmValues, notes, changes, unannounced, services }: ImportResult): readonly string[] {
+  const listNotes = (wanted: ImportNote['type']): readonly string[] =>
+    notes
+      .filter(({ type }) => type === wanted)
+      .map(({ object, field, message }) => [`${object} ${field}`.trim(), message].filter(Boolean).join(': '))
+  const values = Object.entries(helmValues).map(([key, value]) => {
+    const text = typeof value === 'object' ? `{${value.join()}}` : String(value).replaceAll(',', '\\,')
+    return `--set '${key}=${text}'`
+  })
+  const lost = new Set(unannounced.map(({ service }) => service)).size
+  return [
+    `Found: ${tools.map((tool) => TOOL_NAMES[tool]).join(', ') || 'kube-vip, for the control plane only'}`,
+    ...tools.map((tool) => `Before you apply anything, read docs/guides/migrate-from-${GUIDE_NAMES[tool]}.md`),
+    ...renderSection('Helm values to set:', values),
+    ...renderSection('No equivalent:', listNotes('noEquivalent')),
+    ...renderSection('To review:', listNotes('review')),
+    ...renderSection(
+      'Would no longer be announced:',
+      unannounced.map(({ service, addresses, reason }) => `${service}: ${addresses.join()}: ${reason}`),
+    ),
+    ...renderSection(
+      'Addresses that would change:',
+      changes.map(({ service, from, to, reason }) => `${service}: ${from.join()} -> ${to.join() || 'none'}: ${reason}`),
+    ),
+    '',
+    `${changes.length} of ${services} LoadBalancer Services would change their address.`,
+    ...(lost > 0 ? [`${lost} would no longer be announced.`] : []),
+  ]
+}
+
+function renderSection(title: string, lines: readonly string[]): readonly string[] {
+  return lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)]
+}

@@ -1,0 +1,287 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Simulates the switch with the generated objects, and compares each Service with what it had before. */
+
+import { isDeepStrictEqual } from 'node:util'
+import * as v from 'valibot'
+import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
+import type { SimulatedService } from '../../../cli/simulate/allocation.ts'
+import { type StepSnapshot, simulate } from '../../../cli/simulate/simulation.ts'
+import { compareStrings } from '../../../lib/compare.ts'
+import { getObjectKey, type KubeObject, toObjectRef } from '../../../lib/kube-object.ts'
+import { METALLB_KINDS, validateAgainstCrdSchema } from '../../../manifests/validate-against-crd.ts'
+import { EXCLUDE_FROM_LB_LABEL } from '../../../model/node/node.ts'
+import { PeerPasswordFields, StringMap } from '../../../model/object-schemas.ts'
+import { lenientObject, listOf, RawList, RawText } from '../../../model/schema.ts'
+import type { CompatibilityMode } from '../../../model/service/compatibility.ts'
+import { parseEndpointSlice } from '../../../model/service/endpoint-slice.ts'
+import { formatIp } from '../../../net/ip.ts'
+import { formatInputProblem } from './source-field.ts'
+import type { SourceService } from './source-services.ts'
+import type { Protocol, Translation } from './translation.ts'
+
+/** A Service whose address would change. `to` is empty if it would have none. */
+export type AddressChange = Readonly<{ service: string; from: string[]; to: readonly string[]; reason: string }>
+
+/** A Service with addresses that the old load balancer announces and that no speaker would. */
+export type LostAnnouncement = Readonly<{ service: string; addresses: readonly string[]; reason: string }>
+
+export type SwitchOutcome = Readonly<{
+  changes: readonly AddressChange[]
+  unannounced: readonly LostAnnouncement[]
+  /** Whether the speakers need --ignore-exclude-lb to announce what the old load balancer did. */
+  needsExcludedNodes: boolean
+}>
+
+const PROTOCOL_NAMES = { layer2: 'ARP or NDP', bgp: 'BGP' }
+
+/** Returns what the switch would change. Throws a usage error if the resulting configuration is invalid. */
+export function simulateSwitch(translation: Translation, compatibility: readonly CompatibilityMode[]): SwitchOutcome {
+  const objects = listSimulatedObjects(translation)
+  const services = translation.services.toSorted((a, b) => compareStrings(a.service.key, b.service.key))
+  const run = (ignoreExcludeLabel: true | null) => {
+    const snapshot = runSimulation(translation, objects, { compatibility, ignoreExcludeLabel })
+    const unannounced = services.flatMap((one) => findLostAnnouncements(translation, one, snapshot))
+    return { snapshot, unannounced }
+  }
+  const plain = run(null)
+  const hasExcludedNode = translation.nodes.some(({ metadata }) => EXCLUDE_FROM_LB_LABEL in metadata.labels)
+  const relaxed = hasExcludedNode && plain.unannounced.length > 0 ? run(true) : plain
+  const needsExcludedNodes = relaxed.unannounced.length < plain.unannounced.length
+  const { snapshot, unannounced } = needsExcludedNodes ? relaxed : plain
+  const changes = services.flatMap((one) => compareAddresses(translation, one, snapshot) ?? [])
+  const changed = new Set(changes.map(({ service }) => service))
+  const kept = services.filter(({ service, addresses }) => {
+    return addresses.length > 0 && !changed.has(service.key) && snapshot.services.get(service.key)?.handled
+  })
+  noteSplitAddresses(translation, kept, snapshot)
+  changes.push(...simulateRecreation(translation, kept, { objects, compatibility }))
+  return { changes, unannounced, needsExcludedNodes }
+}
+
+/** Returns the changes that follow when the Services that keep and request an address are created again. */
+function simulateRecreation(
+  translation: Translation,
+  kept: readonly SourceService[],
+  { objects, compatibility }: Readonly<{ objects: readonly KubeObject[]; compatibility: readonly CompatibilityMode[] }>,
+): readonly AddressChange[] {
+  const requesting = kept.filter(({ hasRequest }) => hasRequest)
+  if (requesting.length === 0) return []
+  const services = kept.map(({ root: { object }, hasRequest }) => (hasRequest ? { ...object, status: {} } : object))
+  const others = objects.filter(({ kind }) => kind !== 'Service' && kind !== 'EndpointSlice')
+  const snapshot = runSimulation(translation, [...others, ...services], { compatibility, ignoreExcludeLabel: null })
+  return requesting.flatMap((before) => {
+    const after = snapshot.services.get(before.service.key)
+    if (!after || keepsAddresses(before, after)) return []
+    const reason = `when the Service is recreated: ${explainChange(translation, before, after)}`
+    return { service: before.service.key, from: before.addresses.map(formatIp), to: after.ips, reason }
+  })
+}
+
+/** Names the Services whose shared address has two announcers, because each Service has an election of its own. */
+function noteSplitAddresses(translation: Translation, kept: readonly SourceService[], snapshot: StepSnapshot): void {
+  const announcers = new Map<string, Readonly<{ key: string; node: string }>>()
+  for (const { service, root } of kept) {
+    const after = snapshot.services.get(service.key)
+    for (const { ip, node } of after ? snapshot.announcements.getAnnouncements(after).l2 : []) {
+      const first = announcers.get(ip) ?? { key: service.key, node }
+      announcers.set(ip, first)
+      if (first.node === node) continue
+      const advice = 'give both the same L2Advertisements, first address and, with the policy Local, Pods'
+      translation.review(root, `shares ${ip} with ${first.key}, but another node would answer for it; ${advice}`)
+    }
+  }
+}
+
+function runSimulation(
+  translation: Translation,
+  objects: readonly KubeObject[],
+  settings: Readonly<{ compatibility: readonly CompatibilityMode[]; ignoreExcludeLabel: true | null }>,
+): StepSnapshot {
+  const { namespace, locate } = translation.input
+  const entries = objects.map((object) => ({ key: getObjectKey(object), ref: toObjectRef(object), object }))
+  const step = { entries, problems: [], ignored: new Map(), embeddedAnnotations: [], locate, getLine: () => undefined }
+  const { problems, snapshot } = simulate([{ objects: step, deletions: [] }], {
+    ...settings,
+    namespace,
+    classes: translation.classes,
+    speakers: null,
+    interfaces: new Map(),
+    networks: new Map(),
+    prefersReady: true,
+  })
+  for (const problem of problems) {
+    const { kind, name } = problem.object
+    const source = translation.findSource(kind, name)
+    const message = `${kind} ${name}: ${problem.message}`
+    if (problem.severity !== 'error') {
+      if (source) translation.review(source, message)
+    } else if (source) source.fail(`cannot be translated into a valid ${message}`)
+    else if (METALLB_KINDS.has(kind)) throw createUsageError(formatInputProblem(problem))
+  }
+  return snapshot
+}
+
+/** Returns the generated objects and those of the input, with stand-ins for absent Nodes, endpoints and Secrets. */
+function listSimulatedObjects(translation: Translation): readonly KubeObject[] {
+  const { objects, namespace } = translation.input
+  const generated = translation.listManifests().map(({ kind, apiVersion, metadata: { name }, spec }) => {
+    const result = validateAgainstCrdSchema(buildObject(apiVersion, kind, { name, namespace }, { spec }))
+    if (result.ok) return result.object
+    const reasons = result.problems.map(({ field, message }) => `${field}: ${message}`).join('; ')
+    translation.findSource(kind, name)?.fail(`cannot be translated into a valid ${kind}: ${reasons}`)
+    return result.rest
+  })
+  const existing = objects.filter(({ kind }) => METALLB_KINDS.has(kind))
+  for (const object of existing) {
+    const { kind, metadata, spec } = object
+    const replacement = generated.find((one) => getObjectKey(one) === getObjectKey(object))
+    if (replacement && !isDeepStrictEqual(replacement.spec, spec))
+      translation.review(null, `${kind} ${metadata.name} exists with another spec, which the output replaces`)
+  }
+  const config = [...new Map([...existing, ...generated].map((object) => [getObjectKey(object), object])).values()]
+  const secrets = config.flatMap(({ spec }) => {
+    const { name, key } = v.parse(PeerPasswordFields, spec).passwordSecret
+    const stringData = { [key || 'password']: 'unknown' }
+    return name === '' ? [] : buildObject('v1', 'Secret', { name, namespace }, { stringData })
+  })
+  const nodes = translation.nodes.length > 0 ? translation.nodes : buildStandInNodes(config)
+  const slices = objects.filter((object) => {
+    return object.kind === 'EndpointSlice' && parseEndpointSlice(object)?.endpoints.some(({ canServe }) => canServe)
+  })
+  const served = new Set(slices.map((slice) => parseEndpointSlice(slice)?.service))
+  const idle = translation.services.filter(({ service }) => !served.has(service.key))
+  return [
+    ...config,
+    ...secrets,
+    ...nodes,
+    ...slices,
+    ...idle.map((one) => buildStandInEndpoints(one, nodes)),
+    ...objects.filter(({ kind }) => kind === 'Namespace'),
+    ...translation.services.map(({ root }) => root.object),
+  ]
+}
+
+function buildObject(apiVersion: string, kind: string, metadata: object, sections: object = {}): KubeObject {
+  return {
+    apiVersion,
+    kind,
+    metadata: { name: '', namespace: '', labels: {}, annotations: {}, ...metadata },
+    ...sections,
+  }
+}
+
+const Selector = lenientObject({
+  matchLabels: StringMap,
+  matchExpressions: listOf(lenientObject({ key: RawText, operator: RawText, values: RawList })),
+})
+const NodeSelection = lenientObject({ nodeSelectors: RawList })
+
+/** Returns a Node for each node selector, so that absent Nodes do not look like lost announcements. */
+function buildStandInNodes(config: readonly KubeObject[]): readonly KubeObject[] {
+  return [{}, ...config.flatMap(({ spec }) => v.parse(NodeSelection, spec).nodeSelectors)].map((selector, index) => {
+    const { matchLabels, matchExpressions } = v.parse(Selector, selector)
+    const labels = { ...matchLabels }
+    for (const { key, operator, values } of matchExpressions)
+      if (operator === 'In' || operator === 'Exists') labels[key] = values.slice(0, 1).join()
+    return buildObject('v1', 'Node', { name: `node-${index + 1}`, labels })
+  })
+}
+
+/** Returns ready endpoints for a Service, because one that is idle today must be announced when it has Pods again. */
+function buildStandInEndpoints({ service }: SourceService, nodes: readonly KubeObject[]): KubeObject {
+  const { name, namespace, externalTrafficPolicy } = service
+  const endpoints = nodes
+    .slice(0, externalTrafficPolicy === 'Local' ? nodes.length : 1)
+    .map(({ metadata }, index) => ({ addresses: [`10.0.${index >> 8}.${index & 255}`], nodeName: metadata.name }))
+  const metadata = { name: `${name}.stand-in`, namespace, labels: { 'kubernetes.io/service-name': name } }
+  return buildObject('discovery.k8s.io/v1', 'EndpointSlice', metadata, { addressType: 'IPv4', endpoints })
+}
+
+/** Without any pool, a Service keeps its addresses only until the first one is created. */
+function listLastingAddresses({ ips, error }: SimulatedService): readonly string[] {
+  return error?.code === 'noPools' ? [] : ips
+}
+
+function keepsAddresses({ addresses }: SourceService, after: SimulatedService): boolean {
+  return addresses.length > 0 && addresses.every((ip) => listLastingAddresses(after).includes(formatIp(ip)))
+}
+
+function listProtocols(after: SimulatedService, { announcements }: StepSnapshot): readonly Protocol[] {
+  const { l2, bgp } = announcements.getAnnouncements(after)
+  return [...(l2.length > 0 ? (['layer2'] as const) : []), ...(bgp.length > 0 ? (['bgp'] as const) : [])]
+}
+
+function findLostAnnouncements(
+  translation: Translation,
+  before: SourceService,
+  snapshot: StepSnapshot,
+): readonly LostAnnouncement[] {
+  const { service } = before
+  const after = snapshot.services.get(service.key)
+  const lost: LostAnnouncement[] = []
+  const external = service.externalIps.filter((address) => !after?.ips.includes(address))
+  if (external.length > 0 && translation.listOldProtocols(service, 'external').size > 0) {
+    const reason = 'spec.externalIPs are not announced; request the address for a LoadBalancer Service instead'
+    lost.push({ service: service.key, addresses: external, reason })
+  }
+  if (!after || !keepsAddresses(before, after)) return lost
+  const now = listProtocols(after, snapshot)
+  for (const protocol of translation.listOldProtocols(service, 'loadBalancer')) {
+    if (protocol === null ? now.length > 0 : now.includes(protocol)) continue
+    const status = now.length === 0 ? snapshot.announcements.explainNotAnnounced(after) : null
+    const general = protocol
+      ? `no node would announce it with ${PROTOCOL_NAMES[protocol]}`
+      : 'only ARP, NDP and BGP exist'
+    const reason = protocol && status && typeof status === 'object' ? status.message : general
+    lost.push({ service: service.key, addresses: after.ips, reason })
+  }
+  return lost
+}
+
+/** Returns the change of a Service's address. Smaller differences become notes. */
+function compareAddresses(
+  translation: Translation,
+  before: SourceService,
+  snapshot: StepSnapshot,
+): AddressChange | null {
+  const { service, root } = before
+  const after = snapshot.services.get(service.key)
+  if (!after?.handled) {
+    const message = 'this class would not be handled; if the old load balancer serves it, add it to the Helm value'
+    if (before.tool) translation.review(root.get('spec', 'loadBalancerClass'), `${message} loadBalancerClass`)
+    return null
+  }
+  const from = before.addresses.map(formatIp)
+  if (from.length > 0 && !keepsAddresses(before, after))
+    return {
+      service: service.key,
+      from,
+      to: listLastingAddresses(after),
+      reason: explainChange(translation, before, after),
+    }
+  if (after.error) {
+    const outcome = from.length > 0 ? 'keeps its address, but with an error' : 'has no address, and would get none'
+    translation.review(root, `${outcome}: ${after.error.message}`)
+  }
+  if (from.length === 0) return null
+  const added = after.ips.filter((address) => !from.includes(address))
+  if (added.length > 0) translation.review(root, `would also get ${added.join(', ')}`)
+  const [old, now] = [translation.listOldProtocols(service, 'loadBalancer'), listProtocols(after, snapshot)]
+  if (old.size === 0 && now.length === 0)
+    translation.review(root, 'keeps its address, but nothing in the input announces it; add an advertisement')
+  for (const protocol of translation.oldAnnouncements.length > 0 ? now : []) {
+    if (!old.has(protocol)) translation.review(root, `would newly be announced with ${PROTOCOL_NAMES[protocol]}`)
+  }
+  return null
+}
+
+function explainChange(translation: Translation, before: SourceService, after: SimulatedService): string {
+  if (before.tool === 'k3s') return "k3s ServiceLB uses the nodes' own addresses; update DNS records and port forwards"
+  if (before.usesDhcp)
+    return 'DHCP is not supported; reserve the address on the DHCP server, add it to a pool and request it'
+  const families = before.addresses.map(({ family }) => family)
+  if (new Set(families).size < families.length) return 'a Service can have only one address of each family'
+  const event = after.events.find(({ reason }) => reason === 'ClearAssignment')
+  const cause = translation.changeReasons.get(before.service.key) ?? after.error?.message ?? event?.message
+  return cause ?? 'its address is not the one that it requests'
+}

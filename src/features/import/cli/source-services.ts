@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the Services to import: which addresses they have, and which load balancer they come from. */
+
+import * as v from 'valibot'
+import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
+import { type KubeObject, toObjectRef } from '../../../lib/kube-object.ts'
+import { LoadBalancerStatusFields, NodeStatusFields, ServiceSpecFields } from '../../../model/object-schemas.ts'
+import { ADDRESS_ANNOTATIONS } from '../../../model/service/compatibility.ts'
+import { parseService, type Service } from '../../../model/service/service.ts'
+import { getAnnotation } from '../../../model/service/service-annotations.ts'
+import { formatIp, type Ip, parseIp } from '../../../net/ip.ts'
+import { formatInputProblem, type ImportInput, SourceField } from './source-field.ts'
+
+export const IMPORT_TOOLS = ['cilium', 'kube-vip', 'k3s'] as const
+export type ImportTool = (typeof IMPORT_TOOLS)[number]
+
+export type SourceService = Readonly<{
+  service: Service
+  root: SourceField
+  /** The addresses in the status. For a manifest that was not read from a cluster, those that it requests. */
+  addresses: readonly Ip[]
+  /** The load balancer that left its mark on the Service, if any. */
+  tool: ImportTool | null
+  /** Whether the Service asks kube-vip for a DHCP lease, with the address 0.0.0.0 or `::`. */
+  usesDhcp: boolean
+  /** Whether the Service names an address, valid or not, in an annotation or in spec.loadBalancerIP. */
+  hasRequest: boolean
+}>
+
+/** The annotations with which Cilium and kube-vip are asked for addresses. */
+export const REQUEST_ANNOTATIONS = Object.values(ADDRESS_ANNOTATIONS).flat()
+export const CILIUM_KEY_PATTERN = /^(?:io\.cilium|(?:lbipam|service)\.cilium\.io)\//
+export const KUBE_VIP_KEY_PATTERN = /^kube-vip\.io\//
+const K3S_LABEL_PREFIX = 'svccontroller.k3s.cattle.io/'
+
+/** Returns the Services of type LoadBalancer or with external IPs. Throws a usage error for a malformed one. */
+export function readSourceServices(input: ImportInput): readonly SourceService[] {
+  const nodeAddresses = new Set(input.objects.flatMap(listNodeAddresses))
+  const serviceLbKeys = new Set(input.objects.flatMap((object) => getServiceLbKey(object) ?? []))
+  return input.objects.filter(isExposedService).map((object) => {
+    const parsed = parseService(object, { fillDefaults: true })
+    if (!parsed.ok)
+      throw createUsageError(parsed.problems.map((problem) => formatInputProblem(input.locate(problem))).join('; '))
+    const { service } = parsed
+    const root = SourceField.fromObject(object, input)
+    if (service.type !== 'LoadBalancer')
+      return { service, root, addresses: [], tool: null, usesDhcp: false, hasRequest: false }
+    const requested = readRequestedAddresses(service, root, input)
+    const held = root
+      .get('status', 'loadBalancer', 'ingress')
+      .getItems()
+      .flatMap((entry) => (entry.get('ip').getString() === '' ? [] : entry.get('ip').getIp()))
+    const usesDhcp = requested.some(({ bits }) => bits === 0n)
+    const isFromCluster = object.metadata.uid !== undefined || object.metadata.resourceVersion !== undefined
+    const isOnNodes = held.length > 0 && held.every((ip) => nodeAddresses.has(formatIp(ip)))
+    const marked = detectTool(service, object)
+    const isServiceLb = isOnNodes && marked === null && requested.length === 0
+    const hasServiceLbPods = serviceLbKeys.has(service.key) && (isOnNodes || marked === null)
+    return {
+      service,
+      root,
+      addresses: held.length > 0 || isFromCluster ? held : requested.filter(({ bits }) => bits !== 0n),
+      tool: service.loadBalancerClass === null && (isServiceLb || hasServiceLbPods) ? 'k3s' : marked,
+      usesDhcp,
+      hasRequest: requested.length > 0 || REQUEST_ANNOTATIONS.some((key) => service.annotations[key]),
+    }
+  })
+}
+
+function isExposedService({ kind, spec }: KubeObject): boolean {
+  if (kind !== 'Service') return false
+  const { type, externalIPs } = v.parse(ServiceSpecFields, spec)
+  return type === 'LoadBalancer' || externalIPs.length > 0
+}
+
+function readRequestedAddresses(service: Service, root: SourceField, input: ImportInput): readonly Ip[] {
+  const key = REQUEST_ANNOTATIONS.find((name) => service.annotations[name])
+  const field = key === undefined ? root.get('spec', 'loadBalancerIP') : root.get('metadata', 'annotations', key)
+  const own = getAnnotation(service, 'loadBalancerIPs')
+  const texts = (own || field.getString()).split(',').filter((text) => text.trim() !== '')
+  const ips = texts.flatMap((text) => parseIp(text.trim()) ?? [])
+  if (own || ips.length === texts.length) return ips
+  // In a cluster, one tenant's mistake must not block the import. The simulation reports it for that Service.
+  const problem = { object: toObjectRef(root.object), field: '', code: '', message: '', transient: false }
+  const isFromFile = input.locate({ ...problem, severity: 'error' }).file !== undefined
+  return isFromFile ? texts.map((text) => field.getIp(text)) : ips
+}
+
+function detectTool({ annotations, labels, loadBalancerClass }: Service, object: KubeObject): ImportTool | null {
+  const conditions = v.parse(LoadBalancerStatusFields, object['status']).conditions.map(({ type }) => type)
+  const keys = [...Object.keys(annotations), loadBalancerClass ?? '']
+  if (keys.some((key) => KUBE_VIP_KEY_PATTERN.test(key)) || labels['implementation'] === 'kube-vip') return 'kube-vip'
+  const pattern = /^(?:lbipam\.cilium\.io\/|io\.cilium\/(?:lb-ipam|l2-announcer|bgp-control)|cilium\.io\/IPAM)/
+  if ([...keys, ...conditions].some((key) => pattern.test(key))) return 'cilium'
+  return Object.keys({ ...labels, ...annotations }).some((key) => key.startsWith(K3S_LABEL_PREFIX)) ? 'k3s' : null
+}
+
+/** Returns the internal and external addresses of a Node in canonical form, and none for another kind. */
+export function listNodeAddresses(object: KubeObject): readonly string[] {
+  const entries = object.kind === 'Node' ? v.parse(NodeStatusFields, object['status']).addresses : []
+  return entries.flatMap((entry) => parseIp(entry.address) ?? []).map(formatIp)
+}
+
+/** Returns the key of the Service for which k3s ServiceLB runs this DaemonSet, or null for any other object. */
+export function getServiceLbKey({ kind, metadata: { labels, namespace } }: KubeObject): string | null {
+  const name = labels[`${K3S_LABEL_PREFIX}svcname`]
+  return kind === 'DaemonSet' && name ? `${labels[`${K3S_LABEL_PREFIX}svcnamespace`] ?? namespace}/${name}` : null
+}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Defines the result of an on-demand ARP/NDP probe. A speaker sends the probe for `metallb who-has`, and `explain
+ * address` evaluates the replies.
+ */
+import * as v from 'valibot'
+import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
+import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import { tryParseJson } from '../../lib/unstructured.ts'
+import { boundedList, Flag, parseOrNull, RawText } from '../../model/schema.ts'
+
+export const ON_DEMAND_PROBE_STEP_TITLE = 'On the network, just now'
+const MAX_RESPONDERS = 8
+
+/** The name of a node or interface, or a MAC address. */
+const Identifier = v.pipe(v.string(), v.regex(/^[\w.:@-]{1,253}$/))
+
+const Result = v.object({
+  /**
+   * The node that sent the probe, and its interface. `link` is '' if the node has no interface in the address's subnet.
+   */
+  node: Identifier,
+  link: v.pipe(RawText, v.union([v.literal(''), Identifier])),
+  /** Whether the probing node announces the address itself. It does not receive its own reply. */
+  isOwner: Flag,
+  /** No probe was sent: probes are turned off, or the interface has no permanent address. */
+  isSkipped: v.exactOptional(Flag),
+  nodes: boundedList(Identifier, MAX_RESPONDERS),
+  /** MAC addresses of responders that are not cluster nodes. */
+  externalHosts: boundedList(Identifier, MAX_RESPONDERS),
+})
+export type OnDemandL2ProbeResult = Readonly<v.InferOutput<typeof Result>>
+
+/**
+ * Parses the JSON response to `who-has`, which may come from a compromised speaker. Returns null if it is
+ * invalid.
+ */
+export function parseOnDemandL2ProbeResult(json: string): OnDemandL2ProbeResult | null {
+  return parseOrNull(Result, tryParseJson(json))
+}
+
+/**
+ * Builds the `explain address` step that lists the hosts that replied to an ARP/NDP probe. `users` are the Services
+ * that have the address. If the address is the VIP of the API server, `vipOwners` are the nodes that own it, which the
+ * probing speaker does not know.
+ */
+export function explainOnDemandL2ProbeResult(
+  result: OnDemandL2ProbeResult,
+  users: readonly Pick<ServiceStatusRow, 'announcers'>[],
+  vipOwners: readonly string[] = [],
+): ExplainStep {
+  const { node, link, nodes, externalHosts } = result
+  const isOwner = result.isOwner || vipOwners.includes(node)
+  const title = ON_DEMAND_PROBE_STEP_TITLE
+  if (link === '')
+    return { title, facts: [buildFact(null, '', 'no speaker is in the network of the address, so no probe was sent')] }
+  if (result.isSkipped) {
+    const text = `not checked: probes are turned off, or interface ${link} has no permanent address other than this one`
+    return { title, facts: [buildFact(null, node, text)] }
+  }
+  const announcers = users.flatMap((row) => row.announcers ?? [])
+  const owners = new Set([...announcers.flatMap((item) => (item.protocol === 'layer2' ? item.node : [])), ...vipOwners])
+  const isUnused = users.length === 0 && vipOwners.length === 0
+  const replies = [
+    ...nodes.map((name) => {
+      if (owners.size === 0) return buildFact(null, name, 'answers')
+      return owners.has(name)
+        ? buildFact(true, name, 'answers')
+        : buildFact(false, name, 'answers, and is not the owner')
+    }),
+    ...externalHosts.map((mac) => buildFact(isUnused ? null : false, mac, 'answers, and is not a Node')),
+  ]
+  const none = isOwner ? 'no other host answers' : 'no host answers'
+  const probeText = `sent a probe on interface ${link}${isOwner ? ', and does not receive its own reply' : ''}`
+  return {
+    title,
+    facts: [buildFact(null, node, probeText), ...(replies.length > 0 ? replies : [buildFact(null, '', none)])],
+  }
+}
+
+function buildFact(ok: boolean | null, subject: string, text: string): ExplainFact {
+  return { ok, subject, text }
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Assigns each Layer 2 address to the node that verifies it with ARP/NDP probes. Like the election, the assignment is
+ * computed independently by every speaker.
+ */
+import type { AddressClaim } from '../../l2/claimed-address-table.ts'
+import type { Endpoint } from '../../model/service/endpoint-slice.ts'
+import type { SpeakerCachedService } from '../../model/service/service.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+import { planL2, planL2ForAllNodes } from '../../plan/l2.ts'
+import { createOutranksPredicate, electL2OwnerNode } from '../../plan/l2-election.ts'
+import { DEPENDS_ON_ALL_NODES, sampleMatchingNodes } from '../../plan/plan-node-dependencies.ts'
+import type { ClusterState, PlanContext } from '../../plan/planner-input.ts'
+
+/** An address that a node probes with ARP/NDP, and the node that is expected to reply. */
+export type L2ProbeTarget = AddressClaim & Readonly<{ owner: string }>
+
+/**
+ * Returns the addresses of a Service that the given node must verify with ARP/NDP probes. The announcing node cannot
+ * receive its own reply, so the next metallb-ts speaker in the address's subnet probes, even if it is not eligible to
+ * announce. If there is none, the announcing node probes for external hosts.
+ */
+export function assignProbeTargets(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  context: PlanContext,
+): readonly L2ProbeTarget[] {
+  const mayProbe = ({ ip }: Readonly<{ ip: string }>) => isAmongFirstTwo(ip, context)
+  if (!service.ingress.some(mayProbe) && !isOffSubnetOwner(service, endpoints, context)) return []
+  const { announcer, getDependencies } = planL2ForAllNodes(service, endpoints, context.clusterState)
+  context.dependsOn?.(...getDependencies())
+  if (!announcer) return []
+  const targets = announcer.claims.map((claim) => ({ ...claim, owner: announcer.node }))
+  return targets.filter((target) => selectProberNode(target, context) === context.node)
+}
+
+/**
+ * Selects the node that probes an address. Node preferences are ignored, because otherwise the second most preferred
+ * node would have to probe every address.
+ */
+function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsOn }: PlanContext): string {
+  const isInSubnet = createSubnetPredicate(ip, clusterState)
+  if (!isInSubnet(owner)) return owner
+  const candidates = [...clusterState.speakers].filter(
+    (item) => item !== owner && isInSubnet(item) && canProbe(item, clusterState),
+  )
+  const prober = electL2OwnerNode({ candidates, ads: [], ip })
+  dependsOn?.(
+    ...(prober === null ? [DEPENDS_ON_ALL_NODES] : [prober, createOutranksPredicate(prober, { ads: [], ip })]),
+  )
+  return prober ?? owner
+}
+
+/**
+ * Reports whether the node is among the first two in hash order, which is necessary to be the prober because only the
+ * owner can be skipped. This needs few hashes at any cluster size.
+ */
+function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanContext): boolean {
+  const ip = parseIp(text)
+  const isInSubnet = ip && clusterState.networks?.createContainsPredicate(ip)
+  if (!ip || !isInSubnet?.(node)) return false
+  const isBefore = createOutranksPredicate(node, { ads: [], ip: formatIp(ip) })
+  const isAhead = (item: string) => isInSubnet(item) && canProbe(item, clusterState) && isBefore(item)
+  const ahead = sampleMatchingNodes(clusterState.speakers, { seed: text, count: 2 }, isAhead)
+  dependsOn?.(...ahead)
+  return ahead.length < 2
+}
+
+/** Reports whether the node announces an address outside its subnets, which no other node probes. */
+function isOffSubnetOwner(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  context: PlanContext,
+): boolean {
+  const isOffSubnet = service.ingress.some(({ ip }) => !createSubnetPredicate(ip, context.clusterState)(context.node))
+  return isOffSubnet && planL2(service, endpoints, context).announce
+}
+
+function createSubnetPredicate(text: string, { networks }: ClusterState): (node: string) => boolean {
+  const ip = parseIp(text)
+  return (ip && networks?.createContainsPredicate(ip)) ?? (() => false)
+}
+
+function canProbe(node: string, { l2Disabled, legacySpeakers }: ClusterState): boolean {
+  return !l2Disabled?.has(node) && !legacySpeakers?.has(node)
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Classifies the replies to an ARP/NDP probe of an announced address. Performs no I/O. */
+
+import { formatList } from '../../../model/message-format.ts'
+import type { ArpProxy, ProbeResponders } from '../../../speaker/address-probe/reply-sender-identifier.ts'
+import type { L2ProbeFailure } from '../report.ts'
+
+/**
+ * State of another node's speaker as seen by the probing node.
+ * - `native`, `metallb`: a metallb-ts or upstream MetalLB speaker that is in the memberlist.
+ * - `changing`: starting or leaving.
+ * - `unreachable`: its Pod exists in Kubernetes, but it is not in the memberlist.
+ * - `otherKey`: not in the memberlist, and gossip messages arrive that cannot be decrypted.
+ * - `none`: there is no speaker, or the memberlist is disabled.
+ */
+export type OtherSpeakerKindAndLiveness = 'native' | 'metallb' | 'changing' | 'unreachable' | 'otherKey' | 'none'
+
+/**
+ * The replies to one ARP/NDP probe that `node` sent on the interface `link`. `hasLocalKernelReply` is true if that
+ * node's kernel also replies for the address. `interfaces` are those on which the owner announces it.
+ */
+export type ProbeReplies = ProbeResponders &
+  Readonly<{
+    node: string
+    link: string
+    owner: string
+    hasLocalKernelReply: boolean
+    interfaces: 'all' | readonly string[]
+  }>
+
+/** The memberlist port and the state of the other speakers, as seen by the probing node. */
+export type ProberMemberlistView = Readonly<{
+  port: number
+  getSpeakerState(node: string): OtherSpeakerKindAndLiveness
+}>
+
+/**
+ * Outcome of verifying an announced address with an ARP/NDP probe. `ok`: only the announcing node replied.
+ * `unverified`: no failure was observed, but this node cannot verify the announcing node's reply. `skipped`: no probe
+ * could be sent.
+ */
+export type L2ProbeOutcome = 'ok' | 'unverified' | 'pending' | 'skipped' | L2ProbeFailure
+
+/**
+ * Remediation for an address conflict. It never suggests removing the address from the other host, where it may be the
+ * API server's virtual IP.
+ */
+const RENUMBER_HINT = 'take the address out of the pool, and give the Service another one'
+const KERNEL_REPLY_HINT = `set strictARP: true if kube-proxy runs in IPVS mode; otherwise the node uses the address itself, so ${RENUMBER_HINT}`
+
+/**
+ * Classifies the replies to an ARP/NDP probe of an announced address as success, unverified or a specific failure.
+ * `addressUnresponsive` is valid only if the probing node can reach the announcing node at all, which the caller must
+ * check.
+ */
+export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMemberlistView): L2ProbeOutcome {
+  const { node, link, owner, nodes, externalHosts } = replies
+  const others = nodes.filter((name) => name !== owner && name !== node)
+  const other = others.find((name) => memberlist.getSpeakerState(name) !== 'changing')
+  const hasOwnerReplied = owner === node || nodes.includes(owner)
+  if (other !== undefined) {
+    const who = hasOwnerReplied
+      ? `${owner} answers, and ${other} answers, too`
+      : `${other} answers in place of ${owner}`
+    return { code: 'duplicateResponder', message: `${who}: ${explainDuplicateResponder(other, memberlist)}` }
+  }
+  if (replies.hasLocalKernelReply && hasOwnerReplied) {
+    return {
+      code: 'duplicateResponder',
+      message: `${owner} answers, and ${node} answers, too: its kernel does; ${KERNEL_REPLY_HINT}`,
+    }
+  }
+  if (externalHosts.length > 0) {
+    const where = `host ${externalHosts[0]} answers for the address on interface ${link} of ${node}`
+    return {
+      code: 'addressConflict',
+      message: `${where}; ${RENUMBER_HINT}`,
+    }
+  }
+  if (others.length > 0) return 'pending'
+  if (hasOwnerReplied) return owner === node ? 'unverified' : 'ok'
+  const message = `${owner} should answer, but ${node} gets no ARP/NDP reply for the address on interface ${link}, although ${owner} itself is reachable there`
+  return { code: 'addressUnresponsive', message: `${message}; ${explainMissingReply(replies, memberlist)}` }
+}
+
+function explainMissingReply(
+  { node, owner, link, interfaces }: ProbeReplies,
+  memberlist: ProberMemberlistView,
+): string {
+  if (memberlist.getSpeakerState(owner) === 'metallb')
+    return `MetalLB's speaker runs there, and may elect another node: read its log, or finish the switch to metallb-ts`
+  if (interfaces !== 'all' && !interfaces.includes(link))
+    return `it answers only on ${formatList(interfaces)}, but ${node} has the network of the address on ${link}: correct spec.interfaces of the L2Advertisement`
+  return 'check for ARP inspection or port security on the switch, and for a firewall on that node; a Wi-Fi interface needs "ip link set INTERFACE promisc on"'
+}
+
+function explainDuplicateResponder(other: string, memberlist: ProberMemberlistView): string {
+  switch (memberlist.getSpeakerState(other)) {
+    case 'unreachable':
+      return `its speaker is in a separate memberlist; open port ${memberlist.port} (TCP and UDP) between the nodes, and give all speakers the same key`
+    case 'otherKey':
+      return 'its speaker is in a separate memberlist with a different key; restart the speakers that have the old key'
+    case 'metallb':
+      return `MetalLB's speaker runs there, and elects by its own rule; finish the switch to metallb-ts, or ${KERNEL_REPLY_HINT}`
+    case 'native':
+    case 'changing':
+    case 'none':
+      return `probably its kernel does; ${KERNEL_REPLY_HINT}`
+  }
+}
+
+/** Returns a single Warning message that lists all detected ARP proxies, or '' if there are none. */
+export function formatProxyArpWarning(proxies: readonly ArpProxy[]): string {
+  if (proxies.length === 0) return ''
+  const who = formatList(proxies.map(({ mac, link }) => `${mac} on interface ${link}`))
+  return `host ${who} answers for many addresses, so its replies are ignored: it is a router with proxy ARP, or an attacker; clients that accept its replies may not reach the Services, so turn proxy ARP off for the pools`
+}

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { Clock } from '../../../lib/clock.ts'
+import type { Log } from '../../../lib/log.ts'
+import type { MetricRegistry } from '../../../lib/metric-registry.ts'
+import { formatIp, type Ip, parseIp } from '../../../net/ip.ts'
+import type { Link, LinkMonitor } from '../../../net/links.ts'
+import { isArpAnsweredForOtherLinks } from '../../../os/procfs.ts'
+import { buildWhoHasResponse } from '../../../server/admin-commands.ts'
+import type { ProbeQueue } from '../../../speaker/address-probe/probe-queue.ts'
+import type { ProbeReplySenderIdentifier } from '../../../speaker/address-probe/reply-sender-identifier.ts'
+import type { SpeakerContext } from '../../../speaker/feature.ts'
+import { BAD_ADDRESS_RESPONSE, type LiveEndpoints } from '../../../speaker/live-api.ts'
+import { isLiveMember } from '../../../speaker/membership/join-loop.ts'
+import { decodeSpeakerMetadata } from '../../../speaker/membership/node-meta.ts'
+import type { MembershipComponents } from '../../../speaker/membership/setup.ts'
+import type { Speaker } from '../../../speaker/reconciler.ts'
+import { assignProbeTargets, type L2ProbeTarget } from '../plan.ts'
+import { buildL2ProbeFindings, buildL2ProbeStatus } from '../report.ts'
+import type { OtherSpeakerKindAndLiveness } from './classify-replies.ts'
+import { probeAddressOnDemand } from './on-demand-probe.ts'
+import { L2Prober } from './prober.ts'
+
+type L2ProberDeps = Readonly<{
+  speaker: Speaker
+  membership: MembershipComponents | null
+  probeQueue: ProbeQueue
+  macResolver: ProbeReplySenderIdentifier
+  links: Pick<LinkMonitor, 'list'>
+  clock: Clock
+  log: Log
+}>
+
+/** Adds the periodic probes to the speaker, with their status, Events and metrics, and the on-demand probe `who-has`. */
+export function setUpL2Probes(context: SpeakerContext): void {
+  const { speaker, membership, links, status, extensions, metrics, signal } = context
+  const prober = createL2Prober(context)
+  prober.listen({
+    probeReport: (report) =>
+      status?.state.setFindings(buildL2ProbeFindings(report), 'l2Probe', { l2Probe: buildL2ProbeStatus(report) }),
+    event: (event) => status?.event(event),
+  })
+  registerL2ProbeMetrics(metrics, prober)
+  extensions.whoHas = (ip) =>
+    probeAddressOnDemand(ip, {
+      ...context,
+      view: speaker.view,
+      memberlist: membership?.view() ?? null,
+      doesKernelReply: (address, link) => doesKernelReply(address, link, links.list()),
+    })
+  extensions.liveEndpoints['who-has'] = createWhoHasHandler(extensions.whoHas)
+  extensions.onStart.push(() => prober.start())
+  signal.addEventListener('abort', () => prober.stop())
+}
+
+/** Creates the live API's endpoint `who-has`. `probe` resolves to null on timeout. */
+export function createWhoHasHandler(probe: (ip: Ip) => Promise<object | null>): NonNullable<LiveEndpoints['who-has']> {
+  return async (params) => {
+    const ip = parseIp(params.get('address') ?? '')
+    return ip ? buildWhoHasResponse(await probe(ip)) : BAD_ADDRESS_RESPONSE
+  }
+}
+
+/**
+ * Creates the prober that verifies announced addresses with ARP/NDP, and subscribes it to the speaker's announcement
+ * plans. It sends no probes until `start` is called.
+ */
+export function createL2Prober({
+  speaker,
+  membership,
+  probeQueue,
+  macResolver,
+  links,
+  clock,
+  log,
+}: L2ProberDeps): L2Prober {
+  const { node, configuration, query } = speaker.view
+  const listNodeAddresses = (name: string) => configuration.model?.nodes.get(name)?.addresses.map(formatIp) ?? []
+  const getSpeakerState = (name: string): OtherSpeakerKindAndLiveness => {
+    if (!membership) return 'none'
+    const { speakerList: memberlist } = membership
+    const member = memberlist.members().find((one) => one.name === name)
+    const metadata = member && decodeSpeakerMetadata(member.meta)
+    if (member?.state === 'left') return 'changing'
+    if (member && isLiveMember(member)) return !metadata ? 'metallb' : metadata.announces ? 'native' : 'changing'
+    if (!memberlist.listMissing().some((address) => listNodeAddresses(name).includes(address))) return 'none'
+    return memberlist.hasKeyMismatch ? 'otherKey' : 'unreachable'
+  }
+  // An address outside this node's networks is probed on the interface that announces it, or else on the interface of
+  // the Node's address.
+  const findLink = ({ ip, interfaces }: L2ProbeTarget) => {
+    const named = probeQueue.links.find(({ name }) => interfaces !== 'all' && interfaces.includes(name))
+    const nodeLinks =
+      interfaces === 'all' ? listNodeAddresses(node).flatMap((address) => macResolver.findLink(address) ?? []) : []
+    return macResolver.findLink(ip) ?? named ?? nodeLinks[0] ?? null
+  }
+  const memberlist = { port: membership?.config.bind.port ?? 0, getSpeakerState }
+  const { isEnabled } = probeQueue
+  const prober = new L2Prober({
+    node,
+    macResolver,
+    isEnabled,
+    memberlist,
+    listTargets: (key) => query(key, assignProbeTargets) ?? [],
+    findLink,
+    doesKernelReply: (ip, link) => doesKernelReply(ip, link, links.list()),
+    clock,
+    log,
+  })
+  speaker.observe({ onPlanned: (planned) => prober.onServicePlanned(planned) })
+  return prober
+}
+
+/**
+ * Returns whether this node's kernel replies for an address on `link`. For IPv4 it may also do so for the addresses of
+ * other interfaces, and kube-proxy in IPVS mode assigns all Service addresses to one on every node.
+ */
+function doesKernelReply(ip: string, link: Link, links: readonly Link[]): boolean {
+  const hasAddress = ({ addresses }: Link) => addresses.some(({ address }) => address === ip)
+  return hasAddress(link) || (!ip.includes(':') && links.some(hasAddress) && isArpAnsweredForOtherLinks(link.name))
+}
+
+/** Registers gauges for the results of this speaker's ARP/NDP probes of announced addresses. */
+export function registerL2ProbeMetrics(metrics: MetricRegistry, prober: Pick<L2Prober, 'report'>): void {
+  metrics
+    .gauge('metallb_layer2_probed_addresses', 'Addresses that this speaker probes with ARP/NDP, by result.', ['result'])
+    .setCollector(() => Object.entries(prober.report().progress).map(([result, count]) => [{ result }, count]))
+  metrics
+    .gauge('metallb_layer2_probe_failed', 'Addresses whose ARP/NDP probe failed, by failure code. Always 1.', [
+      'ip',
+      'code',
+    ])
+    .setCollector(() => [...prober.report().failures].map(([ip, { code }]) => [{ ip, code }, 1]))
+}

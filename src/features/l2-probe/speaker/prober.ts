@@ -1,0 +1,321 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Black-box probing of Layer 2 announcements. Periodically sends ARP/NDP probes for the addresses assigned to this node
+ * as prober, and reports failures. Announcements never depend on the replies, because any host can forge them.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { runInBackground } from '../../../lib/background-task.ts'
+import type { Clock, Timer } from '../../../lib/clock.ts'
+import type { EventWrite } from '../../../lib/kube-object.ts'
+import type { Log } from '../../../lib/log.ts'
+import type { Link } from '../../../net/links.ts'
+import {
+  MIN_ADDRESSES_TO_ASSUME_PROXY_ARP,
+  type ProbeReplySenderIdentifier,
+  type ProbeResponders,
+} from '../../../speaker/address-probe/reply-sender-identifier.ts'
+import type { PlannedService } from '../../../speaker/announce-decision-observer.ts'
+import type { L2ProbeTarget } from '../plan.ts'
+import type { L2ProbeFailure, L2ProbeReport, L2ProbeResult } from '../report.ts'
+import {
+  classifyProbeReplies,
+  formatProxyArpWarning,
+  type L2ProbeOutcome,
+  type ProberMemberlistView,
+} from './classify-replies.ts'
+import { NextProbeTargetSelector } from './probe-order.ts'
+import { type ProbeTargetState, ProbeTargetTable } from './probe-targets.ts'
+
+export type L2ProberOptions = Readonly<{
+  node: string
+  macResolver: ProbeReplySenderIdentifier
+  /** Whether ARP/NDP probes are enabled (--l2-probes). */
+  isEnabled: boolean
+  memberlist: ProberMemberlistView
+  /** Returns the addresses of a Service (`namespace/name`) that this node must currently probe. */
+  listTargets(service: string): readonly L2ProbeTarget[]
+  /** Returns the link on which to probe the target, or null if this node has no suitable link. */
+  findLink(target: L2ProbeTarget): Link | null
+  /**
+   * Returns whether this node's kernel replies for the address on that link. A probe from this node cannot observe that
+   * reply.
+   */
+  doesKernelReply(ip: string, link: Link): boolean
+  clock: Clock
+  log: Log
+}>
+
+/**
+ * Receives the reports and Events that result from ARP/NDP probes of announced addresses. Failures are delivered
+ * immediately, and changes in progress every five minutes.
+ */
+export type L2ProbeListener = Readonly<{ probeReport(report: L2ProbeReport): void; event(event: EventWrite): void }>
+
+/** Delay between planning a Service and its first probe, so that a failover completes first. */
+const FIRST_PROBE_DELAY_MS = 2000
+/** Number of Services whose prober node is elected before yielding to the event loop. */
+const SERVICES_PER_TICK = 32
+/** Debounce delay for probe reports, so that failures found together share one API write. */
+const REPORT_DEBOUNCE_MS = 500
+const PROGRESS_INTERVAL_MS = 300_000
+/** Interval for repeating the Event of a persistent failure, because the API server deletes Events after an hour. */
+const EVENT_REPEAT_INTERVAL_MS = 1_800_000
+
+const DISABLED_MESSAGE = 'Layer 2 addresses are not checked: probes are turned off with --l2-probes=false'
+const NO_SOURCE_MESSAGE =
+  'some Layer 2 addresses are not checked: this node has no permanent address on their interface to send probes from; give the interface one if you want them checked'
+
+const EVENTS = {
+  duplicateResponder: { type: 'Warning', reason: 'duplicateResponder' },
+  addressUnresponsive: { type: 'Warning', reason: 'addressUnresponsive' },
+  addressConflict: { type: 'Warning', reason: 'addressConflict' },
+} as const
+
+/** Verifies with ARP/NDP probes that only the elected node replies for each announced address. */
+export class L2Prober {
+  readonly #options: L2ProberOptions
+  readonly #targets = new ProbeTargetTable()
+  readonly #probeOrder = new NextProbeTargetSelector()
+  /** UIDs of the Services that were planned since their probe targets were last synced, by Service key. */
+  readonly #planned = new Map<string, string>()
+  readonly #timers = new Map<'sync' | 'probe' | 'report' | 'progress', Timer>()
+  #listener: L2ProbeListener | null = null
+  #lastReport: Pick<L2ProbeReport, 'failures' | 'proxyArpMessage' | 'skipped'> = {
+    failures: new Map(),
+    proxyArpMessage: '',
+  }
+  #probesInFlight = 0
+  /**
+   * Whether a healthy address is being probed. Only one such probe runs at a time, so that a new address gets the next
+   * slot.
+   */
+  #isRoutineProbeRunning = false
+  #isRunning = false
+
+  constructor(options: L2ProberOptions) {
+    this.#options = options
+    // Probes for free addresses can also reveal an ARP proxy, even if this node has no announced address to probe.
+    options.macResolver.onProxyFound(() => this.#scheduleReport())
+  }
+
+  /** Sets the listener for probe reports and Events. Failures are logged even without a listener. */
+  listen(listener: L2ProbeListener): void {
+    this.#listener = listener
+  }
+
+  /**
+   * Queues a planned Service for a probe target sync. The work is deferred because clients may be waiting for the next
+   * plan.
+   */
+  onServicePlanned({ key, uid }: Pick<PlannedService, 'key' | 'uid'>): void {
+    this.#planned.set(key, uid)
+    this.#schedule('sync', FIRST_PROBE_DELAY_MS, () => this.#syncTargets())
+  }
+
+  /** Starts probing. Must be called once the speaker announces its addresses. */
+  start(): void {
+    this.#isRunning = true
+    this.#schedule('sync', FIRST_PROBE_DELAY_MS, () => this.#syncTargets())
+    this.#scheduleProgressReport()
+  }
+
+  stop(): void {
+    this.#isRunning = false
+    for (const timer of this.#timers.values()) timer.cancel()
+    this.#timers.clear()
+  }
+
+  /** Returns the current L2 probe results. Takes time linear in the number of probed addresses. */
+  report(): L2ProbeReport {
+    const progress = { ok: 0, failed: 0, pending: 0, unverified: 0 }
+    const failures = new Map<string, L2ProbeFailure>()
+    const checked = new Map<string, L2ProbeResult>()
+    let skipped = {}
+    for (const { ip, owner, result: found } of this.#targets.values()) {
+      if (found === 'skipped') skipped = { skipped: this.#options.isEnabled ? NO_SOURCE_MESSAGE : DISABLED_MESSAGE }
+      const result = found === 'skipped' ? 'unverified' : found
+      progress[isFailure(result) ? 'failed' : result]++
+      if (isFailure(result)) failures.set(ip, result)
+      else if (result !== 'pending') checked.set(ip, { result: result === 'ok' ? 'OK' : 'Unverified', node: owner })
+    }
+    return {
+      progress,
+      failures,
+      checked,
+      proxyArpMessage: formatProxyArpWarning(this.#options.macResolver.listProxies()),
+      ...skipped,
+    }
+  }
+
+  /** Starts the named timer unless it is already pending. */
+  #schedule(name: 'sync' | 'probe' | 'report' | 'progress', delayMs: number, work: () => void): void {
+    if (!this.#isRunning || this.#timers.has(name)) return
+    const timer = this.#options.clock.after(delayMs, () => {
+      this.#timers.delete(name)
+      work()
+    })
+    this.#timers.set(name, timer)
+  }
+
+  #syncTargets(): void {
+    for (const key of this.#planned.keys().take(SERVICES_PER_TICK)) this.#syncService(key)
+    if (this.#planned.size > 0) this.#schedule('sync', 0, () => this.#syncTargets())
+    this.#probeNext()
+  }
+
+  #syncService(key: string): void {
+    const uid = this.#planned.get(key)
+    if (uid === undefined) return
+    this.#planned.delete(key)
+    const { listTargets } = this.#options
+    for (const ip of this.#targets.set(key, uid, listTargets(key))) {
+      if (this.#targets.get(ip)) this.#probeOrder.addNew(ip)
+      else this.#probeOrder.delete(ip)
+      if (this.#lastReport.failures.has(ip)) this.#scheduleReport()
+    }
+  }
+
+  /**
+   * Starts the probes that are due. Several addresses are probed concurrently, so that a proxy ARP router is detected
+   * before the first result.
+   */
+  #probeNext(): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    this.#timers.get('probe')?.cancel()
+    this.#timers.delete('probe')
+    while (this.#isRunning && this.#probesInFlight < MIN_ADDRESSES_TO_ASSUME_PROXY_ARP) {
+      const ip = this.#probeOrder.take(nowMs, !this.#isRoutineProbeRunning)
+      if (ip === null) {
+        const { dueMs } = this.#probeOrder
+        // A finishing probe calls this method again, so set a timer only when none is running: a timer costs as much as
+        // a probe.
+        if (this.#probesInFlight === 0 && Number.isFinite(dueMs))
+          this.#schedule('probe', Math.ceil(dueMs - nowMs), () => this.#probeNext())
+        return
+      }
+      const address = this.#targets.get(ip)
+      if (address) runInBackground('probing an address', this.#probeTarget(address))
+    }
+  }
+
+  async #probeTarget(address: ProbeTargetState): Promise<void> {
+    const isRoutine = address.result === 'ok' || address.result === 'unverified'
+    this.#probesInFlight++
+    this.#isRoutineProbeRunning ||= isRoutine
+    const result = await this.#runProbe(address, isRoutine)
+    if (isRoutine) this.#isRoutineProbeRunning = false
+    this.#probesInFlight--
+    if (!this.#isRunning) return
+    // The address may have moved meanwhile.
+    for (const key of address.services.keys()) this.#syncService(key)
+    if (this.#targets.get(address.ip) === address) this.#recordResult(address, result)
+    this.#probeNext()
+  }
+
+  async #runProbe(address: ProbeTargetState, isRoutine: boolean): Promise<L2ProbeOutcome> {
+    const { node, macResolver, memberlist, findLink, doesKernelReply } = this.#options
+    const { ip, owner } = address
+    const link = findLink(address)
+    if (!link || !macResolver.canProbe(ip, link)) return 'skipped'
+    const hasLocalKernelReply = owner !== node && doesKernelReply(ip, link)
+    const context = { node, link: link.name, owner, hasLocalKernelReply, interfaces: address.interfaces }
+    const classify = (responders: ProbeResponders) => classifyProbeReplies({ ...responders, ...context }, memberlist)
+    const family = ip.includes(':') ? 'ipv6' : 'ipv4'
+    // If the last result was unverified, one probe of the owner's Node address shows whether a missing reply is
+    // meaningful now.
+    const isOwnerUnreachable =
+      address.result === 'unverified' && owner !== node && !(await macResolver.isNodeResponding(owner, link, family))
+    const isNewFailure = (one: L2ProbeOutcome) => isFailure(one) && !isDeepStrictEqual(one, address.result)
+    const needsConfirmation = (one: L2ProbeOutcome) => isNewFailure(one) && !(isOwnerUnreachable && isUnresponsive(one))
+    const isOwnerMacUnknown = memberlist.getSpeakerState(owner) === 'metallb'
+    const result = classify(
+      await macResolver.probeAndConfirm(ip, link, {
+        isOwnerMacUnknown,
+        isRoutine,
+        needsConfirmation: (responders) => needsConfirmation(classify(responders)),
+      }),
+    )
+    // Upstream MetalLB speakers publish no MAC addresses. If their Node does not reply on this link, their reply looks
+    // like that of an external host.
+    const mayBeOwner = isFailure(result) && result.code === 'addressConflict' && isOwnerMacUnknown
+    return (isUnresponsive(result) || mayBeOwner) &&
+      (isOwnerUnreachable || !(await macResolver.isNodeResponding(owner, link, family)))
+      ? 'unverified'
+      : result
+  }
+
+  #recordResult(address: ProbeTargetState, result: L2ProbeOutcome): void {
+    const { macResolver, clock, log } = this.#options
+    const { ip, result: before } = address
+    const nowMs = clock.monotonicMs()
+    address.result = result
+    this.#probeOrder.add(ip, isFailure(result) || result === 'pending' ? 'failed' : 'healthy', nowMs)
+    if (
+      isFailure(result) &&
+      (!isFailure(before) || before.code !== result.code || nowMs - address.lastEventMs >= EVENT_REPEAT_INTERVAL_MS)
+    ) {
+      address.lastEventMs = nowMs
+      this.#emitFailure(address, result)
+    } else if (isFailure(before) && (result === 'ok' || result === 'unverified')) {
+      log.info(`${ip}: the ARP/NDP probe no longer fails`, { event: 'l2ProbeRecovered', ips: [ip] })
+    }
+    const hasChanged = (isFailure(result) || isFailure(before)) && !isDeepStrictEqual(result, before)
+    const isNewlySkipped = result === 'skipped' && this.#lastReport.skipped === undefined
+    const isResumed = before === 'skipped' && result !== 'skipped' && !this.#hasSkipped()
+    if (
+      hasChanged ||
+      isNewlySkipped ||
+      isResumed ||
+      formatProxyArpWarning(macResolver.listProxies()) !== this.#lastReport.proxyArpMessage
+    )
+      this.#scheduleReport()
+  }
+
+  #hasSkipped(): boolean {
+    return Iterator.from(this.#targets.values()).some(({ result }) => result === 'skipped')
+  }
+
+  #emitFailure({ ip, services }: ProbeTargetState, { code, message: detail }: L2ProbeFailure): void {
+    const message = `${ip}: ${detail}`
+    this.#options.log.warn(message, { event: code, ips: [ip], services: [...services.keys()] })
+    for (const [key, uid] of services) {
+      const [namespace = '', name = ''] = key.split('/')
+      const object = { kind: 'Service', namespace, name }
+      this.#listener?.event({ object, ...EVENTS[code], message, ...(uid !== '' && { uid }) })
+    }
+  }
+
+  #scheduleReport(): void {
+    this.#schedule('report', REPORT_DEBOUNCE_MS, () => this.#publishReport())
+  }
+
+  #scheduleProgressReport(): void {
+    this.#schedule('progress', PROGRESS_INTERVAL_MS, () => {
+      this.#publishReport()
+      this.#scheduleProgressReport()
+    })
+  }
+
+  #publishReport(): void {
+    const { node, log } = this.#options
+    const report = this.report()
+    const { proxyArpMessage: message } = report
+    if (message !== '' && this.#lastReport.proxyArpMessage === '') {
+      log.warn(message, { event: 'proxyArp' })
+      const object = { kind: 'Node', namespace: '', name: node }
+      this.#listener?.event({ object, uid: node, type: 'Warning', reason: 'proxyArp', message })
+    }
+    const { failures, skipped } = report
+    if (skipped !== undefined && this.#lastReport.skipped === undefined) log.info(skipped, { event: 'probesSkipped' })
+    this.#lastReport = { failures, proxyArpMessage: message, ...(skipped !== undefined && { skipped }) }
+    this.#listener?.probeReport(report)
+  }
+}
+
+function isFailure(result: L2ProbeOutcome): result is L2ProbeFailure {
+  return typeof result !== 'string'
+}
+
+function isUnresponsive(result: L2ProbeOutcome): boolean {
+  return isFailure(result) && result.code === 'addressUnresponsive'
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Merges the results of the speakers' ARP/NDP probes into the controller's view of Services. */
+
+import type { L2ProbeSummary, ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
+import { type ConfigurationState } from '../../model/configuration-state.ts'
+import { type L2ProbeFailure, type L2ProbeReport, PROBE_FAILURE_CODES, parseL2ProbeReport } from './report.ts'
+
+const RESULTS_BY_SEVERITY = ['pending', 'unverified'] as const
+
+/** The speakers' reports of their ARP/NDP probe results, keyed by the name of the reporting node. */
+export type L2ProbeReportsByNode = ReadonlyMap<string, L2ProbeReport>
+
+/** Parses the ARP/NDP probe results in each speaker's ConfigurationState, keyed by node name. */
+export function parseL2ProbeReports(states: readonly ConfigurationState[]): L2ProbeReportsByNode {
+  return new Map(
+    states.flatMap((state) => (state.node === '' ? [] : [[state.node, parseL2ProbeReport(state)] as const])),
+  )
+}
+
+/**
+ * Returns the ARP/NDP probe reports of the speakers that are still running. A dead speaker cannot retract its stale
+ * report.
+ */
+export function filterLiveProbeReports(
+  reports: L2ProbeReportsByNode | null,
+  { model, speakers }: Readonly<{ model: ConfigModel | null; speakers: ReadonlyMap<string, unknown> | null }>,
+): L2ProbeReportsByNode {
+  const isLive = (node: string) => model?.nodes.get(node)?.isUnreachable === false && speakers?.has(node) !== false
+  return new Map([...(reports ?? [])].filter(([node]) => isLive(node)))
+}
+
+/**
+ * Returns a function that merges the results of ARP/NDP probes into a Service's status row. A failed probe of one of
+ * its addresses marks the Service as unhealthy, unless it already has another problem. A Layer 2 Service without a
+ * failure gets the probe result in `check`.
+ */
+export function createProbeResultMerger(reports: L2ProbeReportsByNode): (row: ServiceStatusRow) => ServiceStatusRow {
+  const failures = new Map<string, L2ProbeFailure>()
+  for (const report of reports.values()) {
+    for (const [ip, failure] of report.failures)
+      if (getSeverityRank(failure) < getSeverityRank(failures.get(ip))) failures.set(ip, failure)
+  }
+  const results = new Set(
+    [...reports.values()].flatMap(({ checked }) =>
+      [...checked].map(([ip, { result, node }]) => `${ip} ${result} ${node}`),
+    ),
+  )
+  const getProbeResult = ({ addresses, announcers }: ServiceStatusRow): Pick<ServiceStatusRow, 'check'> => {
+    const owner = announcers?.find(({ protocol }) => protocol === 'layer2')?.node
+    if (owner === undefined) return {}
+    const all = new Set(
+      addresses.map((ip) => {
+        if (results.has(`${ip} OK ${owner}`)) return 'ok'
+        return results.has(`${ip} Unverified ${owner}`) ? 'unverified' : 'pending'
+      }),
+    )
+    return { check: RESULTS_BY_SEVERITY.find((result) => all.has(result)) ?? 'ok' }
+  }
+  return (row) => {
+    const ip = row.addresses.find((item) => failures.has(item))
+    const failure = failures.get(ip ?? '')
+    if (!failure) return { ...row, ...getProbeResult(row) }
+    if (row.state !== 'Announced' && row.state !== 'Assigned' && row.state !== 'RequestRejected') return row
+    const state = failure.code === 'addressUnresponsive' ? 'NotAnnounced' : 'Conflict'
+    return { ...row, state, code: failure.code, message: `${ip}: ${failure.message}`, since: null }
+  }
+}
+
+function getSeverityRank(failure: L2ProbeFailure | undefined): number {
+  return failure ? PROBE_FAILURE_CODES.indexOf(failure.code) : PROBE_FAILURE_CODES.length
+}
+
+/**
+ * Counts the Layer 2 addresses by the result of their ARP/NDP probe, from Service status rows into which the probe
+ * results have been merged. Returns null if no address is announced on Layer 2.
+ */
+export function summarizeL2Probes(
+  reports: L2ProbeReportsByNode,
+  services: readonly ServiceStatusRow[],
+): L2ProbeSummary | null {
+  const onLayer2 = services.filter(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'layer2'))
+  const checks = new Map(onLayer2.flatMap(({ addresses, check }) => addresses.map((ip) => [ip, check] as const)))
+  if (checks.size === 0) return null
+  const counts = { ok: 0, failed: 0, unverified: 0, pending: 0 }
+  for (const check of checks.values()) counts[check ?? 'failed']++
+  const all = [...reports.values()]
+  const warnings = [...new Set(all.map(({ proxyArpMessage }) => proxyArpMessage))].filter((message) => message !== '')
+  return { ...counts, warnings }
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Plans which addresses answer ping, and for which clients (docs/guides/ping.md). All nodes answer for an address that
+ * any node announces, so that a failover needs no rule change and Pods on every node get a reply.
+ */
+import { findTruncatedField } from '../../lib/cached-field-size-limits.ts'
+import type { Endpoint } from '../../model/service/endpoint-slice.ts'
+import type { SpeakerCachedService } from '../../model/service/service.ts'
+import { listSourceRanges } from '../../model/service/source-ranges.ts'
+import { type Ip, type IpFamily, parseIp } from '../../net/ip.ts'
+import { type Cidr, parseCidr } from '../../net/prefix.ts'
+import type { BgpPlan } from '../../plan/bgp.ts'
+import { buildPeerRoutes } from '../../plan/bgp-routes.ts'
+import { findServiceAdvertisements, resolveAssignedAddresses } from '../../plan/eligibility.ts'
+import { resolveFleetRoute } from '../../plan/fleet-routes.ts'
+import type { L2Plan } from '../../plan/l2.ts'
+import type { ClusterState } from '../../plan/planner-input.ts'
+
+/** An address that answers ping, and the clients that get a reply. The prefix length 0 stands for all clients. */
+export type PingAddress = Readonly<{ ip: Ip; sources: readonly Cidr[] }>
+
+/** The local node's announcement plans for a Service, and the cluster state from which they were made. */
+export type PingPlanInput = Readonly<{ l2: L2Plan; bgp: BgpPlan | null; clusterState: ClusterState }>
+
+const ANY_SOURCE: Readonly<Record<IpFamily, readonly Cidr[]>> = {
+  ipv4: [{ family: 'ipv4', first: 0n, prefixBits: 0 }],
+  ipv6: [{ family: 'ipv6', first: 0n, prefixBits: 0 }],
+}
+
+/** Returns the addresses of a Service that answer ping: all if it is announced and has a ready endpoint, or none. */
+export function planPing(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  input: PingPlanInput,
+): readonly PingAddress[] {
+  if (!endpoints.some(isReadyEndpoint) || !isAnnouncedByAnyNode(service, endpoints, input)) return []
+  return service.ingress
+    .flatMap(({ ip }) => parseIp(ip) ?? [])
+    .map((ip) => ({ ip, sources: listPingSources(service, ip.family) }))
+}
+
+/** Returns whether an endpoint is ready. One that is terminating is not, even if it still serves. */
+export function isReadyEndpoint({ canServe, isTerminating, addresses }: Endpoint): boolean {
+  return canServe && !isTerminating && addresses > 0
+}
+
+/**
+ * Returns whether some node announces the Service. Unless the local plan shows that, it is inferred from the
+ * configuration, because an election for each Service on each node would be too slow in a large cluster.
+ */
+function isAnnouncedByAnyNode(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  { l2, bgp, clusterState }: PingPlanInput,
+): boolean {
+  if (l2.announce || l2.outrankedBy !== undefined || bgp?.announce) return true
+  const assigned = resolveAssignedAddresses(service, clusterState.model)
+  if (!assigned.ok) return false
+  const ads = findServiceAdvertisements(service, assigned.pool.name, clusterState)
+  const selectsNode = (nodes: ReadonlySet<string>, predicate: (node: string) => boolean) =>
+    service.externalTrafficPolicy === 'Cluster'
+      ? nodes.values().some(predicate)
+      : endpoints.some(({ canServe, nodeName }) => canServe && nodeName && nodes.has(nodeName) && predicate(nodeName))
+  // Any other reason means that the local node has run the election, and that no node has won it.
+  if (l2.reason === 'noMatchingAdvertisement' && ads.l2.some(({ nodes }) => selectsNode(nodes, () => true))) return true
+  if (!bgp || bgp.reason === 'conflictingAdvertisements') return false
+  if (!resolveFleetRoute(service, assigned, clusterState).announces) return false
+  const ips = [...assigned.ips.values()]
+  return ads.bgp.some((ad) => {
+    const peers = clusterState.model.peers.filter((peer) => buildPeerRoutes(peer, { ads: [ad], ips }).length > 0)
+    return peers.length > 0 && selectsNode(ad.nodes, (node) => peers.some(({ nodes }) => nodes.has(node)))
+  })
+}
+
+/**
+ * Returns the clients of one IP family that may ping a Service. As in kube-proxy, a list without a range of that family
+ * admits all of them. That does not apply if a part of the list is unknown or malformed.
+ */
+export function listPingSources(service: SpeakerCachedService, family: IpFamily): readonly Cidr[] {
+  const parsed = listSourceRanges(service).map(parseCidr)
+  const ranges = parsed.filter((range): range is Cidr => range?.family === family)
+  const isIncomplete =
+    parsed.includes(undefined) || findTruncatedField(service, 'spec.loadBalancerSourceRanges') !== undefined
+  return ranges.length > 0 || isIncomplete ? ranges : ANY_SOURCE[family]
+}

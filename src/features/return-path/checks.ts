@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks that replies leave by the interface on which their requests arrived, and that the pools' gateways work. */
+
+import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from '../../diagnostics/checks/check.ts'
+import {
+  createSpeakerCheck,
+  listLiveSpeakerStates,
+  reportNoSpeakerStates,
+} from '../../diagnostics/checks/speaker-reports.ts'
+import { createFinding, type Finding, getAffectedObjectNames } from '../../diagnostics/finding.ts'
+import { buildTransitionNote } from '../../diagnostics/rollout.ts'
+import { hasOutdatedCrd } from '../../diagnostics/speaker-findings.ts'
+import type { GatewayStatusRow } from '../../diagnostics/status-response.ts'
+import { formatPluralizedCount } from '../../lib/plural.ts'
+import { formatList } from '../../model/message-format.ts'
+import { parseReportedNetworks } from '../../model/node/node-network.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../../model/pool/pool.ts'
+import { formatIp, type Ip } from '../../net/ip.ts'
+import { formatCidr, isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
+import { ASYMMETRY_CODES } from './codes.ts'
+
+export const RETURN_PATH_CHECKS: readonly DoctorCheck[] = [
+  createSpeakerCheck({ group: 'nodes', subject: 'Interfaces of replies', codes: ASYMMETRY_CODES }),
+  { group: 'nodes', subject: 'Gateways of pools', inputs: ['Node', 'ConfigurationState'], run: checkGateways },
+]
+
+const GATEWAY_REPORTS = createSpeakerCheck({
+  group: 'nodes',
+  subject: 'Gateways of pools',
+  codes: ['returnPathDisabled', 'gatewayUnreachable', 'gatewayAmbiguous', 'gatewayNotChecked'],
+})
+
+/** One gateway of one pool. `nodes` are the nodes that may announce the pool and have a live speaker, by their report. */
+type PoolGateway = Readonly<{ pool: Pool; ip: Ip; nodes: Readonly<Record<GatewayStatusRow['state'], string[]>> }>
+
+function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
+  const gateways = listPoolGateways(snapshot)
+  if (gateways.length === 0) return { notApplicable: 'no advertised pool has spec.gateways' }
+  const states = listLiveSpeakerStates(snapshot)
+  if (states.length === 0) return reportNoSpeakerStates(snapshot)
+  const reported = GATEWAY_REPORTS.run(snapshot)
+  const findings = [
+    ...('findings' in reported ? reported.findings : []).map((finding) => addNotOnLinkCause(finding, gateways)),
+    ...findSpeakersWithoutReturnPath(gateways, snapshot),
+    ...gateways.flatMap((gateway) => checkOnLink(gateway, snapshot) ?? []),
+  ]
+  const unconfirmed = gateways.filter(({ nodes }) => nodes.Reachable.length === 0)
+  const summary = `${gateways.length - unconfirmed.length} of ${formatPluralizedCount(gateways.length, 'gateway')} known to answer`
+  if (findings.length > 0 || unconfirmed.length === 0) return { findings, summary }
+  if (states.some(hasOutdatedCrd)) return { unknown: 'the outdated ConfigurationState CRD drops the state of gateways' }
+  // On an interface without an address, a node can probe the gateway only while it announces an address.
+  const used = unconfirmed.filter(({ pool, ip }) =>
+    snapshot.overview.services.some(
+      (row) =>
+        row.pool === pool.name &&
+        row.state === 'Announced' &&
+        row.addresses.some((address) => address.includes(':') === (ip.family === 'ipv6')),
+    ),
+  )
+  if (used.length > 0) return { unknown: `no speaker reports that gateway ${formatAddresses(used)} answers` }
+  const notChecked = [`gateway ${formatAddresses(unconfirmed)}: no announced Service uses it`]
+  return unconfirmed.length === gateways.length
+    ? { notApplicable: 'no announced Service uses a gateway', notChecked }
+    : { findings, summary, notChecked }
+}
+
+/** A speaker that announces a pool reports its missing gateway too, which is the same problem if no node has it. */
+function addNotOnLinkCause(finding: Finding, gateways: readonly PoolGateway[]): Finding {
+  const [node = ''] = finding.code === 'returnPathDisabled' ? getAffectedObjectNames(finding, 'Node') : []
+  const causedBy = gateways
+    .filter(({ nodes }) => nodes.NotOnLink.includes(node))
+    .map(({ pool }) => ({ code: 'gatewayNotOnLink', objects: [`IPAddressPool ${pool.name}`] }) as const)
+  return causedBy.length === 0 ? finding : { ...finding, causedBy }
+}
+
+function formatAddresses(gateways: readonly PoolGateway[]): string {
+  return formatList([...new Set(gateways.map(({ ip }) => formatIp(ip)))])
+}
+
+function listPoolGateways({ lintContext, overview }: ClusterSnapshot): readonly PoolGateway[] {
+  const { pools, l2ByPool, bgpByPool } = lintContext.draft.model
+  const rows = Map.groupBy(overview.gateways ?? [], ({ address }) => address)
+  const gatewaysByPool = new Map(overview.pools.map(({ name, gateways }) => [name, gateways]))
+  return pools.flatMap((pool) => {
+    const ads = [...(l2ByPool.get(pool.name) ?? []), ...(bgpByPool.get(pool.name) ?? [])]
+    // While the pools have an error, the speakers know only the gateways of the last known good ones.
+    const inEffect = (ads.length > 0 && gatewaysByPool.get(pool.name)) || []
+    return Object.values(pool.gateways)
+      .filter((ip) => inEffect.includes(formatIp(ip)))
+      .map((ip) => {
+        const nodes: PoolGateway['nodes'] = { Reachable: [], Unreachable: [], NotOnLink: [], Unknown: [], Off: [] }
+        for (const row of rows.get(formatIp(ip)) ?? [])
+          nodes[row.state].push(...row.nodes.filter((node) => ads.some((ad) => ad.nodes.has(node))))
+        return { pool, ip, nodes }
+      })
+  })
+}
+
+function findSpeakersWithoutReturnPath(
+  gateways: readonly PoolGateway[],
+  snapshot: ClusterSnapshot,
+): readonly Finding[] {
+  const affected = gateways.filter(({ nodes }) => nodes.Off.length > 0)
+  if (affected.length === 0) return []
+  const pools = [...new Set(affected.map(({ pool }) => pool.name))]
+  const concerns = [...new Set(affected.flatMap(({ nodes }) => nodes.Off))].map((node) => `Node ${node}` as const)
+  const isEnabledElsewhere = snapshot.overview.gateways?.some(({ state }) => state !== 'Off')
+  if (isEnabledElsewhere && snapshot.overview.nodes.some(({ maintenance }) => maintenance === 'restarting'))
+    return [buildTransitionNote('the gateways of pools are not used yet while the speakers are replaced', concerns)]
+  const remediation = isEnabledElsewhere
+    ? 'finish the rollout of the speakers with the Helm value speaker.returnPath=true'
+    : 'set the Helm value speaker.returnPath=true'
+  const message = `spec.gateways of pool ${formatList(pools)} has no effect, because the speaker runs without --return-path; ${remediation}`
+  return [createFinding('returnPathOff', message, { concerns, pools })]
+}
+
+/** Returns a finding if the speakers' reports show that a gateway is on no link of the nodes that announce its pool. */
+function checkOnLink(gateway: PoolGateway, snapshot: ClusterSnapshot): Finding | null {
+  const { pool, ip, nodes } = gateway
+  if (nodes.Reachable.length + nodes.Unreachable.length + nodes.Unknown.length > 0) return null
+  const isReported = nodes.NotOnLink.length > 0 && nodes.Off.length === 0
+  const reason = isReported ? 'is on no link of the nodes that announce the pool' : compareNetworks(gateway, snapshot)
+  if (reason === null) return null
+  const message = `gateway ${formatIp(ip)} of pool ${pool.name} ${reason}, so replies cannot be sent to it; correct spec.gateways, or name the gateway's interface in spec.interfaces of an L2Advertisement if the nodes have no address there`
+  const concerns = [`IPAddressPool ${pool.name}`] as const
+  return createFinding('gatewayNotOnLink', message, { concerns, pools: [pool.name] })
+}
+
+/**
+ * Describes a gateway that is outside the networks in `status.networks`. Returns null if it is inside, or if those prove
+ * nothing: they omit interfaces without an address, and a network without a pool may have no speaker that reports it.
+ */
+function compareNetworks({ pool, ip }: PoolGateway, snapshot: ClusterSnapshot): string | null {
+  const networks = listLiveSpeakerStates(snapshot)
+    .flatMap((state) => parseReportedNetworks(state.status))
+    .flatMap(({ prefix }) => parseCidr(prefix) ?? [])
+    .filter(({ family }) => family === ip.family)
+  const { l2ByPool, bgpByPool } = snapshot.lintContext.draft.model
+  const isPoolOnLink = l2ByPool.has(pool.name) && networks.some((network) => doesPoolOverlapNetwork(pool, network))
+  const namesInterface = l2ByPool.get(pool.name)?.some(({ interfaces }) => interfaces.length > 0)
+  if (!isPoolOnLink && (namesInterface || bgpByPool.has(pool.name))) return null
+  if (networks.length === 0 || networks.some((network) => isIpInCidrPrefix(network, ip))) return null
+  return `is in none of the networks that the speakers report (${formatList([...new Set(networks.map(formatCidr))])})`
+}

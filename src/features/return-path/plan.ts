@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides on which interface a node finds the gateway of a pool (spec.gateways), and by which method it sends replies
+ * there. See docs/dev/decisions/0039-return-path.md.
+ */
+import type { ConfigModel } from '../../model/config/config-model.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../../model/pool/pool.ts'
+import { formatIp, type Ip, type IpFamily, isSameIp } from '../../net/ip.ts'
+import { type Link, listAttachedNetworks, type RouteEgress } from '../../net/links.ts'
+import { findOnLinkInterface } from '../../net/on-link.ts'
+import { isLinkLocal } from '../../net/prefix.ts'
+
+/** A gateway and the pools that name it. */
+export type PoolGateway = Readonly<{ ip: Ip; pools: readonly Pool[] }>
+
+/**
+ * The interfaces on which a gateway may be, most likely first. If `isOnLink`, the routing table has determined the only
+ * one. Otherwise the node has no address in the gateway's network, and only an ARP or NDP reply can tell.
+ */
+export type GatewayPlacement = Readonly<{ isOnLink: boolean; links: readonly Link[] }>
+
+export type GatewayPlacementInput = Readonly<{
+  node: string
+  l2ByPool: ConfigModel['l2ByPool']
+  links: readonly Link[]
+  /** Returns whether the speaker can announce addresses of the gateway's family on an interface. */
+  canAnnounceOn(link: Link): boolean
+}>
+
+export type ReturnPathMethodInput = Readonly<{
+  link: Link
+  isOnLink: boolean
+  /** Whether the interface has a strict IPv4 reverse-path filter. */
+  isStrict: boolean
+  /** Whether the kernel has the nftables expression `dup` for the gateway's family. */
+  hasDup: boolean
+  /** Whether BGP announces a pool of the gateway. Clients on the gateway's link then send through the gateway too. */
+  hasBgpPool: boolean
+  defaultRoute: RouteEgress | null
+  /** The node's interfaces, without those of Pods. */
+  links: readonly Link[]
+}>
+
+/** Limits the probes of one round on a node whose Pod interfaces match no exclude pattern. */
+const MAX_CANDIDATE_LINKS = 16
+
+/** Returns the distinct gateways of the pools, by their address in canonical text form. */
+export function listPoolGateways(pools: readonly Pool[]): ReadonlyMap<string, PoolGateway> {
+  const gateways = new Map<string, PoolGateway>()
+  for (const pool of pools) {
+    for (const ip of Object.values(pool.gateways))
+      gateways.set(formatIp(ip), { ip, pools: [...(gateways.get(formatIp(ip))?.pools ?? []), pool] })
+  }
+  return gateways
+}
+
+/** Returns the interfaces on which a node looks for a gateway. There are none if it cannot be on any link of the node. */
+export function placeGateway(gateway: PoolGateway, input: GatewayPlacementInput): GatewayPlacement {
+  const { links } = input
+  const address = formatIp(gateway.ip)
+  const isLocal = (link: Link) => link.linkLocal === address || link.addresses.some((one) => one.address === address)
+  if (links.some(isLocal)) return { isOnLink: false, links: [] }
+  const onLink = findAttachedLink(gateway, links)
+  return onLink ? { isOnLink: true, links: [onLink] } : { isOnLink: false, links: listCandidateLinks(gateway, input) }
+}
+
+/** An IPv6 link-local address is on-link everywhere, so the network of the pool selects its interface. */
+function findAttachedLink({ ip, pools }: PoolGateway, links: readonly Link[]): Link | undefined {
+  if (!isLinkLocal(ip)) return findOnLinkInterface(ip, links)?.link
+  return links.find((link) =>
+    listAttachedNetworks([link]).some(
+      (network) => network.family === 'ipv6' && pools.some((pool) => doesPoolOverlapNetwork(pool, network)),
+    ),
+  )
+}
+
+/**
+ * Returns the interfaces on which the pools are announced. One that belongs to another network counts only if an
+ * L2Advertisement names it, because a Linux router answers ARP for all its addresses on every interface, and a router
+ * with proxy ARP for every address that it can route.
+ */
+function listCandidateLinks({ ip, pools }: PoolGateway, input: GatewayPlacementInput): readonly Link[] {
+  const all = pools.flatMap(({ name }) => input.l2ByPool.get(name) ?? [])
+  const local = all.filter(({ nodes }) => nodes.has(input.node))
+  // A node that is no longer selected still sends the replies of forwarded connections.
+  const ads = local.length > 0 ? local : all
+  const isAdvertised = (link: Link) =>
+    ads.some(({ interfaces }) =>
+      interfaces.length === 0 ? !hasAddress(link, ip.family) : interfaces.includes(link.name),
+    )
+  const rank = (link: Link) => Number(hasAddress(link, ip.family)) + Number(link.addresses.length > 0)
+  return input.links
+    .filter((link) => isAdvertised(link) && input.canAnnounceOn(link))
+    .toSorted((a, b) => rank(a) - rank(b) || a.index - b.index) // Pod interfaces are created last.
+    .slice(0, MAX_CANDIDATE_LINKS)
+}
+
+function hasAddress({ addresses }: Link, family: IpFamily): boolean {
+  return addresses.some(({ address }) => address.includes(':') === (family === 'ipv6'))
+}
+
+/**
+ * Returns how replies are sent to the gateway, or null if the routing table sends them there already. `duplicate` is
+ * preferred because it changes nothing outside nftables. It acts after routing, so the node must accept the request and
+ * have some route for the reply, and the routing table must lead to the gateway.
+ */
+export function chooseReturnPathMethod(
+  gateway: Ip,
+  { link, isOnLink, isStrict, hasDup, hasBgpPool, defaultRoute, links }: ReturnPathMethodInput,
+): 'duplicate' | 'policyRouting' | null {
+  if (!isOnLink || !defaultRoute) return 'policyRouting'
+  const isDefault = defaultRoute.link === link.name && defaultRoute.gateway && isSameIp(defaultRoute.gateway, gateway)
+  // Clients in another network of the node may come through the gateway too, and would get their replies directly.
+  const others = listAttachedNetworks(links.filter(({ name }) => name !== link.name))
+  const isOnlyPath = isDefault && !others.some(({ family }) => family === gateway.family)
+  if (isOnlyPath && !hasBgpPool) return null
+  const isFiltered = isStrict && gateway.family === 'ipv4' && !isOnlyPath
+  return !hasDup || isLinkLocal(gateway) || isFiltered ? 'policyRouting' : 'duplicate'
+}

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the pools without a gateway whose requests arrive on another interface than the one by which the replies leave.
+ *
+ * The kernel routes a reply before kube-proxy's NAT restores the Service's address as its source. So the default route
+ * decides, and an `ip rule` for the addresses of the pool or of the interface does not match.
+ */
+
+import { supportsArp } from '../../../l2/interface-filter.ts'
+import type { ConfigModel } from '../../../model/config/config-model.ts'
+import { formatList } from '../../../model/message-format.ts'
+import type { Peer } from '../../../model/peer/peer.ts'
+import type { Pool } from '../../../model/pool/pool.ts'
+import { describeUnusableGateway } from '../../../model/pool/pool-gateways.ts'
+import { IP_FAMILY_NAMES, type Ip, type IpFamily, isSameIp, parseIp } from '../../../net/ip.ts'
+import { type DefaultNextHop, type KernelRoute, type Link, listAttachedNetworks } from '../../../net/links.ts'
+import { type Cidr, convertCidrToRange, doRangesOverlap, type IpRange } from '../../../net/prefix.ts'
+import { doesAdvertisementTargetPeer, supportsFamily } from '../../../plan/bgp-routes.ts'
+import { formatGatewayPatch, formatSuggestedGateway, type SuggestedGateway } from '../gateway-patch.ts'
+
+/** What the kernel knows about the routes of this node. */
+export type NodeRouting = Readonly<{
+  /** Empty if the routing tables cannot be read. */
+  defaultRoutes: readonly DefaultNextHop[]
+  lookUpPeer(peer: Peer): KernelRoute | null
+  /** Returns whether a route other than a default route leads through a gateway on the link. */
+  hasSpecificGatewayRoute(link: string, family: IpFamily): boolean
+}>
+
+export type AsymmetryInput = Readonly<{
+  node: string
+  model: ConfigModel
+  /** The links that Layer 2 may use. */
+  links: readonly Link[]
+  routing: NodeRouting
+}>
+
+/** How the requests for some addresses of a pool arrive. `peer` is set if a BGP peer sends them. */
+type Ingress = Readonly<{ link: Link; peer?: Readonly<{ name: string; onLinkAddress: Ip | null }> }>
+
+/** The asymmetric path of one family of a pool. `ip` is the router on the ingress interface, if exactly one is known. */
+export type AsymmetricPath = SuggestedGateway &
+  Readonly<{
+    ingress: Ingress
+    /** The interface of the default route. */
+    egress: string
+    /** Whether the replies to all clients leave by `egress`, and not only those to clients that may not exist. */
+    affectsAllClients: boolean
+    /** Whether the administrator has tried policy routing by the source address. */
+    hasSourceRule: boolean
+  }>
+
+export type AsymmetricPool = Readonly<{ pool: Pool; paths: readonly AsymmetricPath[] }>
+
+/** Maximum number of pools in one message and command. After the command has run, the next ones are reported. */
+const MAX_DESCRIBED_POOLS = 3
+
+/** Returns the pools with an asymmetric path on this node, each with at most one path per family. */
+export function findAsymmetricPools(input: AsymmetryInput): readonly AsymmetricPool[] {
+  const links = input.links.filter((link) => supportsArp(link) && link.carrier && !link.isVrfMember)
+  const networks = new Map(links.map((link) => [link, listAttachedNetworks([link]).map(convertCidrToRange)]))
+  const context = { ...input, links, networks }
+  return input.model.pools.flatMap((pool) => {
+    const paths = new Map<IpFamily, AsymmetricPath>()
+    for (const { range } of pool.blocks) {
+      const path = !pool.gateways[range.family] && !paths.has(range.family) && findPath(pool, range, context)
+      if (path) paths.set(range.family, path)
+    }
+    return paths.size === 0 ? [] : { pool, paths: [...paths.values()] }
+  })
+}
+
+type Context = AsymmetryInput & Readonly<{ networks: ReadonlyMap<Link, readonly IpRange[]> }>
+
+function findPath(pool: Pool, range: IpRange, context: Context): AsymmetricPath | null {
+  const { model, links, networks, routing } = context
+  const { family } = range
+  const routes = routing.defaultRoutes.filter((route) => route.family === family)
+  const main = routes.filter(({ ruleSources }) => ruleSources === null)
+  const egress = main.filter(({ metric }) => main.every((other) => other.metric >= metric)).map(({ link }) => link)
+  const attached = links.filter((link) => networks.get(link)?.some((network) => doRangesOverlap(network, range)))
+  if (egress[0] === undefined || attached.some(({ name }) => egress.includes(name))) return null
+  const ingresses = [...listL2Ingresses(pool, attached, context), ...listBgpIngresses(pool, family, context)]
+  const [ingress] = ingresses
+  // Clients can use any of the paths, so one that is symmetric or cannot be checked is enough to report nothing.
+  if (!ingress || ingresses.some((one) => !one || egress.includes(one.link.name))) return null
+  const own = routes.filter(({ link }) => ingresses.some((one) => one?.link.name === link))
+  // The nftables agent adds routes through the gateways of other pools, which do not apply to this one.
+  const isAgentRoute = ({ gateway }: DefaultNextHop) =>
+    model.pools.some(({ gateways: { [family]: ip } }) => ip && gateway && isSameIp(ip, gateway))
+  const sources = own.filter((route) => !isAgentRoute(route)).flatMap(({ ruleSources }) => ruleSources ?? [])
+  const local = [range, ...(networks.get(ingress.link) ?? [])]
+  if (sources.some((source) => mayMatchPods(source, local))) return null
+  const isDirect = ingress.peer
+    ? ingresses.some((one) => one && routing.hasSpecificGatewayRoute(one.link.name, family))
+    : ingresses.some((one) => one && hasAddress(one.link, family))
+  const routers = [...own.map(({ gateway }) => gateway), ...ingresses.map((one) => one?.peer?.onLinkAddress)]
+  const hasSourceRule = sources.length > 0
+  // A source rule does work with a data plane that reverses the NAT before routing, so its failure is not certain.
+  const affectsAllClients = !isDirect && !hasSourceRule
+  return { family, ip: selectRouter(routers, family), ingress, egress: egress[0], affectsAllClients, hasSourceRule }
+}
+
+/** Returns whether an `ip rule` with this source prefix may match packets that do not come from the `local` ranges. */
+function mayMatchPods(source: Cidr | null, local: readonly IpRange[]): boolean {
+  if (!source) return true
+  const range = convertCidrToRange(source)
+  // A rule for a slightly wider prefix is still meant for the pool, but one for a whole private range includes the Pods.
+  const isWide = source.prefixBits < (source.family === 'ipv4' ? 20 : 56)
+  return isWide || !local.some((one) => doRangesOverlap(one, range))
+}
+
+function hasAddress({ addresses }: Link, family: IpFamily): boolean {
+  return addresses.some(({ address }) => parseIp(address)?.family === family)
+}
+
+/** Returns the only one of the observed addresses that can be a gateway, or null if there are none or several. */
+function selectRouter(observed: readonly (Ip | null | undefined)[], family: IpFamily): Ip | null {
+  const usable = observed.flatMap((ip) => (ip?.family === family && describeUnusableGateway(ip) === null ? ip : []))
+  const [first] = usable
+  return first && usable.every((ip) => isSameIp(ip, first)) ? first : null
+}
+
+/** Lists the links on which Layer 2 attracts requests. `attached` are those in whose network the addresses lie. */
+function listL2Ingresses(pool: Pool, attached: readonly Link[], { node, model, links }: Context): readonly Ingress[] {
+  const ads = model.l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
+  const isNamed = ({ name }: Link) => ads.some(({ interfaces }) => interfaces.includes(name))
+  const isUnrestricted = ads.some(({ interfaces }) => interfaces.length === 0)
+  const announcing = attached.filter((link) => isUnrestricted || isNamed(link))
+  const candidates = announcing.length > 0 || isUnrestricted ? announcing : links.filter(isNamed)
+  return candidates.map((link) => ({ link }))
+}
+
+/** Lists the link to each BGP peer that gets the pool's routes, or null if it is in a VRF, a tunnel or unknown. */
+function listBgpIngresses(pool: Pool, family: IpFamily, context: Context): readonly (Ingress | null)[] {
+  const { node, model, links, routing } = context
+  const ads = model.bgpByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
+  const selected = model.peers.filter(
+    (peer) =>
+      peer.nodes.has(node) && supportsFamily(peer, family) && ads.some((ad) => doesAdvertisementTargetPeer(ad, peer)),
+  )
+  return selected.map((peer) => {
+    const route = routing.lookUpPeer(peer)
+    const link = peer.vrf === null && links.find(({ name }) => name === (peer.interface ?? route?.link))
+    return link ? { link, peer: { name: peer.name, onLinkAddress: route?.isOnLink ? peer.address : null } } : null
+  })
+}
+
+/** Returns the message and the command for the first of these pools, or null if there are none. */
+export function describeAsymmetricPools(
+  found: readonly AsymmetricPool[],
+  namespace: string,
+): Readonly<{ message: string; fix: string; pools: readonly string[] }> | null {
+  const described = found.slice(0, MAX_DESCRIBED_POOLS)
+  const paths = described.flatMap((one) => one.paths)
+  if (paths.length === 0) return null
+  const listOnce = (select: (path: AsymmetricPath) => string | readonly string[]) =>
+    formatList([...new Set(paths.flatMap(select))])
+  const [ingress, egress] = [listOnce((path) => path.ingress.link.name), listOnce((path) => path.egress)]
+  const placeholders = listOnce((path) => (path.ip ? [] : formatSuggestedGateway(path)))
+  const isCertain = paths.some(({ affectsAllClients }) => affectsAllClients)
+  const omitted = found.length - described.length
+  const causes = [...described.map(describeIngress), ...(omitted > 0 ? [`likewise for ${omitted} more`] : [])]
+  const parts = [
+    `${causes.join('; ')}, but ${isCertain ? 'replies' : 'replies to clients for which the node has no other route'} leave by the default route on ${egress}, where a stateful firewall would drop them`,
+    paths.some(({ hasSourceRule }) => hasSourceRule)
+      ? 'The ip rule for the source addresses does not help with kube-proxy, because replies are routed before they get the address of the Service'
+      : '',
+    `${isCertain ? 'Set' : 'If there are such clients, set'} the Helm value speaker.returnPath=true, and spec.gateways of the pool to the router on ${ingress}`,
+    placeholders === '' ? '' : `This node does not know which address that is, so replace ${placeholders} with it`,
+  ]
+  const patches = described.map(({ pool, paths: suggested }) => {
+    const kept = Object.values(pool.gateways).map((ip) => ({ family: ip.family, ip }))
+    return formatGatewayPatch(namespace, pool.name, [...kept, ...suggested])
+  })
+  const message = parts.filter((part) => part !== '').join('. ')
+  return { message, fix: patches.join(' && '), pools: found.map(({ pool }) => pool.name) }
+}
+
+function describeIngress({ pool, paths }: AsymmetricPool): string {
+  const clauses = paths.map(({ family, ingress: { link, peer } }) => {
+    if (peer) return `${link.name} from BGPPeer ${formatList([peer.name])}`
+    if (hasAddress(link, family)) return link.name
+    return `${link.name}, which has no ${link.addresses.length === 0 ? '' : `${IP_FAMILY_NAMES[family]} `}address`
+  })
+  return `requests for pool ${formatList([pool.name])} arrive on ${[...new Set(clauses)].join(' and on ')}`
+}

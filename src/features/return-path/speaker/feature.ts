@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Keeps the entries of the nftables agent's return path table in sync with the pools, the Services and the gateways. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
+import type { AddressClaim } from '../../../l2/claimed-address-table.ts'
+import type { L2Responder } from '../../../l2/responder.ts'
+import type { Timer } from '../../../lib/clock.ts'
+import type { MetricRegistry } from '../../../lib/metric-registry.ts'
+import type { ConfigModel } from '../../../model/config/config-model.ts'
+import { formatIp, type Ip, parseIp } from '../../../net/ip.ts'
+import type { NftablesAgentClient } from '../../../nftables-agent/agent-client.ts'
+import { findServiceAdvertisements, resolveAssignedAddresses } from '../../../plan/eligibility.ts'
+import type { ClusterState, PlanContext } from '../../../plan/planner-input.ts'
+import type { GatewayResults } from '../../../speaker/membership/last-resort-tracker.ts'
+import { findUnsupportedDataPlane } from '../../../speaker/nftables/data-plane.ts'
+import type { NftablesFeature } from '../../../speaker/nftables/feature.ts'
+import type { GatewayStatus } from '../../../speaker/node-checks/checks.ts'
+import type { ServicePlans } from '../../../speaker/planner.ts'
+import type { CachedService } from '../../../speaker/service-cache.ts'
+import {
+  type GatewayRoute,
+  listAddressEntries,
+  listGatewayEntries,
+  MAX_GATEWAYS_PER_FAMILY,
+} from '../nftables-entries.ts'
+import { listPoolGateways, type PoolGateway } from '../plan.ts'
+import { Gateway, type GatewayOptions } from './gateway.ts'
+import { getProbeIntervalMs } from './gateway-monitor.ts'
+import {
+  buildGatewayStatus,
+  findGatewayProblem,
+  type GatewaySnapshot,
+  listGatewayFindings,
+  MAX_REPORTED_GATEWAYS,
+} from './status.ts'
+
+export type ReturnPathOptions = Omit<GatewayOptions, 'countSpeakers' | 'onChange'> &
+  Readonly<{
+    agent: Pick<NftablesAgentClient, 'setEntries' | 'listOverQuota'>
+    responder: Pick<L2Responder, 'sendAs' | 'listClaims' | 'onClaimChange'>
+    /** The memberlist, whose election uses the results of the probes. */
+    membership?: Readonly<{ lastResort: Readonly<{ setGateways(results: GatewayResults): void }> }> | null
+  }>
+
+/** Interval for polling rp_filter and the default route, because no event reports their changes. */
+const REFRESH_INTERVAL_MS = 5000
+
+export class ReturnPath implements NftablesFeature {
+  readonly #options: ReturnPathOptions
+  /** The gateways that are in use, by address. */
+  readonly #gateways = new Map<string, Gateway>()
+  /** All gateways of the pools, by address. */
+  #configured: ReadonlyMap<string, PoolGateway> = new Map()
+  #model: ConfigModel | null = null
+  #speakerCount = 1
+  #unsupportedDataPlane: string | null = null
+  /** The messages of the current problems, which have been logged, by gateway address. */
+  #logged: ReadonlyMap<string, string> = new Map()
+  readonly #replanListeners: (() => void)[] = []
+  readonly #firstResults = Promise.withResolvers<void>()
+  #timer: Timer | undefined
+  #isClosed = false
+
+  constructor(options: ReturnPathOptions) {
+    this.#options = options
+    options.links.onChange(() => this.#refresh())
+    options.responder.onClaimChange(({ ip, after }) => this.#recordClaim(ip, after))
+  }
+
+  onServicePlanned({ service }: CachedService, _: ServicePlans, { clusterState }: Omit<PlanContext, 'node'>): void {
+    this.#setCluster(clusterState)
+    const assigned = this.#gateways.size > 0 ? resolveAssignedAddresses(service, clusterState.model) : null
+    const ads = assigned?.ok ? findServiceAdvertisements(service, assigned.pool.name, clusterState) : null
+    const isBgpOnly = ads?.l2.length === 0 && ads.bgp.length > 0
+    const entries = [...(assigned?.ok ? assigned.ips.values() : [])].flatMap((ip) => {
+      const route = this.findRoute(ip)
+      return route ? listAddressEntries(ip, route, { isBgpOnly }) : []
+    })
+    this.#options.agent.setEntries('returnPath', service.key, entries)
+  }
+
+  onServiceDeleted(key: string): void {
+    this.#options.agent.setEntries('returnPath', key, [])
+  }
+
+  onAllPlanned(cluster: ClusterState): void {
+    this.#setCluster(cluster)
+  }
+
+  onAgentChange(): void {
+    this.#refresh()
+  }
+
+  onReplanNeeded(listener: () => void): void {
+    this.#replanListeners.push(listener)
+  }
+
+  /** Resolves when the first probes have a result, so that a restart does not turn a working redirection off. */
+  waitUntilReady(): Promise<void> {
+    return this.#firstResults.promise
+  }
+
+  /** Returns the route for the replies from a Service address, or null if they follow the routing table. */
+  findRoute(ip: Ip): GatewayRoute | null {
+    return this.#findGateway(ip)?.route ?? null
+  }
+
+  /** Returns `status.returnPath.gateways` of the speaker's ConfigurationState. */
+  listGateways(): readonly GatewayStatus[] {
+    return this.#readGateways().slice(0, MAX_REPORTED_GATEWAYS).map(buildGatewayStatus)
+  }
+
+  pollStatus(): ReturnType<NftablesFeature['pollStatus']> {
+    return { findings: this.listFindings(), fields: { returnPath: { gateways: this.listGateways() } } }
+  }
+
+  listFindings(): readonly Finding[] {
+    const findings = listGatewayFindings(this.#readGateways())
+    const reason = this.#explainDisabled()
+    if (reason === null) return findings
+    return [
+      createFinding('returnPathDisabled', reason),
+      ...findings.filter(({ code }) => code !== 'returnPathDisabled'),
+    ]
+  }
+
+  registerMetrics(metrics: MetricRegistry): void {
+    registerReturnPathMetrics(metrics, () => this.#readGateways().map(buildGatewayStatus))
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+    for (const gateway of this.#gateways.values()) gateway.close()
+    this.#firstResults.resolve()
+  }
+
+  #explainDisabled(): string | null {
+    if (this.#unsupportedDataPlane !== null && this.#configured.size > 0)
+      return `spec.gateways has no effect, because ${this.#unsupportedDataPlane}; route the replies on the nodes instead`
+    const [service] = this.#options.agent.listOverQuota('returnPath')
+    if (service === undefined) return null
+    return `the replies of ${service} do not go to the gateway, because its namespace has too many addresses; delete Services there, and then change this one`
+  }
+
+  #findGateway(ip: Ip): Gateway | undefined {
+    const gateway = this.#model?.poolIndex.find(ip)?.gateways[ip.family]
+    return gateway && this.#gateways.get(formatIp(gateway))
+  }
+
+  #recordClaim(address: string, claim: AddressClaim | null): void {
+    const ip = this.#gateways.size > 0 ? parseIp(address) : undefined
+    const gateway = ip && this.#findGateway(ip)
+    if (!claim) return void gateway?.claims.delete(address)
+    gateway?.claims.set(address, claim)
+    gateway?.probeSoon()
+  }
+
+  #setCluster({ model, speakers }: ClusterState): void {
+    this.#speakerCount = speakers.size
+    if (model === this.#model) return
+    this.#model = model
+    this.#configured = listPoolGateways(model.pools)
+    this.#refresh({ isReconfigured: true })
+  }
+
+  /** A change of the configuration replans all Services anyway. */
+  #refresh({ isReconfigured } = { isReconfigured: false }): void {
+    const { links, responder, clock } = this.#options
+    if (!this.#model || this.#isClosed) return
+    const before = this.#describeAddressEntries()
+    this.#unsupportedDataPlane = findUnsupportedDataPlane(links.list())
+    const hasNewGateway = this.#updateGateways(this.#model)
+    if (this.#gateways.size > 0 && (isReconfigured || hasNewGateway)) {
+      for (const { claims } of this.#gateways.values()) claims.clear()
+      for (const claim of responder.listClaims()) this.#recordClaim(claim.ip, claim)
+    }
+    this.#logChanges()
+    this.#reportResults()
+    this.#timer?.cancel()
+    if (this.#gateways.size > 0) this.#timer = clock.after(REFRESH_INTERVAL_MS, () => this.#refresh())
+    if (!isReconfigured && !isDeepStrictEqual(before, this.#describeAddressEntries()))
+      for (const listener of this.#replanListeners) listener()
+    if (!this.#gateways.values().some(({ isPending }) => isPending)) this.#firstResults.resolve()
+  }
+
+  /** Adds, updates and removes gateways, and sets their entries. Returns whether one was added. */
+  #updateGateways(model: ConfigModel): boolean {
+    const wanted = this.#unsupportedDataPlane === null ? this.#configured : new Map<string, PoolGateway>()
+    for (const [address, gateway] of this.#gateways) {
+      if (wanted.has(address)) continue
+      gateway.close()
+      this.#gateways.delete(address)
+      this.#setGatewayEntries(gateway, null)
+    }
+    const keptCount = this.#gateways.size
+    for (const [address, config] of wanted) {
+      const gateway = this.#gateways.get(address) ?? this.#createGateway(config)
+      if (!gateway) continue
+      this.#gateways.set(address, gateway)
+      gateway.update(config, model)
+      this.#setGatewayEntries(gateway, gateway.route)
+    }
+    return this.#gateways.size > keptCount
+  }
+
+  #createGateway(config: PoolGateway): Gateway | null {
+    const sameFamily = this.#gateways.values().filter(({ ip }) => ip.family === config.ip.family)
+    const used = new Set(sameFamily.map(({ slot }) => slot))
+    const slot = Array.from({ length: MAX_GATEWAYS_PER_FAMILY }, (_, at) => at + 1).find((one) => !used.has(one))
+    if (slot === undefined) return null
+    const hooks = { countSpeakers: () => this.#speakerCount, onChange: () => this.#refresh() }
+    return new Gateway(config, slot, { ...this.#options, ...hooks })
+  }
+
+  #setGatewayEntries({ ip, slot }: Gateway, route: GatewayRoute | null): void {
+    this.#options.agent.setEntries('returnPath', `gateway-${ip.family}-${slot}`, route ? listGatewayEntries(route) : [])
+  }
+
+  /** Returns a value that changes when the Services need other entries, or connection forwarding other interfaces. */
+  #describeAddressEntries(): unknown {
+    return [...this.#gateways.values()].map(
+      ({ ip, route }) => route && [route.interfaceName, listAddressEntries(ip, route)],
+    )
+  }
+
+  #readGateways(): readonly GatewaySnapshot[] {
+    if (this.#unsupportedDataPlane !== null) return []
+    return [...this.#configured].map(([address, { pools }]) => {
+      const ignored = { links: [], isOnLink: false, isAnnouncing: false, observation: null, route: null }
+      return this.#gateways.get(address)?.read() ?? { address, pools: pools.map(({ name }) => name), ...ignored }
+    })
+  }
+
+  /** Without an address on the link, only the owner can probe, so its result cannot be compared with that of others. */
+  #reportResults(): void {
+    const onLink = this.#readGateways().filter(({ isOnLink }) => isOnLink)
+    const [answering = new Set<string>(), silent = new Set<string>()] = ['answering', 'silent'].map(
+      (state) => new Set(onLink.flatMap(({ address, observation }) => (observation?.state === state ? address : []))),
+    )
+    const intervalMs = getProbeIntervalMs(this.#speakerCount)
+    this.#options.membership?.lastResort.setGateways({ answering, silent, intervalMs })
+  }
+
+  #logChanges(): void {
+    const { log } = this.#options
+    const disabled = this.#explainDisabled()
+    const messages = new Map(disabled === null ? [] : [['', disabled]])
+    if (disabled !== null && disabled !== this.#logged.get('')) log.warn(disabled, { code: 'returnPathDisabled' })
+    for (const gateway of this.#readGateways()) {
+      const problem = findGatewayProblem(gateway)
+      const message = problem?.message ?? describeWorkingGateway(gateway) ?? this.#logged.get(gateway.address) ?? ''
+      messages.set(gateway.address, message)
+      if (message === (this.#logged.get(gateway.address) ?? '')) continue
+      if (problem) log[problem.severity === 'note' ? 'info' : 'warn'](message, { code: problem.code })
+      else log.info(message, { event: 'gatewayReachable' })
+    }
+    this.#logged = messages
+  }
+}
+
+/** Registers the metrics of the return path, which read the state of the gateways on each scrape. */
+export function registerReturnPathMetrics(metrics: MetricRegistry, list: () => readonly GatewayStatus[]): void {
+  const help = 'Whether the gateway of a pool answers ARP or NDP. Absent while this node does not probe it.'
+  metrics.gauge('metallb_gateway_up', help, ['gateway']).setCollector(() =>
+    list()
+      .filter(({ state }) => state === 'Reachable' || state === 'Unreachable')
+      .map(({ address, state }) => [{ gateway: address }, Number(state === 'Reachable')] as const),
+  )
+}
+
+function describeWorkingGateway({ address, observation, route }: GatewaySnapshot): string | null {
+  if (observation?.state !== 'answering' || !observation.location) return null
+  const { link, mac } = observation.location
+  const methods = { duplicate: 'nftables dup', policyRouting: 'policy routing' }
+  // Whether the rules are in effect is for the agent to report.
+  return `gateway ${address} answers on ${link} from ${mac}; selected ${route ? methods[route.method] : 'the default route'} for replies`
+}

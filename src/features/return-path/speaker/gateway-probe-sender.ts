@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Selects the sender address of the ARP and NDP probes for one gateway, sends them, and reads the replies. */
+import { AddressProbe, encodeProbe } from '../../../l2/address-probe.ts'
+import type { AddressClaim } from '../../../l2/claimed-address-table.ts'
+import { explainUnusableLink } from '../../../l2/interface-filter.ts'
+import type { L2Responder } from '../../../l2/responder.ts'
+import type { Log } from '../../../lib/log.ts'
+import { formatIp, type Ip } from '../../../net/ip.ts'
+import type { Link, LinkMonitor } from '../../../net/links.ts'
+import { type ArpNdpProbeSocket, getNeighborProtocol } from '../../../net/neighbor-fast-path.ts'
+import type { ProbeSenderAddressPolicy } from '../../../speaker/layer2/probe-sender-policy.ts'
+import type { GatewayProbeTransport } from './gateway-monitor.ts'
+
+export type GatewayProbeSenderOptions = Readonly<{
+  gateway: Ip
+  /** Returns whether the node has an address in the gateway's network. */
+  isOnLink(): boolean
+  /** The addresses of the gateway's pools that this node announces on Layer 2. */
+  claims: ReadonlyMap<string, AddressClaim>
+  responder: Pick<L2Responder, 'sendAs'>
+  probeSources: Pick<ProbeSenderAddressPolicy, 'select' | 'isEnabled'>
+  links: Pick<LinkMonitor, 'list'>
+  /** Opens a socket that receives the replies for one address. Throws OperationalError. */
+  openSocket(ip: Ip, link: Link): ArpNdpProbeSocket
+  log: Log
+}>
+
+/** Any host can send any number of replies, so the memory for them is bounded. */
+const MAX_MACS_PER_PROBE = 8
+
+export class GatewayProbeSender implements GatewayProbeTransport {
+  readonly #options: GatewayProbeSenderOptions
+  readonly #address: string
+  readonly #probe: AddressProbe
+  /** The MAC addresses that have answered the last probe, by interface index. */
+  readonly #macs = new Map<number, Set<string>>()
+
+  constructor(options: GatewayProbeSenderOptions) {
+    this.#options = options
+    this.#address = formatIp(options.gateway)
+    this.#probe = new AddressProbe({
+      links: [], // `send` is given the link, which may have no address.
+      selectSource: options.probeSources.select,
+      openSocket: (_, link) => options.openSocket(options.gateway, link),
+      log: options.log,
+    })
+  }
+
+  send(link: Link, to: string | null): boolean {
+    const { isOnLink, probeSources, responder } = this.#options
+    const protocol = getNeighborProtocol(this.#address)
+    const isUsable = explainUnusableLink(link, protocol) === null
+    const permanent = isOnLink() && isUsable ? probeSources.select(link, this.#address) : null
+    // Without an address of its own the kernel cannot resolve the gateway, so --l2-probes does not apply there.
+    const sender = permanent ?? (isOnLink() && !probeSources.isEnabled ? null : this.#findAnnouncedAddress(link))
+    this.readReplies(link)
+    this.#macs.delete(link.index) // An earlier reply must not count for this probe.
+    if (!link.carrier && (sender !== null || isOnLink())) return true // A probe would be lost.
+    const socket = sender === null ? null : this.#probe.listen(protocol, link)
+    if (sender === null || !socket) return false
+    const frame = encodeProbe(link, sender, { ip: this.#address, to })
+    if (permanent === null) return responder.sendAs(sender, link.name, frame)
+    socket.send(frame)
+    return true
+  }
+
+  readReplies(link: Link): readonly string[] {
+    const macs = this.#macs.get(link.index) ?? new Set()
+    for (const { ip, mac } of this.#probe.readReplies(link))
+      if (macs.size < MAX_MACS_PER_PROBE && ip === this.#address && this.#isOtherHost(mac))
+        this.#macs.set(link.index, macs.add(mac))
+    return [...macs]
+  }
+
+  /** Closes the sockets of all interfaces except the given ones. */
+  closeSockets(keptLinks: readonly Link[] = []): void {
+    this.#probe.close(keptLinks)
+    for (const index of this.#macs.keys()) if (!keptLinks.some((link) => link.index === index)) this.#macs.delete(index)
+  }
+
+  #findAnnouncedAddress({ name }: Link): string | null {
+    const isOnInterface = ({ interfaces }: AddressClaim) => interfaces === 'all' || interfaces.includes(name)
+    return this.#options.claims.values().find(isOnInterface)?.ip ?? null
+  }
+
+  /** A group address in a neighbour entry would send the replies of Services to every host on the link. */
+  #isOtherHost(mac: string): boolean {
+    const isUnicast = Number.parseInt(mac.slice(0, 2), 16) % 2 === 0 && mac !== '00:00:00:00:00:00'
+    return isUnicast && !this.#options.links.list().some((link) => link.mac === mac)
+  }
+}

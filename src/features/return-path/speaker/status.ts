@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Turns the state of the gateways into `status.returnPath` and the findings of the ConfigurationState. No I/O. */
+
+import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
+import { formatList } from '../../../model/message-format.ts'
+import { getNeighborProtocol } from '../../../net/neighbor-fast-path.ts'
+import type { GatewayStatus } from '../../../speaker/node-checks/checks.ts'
+import { type GatewayRoute, MAX_GATEWAYS_PER_FAMILY } from '../nftables-entries.ts'
+import type { GatewayObservation } from './gateway-monitor.ts'
+
+/** The state of one gateway on this node. */
+export type GatewaySnapshot = Readonly<{
+  address: string
+  pools: readonly string[]
+  /** The interfaces on which it may be. */
+  links: readonly string[]
+  isOnLink: boolean
+  /** Whether this node announces an address of its pools on Layer 2. */
+  isAnnouncing: boolean
+  /** Null if there are too many gateways, so that this one is ignored. */
+  observation: GatewayObservation | null
+  /** Null if no rules are needed or possible. */
+  route: GatewayRoute | null
+}>
+
+/** The limit of the CRD. */
+export const MAX_REPORTED_GATEWAYS = 32
+
+/** Builds the status of a gateway. A result that this node can no longer confirm is reported as `Unknown`. */
+export function buildGatewayStatus(gateway: GatewaySnapshot): GatewayStatus {
+  const { address, links, observation, route } = gateway
+  if (observation && links.length === 0) return { address, state: 'NotOnLink' }
+  const name = gateway.isOnLink ? links[0] : observation?.location?.link
+  const method = route?.method === 'duplicate' ? 'Duplicate' : 'PolicyRouting'
+  const known = observation?.state === 'answering' ? 'Reachable' : 'Unreachable'
+  const state = observation?.state === 'answering' || observation?.state === 'silent' ? known : 'Unknown'
+  if (name === undefined) return { address, state }
+  return route ? { address, interface: name, method, state } : { address, interface: name, state }
+}
+
+/** Returns the problems of the gateways, with one finding for each code. It describes the first affected gateway. */
+export function listGatewayFindings(gateways: readonly GatewaySnapshot[]): readonly Finding[] {
+  const all = gateways.flatMap((gateway) => findGatewayProblem(gateway) ?? [])
+  return [...Map.groupBy(all, ({ code }) => code).values()].flatMap(([first, ...others]) => {
+    const more = others.length > 0 ? ` (and ${others.length} more; see status.returnPath)` : ''
+    return first ? { ...first, message: first.message + more } : []
+  })
+}
+
+/** Returns the most serious problem of a gateway, or null. */
+export function findGatewayProblem(gateway: GatewaySnapshot): Finding | null {
+  const { address, pools, links, isOnLink, isAnnouncing, observation } = gateway
+  const subject = `gateway ${address} of pool ${formatList(pools)}`
+  const protocol = getNeighborProtocol(address).toUpperCase()
+  if (!observation) {
+    const message = `${subject} is not used, because at most ${MAX_GATEWAYS_PER_FAMILY} gateways of each IP family are supported; let pools share their gateways`
+    return createFinding('returnPathDisabled', message)
+  }
+  if (links.length === 0) {
+    const message = `${subject} is in no network of this node, so replies follow the routing table; correct spec.gateways, or name the gateway's interface in spec.interfaces of the L2Advertisement`
+    return isAnnouncing ? createFinding('returnPathDisabled', message) : null
+  }
+  const { state, location, otherLinks } = observation
+  if (state === 'silent') {
+    const message = `${subject} does not answer ${protocol} on ${location?.link ?? formatList(links)}, so replies follow the routing table and a stateful firewall may drop them; check the router, the VLAN and spec.gateways`
+    return createFinding('gatewayUnreachable', message)
+  }
+  if (state === 'skipped' && isOnLink) {
+    const message = `replies go to ${subject} although nothing checks that it answers ${protocol}, because --l2-probes is false or this node cannot send a probe on ${formatList(links)}`
+    return createFinding('gatewayNotChecked', message)
+  }
+  const others = otherLinks?.filter((name) => links.includes(name)) ?? []
+  if (!location || others.length === 0) return null
+  const message = `${subject} answers ${protocol} on ${formatList([location.link, ...others])}, and only ${location.link} is used; name only the gateway's interface in spec.interfaces of the L2Advertisement`
+  return createFinding('gatewayAmbiguous', message)
+}

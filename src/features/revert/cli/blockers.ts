@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the reasons for which MetalLB would reject a configuration or announce nothing.
+ *
+ * MetalLB rejects the whole configuration for one error, and a new speaker has no earlier one to fall back on. Our own
+ * validation has most of MetalLB's rules, so it runs on the objects as MetalLB will read them. This file adds the rules
+ * that metallb-ts has dropped, which depend on MetalLB's version and BGP mode.
+ */
+
+import * as v from 'valibot'
+import { formatProblem } from '../../../lib/config-problem.ts'
+import type { KubeObject } from '../../../lib/kube-object.ts'
+import { getNestedField, getNestedString } from '../../../lib/unstructured.ts'
+import { validateAgainstCrdSchema } from '../../../manifests/validate-against-crd.ts'
+import { hasLocalPrefConflict } from '../../../model/advertisement/local-pref-conflicts.ts'
+import { parseDuration } from '../../../model/config/duration.ts'
+import { type LoadedConfig, loadConfig } from '../../../model/config/load-config.ts'
+import { formatList, getNames } from '../../../model/message-format.ts'
+import { haveCommonNode } from '../../../model/node/node-overlap.ts'
+import { PeerPasswordFields } from '../../../model/object-schemas.ts'
+import type { Peer } from '../../../model/peer/peer.ts'
+import type { Pool } from '../../../model/pool/pool.ts'
+import { lenientObject, listOf } from '../../../model/schema.ts'
+import { formatIp } from '../../../net/ip.ts'
+import { isFieldSet, pruneForTarget } from './metallb-fields.ts'
+import { isAtLeast, type RevertTarget } from './target.ts'
+
+/** The input of the preflight. `objects` are the live objects, of which the namespaced configuration is in `namespace`. */
+export type PreflightInput = Readonly<{ objects: readonly KubeObject[]; namespace: string; target: RevertTarget }>
+
+type RuleInput = Readonly<{ target: RevertTarget; config: LoadedConfig; list(kind: string): readonly KubeObject[] }>
+
+const FRR_ONLY_PEER_FIELDS = [
+  'bfdProfile',
+  'keepaliveTime',
+  'vrf',
+  'connectTime',
+  'enableGracefulRestart',
+  'disableMP',
+  'dualStackAddressFamily',
+  'dynamicASN',
+  'interface',
+  'localASN',
+]
+const USE_FRR = 'or choose a BGP mode with FRR'
+
+/** Returns one message for each reason not to revert. Each names the object and what to change. */
+export function findBlockers({ objects, namespace, target }: PreflightInput): readonly string[] {
+  const results = objects.map((object) => validateAgainstCrdSchema(object))
+  const pruned = results.flatMap((result) => (result.ok ? pruneForTarget(result.object, target) : []))
+  // With `metallbNodes`, messages about overlaps do not recommend the annotation metallb.io/replaces.
+  const config = loadConfig(pruned, { namespace, admission: { name: '', metallbNodes: ['any node'] } })
+  const problems = [...results.flatMap((result) => (result.ok ? [] : result.problems)), ...config.problems]
+  const errors = problems.filter(({ severity, code }) => severity === 'error' && !isAcceptedByTarget(code, target))
+  const input = { target, config, list: (kind: string) => pruned.filter((object) => object.kind === kind) }
+  return [
+    ...errors.map(formatProblem),
+    ...checkPasswordSecrets(input),
+    ...(target.bgpMode === 'native' ? checkNativeMode(input) : checkFrrPeers(input)),
+    ...checkLargeCommunities(input),
+    ...checkOldLocalPrefRule(input),
+    ...checkNodes(input),
+  ]
+}
+
+/** Returns whether MetalLB accepts what is an error with this code for metallb-ts. */
+function isAcceptedByTarget(code: string, { bgpMode, passesSecretsThrough }: RevertTarget): boolean {
+  if (code === 'bgpExtrasUnsupported') return bgpMode === 'frr'
+  return passesSecretsThrough && (code === 'unknownSecret' || code === 'invalidSecret')
+}
+
+function* checkPasswordSecrets({ list, target }: RuleInput): Generator<string> {
+  if (target.passesSecretsThrough) return
+  for (const { metadata, spec } of list('BGPPeer')) {
+    const { name } = v.parse(PeerPasswordFields, spec).passwordSecret
+    const secret = list('Secret').find((candidate) => candidate.metadata.name === name)
+    if (secret && (secret['type'] ?? 'Opaque') === 'Opaque') {
+      yield `BGPPeer ${metadata.name} spec.passwordSecret: Secret ${name} is of type Opaque; ` +
+        'create it again with the type kubernetes.io/basic-auth and the key "password"'
+    }
+  }
+}
+
+function* checkNativeMode({ list, config, target }: RuleInput): Generator<string> {
+  for (const { metadata, spec } of list('BGPPeer')) {
+    for (const field of FRR_ONLY_PEER_FIELDS) {
+      const value =
+        field === 'keepaliveTime' ? parseDuration(getNestedString(spec, field)) : getNestedField(spec, field)
+      if (isFieldSet(value))
+        yield `BGPPeer ${metadata.name} spec.${field}: native BGP mode rejects this field; remove it, ${USE_FRR}`
+    }
+  }
+  for (const { metadata } of list('BFDProfile'))
+    yield `BFDProfile ${metadata.name}: native BGP mode rejects every BFDProfile, even an unused one; delete it, ${USE_FRR}`
+  for (const { advertisement, pools } of config.bgp) {
+    // Before 0.14.9, it did not matter which pools the advertisement selects.
+    const ipv6Pools = (isAtLeast(target, '0.14.9') ? pools : config.model.pools).filter(hasIpv6Addresses)
+    if (ipv6Pools.length === 0) continue
+    yield `BGPAdvertisement ${advertisement.name}: native BGP mode rejects it because of the IPv6 addresses of pool ` +
+      `${formatList(getNames(ipv6Pools))}; remove them, ${USE_FRR}`
+  }
+}
+
+function hasIpv6Addresses({ blocks }: Pool): boolean {
+  return blocks.some(({ range }) => range.family === 'ipv6')
+}
+
+/** Applies the rules that protect FRR, which has one router ID per node, and one ASN and neighbor per address per VRF. */
+function* checkFrrPeers({ config, target }: RuleInput): Generator<string> {
+  const { peers, nodes } = config.model
+  const isPerNode = isAtLeast(target, '0.16.0')
+  for (const [index, later] of peers.entries()) {
+    const conflict = peers
+      .slice(0, index)
+      .filter((earlier) => !isPerNode || haveCommonNode(earlier, later, nodes))
+      .flatMap((earlier) => describeFrrConflict(earlier, later))
+      .at(0)
+    const scope = isPerNode ? 'on the same node' : 'even on different nodes'
+    if (conflict !== undefined) yield `BGPPeer ${later.name} ${conflict}, which ${target.bgpMode} mode rejects ${scope}`
+  }
+}
+
+function getNeighbor({ address, interface: device }: Peer): string | null {
+  return address ? formatIp(address) : device
+}
+
+function describeFrrConflict(earlier: Peer, later: Peer): readonly string[] {
+  const other = `BGPPeer ${earlier.name}`
+  if (earlier.routerId?.bits !== later.routerId?.bits) return [`spec.routerID: differs from that of ${other}`]
+  if (earlier.vrf !== later.vrf) return []
+  if (earlier.myAsn !== later.myAsn) return [`spec.myASN: differs from that of ${other} in the same VRF`]
+  const field = later.address ? 'peerAddress' : 'interface'
+  return getNeighbor(earlier) === getNeighbor(later) ? [`spec.${field}: is the same as that of ${other}`] : []
+}
+
+/** The values in the spec of a BGPAdvertisement or a Community. */
+const Communities = lenientObject({
+  communities: listOf(
+    v.union([
+      v.string(),
+      v.pipe(
+        v.object({ value: v.string() }),
+        v.transform(({ value }) => value),
+      ),
+    ]),
+  ),
+})
+
+function* checkLargeCommunities({ list, target }: RuleInput): Generator<string> {
+  const isOld = !isAtLeast(target, '0.13.10')
+  if (target.bgpMode !== 'native' && !isOld) return
+  for (const { kind, metadata, spec } of [...list('BGPAdvertisement'), ...list('Community')]) {
+    if (!v.parse(Communities, spec).communities.some((value) => value.startsWith('large:'))) continue
+    const reason = isOld ? `MetalLB ${target.version}` : 'native BGP mode'
+    yield `${kind} ${metadata.name} spec.communities: ${reason} rejects large communities; remove them`
+  }
+}
+
+/** Before 0.15.0, different localPref values needed different aggregation lengths in both families, whatever the pool. */
+function* checkOldLocalPrefRule({ config, target }: RuleInput): Generator<string> {
+  if (isAtLeast(target, '0.15.0') || !isAtLeast(target, '0.13.10')) return
+  for (const [index, { advertisement: later, pools }] of config.bgp.entries()) {
+    const conflict = config.bgp.slice(0, index).find(({ advertisement: earlier, pools: earlierPools }) => {
+      const sharesLength =
+        earlier.aggregationLength === later.aggregationLength ||
+        earlier.aggregationLengthV6 === later.aggregationLengthV6
+      if (!sharesLength || !haveCommonNode(earlier, later, config.model.nodes)) return false
+      const { aggregationLength, aggregationLengthV6 } = earlier
+      const aligned = { ...later, aggregationLength, aggregationLengthV6 }
+      const shared = pools.filter((pool) => earlierPools.includes(pool))
+      // Conflicts under today's rule are already among the configuration errors.
+      return shared.some(
+        (pool) => hasLocalPrefConflict(earlier, aligned, pool) && !hasLocalPrefConflict(earlier, later, pool),
+      )
+    })
+    if (!conflict) continue
+    yield `BGPAdvertisement ${later.name} spec.localPref: differs from that of ${conflict.advertisement.name}, which ` +
+      `MetalLB ${target.version} accepts only if both aggregationLength and aggregationLengthV6 differ`
+  }
+}
+
+function* checkNodes({ config, target }: RuleInput): Generator<string> {
+  const { nodes, poolIndex } = config.model
+  const areAllExcluded = nodes.size > 0 && nodes.values().every(({ excluded }) => excluded)
+  if (isAtLeast(target, '0.14.2') && !target.ignoresExcludeLabel && areAllExcluded) {
+    yield 'All Nodes have the label node.kubernetes.io/exclude-from-external-load-balancers, so MetalLB would announce ' +
+      'nothing; remove the label, or set speaker.ignoreExcludeLB=true'
+  }
+  if (target.version !== '0.15.0') return
+  for (const { name, addresses } of nodes.values()) {
+    const pool = addresses.map((address) => poolIndex.find(address)).find(Boolean)
+    if (pool) yield `IPAddressPool ${pool.name}: MetalLB 0.15.0 rejects it for the address of Node ${name}; use 0.15.1`
+  }
+}

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Runs Helm, without a shell, against the cluster and as the user that the command line selects. */
+
+import { execFile } from 'node:child_process'
+import * as v from 'valibot'
+import { parseAllDocuments } from 'yaml'
+import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
+import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
+import { getErrorCode, OperationalError } from '../../../lib/errors.ts'
+import { tryParseJson } from '../../../lib/unstructured.ts'
+import { quoteUserString } from '../../../model/message-format.ts'
+import { WorkloadFields } from '../../../model/object-schemas.ts'
+import { lenientObject, RawText } from '../../../model/schema.ts'
+import { findContainer } from './target.ts'
+
+const MAX_OUTPUT_BYTES = 64 * 2 ** 20
+const MAX_ERROR_LENGTH = 4000
+const ON_DELETE_FLAG = '--set=speaker.updateStrategy.type=OnDelete'
+const RELEASE_NAME = /^[a-z0-9][a-z0-9.-]{0,52}$/
+
+/** Flags of `helm upgrade` that must not be passed on, and why. */
+const RESERVED_FLAGS = [
+  { pattern: /^--(?:wait|atomic|rollback-on-failure)/, reason: 'this command waits for each node itself' },
+  { pattern: /^--dry-run/, reason: 'put --dry-run before "--"' },
+  { pattern: /^(?:--kube|--namespace|-n)/, reason: 'Helm gets the cluster and the namespace from this command' },
+  { pattern: /^(?:--output|-o)/, reason: "this command reads Helm's output" },
+]
+
+/** Matches `-f`, `--values` or `--set-file`, optionally with its value attached. */
+const FILE_FLAG = /^(?:-f|--values|--set-file)=?(?<value>.*)$/s
+/** Matches a list of files, or of `key=file` pairs, in which one is stdin or a shell's process substitution. */
+const STREAM = /(?:^|[,=])\s*(?:-|\/dev\/stdin|\/dev\/fd\/\d+)\s*(?:,|$)/
+
+/** Runs Helm and resolves with its stdout. Throws an OperationalError with code `helmFailed`. */
+export type HelmRunner = (args: readonly string[]) => Promise<string>
+
+/** The arguments of `helm upgrade` that the user chose. */
+export type HelmUpgrade = Readonly<{ release: string; chart: string; flags: readonly string[] }>
+
+/** Throws a usage error if the arguments are incomplete, or would defeat the node-by-node replacement. */
+export function validateHelmUpgrade({ release, chart, flags }: HelmUpgrade): void {
+  if (!RELEASE_NAME.test(release))
+    throw createUsageError(`${quoteUserString(release)} is not the name of a Helm release`)
+  if (chart === '' || chart.startsWith('-')) throw createUsageError("name MetalLB's chart after the release")
+  if (!flags.some((flag) => /^(?:-f|--values)/.test(flag)))
+    throw createUsageError('the values for MetalLB are missing; name the file that you saved before the switch with -f')
+  for (const [index, flag] of flags.entries()) {
+    const files = FILE_FLAG.exec(flag)?.groups?.['value']
+    if (files !== undefined && STREAM.test(files || (flags[index + 1] ?? '')))
+      throw createUsageError(
+        'the values cannot come from stdin or a pipe, because Helm runs several times; save them in a file',
+      )
+    const reserved = RESERVED_FLAGS.find(({ pattern }) => pattern.test(flag))
+    if (reserved) throw createUsageError(`leave out Helm's flag ${quoteUserString(flag)}: ${reserved.reason}`)
+  }
+}
+
+/** Translates kubectl's connection flags into Helm's. */
+export function buildHelmConnectionFlags({ kubeconfig, context, as, asGroup = [] }: ConnectionOptions): string[] {
+  return [
+    ...(kubeconfig === undefined ? [] : [`--kubeconfig=${kubeconfig}`]),
+    ...(context === undefined ? [] : [`--kube-context=${context}`]),
+    ...(as === undefined ? [] : [`--kube-as-user=${as}`]),
+    ...asGroup.map((group) => `--kube-as-group=${group}`),
+  ]
+}
+
+/** Returns a runner for the `helm` program in PATH. */
+export function createHelmRunner(options: ConnectionOptions): HelmRunner {
+  // Variables such as HELM_KUBECONTEXT would send Helm to another cluster than the one that was checked.
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('HELM_KUBE')))
+  return (args) =>
+    new Promise((resolve, reject) => {
+      const allArgs = [...buildHelmConnectionFlags(options), ...args]
+      execFile('helm', allArgs, { env, maxBuffer: MAX_OUTPUT_BYTES }, (error, stdout, stderr) => {
+        if (!error) return resolve(stdout)
+        // The error's own message repeats the command line, which may contain a repository password.
+        const cause = stderr.trim().slice(-MAX_ERROR_LENGTH) || `it ended with ${error.signal ?? error.code}`
+        const message = getErrorCode(error) === 'ENOENT' ? 'there is no program helm in PATH' : `Helm failed: ${cause}`
+        return reject(new OperationalError({ code: 'helmFailed' }, message))
+      })
+    })
+}
+
+/** `helm get metadata` prints `applyMethod`, and `helm upgrade` prints `manifest`. */
+const HelmOutput = lenientObject({ applyMethod: RawText, manifest: RawText })
+
+/** Returns the speaker DaemonSet of a YAML stream. Throws an OperationalError with code `unknownTarget`. */
+export function findSpeakerManifest(text: string, source: string): unknown {
+  const objects = parseAllDocuments(text).map((document): unknown =>
+    document.errors.length > 0 ? null : document.toJS(),
+  )
+  const found = objects.find(
+    (item) => v.parse(WorkloadFields, item).kind === 'DaemonSet' && findContainer(item, 'speaker'),
+  )
+  if (found !== undefined) return found
+  throw new OperationalError({ code: 'unknownTarget' }, `${source} has no speaker DaemonSet`)
+}
+
+/** The upgrade of one release to MetalLB's chart. Every method throws an OperationalError if Helm fails. */
+export class HelmRelease {
+  readonly name: string
+  readonly #runHelm: HelmRunner
+  readonly #args: readonly string[]
+
+  /** `args` is the complete command line of the upgrade, which `open` builds. */
+  constructor(name: string, runHelm: HelmRunner, args: readonly string[]) {
+    this.name = name
+    this.#runHelm = runHelm
+    this.#args = args
+  }
+
+  /** Looks up an existing release. */
+  static async open(
+    runHelm: HelmRunner,
+    namespace: string,
+    { release, chart, flags }: HelmUpgrade,
+  ): Promise<HelmRelease> {
+    const scope = `--namespace=${namespace}`
+    const metadata = tryParseJson(await runHelm(['get', 'metadata', release, scope, '--output=json']))
+    // MetalLB's charts up to 0.14 set a caBundle that controllers own. Helm refuses the flag with client-side apply.
+    const force = v.parse(HelmOutput, metadata).applyMethod === 'ssa' ? ['--force-conflicts'] : []
+    return new HelmRelease(release, runHelm, ['upgrade', release, chart, scope, ...flags, ...force, '--reset-values'])
+  }
+
+  /** Returns the speaker DaemonSet that `upgradeExceptSpeakers` would apply, without changing anything. */
+  async renderSpeakers(): Promise<unknown> {
+    const output = await this.#runHelm([...this.#args, ON_DELETE_FLAG, '--dry-run=server', '--output=json'])
+    // Some Helm versions report the download of an OCI chart on stdout, before the JSON document.
+    const release = tryParseJson(output.slice(Math.max(0, output.search(/^\{/m))))
+    const daemonSet = findSpeakerManifest(v.parse(HelmOutput, release).manifest, 'the chart with these values')
+    if (v.parse(WorkloadFields, daemonSet).spec.updateStrategy.type === 'OnDelete') return daemonSet
+    throw createUsageError(
+      'the chart ignores speaker.updateStrategy.type, so Helm would replace all speakers without verification. Upgrade ' +
+        "the release yourself with the speakers' update strategy OnDelete, and then run this command without a release",
+    )
+  }
+
+  /** Installs MetalLB, but leaves the running speakers in place. */
+  async upgradeExceptSpeakers(): Promise<void> {
+    await this.#runHelm([...this.#args, ON_DELETE_FLAG])
+  }
+
+  /** Applies exactly the user's values, which restores the update strategy of the speakers. */
+  async upgrade(): Promise<void> {
+    await this.#runHelm(this.#args)
+  }
+}

@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds the features in use that stop working under MetalLB, although MetalLB accepts the configuration. */
+import * as v from 'valibot'
+import { splitCommaList } from '../../../flags/flag-types.ts'
+import { isAddressRetentionRecord, type KubeObject, toObjectRef } from '../../../lib/kube-object.ts'
+import { getNestedString } from '../../../lib/unstructured.ts'
+import { validateAgainstCrdSchema } from '../../../manifests/validate-against-crd.ts'
+import type { ConfigModel } from '../../../model/config/config-model.ts'
+import { loadConfig } from '../../../model/config/load-config.ts'
+import { formatList } from '../../../model/message-format.ts'
+import { listDrainedNodes } from '../../../model/node/node.ts'
+import { parseRetentionRecordName, RESERVATION_ANNOTATION, ReservationStatus } from '../../../model/pool/reservation.ts'
+import {
+  COMPATIBILITY_MODES,
+  findCiliumSharing,
+  resolveForeignRequest,
+  sharesImplicitly,
+} from '../../../model/service/compatibility.ts'
+import { parseService } from '../../../model/service/service.ts'
+import {
+  ANNOTATION_PREFIX,
+  getAnnotation,
+  hasAnnotation,
+  LEGACY_ANNOTATION_PREFIX,
+} from '../../../model/service/service-annotations.ts'
+import type { Service } from '../../../model/service/service-types.ts'
+import { type Ip, isSameIp, parseIp } from '../../../net/ip.ts'
+import type { PreflightInput } from './blockers.ts'
+import { findLostFields } from './metallb-fields.ts'
+import { findContainer, getContainerFlag, isAtLeast, type RevertTarget } from './target.ts'
+
+/** Something that stops working. `names` are the affected objects of one kind, and `effect` is the text that follows them. */
+export type Loss = Readonly<{ kind: string; names: readonly string[]; effect: string }>
+
+/** Speaker flags for features that MetalLB lacks, with the values that turn them off. */
+const SPEAKER_FEATURES = [
+  { flag: 'ping', off: 'false', effect: 'the addresses of Services no longer answer pings' },
+  { flag: 'return-path', off: 'false', effect: "replies leave by the node's routes instead of a pool's gateway" },
+  { flag: 'traffic-metrics', off: 'false', effect: 'the traffic of Services is no longer counted' },
+  {
+    flag: 'reject-unused-ports',
+    off: 'false',
+    effect: 'packets for ports without a Service loop between node and router',
+  },
+  { flag: 'connection-forwarding', off: 'false', effect: 'established connections break when their address moves' },
+  { flag: 'l2-failback', off: 'immediate', effect: 'a recovered node takes its addresses back at once' },
+  { flag: 'drain-on-cordon', off: 'false', effect: 'cordoned nodes announce' },
+  { flag: 'bgp-listen', off: '', effect: 'routers cannot open BGP sessions to the nodes' },
+  { flag: 'gratuitous-arp-interval', off: '0', effect: 'gratuitous ARP is not repeated' },
+]
+
+/** Returns the losses that affect at least one object. `speakers` is the live speaker DaemonSet. */
+export function findLosses({ objects, namespace, target }: PreflightInput, speakers: unknown): readonly Loss[] {
+  const valid = objects.flatMap((object) => {
+    const result = validateAgainstCrdSchema(object)
+    return result.ok ? result.object : []
+  })
+  const { model } = loadConfig(valid, { namespace })
+  const services = parseLoadBalancerServices(objects, speakers)
+  const losses = [
+    ...findServiceLosses(services, model, target),
+    ...findResourceLosses(objects),
+    ...findFieldLosses(objects, target),
+    ...findPeerLosses(model, target),
+    { kind: 'Node', names: [...listDrainedNodes(model.nodes)], effect: 'the drain ends, so the node announces again' },
+    ...findSpeakerLosses(speakers),
+  ]
+  return losses.filter(({ names }) => names.length > 0)
+}
+
+/** Formats a loss as one line, with at most three names. */
+export function formatLoss({ kind, names, effect }: Loss): string {
+  return `${kind} ${formatList(names)}: ${effect}`
+}
+
+function parseAddresses(texts: readonly string[]): readonly Ip[] {
+  return texts.flatMap((text) => parseIp(text.trim()) ?? [])
+}
+
+function getAssignedAddresses({ ingress }: Service): readonly Ip[] {
+  return parseAddresses(ingress.map(({ ip }) => ip))
+}
+
+/** Parses the Services with the --compatibility of the live speakers. */
+function parseLoadBalancerServices(objects: readonly KubeObject[], speakers: unknown): readonly Service[] {
+  const names = splitCommaList(getContainerFlag(findContainer(speakers, 'speaker'), 'compatibility') ?? '')
+  const compatibility = COMPATIBILITY_MODES.filter((mode) => names.includes(mode))
+  return objects.flatMap((object) => {
+    const parsed = object.kind === 'Service' ? parseService(object, { fillDefaults: false, compatibility }) : null
+    return parsed?.ok && parsed.service.type === 'LoadBalancer' ? parsed.service : []
+  })
+}
+
+function findServiceLosses(services: readonly Service[], model: ConfigModel, target: RevertTarget): readonly Loss[] {
+  const isHandled = ({ loadBalancerClass }: Service) => loadBalancerClass === target.loadBalancerClass
+  const handled = services.filter(isHandled)
+  const ignored = services.filter(
+    (service) => !isHandled(service) && getAssignedAddresses(service).some((ip) => model.poolIndex.find(ip)),
+  )
+  const handledClass = target.loadBalancerClass === null ? 'without a class' : `of class ${target.loadBalancerClass}`
+  return [
+    {
+      affected: ignored,
+      effect: `not announced, and the address may go to another Service, because MetalLB handles only Services ${handledClass}`,
+    },
+    {
+      affected: handled.filter(requestsOtherAddress),
+      effect: 'loses its address, because it requests another one in loadBalancerIPs or spec.loadBalancerIP',
+    },
+    {
+      affected: handled.filter((one) => one.ingress.length === 1 && lacksFamily(one) && !resolveForeignRequest(one)),
+      effect:
+        'loses its address, because it has RequireDualStack and only one IP family; add the other one to its pool',
+    },
+    ...findCompatibilityLosses(handled),
+    {
+      affected: isAtLeast(target, '0.14.9') ? [] : handled.filter(lacksLegacyAnnotation),
+      effect: `may lose its address, because MetalLB ${target.version} reads annotations only with the prefix ${LEGACY_ANNOTATION_PREFIX}`,
+    },
+    {
+      affected: handled.filter(({ annotations }) => Object.hasOwn(annotations, RESERVATION_ANNOTATION)),
+      effect: `${RESERVATION_ANNOTATION} is ignored, so the Service gets another address when it is created again`,
+    },
+    {
+      affected: handled.filter((service) => hasAnnotation(service, 'healthCheckNodePort')),
+      effect: 'the annotation healthCheckNodePort is ignored, so nodes that fail the health check announce',
+    },
+  ].map(({ affected, effect }) => ({ kind: 'Service', names: affected.map(({ key }) => key), effect }))
+}
+
+/** MetalLB has no --compatibility, so it honors neither the requests nor the sharing rules of Cilium and kube-vip. */
+function findCompatibilityLosses(
+  services: readonly Service[],
+): readonly Readonly<{ affected: readonly Service[]; effect: string }>[] {
+  const users = Map.groupBy(
+    services.flatMap(({ ingress }) => ingress),
+    ({ ip }) => ip,
+  )
+  const isShared = ({ ingress }: Service) => ingress.some(({ ip }) => ip !== '' && (users.get(ip)?.length ?? 0) > 1)
+  const requesting = services.filter((service) => resolveForeignRequest(service)?.type === 'honored')
+  const advice = `write ${ANNOTATION_PREFIX}loadBalancerIPs, with one address for each IP family, and remove spec.loadBalancerIP`
+  return [
+    {
+      affected: services.filter((service) => isShared(service) && sharesByOtherRule(service)),
+      effect: `may lose its shared address, because MetalLB ignores the sharing rules of Cilium and kube-vip; set ${ANNOTATION_PREFIX}allow-shared-ip`,
+    },
+    {
+      affected: requesting.filter(lacksFamily),
+      effect: `loses its addresses, because without the annotation of Cilium or kube-vip they do not match its request or IP families; ${advice}`,
+    },
+    {
+      affected: requesting.filter((service) => !lacksFamily(service)),
+      effect: `the annotation of Cilium or kube-vip is ignored, so the Service may get another address when it is created again; ${advice}`,
+    },
+  ]
+}
+
+function sharesByOtherRule(service: Service): boolean {
+  return (
+    findCiliumSharing(service) !== null || (sharesImplicitly(service) && !getAnnotation(service, 'allow-shared-ip'))
+  )
+}
+
+/** Returns whether the Service's addresses or its spec.loadBalancerIP cover one IP family where MetalLB needs both. */
+function lacksFamily({ ingress, loadBalancerIp, ipFamilyPolicy }: Service): boolean {
+  return ingress.length === 1 ? ipFamilyPolicy === 'RequireDualStack' : ingress.length > 1 && loadBalancerIp !== ''
+}
+
+function requestsOtherAddress(service: Service): boolean {
+  const assigned = getAssignedAddresses(service)
+  const requested = parseAddresses((getAnnotation(service, 'loadBalancerIPs') ?? service.loadBalancerIp).split(','))
+  return assigned.length > 0 && requested.some((ip) => !assigned.some((other) => isSameIp(ip, other)))
+}
+
+function lacksLegacyAnnotation({ annotations }: Service): boolean {
+  return ['address-pool', 'allow-shared-ip', 'loadBalancerIPs'].some((name) => {
+    const value = annotations[ANNOTATION_PREFIX + name]
+    return value !== undefined && value !== annotations[LEGACY_ANNOTATION_PREFIX + name]
+  })
+}
+
+function findResourceLosses(objects: readonly KubeObject[]): readonly Loss[] {
+  const reservations = objects.filter(({ kind }) => kind === 'AddressReservation')
+  const retained = reservations.filter(
+    (item) =>
+      isAddressRetentionRecord(toObjectRef(item)) && v.parse(ReservationStatus, item['status']).state === 'Retained',
+  )
+  const globalServices = objects.filter(({ kind }) => kind === 'GlobalService')
+  return [
+    {
+      kind: 'AddressReservation',
+      names: reservations
+        .filter((item) => !isAddressRetentionRecord(toObjectRef(item)))
+        .map(({ metadata }) => metadata.name),
+      effect: 'ignored, so any Service can get the reserved address once it is free, and an unfinished move stops',
+    },
+    {
+      kind: 'Deleted Service',
+      names: retained.map(({ metadata }) => parseRetentionRecordName(metadata.name)),
+      effect: 'any Service can get the address that is retained for it',
+    },
+    {
+      kind: 'GlobalService',
+      names: globalServices.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`),
+      effect: "this cluster's failover, health checks, DNS records and shared address stop",
+    },
+  ]
+}
+
+function findFieldLosses(objects: readonly KubeObject[], target: RevertTarget): readonly Loss[] {
+  const uses = objects.flatMap((object) => findLostFields(object, target).map((field) => ({ object, field })))
+  return [...Map.groupBy(uses, ({ field }) => field)].map(([{ kind, field, effect }, users]) => ({
+    kind,
+    names: users.map(({ object }) => object.metadata.name),
+    effect: `spec.${field} is dropped, so ${effect}. Remove it from your manifests, or applying them fails`,
+  }))
+}
+
+function findPeerLosses({ peers, nodes }: ConfigModel, { bgpMode }: RevertTarget): readonly Loss[] {
+  const onOwnNode = peers.filter(({ address, nodes: names }) =>
+    names.values().some((name) => nodes.get(name)?.addresses.some((own) => address && isSameIp(own, address))),
+  )
+  const withSource = peers.filter(({ sourceAddress, localAsn }) => sourceAddress !== null || localAsn !== null)
+  return [
+    { affected: bgpMode === 'native' ? [] : onOwnNode, effect: 'FRR cannot peer with a router on its own node' },
+    { affected: bgpMode === 'frr-k8s' ? withSource : [], effect: 'frr-k8s mode ignores sourceAddress and localASN' },
+  ].map(({ affected, effect }) => ({ kind: 'BGPPeer', names: affected.map(({ name }) => name), effect }))
+}
+
+function findSpeakerLosses(speakers: unknown): readonly Loss[] {
+  const container = findContainer(speakers, 'speaker')
+  const names = [getNestedString(speakers, 'metadata', 'name')]
+  const used = SPEAKER_FEATURES.filter(({ flag, off }) => (getContainerFlag(container, flag) ?? off) !== off)
+  return used.map(({ flag, effect }) => ({ kind: 'DaemonSet', names, effect: `--${flag} is dropped, so ${effect}` }))
+}

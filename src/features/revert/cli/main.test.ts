@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { createScratchDirectory } from '../../../../test/framework/apiserver/scratch-directory.ts'
+import { buildControlPlanePod, VIP } from '../../../../test/framework/builders/control-plane-objects.ts'
+import { FakeRevertCluster, SPEAKERS } from '../../../../test/framework/fake/revert-cluster.ts'
+import { REVERT_ANNOTATION } from '../../../cli/cluster/revert-state.ts'
+import {
+  BGP_PEERS,
+  BGP_SESSION_STATES,
+  DAEMON_SETS,
+  DEPLOYMENTS,
+  IP_ADDRESS_POOLS,
+  L2_ADVERTISEMENTS,
+  LEASES,
+  PODS,
+  SERVICES,
+} from '../../../kube/api-resources.ts'
+import { getNestedField } from '../../../lib/unstructured.ts'
+
+const { namespace } = SPEAKERS
+const UPGRADE = `upgrade lb chart --namespace=${namespace} --values=old --reset-values`
+const ON_DELETE = `${UPGRADE} --set=speaker.updateStrategy.type=OnDelete`
+const WHOLE_REVERT = [ON_DELETE, 'delete old-n1', 'delete old-n2', UPGRADE]
+
+function addPool({ api }: FakeRevertCluster, name: string, spec: object = {}): void {
+  const metadata = { namespace, name, annotations: { 'metallb.io/replaces': 'lan' } }
+  api.put(IP_ADDRESS_POOLS, { metadata, spec: { addresses: ['192.0.2.0/24'], ...spec } })
+}
+
+test('runRevert verifies each node, restores the values, and names the leftovers', async () => {
+  const cluster = new FakeRevertCluster()
+  cluster.api.put(LEASES, { metadata: { namespace, name: 'metallb-controller' } })
+  assert.equal(await cluster.run({ connection: { context: 'prod east' } }), 0)
+  assert.deepEqual(cluster.log, WHOLE_REVERT)
+  const { stdout } = cluster.context
+  assert.match(stdout, /^n2: .*valid; it announces 1 Service on Layer 2; .*FRR has sent routes to 2 of 2 BGP peers$/m)
+  assert.match(stdout, /^ +kubectl '--context=prod east' -n metallb-system delete leases metallb-controller$/m)
+  assert.equal(
+    getNestedField(cluster.api.get(DAEMON_SETS, SPEAKERS), 'metadata', 'annotations', REVERT_ANNOTATION),
+    undefined,
+  )
+})
+
+test('runRevert refuses overlapping pools before it changes anything, even with --yes', async () => {
+  const cluster = new FakeRevertCluster()
+  for (const name of ['lan', 'office']) addPool(cluster, name)
+  assert.equal(await cluster.run({ isConfirmed: true }), 1)
+  assert.match(cluster.context.stdout, /IPAddressPool office .* overlaps .* of pool lan/)
+  assert.deepEqual([cluster.log, cluster.api.writes], [[], []])
+})
+
+test("runRevert changes nothing while the release provides the API server's VIP, even with --yes", async () => {
+  const cluster = new FakeRevertCluster()
+  const { metadata, spec } = buildControlPlanePod('cp-1', [`--address=${VIP}`], namespace)
+  cluster.api.put(DAEMON_SETS, { metadata, spec: { template: { metadata, spec } } })
+  assert.equal(await cluster.run({ isConfirmed: true }), 2)
+  assert.match(cluster.context.stderr, /virtual IP 192\.0\.2\.1 .*set controlPlane\.enabled=false/)
+  assert.deepEqual([cluster.log, cluster.api.writes], [[], []])
+})
+
+for (const { name, options, answer, status, isReverted } of [
+  { name: 'without a terminal', options: {}, answer: null, status: 1, isReverted: false },
+  { name: 'if the user declines', options: {}, answer: false, status: 1, isReverted: false },
+  { name: 'if the user agrees', options: {}, answer: true, status: 0, isReverted: true },
+  { name: 'with --yes', options: { isConfirmed: true }, answer: false, status: 0, isReverted: true },
+  { name: 'with --dry-run', options: { isDryRun: true }, answer: true, status: 0, isReverted: false },
+]) {
+  test(`runRevert lists the losses and ${isReverted ? 'continues' : 'changes nothing'} ${name}`, async () => {
+    const cluster = new FakeRevertCluster()
+    addPool(cluster, 'lan', { retainFor: '24h' })
+    cluster.context.answer = answer
+    assert.equal(await cluster.run(options), status)
+    assert.match(
+      cluster.context.stdout,
+      /IPAddressPool lan: spec\.retainFor is dropped.*Replace the speaker on n1 and n2/s,
+    )
+    assert.deepEqual(cluster.log, isReverted ? WHOLE_REVERT : [])
+    assert.equal(cluster.api.writes.length > 0, isReverted)
+  })
+}
+
+test('runRevert stops at a node that has not sent routes to every peer, and resumes once it has', async () => {
+  const cluster = new FakeRevertCluster()
+  for (const state of ['Active', 'Established']) {
+    cluster.behavior.secondPeer = { state, pfxSnt: 0 }
+    assert.equal(await cluster.run(), 2)
+    const { stderr } = cluster.context
+    assert.match(stderr, /^error: timed out after 30 s waiting for node n1: FRR has sent routes to 1 of 2 BGP peers$/m)
+    assert.match(stderr, /still runs on n2\..*same command again.*--skip-node n1.*helm upgrade lb /s)
+  }
+  cluster.behavior.secondPeer = { state: 'Established', pfxSnt: 3 }
+  assert.equal(await cluster.run(), 0)
+  assert.deepEqual(cluster.log, [ON_DELETE, 'delete old-n1', ON_DELETE, ON_DELETE, 'delete old-n2', UPGRADE])
+})
+
+test('runRevert stops at once, with the escaped cause, if MetalLB reports the configuration as invalid', async () => {
+  const cluster = new FakeRevertCluster({ configuration: 'Invalid' })
+  const startMs = cluster.context.clock.monotonicMs()
+  assert.equal(await cluster.run(), 1)
+  assert.ok(cluster.context.clock.monotonicMs() - startMs < 5000)
+  assert.match(
+    cluster.context.stderr,
+    /MetalLB rejects the configuration\. ConfigurationState speaker-n1: configuration error/,
+  )
+  assert.ok(!cluster.context.stderr.includes('\u001B'))
+  assert.deepEqual(cluster.log, [ON_DELETE, 'delete old-n1'])
+})
+
+test('runRevert stops at a ready speaker that does not announce on Layer 2, until it is skipped', async () => {
+  const cluster = new FakeRevertCluster({ announcesLayer2: false })
+  assert.equal(await cluster.run(), 2)
+  assert.match(cluster.context.stderr, /node n1: no node announces Service default\/web-n1 on Layer 2/)
+  assert.deepEqual(cluster.log, [ON_DELETE, 'delete old-n1'])
+  cluster.behavior.announcesLayer2 = true
+  assert.equal(await cluster.run({ skippedNodes: ['n1'] }), 2)
+  assert.match(cluster.context.stderr, /^Warning: the announcements of n1 are not verified/)
+  assert.equal(cluster.log.at(-1), UPGRADE)
+})
+
+test('runRevert does not wait for a Service that is deleted meanwhile', async () => {
+  const cluster = new FakeRevertCluster({ announcesLayer2: false })
+  cluster.context.clock.after(5000, () => {
+    for (const name of ['web-n1', 'web-n2']) cluster.api.delete(SERVICES, { namespace: 'default', name })
+  })
+  assert.equal(await cluster.run(), 0)
+})
+
+test('runRevert says what an old MetalLB in native mode does not let it verify, and exits with 2', async () => {
+  const cluster = new FakeRevertCluster({ version: '0.13.12', bgpMode: 'native', configuration: null })
+  assert.equal(await cluster.run(), 2)
+  assert.match(cluster.context.stdout, /^n1: .*could not verify Layer 2 .*; could not verify BGP sessions/m)
+  assert.deepEqual(cluster.log, WHOLE_REVERT)
+})
+
+const PEER = { resource: BGP_PEERS, spec: { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.254' } }
+const LAYER2 = { resource: L2_ADVERTISEMENTS, spec: {} }
+for (const { name, behavior, resource, spec, asks } of [
+  { name: 'BGP sessions in native mode', behavior: { bgpMode: 'native' }, ...PEER, asks: true },
+  { name: 'Layer 2 before MetalLB 0.14.6', behavior: { version: '0.14.5' }, ...LAYER2, asks: true },
+  { name: 'only the configuration', behavior: { version: '0.14.9' }, ...LAYER2, asks: false },
+]) {
+  test(`runRevert ${asks ? 'needs' : 'needs no'} confirmation if it cannot verify ${name}`, async () => {
+    const cluster = new FakeRevertCluster(behavior)
+    cluster.api.put(resource, { metadata: { namespace, name: 'a' }, spec })
+    assert.deepEqual([await cluster.run(), cluster.log], asks ? [1, []] : [0, WHOLE_REVERT])
+    assert.match(cluster.context.stdout, /These cannot be verified/)
+    assert.doesNotMatch(cluster.context.stdout, /These stop working|would reject/)
+    if (asks) assert.deepEqual([await cluster.run({ isConfirmed: true }), cluster.log], [2, WHOLE_REVERT])
+  })
+}
+
+test("runRevert deletes no speaker before MetalLB's controller has taken over", async () => {
+  const cluster = new FakeRevertCluster()
+  cluster.api.intercept({ resource: DEPLOYMENTS.plural }, () => ({ status: { replicas: 4, updatedReplicas: 1 } }))
+  assert.equal(await cluster.run(), 2)
+  assert.match(cluster.context.stderr, /waiting for MetalLB's controller: its Deployment has not finished/)
+  assert.deepEqual(cluster.log, [ON_DELETE])
+})
+
+test('runRevert deletes no speaker before frr-k8s is ready, and then asks its Pods for the routes', async () => {
+  const cluster = new FakeRevertCluster({ bgpMode: 'frr-k8s' })
+  const [metadata, labels] = [{ namespace, name: 'frr-k8s', uid: 'frr' }, { component: 'frr' }]
+  const spec = { selector: { matchLabels: labels }, template: { spec: { containers: [{ name: 'frr' }] } } }
+  cluster.api.put(DAEMON_SETS, { metadata, spec, status: { desiredNumberScheduled: 2, updatedNumberScheduled: 2 } })
+  assert.equal(await cluster.run(), 2)
+  assert.match(cluster.context.stderr, /waiting for frr-k8s: its DaemonSet has not finished/)
+  assert.deepEqual(cluster.log, [ON_DELETE])
+  cluster.api.patch(DAEMON_SETS, metadata, { status: { numberReady: 2 } })
+  cluster.api.put(PODS, {
+    metadata: { namespace, name: 'frr-1', labels, ownerReferences: [metadata] },
+    spec: { nodeName: 'n1' },
+  })
+  assert.equal(await cluster.run(), 2)
+  assert.match(cluster.context.stdout, /^n1: .*routes to 2 of 2/m)
+  assert.match(cluster.context.stderr, /waiting for node n2: no Pod runs FRR there/)
+})
+
+test('runRevert says where it stands when it is interrupted, and a rerun verifies the same node first', async () => {
+  const cluster = new FakeRevertCluster({ announcesLayer2: false })
+  cluster.context.clock.after(4000, () => cluster.context.interrupt())
+  assert.equal(await cluster.run(), 2)
+  assert.match(cluster.context.stderr, /^error: interrupted while waiting for node n1.*Node n1 is not verified/s)
+  assert.equal(await cluster.run(), 2)
+  assert.match(cluster.context.stderr, /default\/web-n1 on Layer 2/)
+  cluster.behavior.announcesLayer2 = true
+  cluster.startMetallbSpeaker('n1')
+  assert.equal(await cluster.run(), 0)
+})
+
+test('runRevert repeats a failed final upgrade without asking again', async () => {
+  const cluster = new FakeRevertCluster({ helmFailsAt: 3 })
+  addPool(cluster, 'lan', { retainFor: '24h' })
+  assert.equal(await cluster.run({ isConfirmed: true }), 2)
+  assert.match(cluster.context.stderr, /the release lb still needs its final upgrade/)
+  cluster.behavior.helmFailsAt = null
+  assert.equal(await cluster.run(), 0)
+  assert.deepEqual(cluster.log.slice(3), [ON_DELETE, UPGRADE])
+})
+
+test('runRevert keeps waiting while the API server is briefly unavailable', async () => {
+  const cluster = new FakeRevertCluster()
+  cluster.context.clock.after(500, () => cluster.api.fail({ resource: PODS.plural }, 'unavailable', { times: 2 }))
+  assert.equal(await cluster.run(), 0)
+  assert.ok(cluster.context.progress.some((text) => text.endsWith('unavailable')))
+})
+
+test('runRevert without a release needs the strategy OnDelete, and runs no Helm', async () => {
+  const cluster = new FakeRevertCluster()
+  assert.equal(await cluster.run({ upgrade: null }), 2)
+  assert.match(cluster.context.stderr, /replaces its Pods by itself/)
+  cluster.applyMetallb('OnDelete')
+  assert.equal(await cluster.run({ upgrade: null }), 0)
+  assert.deepEqual(cluster.log, ['delete old-n1', 'delete old-n2'])
+})
+
+test('runRevert with --check-manifests only checks, and refuses a DaemonSet of another name', async () => {
+  const cluster = new FakeRevertCluster()
+  const checkManifests = join(createScratchDirectory('revert-manifests'), 'metallb.yaml')
+  const spec = { template: { spec: { containers: [{ name: 'speaker', image: 'speaker:v0.14.9' }] } } }
+  const check = (name: string) => {
+    writeFileSync(
+      checkManifests,
+      `kind: Namespace\n---\n${JSON.stringify({ kind: 'DaemonSet', metadata: { name }, spec })}`,
+    )
+    return cluster.run({ upgrade: null, checkManifests })
+  }
+  assert.equal(await check(SPEAKERS.name), 0)
+  assert.match(cluster.context.stdout, /MetalLB 0\.14\.9 in native BGP mode/)
+  assert.equal(await check('other'), 2)
+  assert.match(cluster.context.stderr, /would be named other/)
+  assert.deepEqual(cluster.api.writes, [])
+})
+
+for (const annotation of [
+  'n1/2',
+  '{"pending": {"node": "--all", "bgpPeers": 1}}',
+  '{"pending": {"node": "n1", "bgpPeers": "1; reboot"}}',
+  '{"pending": {"node": "n1", "bgpPeers": 1, "layer2Services": ["$(reboot)"]}}',
+]) {
+  test(`runRevert rejects the malformed checkpoint ${annotation}`, async () => {
+    const cluster = new FakeRevertCluster()
+    cluster.applyMetallb('OnDelete')
+    cluster.api.patch(DAEMON_SETS, SPEAKERS, { metadata: { annotations: { [REVERT_ANNOTATION]: annotation } } })
+    assert.equal(await cluster.run(), 2)
+    assert.match(cluster.context.stderr, /is malformed/)
+    assert.deepEqual(cluster.log, [])
+  })
+}
+
+test('runRevert refuses a chart that would replace all speakers by itself, before Helm changes anything', async () => {
+  const cluster = new FakeRevertCluster({ honorsStrategy: false })
+  assert.deepEqual([await cluster.run(), cluster.log, cluster.api.writes], [2, [], []])
+  assert.match(cluster.context.stderr, /ignores speaker\.updateStrategy\.type/)
+})
+
+test('runRevert still reports a node as unverified after it has resumed', async () => {
+  const cluster = new FakeRevertCluster({ helmFailsAt: 3 })
+  assert.equal(await cluster.run({ skippedNodes: ['n1'] }), 2)
+  cluster.behavior.helmFailsAt = null
+  assert.equal(await cluster.run(), 2)
+  assert.match(cluster.context.stderr, /^Warning: the announcements of n1 are not verified/)
+})
+
+test("runRevert waits for routes if the previous speaker reports no sessions, as MetalLB's own does", async () => {
+  const cluster = new FakeRevertCluster()
+  for (const peer of ['a', 'b', 'unused', 'down'])
+    cluster.api.delete(BGP_SESSION_STATES, { namespace, name: `n1-${peer}` })
+  assert.equal(await cluster.run(), 0)
+  assert.match(cluster.context.stdout, /^n1: .*FRR has sent routes/m)
+})

@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `metallb revert-to-metallb`, which replaces metallb-ts with MetalLB one node at a time. */
+
+import { readFile } from 'node:fs/promises'
+import type { V1DaemonSet } from '@kubernetes/client-node'
+import * as v from 'valibot'
+import type { Cluster, ConnectionOptions } from '../../../cli/cluster/cluster.ts'
+import { describeError } from '../../../cli/cluster/describe-error.ts'
+import { hasOnDeleteStrategy } from '../../../cli/cluster/revert-state.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import { createUsageError, EXIT_CODE } from '../../../cli/exit-codes-and-output.ts'
+import { getErrorMessage, OperationalError } from '../../../lib/errors.ts'
+import type { Json } from '../../../lib/kube-json.ts'
+import { formatList } from '../../../model/message-format.ts'
+import { WorkloadFields } from '../../../model/object-schemas.ts'
+import { lenientObject, RawText } from '../../../model/schema.ts'
+import { findBlockers } from './blockers.ts'
+import { type Checkpoint, readCheckpoint, writeCheckpoint } from './checkpoint.ts'
+import {
+  createHelmRunner,
+  findSpeakerManifest,
+  HelmRelease,
+  type HelmRunner,
+  type HelmUpgrade,
+  validateHelmUpgrade,
+} from './helm.ts'
+import { findLeftovers } from './leftovers.ts'
+import { findLosses, formatLoss } from './losses.ts'
+import { createPodExec, type PodExec } from './pod-exec.ts'
+import { type Installation, listDaemonPods, readPreflightObjects, readSpeakerDaemonSet } from './read-cluster.ts'
+import { SpeakerReplacer, stopIfInterrupted } from './replace-speakers.ts'
+import {
+  describeLeftovers,
+  describeStoppedRevert,
+  formatSection,
+  listPlanSteps,
+  listVerificationGaps,
+} from './report.ts'
+import { parseTarget, type RevertTarget } from './target.ts'
+
+export type RevertOptions = Readonly<{
+  connection: ConnectionOptions
+  /** Null if the user applies MetalLB's manifests. */
+  upgrade: HelmUpgrade | null
+  /** A file with MetalLB's manifests, against which the cluster is only checked. */
+  checkManifests?: string | undefined
+  metallbVersion?: string | undefined
+  /** Timeout of each wait in milliseconds. */
+  timeoutMs: number
+  skippedNodes: readonly string[]
+  isDryRun: boolean
+  isConfirmed: boolean
+}>
+
+/** The programs that the command runs, which tests replace. */
+export type RevertTools = Readonly<{ runHelm: HelmRunner; execInPod: PodExec }>
+
+type Revert = Readonly<{
+  context: CommandContext
+  options: RevertOptions
+  execInPod: PodExec
+  installation: Installation
+  release: HelmRelease | null
+  target: RevertTarget
+  /** The speaker DaemonSet when the command started. */
+  daemonSet: Json<V1DaemonSet>
+  checkpoint: Checkpoint | null
+}>
+
+/** Runs the command and returns its exit status. Throws an OperationalError only while it has changed nothing. */
+export async function runRevert(
+  context: CommandContext,
+  options: RevertOptions,
+  tools: RevertTools = { runHelm: createHelmRunner(options.connection), execInPod: createPodExec(options.connection) },
+): Promise<number> {
+  const revert = await prepare(context, options, tools)
+  const { isRefused, needsConfirmation } = await runPreflight(revert)
+  if (isRefused) {
+    context.io.warn('error: MetalLB would not announce your addresses, so nothing was changed. Fix the above first.')
+    return EXIT_CODE.problemsFound
+  }
+  if (options.isDryRun || options.checkManifests !== undefined) return EXIT_CODE.ok
+  // Whoever started the revert has already accepted the losses and what cannot be verified.
+  if (needsConfirmation && !options.isConfirmed && revert.checkpoint === null) {
+    const answer = await context.io.confirm('Revert to MetalLB anyway?')
+    if (answer !== true) {
+      context.io.warn(`Nothing was changed.${answer === null ? ' To accept the above, add --yes.' : ''}`)
+      return EXIT_CODE.problemsFound
+    }
+  }
+  return await execute(revert)
+}
+
+async function prepare(context: CommandContext, options: RevertOptions, tools: RevertTools): Promise<Revert> {
+  const { upgrade, checkManifests } = options
+  if (upgrade && checkManifests !== undefined) throw createUsageError('--check-manifests is for a revert without Helm')
+  if (upgrade) validateHelmUpgrade(upgrade)
+  const cluster = await context.connect()
+  const installation = { api: cluster.api, namespace: await findNamespace(cluster) }
+  const daemonSet = await readSpeakerDaemonSet(installation)
+  if (!upgrade && checkManifests === undefined) requireOnDeleteStrategy(daemonSet)
+  const release = upgrade && (await HelmRelease.open(tools.runHelm, installation.namespace, upgrade))
+  const rendered = checkManifests === undefined ? await release?.renderSpeakers() : await readManifests(checkManifests)
+  const [name, newName] = [daemonSet, rendered ?? daemonSet].map((item) => v.parse(WorkloadFields, item).metadata.name)
+  if (name !== newName) {
+    throw createUsageError(
+      `MetalLB's speaker DaemonSet would be named ${newName}, so it would not replace ${name} node by node; ` +
+        'use the same release name, nameOverride and fullnameOverride',
+    )
+  }
+  const target = parseTarget(rendered ?? daemonSet, options.metallbVersion)
+  const { execInPod } = tools
+  return {
+    context,
+    options,
+    execInPod,
+    installation,
+    release,
+    target,
+    daemonSet,
+    checkpoint: readCheckpoint(daemonSet),
+  }
+}
+
+const DiscoveryError = lenientObject({ kind: lenientObject({ state: RawText, namespace: RawText }) })
+
+/** Finds the namespace of the installation, whose controller is already MetalLB's if the revert has begun. */
+async function findNamespace(cluster: Cluster): Promise<string> {
+  try {
+    return await cluster.findMetallbNamespace()
+  } catch (thrown) {
+    const { kind } = v.parse(DiscoveryError, thrown)
+    if (kind.state !== 'upstream') throw thrown
+    return kind.namespace
+  }
+}
+
+function requireOnDeleteStrategy(daemonSet: Json<V1DaemonSet>): void {
+  if (hasOnDeleteStrategy(daemonSet)) return
+  throw createUsageError(
+    `DaemonSet ${daemonSet.metadata?.name} replaces its Pods by itself. Name a Helm release and ` +
+      "MetalLB's chart, or first apply MetalLB's manifests with updateStrategy.type OnDelete",
+  )
+}
+
+async function readManifests(file: string): Promise<unknown> {
+  const text = await readFile(file, 'utf8').catch((thrown: unknown) => {
+    throw createUsageError(`cannot read --check-manifests: ${getErrorMessage(thrown)}`)
+  })
+  return findSpeakerManifest(text, file)
+}
+
+/** Prints what speaks against the revert, and its plan. */
+async function runPreflight(revert: Revert): Promise<Readonly<{ isRefused: boolean; needsConfirmation: boolean }>> {
+  const { context, options, installation, release, target, daemonSet, checkpoint } = revert
+  const objects = await readPreflightObjects(installation)
+  const input = { objects, namespace: installation.namespace, target }
+  const blockers = findBlockers(input)
+  const losses = findLosses(input, daemonSet).map(formatLoss)
+  const gaps = listVerificationGaps(target, new Set(objects.map(({ kind }) => kind)))
+  const hasNewTemplate = checkpoint !== null || (release === null && options.checkManifests === undefined)
+  const pods = (await listDaemonPods(installation.api, daemonSet)).filter((pod) => !hasNewTemplate || !pod.isUpdated)
+  const nodes = new Set([
+    ...(checkpoint?.pending ? [checkpoint.pending.node] : []),
+    ...pods.map(({ node }) => node).toSorted(),
+  ])
+  const lines = [
+    `${checkpoint ? 'Resuming the revert' : 'Checked the revert'} to MetalLB ${target.version} in ${target.bgpMode} BGP mode.`,
+    ...formatSection('MetalLB would reject the configuration or announce nothing:', blockers),
+    ...formatSection('These stop working:', losses),
+    ...formatSection(
+      'These cannot be verified:',
+      gaps.map(({ text }) => text),
+    ),
+    ...formatSection('Plan:', blockers.length > 0 ? [] : listPlanSteps(release?.name ?? null, [...nodes])),
+    '',
+  ]
+  for (const line of lines) context.io.print(line)
+  const needsConfirmation = losses.length > 0 || gaps.some(({ hidesOutage }) => hidesOutage)
+  return { isRefused: blockers.length > 0, needsConfirmation }
+}
+
+async function execute(revert: Revert): Promise<number> {
+  const { context, options, installation, release, target, execInPod } = revert
+  const { api, namespace } = installation
+  const name = revert.daemonSet.metadata?.name ?? ''
+  const checkpoint = revert.checkpoint ?? { pending: null, unverifiedNodes: [] }
+  const signal = context.trapInterrupts()
+  await writeCheckpoint(api, { namespace, name }, checkpoint)
+  let replacer: SpeakerReplacer | undefined
+  try {
+    if (release) context.io.showProgress(`Upgrading the Helm release ${release.name}, except for the speakers`)
+    await release?.upgradeExceptSpeakers()
+    const daemonSet = await readSpeakerDaemonSet(installation)
+    requireOnDeleteStrategy(daemonSet)
+    const { timeoutMs, skippedNodes } = options
+    replacer = new SpeakerReplacer({
+      context,
+      installation,
+      daemonSet,
+      target,
+      execInPod,
+      timeoutMs,
+      skippedNodes,
+      signal,
+    })
+    await replacer.run(checkpoint)
+    stopIfInterrupted(signal)
+    if (release) context.io.showProgress(`Upgrading the Helm release ${release.name} with only your values`)
+    await release?.upgrade()
+    await writeCheckpoint(api, { namespace, name }, null)
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError)) throw thrown
+    context.io.warn(`error: ${describeError(thrown)}`)
+    await reportStop(revert, replacer)
+    return thrown.kind.code === 'invalidConfiguration' ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
+  }
+  return await reportCompletion(revert, replacer.unverifiedNodes)
+}
+
+async function reportStop(
+  { context, release, checkpoint }: Revert,
+  replacer: SpeakerReplacer | undefined,
+): Promise<void> {
+  const outdatedNodes = (await replacer?.listOutdatedNodes().catch(() => null)) ?? null
+  const pendingNode = replacer ? replacer.pendingNode : (checkpoint?.pending?.node ?? null)
+  for (const line of describeStoppedRevert({ release: release?.name ?? null, outdatedNodes, pendingNode }))
+    context.io.warn(line)
+}
+
+async function reportCompletion(revert: Revert, unverifiedNodes: readonly string[]): Promise<number> {
+  const { context, options, installation, release, target } = revert
+  const { io } = context
+  io.print(`The revert to MetalLB ${target.version} is finished.`)
+  if (!release) io.print("Apply MetalLB's unchanged manifests to restore the update strategy of the speakers.")
+  if (unverifiedNodes.length > 0)
+    io.warn(`Warning: the announcements of ${formatList(unverifiedNodes)} are not verified. Test your addresses now.`)
+  try {
+    for (const line of describeLeftovers(await findLeftovers(installation, target), options.connection)) io.print(line)
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError)) throw thrown
+    io.warn(`error: cannot list what metallb-ts has left behind: ${describeError(thrown)}`)
+    return EXIT_CODE.fatal
+  }
+  return unverifiedNodes.length > 0 ? EXIT_CODE.fatal : EXIT_CODE.ok
+}

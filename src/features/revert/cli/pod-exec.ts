@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Runs a command in a container through the API server, as `kubectl exec` does. */
+
+import { PassThrough } from 'node:stream'
+import type { V1Status } from '@kubernetes/client-node'
+import { KubeConfig } from '@kubernetes/client-node/dist/config.js'
+import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
+import { resolveServerAccess, type ServerAccess } from '../../../cli/cluster/connect.ts'
+import { awaitWithTimeout, systemClock } from '../../../lib/clock.ts'
+import { readStreamText } from '../../../lib/read-stream.ts'
+
+const DEFAULT_TIMEOUT_MS = 10_000
+const MAX_OUTPUT_BYTES = 4 * 2 ** 20
+const MAX_ERROR_LENGTH = 300
+
+export type PodExecRequest = Readonly<{ namespace: string; pod: string; container: string; command: readonly string[] }>
+export type PodExecResult = Readonly<{ ok: true; stdout: string } | { ok: false; error: string }>
+export type PodExec = (request: PodExecRequest) => Promise<PodExecResult>
+
+/** Returns a PodExec with the user's credentials. It never rejects, because the container may still be starting. */
+export function createPodExec(options: ConnectionOptions): PodExec {
+  let access: ReturnType<typeof resolveServerAccess> | undefined
+  const timeoutMs = options.requestTimeout || DEFAULT_TIMEOUT_MS
+  return async (request) => {
+    access ??= resolveServerAccess(options)
+    const finished = new AbortController()
+    const work = execute(access, request, finished.signal).catch((thrown: unknown): PodExecResult => {
+      // The WebSocket library rejects with an ErrorEvent, which is no Error but has a message.
+      const message: unknown = thrown instanceof Object ? Reflect.get(thrown, 'message') : thrown
+      return { ok: false, error: String(message).slice(0, MAX_ERROR_LENGTH) }
+    })
+    const result = await awaitWithTimeout(systemClock, timeoutMs, work)
+    finished.abort()
+    return result ?? { ok: false, error: `no response within ${timeoutMs / 1000} s` }
+  }
+}
+
+async function execute(access: ServerAccess, request: PodExecRequest, signal: AbortSignal): Promise<PodExecResult> {
+  const { Exec } = await import('@kubernetes/client-node/dist/exec.js')
+  // Exec takes the server and the credentials from these two methods.
+  const config = new KubeConfig()
+  config.getCurrentCluster = () => ({ name: '', server: access.url.href.replace(/\/$/, ''), skipTLSVerify: false })
+  config.applyToHTTPSOptions = async (options) => void Object.assign(options, await access.getRequestOptions())
+  const { namespace, pod, container, command } = request
+  const stdout = new PassThrough()
+  const status = Promise.withResolvers<V1Status>()
+  const exec = new Exec(config)
+  const socket = await exec.exec(namespace, pod, container, [...command], stdout, null, null, false, status.resolve)
+  if (signal.aborted) socket.terminate()
+  signal.addEventListener('abort', () => socket.terminate())
+  const text = await readStreamText(stdout, MAX_OUTPUT_BYTES)
+  if (text === null) return { ok: false, error: 'the output is too large' }
+  const outcome = await status.promise
+  if (outcome.status === 'Success') return { ok: true, stdout: text }
+  return { ok: false, error: (outcome.message ?? '').slice(0, MAX_ERROR_LENGTH) }
+}

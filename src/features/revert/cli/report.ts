@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Words the plan of a revert, the state in which it stopped, and its leftovers. Each function returns lines. */
+
+import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
+import { quoteForShell } from '../../../cli/process-context.ts'
+import { formatList } from '../../../model/message-format.ts'
+import type { Leftover } from './leftovers.ts'
+import { isAtLeast, type RevertTarget } from './target.ts'
+import { reportsLayer2 } from './verification.ts'
+
+/** Formats a heading and a list, or nothing if the list is empty. */
+export function formatSection(heading: string, items: readonly string[]): readonly string[] {
+  return items.length === 0 ? [] : ['', heading, ...items.map((item) => `  - ${item}`)]
+}
+
+export type VerificationGap = Readonly<{
+  text: string
+  /** Whether addresses could go off the network without the command noticing. */
+  hidesOutage: boolean
+}>
+
+/** Lists what the target does not report although the configuration uses it. `kinds` are those of the live objects. */
+export function listVerificationGaps(target: RevertTarget, kinds: ReadonlySet<string>): readonly VerificationGap[] {
+  const gaps = [
+    {
+      applies: kinds.has('L2Advertisement') && !reportsLayer2(target),
+      text: 'Layer 2 announcements: this version writes no ServiceL2Statuses',
+      hidesOutage: true,
+    },
+    {
+      applies: kinds.has('BGPPeer') && target.bgpMode === 'native',
+      text: 'BGP sessions: native BGP mode does not report them, so watch your routers',
+      hidesOutage: true,
+    },
+    {
+      applies: !isAtLeast(target, '0.15.3'),
+      text: 'Whether MetalLB accepts the configuration: this version writes no ConfigurationStates',
+      hidesOutage: false,
+    },
+  ]
+  return gaps.filter(({ applies }) => applies)
+}
+
+/** Lists the steps of a revert. `release` is null without Helm. */
+export function listPlanSteps(release: string | null, nodes: readonly string[]): readonly string[] {
+  const replace =
+    nodes.length === 0
+      ? 'There is no speaker to replace.'
+      : `Replace the speaker on ${formatList(nodes)}, one node at a time, and verify each node before the next.`
+  if (release === null) return [replace]
+  return [
+    `Upgrade the Helm release ${release} to MetalLB's chart, with the update strategy OnDelete for the speakers.`,
+    replace,
+    'Upgrade the release again, with only your values.',
+  ]
+}
+
+export type StoppedState = Readonly<{
+  release: string | null
+  /** The nodes that still run their previous speaker, or null if that could not be read. */
+  outdatedNodes: readonly string[] | null
+  pendingNode: string | null
+}>
+
+/** Says where an unfinished revert stands, and how to finish or undo it. */
+export function describeStoppedRevert({ release, outdatedNodes, pendingNode }: StoppedState): readonly string[] {
+  const lines = ['The revert is not finished.']
+  if (pendingNode !== null) lines.push(`Node ${pendingNode} is not verified, and its addresses may be unreachable.`)
+  if (outdatedNodes?.length) lines.push(`The previous speaker still runs on ${formatList(outdatedNodes)}.`)
+  if (outdatedNodes?.length === 0 && release !== null)
+    lines.push(`No previous speaker is left, but the release ${release} still needs its final upgrade.`)
+  lines.push('To continue, fix the cause and run the same command again.')
+  if (pendingNode !== null) lines.push(`To continue without verifying ${pendingNode}, add --skip-node ${pendingNode}.`)
+  lines.push(
+    release === null
+      ? 'To return to metallb-ts, switch to its manifests again, as you did the first time.'
+      : `To return to metallb-ts, run helm upgrade ${release} with its chart, your values for it, and --reset-values.`,
+  )
+  return lines
+}
+
+/** Lists leftovers with their kubectl commands, which select the same cluster and user as this command. */
+export function describeLeftovers(leftovers: readonly Leftover[], connection: ConnectionOptions): readonly string[] {
+  if (leftovers.length === 0) return []
+  const { kubeconfig, context, as, asGroup = [] } = connection
+  const flags = [
+    ...Object.entries({ kubeconfig, context, as }).flatMap(([name, value]) => (value ? `--${name}=${value}` : [])),
+    ...asGroup.map((group) => `--as-group=${group}`),
+  ]
+  const formatCommand = (args: readonly string[]) => `      kubectl ${[...flags, ...args].map(quoteForShell).join(' ')}`
+  return [
+    '',
+    'metallb-ts has left the following behind. MetalLB works with or without it.',
+    ...leftovers.flatMap(({ description, commands }) => [`  - ${description}:`].concat(commands.map(formatCommand))),
+  ]
+}

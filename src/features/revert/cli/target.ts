@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Determines the version and the settings of the MetalLB to revert to from its speaker DaemonSet. */
+
+import * as v from 'valibot'
+import { OperationalError } from '../../../lib/errors.ts'
+import { quoteUserString } from '../../../model/message-format.ts'
+import { type ContainerFields, WorkloadFields } from '../../../model/object-schemas.ts'
+
+const BGP_MODES = ['native', 'frr', 'frr-k8s'] as const
+const OLDEST_VERSION = '0.13.2'
+
+/** The MetalLB installation that replaces metallb-ts. */
+export type RevertTarget = Readonly<{
+  /** MetalLB's version as `major.minor.patch`. */
+  version: string
+  bgpMode: (typeof BGP_MODES)[number]
+  /** The only loadBalancerClass that MetalLB handles. Null means Services without a class. */
+  loadBalancerClass: string | null
+  ignoresExcludeLabel: boolean
+  /** Namespace of frr-k8s, or null if it is MetalLB's own. */
+  frrK8sNamespace: string | null
+  /** Whether MetalLB leaves it to frr-k8s to read the Secrets with BGP passwords. */
+  passesSecretsThrough: boolean
+}>
+
+/** Returns whether the target is at least the given MetalLB version. */
+export function isAtLeast({ version }: Pick<RevertTarget, 'version'>, minimum: string): boolean {
+  return version.localeCompare(minimum, 'en', { numeric: true }) >= 0
+}
+
+type Container = v.InferOutput<typeof ContainerFields>
+
+/** Returns the container of a workload's Pod template that has the given name. */
+export function findContainer(workload: unknown, name: string): Container | undefined {
+  return v.parse(WorkloadFields, workload).spec.template.spec.containers.find((container) => container.name === name)
+}
+
+/** Returns the value of a container's `--name=value` argument, `true` for `--name`, or null if it has neither. */
+export function getContainerFlag(container: Container | undefined, name: string): string | null {
+  const args = (container?.args ?? []).filter((arg) => typeof arg === 'string')
+  const flag = args.findLast((arg) => arg === `--${name}` || arg.startsWith(`--${name}=`))
+  if (flag === undefined) return null
+  return flag.includes('=') ? flag.slice(flag.indexOf('=') + 1) : 'true'
+}
+
+/**
+ * Reads the target from MetalLB's speaker DaemonSet, rendered or live. `givenVersion` overrides the version in the image
+ * tag and the labels. Throws an OperationalError with code `unknownTarget` if the version or the BGP mode is unknown.
+ */
+export function parseTarget(daemonSet: unknown, givenVersion?: string): RevertTarget {
+  const speaker = findContainer(daemonSet, 'speaker')
+  const getVariable = (name: string): string => speaker?.env.find((item) => item.name === name)?.value ?? ''
+  const modeName = getVariable('METALLB_BGP_TYPE') || 'native'
+  const bgpMode = BGP_MODES.find((mode) => mode === modeName)
+  if (bgpMode === undefined) {
+    const message = `the speaker has METALLB_BGP_TYPE=${quoteUserString(modeName)}; expected ${BGP_MODES.join(', ')}`
+    throw new OperationalError({ code: 'unknownTarget' }, message)
+  }
+  return {
+    version: findVersion(daemonSet, givenVersion),
+    bgpMode,
+    loadBalancerClass: getContainerFlag(speaker, 'lb-class') || null,
+    ignoresExcludeLabel: getContainerFlag(speaker, 'ignore-exclude-lb') === 'true',
+    frrK8sNamespace: getContainerFlag(speaker, 'frrk8s-namespace') || getVariable('FRRK8S_NAMESPACE') || null,
+    passesSecretsThrough: getContainerFlag(speaker, 'frrk8s-secret-passthrough') === 'true',
+  }
+}
+
+function findVersion(daemonSet: unknown, givenVersion: string | undefined): string {
+  const image = findContainer(daemonSet, 'speaker')?.image ?? ''
+  const tag = image.split('@')[0]?.split(':').at(-1) ?? ''
+  const label = v.parse(WorkloadFields, daemonSet).metadata.labels['app.kubernetes.io/version'] ?? ''
+  const version = (givenVersion === undefined ? [tag, label] : [givenVersion])
+    .flatMap((text) => /^v?(\d{1,4}\.\d{1,4}\.\d{1,4})(?:$|[-+])/.exec(text)?.[1] ?? [])
+    .find((candidate) => isAtLeast({ version: candidate }, OLDEST_VERSION))
+  if (version !== undefined) return version
+  const message =
+    givenVersion === undefined
+      ? `the speaker image ${quoteUserString(image)} is not recognizable as MetalLB ${OLDEST_VERSION} or later. ` +
+        "Check that the chart or the manifests are MetalLB's. If they are, name the version with --metallb-version"
+      : `--metallb-version must be a version from ${OLDEST_VERSION} on, such as 0.16.1`
+  throw new OperationalError({ code: 'unknownTarget' }, message)
+}

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Adds up the kernel's counters of each port to totals per Service that never decrease. */
+
+import { TimeSlicer } from '../../../lib/time-slicer.ts'
+import type { IpFamily } from '../../../net/ip.ts'
+import { TRAFFIC_COUNTERS, type TrafficKey, type TrafficReading } from '../../../nftables-agent/traffic-protocol.ts'
+import type { ServiceTraffic } from '../response.ts'
+
+export type TrafficTotalsOptions = Readonly<{
+  /** Replaces the ports that the kernel counts for an owner. Its name starts with the key of a Service. */
+  setEntries(owner: string, keys: readonly TrafficKey[]): void
+  /** Called when a port has moved to another Service. Its traffic goes to the former Service until the next read. */
+  onPortMoved(): void
+}>
+
+/** Ports that a Service no longer has. They stay in the kernel under the name `owner` until their last read. */
+type Release = Readonly<{ owner: string; keys: readonly TrafficKey[] }>
+type MutableTraffic = { -readonly [Field in keyof ServiceTraffic]: ServiceTraffic[Field] }
+
+/** While the counters cannot be read, the oldest releases beyond this number lose their unread traffic. */
+export const MAX_PENDING_RELEASES = 10_000
+
+/**
+ * Tracks which Service has which port, and credits it with the increase of the port's counters between two reads. If an
+ * increase is in doubt, it is left out, so that no packet is counted twice.
+ */
+export class TrafficTotals {
+  readonly #options: TrafficTotalsOptions
+  readonly #keysByService = new Map<string, readonly TrafficKey[]>()
+  /** The Services that list each port. There are several only while it moves, and the first one keeps its traffic. */
+  readonly #servicesByKey = new Map<TrafficKey, readonly string[]>()
+  /** The Services that are credited with the next increase of ports that they no longer have. */
+  readonly #formerServices = new Map<TrafficKey, string>()
+  readonly #releases = new Set<Release>()
+  #releaseCount = 0
+  readonly #slicer = new TimeSlicer()
+  readonly #totals = new Map<string, MutableTraffic>()
+  /** The nonzero counters of the last read. */
+  #lastValues = new Map<TrafficKey, readonly number[]>()
+  #lastTableHandles: Readonly<Record<IpFamily, number>> | null = null
+
+  constructor(options: TrafficTotalsOptions) {
+    this.#options = options
+  }
+
+  /** Returns the live totals of the Services that have had traffic. */
+  list(): IteratorObject<ServiceTraffic> {
+    return this.#totals.values()
+  }
+
+  /** Replaces the ports of a Service. `keys` has no duplicates. The cost does not depend on the number of Services. */
+  setPorts(service: string, keys: readonly TrafficKey[]): void {
+    const before = this.#keysByService.get(service) ?? []
+    if (before.length === keys.length && before.every((key, index) => key === keys[index])) return
+    this.#keysByService.set(service, keys)
+    const removed = [...new Set(before).difference(new Set(keys))]
+    const added = [...new Set(keys).difference(new Set(before))]
+    if (removed.length > 0) this.#release(service, removed)
+    for (const key of added) this.#servicesByKey.set(key, (this.#servicesByKey.get(key) ?? []).concat(service))
+    this.#options.setEntries(service, keys)
+    if ([...removed, ...added].some((key) => this.#hasMoved(key))) this.#options.onPortMoved()
+  }
+
+  /** Forgets a Service and its totals. */
+  deleteService(service: string): void {
+    this.setPorts(service, [])
+    this.#keysByService.delete(service)
+    this.#totals.delete(service)
+  }
+
+  /** Call this when a read is requested. Returns the function that must receive its result, if it succeeds. */
+  beginRead(): (reading: Extract<TrafficReading, { ok: true }>) => Promise<void> {
+    const releases = [...this.#releases]
+    return async ({ ports, tableHandles }) => {
+      const lastValues = new Map<TrafficKey, readonly number[]>()
+      for (const { key, family, values, isNew } of ports) {
+        // A table of an earlier speaker, or one restored from a saved ruleset, holds traffic that was already reported.
+        const lastHandle = this.#lastTableHandles?.[family]
+        const isSameTable = lastHandle === tableHandles[family] || lastHandle === 0
+        const start = isSameTable ? this.#lastValues.get(key) : values
+        const increases = values.map((value, index) => Math.max(0, value - (isNew[index] ? 0 : (start?.[index] ?? 0))))
+        this.#credit(key, increases)
+        lastValues.set(key, values)
+        if (this.#slicer.isExhausted) await this.#slicer.waitForNextSlice()
+      }
+      this.#lastValues = lastValues
+      this.#lastTableHandles = tableHandles
+      for (const release of releases) {
+        this.#finishRelease(release)
+        if (this.#slicer.isExhausted) await this.#slicer.waitForNextSlice()
+      }
+    }
+  }
+
+  #hasMoved(key: TrafficKey): boolean {
+    const [former, current] = [this.#formerServices.get(key), this.#servicesByKey.get(key)?.[0]]
+    return former !== undefined && current !== undefined && former !== current
+  }
+
+  #release(service: string, keys: readonly TrafficKey[]): void {
+    const credited = keys.filter(
+      (key) => this.#servicesByKey.get(key)?.[0] === service && !this.#formerServices.has(key),
+    )
+    for (const key of keys) {
+      const others = this.#servicesByKey.get(key)?.filter((other) => other !== service) ?? []
+      if (others.length > 0) this.#servicesByKey.set(key, others)
+      else this.#servicesByKey.delete(key)
+    }
+    if (credited.length === 0) return
+    for (const key of credited) this.#formerServices.set(key, service)
+    const release = { owner: `${service} release ${++this.#releaseCount}`, keys: credited }
+    this.#releases.add(release)
+    this.#options.setEntries(release.owner, credited)
+    if (this.#releases.size > MAX_PENDING_RELEASES)
+      for (const oldest of this.#releases.values().take(1)) this.#finishRelease(oldest)
+  }
+
+  #finishRelease(release: Release): void {
+    if (!this.#releases.delete(release)) return
+    for (const key of release.keys) this.#formerServices.delete(key)
+    this.#options.setEntries(release.owner, [])
+  }
+
+  #credit(key: TrafficKey, increases: readonly number[]): void {
+    const service = this.#formerServices.get(key) ?? this.#servicesByKey.get(key)?.[0]
+    if (service === undefined || !this.#keysByService.has(service) || increases.every((value) => value === 0)) return
+    let totals = this.#totals.get(service)
+    if (!totals) {
+      totals = { service, packetsIn: 0, packetsOut: 0, bytesIn: 0, bytesOut: 0, connections: 0 }
+      this.#totals.set(service, totals)
+    }
+    for (const [index, name] of TRAFFIC_COUNTERS.entries()) totals[name] += increases[index] ?? 0
+  }
+}

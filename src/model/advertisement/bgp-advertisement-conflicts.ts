@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The BGP peers and nodes against which BGPAdvertisements are checked for incompatible settings. */
+import type { IpFamily } from '../../net/ip.ts'
+import { findWidestPrefixLength, type IpRange } from '../../net/prefix.ts'
+import type { ProblemCollector, ProblemReporter } from '../config/problem-collector.ts'
+import { formatList, quoteUserString } from '../message-format.ts'
+import type { Node } from '../node/node.ts'
+import { haveCommonNode, selectConflictReporter } from '../node/node-overlap.ts'
+import { isIbgpPeer, type Peer } from '../peer/peer.ts'
+import type { Pool } from '../pool/pool.ts'
+import type { AdvertisementWithPools, BgpAdvertisement } from './advertisement.ts'
+
+type Context = Readonly<{
+  peers: readonly Peer[]
+  nodes: ReadonlyMap<string, Node>
+  report: ProblemCollector
+}>
+
+/**
+ * Reports BGPAdvertisements whose asPrepend, localPref or IPv6 pools are incompatible with the peers that they apply
+ * to.
+ */
+export function reportAdvertisementPeerConflicts(
+  attachments: readonly AdvertisementWithPools<BgpAdvertisement>[],
+  context: Context,
+): void {
+  for (const { advertisement, pools } of attachments) {
+    const reporter = context.report.forName('BGPAdvertisement', advertisement.name)
+    const named = context.peers.filter(({ name }) => advertisement.peers.size === 0 || advertisement.peers.has(name))
+    const peersOnNodes = named.filter((peer) => haveCommonNode(peer, advertisement, context.nodes))
+    checkPrepend(advertisement, { peers: peersOnNodes, nodes: context.nodes }, reporter)
+    checkLocalPref(advertisement, peersOnNodes, reporter)
+    // Like MetalLB, this check ignores whether the peer and the advertisement share a node.
+    checkEcho(
+      pools,
+      named.filter(({ bfd }) => bfd?.echoMode),
+      reporter,
+    )
+  }
+}
+
+/** Reports prepending a peer's ASN, because a router drops routes with its own AS in the path (RFC 4271 §9.1.2). */
+function checkPrepend(
+  object: BgpAdvertisement,
+  { peers, nodes }: Omit<Context, 'report'>,
+  reporter: ProblemReporter,
+): void {
+  const { asPrepend } = object
+  const asn = asPrepend?.asn
+  const loopingPeers = peers.filter((peer) => !isIbgpPeer(peer) && peer.remoteAs === asn)
+  if (!asn || loopingPeers.length === 0) return
+  const names = formatList(loopingPeers.map(({ name }) => name))
+  const message =
+    `asPrepend.asn ${asn} is the AS at the other end (BGPPeer ${names}), where the routes would be dropped as loops; ` +
+    'prepend the local AS or leave that peer out'
+  selectConflictReporter(reporter, { object, others: loopingPeers, nodes })(
+    'prependsPeerAsn',
+    'spec.asPrepend.asn',
+    message,
+  )
+}
+
+/**
+ * Warns about a localPref on an advertisement without iBGP peers, because LOCAL_PREF is not sent to external peers (RFC
+ * 4271 §5.1.5).
+ */
+function checkLocalPref({ localPref }: BgpAdvertisement, peers: readonly Peer[], reporter: ProblemReporter): void {
+  if (localPref === null || peers.length === 0 || peers.some(isIbgpPeer)) return
+  const names = formatList(peers.map(({ name }) => name))
+  const message =
+    `localPref ${localPref} has no effect: it is sent only to iBGP peers, and all selected peers are external (BGPPeer ${names}); ` +
+    'use med, asPrepend or a community'
+  reporter.warning('localPrefOnEbgp', 'spec.localPref', message)
+}
+
+function checkEcho(pools: readonly Pool[], peers: readonly Peer[], reporter: ProblemReporter): void {
+  const pool = pools.find(({ blocks }) => blocks.some(({ range }) => range.family === 'ipv6'))
+  if (!pool || peers.length === 0) return
+  const names = formatList(peers.map(({ name, bfdProfile }) => `${name} (BFDProfile ${bfdProfile})`))
+  const message =
+    `pool ${pool.name} has IPv6 addresses, but BFD echo mode is for IPv4 only and is on for BGPPeer ${names}; ` +
+    'turn echoMode off or leave that peer out'
+  reporter.error('echoWithIpv6', 'spec.peers', message)
+}
+
+const AGGREGATION_FIELDS = { ipv4: 'aggregationLength', ipv6: 'aggregationLengthV6' } as const
+
+/** Maximum number of pools reported for one aggregation length. A thousand pools may be too narrow for it. */
+const MAX_REPORTED_POOLS = 4
+
+/**
+ * Reports BGPAdvertisements whose aggregate prefixes extend beyond a pool and would attract traffic for other
+ * addresses. For an address range, it is sufficient that one of its prefixes is as wide as the aggregate, as in
+ * MetalLB.
+ */
+export function reportOversizedAggregates(
+  attachments: readonly AdvertisementWithPools<BgpAdvertisement>[],
+  report: ProblemCollector,
+): void {
+  for (const { advertisement, pools } of attachments) {
+    const reporter = report.forName('BGPAdvertisement', advertisement.name)
+    for (const family of ['ipv4', 'ipv6'] as const) {
+      const errors = pools.flatMap(
+        (pool) =>
+          checkAggregationLength(
+            advertisement[AGGREGATION_FIELDS[family]],
+            family,
+            removeCoveredBlocks(pool, pools, advertisement[AGGREGATION_FIELDS[family]]),
+          ) ?? [],
+      )
+      for (const error of errors.slice(0, MAX_REPORTED_POOLS))
+        reporter.error('aggregationExceedsPool', `spec.${AGGREGATION_FIELDS[family]}`, error)
+    }
+  }
+}
+
+/**
+ * Returns the pool without the blocks that lie inside a sufficiently wide block of a pool that it overlaps through
+ * metallb.io/replaces. A part that is split off a /24 may stay in the route for that /24.
+ */
+function removeCoveredBlocks(pool: Pool, pools: readonly Pool[], length: number): Pool {
+  const { overlapsWith, blocks } = pool
+  if (!overlapsWith) return pool
+  const overlappingBlocks = pools.flatMap((other) => (overlapsWith.includes(other.name) ? other.blocks : []))
+  const wide = overlappingBlocks.map(({ range }) => range).filter((range) => findWidestPrefixLength(range) <= length)
+  const isCovered = ({ family, first, last }: IpRange) =>
+    wide.some((range) => range.family === family && range.first <= first && last <= range.last)
+  return { ...pool, blocks: blocks.filter(({ range }) => !isCovered(range)) }
+}
+
+/**
+ * Returns an error message, citing the pool's narrowest entry, if prefixes of `length` bits would extend beyond the
+ * pool. Returns null otherwise.
+ */
+function checkAggregationLength(length: number, family: IpFamily, pool: Pool): string | null {
+  const narrowest = pool.blocks
+    .filter(({ range }) => range.family === family)
+    .map(({ text, range }) => ({ text, bits: findWidestPrefixLength(range) }))
+    .reduce<{ text: string; bits: number } | null>((worst, at) => (worst && worst.bits >= at.bits ? worst : at), null)
+  if (!narrowest || length >= narrowest.bits) return null
+  const { text, bits } = narrowest
+  return (
+    `${AGGREGATION_FIELDS[family]} ${length} announces more than pool ${pool.name} has: ${quoteUserString(text)} has nothing wider than /${bits}; ` +
+    `use ${bits} or more, or put the whole /${length} into the pool`
+  )
+}

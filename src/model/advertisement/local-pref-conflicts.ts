@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { ProblemCollector } from '../config/problem-collector.ts'
+import { formatList } from '../message-format.ts'
+import type { Node } from '../node/node.ts'
+import { haveCommonNode, selectConflictReporter } from '../node/node-overlap.ts'
+import type { Pool } from '../pool/pool.ts'
+import type { AdvertisementWithPools, BgpAdvertisement } from './advertisement.ts'
+
+/** Maximum number of localPref conflicts reported for one advertisement, which may have a thousand. */
+const MAX_REPORTED_CONFLICTS = 4
+
+type Attached = AdvertisementWithPools<BgpAdvertisement>
+
+/**
+ * Returns whether two advertisements of `pool` would send one prefix to one peer with different localPref values. The
+ * caller checks whether they share a node and a Service.
+ */
+export function hasLocalPrefConflict(a: BgpAdvertisement, b: BgpAdvertisement, pool: Pool): boolean {
+  return a.localPref !== b.localPref && sharePeer(a, b) && !haveDistinctAggregates(a, b, pool)
+}
+
+/**
+ * Reports pairs of BGPAdvertisements whose localPref values conflict for every Service of a pool. The error is attached
+ * to the advertisement whose name sorts later. Advertisements with serviceSelectors are compared only when a Service
+ * matches both.
+ */
+export function reportLocalPrefConflicts(
+  attachments: readonly Attached[],
+  nodes: ReadonlyMap<string, Node>,
+  report: ProblemCollector,
+): void {
+  const unselective = attachments.filter(({ advertisement }) => advertisement.serviceSelectors.length === 0)
+  for (const [index, later] of unselective.entries()) {
+    const laterPools = new Set(later.pools)
+    let reported = 0
+    for (const earlier of unselective.slice(0, index)) {
+      if (reported === MAX_REPORTED_CONFLICTS) break
+      const [a, b] = [earlier.advertisement, later.advertisement]
+      if (a.localPref === b.localPref || !sharePeer(a, b) || !haveCommonNode(a, b, nodes)) continue
+      const pools = earlier.pools.filter((pool) => laterPools.has(pool) && hasLocalPrefConflict(a, b, pool))
+      if (pools.length === 0) continue
+      reportPair(a, b, { pools, nodes, report })
+      reported++
+    }
+  }
+}
+
+function reportPair(
+  a: BgpAdvertisement,
+  b: BgpAdvertisement,
+  { pools, nodes, report }: { pools: readonly Pool[]; nodes: ReadonlyMap<string, Node>; report: ProblemCollector },
+): void {
+  const names = formatList(pools.map(({ name }) => name))
+  const message =
+    `BGPAdvertisements ${a.name} (localPref ${a.localPref ?? 'unset'}) and ${b.name} (localPref ${b.localPref ?? 'unset'}) ` +
+    `announce the same prefixes of pool ${names} to the same peers from the same nodes; ` +
+    'give both one localPref, or different peers, nodes or aggregation lengths'
+  const reporter = report.forName('BGPAdvertisement', b.name)
+  selectConflictReporter(reporter, { object: b, others: [a], nodes })('localPrefConflict', 'spec.localPref', message)
+}
+
+/** Returns whether two advertisements have a peer in common. An empty peer list means all peers. */
+function sharePeer(a: BgpAdvertisement, b: BgpAdvertisement): boolean {
+  return a.peers.size === 0 || b.peers.size === 0 || !a.peers.isDisjointFrom(b.peers)
+}
+
+/**
+ * Returns whether the aggregation lengths differ in every IP family of the pool, so that the advertised prefixes always
+ * differ.
+ */
+function haveDistinctAggregates(a: BgpAdvertisement, b: BgpAdvertisement, { blocks }: Pool): boolean {
+  return blocks.every(({ range }) =>
+    range.family === 'ipv4'
+      ? a.aggregationLength !== b.aggregationLength
+      : a.aggregationLengthV6 !== b.aggregationLengthV6,
+  )
+}

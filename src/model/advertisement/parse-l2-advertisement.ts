@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { parseLabelSelector, parseLabelSelectors } from '../config/parse-selector.ts'
+import type { ProblemReporter } from '../config/problem-collector.ts'
+import { selectNodes, selectPools } from '../config/resolve-selectors.ts'
+import { matchesSelector, type Selector } from '../label-selector.ts'
+import type { Node } from '../node/node.ts'
+import type { Pool } from '../pool/pool.ts'
+import type { L2AdvertisementSpec } from '../resources.generated.ts'
+import type { AdvertisementWithPools, L2Advertisement } from './advertisement.ts'
+
+/** The pools and Nodes against which an advertisement's selectors are resolved. */
+export type AdvertisementContext = Readonly<{ pools: readonly Pool[]; nodes: ReadonlyMap<string, Node> }>
+
+type Preference = Readonly<{ weight: number; selector: Selector }>
+
+/** Parses an L2Advertisement and resolves its pools, nodes and node preference scores. Problems go to `reporter`. */
+export function parseL2Advertisement(
+  object: KubeObject,
+  { pools, nodes }: AdvertisementContext,
+  reporter: ProblemReporter,
+): AdvertisementWithPools<L2Advertisement> {
+  const spec = (object.spec ?? {}) as L2AdvertisementSpec
+  const eligible = selectNodes(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), nodes)
+  const preferences = (spec.preferredNodeSelectors ?? []).map(({ weight, preference }, index) => {
+    const field = `spec.preferredNodeSelectors[${index}].preference`
+    return { weight, selector: parseLabelSelector(preference, field, reporter) }
+  })
+  const advertisement = {
+    name: object.metadata.name,
+    nodes: eligible,
+    interfaces: spec.interfaces ?? [],
+    serviceSelectors: parseLabelSelectors(spec.serviceSelectors, 'spec.serviceSelectors', reporter),
+    scores: scoreNodes(preferences, eligible, nodes),
+  }
+  return { advertisement, pools: selectPools(spec, pools, reporter) }
+}
+
+/** Returns the sum of the matching preference weights for each eligible node. Nodes without a match are omitted. */
+function scoreNodes(
+  preferences: readonly Preference[],
+  eligible: ReadonlySet<string>,
+  nodes: ReadonlyMap<string, Node>,
+): ReadonlyMap<string, number> {
+  const scores = new Map<string, number>()
+  if (preferences.length === 0) return scores
+  for (const name of eligible) {
+    const labels = nodes.get(name)?.labels ?? {}
+    const sum = preferences.reduce(
+      (total, { weight, selector }) => total + (matchesSelector(selector, labels) ? weight : 0),
+      0,
+    )
+    if (sum > 0) scores.set(name, sum)
+  }
+  return scores
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { ObjectRef, Problem } from '../../lib/config-problem.ts'
+import { isRecord } from '../../lib/unstructured.ts'
+import type { Labels } from '../label-selector.ts'
+import { quoteUserString } from '../message-format.ts'
+
+/**
+ * Reads typed fields from one section of an unstructured Kubernetes object. A field of the wrong type is recorded as a
+ * problem and treated as absent.
+ */
+export class FieldReader {
+  readonly #fields: Readonly<Record<string, unknown>>
+  readonly #path: string
+  readonly #errors: FieldErrorCollector
+
+  constructor(value: unknown, path: string, errors: FieldErrorCollector) {
+    this.#fields = isRecord(value) ? value : {}
+    this.#path = path
+    this.#errors = errors
+    if (!isRecord(value) && value !== undefined && value !== null) errors.add(path, 'an object', value)
+  }
+
+  getString(key: string): string | undefined {
+    const value = this.#get(key)
+    return value === undefined || typeof value === 'string' ? value : this.#reportField(key, 'text', value)
+  }
+
+  getBoolean(key: string): boolean | undefined {
+    const value = this.#get(key)
+    return value === undefined || typeof value === 'boolean' ? value : this.#reportField(key, 'true or false', value)
+  }
+
+  /** Reads an enum field. An empty string is treated as absent, as in Kubernetes. */
+  getEnum<T extends string>(key: string, allowed: readonly T[]): T | undefined {
+    const value = this.#get(key)
+    if (value === undefined || value === '') return undefined
+    return allowed.find((candidate) => candidate === value) ?? this.#reportField(key, allowed.join(' or '), value)
+  }
+
+  /** Reads a TCP or UDP port from 1 to 65535. */
+  getPort(key: string): number | undefined {
+    return this.getInteger(key, { min: 1, max: 65535, what: 'a port' })
+  }
+
+  /** Reads an integer from `min` to `max`, inclusive. */
+  getInteger(
+    key: string,
+    { min, max, what = 'a whole number' }: Readonly<{ min: number; max: number; what?: string }>,
+  ): number | undefined {
+    const value = this.#get(key)
+    if (value === undefined) return undefined
+    const valid = typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
+    return valid ? value : this.#reportField(key, `${what} from ${min} to ${max}`, value)
+  }
+
+  /** Reads a port, returning null if the field is absent or 0, which Kubernetes uses for unset. */
+  getOptionalPort(key: string): number | null {
+    return this.#get(key) === 0 ? null : (this.getPort(key) ?? null)
+  }
+
+  /** Reads a required port. Records a problem and returns 0 if the field is missing or invalid. */
+  getRequiredPort(key: string): number {
+    if (this.#get(key) === undefined) this.#reportField(key, 'a port from 1 to 65535', undefined)
+    return this.getPort(key) ?? 0
+  }
+
+  /** Returns whether the field is set, even if its value is invalid. */
+  has(key: string): boolean {
+    return this.#get(key) !== undefined
+  }
+
+  getLabels(key: string): Labels {
+    const value = this.#get(key)
+    if (value === undefined) return {}
+    if (isLabels(value)) return value
+    this.#reportField(key, 'a map of text to text', value)
+    return {}
+  }
+
+  getStrings(key: string): readonly string[] {
+    return this.#getItems(key).flatMap((value, index) => {
+      if (typeof value === 'string') return [value]
+      this.#errors.add(`${this.#path}.${key}[${index}]`, 'text', value)
+      return []
+    })
+  }
+
+  getSection(key: string): FieldReader {
+    return new FieldReader(this.#get(key), `${this.#path}.${key}`, this.#errors)
+  }
+
+  getSections(key: string): readonly FieldReader[] {
+    return this.#getItems(key).flatMap((value, index) => {
+      const path = `${this.#path}.${key}[${index}]`
+      if (isRecord(value)) return [new FieldReader(value, path, this.#errors)]
+      this.#errors.add(path, 'an object', value)
+      return []
+    })
+  }
+
+  /** Records that a field of the right type has an invalid value. */
+  reportInvalid(key: string, expected: string, value: string): void {
+    this.#reportField(key, expected, value)
+  }
+
+  #getItems(key: string): readonly unknown[] {
+    const value = this.#get(key)
+    if (value === undefined) return []
+    return Array.isArray(value) ? value : (this.#reportField(key, 'a list', value) ?? [])
+  }
+
+  /**
+   * Returns the value of a field. `null` is treated as absent, as in the API server, and inherited properties are
+   * ignored.
+   */
+  #get(key: string): unknown {
+    return Object.hasOwn(this.#fields, key) ? (this.#fields[key] ?? undefined) : undefined
+  }
+
+  #reportField(key: string, expected: string, value: unknown): undefined {
+    this.#errors.add(`${this.#path}.${key}`, expected, value)
+  }
+}
+
+/** Collects the field validation errors of one Kubernetes object. */
+export class FieldErrorCollector {
+  readonly problems: Problem[] = []
+  readonly #object: ObjectRef
+
+  constructor(object: ObjectRef) {
+    this.#object = object
+  }
+
+  /** Records a schema error for a field whose value is not what `expected` describes. */
+  add(field: string, expected: string, value: unknown): void {
+    this.error('schema', field, `this is ${describeValue(value)}, expected ${expected}; correct it`)
+  }
+
+  error(code: string, field: string, message: string): void {
+    this.problems.push({ severity: 'error', object: this.#object, field, code, message, transient: false })
+  }
+}
+
+function isLabels(value: unknown): value is Labels {
+  if (!isRecord(value)) return false
+  for (const key in value) if (typeof value[key] !== 'string') return false
+  return true
+}
+
+function describeValue(value: unknown): string {
+  if (value === undefined || value === null) return 'empty'
+  if (typeof value === 'object') return Array.isArray(value) ? 'a list' : 'an object'
+  return typeof value === 'string' ? `the text ${quoteUserString(value)}` : JSON.stringify(value)
+}

@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Loads MetalLB's custom resources into one configuration model, and reports all problems.
+ *
+ * Each object is first parsed on its own (parse-*.ts), which resolves its node, namespace and pool selectors. The
+ * objects are then validated against each other. Anything that cannot be parsed is omitted from those checks, so that
+ * each mistake is reported once. A conflict is reported on the later object by name. The rules are MetalLB's, except
+ * for those that only protect FRR: there is a single BGP engine, and it supports several ASNs and router IDs per node.
+ */
+
+import { findTruncatedField } from '../../lib/cached-field-size-limits.ts'
+import type { Problem } from '../../lib/config-problem.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { getNestedField } from '../../lib/unstructured.ts'
+import { doRangesOverlap, type IpRange } from '../../net/prefix.ts'
+import {
+  type AdvertisementWithPools,
+  type BgpAdvertisement,
+  groupBgpAdvertisementsByPool,
+  groupL2AdvertisementsByPool,
+  type L2Advertisement,
+} from '../advertisement/advertisement.ts'
+import {
+  reportAdvertisementPeerConflicts,
+  reportOversizedAggregates,
+} from '../advertisement/bgp-advertisement-conflicts.ts'
+import { reportLocalPrefConflicts } from '../advertisement/local-pref-conflicts.ts'
+import { parseBgpAdvertisement } from '../advertisement/parse-bgp-advertisement.ts'
+import { parseCommunityAliases } from '../advertisement/parse-community.ts'
+import { parseL2Advertisement } from '../advertisement/parse-l2-advertisement.ts'
+import { formatList, quoteUserString } from '../message-format.ts'
+import { isNodeExcluded, type Node, parseNode } from '../node/node.ts'
+import { assumeAllNodes, type NodeSelection } from '../node/node-overlap.ts'
+import { parseBfdProfile } from '../peer/bfd-profile.ts'
+import { parseBgpPeer } from '../peer/parse-peer.ts'
+import { reportBfdConflicts, reportPeerConflicts } from '../peer/peer-conflicts.ts'
+import { type ParsedPool, parsePool } from '../pool/parse-pool.ts'
+import { reportGatewayConflicts } from '../pool/pool-gateways.ts'
+import { PoolIndex } from '../pool/pool-index.ts'
+import { applyPeerReplacements, applyPoolReplacements } from './apply-replaces-annotation.ts'
+import type { ConfigModel } from './config-model.ts'
+import { groupObjectsByKind, type ObjectsByKind } from './group-by-kind.ts'
+import { ProblemCollector, type ProblemReporter } from './problem-collector.ts'
+import { type AdmissionContext, ReplacementGraph } from './replaces-annotation.ts'
+
+/**
+ * A configuration as far as it could be parsed, with its problems. merge-last-good.ts decides what takes effect if it has
+ * errors.
+ */
+export type LoadedConfig = Readonly<{
+  /** The parsed configuration. Objects with errors are omitted, or included as far as they could be parsed. */
+  model: ConfigModel
+  /** All advertisements sorted by name, including those that apply to no pool. */
+  l2: readonly AdvertisementWithPools<L2Advertisement>[]
+  bgp: readonly AdvertisementWithPools<BgpAdvertisement>[]
+  problems: readonly Problem[]
+}>
+
+/**
+ * Options for loading a configuration: MetalLB's namespace, and whether speakers accept incoming BGP connections
+ * (`listens`, absent if unknown).
+ */
+export type LoadConfigOptions = Readonly<{ namespace: string; listens?: boolean; admission?: AdmissionContext }>
+
+/**
+ * Parses and validates Kubernetes objects into a configuration model. `objects` may be of any kind and in any order,
+ * but each object must occur once, and metallb.io objects must be valid against their schema. Problems are sorted by
+ * object.
+ */
+export function loadConfig(
+  objects: Iterable<KubeObject>,
+  { namespace, listens = true, admission }: LoadConfigOptions,
+): LoadedConfig {
+  const report = new ProblemCollector(namespace)
+  const index = groupObjectsByKind(objects, { namespace, report })
+  const parseAll = <T>(kind: string, parse: (object: KubeObject, reporter: ProblemReporter) => T): readonly T[] =>
+    index.list(kind).map((object) => parse(object, report.forName(kind, object.metadata.name)))
+
+  rejectBgpExtras(index, report)
+  const nodes = new Map(index.list('Node').map((object) => [object.metadata.name, parseNode(object)]))
+  reportExcludeLabels(nodes, report)
+  const namespaces = new Map(
+    index
+      .list('Namespace')
+      .map(({ metadata }) => [metadata.name, findTruncatedField(metadata, 'metadata.labels') ? null : metadata.labels]),
+  )
+  const profiles = new Map(index.list('BFDProfile').map((object) => [object.metadata.name, parseBfdProfile(object)]))
+  const parsedPools = parseAll('IPAddressPool', (object, reporter) => parsePool(object, namespaces, reporter))
+  const poolReplacements = new ReplacementGraph(index.list('IPAddressPool'), report, admission)
+  const { full: pools, inUse } = applyPoolReplacements(
+    parsedPools.map(({ pool }) => pool),
+    poolReplacements,
+  )
+  const findSecret = (name: string) => index.get('Secret', name)
+  // The webhook lists the Nodes only after an error, so without them it needs every possible conflict as one.
+  const widen = <T extends NodeSelection>(object: T): T => (admission ? assumeAllNodes(object) : object)
+  const parsedPeers = parseAll('BGPPeer', (object, reporter) => {
+    return parseBgpPeer(object, { nodes, profiles, findSecret, listens }, reporter)
+  }).flatMap((peer) => (peer ? widen(peer) : []))
+  const peerReplacements = new ReplacementGraph(index.list('BGPPeer'), report, admission)
+  const peers = applyPeerReplacements(parsedPeers, peerReplacements, nodes)
+  const aliases = parseCommunityAliases(index.list('Community'), report)
+  const peerNames = new Set(index.list('BGPPeer').map(({ metadata }) => metadata.name))
+  const l2 = parseAll('L2Advertisement', (object, reporter) => parseL2Advertisement(object, { pools, nodes }, reporter))
+  const bgp = parseAll('BGPAdvertisement', (object, reporter) => {
+    const parsed = parseBgpAdvertisement(object, { pools, nodes, aliases, peers, peerNames }, reporter)
+    return { ...parsed, advertisement: widen(parsed.advertisement) }
+  })
+
+  const poolIndex = new PoolIndex(inUse)
+  reportOverlaps(parsedPools, poolReplacements, report)
+  reportGatewayConflicts(parsedPools, poolIndex, report)
+  reportPeerConflicts(parsedPeers, { nodes, replacements: peerReplacements, report })
+  reportBfdConflicts(peers, nodes, report)
+  reportOversizedAggregates(bgp, report)
+  reportLocalPrefConflicts(bgp, nodes, report)
+  reportAdvertisementPeerConflicts(bgp, { peers, nodes, report })
+
+  const [l2ByPool, bgpByPool] = [groupL2AdvertisementsByPool(l2), groupBgpAdvertisementsByPool(bgp)]
+  const model = { pools: inUse, poolIndex, pendingPools: [], l2ByPool, bgpByPool, peers, nodes }
+  return { model, l2, bgp, problems: report.list() }
+}
+
+/**
+ * Reports a warning on the first Node if the exclude-from-external-load-balancers label excludes all Nodes. That is the
+ * most common reason why nothing is announced although there is no error.
+ */
+function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: ProblemCollector): void {
+  const [name] = [...nodes.keys()].toSorted()
+  if (name === undefined || !nodes.values().every((node) => isNodeExcluded(node, null))) return
+  const reporter = report.forObject({ kind: 'Node', namespace: '', name })
+  const field = 'metadata.labels["node.kubernetes.io/exclude-from-external-load-balancers"]'
+  const message =
+    'all Nodes have this label, so none announces anything; remove it from the nodes that should receive traffic, or start the speakers with --ignore-exclude-lb'
+  reporter.warning('allNodesExcluded', field, message)
+}
+
+/**
+ * Reports an error for the bgpextras ConfigMap, which MetalLB appends to FRR's configuration. This implementation has
+ * no FRR, and silently ignoring the ConfigMap would be worse.
+ */
+function rejectBgpExtras(index: ObjectsByKind, report: ProblemCollector): void {
+  const extras = getNestedField(index.get('ConfigMap', 'bgpextras')?.data, 'extras')
+  if (extras === undefined || extras === null || extras === '') return
+  const message =
+    'bgpextras is configuration for FRR, which this speaker does not use; move the settings to BGPPeers and delete the ConfigMap'
+  report.forName('ConfigMap', 'bgpextras').error('bgpExtrasUnsupported', 'data.extras', message)
+}
+
+type Entry = Readonly<{ range: IpRange; text: string; pool: string; field: string; order: number }>
+
+/** Maximum number of overlaps reported for one pool entry. The limit keeps hostile lists from taking quadratic time. */
+const MAX_REPORTED_OVERLAPS = 4
+
+/**
+ * Reports pool entries that overlap an earlier entry of the same pool or of an earlier pool by name. A sweep in order
+ * of first address compares each entry only with the entries that extend furthest, which finds every overlapping entry
+ * in O(n log n). Pools may overlap if one replaces the other, so each replacing pool adds one entry to compare.
+ */
+function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementGraph, report: ProblemCollector): void {
+  const overlaps = new Map<Entry, Entry[]>()
+  let furthest: readonly Entry[] = []
+  for (const entry of listEntries(pools).toSorted(compareByRange)) {
+    for (const other of furthest) {
+      if (other.range.family !== entry.range.family || other.range.last < entry.range.first) continue
+      if (replacements.mayOverlap(other.pool, entry.pool)) continue
+      const [earlier, later] = other.order < entry.order ? [other, entry] : [entry, other]
+      const found = overlaps.get(later)
+      if (found) found.push(earlier)
+      else overlaps.set(later, [earlier])
+    }
+    furthest = [...furthest.filter(({ range }) => doRangesOverlap(range, entry.range)), entry]
+      .toSorted((a, b) => (a.range.last < b.range.last ? 1 : -1))
+      .slice(0, MAX_REPORTED_OVERLAPS + replacements.size)
+  }
+  for (const [later, earlier] of [...overlaps].toSorted(([a], [b]) => a.order - b.order)) {
+    report
+      .forName('IPAddressPool', later.pool)
+      .error('poolOverlap', later.field, describeOverlap(later, earlier, replacements))
+  }
+}
+
+function listEntries(pools: readonly ParsedPool[]): Entry[] {
+  let order = 0
+  return pools.flatMap(({ pool, positions }) =>
+    pool.blocks.map(({ range, text }, index) => {
+      return { range, text, pool: pool.name, field: `spec.addresses[${positions[index]}]`, order: order++ }
+    }),
+  )
+}
+
+function compareByRange(a: Entry, b: Entry): number {
+  if (a.range.family !== b.range.family) return a.range.family === 'ipv4' ? -1 : 1
+  if (a.range.first === b.range.first) return a.order - b.order
+  return a.range.first < b.range.first ? -1 : 1
+}
+
+function describeOverlap(later: Entry, earlier: readonly Entry[], replacements: ReplacementGraph): string {
+  const others = earlier
+    .toSorted((a, b) => a.order - b.order)
+    .map(({ text, pool }) =>
+      pool === later.pool ? `${quoteUserString(text)} of the same pool` : `${quoteUserString(text)} of pool ${pool}`,
+    )
+  const pools = [later, ...earlier].map(({ pool }) => pool)
+  const remediation = new Set(pools).size === 1 ? '' : `; ${replacements.formatRemediation(pools)}`
+  return `${quoteUserString(later.text)} of pool ${later.pool} overlaps ${formatList(others)}; every address may be in one pool only once${remediation}`
+}

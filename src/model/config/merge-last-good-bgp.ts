@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Merges the current BGP configuration with the last known good one while objects have errors. An error makes the BGP
+ * configuration stale only on the nodes that its object selects: each node uses the newest snapshot that has no error
+ * for it.
+ *
+ * An older snapshot is evaluated against the current pools and Nodes. If that causes an error (its prefixes are wider
+ * than a new pool, or two peers conflict on a relabeled Node), it is evaluated against the pools and Nodes with which
+ * it was valid.
+ */
+import type { KubeObject } from '../../lib/kube-object.ts'
+import type { BgpAdvertisement } from '../advertisement/advertisement.ts'
+import type { Node } from '../node/node.ts'
+import { findInvalidObjects, getNodesMatchingObjectSelectors, type StaleConfigPart } from './config-error-scope.ts'
+import type { ConfigModel } from './config-model.ts'
+import { type LoadConfigOptions, loadConfig } from './load-config.ts'
+
+/** Snapshot of the Kubernetes objects that determine the BGP configuration. */
+export type BgpConfigSnapshot = Readonly<{
+  objects: readonly KubeObject[]
+  /** Objects that cannot be parsed, with the fields that are known. */
+  unparsable: readonly KubeObject[]
+  /** The pools, Nodes and Namespaces at the time of the snapshot. */
+  clusterObjects: readonly KubeObject[]
+}>
+
+/** Earlier snapshots of the BGP configuration. Each node uses the newest one that has no error for it. */
+export type BgpConfigHistory = Readonly<{
+  /** Snapshots that have errors but are valid for at least one node, newest first. */
+  partiallyValid: readonly BgpConfigSnapshot[]
+  /** The last snapshot without any error, or null if there was none. */
+  lastValid: BgpConfigSnapshot | null
+}>
+
+/**
+ * Maximum number of partially valid snapshots to keep. Every change evaluates all of them again, and errors may reach
+ * the nodes one after another.
+ */
+const MAX_PARTIAL_SNAPSHOTS = 3
+
+/**
+ * BGP configuration in effect on each node, with the nodes on which it is stale and the snapshots for the next merge.
+ */
+export type MergedBgpConfig = Readonly<{
+  config: BgpConfig
+  staleParts: readonly StaleConfigPart[]
+  history: BgpConfigHistory
+}>
+type BgpConfig = Pick<ConfigModel, 'peers' | 'bgpByPool'>
+type NodeNames = ReadonlySet<string>
+
+/**
+ * Returns the BGP configuration in effect, taking for each node the newest snapshot that has no error for it. `current`
+ * holds the current objects and `nodes` the current Nodes.
+ */
+export function mergeLastGoodBgp(
+  current: BgpConfigSnapshot,
+  { partiallyValid, lastValid }: BgpConfigHistory,
+  { nodes, scope: options }: Readonly<{ nodes: ReadonlyMap<string, Node>; scope: LoadConfigOptions }>,
+): MergedBgpConfig {
+  const first = evaluateSnapshot(current, current.clusterObjects, options)
+  if (first.isValid)
+    return { config: first.config, staleParts: [], history: { partiallyValid: [], lastValid: current } }
+  const all: NodeNames = new Set(nodes.keys())
+  const configs = [restrictToNodes(first.config, first.nodes)]
+  const staleNodes = all.difference(first.nodes)
+  let unresolved = staleNodes
+  const needed = [...partiallyValid, ...(lastValid ? [lastValid] : [])].filter((snapshot) => {
+    const before = unresolved
+    for (const clusterObjects of [current.clusterObjects, snapshot.clusterObjects]) {
+      if (unresolved.size === 0) break
+      const evaluation = evaluateSnapshot(snapshot, clusterObjects, options)
+      configs.push(restrictToNodes(evaluation.config, unresolved.intersection(evaluation.nodes)))
+      unresolved = unresolved.difference(evaluation.nodes)
+    }
+    return unresolved.size < before.size && snapshot !== lastValid
+  })
+  return {
+    config: mergeConfigs(configs),
+    staleParts: [
+      ...buildStaleParts(staleNodes.difference(unresolved), all, true),
+      ...buildStaleParts(unresolved, all, false),
+    ],
+    history: { partiallyValid: [current, ...needed].slice(0, MAX_PARTIAL_SNAPSHOTS), lastValid },
+  }
+}
+
+function buildStaleParts(nodes: NodeNames, all: NodeNames, hasFallback: boolean): StaleConfigPart[] {
+  if (nodes.size === 0) return []
+  return [{ part: 'bgp', nodes: nodes.size === all.size ? null : [...nodes], hasFallback }]
+}
+
+/** Result of evaluating a snapshot. `nodes` are the nodes for which it has no error. */
+type SnapshotEvaluation = Readonly<{ config: BgpConfig; nodes: NodeNames; isValid: boolean }>
+
+function evaluateSnapshot(
+  { objects, unparsable }: BgpConfigSnapshot,
+  clusterObjects: readonly KubeObject[],
+  options: LoadConfigOptions,
+): SnapshotEvaluation {
+  const { model, problems } = loadConfig([...clusterObjects, ...objects], options)
+  const { peers, bgpByPool, nodes } = model
+  const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
+  const affected = new Set(invalidObjects.flatMap((object) => [...getNodesMatchingObjectSelectors(object, nodes)]))
+  const others = new Set(nodes.keys()).difference(affected)
+  return { config: { peers, bgpByPool }, nodes: others, isValid: invalidObjects.length === 0 }
+}
+
+function restrictToNodes({ peers, bgpByPool }: BgpConfig, nodes: NodeNames): BgpConfig {
+  return {
+    peers: filterByNodes(peers, nodes),
+    bgpByPool: new Map([...bgpByPool].map(([pool, ads]) => [pool, filterByNodes(ads, nodes)])),
+  }
+}
+
+function filterByNodes<T extends Readonly<{ nodes: NodeNames }>>(all: readonly T[], nodes: NodeNames): readonly T[] {
+  return all.map((item) => ({ ...item, nodes: item.nodes.intersection(nodes) })).filter((item) => item.nodes.size > 0)
+}
+
+/**
+ * Merges BGP configurations for disjoint sets of nodes. A peer or advertisement name may therefore occur more than
+ * once.
+ */
+function mergeConfigs(configs: readonly BgpConfig[]): BgpConfig {
+  const bgpByPool = new Map<string, readonly BgpAdvertisement[]>()
+  for (const config of configs) {
+    for (const [pool, ads] of config.bgpByPool) bgpByPool.set(pool, [...(bgpByPool.get(pool) ?? []), ...ads])
+  }
+  const peers = configs.flatMap((config) => config.peers).toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  return { peers, bgpByPool }
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Builds the configuration in effect from the current objects and the last known good ones. An error affects only the
+ * part of the configuration that its object belongs to.
+ *
+ * Pools and Layer 2 advertisements follow their current objects unless one of these has an error, in which case that
+ * part stays at its last known good state. For BGP, each node decides separately (merge-last-good-bgp.ts).
+ *
+ * The last known good objects are stored rather than the model built from them, so that an advertisement for all pools
+ * also applies to a new pool.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { Problem } from '../../lib/config-problem.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import type { Pool } from '../pool/pool.ts'
+import {
+  CONFIG_FALLBACK_PARTS,
+  type ConfigPart,
+  findInvalidObjects,
+  getConfigPart,
+  type StaleConfigPart,
+} from './config-error-scope.ts'
+import type { ConfigModel } from './config-model.ts'
+import { type LoadConfigOptions, loadConfig } from './load-config.ts'
+import { type BgpConfigHistory, mergeLastGoodBgp } from './merge-last-good-bgp.ts'
+
+/** Current Kubernetes objects from which the configuration is built. */
+export type CurrentConfigObjects = Readonly<{
+  objects: readonly KubeObject[]
+  /** Objects that cannot be parsed, reduced to their names and, if valid, their spec.nodeSelectors. */
+  unparsable: readonly KubeObject[]
+}>
+
+/** The last valid objects of each part of the configuration. A part is null if it has never been valid. */
+export type LastGoodConfig = Readonly<{
+  pools: readonly KubeObject[] | null
+  layer2: readonly KubeObject[] | null
+  bgp: BgpConfigHistory
+}>
+
+/** Configuration in effect after merging the current objects with the last known good ones. */
+export type ConfigWithLastGoodFallback = Readonly<{
+  /**
+   * The configuration in effect, or null if the pools have never been valid, because nothing can be decided without
+   * them.
+   */
+  model: ConfigModel | null
+  /** Errors and warnings of the current objects. */
+  problems: readonly Problem[]
+  /** Parts of the configuration that do not reflect the current objects. */
+  staleParts: readonly StaleConfigPart[]
+  /** The last known good objects to pass to the next merge. */
+  lastGood: LastGoodConfig
+}>
+
+/** The empty MetalLB configuration that is in effect before any object has been read. */
+export const EMPTY_MERGED_CONFIG: ConfigWithLastGoodFallback = {
+  model: null,
+  problems: [],
+  staleParts: CONFIG_FALLBACK_PARTS.map((part) => ({ part, nodes: null, hasFallback: false })),
+  lastGood: { pools: null, layer2: null, bgp: { partiallyValid: [], lastValid: null } },
+}
+
+/** Kinds that describe the cluster. Their current objects always apply, regardless of errors in other objects. */
+const CLUSTER_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
+
+/**
+ * Builds the MetalLB configuration in effect. Each part whose current objects have errors falls back to its last valid
+ * objects in `lastGood`. `options` is passed to `loadConfig`.
+ */
+export function mergeWithLastGoodConfig(
+  { objects, unparsable }: CurrentConfigObjects,
+  lastGood: LastGoodConfig,
+  options: LoadConfigOptions,
+): ConfigWithLastGoodFallback {
+  const { model: current, problems } = loadConfig(objects, options)
+  const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
+  // An object of an unknown kind may have been intended for any part.
+  const listInvalidInPart = (part: ConfigPart) =>
+    invalidObjects.filter((object) => (getConfigPart(object) ?? part) === part)
+  const selectObjects = (part: 'pools' | 'layer2') =>
+    listInvalidInPart(part).length > 0 ? lastGood[part] : objects.filter((object) => getConfigPart(object) === part)
+  const [pools, layer2] = [selectObjects('pools'), selectObjects('layer2')]
+  const clusterObjects = [...objects.filter(({ kind }) => CLUSTER_KINDS.has(kind)), ...(pools ?? [])]
+  const snapshot = {
+    objects: objects.filter((object) => getConfigPart(object) === 'bgp'),
+    unparsable: unparsable.filter((object) => (getConfigPart(object) ?? 'bgp') === 'bgp'),
+    clusterObjects,
+  }
+  if (invalidObjects.length === 0)
+    return {
+      model: current,
+      problems,
+      staleParts: [],
+      lastGood: { pools, layer2, bgp: { partiallyValid: [], lastValid: snapshot } },
+    }
+
+  const { model } = loadConfig([...clusterObjects, ...(layer2 ?? [])], options)
+  const bgp = mergeLastGoodBgp(snapshot, lastGood.bgp, { nodes: model.nodes, scope: options })
+  const staleParts = (['pools', 'layer2'] as const).flatMap((part): StaleConfigPart[] =>
+    listInvalidInPart(part).length === 0 ? [] : [{ part, nodes: null, hasFallback: lastGood[part] !== null }],
+  )
+  const inUse = new Map(model.pools.map((pool) => [pool.name, pool]))
+  const placeholders = unparsable
+    .filter(({ kind }) => kind === 'IPAddressPool')
+    .map(({ metadata }) => buildPlaceholderPool(metadata.name))
+  const pendingPools = [...current.pools, ...placeholders].filter(
+    (pool) => !isDeepStrictEqual(pool, inUse.get(pool.name)),
+  )
+  return {
+    model: pools && { ...model, ...bgp.config, pendingPools },
+    problems,
+    staleParts: [...staleParts, ...bgp.staleParts],
+    lastGood: { pools, layer2, bgp: bgp.history },
+  }
+}
+
+/** Returns a pool without addresses that stands in for an IPAddressPool that cannot be parsed. */
+function buildPlaceholderPool(name: string): Pool {
+  const off = { autoAssign: false, avoidBuggyIps: false, allowExternalIps: false }
+  return { name, labels: {}, blocks: [], ...off, announceClasses: [], gateways: {}, allocation: null }
+}

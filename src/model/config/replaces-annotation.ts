@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements the metallb.io/replaces annotation, with which an IPAddressPool or a BGPPeer takes over from other objects
+ * of its kind. GitOps tools apply new objects before they prune old ones, so both temporarily have the same addresses
+ * or the same router.
+ */
+import { type KubeObject, REPLACED_OBJECTS_ANNOTATION } from '../../lib/kube-object.ts'
+import { formatList } from '../message-format.ts'
+import type { ProblemCollector } from './problem-collector.ts'
+
+const FIELD = `metadata.annotations["${REPLACED_OBJECTS_ANNOTATION}"]`
+/**
+ * Maximum length of the metallb.io/replaces annotation in characters, which bounds the work per object. The controller
+ * and the speaker do not cache much longer annotations (kube/trim-cached-objects.ts).
+ */
+const MAX_ANNOTATION_LENGTH = 2000
+
+type Annotations = KubeObject['metadata']['annotations']
+
+/** Information that is available only while the admission webhook validates an object. */
+export type AdmissionContext = Readonly<{
+  /** Name of the object under admission. */
+  name: string
+  /**
+   * Nodes that run an upstream MetalLB speaker, which does not support the annotation. If there are any, nothing is
+   * replaced.
+   */
+  metallbNodes: readonly string[]
+}>
+
+/**
+ * Returns the names in an object's metallb.io/replaces annotation, which are separated by commas or spaces. The
+ * object's own name is omitted.
+ */
+export function parseReplacedNames({ metadata }: KubeObject): readonly string[] {
+  const text = metadata.annotations[REPLACED_OBJECTS_ANNOTATION] ?? ''
+  if (text.length > MAX_ANNOTATION_LENGTH) return []
+  return text.split(/[\s,]+/).filter((name) => name !== '' && name !== metadata.name)
+}
+
+/**
+ * Records which IPAddressPools or BGPPeers replace which others of their kind, according to the metallb.io/replaces
+ * annotation. A name that matches no object has no effect, so the annotation may stay indefinitely.
+ */
+export class ReplacementGraph {
+  /** Names that each object replaces, directly or transitively. Objects that replace nothing are omitted. */
+  readonly #older = new Map<string, ReadonlySet<string>>()
+  readonly #admission: AdmissionContext | undefined
+
+  /**
+   * Builds the graph from the objects' annotations. Annotations that are too long or form a cycle are reported and
+   * ignored.
+   */
+  constructor(objects: readonly KubeObject[], report: ProblemCollector, admission?: AdmissionContext) {
+    this.#admission = admission
+    const known = new Set(objects.map(({ metadata }) => metadata.name))
+    for (const object of objects) {
+      const older = new Set(parseReplacedNames(object)).intersection(known)
+      if (older.size > 0) this.#older.set(object.metadata.name, older)
+    }
+    const invalid = objects.flatMap((object) => this.#validate(object).map((error) => ({ object, error })))
+    for (const { object, error } of invalid) {
+      report.forName(object.kind, object.metadata.name).error('invalidReplaces', FIELD, error)
+      this.#older.delete(object.metadata.name)
+    }
+    for (const name of this.#older.keys()) this.#older.set(name, this.#collectReplaced(name))
+    if (admission?.metallbNodes.length) this.#older.clear()
+  }
+
+  /** Returns each pair of a replacing and a replaced object among the parsed `items`. */
+  listPairs<T extends Readonly<{ name: string }>>(items: readonly T[]): readonly Readonly<{ newer: T; older: T }>[] {
+    const byName = new Map(items.map((item) => [item.name, item]))
+    return items.flatMap((newer) => {
+      const replaced = [...(this.#older.get(newer.name) ?? [])].flatMap((name) => byName.get(name) ?? [])
+      return replaced.map((older) => ({ newer, older }))
+    })
+  }
+
+  /** Number of objects that replace other objects. */
+  get size(): number {
+    return this.#older.size
+  }
+
+  /** Returns whether one of the two named objects replaces the other, so that they may overlap. */
+  mayOverlap(a: string, b: string): boolean {
+    return this.#older.get(a)?.has(b) === true || this.#older.get(b)?.has(a) === true
+  }
+
+  /** Returns the remediation for overlapping objects, as the last clause of an error message. */
+  formatRemediation(names: readonly string[]): string {
+    const { name = '', metallbNodes = [] } = this.#admission ?? {}
+    if (metallbNodes.length > 0)
+      return `the annotation ${REPLACED_OBJECTS_ANNOTATION} does not help while MetalLB's speakers run (on ${formatList(metallbNodes)})`
+    if (!names.includes(name))
+      return `if one replaces the other, give the new one the annotation ${REPLACED_OBJECTS_ANNOTATION}: OLD-NAME`
+    const others = [...new Set(names)].filter((other) => other !== name)
+    const all = [...(this.#older.get(name) ?? []), ...others].join(',')
+    return `if ${name} replaces ${formatList(others)}, give ${name} the annotation ${REPLACED_OBJECTS_ANNOTATION}: ${all}`
+  }
+
+  /** Returns the names of all objects that this object replaces, directly or transitively. */
+  #collectReplaced(name: string): ReadonlySet<string> {
+    const reached = new Set(this.#older.get(name))
+    for (const item of reached) for (const older of this.#older.get(item) ?? []) reached.add(older)
+    return reached
+  }
+
+  #validate({ kind, metadata: { name, annotations } }: KubeObject): readonly string[] {
+    if ((annotations[REPLACED_OBJECTS_ANNOTATION] ?? '').length > MAX_ANNOTATION_LENGTH)
+      return [`this list has more than ${MAX_ANNOTATION_LENGTH} characters; remove the names of objects that are gone`]
+    const last = [...this.#collectReplaced(name)].find((item) => this.#older.get(item)?.has(name))
+    if (last === undefined) return []
+    return [`${kind}s ${name} and ${last} replace each other; remove the annotation from the one that will be deleted`]
+  }
+}
+
+/**
+ * Returns the IPAddressPools or BGPPeers with `overlapsWith` set to the sorted names of the objects that each one
+ * overlaps because one replaces the other. `pairs` lists these overlaps.
+ */
+export function addReplacementOverlaps<T extends ReplaceablePoolOrPeer>(
+  items: readonly T[],
+  pairs: readonly Readonly<{ newer: T; older: T }>[],
+): readonly T[] {
+  const ends = pairs.flatMap(({ newer, older }) => [[newer, older] as const, [older, newer] as const])
+  const byItem = Map.groupBy(ends, ([item]) => item)
+  return items.map((item) => {
+    const overlapsWith = byItem.get(item)?.map(([, { name }]) => name)
+    return overlapsWith ? { ...item, overlapsWith: overlapsWith.toSorted() } : item
+  })
+}
+
+/**
+ * A pool or a BGP peer. `overlapsWith` names the objects that it overlaps because one replaces the other, and is absent
+ * if there are none.
+ */
+export type ReplaceablePoolOrPeer = Readonly<{ name: string; overlapsWith?: readonly string[] }>
+
+/** Returns only those annotations of a configuration object that affect the configuration model. */
+export function pickConfigAnnotations({ [REPLACED_OBJECTS_ANNOTATION]: names }: Annotations): Annotations {
+  return names === undefined ? {} : { [REPLACED_OBJECTS_ANNOTATION]: names }
+}

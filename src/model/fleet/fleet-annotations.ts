@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Defines the multi-cluster annotations. The fleet controller writes `address`, `rank` and `permits` to the Services of
+ * a GlobalService, and the controller and speakers of the same cluster read them. Users write `shared`, `drain` and
+ * `switched-to`.
+ */
+import type { SpeakerCachedService } from '../service/service-types.ts'
+
+const PREFIX = 'fleet.metallb.io/'
+/**
+ * Service annotation with the address that its GlobalService requests. It is used instead of the loadBalancerIPs
+ * annotation.
+ */
+export const FLEET_ADDRESS_ANNOTATION = `${PREFIX}address`
+/**
+ * Service annotation that ranks this cluster's BGP route among the clusters of a GlobalService: a non-negative number,
+ * or `withdrawn`. Without it, BGPAdvertisements alone determine the routes.
+ */
+export const FLEET_ROUTE_RANK_ANNOTATION = `${PREFIX}rank`
+/**
+ * Annotation on the Service of a GlobalService with `strict: true`. Whatever its value, speakers announce the Service
+ * only while they have a time-limited authorization from the multi-cluster controller (model/fleet/announce-permit-codec.ts).
+ */
+export const FLEET_PERMIT_REQUIRED_ANNOTATION = `${PREFIX}permits`
+/** All annotations that the multi-cluster (fleet) controller writes to a Service. */
+export const FLEET_ANNOTATIONS: readonly string[] = [
+  FLEET_ADDRESS_ANNOTATION,
+  FLEET_ROUTE_RANK_ANNOTATION,
+  FLEET_PERMIT_REQUIRED_ANNOTATION,
+]
+/**
+ * IPAddressPool annotation that marks addresses that other clusters also announce. It takes effect only if the pools of
+ * all those clusters have it.
+ */
+export const MULTI_CLUSTER_POOL_ANNOTATION = `${PREFIX}shared`
+/**
+ * GlobalService annotation. If `true`, this cluster hands its traffic to other clusters as long as one of them can
+ * serve it.
+ */
+export const DRAIN_ANNOTATION = `${PREFIX}drain`
+/**
+ * Annotation on a GlobalService that is itself a load balancer in front of other GlobalServices. It lists those to
+ * which it sends clients, such as `default/shop,default/wiki`.
+ */
+export const BACKEND_GLOBAL_SERVICES_ANNOTATION = `${PREFIX}leads-to`
+/**
+ * GlobalService annotation that names one cluster and drains all others. Ending a maintenance drain does not end this
+ * switchover.
+ */
+export const SWITCHED_TO_ANNOTATION = `${PREFIX}switched-to`
+/**
+ * GlobalService annotation that orders the steps of `fleet switch`: an integer, where lower numbers move first, or
+ * `never`.
+ */
+export const SWITCH_ORDER_ANNOTATION = `${PREFIX}switch-order`
+
+const WITHDRAWN = 'withdrawn'
+/** Maximum route rank. It exceeds any realistic number of clusters and still fits into an AS path. */
+const MAX_RANK = 99
+
+/**
+ * How this cluster announces a multi-cluster Service. Routers prefer `rank` 0. A null rank means that all clusters
+ * announce equally and BGPAdvertisements determine the routes.
+ */
+export type FleetRoutePreference = Readonly<{ announces: false }> | Readonly<{ announces: true; rank: number | null }>
+
+/**
+ * Returns whether a GlobalService manages the Service, that is, whether the Service has an annotation that the
+ * multi-cluster (fleet) controller writes.
+ */
+export function isFleetManaged(service: Pick<SpeakerCachedService, 'annotations'> | undefined): boolean {
+  const { annotations = {} } = service ?? {}
+  return FLEET_ANNOTATIONS.some((name) => annotations[name] !== undefined)
+}
+
+/**
+ * Returns whether at most one cluster may announce the Service's address at a time. Speakers then need a time-limited
+ * authorization from the multi-cluster (fleet) controller to announce it.
+ */
+export function needsAnnouncePermit({ annotations }: Pick<SpeakerCachedService, 'annotations'>): boolean {
+  return annotations[FLEET_PERMIT_REQUIRED_ANNOTATION] !== undefined
+}
+
+/**
+ * Returns a Service's `permits` annotation, by which the multi-cluster (fleet) controller authorizes speakers to
+ * announce a single-active address. Returns undefined if the Service lacks the annotation or has no address to
+ * announce.
+ */
+export function getPermitAnnotation(
+  service: Pick<SpeakerCachedService, 'annotations' | 'ingress'> | undefined,
+): string | undefined {
+  return service?.ingress.some(({ ip }) => ip !== '')
+    ? service.annotations[FLEET_PERMIT_REQUIRED_ANNOTATION]
+    : undefined
+}
+
+/**
+ * Returns whether the annotations of a GlobalService require the cluster `self` to hand its traffic to other clusters.
+ */
+export function isClusterDrained(annotations: SpeakerCachedService['annotations'], self: string): boolean {
+  return annotations[DRAIN_ANNOTATION] === 'true' || (annotations[SWITCHED_TO_ANNOTATION] || self) !== self
+}
+
+/**
+ * Parses a Service's multi-cluster rank annotation, which sets the preference of this cluster's route among the
+ * clusters. An invalid rank is treated as absent, so that a mistake never withdraws a route.
+ */
+export function parseFleetRouteRankAnnotation({
+  annotations,
+}: Pick<SpeakerCachedService, 'annotations'>): FleetRoutePreference {
+  const value = annotations[FLEET_ROUTE_RANK_ANNOTATION] ?? ''
+  if (value === WITHDRAWN) return { announces: false }
+  return { announces: true, rank: /^\d{1,2}$/.test(value) ? Number(value) : null }
+}
+
+/**
+ * Returns the value of the Service annotation that ranks this cluster's route among the clusters of a GlobalService, or
+ * null if the annotation should be absent.
+ */
+export function formatFleetRank(route: FleetRoutePreference): string | null {
+  if (!route.announces) return WITHDRAWN
+  return route.rank === null ? null : String(Math.min(route.rank, MAX_RANK))
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the VIP of the API server, and where its status is served, from the Pod of a control-plane speaker. */
+
+import * as v from 'valibot'
+import type { AnyObject } from '../../lib/kube-json.ts'
+import { isPodReady } from '../../lib/kube-json.ts'
+import { type KubeObject, MIRROR_POD_ANNOTATION } from '../../lib/kube-object.ts'
+import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
+import { PodSpecFields, PodStatusFields } from '../object-schemas.ts'
+import { CONTROL_PLANE_APP_NAME, CONTROL_PLANE_COMMAND, CONTROL_PLANE_PORTS } from './control-plane.ts'
+
+export const STATIC_POD_NAMESPACE = 'kube-system'
+const NAME_LABEL = 'app.kubernetes.io/name'
+export const CONTROL_PLANE_POD_SELECTOR = `${NAME_LABEL}=${CONTROL_PLANE_APP_NAME}`
+
+export type ControlPlanePod = Readonly<{
+  /** The VIP in canonical form. */
+  address: string
+  /** The Pod's node, or '' if it is not scheduled. */
+  node: string
+  hostIp: Ip | null
+  /** The port of /status, or 0 if there is none. */
+  statusPort: number
+  isReady: boolean
+  /** Whether it is the mirror of a static Pod, which the kubelet of any node can create. */
+  isMirror: boolean
+}>
+
+/** Returns whether a Pod or DaemonSet has the label of the control-plane speakers. */
+export function hasControlPlaneLabel(object: AnyObject): boolean {
+  return object.metadata?.labels?.[NAME_LABEL] === CONTROL_PLANE_APP_NAME
+}
+
+/**
+ * Parses a Pod in kube-system or in `ownNamespace`. Returns null for any other object, for a Pod in a tenant's
+ * namespace, and if --address is no literal IP address.
+ */
+export function parseControlPlanePod(object: KubeObject, ownNamespace: string): ControlPlanePod | null {
+  const { kind, metadata } = object
+  if (kind !== 'Pod' || !hasControlPlaneLabel(object)) return null
+  if (metadata.namespace !== STATIC_POD_NAMESPACE && metadata.namespace !== ownNamespace) return null
+  const [spec, status] = [v.parse(PodSpecFields, object['spec']), v.parse(PodStatusFields, object['status'])]
+  const words = spec.containers
+    .map(({ command, args }) => [...command, ...args].map(String))
+    .find((commandLine) => commandLine.includes(CONTROL_PLANE_COMMAND))
+  const ip = words && parseIp(findFlagValue(words, 'address') ?? '')
+  if (!ip) return null
+  const port = Number(findFlagValue(words, 'port') ?? CONTROL_PLANE_PORTS.metrics)
+  return {
+    address: formatIp(ip),
+    node: spec.nodeName,
+    hostIp: parseIp(status.hostIP) ?? null,
+    statusPort: Number.isInteger(port) && port > 0 && port <= 65_535 ? port : 0,
+    isReady: isPodReady({ status }),
+    isMirror: metadata.annotations[MIRROR_POD_ANNOTATION] !== undefined,
+  }
+}
+
+/** Returns the last value of a flag, in any of the four forms that the daemons accept. */
+function findFlagValue(words: readonly string[], name: string): string | undefined {
+  const pattern = new RegExp(`^--?${name}(?:=(.*))?$`)
+  const at = words.findLastIndex((word) => pattern.test(word))
+  return at < 0 ? undefined : (pattern.exec(words[at] ?? '')?.[1] ?? words[at + 1])
+}

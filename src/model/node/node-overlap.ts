@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides whether two objects select a common node. Manifests often contain no Nodes, and then only the selectors
+ * themselves can be compared.
+ */
+
+import type { ProblemReporter } from '../config/problem-collector.ts'
+import { selectNodes } from '../config/resolve-selectors.ts'
+import { type LabelRequirement, MATCH_ALL_SELECTOR, matchesSelector, type Selector } from '../label-selector.ts'
+import type { Node } from './node.ts'
+
+/** The nodes that an object selects. `unresolvedSelectors` is set only if it has selectors and no Node is known. */
+export type NodeSelection = Readonly<{ nodes: ReadonlySet<string>; unresolvedSelectors?: readonly Selector[] }>
+
+type Nodes = ReadonlyMap<string, Node>
+type NodeOverlap = 'shared' | 'disjoint' | 'unknown'
+
+/** Comparing selectors takes quadratic time, so longer lists count as unknown. */
+const MAX_COMPARED_TERMS = 500
+/** Stands for any label value that a selector does not name. It is not a valid label value. */
+const OTHER_VALUE = '*'
+
+/** Resolves the nodeSelectors of an object. */
+export function resolveNodeSelection(selectors: readonly Selector[], nodes: Nodes): NodeSelection {
+  const isUnresolved = nodes.size === 0 && selectors.length > 0
+  return { nodes: selectNodes(selectors, nodes), ...(isUnresolved && { unresolvedSelectors: selectors }) }
+}
+
+/** Returns an object that counts as sharing a node with every other while no Node is known. */
+export function assumeAllNodes<T extends NodeSelection>(object: T): T {
+  return object.unresolvedSelectors ? { ...object, unresolvedSelectors: [MATCH_ALL_SELECTOR] } : object
+}
+
+/** Returns whether two objects select a common node or, while no Node is known, whether they could. */
+export function haveCommonNode(a: NodeSelection, b: NodeSelection, nodes: Nodes): boolean {
+  return findNodeOverlap(a, b, nodes) !== 'disjoint'
+}
+
+/**
+ * Returns the function with which to report that `object` conflicts with `others` on a common node. It reports an error
+ * if there certainly is such a node, and otherwise a warning that asks for the Nodes.
+ */
+export function selectConflictReporter(
+  reporter: ProblemReporter,
+  { object, others, nodes }: Readonly<{ object: NodeSelection; others: readonly NodeSelection[]; nodes: Nodes }>,
+): ProblemReporter['error'] {
+  if (others.some((other) => findNodeOverlap(object, other, nodes) === 'shared')) return reporter.error
+  return (code, field, message) =>
+    reporter.warning(
+      code,
+      field,
+      `this is an error only if a Node matches the nodeSelectors of both objects, so add the Nodes to find out: ${message}`,
+    )
+}
+
+function findNodeOverlap(a: NodeSelection, b: NodeSelection, nodes: Nodes): NodeOverlap {
+  if (nodes.size > 0) return a.nodes.isDisjointFrom(b.nodes) ? 'disjoint' : 'shared'
+  const [first, second] = [listSelectors(a), listSelectors(b)]
+  if (countTerms(first) + countTerms(second) > MAX_COMPARED_TERMS) return 'unknown'
+  const pairs = first.flatMap((one) => second.map((other) => [one, other] as const))
+  const compatible = pairs.filter(([one, other]) => isSatisfiable([...one.requirements, ...other.requirements]))
+  if (compatible.length === 0) return 'disjoint'
+  // Each selector is assumed to match some Node, because it would be a mistake otherwise.
+  return compatible.some(([one, other]) => implies(one, other) || implies(other, one)) ? 'shared' : 'unknown'
+}
+
+function listSelectors({ unresolvedSelectors }: NodeSelection): readonly Selector[] {
+  return unresolvedSelectors ?? [MATCH_ALL_SELECTOR]
+}
+
+function countTerms(selectors: readonly Selector[]): number {
+  return selectors.flatMap(({ requirements }) => requirements).reduce((sum, { values }) => sum + values.length + 1, 0)
+}
+
+/** Returns whether some set of labels meets all requirements. Different keys do not constrain each other. */
+function isSatisfiable(all: readonly LabelRequirement[]): boolean {
+  return [...Map.groupBy(all, ({ key }) => key)].every(([key, requirements]) => {
+    const values = [OTHER_VALUE, ...requirements.flatMap((requirement) => requirement.values)]
+    return [{}, ...values.map((value) => ({ [key]: value }))].some((labels) =>
+      matchesSelector({ requirements }, labels),
+    )
+  })
+}
+
+const NEGATED_OPERATORS = { In: 'NotIn', NotIn: 'In', Exists: 'DoesNotExist', DoesNotExist: 'Exists' } as const
+
+/** Returns whether every node that matches `narrow` also matches `wide`. */
+function implies(narrow: Selector, wide: Selector): boolean {
+  return wide.requirements.every(
+    (requirement) =>
+      !isSatisfiable([...narrow.requirements, { ...requirement, operator: NEGATED_OPERATORS[requirement.operator] }]),
+  )
+}

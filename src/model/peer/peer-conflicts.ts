@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+import { formatIp } from '../../net/ip.ts'
+import type { ProblemCollector } from '../config/problem-collector.ts'
+import type { ReplacementGraph } from '../config/replaces-annotation.ts'
+import { formatList, getNames, truncateName } from '../message-format.ts'
+import type { Node } from '../node/node.ts'
+import { haveCommonNode, selectConflictReporter } from '../node/node-overlap.ts'
+import type { Peer } from './peer.ts'
+
+type Context = Readonly<{ nodes: ReadonlyMap<string, Node>; replacements: ReplacementGraph; report: ProblemCollector }>
+
+/**
+ * Reports BGPPeers that would need two sessions from one node to the same endpoint (address or interface, port and
+ * VRF), unless one replaces the other. The conflict is reported on the later peer by name. `peers` must be sorted by
+ * name.
+ */
+export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacements, report }: Context): void {
+  for (const [endpoint, conflicting] of Map.groupBy(peers, describePeerEndpoint)) {
+    for (const [index, later] of conflicting.entries()) {
+      const earlier = conflicting
+        .slice(0, index)
+        .filter(({ name }) => !replacements.mayOverlap(name, later.name))
+        .filter((peer) => haveCommonNode(peer, later, nodes))
+      if (earlier.length === 0) continue
+      const shared = [...later.nodes].filter((node) => earlier.some((peer) => peer.nodes.has(node)))
+      const where = shared.length === 0 ? 'the same nodes' : `node ${formatList(shared)}`
+      const names = formatList(earlier.map(({ name }) => name))
+      const message =
+        `BGPPeer ${later.name} connects to ${endpoint} from ${where}, and so does BGPPeer ${names}; ` +
+        `keep one of them, or give them nodeSelectors that share no node; ${replacements.formatRemediation(getNames([later, ...earlier]))}`
+      const field = later.address ? 'spec.peerAddress' : 'spec.interface'
+      const reporter = report.forName('BGPPeer', later.name)
+      selectConflictReporter(reporter, { object: later, others: earlier, nodes })('peersShareAddress', field, message)
+    }
+  }
+}
+
+/** Describes a peer's endpoint: its address or interface, port and VRF. A node has one BGP session per endpoint. */
+export function describePeerEndpoint({ address, interface: device, port, vrf }: Peer): string {
+  const endpoint = address ? formatIp(address) : `interface ${truncateName(device ?? '')}`
+  return `${endpoint} port ${port}${vrf === null ? '' : ` in VRF ${truncateName(vrf)}`}`
+}
+
+/**
+ * Reports BGPPeers that would share a BFD session on one node, because their endpoints differ only in the port, but
+ * name different BFDProfiles. The error is reported on the later peer by name. `peers` must be sorted by name.
+ */
+export function reportBfdConflicts(
+  peers: readonly Peer[],
+  nodes: ReadonlyMap<string, Node>,
+  report: ProblemCollector,
+): void {
+  const bfdPeers = peers.filter(({ bfdProfile }) => bfdProfile !== null)
+  for (const conflicting of Map.groupBy(bfdPeers, getBfdSessionKey).values()) {
+    for (const [index, later] of conflicting.entries()) {
+      const others = conflicting.slice(0, index).filter(({ bfdProfile }) => bfdProfile !== later.bfdProfile)
+      // Peers with the same port are already reported as an endpoint conflict.
+      const onOtherPorts = others.filter(({ port }) => port !== later.port)
+      const earlier = onOtherPorts.find((peer) => haveCommonNode(peer, later, nodes))
+      if (earlier) reportBfdConflict(later, earlier, { nodes, report })
+    }
+  }
+}
+
+function reportBfdConflict(later: Peer, earlier: Peer, { nodes, report }: Omit<Context, 'replacements'>): void {
+  const endpoint = later.address ? formatIp(later.address) : `interface ${truncateName(later.interface ?? '')}`
+  const message =
+    `BGPPeer ${later.name} and BGPPeer ${earlier.name} share one BFD session with ${endpoint}, and name BFDProfiles ` +
+    `${formatList([later.bfdProfile ?? '', earlier.bfdProfile ?? ''])} for it; name one profile in both`
+  const reportConflict = selectConflictReporter(report.forName('BGPPeer', later.name), {
+    object: later,
+    others: [earlier],
+    nodes,
+  })
+  reportConflict('conflictingBfdProfiles', 'spec.bfdProfile', message)
+}
+
+/**
+ * Returns a key that is equal for peers that share a BFD session. A different source address, VRF or multihop setting
+ * means a separate session.
+ */
+function getBfdSessionKey({ address, interface: device, vrf, sourceAddress, ebgpMultiHop }: Peer): string {
+  const path = [sourceAddress && formatIp(sourceAddress), vrf, ebgpMultiHop]
+  return JSON.stringify([address ? formatIp(address) : null, device, ...path])
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { Ip } from '../../net/ip.ts'
+import type { Selector } from '../label-selector.ts'
+import type { BfdProfile } from './bfd-profile.ts'
+
+/**
+ * A validated BGPPeer of either API version, with its Secret, BFDProfile and nodes resolved. A null field uses the BGP
+ * engine's default.
+ */
+export type Peer = Readonly<{
+  name: string
+  /**
+   * Names of the peers that this peer overlaps because one replaces the other. A reference to any of them also selects
+   * this peer.
+   */
+  overlapsWith?: readonly string[]
+  myAsn: number
+  /** The peer's ASN, or `internal` for the local AS, or `external` for any other AS. */
+  remoteAs: number | 'internal' | 'external'
+  localAsn: number | null
+  /** Exactly one of `address` and `interface` (BGP unnumbered) is set. */
+  address: Ip | null
+  interface: string | null
+  sourceAddress: Ip | null
+  port: number
+  holdMs: number | null
+  keepaliveMs: number | null
+  connectMs: number | null
+  routerId: Ip | null
+  nodes: ReadonlySet<string>
+  /** The nodeSelectors, if there are any and no Node is known (see node-overlap.ts). */
+  unresolvedSelectors?: readonly Selector[]
+  password: string | null
+  bfdProfile: string | null
+  /** Settings of the BFDProfile that `bfdProfile` names. */
+  bfd: BfdProfile | null
+  gracefulRestart: Readonly<{ restartMs: number }> | null
+  ebgpMultiHop: boolean
+  vrf: string | null
+  dualStackAddressFamily: boolean
+  passive: boolean
+  ttlSecurityHops: number | null
+}>
+
+/** Returns whether the session is iBGP, that is, whether the peer is in the AS that this speaker presents to it. */
+export function isIbgpPeer({ remoteAs, localAsn, myAsn }: Peer): boolean {
+  return remoteAs === 'internal' || remoteAs === (localAsn ?? myAsn)
+}

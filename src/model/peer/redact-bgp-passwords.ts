@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Replaces BGP passwords with placeholders, for readers that may see neither BGPPeers nor Secrets. Loading the
+ * configuration from the redacted objects reports the same problems as from the originals.
+ */
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { asRecord, getNestedString } from '../../lib/unstructured.ts'
+import { listPasswordSecretKeys, MAX_BGP_PASSWORD_BYTES } from './bgp-passwords-secret.ts'
+import { trimPassword } from './parse-bgp-password.ts'
+
+const PLACEHOLDER = 'redacted'
+
+/** Returns the BGPPeers and the existing Secrets that they reference, without passwords and without status. */
+export function redactBgpPasswords(
+  peers: readonly KubeObject[],
+  findSecret: (name: string) => KubeObject | undefined,
+): readonly KubeObject[] {
+  const secrets = [...listPasswordSecretKeys(peers)].flatMap(([name, keys]) => {
+    const secret = findSecret(name)
+    return secret ? redactSecret(secret, keys) : []
+  })
+  return [...peers.map(redactPeer), ...secrets]
+}
+
+/** Returns a Secret with a valid password under each key, which stands in for a Secret whose content is unknown. */
+export function buildPlaceholderSecret(
+  { namespace, name }: Readonly<{ namespace: string; name: string }>,
+  keys: Iterable<string>,
+): KubeObject {
+  const data = Object.fromEntries(Array.from(keys, (key) => [key, btoa(PLACEHOLDER)]))
+  return { apiVersion: 'v1', kind: 'Secret', metadata: { name, namespace, labels: {}, annotations: {} }, data }
+}
+
+function redactPeer({ apiVersion, kind, metadata, spec }: KubeObject): KubeObject {
+  const { name, namespace, labels, annotations } = metadata
+  const { password, ...otherFields } = asRecord(spec)
+  const redacted = password === undefined ? otherFields : { ...otherFields, password: redactPassword(password) }
+  return { apiVersion, kind, metadata: { name, namespace, labels, annotations }, spec: redacted }
+}
+
+/** Keeps the names of unreferenced keys only if a referenced key is missing, because that error lists them. */
+function redactSecret({ metadata, type, data }: KubeObject, keys: ReadonlySet<string>): KubeObject {
+  const values = asRecord(data)
+  const isComplete = [...keys].every((key) => Object.hasOwn(values, key))
+  const entries = Object.keys(values).flatMap((key) => {
+    if (!keys.has(key)) return isComplete ? [] : [[key, '']]
+    return [[key, btoa(redactPassword(Buffer.from(getNestedString(values, key), 'base64').toString()))]]
+  })
+  return {
+    ...buildPlaceholderSecret(metadata, []),
+    ...(type !== undefined && { type }),
+    data: Object.fromEntries(entries),
+  }
+}
+
+/** Preserves only what validation depends on: whether a password is empty, blank or too long. */
+function redactPassword(password: unknown): string {
+  if (typeof password !== 'string') return PLACEHOLDER
+  const trimmed = trimPassword(password)
+  if (trimmed === '') return password === '' ? '' : ' '
+  return Buffer.byteLength(trimmed) > MAX_BGP_PASSWORD_BYTES ? 'x'.repeat(MAX_BGP_PASSWORD_BYTES + 1) : PLACEHOLDER
+}

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { Diagnostic } from '../../lib/diagnostic.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+import { convertCidrToRange, findWidestPrefixLength, formatCidr, parseCidr } from '../../net/prefix.ts'
+import { reportDuplicateListEntries } from '../config/duplicate-entries.ts'
+import { parseDuration } from '../config/duration.ts'
+import { parseLabelSelectors } from '../config/parse-selector.ts'
+import type { ConfigProblemCode } from '../config/problem-codes.ts'
+import type { ProblemReporter } from '../config/problem-collector.ts'
+import { type Labels, MATCH_ALL_SELECTOR, matchesAnySelector } from '../label-selector.ts'
+import { quoteUserString } from '../message-format.ts'
+import type { IPAddressPoolSpec } from '../resources.generated.ts'
+import type { AddressBlock, Pool, ServiceAllocation } from './pool.ts'
+import { type GatewayEntry, parseGateways } from './pool-gateways.ts'
+
+/**
+ * A parsed IPAddressPool. `positions[i]` is the index of `blocks[i]` in spec.addresses; the indexes can differ because
+ * `blocks` omits invalid entries.
+ */
+export type ParsedPool = Readonly<{ pool: Pool; positions: readonly number[]; gateways: readonly GatewayEntry[] }>
+
+type ParseError = Diagnostic<ConfigProblemCode>
+
+/**
+ * Parses an IPAddressPool. `namespaces` maps each Namespace name to its labels, or to null if the labels are unknown.
+ */
+export function parsePool(
+  object: KubeObject,
+  namespaces: ReadonlyMap<string, Labels | null>,
+  reporter: ProblemReporter,
+): ParsedPool {
+  const spec = (object.spec ?? {}) as Partial<IPAddressPoolSpec>
+  const blocks: AddressBlock[] = []
+  const positions: number[] = []
+  const addresses = spec.addresses ?? []
+  if (addresses.length === 0) {
+    reporter.error(
+      'noAddresses',
+      'spec.addresses',
+      `pool ${object.metadata.name} has no addresses; add a prefix or a range`,
+    )
+  }
+  for (const [index, text] of addresses.entries()) {
+    const block = parseAddressBlock(text)
+    if ('code' in block) reporter.error(block.code, `spec.addresses[${index}]`, block.message)
+    else {
+      blocks.push(block)
+      positions.push(index)
+      const hint = checkHostBits(block)
+      if (hint !== null) reporter.warning('hostBits', `spec.addresses[${index}]`, hint)
+    }
+  }
+  const areAddressesValid = blocks.length > 0 && blocks.length === addresses.length
+  const families = areAddressesValid ? new Set(blocks.map(({ range }) => range.family)) : null
+  const gateways = parseGateways(spec.gateways ?? [], families, reporter)
+  const pool = {
+    name: object.metadata.name,
+    labels: object.metadata.labels,
+    blocks,
+    autoAssign: spec.autoAssign ?? true,
+    avoidBuggyIps: spec.avoidBuggyIPs ?? false,
+    allowExternalIps: spec.allowExternalIPs ?? false,
+    announceClasses: spec.announceClasses ?? [],
+    gateways: Object.fromEntries(gateways.map(({ ip }) => [ip.family, ip])),
+    ...parseRetainFor(spec.retainFor ?? '0', reporter),
+    allocation: spec.serviceAllocation ? parseServiceAllocation(spec.serviceAllocation, namespaces, reporter) : null,
+  }
+  return { pool, positions, gateways }
+}
+
+function parseRetainFor(text: string, reporter: ProblemReporter): Pick<Pool, 'retainMs'> {
+  const ms = parseDuration(text) ?? -1
+  if (ms < 0)
+    reporter.error(
+      'invalidDuration',
+      'spec.retainFor',
+      `${quoteUserString(text)} is not a valid retention period; write 30m, 24h, or 168h for a week`,
+    )
+  return ms > 0 ? { retainMs: Math.ceil(ms / 1000) * 1000 } : {}
+}
+
+/**
+ * Parses one entry of spec.addresses: a CIDR, whose host bits are masked, or a range, which may have spaces around its
+ * ends.
+ */
+export function parseAddressBlock(text: string): AddressBlock | ParseError {
+  const dash = text.indexOf('-')
+  if (dash >= 0) return parseRange(text, [text.slice(0, dash).trim(), text.slice(dash + 1).trim()])
+  const cidr = parseCidr(text)
+  if (cidr) return { text, range: convertCidrToRange(cidr) }
+  const ip = parseIp(text)
+  const remediation = ip
+    ? `for this one address write ${text}/${ip.family === 'ipv4' ? 32 : 128}`
+    : 'write 192.0.2.0/24 or 192.0.2.10-192.0.2.20'
+  return { code: 'invalidAddress', message: `${quoteUserString(text)} is neither a prefix nor a range; ${remediation}` }
+}
+
+/**
+ * Returns a warning that shows the effective range, here and in MetalLB, of a CIDR with host bits set. Returns null if
+ * no host bit is set.
+ */
+function checkHostBits({ text, range }: AddressBlock): string | null {
+  const { family, first, last } = range
+  const start = text.includes('/') ? parseIp(text.slice(0, text.indexOf('/'))) : undefined
+  if (!start || start.bits === first) return null
+  const [from, to] = [first, last].map((bits) => formatIp({ family, bits }))
+  return `${quoteUserString(text)} is ${from} to ${to}; write ${formatCidr({ family, first, prefixBits: findWidestPrefixLength(range) })}, or a range if you mean other addresses`
+}
+
+function parseRange(text: string, [start, end]: readonly [string, string]): AddressBlock | ParseError {
+  const [first, last] = [parseIp(start), parseIp(end)]
+  if (!first || !last) {
+    const message = `${quoteUserString(first ? end : start)} in range ${quoteUserString(text)} is not an IP address; write a range as 192.0.2.10-192.0.2.20`
+    return { code: 'invalidAddress', message }
+  }
+  const { family } = first
+  if (family !== last.family) {
+    const message = `range ${quoteUserString(text)} starts in one address family and ends in the other; write one range per family`
+    return { code: 'mixedRange', message }
+  }
+  if (first.bits > last.bits) {
+    return {
+      code: 'reversedRange',
+      message: `range ${quoteUserString(text)} starts above its end; write ${quoteUserString(`${end}-${start}`)}`,
+    }
+  }
+  return { text, range: { family, first: first.bits, last: last.bits } }
+}
+
+function parseServiceAllocation(
+  spec: NonNullable<IPAddressPoolSpec['serviceAllocation']>,
+  namespaces: ReadonlyMap<string, Labels | null>,
+  reporter: ProblemReporter,
+): ServiceAllocation {
+  const path = 'spec.serviceAllocation'
+  const names = spec.namespaces ?? []
+  reportDuplicateListEntries(names, `${path}.namespaces`, { reporter, what: 'this namespace' })
+  const namespaceSelectors = parseLabelSelectors(spec.namespaceSelectors, `${path}.namespaceSelectors`, reporter)
+  const serviceSelectors = parseLabelSelectors(spec.serviceSelectors, `${path}.serviceSelectors`, reporter)
+  const selected =
+    namespaceSelectors.length === 0
+      ? []
+      : [...namespaces].filter(([, labels]) => labels !== null && matchesAnySelector(namespaceSelectors, labels))
+  const unknown =
+    namespaceSelectors.length === 0
+      ? []
+      : [...namespaces.keys()].filter((name) => namespaces.get(name) === null && !names.includes(name))
+  // A serviceAllocation without conditions pins the pool to every Service. One whose conditions match nothing pins it
+  // to none.
+  const unconditional = names.length + namespaceSelectors.length + serviceSelectors.length === 0
+  return {
+    priority: spec.priority ?? 0,
+    namespaces: new Set([...names, ...selected.map(([name]) => name)]),
+    ...(unknown.length > 0 && { unknownNamespaces: new Set(unknown) }),
+    serviceSelectors: unconditional ? [MATCH_ALL_SELECTOR] : serviceSelectors,
+  }
+}

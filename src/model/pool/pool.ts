@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { Ip, IpFamily } from '../../net/ip.ts'
+import { type Cidr, convertCidrToRange, doRangesOverlap, type IpRange } from '../../net/prefix.ts'
+import type { Labels, Selector } from '../label-selector.ts'
+
+/**
+ * One entry of an IPAddressPool's spec.addresses with its address range. If `entry` is set, the range is only a part of
+ * that entry, because a pool that replaces this pool has taken over the remainder.
+ */
+export type AddressBlock = Readonly<{ text: string; range: IpRange; entry?: string }>
+
+/**
+ * Resolved spec.serviceAllocation of a pool. `namespaces` is the union of the listed names and the matches of
+ * namespaceSelectors. A section without conditions has `EVERYTHING` as its only service selector. Both lists are empty
+ * if the conditions match nothing.
+ */
+export type ServiceAllocation = Readonly<{
+  /** Pool priority. Lower numbers come first; 0 means unset and comes last. */
+  priority: number
+  namespaces: ReadonlySet<string>
+  /** Namespaces that namespaceSelectors may or may not match, because their labels exceed the limit. Absent if there are none. */
+  unknownNamespaces?: ReadonlySet<string>
+  serviceSelectors: readonly Selector[]
+}>
+
+/** A parsed IPAddressPool. Its address ranges (`blocks`) are in spec order, which is the allocation order. */
+export type Pool = Readonly<{
+  name: string
+  /**
+   * Names of the pools that this pool overlaps because one replaces the other. A reference to any of them also selects
+   * this pool.
+   */
+  overlapsWith?: readonly string[]
+  labels: Labels
+  blocks: readonly AddressBlock[]
+  autoAssign: boolean
+  /** If true, IPv4 addresses that end in .0 or .255 are never assigned. */
+  avoidBuggyIps: boolean
+  /** If true, a pool address in a Service's spec.externalIPs is treated as a request for that address. */
+  allowExternalIps: boolean
+  /** Foreign loadBalancerClass values whose Services are announced if they have an address of this pool. */
+  announceClasses: readonly string[]
+  /** The routers through which replies from the pool's addresses are sent (spec.gateways). Invalid entries are omitted. */
+  gateways: Readonly<Partial<Record<IpFamily, Ip>>>
+  /**
+   * How long the addresses of a deleted Service are retained for it, in milliseconds. Absent if they are not retained.
+   */
+  retainMs?: number
+  /** If set, the pool is pinned to the selected Services and is not automatically assigned to others. */
+  allocation: ServiceAllocation | null
+}>
+
+/** Returns whether any address of the pool is inside the network. */
+export function doesPoolOverlapNetwork({ blocks }: Pool, network: Cidr): boolean {
+  const networkRange = convertCidrToRange(network)
+  return blocks.some(({ range }) => doRangesOverlap(range, networkRange))
+}

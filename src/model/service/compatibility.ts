@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads the Service annotations and load balancer classes of Cilium LB-IPAM and kube-vip, which --compatibility makes
+ * this load balancer honor. Only `metallb import` also interprets them.
+ */
+import { formatIp, type Ip, isSameIp, parseIp } from '../../net/ip.ts'
+import { FLEET_ADDRESS_ANNOTATION } from '../fleet/fleet-annotations.ts'
+import { formatList, quoteUserString } from '../message-format.ts'
+import type { Pool } from '../pool/pool.ts'
+import { RESERVATION_ANNOTATION } from '../pool/reservation.ts'
+import { ANNOTATION_PREFIX, getAnnotation, hasAnnotation } from './service-annotations.ts'
+import type { CompatibilityMode, Service, SpeakerCachedService } from './service-types.ts'
+
+export type { CompatibilityMode } from './service-types.ts'
+
+export const COMPATIBILITY_MODES: readonly CompatibilityMode[] = ['cilium', 'kube-vip']
+
+/** The values of spec.loadBalancerClass that each mode adds to the handled ones. */
+export const COMPATIBILITY_CLASSES: Readonly<Record<CompatibilityMode, readonly string[]>> = {
+  cilium: ['io.cilium/l2-announcer', 'io.cilium/bgp-control-plane'],
+  'kube-vip': ['kube-vip.io/kube-vip-class'],
+}
+
+/** The annotations that request addresses. In this and the following lists, the current spelling comes first. */
+export const ADDRESS_ANNOTATIONS: Readonly<Record<CompatibilityMode, readonly string[]>> = {
+  cilium: ['lbipam.cilium.io/ips', 'io.cilium/lb-ipam-ips'],
+  'kube-vip': ['kube-vip.io/loadbalancerIPs'],
+}
+export const CILIUM_SHARING_KEY_ANNOTATIONS = ['lbipam.cilium.io/sharing-key', 'io.cilium/lb-ipam-sharing-key']
+export const CILIUM_CROSS_NAMESPACE_ANNOTATIONS = [
+  'lbipam.cilium.io/sharing-cross-namespace',
+  'io.cilium/lb-ipam-sharing-cross-namespace',
+]
+export const KUBE_VIP_IGNORE_ANNOTATION = 'kube-vip.io/ignore'
+
+/** A tenant writes the list of requested addresses. Further entries are not read. */
+const MAX_LISTED_ADDRESSES = 16
+/** The list of namespaces is stored with each retained address. Entries beyond this length are not read. */
+const MAX_NAMESPACE_LIST_CHARS = 2000
+
+type Annotated = Pick<Service, 'annotations'>
+/** The key and the value of an annotation. */
+type Annotation = Readonly<{ key: string; value: string }>
+
+/** Returns the mode that handles a loadBalancerClass, if any. */
+export function findModeOfClass(name: string | null): CompatibilityMode | undefined {
+  return COMPATIBILITY_MODES.find((mode) => COMPATIBILITY_CLASSES[mode].includes(name ?? ''))
+}
+
+/** Returns the advice to turn a mode on, for messages. */
+export function formatCompatibilityHint(mode: CompatibilityMode): string {
+  return `add ${mode} to the Helm value compatibility (--compatibility ${mode})`
+}
+
+/**
+ * Returns whether other Services may have the Service's address. Speakers cache no annotation of another load
+ * balancer, so they assume this of every Service while a mode is on.
+ */
+export function mayShareAddress(service: Pick<SpeakerCachedService, 'annotations' | 'compatibility'>): boolean {
+  return service.compatibility !== undefined || hasAnnotation(service, 'allow-shared-ip')
+}
+
+/** Returns the first of the annotations that the Service has, or null if it has none or that one is empty. */
+function readAnnotation({ annotations }: Annotated, keys: readonly string[]): Annotation | null {
+  const key = keys.find((known) => Object.hasOwn(annotations, known))
+  const value = key && annotations[key]
+  return key && value ? { key, value } : null
+}
+
+function splitList(value: string, limit?: number): readonly string[] {
+  return value.split(',', limit).flatMap((item) => item.trim() || [])
+}
+
+/** Cilium's sharing key, and the other namespaces with which the Service agrees to share; `*` stands for all. */
+export type CiliumSharing = Annotation & Readonly<{ namespaces: readonly string[] }>
+
+/** Reads Cilium's sharing annotations, whether or not the mode is on. Returns null without a sharing key. */
+export function readCiliumSharing(service: Annotated): CiliumSharing | null {
+  const sharingKey = readAnnotation(service, CILIUM_SHARING_KEY_ANNOTATIONS)
+  if (!sharingKey) return null
+  const list = `${readAnnotation(service, CILIUM_CROSS_NAMESPACE_ANNOTATIONS)?.value ?? ''},`
+  const namespaces = splitList(list.slice(0, list.lastIndexOf(',', MAX_NAMESPACE_LIST_CHARS) + 1))
+  return { ...sharingKey, namespaces: namespaces.includes('*') ? ['*'] : namespaces }
+}
+
+/** Returns Cilium's sharing annotations if they take effect: the mode is on, and allow-shared-ip is not set. */
+export function findCiliumSharing(service: Service): CiliumSharing | null {
+  return service.compatibility?.includes('cilium') && !hasAnnotation(service, 'allow-shared-ip')
+    ? readCiliumSharing(service)
+    : null
+}
+
+/**
+ * Returns whether kube-vip's rule applies to the Service: it requests an address, and shares that address without a key
+ * with the Services of its namespace that request it too. Every way to write the request counts, so that replacing
+ * kube-vip's annotation on one Service does not separate it from the others.
+ */
+export function sharesImplicitly(service: Service): boolean {
+  if (!service.compatibility?.includes('kube-vip') || isIgnoredByKubeVip(service)) return false
+  return Boolean(
+    service.loadBalancerIp || getAnnotation(service, 'loadBalancerIPs') || readAddressAnnotation(service, 'kube-vip'),
+  )
+}
+
+function isIgnoredByKubeVip({ annotations }: Annotated): boolean {
+  return annotations[KUBE_VIP_IGNORE_ANNOTATION] === 'true'
+}
+
+/** An annotation that requests addresses, with its valid addresses and its other entries. */
+export type AddressAnnotation = Annotation &
+  Readonly<{ mode: CompatibilityMode; ips: readonly Ip[]; unusable: readonly string[] }>
+
+/**
+ * Reads the tool's address annotation, whether or not the mode is on. Returns null if there is none, or if the tool
+ * itself would not have read it.
+ */
+export function readAddressAnnotation(service: Annotated, mode: CompatibilityMode): AddressAnnotation | null {
+  const annotation = readAnnotation(service, ADDRESS_ANNOTATIONS[mode])
+  const entries = annotation ? splitList(annotation.value, MAX_LISTED_ADDRESSES) : []
+  if (!annotation || entries.length === 0 || (mode === 'kube-vip' && isIgnoredByKubeVip(service))) return null
+  // With the unspecified address, a Service asks kube-vip for a DHCP lease.
+  const unusable = entries.filter((entry) => !parseIp(entry)?.bits)
+  return { ...annotation, mode, ips: parseIps(entries).filter(({ bits }) => bits !== 0n), unusable }
+}
+
+function parseIps(texts: readonly string[]): readonly Ip[] {
+  return texts.flatMap((text) => parseIp(text) ?? [])
+}
+
+function containsIp(ips: readonly Ip[], ip: Ip): boolean {
+  return ips.some((other) => isSameIp(ip, other))
+}
+
+function hasSameAddresses(a: readonly Ip[], b: readonly Ip[]): boolean {
+  return a.every((ip) => containsIp(b, ip)) && b.every((ip) => containsIp(a, ip))
+}
+
+/** The outcome of an address request in the annotation `key` of a tool whose mode is on. */
+export type ForeignRequest = Readonly<{
+  key: string
+  /** Whether the annotation contains spec.loadBalancerIP, which is then no request of its own. */
+  coversSpec: boolean
+  /** Describes the part of the request that has no effect, or is null. */
+  warning: string | null
+}> &
+  (
+    | Readonly<{ type: 'honored'; ips: readonly Ip[] }>
+    /** One of this load balancer's own annotations decides instead. */
+    | Readonly<{ type: 'overridden' }>
+    | Readonly<{ type: 'invalidRequest' | 'conflictingRequest'; message: string }>
+  )
+
+/** Returns the pool that contains an address. */
+export type PoolFinder = (ip: Ip) => Pick<Pool, 'name' | 'overlapsWith'> | undefined
+
+/**
+ * Resolves the address request in the annotation of a tool whose mode is on, or returns null if there is none. Without
+ * `findPool`, the annotation address-pool does not override the request.
+ */
+export function resolveForeignRequest(service: Service, findPool?: PoolFinder): ForeignRequest | null {
+  if (!service.compatibility) return null
+  const all = service.compatibility.flatMap((mode) => readAddressAnnotation(service, mode) ?? [])
+  const ofClass = all.find(({ mode }) => mode === findModeOfClass(service.loadBalancerClass))
+  const annotation = ofClass ?? all[0]
+  if (!annotation) return null
+  const { key, mode } = annotation
+  const specIp = parseIp(service.loadBalancerIp)
+  const coversSpec = specIp !== undefined && containsIp(annotation.ips, specIp)
+  const otherSpec = specIp?.bits && !coversSpec ? [specIp] : []
+  // Cilium assigns the addresses of both fields, whereas kube-vip reads only its annotation.
+  const named = mode === 'cilium' ? [...annotation.ips, ...otherSpec] : annotation.ips
+  const common = { key, coversSpec, warning: null }
+  const override = findOverride(service, annotation.ips, findPool)
+  if (override) {
+    const warning = `annotation ${key} requests ${quoteUserString(annotation.value)}, but annotation ${override.key} takes precedence; remove one of them`
+    return { ...common, type: 'overridden', warning: override.agrees ? null : warning }
+  }
+  const differing = ofClass ? undefined : all.find(({ ips }) => !hasSameAddresses(ips, annotation.ips))
+  if (differing) {
+    const message = `annotations ${key} and ${differing.key} request different addresses: remove one of them`
+    return { ...common, type: 'conflictingRequest', message }
+  }
+  if (named.length === 0) return { ...common, type: 'invalidRequest', message: describeUnusable(annotation) }
+  const ips = selectAddresses(service, named)
+  const dropped = [...new Set([...named, ...otherSpec].filter((ip) => !containsIp(ips, ip)).map(formatIp))]
+  const source = `annotation ${key}${otherSpec.length > 0 ? ' and spec.loadBalancerIP request' : ' requests'}`
+  const surplus = `${source} more than one address for each IP family of the Service, so ${formatList(dropped)} is not assigned; create another Service for it, or remove it`
+  const warning = annotation.unusable.length > 0 ? describeUnusable(annotation) : dropped.length > 0 ? surplus : null
+  return { ...common, type: 'honored', ips, warning }
+}
+
+/** Returns this load balancer's annotation that decides the Service's addresses, and whether they match `ips`. */
+function findOverride(
+  service: Service,
+  ips: readonly Ip[],
+  findPool?: PoolFinder,
+): Readonly<{ key: string; agrees: boolean }> | null {
+  const own = getAnnotation(service, 'loadBalancerIPs')
+  if (own)
+    return { key: `${ANNOTATION_PREFIX}loadBalancerIPs`, agrees: hasSameAddresses(ips, parseIps(splitList(own))) }
+  const key = [RESERVATION_ANNOTATION, FLEET_ADDRESS_ANNOTATION].find((known) => service.annotations[known])
+  const held = listHeldIps(service)
+  if (key) return { key, agrees: held.length === 0 || ips.every((ip) => containsIp(held, ip)) }
+  const wanted = getAnnotation(service, 'address-pool')
+  if (!wanted || !findPool) return null
+  const isInPool = ips.map(findPool).every((pool) => pool?.name === wanted || pool?.overlapsWith?.includes(wanted))
+  return isInPool ? null : { key: `${ANNOTATION_PREFIX}address-pool`, agrees: false }
+}
+
+function listHeldIps({ ingress }: Service): readonly Ip[] {
+  return parseIps(ingress.map(({ ip }) => ip))
+}
+
+/**
+ * Both tools assign any number of addresses of any family. Rejecting such a request would take every address from the
+ * Service, so it gets one for each of its families, preferably one that it has.
+ */
+function selectAddresses(service: Service, named: readonly Ip[]): readonly Ip[] {
+  const held = listHeldIps(service)
+  const fitting = named.filter(({ family }) => service.clusterFamilies.includes(family))
+  const byFamily = Map.groupBy(fitting.length > 0 ? fitting : named, ({ family }) => family)
+  return [...byFamily.values()].flatMap((ips) => ips.find((ip) => containsIp(held, ip)) ?? ips.slice(0, 1))
+}
+
+function describeUnusable({ key, mode, unusable: [entry = ''] }: AddressAnnotation): string {
+  const isDhcp = mode === 'kube-vip' && parseIp(entry) !== undefined
+  const problem = isDhcp ? 'asks for DHCP, which is not supported' : 'is not an IP address that a Service can have'
+  return `${quoteUserString(entry)} in annotation ${key} ${problem}: request an address of a pool instead`
+}

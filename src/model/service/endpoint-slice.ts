@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
+import { FieldErrorCollector, FieldReader } from '../config/field-reader.ts'
+
+/** One endpoint of an EndpointSlice, with the fields that matter for announcements. */
+export type Endpoint = Readonly<{
+  nodeName: string | null
+  /** True if conditions.ready is true or absent, or conditions.serving is true. */
+  canServe: boolean
+  /**
+   * Set if the endpoint can serve but its Pod is shutting down: conditions.terminating is true, or it is serving
+   * without being ready. With publishNotReadyAddresses such an endpoint stays ready. It is still treated as
+   * terminating, because Services that share an address must elect the same node whether or not they set that field.
+   */
+  isTerminating?: true
+  /** Number of addresses of the endpoint. BGP announcements require at least one. */
+  addresses: number
+}>
+
+const SERVICE_LABEL = 'kubernetes.io/service-name'
+
+/**
+ * Parses an EndpointSlice into the key of its Service (`namespace/name`) and its endpoints. Returns null if the slice
+ * belongs to no Service. Invalid endpoints are omitted, so that they never cause an announcement.
+ */
+export function parseEndpointSlice(object: KubeObject): { service: string; endpoints: Endpoint[] } | null {
+  const { namespace, labels } = object.metadata
+  const name = Object.hasOwn(labels, SERVICE_LABEL) ? labels[SERVICE_LABEL] : undefined
+  if (!name) return null
+  const rawEndpoints = Array.isArray(object.endpoints) ? object.endpoints : []
+  const endpoints = rawEndpoints.flatMap((value: unknown) => parseEndpoint(value, object) ?? [])
+  return { service: `${namespace}/${name}`, endpoints }
+}
+
+function parseEndpoint(value: unknown, object: KubeObject): Endpoint | null {
+  const collector = new FieldErrorCollector(toObjectRef(object))
+  const endpoint = new FieldReader(value ?? 'nothing', 'endpoints[]', collector)
+  const conditions = endpoint.getSection('conditions')
+  const isReady = conditions.getBoolean('ready') ?? true
+  const canServe = isReady || (conditions.getBoolean('serving') ?? false)
+  const isTerminating = canServe && (!isReady || conditions.getBoolean('terminating') === true)
+  const nodeName = endpoint.getString('nodeName') || null
+  const addresses = endpoint.getStrings('addresses').length
+  return collector.problems.length === 0
+    ? { nodeName, canServe, addresses, ...(isTerminating && { isTerminating }) }
+    : null
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds the annotations of other load balancers on a Service that have no effect here, or only a partial one. */
+import { formatIp, parseIp } from '../../net/ip.ts'
+import { FLEET_ADDRESS_ANNOTATION } from '../fleet/fleet-annotations.ts'
+import { RESERVATION_ANNOTATION } from '../pool/reservation.ts'
+import {
+  ADDRESS_ANNOTATIONS,
+  COMPATIBILITY_MODES,
+  type CompatibilityMode,
+  formatCompatibilityHint,
+  type PoolFinder,
+  readAddressAnnotation,
+  readCiliumSharing,
+  resolveForeignRequest,
+} from './compatibility.ts'
+import { ANNOTATION_PREFIX, getAnnotation, hasAnnotation } from './service-annotations.ts'
+import type { Service } from './service-types.ts'
+
+/** The annotations with which Calico, PureLB, OpenELB and LoxiLB are asked for addresses. No mode honors them. */
+const UNSUPPORTED_ADDRESS_ANNOTATIONS = [
+  'projectcalico.org/loadBalancerIPs',
+  'purelb.io/addresses',
+  'eip.openelb.kubesphere.io/v1alpha1',
+  'loxilb.io/staticIP',
+]
+
+/** All known annotations with which other load balancers are asked for addresses. */
+export const FOREIGN_ADDRESS_ANNOTATIONS: readonly string[] = [
+  ...Object.values(ADDRESS_ANNOTATIONS).flat(),
+  ...UNSUPPORTED_ADDRESS_ANNOTATIONS,
+]
+
+/** A tenant writes the value. Two IPv6 addresses in a JSON list fit. */
+const MAX_VALUE_CHARS = 128
+
+/** A warning about the annotation `key`. Its message never contains a sharing key. */
+export type ForeignAnnotationWarning = Readonly<{
+  key: string
+  code: 'foreignAddressAnnotation' | 'annotationNotHonored'
+  message: string
+  /** The mode that would honor the annotation. Such a warning is wrong unless that mode is known to be off. */
+  mode?: CompatibilityMode
+}>
+
+/** Returns all warnings about the Service's annotations for other load balancers. */
+export function checkForeignAnnotations(service: Service, findPool?: PoolFinder): readonly ForeignAnnotationWarning[] {
+  return [
+    ...findIgnoredRequests(service, findPool),
+    ...findIgnoredSharing(service),
+    ...checkCompatibleAnnotations(service, findPool),
+  ]
+}
+
+/** Returns a warning for each annotation that --compatibility covers, but that is overridden or honored only in part. */
+export function checkCompatibleAnnotations(
+  service: Service,
+  findPool?: PoolFinder,
+): readonly ForeignAnnotationWarning[] {
+  const code = 'annotationNotHonored'
+  const request = resolveForeignRequest(service, findPool)
+  const warnings: ForeignAnnotationWarning[] = request?.warning
+    ? [{ key: request.key, code, message: request.warning }]
+    : []
+  const sharing = service.compatibility?.includes('cilium') ? readCiliumSharing(service) : null
+  if (!sharing || (getAnnotation(service, 'allow-shared-ip') ?? sharing.value) === sharing.value) return warnings
+  const message = `annotation ${sharing.key} differs from annotation ${ANNOTATION_PREFIX}allow-shared-ip, which takes precedence; remove one of them`
+  return [...warnings, { key: sharing.key, code, message }]
+}
+
+function findIgnoredRequests(service: Service, findPool?: PoolFinder): readonly ForeignAnnotationWarning[] {
+  const { annotations, compatibility, loadBalancerIp } = service
+  const own = [annotations[RESERVATION_ANNOTATION], annotations[FLEET_ADDRESS_ANNOTATION]]
+  if ([...own, getAnnotation(service, 'loadBalancerIPs')].some(Boolean) || resolveForeignRequest(service)) return []
+  // spec.loadBalancerIP is no substitute here: kube-vip's cloud provider wrote it, so a recreated Service lacks it.
+  const supported = COMPATIBILITY_MODES.flatMap((mode) => {
+    const found = compatibility?.includes(mode) ? null : readAddressAnnotation(service, mode)
+    if (!found) return []
+    const addresses = found.ips.map(formatIp).join(',') || 'ADDRESS'
+    const removal = loadBalancerIp === '' ? '' : ' and remove spec.loadBalancerIP'
+    const alternative = `write ${ANNOTATION_PREFIX}loadBalancerIPs: ${addresses}${removal}`
+    return buildModeOffWarning(found.key, mode, alternative)
+  })
+  if (supported.length > 0 || loadBalancerIp !== '') return supported
+  return UNSUPPORTED_ADDRESS_ANNOTATIONS.flatMap((key) => {
+    const words = annotations[key]?.slice(0, MAX_VALUE_CHARS).split(/[\s,"[\]]+/) ?? []
+    const ips = words.flatMap((word) => parseIp(word) ?? []).filter((ip) => findPool?.(ip))
+    if (ips.length === 0) return []
+    return buildIgnoredWarning(key, `write ${ANNOTATION_PREFIX}loadBalancerIPs: ${ips.map(formatIp).join(',')}`)
+  })
+}
+
+function findIgnoredSharing(service: Service): readonly ForeignAnnotationWarning[] {
+  const sharing = readCiliumSharing(service)
+  if (!sharing || service.compatibility?.includes('cilium') || hasAnnotation(service, 'allow-shared-ip')) return []
+  const alternative = `copy its value to the annotation ${ANNOTATION_PREFIX}allow-shared-ip`
+  return [buildModeOffWarning(sharing.key, 'cilium', alternative)]
+}
+
+function buildModeOffWarning(key: string, mode: CompatibilityMode, alternative: string): ForeignAnnotationWarning {
+  return { ...buildIgnoredWarning(key, `${formatCompatibilityHint(mode)}, or ${alternative}`), mode }
+}
+
+function buildIgnoredWarning(key: string, remediation: string): ForeignAnnotationWarning {
+  const message = `annotation ${key} is for another load balancer and has no effect here; ${remediation}`
+  return { key, code: 'foreignAddressAnnotation', message }
+}

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads MetalLB's Service annotations, under both the current prefix and the legacy prefix, which is still supported.
+ */
+
+import { findClosestMatch } from '../../lib/did-you-mean.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../../lib/kube-object.ts'
+import { formatDidYouMeanHint, quoteUserString } from '../message-format.ts'
+import { RESERVATION_ANNOTATION } from '../pool/reservation.ts'
+import type { Service } from './service-types.ts'
+
+export const ANNOTATION_PREFIX = 'metallb.io/'
+export const LEGACY_ANNOTATION_PREFIX = 'metallb.universe.tf/'
+
+const NAMES = ['address-pool', 'allow-shared-ip', 'loadBalancerIPs', 'healthCheckNodePort', 'data-path-probes'] as const
+export type ServiceAnnotationName = (typeof NAMES)[number]
+/**
+ * Unprefixed name of the annotation that the controller writes together with a Service's address. Earlier MetalLB
+ * versions wrote it with the legacy prefix.
+ */
+export const ALLOCATED_FROM_POOL_ANNOTATION_NAME = 'ip-allocated-from-pool'
+const KEYS = NAMES.map((name) => ANNOTATION_PREFIX + name)
+const RESERVATION_PREFIX = RESERVATION_ANNOTATION.slice(0, RESERVATION_ANNOTATION.indexOf('/') + 1)
+type Annotated = Pick<Service, 'annotations'>
+
+/**
+ * Returns the value of a Service annotation under the metallb.io/ key if that key is present, even if it is empty, and
+ * otherwise under the legacy key.
+ */
+export function getAnnotation({ annotations }: Annotated, name: ServiceAnnotationName): string | undefined {
+  return (
+    getOwnProperty(annotations, ANNOTATION_PREFIX + name) ??
+    getOwnProperty(annotations, LEGACY_ANNOTATION_PREFIX + name)
+  )
+}
+
+/** Returns whether a Service has the annotation under the current or the legacy key, regardless of its value. */
+export function hasAnnotation(service: Annotated, name: ServiceAnnotationName): boolean {
+  return getAnnotation(service, name) !== undefined
+}
+
+function getOwnProperty(annotations: Annotated['annotations'], key: string): string | undefined {
+  return Object.hasOwn(annotations, key) ? annotations[key] : undefined
+}
+
+/** A key that resembles a MetalLB annotation but has no effect. `field` is the metadata map that contains the key. */
+export type UnknownAnnotation = Readonly<{ field: 'annotations' | 'labels'; key: string; message: string }>
+
+/**
+ * Matches MetalLB's annotation prefixes and common misspellings such as `metalb.io/`. The chart's Service webhook uses
+ * an equivalent pattern.
+ */
+const SIMILAR_PREFIX_PATTERN = /^(?:ipam\.)?m[a-km-z]*l[a-z-]*b[a-z.]*\//
+/**
+ * Maximum number of leading characters of an annotation key that are checked for a misspelled MetalLB prefix. The
+ * running time of that regular expression is quadratic in the length. MetalLB's prefixes have at most 20 characters.
+ */
+const MAX_PREFIX_LENGTH = 32
+/**
+ * Maximum number of labels, and of annotations, that are checked per Service. A tenant can set thousands, and each is
+ * compared with every known annotation.
+ */
+const MAX_COMPARED_KEYS = 32
+
+/**
+ * Returns up to `limit` keys that resemble MetalLB annotations but have no effect: misspelled annotations, and labels
+ * that should be annotations.
+ */
+export function findUnknownAnnotations(
+  service: Annotated & Partial<Pick<Service, 'labels'>>,
+  limit = Infinity,
+): readonly UnknownAnnotation[] {
+  const { annotations, labels = {} } = service
+  const misspelt = listSimilarKeys(annotations).filter((key) => {
+    const name = stripAnnotationPrefix(key)
+    return name === null
+      ? key !== RESERVATION_ANNOTATION && suggestAnnotation(key) !== undefined
+      : name !== ALLOCATED_FROM_POOL_ANNOTATION_NAME && !NAMES.some((known) => known === name)
+  })
+  const misplaced = listSimilarKeys(labels).filter((key) => {
+    const suggestion = suggestAnnotation(key)
+    if (suggestion === RESERVATION_ANNOTATION) return !Object.hasOwn(annotations, RESERVATION_ANNOTATION)
+    return NAMES.some((name) => ANNOTATION_PREFIX + name === suggestion && !hasAnnotation(service, name))
+  })
+  return [
+    ...misspelt.slice(0, limit).map((key) => {
+      const message =
+        key === ACKNOWLEDGED_WARNINGS_ANNOTATION
+          ? `the annotation ${key} has no effect on a Service; an administrator can set it on the IPAddressPool`
+          : `there is no annotation ${quoteUserString(key)}; ${formatSuggestion(key)}`
+      return { field: 'annotations', key, message } as const
+    }),
+    ...misplaced.map((key) => {
+      const message = `the label ${quoteUserString(key)} has no effect; did you mean the annotation ${suggestAnnotation(key)}?`
+      return { field: 'labels', key, message } as const
+    }),
+  ].slice(0, limit)
+}
+
+function listSimilarKeys(map: Annotated['annotations']): readonly string[] {
+  return Object.keys(map)
+    .filter((key) => SIMILAR_PREFIX_PATTERN.test(key.slice(0, MAX_PREFIX_LENGTH)))
+    .toSorted()
+    .slice(0, MAX_COMPARED_KEYS)
+}
+
+/** Returns whether the key is a known annotation with the legacy metallb.universe.tf/ prefix. */
+export function isDeprecatedAnnotation(key: string): boolean {
+  return key.startsWith(LEGACY_ANNOTATION_PREFIX) && NAMES.some((known) => known === stripAnnotationPrefix(key))
+}
+
+/** Returns the name of a MetalLB annotation without its prefix, or null if the key has neither MetalLB prefix. */
+export function stripAnnotationPrefix(key: string): string | null {
+  const prefix = [ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX].find((known) => key.startsWith(known))
+  return prefix === undefined ? null : key.slice(prefix.length)
+}
+
+/**
+ * Returns the known annotation that an unknown key was probably meant to be, or undefined. A truncated name may differ
+ * more than a misspelled one.
+ */
+export function suggestAnnotation(key: string): string | undefined {
+  const name = key.slice(key.indexOf('/') + 1)
+  const completed = name.length < 4 ? undefined : NAMES.find((known) => known.startsWith(name))
+  const suggestion =
+    completed === undefined ? findClosestMatch(ANNOTATION_PREFIX + name, KEYS) : ANNOTATION_PREFIX + completed
+  // No other annotation has the prefix of `RESERVATION_ANNOTATION`.
+  const isBinding =
+    key.startsWith(RESERVATION_PREFIX) ||
+    findClosestMatch(RESERVATION_PREFIX + name, [RESERVATION_ANNOTATION]) !== undefined
+  return suggestion ?? (isBinding ? RESERVATION_ANNOTATION : undefined)
+}
+
+function formatSuggestion(key: string): string {
+  const suggestion = suggestAnnotation(key)
+  return suggestion === undefined ? formatDidYouMeanHint('', KEYS, 'annotations') : `did you mean ${suggestion}?`
+}

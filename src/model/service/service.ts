@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { Problem } from '../../lib/config-problem.ts'
+import { type KubeObject, MAX_EXTERNAL_IPS, SOURCE_RANGES_ANNOTATION, toObjectRef } from '../../lib/kube-object.ts'
+import { asRecord, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { formatIp, getOtherFamily, type IpFamily, parseIp } from '../../net/ip.ts'
+import { FieldErrorCollector, FieldReader } from '../config/field-reader.ts'
+import { FLEET_ANNOTATIONS } from '../fleet/fleet-annotations.ts'
+import { quoteUserString } from '../message-format.ts'
+import type { PoolIndex } from '../pool/pool-index.ts'
+import { type CompatibilityMode, findModeOfClass } from './compatibility.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX, stripAnnotationPrefix } from './service-annotations.ts'
+import type { Service, SpeakerCachedService } from './service-types.ts'
+
+export type { Service, ServicePort, SpeakerCachedService } from './service-types.ts'
+
+/** The value of --compatibility. Absent means that no mode is on. */
+export type CompatibilityOptions = Readonly<{ compatibility?: readonly CompatibilityMode[] | undefined }>
+
+export type ParsedService = { ok: true; service: Service } | { ok: false; problems: Problem[] }
+
+const TYPES = ['ClusterIP', 'NodePort', 'LoadBalancer', 'ExternalName'] as const
+const PROTOCOLS = ['TCP', 'UDP', 'SCTP'] as const
+const TRAFFIC_POLICIES = ['Cluster', 'Local'] as const
+const POLICIES = ['SingleStack', 'PreferDualStack', 'RequireDualStack'] as const
+const NO_ADDRESSES: readonly string[] = Object.freeze([])
+
+/**
+ * Parses a Kubernetes Service, or returns its field errors. Set `fillDefaults` for a Service from a file, to add the
+ * cluster IP families that the API server would default. Otherwise a Service without cluster IPs is treated as not
+ * having any yet.
+ */
+export function parseService(
+  object: KubeObject,
+  { fillDefaults, compatibility }: CompatibilityOptions & Readonly<{ fillDefaults: boolean }>,
+): ParsedService {
+  const { metadata } = object
+  const collector = new FieldErrorCollector(toObjectRef(object))
+  const spec = new FieldReader(object.spec, 'spec', collector)
+  const status = new FieldReader(object.status, 'status', collector)
+  const ports = spec.getSections('ports').map((port) => {
+    return { protocol: port.getEnum('protocol', PROTOCOLS) ?? 'TCP', port: port.getRequiredPort('port') }
+  })
+  const sourceRanges = getNestedList(object.spec, 'loadBalancerSourceRanges').map((range) =>
+    typeof range === 'string' ? range : '',
+  )
+  const service: Service = {
+    key: `${metadata.namespace}/${metadata.name}`,
+    namespace: metadata.namespace,
+    name: metadata.name,
+    labels: metadata.labels,
+    annotations: metadata.annotations,
+    createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
+    version: metadata.resourceVersion ?? '',
+    type: spec.getEnum('type', TYPES) ?? 'ClusterIP',
+    loadBalancerClass: spec.getString('loadBalancerClass') ?? null,
+    ...readFamilies(spec, fillDefaults),
+    externalTrafficPolicy: spec.getEnum('externalTrafficPolicy', TRAFFIC_POLICIES) ?? 'Cluster',
+    podSelector: spec.getLabels('selector'),
+    ports,
+    ...(sourceRanges.length > 0 && { sourceRanges }),
+    loadBalancerIp: spec.getString('loadBalancerIP') ?? '',
+    externalIps: spec.has('externalIPs') ? spec.getStrings('externalIPs').slice(0, MAX_EXTERNAL_IPS) : NO_ADDRESSES,
+    healthCheckNodePort: spec.getOptionalPort('healthCheckNodePort'),
+    ingress: status
+      .getSection('loadBalancer')
+      .getSections('ingress')
+      .map((entry) => ({ ip: entry.getString('ip') ?? '' })),
+    ...(metadata.truncated && { truncated: metadata.truncated }),
+    ...(compatibility && compatibility.length > 0 && { compatibility }),
+  }
+  return collector.problems.length === 0 ? { ok: true, service } : { ok: false, problems: collector.problems }
+}
+
+/** MetalLB annotations that only the controller reads. */
+const CONTROLLER_ANNOTATIONS: ReadonlySet<string> = new Set([
+  ALLOCATED_FROM_POOL_ANNOTATION_NAME,
+  'address-pool',
+  'loadBalancerIPs',
+])
+/** Fields of spec and status that only the controller reads. */
+const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
+  (
+    'ipFamilyPolicy ipFamilies clusterIP clusterIPs selector ports loadBalancerIP loadBalancerSourceRanges ' +
+    'externalIPs conditions'
+  ).split(' '),
+)
+
+/** Which ports of a Service a speaker caches in addition to those of its data path probes. */
+export type ServiceTrimOptions = Readonly<{
+  /** Keeps the TCP ports for connection forwarding. */
+  keepsPorts?: boolean
+  /** Keeps the ports of all protocols for traffic metrics. */
+  keepsAllProtocols?: boolean
+}>
+
+/**
+ * Returns the part of a Service that a speaker caches, both in memory and for a restart without the API server. Every
+ * node caches every Service, so this removes the fields that only the controller reads and the annotations of other programs.
+ */
+export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOptions = {}): KubeObject {
+  const { metadata, spec, status } = object
+  const speakerAnnotations = Object.entries(metadata.annotations).filter(
+    ([key]) =>
+      FLEET_ANNOTATIONS.includes(key) ||
+      key === SOURCE_RANGES_ANNOTATION ||
+      !CONTROLLER_ANNOTATIONS.has(stripAnnotationPrefix(key) ?? ALLOCATED_FROM_POOL_ANNOTATION_NAME),
+  )
+  const annotations = speakerAnnotations.length === 0 ? NO_ANNOTATIONS : Object.fromEntries(speakerAnnotations)
+  return {
+    ...object,
+    metadata: { ...metadata, annotations },
+    spec: { ...omitControllerFields(spec), ...selectPortFields(spec, options) },
+    status: omitControllerFields(status),
+  }
+}
+
+/** Returns the ports and source ranges of a Service spec that a speaker needs. */
+function selectPortFields(spec: unknown, { keepsPorts, keepsAllProtocols }: ServiceTrimOptions): object {
+  const ranges = getNestedList(spec, 'loadBalancerSourceRanges')
+  const all = getNestedList(spec, 'ports')
+  const tcpPorts = new Set((keepsPorts ? selectConnectionForwardingPorts : selectDataPathProbePorts)(all))
+  // One port beyond the limit is kept, so that the speaker can report that some are not counted.
+  const ports = all
+    .filter((port, index) => tcpPorts.has(port) || (keepsAllProtocols && index <= MAX_TRAFFIC_METRICS_PORTS))
+    .map(asRecord)
+    .map(({ port, protocol }) => (protocol && protocol !== 'TCP' ? { port, protocol } : { port }))
+  return { ...(ports.length > 0 && { ports }), ...(ranges.length > 0 && { loadBalancerSourceRanges: ranges }) }
+}
+
+/** Maximum number of ports per Service whose traffic is counted. Each costs three kernel counters on every node. */
+export const MAX_TRAFFIC_METRICS_PORTS = 100
+
+/** Maximum number of ports per Service whose data path is probed. Every node caches them. */
+const MAX_DATA_PATH_PROBE_PORTS = 4
+
+/** Returns the first TCP ports of a Service, whose data path is probed. Accepts parsed or unstructured ports. */
+export function selectDataPathProbePorts<Port>(ports: readonly Port[]): readonly Port[] {
+  return selectConnectionForwardingPorts(ports).slice(0, MAX_DATA_PATH_PROBE_PORTS)
+}
+
+/**
+ * Maximum number of ports per Service for connection forwarding. Each port is a kernel entry on every node, and a
+ * tenant can give one Service 20,000 ports.
+ */
+export const MAX_CONNECTION_FORWARDING_PORTS = 100
+
+/**
+ * Returns the Service ports whose established connections are forwarded to their original node after the traffic has
+ * moved: the first `MAX_CONNECTION_FORWARDING_PORTS` TCP ports. Accepts parsed or unstructured ports.
+ */
+export function selectConnectionForwardingPorts<Port>(ports: readonly Port[]): readonly Port[] {
+  return ports
+    .filter((port) => (getNestedString(port, 'protocol') || 'TCP') === 'TCP')
+    .slice(0, MAX_CONNECTION_FORWARDING_PORTS)
+}
+
+const NO_ANNOTATIONS = Object.freeze({})
+
+function omitControllerFields(section: unknown): object {
+  return Object.fromEntries(Object.entries(asRecord(section)).filter(([field]) => !CONTROLLER_FIELDS.has(field)))
+}
+
+/** Placeholder in a list of load balancer classes for Services without a loadBalancerClass. */
+export const NO_LB_CLASS = 'none'
+
+/**
+ * Returns whether this load balancer handles the Service's loadBalancerClass. `classes` is the value of --lb-class. If
+ * it is empty, Services without a class or with a class under metallb.io/ are handled. The classes of the Service's
+ * compatibility modes are handled in either case.
+ */
+export function isHandledLoadBalancerClass(
+  classes: readonly string[],
+  { loadBalancerClass, compatibility }: SpeakerCachedService,
+): boolean {
+  if (compatibility?.some((mode) => mode === findModeOfClass(loadBalancerClass))) return true
+  if (classes.length > 0) return classes.includes(loadBalancerClass ?? NO_LB_CLASS)
+  return loadBalancerClass === null || loadBalancerClass.startsWith(ANNOTATION_PREFIX)
+}
+
+/**
+ * Reduces a Service of another loadBalancerClass to the addresses that speakers announce: those in the first pool that
+ * lists its class in announceClasses. Returns null if there are none.
+ *
+ * Addresses for which `isProtected` (called with the canonical form) returns true are omitted. Otherwise a tenant's
+ * Gateway could make a second node announce another Service's address, or take a reserved or retained one.
+ */
+export function selectOtherClassAddressesToAnnounce<T extends SpeakerCachedService>(
+  service: T,
+  pools: Pick<PoolIndex, 'find'>,
+  isProtected: (address: string) => boolean,
+): T | null {
+  const addressPools = service.ingress.map(({ ip: text }) => {
+    const ip = parseIp(text)
+    return ip && !isProtected(formatIp(ip)) ? pools.find(ip) : undefined
+  })
+  const announcingPool = addressPools.find((pool) =>
+    pool?.announceClasses.includes(service.loadBalancerClass ?? NO_LB_CLASS),
+  )
+  return announcingPool
+    ? { ...service, ingress: service.ingress.filter((_, at) => addressPools[at] === announcingPool) }
+    : null
+}
+
+/** Describes a Service's loadBalancerClass for a message: `class example.com/lb`, or `no class`. */
+export function describeLoadBalancerClass({ loadBalancerClass }: SpeakerCachedService): string {
+  return loadBalancerClass === null ? 'no class' : `class ${quoteUserString(loadBalancerClass)}`
+}
+
+type Families = Pick<Service, 'ipFamilyPolicy' | 'ipFamilies' | 'clusterFamilies' | 'headless'>
+
+function readFamilies(spec: FieldReader, fillDefaults: boolean): Families {
+  const ipFamilies = spec.getStrings('ipFamilies').flatMap((value, index) => {
+    const family = value === 'IPv4' ? 'ipv4' : value === 'IPv6' ? 'ipv6' : undefined
+    if (!family) spec.reportInvalid(`ipFamilies[${index}]`, 'IPv4 or IPv6', value)
+    return family ?? []
+  })
+  const { clusterFamilies, headless } = readClusterIps(spec)
+  const dual = ipFamilies.length > 1 || clusterFamilies.length > 1
+  const ipFamilyPolicy = spec.getEnum('ipFamilyPolicy', POLICIES) ?? (dual ? 'RequireDualStack' : 'SingleStack')
+  if (headless || !fillDefaults) return { ipFamilyPolicy, ipFamilies, clusterFamilies, headless }
+  const given = [ipFamilies, clusterFamilies].find((families) => families.length > 0) ?? ['ipv4']
+  const [only] = given
+  const needsSecondFamily = ipFamilyPolicy === 'RequireDualStack' && clusterFamilies.length === 0 && given.length === 1
+  const filled: readonly IpFamily[] = needsSecondFamily && only ? [only, getOtherFamily(only)] : given
+  return { ipFamilyPolicy, ipFamilies, clusterFamilies: filled, headless }
+}
+
+function readClusterIps(spec: FieldReader): Pick<Service, 'clusterFamilies' | 'headless'> {
+  const first = spec.getString('clusterIP') ?? ''
+  const listed = spec.getStrings('clusterIPs')
+  const texts = listed.length > 0 ? listed : first === '' ? [] : [first]
+  if (texts[0] === 'None') return { clusterFamilies: [], headless: true }
+  const clusterFamilies = texts.flatMap((text, index) => {
+    const ip = parseIp(text)
+    const key = listed.length > 0 ? `clusterIPs[${index}]` : 'clusterIP'
+    if (!ip) spec.reportInvalid(key, 'an IP address or None', text)
+    return ip ? [ip.family] : []
+  })
+  return { clusterFamilies, headless: false }
+}

@@ -1,0 +1,347 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Duplicate address detection before allocation: reports the addresses that the controller must not allocate. Every
+ * speaker reports the addresses on its node's interfaces. The first speaker by name in each network also reports its
+ * gateways and name servers, and probes the next free addresses of the Layer 2 pools with ARP/NDP: in one burst when a
+ * pool is new (new-pool-probe-burst-planner.ts), and afterwards under the rate limit shared by all probes.
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import { Job } from '../../daemon/job.ts'
+import { AllocationTable } from '../../ipam/allocation-table.ts'
+import { buildExcludedAddresses } from '../../ipam/infrastructure-addresses.ts'
+import { getStatusAddresses } from '../../ipam/service-address-index.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import type { Clock } from '../../lib/clock.ts'
+import { TimeSlicer } from '../../lib/time-slicer.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
+import {
+  type HostUsingPoolAddress,
+  type InterfaceAddress,
+  MAX_REPORTED_EXTERNAL_HOSTS,
+  type NodeNetworkInfo,
+  type ReportedNetwork,
+} from '../../model/node/node-network.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../../model/pool/pool.ts'
+import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
+import type { Link } from '../../net/links.ts'
+import { type Cidr, formatCidr, isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
+import { buildL2AdvertisementScope } from '../membership/interface-metadata.ts'
+import type { ServiceCache } from '../service-cache.ts'
+import { MAX_PROBES_PER_BURST, ProbeBurstPlanner } from './new-pool-probe-burst-planner.ts'
+import type { ProbeReplySenderIdentifier } from './reply-sender-identifier.ts'
+
+export type FreeAddressScannerOptions = Readonly<{
+  node: string
+  model(): ConfigModel | null
+  services: Pick<ServiceCache, 'get' | 'keys'>
+  /**
+   * Returns the networks that this speaker reports on, in which it is the first by name
+   * (node-checks/local-networks.ts).
+   */
+  networks(model: ConfigModel): readonly ReportedNetwork[]
+  listInterfaceAddresses(model: ConfigModel): readonly InterfaceAddress[]
+  /** Returns whether this speaker may send probe bursts in the network. */
+  mayBurst(network: Cidr, model: ConfigModel): boolean
+  macResolver: Pick<ProbeReplySenderIdentifier, 'findLink' | 'canProbe' | 'probe' | 'probeImmediately' | 'findNode'>
+  /** Called with the complete network report of the node, even if it has not changed. */
+  report(networkInfo: NodeNetworkInfo): void
+  clock: Clock
+}>
+
+/**
+ * Number of next free addresses, per pool and IP family, that are checked with ARP/NDP probes before they are
+ * allocated.
+ */
+export const PROBED_FREE_ADDRESSES_PER_POOL = 8
+/**
+ * Debounce delay before a scan, so that the scan never delays the first ARP/NDP reply for a newly allocated address.
+ */
+const SCAN_DEBOUNCE_MS = 200
+/**
+ * Debounce delay for configuration and link changes. It is shorter than the scan delay because the controller may be
+ * waiting for a probe burst.
+ */
+const SYNC_DEBOUNCE_MS = 100
+/** Interval for rereading the node's gateways and name servers, because no event reports their changes. */
+const RESYNC_INTERVAL_MS = 60_000
+/** Age after which an address is probed again, which happens at the fifth resync. */
+const RESULT_TTL_MS = 270_000
+/** Maximum number of consecutive probes of an address before an ambiguous result is accepted. */
+const MAX_ATTEMPTS = 3
+/**
+ * Maximum number of reported addresses per MAC address. A proxy ARP router replies for every address and must not
+ * displace real hosts from the report.
+ */
+export const MAX_REPORTED_ADDRESSES_PER_MAC = 192
+
+/** Result of probing a free address. `macs` holds the MAC addresses that replied and is empty if there was no reply. */
+type ScanResult = Readonly<{ macs: readonly string[]; atMs: number }>
+
+/**
+ * Wraps `read`, which reads the node's network settings, with a cache that expires after 30 s. Pod interfaces change
+ * constantly, and kernel routing tables with a route per node are expensive to read.
+ */
+export function memoizeWithExpiry<T>(read: () => T, clock: Pick<Clock, 'monotonicMs'>): () => T {
+  let last: Readonly<{ value: T; atMs: number }> | undefined
+  return () => {
+    const atMs = clock.monotonicMs()
+    if (!last || atMs - last.atMs >= RESYNC_INTERVAL_MS / 2) last = { value: read(), atMs }
+    return last.value
+  }
+}
+
+/** Probes the next free addresses of Layer 2 pools and reports those that other hosts already use. */
+export class FreeAddressScanner {
+  readonly #options: FreeAddressScannerOptions
+  readonly #timeSlicer = new TimeSlicer()
+  #model: ConfigModel | null = null
+  #networks: readonly ReportedNetwork[] = []
+  #prefixes: readonly Cidr[] = []
+  /** The subset of `#prefixes` in which this speaker can send a probe burst. */
+  #burstNetworks: readonly Cidr[] = []
+  #interfaceAddresses: readonly InterfaceAddress[] = []
+  readonly #bursts = new ProbeBurstPlanner()
+  /** The addresses allocated to Services in the pools that this speaker scans; null if it scans no pool. */
+  #allocations: AllocationTable | null = null
+  /** Keys of the Services whose entries in the allocation table may be stale. */
+  readonly #dirty = new Set<string>()
+  /** Probe results by address, for the next free addresses and for free addresses that replied. */
+  readonly #results = new Map<string, ScanResult>()
+  readonly #scanJob: Job
+  readonly #syncJob: Job
+  #isBursting = false
+  #isStarted = false
+
+  constructor(options: FreeAddressScannerOptions) {
+    const { clock } = options
+    this.#options = options
+    this.#scanJob = new Job({ name: 'scanning free addresses', run: () => this.#run(), clock })
+    this.#syncJob = new Job({ name: 'selecting the scanned networks', run: () => this.#syncNetworks(), clock })
+  }
+
+  /** Reports the node's networks immediately and starts scanning. */
+  start(): void {
+    this.#isStarted = true
+    this.#syncNetworks()
+  }
+
+  /** Schedules a resync of the scanned networks and pools. Must be called when the links or the memberlist change. */
+  requestSync(): void {
+    if (this.#isStarted) this.#syncJob.triggerAfter(SYNC_DEBOUNCE_MS)
+  }
+
+  /** Schedules a resync if the configuration has changed. */
+  onConfigChange(): void {
+    if (this.#options.model() !== this.#model) this.requestSync()
+  }
+
+  /** Marks the addresses of a Service as possibly changed and schedules a scan. */
+  onServicePlanned(key: string): void {
+    if (!this.#allocations) return
+    this.#dirty.add(key)
+    this.#scanJob.triggerAfter(SCAN_DEBOUNCE_MS)
+  }
+
+  close(): void {
+    this.#isStarted = false
+    this.#scanJob.close()
+    this.#syncJob.close()
+  }
+
+  /**
+   * Runs the scan. Each round probes only a few addresses, which leaves rate limit slots for the L2 prober and still
+   * reveals proxy ARP.
+   */
+  async #run(): Promise<void> {
+    while (this.#isStarted) {
+      await this.#syncAllocations()
+      const due = this.#listDueAddresses().slice(0, PROBED_FREE_ADDRESSES_PER_POOL)
+      this.#report()
+      if (due.length === 0) break
+      await Promise.all(due.map((address) => this.#probe(address)))
+    }
+  }
+
+  /** Determines the networks and pools that this speaker scans. */
+  #syncNetworks(): void {
+    const { node, networks, listInterfaceAddresses, mayBurst, services } = this.#options
+    const model = this.#options.model()
+    this.#model = model
+    this.#networks = model ? networks(model) : []
+    this.#interfaceAddresses = model ? listInterfaceAddresses(model) : []
+    this.#prefixes = this.#networks.flatMap(({ prefix }) => parseCidr(prefix) ?? [])
+    // The first address represents the network because it is never a probe's source address, which must differ from the
+    // target.
+    this.#burstNetworks = this.#prefixes.filter(
+      (one) => model && mayBurst(one, model) && this.#findProbeLink(formatIp({ family: one.family, bits: one.first })),
+    )
+    const advertised = model ? buildL2AdvertisementScope(model).pools : []
+    const pools = advertised.filter((pool) => this.#prefixes.some((network) => doesPoolOverlapNetwork(pool, network)))
+    if (!isDeepStrictEqual(pools, this.#allocations?.pools ?? [])) {
+      this.#allocations = pools.length === 0 ? null : new AllocationTable(pools)
+      for (const key of this.#allocations ? services.keys() : []) this.#dirty.add(key)
+    }
+    const excluded = buildExcludedAddresses(model, this.#networks, { interfaces: [[node, this.#interfaceAddresses]] })
+    // A pool of only a name server's address assigns it unless another host replies, so it is probed like a free one.
+    const unprobed = excluded.entries().filter(([, { kind, isDedicated }]) => !(isDedicated && kind === 'nameServer'))
+    this.#allocations?.setExcluded(new Map(unprobed))
+    this.#bursts.setPools(
+      pools.filter((pool) => this.#burstNetworks.some((network) => doesPoolOverlapNetwork(pool, network))),
+    )
+    if (this.#networks.length > 0) this.#syncJob.triggerAfter(RESYNC_INTERVAL_MS + SYNC_DEBOUNCE_MS)
+    this.#report()
+    if (!this.#isBursting) runInBackground('probing new pools', this.#probeNewPools())
+    this.#scanJob.triggerAfter(SCAN_DEBOUNCE_MS)
+  }
+
+  /** Probes new pools in bursts. Runs concurrently with `#run`, whose rate-limited probes can take many seconds. */
+  async #probeNewPools(): Promise<void> {
+    const { macResolver, clock } = this.#options
+    this.#isBursting = true
+    while (this.#isStarted) {
+      await this.#syncAllocations()
+      const burst = this.#bursts.plan(clock.monotonicMs(), (pool) => this.#listBurstCandidates(pool))
+      if (!burst) break
+      const probes = burst.addresses.map(async (address) => {
+        const link = this.#findProbeLink(address)
+        const macs = link ? await macResolver.probeImmediately(address, link) : []
+        // Record the result as expired, so that a rate-limited probe immediately confirms the reply and resolves its
+        // MAC address.
+        if (macs.length > 0) this.#record(address, { macs, atMs: Number.NEGATIVE_INFINITY })
+      })
+      await Promise.all(probes)
+      this.#bursts.complete(burst)
+      this.#report()
+      this.#scanJob.triggerAfter(SCAN_DEBOUNCE_MS)
+    }
+    this.#isBursting = false
+  }
+
+  #listBurstCandidates({ name }: Pool): readonly (readonly string[])[] {
+    const isProbed = (ip: Ip) => this.#burstNetworks.some((network) => isIpInCidrPrefix(network, ip))
+    return this.#listNextFree(name, MAX_PROBES_PER_BURST).map((ips) => ips.filter(isProbed).map(formatIp))
+  }
+
+  /** Returns, for each IP family, the first `count` free addresses of the pool for which no host has replied. */
+  #listNextFree(pool: string, count: number): readonly (readonly Ip[])[] {
+    return (['ipv4', 'ipv6'] as const).map((family) => {
+      const free = this.#allocations?.listFree(pool, family).filter((ip) => !this.#hasReplied(formatIp(ip)))
+      return [...(free?.take(count) ?? [])]
+    })
+  }
+
+  async #syncAllocations(): Promise<void> {
+    for (const key of this.#dirty) {
+      this.#dirty.delete(key)
+      const cached = this.#options.services.get(key)
+      const addresses = cached ? getStatusAddresses(cached.service) : []
+      this.#allocations?.setUnmanagedAddresses(key, addresses)
+      for (const address of addresses) this.#results.delete(address)
+      if (this.#timeSlicer.isExhausted) await this.#timeSlicer.waitForNextSlice()
+    }
+  }
+
+  /** Drops obsolete probe results and returns the addresses to probe, those without a result first. */
+  #listDueAddresses(): readonly string[] {
+    const allocations = this.#allocations
+    const isScanned = (ip: Ip | undefined) =>
+      ip && allocations?.findPool(ip) && this.#prefixes.some((one) => isIpInCidrPrefix(one, ip))
+    const nextFree = (allocations?.pools ?? []).flatMap(({ name }) =>
+      this.#listNextFree(name, PROBED_FREE_ADDRESSES_PER_POOL).flat(),
+    )
+    const next = nextFree.filter(isScanned).map(formatIp)
+    const replied = [...this.#results.keys()].filter((address) => this.#hasReplied(address))
+    const stillFree = replied.filter(
+      (address) => isScanned(parseIp(address)) && !allocations?.findUnmanagedUser(address, ''),
+    )
+    const wanted = new Set([...next, ...stillFree])
+    for (const address of this.#results.keys()) if (!wanted.has(address)) this.#results.delete(address)
+    const nowMs = this.#options.clock.monotonicMs()
+    const expired = [...this.#results].flatMap(([address, { atMs }]) =>
+      nowMs - atMs >= RESULT_TTL_MS ? [address] : [],
+    )
+    return [...wanted.difference(this.#results), ...expired]
+  }
+
+  /**
+   * Probes one address and records the result. Two results need confirmation: no reply for an address that replied
+   * before, because a reply can be lost; and a reply only from cluster nodes, whose speaker or kube-proxy may not yet
+   * have noticed a Service's deletion.
+   */
+  async #probe(address: string): Promise<void> {
+    const { macResolver, clock } = this.#options
+    const link = this.#findProbeLink(address)
+    if (!link) return this.#record(address, { macs: [], atMs: clock.monotonicMs() })
+    let macs: readonly string[] = []
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+      macs = await macResolver.probe(address, link)
+      await this.#syncAllocations()
+      const isAmbiguous = this.#hasReplied(address)
+        ? macs.length === 0
+        : macs.length > 0 && macs.every((mac) => macResolver.findNode(mac) !== null)
+      if (!isAmbiguous || this.#allocations?.findUnmanagedUser(address, '')) break
+    }
+    this.#record(address, { macs, atMs: clock.monotonicMs() })
+  }
+
+  /** Returns the link on which the address can be probed, or null if there is none or probes are disabled. */
+  #findProbeLink(address: string): Link | null {
+    const { macResolver } = this.#options
+    const link = macResolver.findLink(address)
+    return link && macResolver.canProbe(address, link) ? link : null
+  }
+
+  #hasReplied(address: string): boolean {
+    return (this.#results.get(address)?.macs.length ?? 0) > 0
+  }
+
+  /**
+   * Records a probe result. A reply that does not fit into the report is treated as no reply, which ends the scan of
+   * the pool. Results for allocated addresses are discarded: the speakers reply for them, and the Service could
+   * otherwise not get its address back after a change of its pool.
+   */
+  #record(address: string, { macs, atMs }: ScanResult): void {
+    if (this.#allocations?.findUnmanagedUser(address, '')) return
+    const fits = () => {
+      const counts = this.#countRepliesByMac()
+      const replied = [...this.#results.values()].filter((one) => one.macs.length > 0).length
+      return (
+        replied < MAX_REPORTED_EXTERNAL_HOSTS &&
+        macs.some((mac) => (counts.get(mac) ?? 0) < MAX_REPORTED_ADDRESSES_PER_MAC)
+      )
+    }
+    this.#results.set(address, { macs: macs.length === 0 || this.#hasReplied(address) || fits() ? macs : [], atMs })
+  }
+
+  #countRepliesByMac(): ReadonlyMap<string, number> {
+    const counts = new Map<string, number>()
+    for (const { macs } of this.#results.values()) for (const mac of macs) counts.set(mac, (counts.get(mac) ?? 0) + 1)
+    return counts
+  }
+
+  /**
+   * Returns the responder for each free address that replied. If several MAC addresses replied, reports the one that
+   * replies for the fewest addresses, because the others may be ARP proxies.
+   */
+  #listResponders(): readonly HostUsingPoolAddress[] {
+    const counts = this.#countRepliesByMac()
+    return [...this.#results].flatMap(([address, { macs }]): HostUsingPoolAddress | [] => {
+      const [mac] = macs.toSorted((a, b) => (counts.get(a) ?? 0) - (counts.get(b) ?? 0))
+      if (mac === undefined) return []
+      const node = this.#options.macResolver.findNode(mac)
+      return node === null ? { address, mac } : { address, mac, node }
+    })
+  }
+
+  #report(): void {
+    if (!this.#isStarted) return
+    this.#options.report({
+      networks: this.#networks,
+      externalHosts: this.#listResponders().toSorted((a, b) => (a.address < b.address ? -1 : 1)),
+      interfaceAddresses: this.#interfaceAddresses,
+      probedNetworks: this.#burstNetworks.map(formatCidr),
+      probedPools: this.#bursts.probedPools,
+    })
+  }
+}

@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Resolves the MAC addresses that reply to an ARP/NDP probe to a cluster Node, an external host, or an ARP proxy, whose
+ * replies are ignored.
+ */
+
+import { setEvictingOldest } from '../../lib/bounded-map.ts'
+import { type Clock, sleep } from '../../lib/clock.ts'
+import type { Node } from '../../model/node/node.ts'
+import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
+import { type Link, listAttachedNetworks } from '../../net/links.ts'
+import { findOnLinkInterface } from '../../net/on-link.ts'
+import type { ProbeQueue } from './probe-queue.ts'
+
+export type ProbeReplySenderIdentifierOptions = Readonly<{
+  node: string
+  probeQueue: Pick<ProbeQueue, 'probe' | 'probeImmediately' | 'canProbe' | 'links'>
+  nodes(): ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
+  /**
+   * Returns the MAC addresses that the live speakers publish in their memberlist metadata, by node. Upstream MetalLB
+   * speakers publish none.
+   */
+  getPublishedMacs(): ReadonlyMap<string, readonly string[]>
+  /** Returns the default gateway that has this MAC address, or null if there is none. */
+  findGateway?(mac: string): string | null
+  clock: Clock
+}>
+
+/**
+ * The hosts that replied to one ARP/NDP probe: the names of other Nodes and the MAC addresses of external hosts, both
+ * sorted.
+ */
+export type ProbeResponders = Readonly<{ nodes: readonly string[]; externalHosts: readonly string[] }>
+
+type ResolveOptions = Readonly<{
+  /**
+   * Whether the owner's speaker publishes no MAC addresses. A single reply may then be the owner's and is not evidence
+   * of proxy ARP.
+   */
+  isOwnerMacUnknown?: boolean
+  /** Whether the previous probe of the address succeeded. */
+  isRoutine?: boolean
+}>
+
+type ConfirmOptions = ResolveOptions & Readonly<{ needsConfirmation(responders: ProbeResponders): boolean }>
+
+/** A host that replies to ARP/NDP for many addresses. `link` is the name of the local interface. */
+export type ArpProxy = Readonly<{ mac: string; link: string }>
+
+/**
+ * A MAC address that no speaker has published. `nodes` holds the Nodes for whose addresses it replies, and `ips` the
+ * other addresses.
+ */
+type ObservedHost = {
+  nodes: Set<string>
+  ips: Map<string, number>
+  link: string
+  lastResolvedMs: number
+  /** Whether the host replied for a Node to which its MAC address cannot belong. */
+  isImpersonating: boolean
+}
+
+/** Number of addresses for which an external host must reply to be treated as a proxy ARP router or an attacker. */
+export const MIN_ADDRESSES_TO_ASSUME_PROXY_ARP = 4
+/**
+ * Total number of probes that confirm a failure. With the retry delay they are over a second apart, which is longer
+ * than a failover.
+ */
+const MAX_PROBE_ATTEMPTS = 3
+const RETRY_DELAY_MS = 200
+/** Time after which the Nodes are probed again to resolve a MAC address. */
+const MAC_CACHE_TTL_MS = 300_000
+/**
+ * Time for which an ARP/NDP reply counts towards classifying its sender as a proxy ARP router (MIN_ADDRESSES_TO_ASSUME_PROXY_ARP).
+ */
+const PROXY_ARP_WINDOW_MS = 900_000
+const MAX_OBSERVED_HOSTS = 1024
+/**
+ * Maximum number of concurrent probes of Node addresses. It fills every slot while replies are pending without starving
+ * other probes.
+ */
+const MAX_CONCURRENT_NODE_PROBES = 4
+
+/** Probes addresses with ARP/NDP and identifies the hosts that reply. */
+export class ProbeReplySenderIdentifier {
+  readonly #options: ProbeReplySenderIdentifierOptions
+  readonly #hosts = new Map<string, ObservedHost>()
+  /** The running probe of all Node addresses, by interface index. */
+  readonly #nodeSweeps = new Map<number, Promise<void>>()
+  #onProxyFound: () => void = () => {}
+  #proxyCount = 0
+
+  constructor(options: ProbeReplySenderIdentifierOptions) {
+    this.#options = options
+  }
+
+  /** Sets the listener that is called when a new ARP proxy is detected. */
+  onProxyFound(listener: () => void): void {
+    this.#onProxyFound = listener
+  }
+
+  /** Returns the local link whose network contains the address (canonical text), or null if there is none. */
+  findLink(ip: string): Link | null {
+    const parsed = parseIp(ip)
+    return (parsed && findOnLinkInterface(parsed, this.#options.probeQueue.links)?.link) ?? null
+  }
+
+  /** Returns whether a probe for the address can be sent on the link. If not, the absence of replies is meaningless. */
+  canProbe(ip: string, link: Link): boolean {
+    return this.#options.probeQueue.canProbe(ip, link)
+  }
+
+  /**
+   * Probes an address once and returns the Nodes and external hosts that replied. If an unknown MAC address replies,
+   * also probes the Node addresses to resolve it.
+   */
+  async whoHas(ip: string, link: Link, options: ResolveOptions = {}): Promise<ProbeResponders> {
+    const macs = await this.probe(ip, link, options)
+    const nodes = new Set(macs.flatMap((mac) => this.#resolveNode(mac) ?? []))
+    return { nodes: [...nodes].toSorted(), externalHosts: macs.filter((mac) => !this.isNodeOrProxy(mac)) }
+  }
+
+  /**
+   * Probes an address once and returns all MAC addresses that replied, sorted, including those of Nodes and ARP
+   * proxies.
+   */
+  async probe(
+    ip: string,
+    link: Link,
+    { isOwnerMacUnknown = false, isRoutine = false }: ResolveOptions = {},
+  ): Promise<readonly string[]> {
+    const { probeQueue, clock } = this.#options
+    const macs = [...(await probeQueue.probe(ip, link, isRoutine))].toSorted()
+    const nowMs = clock.monotonicMs()
+    const unpublished = macs
+      .filter((mac) => this.#findPublisher(mac) === null)
+      .map((mac) => this.#getOrAddHost(mac, link))
+    const count = () => {
+      for (const { ips } of unpublished)
+        setEvictingOldest(ips, { key: ip, value: nowMs, maxSize: MIN_ADDRESSES_TO_ASSUME_PROXY_ARP })
+    }
+    if (!isOwnerMacUnknown) count()
+    const unknown = unpublished.filter(({ lastResolvedMs }) => nowMs - lastResolvedMs >= MAC_CACHE_TTL_MS)
+    if (unknown.length > 0) await this.#sweepNodes(link)
+    for (const host of unknown) host.lastResolvedMs = nowMs
+    if (isOwnerMacUnknown && macs.some((mac) => this.#resolveNode(mac) !== null)) count()
+    if (unpublished.length > 0) this.#countProxies()
+    return macs
+  }
+
+  /**
+   * Probes an address, and retries up to twice while `needsConfirmation` returns true. Resolves to the responders of
+   * the last probe.
+   */
+  async probeAndConfirm(
+    ip: string,
+    link: Link,
+    { needsConfirmation, ...options }: ConfirmOptions,
+  ): Promise<ProbeResponders> {
+    let responders = await this.whoHas(ip, link, options)
+    for (let attempts = 1; attempts < MAX_PROBE_ATTEMPTS && needsConfirmation(responders); attempts++) {
+      await sleep(this.#options.clock, RETRY_DELAY_MS)
+      responders = await this.whoHas(ip, link, { ...options, isRoutine: false })
+    }
+    return responders
+  }
+
+  /** Sends one burst probe, bypassing the rate limit, and returns the MAC addresses that replied, sorted. */
+  async probeImmediately(ip: string, link: Link): Promise<readonly string[]> {
+    return [...(await this.#options.probeQueue.probeImmediately(ip, link))].toSorted()
+  }
+
+  /** Returns the name of the Node that is known to have this MAC address, or null if there is none. */
+  findNode(mac: string): string | null {
+    return this.#resolveNode(mac)
+  }
+
+  /**
+   * Probes a Node's address on this link and returns whether the Node replies. Prefers an address of the given IP
+   * family.
+   */
+  async isNodeResponding(node: string, link: Link, family: Ip['family']): Promise<boolean> {
+    const addresses = this.#options.nodes().get(node)?.addresses ?? []
+    const address = addresses.find((one) => one.family === family) ?? addresses[0]
+    const macs = address ? await this.#probeNode(node, address, link) : []
+    return macs.some((mac) => this.#resolveNode(mac) === node)
+  }
+
+  /** Returns whether a MAC address is known to belong to a Node or to an ARP proxy. */
+  isNodeOrProxy(mac: string): boolean {
+    const host = this.#hosts.get(mac)
+    return this.#resolveNode(mac) !== null || (host !== undefined && this.#isProxy(host))
+  }
+
+  /** Returns the ARP proxies: hosts that recently replied for many addresses. */
+  listProxies(): readonly ArpProxy[] {
+    const found = [...this.#hosts].filter(([mac, one]) => this.#isProxy(one) && this.#resolveNode(mac) === null)
+    return found.map(([mac, { link }]) => ({ mac, link })).toSorted((a, b) => (a.mac < b.mac ? -1 : 1))
+  }
+
+  #countProxies(): void {
+    const before = this.#proxyCount
+    this.#proxyCount = this.listProxies().length
+    if (this.#proxyCount > before) this.#onProxyFound()
+  }
+
+  /**
+   * Returns whether a host is an ARP proxy. A speaker may probe fewer than MIN_ADDRESSES_TO_ASSUME_PROXY_ARP addresses, so
+   * impersonating a Node is also sufficient evidence.
+   */
+  #isProxy({ nodes, ips, isImpersonating }: ObservedHost): boolean {
+    const nowMs = this.#options.clock.monotonicMs()
+    const { length } = [...ips.values()].filter((atMs) => nowMs - atMs < PROXY_ARP_WINDOW_MS)
+    return length + nodes.size >= MIN_ADDRESSES_TO_ASSUME_PROXY_ARP || (isImpersonating && length > 0)
+  }
+
+  /**
+   * Returns the Node that has this MAC address, or null. A host that replies for two Nodes or impersonates one is not a
+   * Node.
+   */
+  #resolveNode(mac: string): string | null {
+    const host = this.#hosts.get(mac)
+    const [first = null, second] = host?.nodes ?? []
+    return this.#findPublisher(mac) ?? (second === undefined && !host?.isImpersonating ? first : null)
+  }
+
+  #findPublisher(mac: string): string | null {
+    for (const [node, macs] of this.#options.getPublishedMacs()) if (macs.includes(mac)) return node
+    return null
+  }
+
+  #getOrAddHost(mac: string, { name }: Link): ObservedHost {
+    const fresh = {
+      isImpersonating: false,
+      nodes: new Set<string>(),
+      ips: new Map(),
+      link: name,
+      lastResolvedMs: Number.NEGATIVE_INFINITY,
+    }
+    const value = this.#hosts.get(mac) ?? fresh
+    setEvictingOldest(this.#hosts, { key: mac, value, maxSize: MAX_OBSERVED_HOSTS })
+    return value
+  }
+
+  #sweepNodes(link: Link): Promise<void> {
+    const sweep =
+      this.#nodeSweeps.get(link.index) ?? this.#probeNodes(link).finally(() => this.#nodeSweeps.delete(link.index))
+    this.#nodeSweeps.set(link.index, sweep)
+    return sweep
+  }
+
+  /**
+   * Probes the Nodes whose speakers publish no MAC addresses. One Node with known MAC addresses is probed as a control,
+   * because an ARP proxy replies for it too. Nodes on other networks are skipped because a router may reply for them,
+   * unless this node has no on-link network either.
+   */
+  async #probeNodes(link: Link): Promise<void> {
+    const { node, nodes, getPublishedMacs, probeQueue } = this.#options
+    const isOnLink = (address: Ip) =>
+      findOnLinkInterface(
+        address,
+        probeQueue.links.filter((one) => listAttachedNetworks([one]).length > 0),
+      ) !== null
+    const hasNoNetwork = !nodes().get(node)?.addresses.some(isOnLink)
+    const known = getPublishedMacs()
+    const others = [...nodes().values()].flatMap(({ name, addresses }) => {
+      const address = hasNoNetwork ? addresses[0] : addresses.find(isOnLink)
+      return address && name !== node ? { name, address, isKnown: Boolean(known.get(name)?.length) } : []
+    })
+    const control = others.find(({ isKnown }) => isKnown)
+    const targets = others.filter((one) => one === control || !one.isKnown)
+    while (targets.length > 0) {
+      const batch = targets.splice(0, MAX_CONCURRENT_NODE_PROBES)
+      await Promise.all(batch.map(({ name, address }) => this.#probeNode(name, address, link)))
+    }
+    // Mark the discovered Nodes as resolved, or the first reply of each would restart the sweep.
+    const nowMs = this.#options.clock.monotonicMs()
+    for (const one of this.#hosts.values()) if (one.link === link.name && one.nodes.size > 0) one.lastResolvedMs = nowMs
+  }
+
+  async #probeNode(node: string, address: Ip, link: Link): Promise<readonly string[]> {
+    const macs = [...(await this.#options.probeQueue.probe(formatIp(address), link))]
+    // The Node's address may have moved to another host, or the Node may have been deleted.
+    const all = this.#options.nodes()
+    for (const [mac, { nodes }] of this.#hosts) {
+      if (macs.length > 0 && !macs.includes(mac)) nodes.delete(node)
+      for (const name of nodes) if (!all.has(name)) nodes.delete(name)
+    }
+    for (const mac of macs) {
+      const host = this.#getOrAddHost(mac, link)
+      if (host.nodes.size < MIN_ADDRESSES_TO_ASSUME_PROXY_ARP) host.nodes.add(node)
+      host.isImpersonating = !this.#mayBelongTo(node, mac)
+    }
+    return macs
+  }
+
+  /**
+   * Returns whether the MAC address can belong to the Node. If the Node's speaker publishes no MAC addresses, only a
+   * gateway with a different IP address can be ruled out.
+   */
+  #mayBelongTo(node: string, mac: string): boolean {
+    const { getPublishedMacs, nodes, findGateway } = this.#options
+    const published = getPublishedMacs().get(node) ?? []
+    if (published.length > 0) return published.includes(mac)
+    const gateway = findGateway?.(mac) ?? null
+    return (
+      gateway === null ||
+      (nodes()
+        .get(node)
+        ?.addresses.some((one) => formatIp(one) === gateway) ??
+        false)
+    )
+  }
+}
