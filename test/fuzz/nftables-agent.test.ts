@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fuzzes the input parsers of the nftables agent with libFuzzer and AddressSanitizer. */
 
-import { listPingEntries } from '../../src/features/ping/nftables-entries.ts'
-import { listAddressEntries, listGatewayEntries } from '../../src/features/return-path/nftables-entries.ts'
+import { listPingEntries } from '../../src/features/ping/speaker/nftables-entries.ts'
+import { listAddressEntries, listGatewayEntries } from '../../src/features/return-path/speaker/nftables-entries.ts'
 import {
   encodeAgentCommand,
   encodeAllowedInterfaceRecord,

@@ -6,7 +6,7 @@ import {
   loadTestConfig,
   summarizeProblem,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { MAX_GATEWAYS_PER_FAMILY } from '../../features/return-path/nftables-entries.ts'
+import { MAX_GATEWAYS_PER_FAMILY } from '../../features/return-path/speaker/nftables-entries.ts'
 import { parseIp } from '../../net/ip.ts'
 import { MAX_DISTINCT_GATEWAYS_PER_FAMILY } from './pool-gateways.ts'
 

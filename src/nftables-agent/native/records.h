@@ -22,10 +22,10 @@ enum entry_type { ENTRY_PORT, ENTRY_INGRESS, ENTRY_TRANSIT, ENTRY_ASYMMETRIC, EN
 /* The prefix length of a source range is a multiple of this, because each length costs a set and a rule. */
 #define PREFIX_STEP_BITS 4
 
-/* The types of the ping table's entries. ../../features/ping/nftables-entries.ts describes them. */
+/* The types of the ping table's entries. ../../features/ping/speaker/nftables-entries.ts describes them. */
 enum ping_entry_type { PING_ADDRESS, PING_ANY_SOURCE, PING_SOURCE };
 
-/* The types of the return path table's entries. ../../features/return-path/nftables-entries.ts describes them. */
+/* The types of the return path table's entries. ../../features/return-path/speaker/nftables-entries.ts describes them. */
 enum return_path_type {
   RETURN_INTERFACE,
   RETURN_NEXT_HOP,
@@ -36,7 +36,7 @@ enum return_path_type {
   RETURN_TTL_CHECK,
 };
 
-/* The types of the control-plane table's entries. ../../features/control-plane/nftables-entries.ts describes them. */
+/* The types of the control-plane table's entries. ../../features/control-plane/speaker/nftables-entries.ts describes them. */
 enum control_plane_type { CONTROL_PLANE_ADDRESS, CONTROL_PLANE_PORT, CONTROL_PLANE_PROXY_PORT };
 
 struct lists {

@@ -19,7 +19,7 @@
 #include "records.h"
 #include "sets.h"
 
-/* The sets that hold the speaker's entries. ../../features/return-path/nftables-entries.ts describes them. */
+/* The sets that hold the speaker's entries. ../../features/return-path/speaker/nftables-entries.ts describes them. */
 #define INTERFACES "interfaces"
 #define NEXT_HOPS "next_hops"
 #define DUPLICATED "duplicated"

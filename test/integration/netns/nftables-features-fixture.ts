@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gives a node's nftables agent the entries of several features at once, on the network of conn-forwarding-fixture.ts. */
 import assert from 'node:assert/strict'
-import { listPingEntries } from '../../../src/features/ping/nftables-entries.ts'
+import { listPingEntries } from '../../../src/features/ping/speaker/nftables-entries.ts'
 import {
   type GatewayRoute,
   listAddressEntries,
   listGatewayEntries,
-} from '../../../src/features/return-path/nftables-entries.ts'
+} from '../../../src/features/return-path/speaker/nftables-entries.ts'
 import { awaitWithTimeout, systemClock } from '../../../src/lib/clock.ts'
 import type { Ip } from '../../../src/net/ip.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'

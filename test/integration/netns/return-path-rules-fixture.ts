@@ -18,7 +18,7 @@ import {
   type GatewayRoute,
   listAddressEntries,
   listGatewayEntries,
-} from '../../../src/features/return-path/nftables-entries.ts'
+} from '../../../src/features/return-path/speaker/nftables-entries.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
 import type { IpFamily } from '../../../src/net/ip.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'

@@ -8,7 +8,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { connect, createServer } from 'node:net'
 import { after, test } from 'node:test'
-import { listPingEntries } from '../../../src/features/ping/nftables-entries.ts'
+import { listPingEntries } from '../../../src/features/ping/speaker/nftables-entries.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { isTestVariant } from '../../framework/netns/test-variant.ts'
 import {

@@ -6,9 +6,9 @@ import type { Log } from '../../../lib/log.ts'
 import type { ControlPlaneSettings } from '../../../model/node/control-plane.ts'
 import { formatIp, type Ip } from '../../../net/ip.ts'
 import { NftablesAgentClient } from '../../../nftables-agent/agent-client.ts'
-import { listControlPlaneEntries } from '../nftables-entries.ts'
 import { ApiServerProbe } from './api-server-probe.ts'
 import { BackendMonitor } from './backend-monitor.ts'
+import { listControlPlaneEntries } from './nftables-entries.ts'
 import type { TcpProxy } from './tcp-proxy.ts'
 
 export type ForwarderOptions = Readonly<{

@@ -15,9 +15,9 @@ import { findUnsupportedDataPlane } from '../../../speaker/nftables/data-plane.t
 import type { NftablesFeature } from '../../../speaker/nftables/feature.ts'
 import type { ServicePlans } from '../../../speaker/planner.ts'
 import type { CachedService } from '../../../speaker/service-cache.ts'
-import { listPingEntries } from '../nftables-entries.ts'
 import { planPing } from '../plan.ts'
 import { PingSourceIndex } from '../sources.ts'
+import { listPingEntries } from './nftables-entries.ts'
 import { choosePingTarget } from './ping-target.ts'
 
 export type PingFeatureOptions = Readonly<{

@@ -18,15 +18,15 @@ import type { NftablesFeature } from '../../../speaker/nftables/feature.ts'
 import type { GatewayStatus } from '../../../speaker/node-checks/checks.ts'
 import type { ServicePlans } from '../../../speaker/planner.ts'
 import type { CachedService } from '../../../speaker/service-cache.ts'
+import { listPoolGateways, type PoolGateway } from '../plan.ts'
+import { Gateway, type GatewayOptions } from './gateway.ts'
+import { getProbeIntervalMs } from './gateway-monitor.ts'
 import {
   type GatewayRoute,
   listAddressEntries,
   listGatewayEntries,
   MAX_GATEWAYS_PER_FAMILY,
-} from '../nftables-entries.ts'
-import { listPoolGateways, type PoolGateway } from '../plan.ts'
-import { Gateway, type GatewayOptions } from './gateway.ts'
-import { getProbeIntervalMs } from './gateway-monitor.ts'
+} from './nftables-entries.ts'
 import {
   buildGatewayStatus,
   findGatewayProblem,

@@ -9,10 +9,10 @@ import { getNeighborProtocol } from '../../../net/neighbor-fast-path.ts'
 import type { NftablesAgentClient } from '../../../nftables-agent/agent-client.ts'
 import { isNftSafeInterfaceName } from '../../../nftables-agent/agent-protocol.ts'
 import type { SpeakerContext } from '../../../speaker/feature.ts'
-import type { GatewayRoute } from '../nftables-entries.ts'
 import { chooseReturnPathMethod, type GatewayPlacement, type PoolGateway, placeGateway } from '../plan.ts'
 import { GatewayMonitor } from './gateway-monitor.ts'
 import { GatewayProbeSender, type GatewayProbeSenderOptions } from './gateway-probe-sender.ts'
+import type { GatewayRoute } from './nftables-entries.ts'
 import type { GatewaySnapshot } from './status.ts'
 
 /** Reads the settings of the node's kernel on which the return path depends. */

@@ -5,8 +5,8 @@ import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
 import { formatList } from '../../../model/message-format.ts'
 import { getNeighborProtocol } from '../../../net/neighbor-fast-path.ts'
 import type { GatewayStatus } from '../../../speaker/node-checks/checks.ts'
-import { type GatewayRoute, MAX_GATEWAYS_PER_FAMILY } from '../nftables-entries.ts'
 import type { GatewayObservation } from './gateway-monitor.ts'
+import { type GatewayRoute, MAX_GATEWAYS_PER_FAMILY } from './nftables-entries.ts'
 
 /** The state of one gateway on this node. */
 export type GatewaySnapshot = Readonly<{

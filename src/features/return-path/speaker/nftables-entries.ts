@@ -14,11 +14,11 @@
  *
  * A slot is encoded as the address with that number, such as 0.0.0.1 or ::1.
  */
-import type { Ip } from '../../net/ip.ts'
-import { encodeIpToBytes } from '../../net/ip-bytes.ts'
-import { parseMac } from '../../net/mac-and-hex.ts'
-import { isLinkLocal } from '../../net/prefix.ts'
-import type { TableEntry } from '../../nftables-agent/agent-protocol.ts'
+import type { Ip } from '../../../net/ip.ts'
+import { encodeIpToBytes } from '../../../net/ip-bytes.ts'
+import { parseMac } from '../../../net/mac-and-hex.ts'
+import { isLinkLocal } from '../../../net/prefix.ts'
+import type { TableEntry } from '../../../nftables-agent/agent-protocol.ts'
 
 /** The slot of a gateway must fit into four bits of the packet mark, and 0 means no gateway. */
 export const MAX_GATEWAYS_PER_FAMILY = 15

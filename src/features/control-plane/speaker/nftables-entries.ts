@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the entries of the nftables agent's control-plane table. native/control-plane.c has its rules. */
-import type { Ip } from '../../net/ip.ts'
-import { encodeIpToBytes } from '../../net/ip-bytes.ts'
-import type { TableEntry } from '../../nftables-agent/agent-protocol.ts'
+import type { Ip } from '../../../net/ip.ts'
+import { encodeIpToBytes } from '../../../net/ip-bytes.ts'
+import type { TableEntry } from '../../../nftables-agent/agent-protocol.ts'
 
 /**
  * The types of `enum control_plane_type` in native/records.h. `address` is the VIP, with the address that answers its

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseIp } from '../../net/ip.ts'
+import { parseIp } from '../../../net/ip.ts'
 import { listControlPlaneEntries } from './nftables-entries.ts'
 
 const PORTS = [

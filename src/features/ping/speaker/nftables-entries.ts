@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the entries of the nftables agent's ping table. native/ping.c has its rules. */
-import type { Ip } from '../../net/ip.ts'
-import { encodeIpToBytes } from '../../net/ip-bytes.ts'
-import { type Cidr, splitToAlignedPrefixes } from '../../net/prefix.ts'
-import { SOURCE_PREFIX_LENGTH_STEP_BITS, type TableEntry } from '../../nftables-agent/agent-protocol.ts'
+import type { Ip } from '../../../net/ip.ts'
+import { encodeIpToBytes } from '../../../net/ip-bytes.ts'
+import { type Cidr, splitToAlignedPrefixes } from '../../../net/prefix.ts'
+import { SOURCE_PREFIX_LENGTH_STEP_BITS, type TableEntry } from '../../../nftables-agent/agent-protocol.ts'
 
 /**
  * The types of `enum ping_entry_type` in native/records.h. An address without an `anySource` or `source` entry answers
