@@ -4,9 +4,11 @@
  * the modules of the other daemons or of the CLI.
  */
 
+import { CONTROLLER_FEATURES } from './controller/features.ts'
 import { FEATURE_DAEMONS } from './features.ts'
 import { CONTROLLER_FLAGS, IGNORED_ENV_VARIABLES, SPEAKER_FLAGS } from './flags/daemon-flags.ts'
 import { type DaemonCommand, defineCommand } from './flags/define-subcommand.ts'
+import type { FlagSet } from './flags/parse.ts'
 import { runInBackground } from './lib/background-task.ts'
 import { ignoreStdioWriteErrors } from './lib/terminal-escape.ts'
 import { SPEAKER_FEATURES } from './speaker/features.ts'
@@ -16,7 +18,7 @@ export const DAEMONS: readonly DaemonCommand[] = [
   defineCommand({
     name: 'controller',
     description: 'Allocates IP addresses to Services of type LoadBalancer. Replicas elect a leader.',
-    flags: CONTROLLER_FLAGS,
+    flags: { ...CONTROLLER_FLAGS, ...mergeFlags(CONTROLLER_FEATURES) },
     run: async ({ values, warnings }) => {
       const { main } = await import('./controller/main.ts')
       await main(values, [...warnings, ...listIgnoredEnvWarnings()])
@@ -25,7 +27,7 @@ export const DAEMONS: readonly DaemonCommand[] = [
   defineCommand({
     name: 'speaker',
     description: 'Announces Service addresses from this node with ARP, NDP or BGP. Run one per node.',
-    flags: { ...SPEAKER_FLAGS, ...Object.fromEntries(SPEAKER_FEATURES.flatMap(({ flags }) => Object.entries(flags))) },
+    flags: { ...SPEAKER_FLAGS, ...mergeFlags(SPEAKER_FEATURES) },
     run: async ({ values, warnings }) => {
       if (values['memberlist-debug']) {
         const { printMembers } = await import('./speaker/membership/memberlist-debug.ts')
@@ -62,6 +64,10 @@ async function exitWhenDone(running: Promise<void>): Promise<void> {
 async function runCliCommand(argv: readonly string[]): Promise<void> {
   const { runCli } = await import('./cli/main.ts')
   await runCli(argv, DAEMONS)
+}
+
+function mergeFlags(features: readonly Readonly<{ flags: FlagSet }>[]) {
+  return Object.fromEntries(features.flatMap(({ flags }) => Object.entries(flags)))
 }
 
 function listIgnoredEnvWarnings(): string[] {

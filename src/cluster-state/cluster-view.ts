@@ -5,11 +5,11 @@ import type { ConfigStore } from '../daemon/config-store.ts'
 import type { AccessProblem } from '../diagnostics/access-problems.ts'
 import type { TopicFindings } from '../diagnostics/controller-findings.ts'
 import type { ServiceAnnouncer, UnreadableInputs } from '../diagnostics/status-response.ts'
-import type { ControlPlaneReport } from '../features/control-plane/report.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import type { ReservationStore } from '../ipam/reservation-store.ts'
 import type { ConfigModel } from '../model/config/config-model.ts'
+import type { VipReport } from '../model/node/vip-report.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
 import type { ConfigObjectStatusCache } from './config-object-status-cache.ts'
 import type { ServiceCache } from './service-cache.ts'
@@ -43,7 +43,7 @@ export type ClusterView = Readonly<{
    * Returns the VIPs of the API server with the statuses of their speakers, which are at most `maxAgeMs` old. It is the
    * same array as long as nothing changes.
    */
-  readControlPlane?(maxAgeMs?: number): Promise<readonly ControlPlaneReport[]>
+  readControlPlane?(maxAgeMs?: number): Promise<readonly VipReport[]>
   /** Returns the addresses that do not respond to the speakers' ARP or NDP probes. */
   getUnresponsiveAddresses?(): ReadonlyMap<string, string>
   /** Returns the access problems of the controller that owns this view. The array is replaced when they change. */

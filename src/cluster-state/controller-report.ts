@@ -10,12 +10,13 @@ import { type AccessProblem, parseAccessProblems } from '../diagnostics/access-p
 import type { PodSummary, ServiceBackends, TargetPortProbe } from '../diagnostics/backend-checks.ts'
 import type { Lookup } from '../diagnostics/cluster-facts.ts'
 import { TopicFindingsSchema } from '../diagnostics/controller-findings.ts'
-import { ControlPlaneReportSchema, MAX_CONTROL_PLANE_VIPS } from '../features/control-plane/report.ts'
 import { BGP_PEERS, CONFIG_MAPS, SECRETS } from '../kube/api-resources.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { DNS_SUBDOMAIN } from '../lib/object-names.ts'
 import { getNestedField, getNestedString, toStringMap } from '../lib/unstructured.ts'
+import { MAX_CONTROL_PLANE_VIPS } from '../model/node/control-plane.ts'
+import { VipReportSchema } from '../model/node/vip-report.ts'
 import {
   boundedList,
   Flag,
@@ -130,7 +131,7 @@ const Report = v.object({
   /** The controller's own findings, by topic. It is absent if the controller has published no topic. */
   findings: v.exactOptional(listOf(TopicFindingsSchema)),
   /** The VIPs of the API server, which the leader checks more often than `at` says. It is absent if there are none. */
-  controlPlane: v.exactOptional(boundedList(ControlPlaneReportSchema, MAX_CONTROL_PLANE_VIPS)),
+  controlPlane: v.exactOptional(boundedList(VipReportSchema, MAX_CONTROL_PLANE_VIPS)),
   /** The Pods of some Services. An entry applies only while the Service has the same `hashBackendSpec`. */
   backends: listOf(lenientObject({ service: Text, specHash: Text, backends: Backends })),
 })

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Learns the VIPs of the API server from the control-plane speakers' Pods and from --control-plane-address. */
 import { isDeepStrictEqual } from 'node:util'
-import { MAX_CONTROL_PLANE_VIPS } from '../features/control-plane/report.ts'
-import { MAX_CONTROL_PLANE_NODES } from '../features/control-plane/status.ts'
 import type { ControlPlaneAddress } from '../ipam/infrastructure-addresses.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { compareStrings } from '../lib/compare.ts'
 import { getObjectKey, type ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import type { ConfigModel } from '../model/config/config-model.ts'
+import { MAX_CONTROL_PLANE_NODES, MAX_CONTROL_PLANE_VIPS } from '../model/node/control-plane.ts'
 import { type ControlPlanePod, parseControlPlanePod } from '../model/node/control-plane-pod.ts'
 import { isControlPlaneNode } from '../model/node/node.ts'
 import { formatIp, parseIp } from '../net/ip.ts'

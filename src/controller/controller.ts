@@ -27,8 +27,6 @@ import {
   parseNotAnnouncedStatus,
 } from '../diagnostics/not-announced-report.ts'
 import { appendRemediation } from '../diagnostics/remediation-hints.ts'
-import { createControlPlaneReader } from '../features/control-plane/controller/status-reader.ts'
-import { parseUnresponsiveAddresses } from '../features/l2-probe/report.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import { ReservationStore } from '../ipam/reservation-store.ts'
@@ -68,14 +66,14 @@ export class Controller {
   readonly #allocations: AllocationCounters
   readonly #networks: NodeNetworkIndex
   readonly #controlPlane: ControlPlaneIndex
-  readonly #readControlPlane: ReturnType<typeof createControlPlaneReader>
+  readonly #readControlPlane: ClusterView['readControlPlane']
   readonly #loop = new CoalescingTaskRunner(() => this.#sync())
   readonly #problemLog: ConfigProblemLogger
   readonly #announcedReconciler: AnnouncedConditionReconciler | null
   /** The speakers' reasons for not announcing a Service, keyed by Service. */
   readonly #notAnnouncedReports: ConfigurationStateListIndex<NotAnnouncedEntry>
   /** The speakers' reports of addresses that do not respond to ARP or NDP probes, keyed by address. */
-  readonly #unresponsiveAddresses: ConfigurationStateListIndex<string>
+  readonly #unresponsiveAddresses: ConfigurationStateListIndex<string> | undefined
   #sourceProblems: readonly Problem[] = []
   #accessProblems: readonly AccessProblem[] = []
   #findings: readonly TopicFindings[] = []
@@ -96,7 +94,7 @@ export class Controller {
   #roleGeneration = 0
 
   constructor(options: ControllerOptions) {
-    const { source, log, namespace } = options
+    const { source, log, namespace, features = [] } = options
     this.#options = options
     this.#configuration = new ConfigStore(namespace)
     this.#services = new ServiceCache(options)
@@ -106,7 +104,8 @@ export class Controller {
     this.#networks = new NodeNetworkIndex({ ...options, onChange: () => this.#loop.trigger() })
     this.#controlPlane = new ControlPlaneIndex({ ...options, onChange: () => this.#loop.trigger() })
     const listVips = () => this.#controlPlane.list(this.#configuration.model)
-    this.#readControlPlane = createControlPlaneReader({ ...options, listVips })
+    const [createReader] = features.flatMap((hooks) => hooks.createControlPlaneReader ?? [])
+    this.#readControlPlane = createReader?.({ ...options, listVips })
     this.#problemLog = new ConfigProblemLogger(log, (problem) => source.locate(problem))
     this.#shouldStartTerm = options.standby !== true
     this.#announcedReconciler = options.announcements ? this.#createAnnouncedReconciler(options.announcements) : null
@@ -120,12 +119,9 @@ export class Controller {
       parse: parseNotAnnouncedStatus,
       onChange,
     })
-    this.#unresponsiveAddresses = new ConfigurationStateListIndex({
-      namespace,
-      isLive,
-      path: ['l2Probe', 'failures'],
-      parse: parseUnresponsiveAddresses,
-    })
+    const [unresponsive] = features.flatMap((hooks) => hooks.unresponsiveAddresses ?? [])
+    this.#unresponsiveAddresses =
+      unresponsive && new ConfigurationStateListIndex({ namespace, isLive, ...unresponsive })
   }
 
   /**
@@ -230,9 +226,9 @@ export class Controller {
       allocations: this.#allocations,
       getAccessProblems: () => this.#accessProblems,
       getFindings: () => this.#findings,
-      getUnresponsiveAddresses: () => this.#unresponsiveAddresses.all(),
+      getUnresponsiveAddresses: () => this.#unresponsiveAddresses?.all() ?? new Map(),
       getExcludedAddresses: () => this.#getExcludedAddresses(),
-      readControlPlane: this.#readControlPlane,
+      ...(this.#readControlPlane && { readControlPlane: this.#readControlPlane }),
     }
   }
 
@@ -311,7 +307,7 @@ export class Controller {
     this.#networks.onEvent(event)
     this.#controlPlane.onEvent(event)
     this.#notAnnouncedReports.onEvent(event)
-    this.#unresponsiveAddresses.onEvent(event)
+    this.#unresponsiveAddresses?.onEvent(event)
     this.#options.approver?.apply(event)
     const reservationChange = this.#reservationStore.onEvent(event)
     if (reservationChange) return this.#reconciler?.onReservationChange(reservationChange)

@@ -45,7 +45,7 @@ import { warnAboutObsoleteCrds } from './migration/legacy-resources.ts'
 import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
 import { OtherClassAddressApprover } from './other-class-address-approver.ts'
 import { BgpPasswordCopier } from './secrets/bgp-password-copier.ts'
-import { ensureBootstrapSecrets } from './secrets/bootstrap.ts'
+import { type BootstrapSecret, ensureBootstrapSecrets } from './secrets/bootstrap.ts'
 import { createStartupStateWriter } from './status/configuration-state-writer.ts'
 import { findNotAnnouncedReason } from './status/not-announced-reason.ts'
 import { ScaledToZeroDetector } from './status/scaled-to-zero-detector.ts'
@@ -88,6 +88,7 @@ export async function createClusterEnvironment(
   flags: ControllerFlags,
   timing: LeaderElectionTiming,
   log: Log,
+  secrets: readonly BootstrapSecret[],
 ): Promise<ControllerEnvironment> {
   const { api: client, namespace } = await createDaemonKubeClient('controller', flags)
   const access = new AccessMonitor({
@@ -124,7 +125,7 @@ export async function createClusterEnvironment(
     const start = async () => {
       const hooks = createAccessHooks(controller, replica, { ...deps, podName: flags['pod-name'] })
       runInBackground('checking the access to the API server', access.run(hooks, signal))
-      ensureBootstrapSecrets(flags, deps, signal)
+      ensureBootstrapSecrets(flags, secrets, deps, signal)
       if (flags['webhook-mode'] !== 'onlywebhook') {
         await replica.joinElection(
           createLeaderCallbacks(controller, {

@@ -1,47 +1,52 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Implements the controller's part of the live API. The API server's proxy picks any replica, so a follower relays
- * cluster-wide requests to the leader. Every replica relays requests for a node to its speaker, and sums the traffic rates
- * of several speakers.
+ * cluster-wide requests to the leader. Every replica relays requests for a node to its speaker.
  */
 import type { IncomingMessage } from 'node:http'
 import type { V1Pod } from '@kubernetes/client-node'
 import { getLeaderPodName } from '../daemon/self-pod.ts'
 import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../daemon/speaker-pods.ts'
-import { TrafficRateSum } from '../features/traffic/rates.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { PODS } from '../kube/api-resources.ts'
 import { getObject, listPage } from '../kube/objects.ts'
 import { getErrorMessage } from '../lib/errors.ts'
 import type { Json } from '../lib/kube-json.ts'
-import { tryParseJson } from '../lib/unstructured.ts'
 import { parseIp } from '../net/ip.ts'
 import { type AdminApiHandlers, CLUSTER_ADMIN_ENDPOINTS, serveAdminEndpoint } from '../server/admin-endpoints.ts'
 import { fetchText } from '../server/http-client.ts'
-import { buildJsonResponse, buildTextResponse, type HttpResponse } from '../server/http-response.ts'
+import { buildTextResponse, type HttpResponse } from '../server/http-response.ts'
 import { getHeader, type LiveApi } from '../server/live-handler.ts'
 import {
-  buildSpeakerLivePath,
   CONTROLLER_AUDIENCE,
   getSpeakerTimeoutMs,
   LIVE_PATH_PREFIX,
   LIVE_PORT_NAME,
-  MAX_TRAFFIC_NODES,
   parseSpeakerLivePath,
-  parseTrafficIntervalMs,
   RELAY_FAILED_STATUS,
   SPEAKER_TOKEN_HEADER,
   TOKEN_HEADER,
-  TRAFFIC_PATH,
 } from '../server/live-protocol.ts'
 
 export type ControllerLiveApiOptions = Readonly<{
   api: KubeApi
   namespace: string
   endpoints: AdminApiHandlers
+  featureEndpoints: readonly LiveEndpoint[]
   isLeader(): boolean
   /** Returns the leader election identity of the leader, or null if there is none. */
   leader(): string | null
+}>
+
+/** An endpoint that a feature adds. Every replica serves it. */
+export type LiveEndpoint = Readonly<{ path: string; handle(request: LiveRequest): Promise<HttpResponse> }>
+
+export type LiveRequest = Readonly<{
+  params: URLSearchParams
+  /** The value of SPEAKER_TOKEN_HEADER. */
+  speakerToken: string
+  /** Throws KubeError if the Pods cannot be listed. */
+  relayToSpeaker: (node: string, request: RelayRequest) => Promise<RelayResult>
 }>
 
 type RelayRequest = Readonly<{
@@ -62,16 +67,19 @@ const MAX_ERROR_CHARS = 200
 
 export function createControllerLiveApi(options: ControllerLiveApiOptions): LiveApi {
   const { api, namespace, endpoints } = options
+  const relayToSpeaker = async (node: string, request: RelayRequest) =>
+    await relayToPod(await findSpeakerPod(options, node), request)
   const handle = async (request: IncomingMessage, path: string): Promise<HttpResponse> => {
     const { url = '' } = request
     const params = new URLSearchParams(url.slice(path.length))
     // The controller's own token must not reach a node, from where it could be replayed.
     const speakerToken = getHeader(request, SPEAKER_TOKEN_HEADER)
-    if (path === TRAFFIC_PATH) return await sumTrafficRates(options, params, speakerToken.split(','))
+    const added = options.featureEndpoints.find((endpoint) => endpoint.path === path)
+    if (added) return await added.handle({ params, speakerToken, relayToSpeaker })
     const speaker = parseSpeakerLivePath(path)
     if (speaker) {
       const relayed = { url, token: speakerToken, timeoutMs: getSpeakerTimeoutMs(speaker.endpoint, params) }
-      const result = await relayToPod(await findSpeakerPod(options, speaker.node), relayed)
+      const result = await relayToSpeaker(speaker.node, relayed)
       return buildRelayResponse(`the speaker on node ${speaker.node}`, result)
     }
     const endpoint = CLUSTER_ADMIN_ENDPOINTS.find((name) => path === LIVE_PATH_PREFIX + name)
@@ -85,34 +93,6 @@ export function createControllerLiveApi(options: ControllerLiveApiOptions): Live
     return buildRelayResponse(`the leading controller ${name}`, result)
   }
   return { namespace, audience: CONTROLLER_AUDIENCE, handle }
-}
-
-/** Has a batch of speakers measure at the same time. Each gets only its own token. Throws KubeError. */
-async function sumTrafficRates(
-  options: ControllerLiveApiOptions,
-  params: URLSearchParams,
-  tokens: readonly string[],
-): Promise<HttpResponse> {
-  const nodes = (params.get('nodes') ?? '').split(',')
-  const areNodesValid = nodes.every((node) => parseSpeakerLivePath(buildSpeakerLivePath(node, 'traffic')) !== null)
-  if (!areNodesValid || nodes.length > MAX_TRAFFIC_NODES || nodes.length !== tokens.length)
-    return buildTextResponse(
-      400,
-      `expected 1 to ${MAX_TRAFFIC_NODES} names in the parameter nodes, and a token for each`,
-    )
-  if (parseTrafficIntervalMs(params) === null)
-    return buildTextResponse(400, 'the parameter intervalMs is missing or out of range')
-  const query = new URLSearchParams([...params].filter(([name]) => name !== 'nodes')).toString()
-  const timeoutMs = getSpeakerTimeoutMs('traffic', params)
-  const sum = new TrafficRateSum()
-  const addNode = async (node: string, index: number): Promise<void> => {
-    const url = `${buildSpeakerLivePath(node, 'traffic')}?${query}`
-    const result = await relayToPod(await findSpeakerPod(options, node), { url, token: tokens[index] ?? '', timeoutMs })
-    if (result.ok) sum.addNode(node, tryParseJson(result.body))
-    else sum.addFailure([node], `the speaker ${result.reason}`)
-  }
-  await Promise.all(nodes.map(addNode))
-  return buildJsonResponse(sum.read())
 }
 
 function buildRelayResponse(target: string, result: RelayResult): HttpResponse {

@@ -20,6 +20,8 @@ import { createControllerAdminEndpoints } from './admin-endpoints.ts'
 import { Controller } from './controller.ts'
 import { createTimedLister } from './diagnostics/facts-collector.ts'
 import { publishReports } from './diagnostics/report-publisher.ts'
+import type { ControllerHooks } from './feature.ts'
+import { CONTROLLER_FEATURES } from './features.ts'
 import type { ControllerEnvironment, LeaderTask } from './kube-setup.ts'
 import { createControllerLiveApi } from './live-api.ts'
 import { registerAllocatorMetrics, registerServiceMetrics, registerWebhookMetrics } from './metrics.ts'
@@ -42,9 +44,10 @@ export async function main(flags: ControllerFlags, warnings: readonly string[]):
   if (!isInCluster && flags.addresses.length > 0)
     log.warn('--addresses has no effect with --manifests; add an IPAddressPool and an L2Advertisement to the directory')
   const markStarted = registerReadinessCheck(flags, daemon)
-  const environment = await waitForUsableFiles(() => createEnvironment(flags, timing, log), daemon)
+  const features = await Promise.all(CONTROLLER_FEATURES.map((feature) => feature.load(flags)))
+  const environment = await waitForUsableFiles(() => createEnvironment(flags, timing, log, features), daemon)
   if (environment) {
-    const { controller, webhooks, publish } = await createController(environment, flags, daemon)
+    const { controller, webhooks, publish } = await createController(environment, flags, daemon, features)
     const replica = environment.join?.(controller, publish) ?? controller
     await runUntilStopped(daemon, {
       start: async () => {
@@ -65,6 +68,7 @@ async function createController(
   environment: ControllerEnvironment,
   flags: ControllerFlags,
   daemon: DaemonContext,
+  features: readonly ControllerHooks[],
 ): Promise<Readonly<{ controller: Controller; webhooks: RunningWebhookServer | null; publish: LeaderTask }>> {
   const { log, metrics, flightRecorder, exposed } = daemon
   const { api, namespace, leader, factSources, reporting } = environment
@@ -72,6 +76,7 @@ async function createController(
   const controller = new Controller({
     ...environment,
     ...common,
+    features,
     controlPlaneAddress: flags['control-plane-address'],
     watchesStaticPods: flags['watch-static-pods'],
     fillDefaults: api === null,
@@ -95,7 +100,10 @@ async function createController(
     history: flightRecorder,
     ...(report && { report }),
   })
-  const liveApi = api && createControllerLiveApi({ ...environment, api, endpoints, isLeader: () => view.isLeader() })
+  const featureEndpoints = features.flatMap(({ liveEndpoint }) => liveEndpoint ?? [])
+  const liveApi =
+    api &&
+    createControllerLiveApi({ ...environment, api, endpoints, featureEndpoints, isLeader: () => view.isLeader() })
   Object.assign(exposed, { adminHandlers: endpoints, liveApi, api })
   const webhookChecks = {
     validateReservation: (object: KubeObject) => validateReservation(object, view),
@@ -116,9 +124,11 @@ async function createEnvironment(
   flags: ControllerFlags,
   timing: LeaderElectionTiming,
   log: Log,
+  features: readonly ControllerHooks[],
 ): Promise<ControllerEnvironment> {
+  const secrets = features.flatMap(({ secret }) => secret ?? [])
   if (flags.manifests === '')
-    return await (await import('./kube-setup.ts')).createClusterEnvironment(flags, timing, log)
+    return await (await import('./kube-setup.ts')).createClusterEnvironment(flags, timing, log, secrets)
   const { createDirectoryStore } = await import('../manifests/store/directory-store.ts')
   const namespace = flags.namespace || DEFAULT_NAMESPACE
   const directory = createDirectoryStore(flags.manifests, { namespace, log, role: 'controller' })

@@ -10,6 +10,7 @@ import type { ConfigModel } from '../model/config/config-model.ts'
 import { type CompatibilityMode } from '../model/service/compatibility.ts'
 import type { Service } from '../model/service/service.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
+import type { ControllerHooks } from './feature.ts'
 import type { CompetingControllerOptions } from './guards/competing-controller.ts'
 import type { LastGoodConfigWriter } from './last-good-config-writer.ts'
 import type { OtherClassAddressApprover } from './other-class-address-approver.ts'
@@ -32,6 +33,7 @@ export type ControllerOptions = Readonly<{
   controlPlaneAddress?: string
   /** The value of --watch-static-pods. */
   watchesStaticPods?: boolean
+  features?: readonly ControllerHooks[]
   /** Whether to wait for leader election: nothing is reconciled until `startLeading` is called. */
   standby?: boolean
   /** Persists the last valid configuration across restarts. */

@@ -135,10 +135,6 @@ export const CONTROLLER_FLAGS = {
     defaultValue: '',
     env: 'METALLB_ML_SECRET_NAME',
   }),
-  'control-secret-name': defineStringFlag({
-    help: 'name of the Secret with the keys for the PowerDNS and HAProxy control ports; created if missing',
-    defaultValue: '',
-  }),
   deployment: defineStringFlag({
     help: 'name of the Deployment that owns the generated Secrets',
     defaultValue: '',

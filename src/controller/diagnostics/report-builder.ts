@@ -6,11 +6,11 @@ import { prioritizeForPodCheck } from '../../cluster-state/diagnostics/service-b
 import type { StatusSources } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { findPodToDiagnose, type PodSummary, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
 import { extractStrictArpSettings } from '../../diagnostics/kube-proxy-strict-arp.ts'
-import type { ControlPlaneReport } from '../../features/control-plane/report.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
+import type { VipReport } from '../../model/node/vip-report.ts'
 import { type FactSources } from './facts-collector.ts'
 
 export type ReportSources = Pick<StatusSources, 'view' | 'leader' | 'certificate'> &
@@ -73,7 +73,7 @@ export async function runReportLookups(
 export function buildControllerReport(
   sources: ReportSources,
   lookups: ReportLookups,
-  controlPlane: readonly ControlPlaneReport[] = [],
+  controlPlane: readonly VipReport[] = [],
 ): ControllerReport {
   const extras = sources.view.configuration.objects.filter(({ kind }) => kind === 'ConfigMap').map(redactBgpExtras)
   const objects = [...sources.listRedactedPeersAndSecrets(), ...extras]

@@ -12,8 +12,8 @@ test("ensureBootstrapSecrets gives the memberlist key no owner, even with MetalL
     if (method === 'POST') created.resolve(body)
     return Promise.resolve({ items: [], metadata: { uid: 'of-the-deployment' } })
   }
-  const flags = { 'ml-secret-name': 'memberlist', 'control-secret-name': '', deployment: 'controller' }
+  const flags = { 'ml-secret-name': 'memberlist', deployment: 'controller' }
   const deps = { api: { request }, namespace: 'lb', log: createLog('none') }
-  ensureBootstrapSecrets(flags, deps, new AbortController().signal)
+  ensureBootstrapSecrets(flags, [], deps, new AbortController().signal)
   assert.deepEqual(getNestedField(await created.promise, 'metadata'), { name: 'memberlist', namespace: 'lb' })
 })

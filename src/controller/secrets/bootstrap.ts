@@ -5,7 +5,6 @@
  * different keys. `metallb uninstall` deletes it.
  */
 import { randomBytes } from 'node:crypto'
-import { generateMtlsKeys } from '../../features/fleet/lib/mtls-keys.ts'
 import type { ControllerFlags } from '../../flags/daemon-flags.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
 import { SECRETS } from '../../kube/api-resources.ts'
@@ -18,7 +17,7 @@ import type { Log } from '../../lib/log.ts'
 
 type SecretDeps = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string; log: Log }>
 type SecretData = Readonly<Record<string, string>>
-type BootstrapSecret = Readonly<{
+export type BootstrapSecret = Readonly<{
   name: string
   /** Description of the Secret for log messages. */
   description: string
@@ -33,13 +32,14 @@ const KEY_BYTES = 16
  * retries until they exist. Startup does not wait for this, because an RBAC permission may be missing.
  */
 export function ensureBootstrapSecrets(
-  flags: Pick<ControllerFlags, 'ml-secret-name' | 'control-secret-name'>,
+  flags: Pick<ControllerFlags, 'ml-secret-name'>,
+  featureSecrets: readonly BootstrapSecret[],
   deps: SecretDeps,
   signal: AbortSignal,
 ): void {
   const secrets = [
     { name: flags['ml-secret-name'], description: 'the memberlist Secret', generate: generateMemberlistKey },
-    { name: flags['control-secret-name'], description: 'the control port Secret', generate: generateMtlsKeys },
+    ...featureSecrets,
   ]
   for (const secret of secrets.filter(({ name }) => name !== '')) {
     runInBackground(`creating ${secret.description}`, ensureSecretWithRetry(secret, deps, signal))

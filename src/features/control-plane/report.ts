@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines and parses what the controller's report says about the VIPs of the API server. */
+/** Parses the statuses of the control-plane speakers in the controller's report. */
 import * as v from 'valibot'
-import { Address, boundedList, boundedText, Flag, lenientObject, Name, orElse } from '../../model/schema.ts'
-import { ControlPlaneStatusSchema, MAX_CONTROL_PLANE_NODES } from './status.ts'
+import type { VipReport } from '../../model/node/vip-report.ts'
+import { boundedText, lenientObject, listOf, Name, orElse } from '../../model/schema.ts'
+import { ControlPlaneStatusSchema } from './status.ts'
 import type { ControlPlaneObservation } from './summary.ts'
-
-/** A cluster has one VIP, or two while its address changes. */
-export const MAX_CONTROL_PLANE_VIPS = 8
 
 const Observation = v.pipe(
   lenientObject({
@@ -21,12 +19,10 @@ const Observation = v.pipe(
   ),
 )
 
-export const ControlPlaneReportSchema = v.object({
-  address: Address,
-  isServing: Flag,
-  /** One entry for each node that has a Pod for this VIP. */
-  observations: boundedList(Observation, MAX_CONTROL_PLANE_NODES),
-  /** True if no Pod is known, and the controller does not watch static Pods. */
-  arePodsHidden: Flag,
-})
-export type ControlPlaneReport = Readonly<v.InferOutput<typeof ControlPlaneReportSchema>>
+export type ControlPlaneReport = Omit<VipReport, 'observations'> &
+  Readonly<{ observations: readonly ControlPlaneObservation[] }>
+
+/** Parses and bounds the observations of a VIP, which the controller's report carries unchecked. */
+export function parseControlPlaneReport(vip: VipReport): ControlPlaneReport {
+  return { ...vip, observations: v.parse(listOf(Observation), vip.observations) }
+}

@@ -4,11 +4,9 @@
  * `status` and `doctor`, and `metallb control-plane status` reads it directly while the API server is down.
  */
 import * as v from 'valibot'
-import { MAX_CONTROL_PLANE_PEERS, MAX_CONTROL_PLANE_PORTS } from '../../model/node/control-plane.ts'
+import { MAX_CONTROL_PLANE_NODES, MAX_CONTROL_PLANE_PORTS } from '../../model/node/control-plane.ts'
 import { Address, boundedList, boundedText, Flag, Name, orElse, parseOrNull } from '../../model/schema.ts'
 
-/** Nodes that are not in --peers can join too. */
-export const MAX_CONTROL_PLANE_NODES = 2 * MAX_CONTROL_PLANE_PEERS
 const MAX_VERSION_LENGTH = 64
 
 export const CONTROL_PLANE_STATUS_PATH = '/status'

@@ -7,13 +7,13 @@ import { checkGlobalServices } from './cli/check-global-services.ts'
 import { evaluateGlobalServices } from './cli/global-service-manifests.ts'
 import { defineFleetMembershipCommands } from './cli/membership-commands.ts'
 import { defineFleetTrafficCommands } from './cli/traffic-commands.ts'
-import { FLEET_FLAGS } from './flags.ts'
+import { CONTROL_SECRET_FLAGS, FLEET_FLAGS } from './flags.ts'
 
 export const FLEET_CLI: CliFeature = {
   commands: { helpGroup: 'Multiple clusters:', define: () => [defineFleetCommand()] },
   evaluateManifests: evaluateGlobalServices,
   lintRule: checkGlobalServices,
-  daemonFlags: FLEET_FLAGS,
+  daemonFlags: { ...FLEET_FLAGS, ...CONTROL_SECRET_FLAGS },
 }
 
 function defineFleetCommand(): Command {

@@ -69,3 +69,11 @@ export const FLEET_FLAGS = {
 }
 
 export type FleetFlags = FlagValues<typeof FLEET_FLAGS>
+
+/** The flags that this feature adds to `metallb controller`. */
+export const CONTROL_SECRET_FLAGS = {
+  'control-secret-name': defineStringFlag({
+    help: 'name of the Secret with the keys for the PowerDNS and HAProxy control ports; created if missing',
+    defaultValue: '',
+  }),
+}

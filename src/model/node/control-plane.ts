@@ -19,6 +19,10 @@ export const MIN_CONTROL_PLANE_KEY_BYTES = 16
 /** The default host ports. The proxy uses one port for each port of the VIP, counting up from `proxy`. */
 export const CONTROL_PLANE_PORTS = { memberlist: 7950, bfd: 7951, proxy: 7952, metrics: 7474, health: 17_474 } as const
 export const MAX_CONTROL_PLANE_PEERS = 16
+/** Nodes that are not in --peers can join too. */
+export const MAX_CONTROL_PLANE_NODES = 2 * MAX_CONTROL_PLANE_PEERS
+/** A cluster has one VIP, or two while its address changes. */
+export const MAX_CONTROL_PLANE_VIPS = 8
 export const MAX_CONTROL_PLANE_PORTS = 8
 
 /** A TCP port of the VIP, and the port of the control-plane nodes to which its connections go. */

@@ -2,18 +2,11 @@
 /** Collects the statuses of the control-plane speakers for the controller's report and its diagnostics. */
 import { isDeepStrictEqual } from 'node:util'
 import type { ControlPlaneVip } from '../../../controller/control-plane-index.ts'
-import type { Clock } from '../../../lib/clock.ts'
+import type { ControlPlaneReaderOptions } from '../../../controller/feature.ts'
 import type { ControlPlanePod } from '../../../model/node/control-plane-pod.ts'
 import { fetchControlPlaneStatus } from '../cluster-state/fetch-status.ts'
 import type { ControlPlaneReport } from '../report.ts'
 import type { ControlPlaneObservation } from '../summary.ts'
-
-export type ControlPlaneReaderOptions = Readonly<{
-  listVips(): readonly ControlPlaneVip[]
-  /** False if the controller does not watch kube-system. */
-  watchesStaticPods?: boolean
-  clock: Pick<Clock, 'monotonicMs'>
-}>
 
 /** The CLI waits 2 s for a fresh report. */
 const FETCH_TIMEOUT_MS = 1500

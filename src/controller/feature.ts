@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines what an optional feature adds to the controller. features.ts lists the features. */
+
+import type { ClusterView } from '../cluster-state/cluster-view.ts'
+import type { FlagSet, FlagValues } from '../flags/parse.ts'
+import type { Clock } from '../lib/clock.ts'
+import type { ControlPlaneVip } from './control-plane-index.ts'
+import type { LiveEndpoint } from './live-api.ts'
+import type { BootstrapSecret } from './secrets/bootstrap.ts'
+
+/** Every program loads these declarations, so `load` imports the feature's code on demand. */
+export type ControllerFeature<Flags extends FlagSet = FlagSet> = Readonly<{
+  /** The flags that the feature adds to `metallb controller`. */
+  flags: Flags
+  /** Returns the feature's hooks. It starts nothing. */
+  load(flags: FlagValues<Flags>): Promise<ControllerHooks>
+}>
+
+/** Only one feature may provide `createControlPlaneReader`, and only one `unresponsiveAddresses`. */
+export type ControllerHooks = Readonly<{
+  secret?: BootstrapSecret
+  liveEndpoint?: LiveEndpoint
+  createControlPlaneReader?: (options: ControlPlaneReaderOptions) => NonNullable<ClusterView['readControlPlane']>
+  /** The list below `status` in a speaker's ConfigurationState, and its parser, which returns messages by address. */
+  unresponsiveAddresses?: Readonly<{
+    path: readonly string[]
+    parse(list: readonly unknown[]): ReadonlyMap<string, string>
+  }>
+}>
+
+export type ControlPlaneReaderOptions = Readonly<{
+  listVips(): readonly ControlPlaneVip[]
+  /** False if the controller does not watch kube-system. */
+  watchesStaticPods?: boolean
+  clock: Pick<Clock, 'monotonicMs'>
+}>
