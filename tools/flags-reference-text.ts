@@ -44,7 +44,7 @@ speaker:
 \`\`\`
 
 A flag takes precedence over its variable. An invalid value or a misspelled flag stops the daemon. Other unknown flags
-and invalid variables cause a warning. Port \`0\` turns off metrics, health probes or the web UI. With \`--manifests\`, these
+and invalid variables cause a warning. Port \`0\` turns off metrics or health probes. With \`--manifests\`, these
 ports are off unless you set them.`
 
 export const SECTIONS: readonly FlagSection[] = [

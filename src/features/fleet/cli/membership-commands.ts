@@ -16,6 +16,7 @@ import type { FleetJoinOptions } from './join.ts'
 import type { FleetLeaveOptions } from './leave.ts'
 import type { FleetSecretOptions } from './secret.ts'
 
+/** Defines the `fleet` subcommands that add and remove clusters. */
 export function defineFleetMembershipCommands(): DocumentedCommand[] {
   return [defineJoinCommand(), defineLeaveCommand(), defineSecretCommand(), defineCheckCommand()]
 }

@@ -16,6 +16,7 @@ import type { FleetDrainOptions } from './drain.ts'
 import type { FleetFailoverTestOptions } from './failover.ts'
 import type { FleetSwitchOptions } from './switch.ts'
 
+/** Defines the `fleet` subcommands that show and move the traffic of GlobalServices. */
 export function defineFleetTrafficCommands(): DocumentedCommand[] {
   return [
     defineStatusCommand(),
