@@ -15,13 +15,8 @@ import { explain } from '../cluster-state/diagnostics/explain.ts'
 import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { Controller } from '../controller/controller.ts'
 import { type ClusterFacts } from '../diagnostics/cluster-facts.ts'
-import {
-  buildDataPathReport,
-  buildDataPathStatus,
-  type DataPathOutcome,
-  type DataPathResult,
-} from '../features/data-path-probe/report.ts'
-import type { OnDemandDataPathProbes } from '../features/data-path-probe/results.ts'
+import type { DataPathOutcome, DataPathResult, OnDemandDataPathProbes } from '../diagnostics/data-path-result.ts'
+import { buildDataPathReport, buildDataPathStatus } from '../features/data-path-probe/report.ts'
 import { ANNOUNCED_CONDITION } from '../ipam/service-status.ts'
 import { systemClock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'

@@ -9,13 +9,13 @@ import {
   listNotChecked,
   listUnknownReasons,
 } from '../diagnostics/run-doctor-checks.ts'
-import { describeOnDemandProbes, probeClusterDataPaths } from '../features/data-path-probe/cli/probe.ts'
 import { formatPluralizedCount } from '../lib/plural.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import type { DoctorResult } from './bundle/main.ts'
 import type { CommandContext } from './command-context.ts'
 import { queryController } from './daemon-client.ts'
 import { type CommandOutput, createUsageError } from './exit-codes-and-output.ts'
+import { CLI_FEATURES } from './features.ts'
 import { type DiagnosticOptions, printDiagnostics } from './print-diagnostics.ts'
 import { renderTerminalFindings, toTerminalFinding } from './render-findings.ts'
 import { buildClusterDoctorResponse, describeReportAge, readCluster } from './status/read-cluster.ts'
@@ -65,10 +65,11 @@ async function checkCluster(
 ) {
   const cluster = await connect()
   const reading = await readCluster(cluster, clock, { fresh: { refresh: true }, reportsMissingCrds: true })
-  const onDemandProbes = probe && (await probeClusterDataPaths(cluster, reading.sources.view, probe))
-  const sources = { ...reading.sources, ...(onDemandProbes && { onDemandProbes }) }
+  const { probeServices } = CLI_FEATURES.find((feature) => feature.probeServices) ?? {}
+  const probed = probe ? await probeServices?.(cluster, reading.sources.view, probe) : undefined
+  const sources = { ...reading.sources, ...(probed && { onDemandProbes: probed.onDemandProbes }) }
   const { remarks = [], ...response } = await buildClusterDoctorResponse({ ...reading, sources })
-  const added = [describeReportAge(reading), onDemandProbes && describeOnDemandProbes(onDemandProbes)]
+  const added = [describeReportAge(reading), probed?.remark]
   const result = { ...response, remarks: [...remarks, ...added.flatMap((remark) => remark || [])] }
   onResult({ reading, response: result })
   return { response: result, warnings: reading.warnings }

@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines what an optional feature can add to the CLI. features.ts lists the features. */
+
 import type { Command } from 'commander'
+import type { ClusterView } from '../cluster-state/cluster-view.ts'
+import type { AddressProbeExplainer } from '../cluster-state/diagnostics/explain-types.ts'
+import type { OnDemandDataPathProbes } from '../diagnostics/data-path-result.ts'
 import type { LintRule } from '../diagnostics/lint/lint-context.ts'
 import type { FlagSet } from '../flags/parse.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { Service } from '../model/service/service.ts'
+import type { Cluster } from './cluster/cluster.ts'
 
 /** The headings in `--help` under which features may list commands next to those of the core. */
 export const HELP_GROUP = {
@@ -33,6 +38,14 @@ export type CliFeature = Readonly<{
   evaluateManifests?(objects: readonly KubeObject[]): ManifestEffects
   /** An additional rule of `check`. */
   lintRule?: LintRule
+  /** Implements `doctor --probe`. `service` is the argument of that option. The remark says what succeeded. */
+  probeServices?: (
+    cluster: Cluster,
+    view: ClusterView,
+    service: string | true,
+  ) => Promise<Readonly<{ onDemandProbes: OnDemandDataPathProbes; remark: string | null }>>
+  /** Probes an address for `explain address`. Throws an OperationalError if no probe was sent. */
+  probeAddress?: (cluster: Cluster, address: string) => Promise<AddressProbeExplainer>
   /** The feature's flags of any daemon, whose values a support bundle may contain. */
   daemonFlags?: FlagSet
 }>

@@ -7,11 +7,8 @@
 import type { ClusterView } from '../cluster-state/cluster-view.ts'
 import { listAnnouncerChanges } from '../cluster-state/diagnostics/collect-facts.ts'
 import { explain, findExplainedService } from '../cluster-state/diagnostics/explain.ts'
-import {
-  buildDoctorResponse,
-  buildStatusResponse,
-  type StatusSources,
-} from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import type { StatusSources } from '../cluster-state/diagnostics/status-sources.ts'
 import { FACTS_WITHOUT_KUBERNETES } from '../diagnostics/cluster-facts.ts'
 import type { ServiceStatusFields } from '../ipam/service-status.ts'
 import type { Clock } from '../lib/clock.ts'

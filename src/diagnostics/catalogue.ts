@@ -94,6 +94,7 @@ const ENTRIES = {
     allowedCommand: /^sysctl -w( net\.ipv4\.conf\.[\w/@-]+\.rp_filter=2)+$/,
     pollIntervalMs: POLL_INTERVAL_MS,
   },
+  addressConflict: { severity: 'error' },
   hostPortInUse: { severity: 'warning', expectedDuring: ['ownRestartOrDrain'], pollIntervalMs: POLL_INTERVAL_MS },
   noCarrier: { severity: 'warning', expectedDuring: ['ownRestartOrDrain'] },
   nftablesAgentMissing: {

@@ -19,11 +19,14 @@ import {
   buildPeerObject,
   buildPoolObject,
 } from '../../test/framework/builders/model/kube-objects.ts'
+import { DIAGNOSTICS_FEATURES } from '../cluster-state/diagnostics/features.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { DOCTOR_CHECKS } from './doctor-checks.ts'
+import { listDoctorChecks } from './doctor-checks.ts'
 import { parseComponentPod } from './rollout.ts'
 import { listUnknownReasons, runDoctorChecks } from './run-doctor-checks.ts'
 import type { ServiceStatusRow } from './status-response.ts'
+
+const DOCTOR_CHECKS = listDoctorChecks(DIAGNOSTICS_FEATURES)
 
 const withServiceState = (state: ServiceStatusRow['state'], code: string, message: string): SnapshotOverrides => ({
   services: [{ ...WEB, state, code, message }],
@@ -260,7 +263,7 @@ const CASES: readonly Case[] = [
 ]
 for (const { name, objects, fields, expected } of CASES) {
   test(`when diagnosing a cluster, metallb doctor ${name}`, () => {
-    const { checks, findings: all } = runDoctorChecks(buildSnapshot(objects, fields))
+    const { checks, findings: all } = runDoctorChecks(buildSnapshot(objects, fields), DOCTOR_CHECKS)
     assert.deepEqual(
       all.map(({ code, concerns }) => [code, concerns?.join()]),
       expected.map(([code, subject]) => [code, subject]),
@@ -274,7 +277,10 @@ for (const { name, objects, fields, expected } of CASES) {
 }
 
 test('doctor marks only the affected check as unknown when the input of that check cannot be read', () => {
-  const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { kubeProxy: { error: 'kube-proxy is not to be read' } }))
+  const { checks } = runDoctorChecks(
+    buildSnapshot(HEALTHY, { kubeProxy: { error: 'kube-proxy is not to be read' } }),
+    DOCTOR_CHECKS,
+  )
   assert.deepEqual(listUnknownReasons(checks), ['kube-proxy is not to be read'])
 })
 
@@ -285,7 +291,7 @@ test('runDoctorChecks merges 2,000 Services with the same cause into one finding
     return { ...WEB, service: key, addresses: [ip], state: 'NotAnnounced', code: 'noSpeakerOnEligibleNodes', message }
   })
   assert.deepEqual(
-    runDoctorChecks(buildSnapshot(HEALTHY, { services })).findings.map(({ message, concerns }) => [
+    runDoctorChecks(buildSnapshot(HEALTHY, { services }), DOCTOR_CHECKS).findings.map(({ message, concerns }) => [
       message,
       concerns?.length,
     ]),
@@ -301,6 +307,7 @@ test('the list of metallb doctor checks keeps the checks of each group together'
 test('doctor marks its proxy ARP and probe reply checks as not checked while a speaker sends no ARP/NDP probes', () => {
   const { checks, findings } = runDoctorChecks(
     buildSnapshot(HEALTHY, withSpeakerFinding('probesSkipped', 'probes are turned off')),
+    DOCTOR_CHECKS,
   )
   assert.deepEqual(findings, [])
   assert.deepEqual(
@@ -310,7 +317,10 @@ test('doctor marks its proxy ARP and probe reply checks as not checked while a s
 })
 
 test('doctor recommends a CRD update and marks the ARP/NDP probe check as unknown if the API server prunes status fields', () => {
-  const { checks, findings } = runDoctorChecks(buildSnapshot(HEALTHY, withSpeakerFinding('CRDOutdated', '')))
+  const { checks, findings } = runDoctorChecks(
+    buildSnapshot(HEALTHY, withSpeakerFinding('CRDOutdated', '')),
+    DOCTOR_CHECKS,
+  )
   assert.deepEqual(
     findings.map(({ code }) => code),
     ['crdOutdated'],
@@ -327,13 +337,13 @@ test('runDoctorChecks reports a closed BFD port once, although each speaker name
     })),
   )
   assert.deepEqual(
-    runDoctorChecks(buildSnapshot(HEALTHY, { states })).findings.map(({ concerns }) => concerns),
+    runDoctorChecks(buildSnapshot(HEALTHY, { states }), DOCTOR_CHECKS).findings.map(({ concerns }) => concerns),
     [['Node n1', 'Node n2', 'Node n3']],
   )
 })
 
 test('runDoctorChecks passes no check of the speakers or their sessions while no speaker has reported', () => {
-  const { checks } = runDoctorChecks(buildSnapshot([...HEALTHY, buildPeerObject('tor')], { states: [] }))
+  const { checks } = runDoctorChecks(buildSnapshot([...HEALTHY, buildPeerObject('tor')], { states: [] }), DOCTOR_CHECKS)
   const subjects = ['BGP sessions', 'Memberlist between speakers', 'MTU', 'Proxy ARP']
   assert.deepEqual(
     subjects.map((subject) => checks.find((check) => check.subject === subject)?.result),
@@ -350,7 +360,7 @@ for (const { probed, expected } of [
   test(`the check of target ports is ${expected} with the probe results [${probed.join(', ')}]`, () => {
     const ports = probed.map((result) => ({ target: 80, result }))
     const backends = new Map([[WEB.service, { selector: {}, pods: [], isComplete: true, ports }]])
-    const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { backends }))
+    const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { backends }), DOCTOR_CHECKS)
     assert.equal(checks.find(({ subject }) => subject === 'Target ports')?.result, expected)
   })
 }
@@ -366,7 +376,10 @@ for (const { containers, expected } of [
         containerStatuses: containers.map((name) => ({ name, image: '', imageID: '', ready: true, restartCount: 0 })),
       },
     })
-    const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { rollout: { pods: [pod ?? assert.fail()] } }))
+    const { checks } = runDoctorChecks(
+      buildSnapshot(HEALTHY, { rollout: { pods: [pod ?? assert.fail()] } }),
+      DOCTOR_CHECKS,
+    )
     const getResult = (name: string) => checks.find(({ subject }) => subject === name)?.result
     assert.deepEqual([getResult('nftables agents'), getResult('Connection forwarding')], [expected, 'notApplicable'])
   })

@@ -1,31 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the checks that `metallb doctor` runs against a live cluster, in output order. */
 
-import { CONTROL_PLANE_CHECK } from '../features/control-plane/checks.ts'
-import { DATA_PATH_CHECKS } from '../features/data-path-probe/checks.ts'
-import { RETURN_PATH_CHECKS } from '../features/return-path/checks.ts'
+import type { FixedSeverityCode } from './catalogue.ts'
 import { AGGREGATE_CHECK } from './checks/aggregates.ts'
 import { BGP_CHECKS } from './checks/bgp.ts'
 import type { DoctorCheck } from './checks/check.ts'
 import { CONFIGURATION_CHECKS } from './checks/configuration.ts'
 import { INSTALLATION_CHECKS } from './checks/installation.ts'
-import { NODE_CHECKS } from './checks/nodes.ts'
+import { createNftablesAgentCheck, NODE_CHECKS } from './checks/nodes.ts'
 import { POD_CHECKS } from './checks/pods.ts'
 import { SERVICE_CHECKS } from './checks/services.ts'
 import { SPEAKER_CHECKS } from './checks/speakers.ts'
 
-/** All checks of `metallb doctor`, in output order. */
-export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
-  // A node that drops traffic also makes other checks fail, such as that of the webhooks, so it is reported first.
-  ...DATA_PATH_CHECKS,
-  CONTROL_PLANE_CHECK,
-  ...INSTALLATION_CHECKS,
-  ...POD_CHECKS,
-  ...SPEAKER_CHECKS,
-  ...NODE_CHECKS,
-  ...RETURN_PATH_CHECKS,
-  ...BGP_CHECKS,
-  ...CONFIGURATION_CHECKS,
-  ...SERVICE_CHECKS,
-  AGGREGATE_CHECK,
-]
+/** What an optional feature adds to the list of checks. */
+export type FeatureChecks = Readonly<{
+  /** The feature's checks, by their position in `listDoctorChecks`. */
+  checks?: Readonly<Partial<Record<CheckPosition, readonly DoctorCheck[]>>>
+  /** The codes of the feature that the check of the nftables agents reports. */
+  nftablesCodes?: readonly FixedSeverityCode[]
+}>
+
+type CheckPosition = 'first' | 'nodes' | 'routing' | 'services'
+
+/** Returns all checks of `metallb doctor`, in output order. */
+export function listDoctorChecks(features: readonly FeatureChecks[]): readonly DoctorCheck[] {
+  const listAt = (position: CheckPosition) => features.flatMap(({ checks }) => checks?.[position] ?? [])
+  return [
+    ...listAt('first'),
+    ...INSTALLATION_CHECKS,
+    ...POD_CHECKS,
+    ...SPEAKER_CHECKS,
+    ...NODE_CHECKS,
+    ...listAt('nodes'),
+    createNftablesAgentCheck(features.flatMap(({ nftablesCodes = [] }) => nftablesCodes)),
+    ...listAt('routing'),
+    ...BGP_CHECKS,
+    ...CONFIGURATION_CHECKS,
+    ...SERVICE_CHECKS,
+    ...listAt('services'),
+    AGGREGATE_CHECK,
+  ]
+}

@@ -57,3 +57,9 @@ export type ExplainFact = Readonly<{
   /** The code of the finding that this fact restates, if any. The CLI then prints only the finding. */
   restates?: string
 }>
+
+/** What no speaker can observe about BGP. FRR, for example, discards all eBGP routes unless it has an import policy. */
+export const ROUTER_POLICY_NOT_CHECKED =
+  'whether the router accepts the routes: check its import policy and its routing table'
+
+export const ON_DEMAND_PROBE_STEP_TITLE = 'On the network, just now'

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds to findings the typed fields that say which of them have the same cause. */
 
-import { parseL2ProbeReports } from '../features/l2-probe/summary.ts'
 import { describeCode, type FindingCode } from './catalogue.ts'
 import type { FullSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
@@ -18,8 +17,6 @@ export class CauseLinker {
   readonly #rows: ReadonlyMap<string, ServiceStatusRow>
   /** What the speakers report about unannounced Services, by reason and Service. */
   readonly #entries = new Map<string, NotAnnouncedEntry>()
-  /** The messages of failed ARP/NDP probes, by code and address. */
-  readonly #probeMessages = new Map<string, string>()
   readonly #causes = new Map<string, readonly CauseReference[]>()
 
   constructor(snapshot: FullSnapshot) {
@@ -30,8 +27,6 @@ export class CauseLinker {
       for (const [service, entry] of parseNotAnnouncedStatus(state.status.notAnnounced))
         this.#entries.set(`${entry.reason} ${service}`, entry)
     }
-    for (const { failures } of parseL2ProbeReports(states).values())
-      for (const [ip, { code, message }] of failures) this.#probeMessages.set(`${code} ${ip}`, message)
   }
 
   /** Returns the finding with its cause fields. */
@@ -45,7 +40,7 @@ export class CauseLinker {
   }
 
   #linkService(row: ServiceStatusRow, code: FindingCode): CauseFields {
-    const probed = row.addresses.flatMap((ip) => this.#probeMessages.get(`${code} ${ip}`) ?? [])[0]
+    const probed = row.addresses.flatMap((ip) => this.#snapshot.sharedMessages?.get(`${code} ${ip}`) ?? [])[0]
     if (probed !== undefined) return { sharedMessage: probed }
     const { hasPodDiagnosis } = describeCode(code)
     if (row.state !== 'NotAnnounced' || (hasPodDiagnosis && this.#snapshot.backends.has(row.service))) return {}

@@ -3,7 +3,6 @@
 
 import { Acknowledgements } from './acknowledgements.ts'
 import type { CheckOutcome, DoctorCheck, FullSnapshot } from './checks/check.ts'
-import { DOCTOR_CHECKS } from './doctor-checks.ts'
 import { type Finding, needsAttention } from './finding.ts'
 import { CauseLinker } from './link-causes.ts'
 import { type MergedFinding, mergeFindings } from './merge-findings.ts'
@@ -35,10 +34,7 @@ export type DoctorResponse = Readonly<{
 const SERVICE_INPUTS: readonly DiagnosticInput[] = ['Leader', 'LoadBalancerClasses']
 
 /** Runs the doctor checks on a cluster snapshot, and returns their results and one finding for each cause. */
-export function runDoctorChecks(
-  snapshot: FullSnapshot,
-  checks: readonly DoctorCheck[] = DOCTOR_CHECKS,
-): DoctorResponse {
+export function runDoctorChecks(snapshot: FullSnapshot, checks: readonly DoctorCheck[]): DoctorResponse {
   const { overview, lintContext, namespace } = snapshot
   const pools = new Map(overview.services.map(({ service, pool }) => [service, pool]))
   const acknowledgements = new Acknowledgements(lintContext.objects, namespace, (key) => pools.get(key) ?? null)

@@ -94,3 +94,6 @@ export function hasOutdatedCrd(state: ConfigurationState): boolean {
 export function filterSuggestedCommand(code: FindingCode, command: string): string {
   return describeCode(code).allowedCommand?.test(command) ? command : ''
 }
+
+/** Code of the condition that a speaker sets while it skips the ARP/NDP probes for some of its Layer 2 addresses. */
+export const L2_PROBES_SKIPPED_CODE = 'probesSkipped'

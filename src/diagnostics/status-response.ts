@@ -7,11 +7,11 @@
  * Lists are sorted with unhealthy entries first, then by name.
  */
 
-import type { ControlPlaneSummary } from '../features/control-plane/summary.ts'
-import type { DataPathResult } from '../features/data-path-probe/report.ts'
 import { compareStrings } from '../lib/compare.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import type { ConfigPart } from '../model/config/config-error-scope.ts'
+import type { BackendState, ControlPlanePhase } from '../model/node/control-plane.ts'
+import type { DataPathResult } from './data-path-result.ts'
 import type { Finding, Remediation } from './finding.ts'
 import type { ContainerFailure } from './rollout.ts'
 
@@ -476,3 +476,25 @@ export type AnnouncerChangeRow = Readonly<{
 
 /** A node whose speaker reports that it announces a Service, and the protocol it uses. */
 export type ServiceAnnouncer = Readonly<{ node: string; protocol: 'layer2' | 'bgp' }>
+
+export type ControlPlaneBackendRow = Readonly<{
+  address: string
+  node: string | null
+  /** The nodes that observe each state, from the best state to the worst. */
+  states: readonly Readonly<{ state: BackendState; observers: readonly string[] }>[]
+  /** The nodes that send new connections to this backend. */
+  selectedBy: readonly string[]
+}>
+
+export type ControlPlaneSummary = Readonly<{
+  address: string
+  ports: readonly string[]
+  /**
+   * The nodes that say that they own the VIP. If none does, these are the owners that the active nodes name and whose
+   * own status is unknown.
+   */
+  owners: readonly string[]
+  /** The phase is null if the node's status is unknown. `name` is the endpoint if the node's name is unknown too. */
+  nodes: readonly Readonly<{ name: string; phase: ControlPlanePhase | null }>[]
+  backends: readonly ControlPlaneBackendRow[]
+}>

@@ -3,11 +3,15 @@
 
 import { explain } from '../../cluster-state/diagnostics/explain.ts'
 import { PODS_STEP_TITLE } from '../../cluster-state/diagnostics/explain-service.ts'
+import type { AddressProbeExplainer } from '../../cluster-state/diagnostics/explain-types.ts'
 import { hasAddressAndPodSelector } from '../../cluster-state/diagnostics/service-backend-checks.ts'
 import { computeExitStatus } from '../../diagnostics/exit-status.ts'
-import type { ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
+import {
+  type ExplainResponse,
+  type ExplainStep,
+  ON_DEMAND_PROBE_STEP_TITLE,
+} from '../../diagnostics/explain-response.ts'
 import { type DiagnosticInput, findUnreadableReason } from '../../diagnostics/status-response.ts'
-import { ON_DEMAND_PROBE_STEP_TITLE, type OnDemandL2ProbeResult } from '../../features/l2-probe/on-demand-result.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { parseIp } from '../../net/ip.ts'
@@ -15,7 +19,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { describeError } from '../cluster/describe-error.ts'
 import { isForbidden } from '../cluster/permissions.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
-import { probeAddressOwners } from '../live/client.ts'
+import { CLI_FEATURES } from '../features.ts'
 import { parseNamespacedName } from '../object-arguments.ts'
 import { type ClusterReading, describeReportAge, NO_LEADER_FINDING, readCluster } from '../status/read-cluster.ts'
 import type { ExplainTarget } from './parse-target.ts'
@@ -82,10 +86,10 @@ function describePodCheck(reading: ClusterReading, { name, steps }: ExplainRespo
 async function buildResult(
   { sources, controller, warnings }: ClusterReading,
   target: ExplainTarget,
-  probeReplies: OnDemandL2ProbeResult | null,
+  explainProbe: AddressProbeExplainer | null,
 ): Promise<ExplainResult> {
   const history = { findEntries: () => controller.history }
-  const response = await explain({ ...sources, history, probeReplies }, { ...target, nowMs: sources.nowMs })
+  const response = await explain({ ...sources, history, explainProbe }, { ...target, nowMs: sources.nowMs })
   const reasons = [...new Set(Object.values(sources.view.unreadable ?? {}))].toSorted()
   const step: ExplainStep = { title: 'Unknown', facts: reasons.map((text) => ({ ok: null, subject: '', text })) }
   return {
@@ -100,9 +104,15 @@ function appendStep(result: ExplainResult, title: string, text: string): Explain
   return { ...result, response: { ...result.response, steps } }
 }
 
-/** Returns the hosts that reply for an address, or why no speaker could be asked, such as a missing permission. */
-async function probeAddress(cluster: Cluster, clock: Clock, address: string): Promise<OnDemandL2ProbeResult | string> {
-  const probing = probeAddressOwners(cluster, address).catch((error: unknown) => {
+/** Probes an address, or returns why no speaker could be asked, such as a missing permission. */
+async function probeAddress(
+  cluster: Cluster,
+  clock: Clock,
+  address: string,
+): Promise<AddressProbeExplainer | string | null> {
+  const probe = CLI_FEATURES.find((feature) => feature.probeAddress)?.probeAddress
+  if (!probe) return null
+  const probing = probe(cluster, address).catch((error: unknown) => {
     if (error instanceof OperationalError) return describeError(error)
     throw error
   })

@@ -3,10 +3,15 @@
  * Explains a Service to a user who may read only its namespace. It reads the Service, its EndpointSlices and its Events,
  * whose messages the daemons have already redacted (model/service/tenant-redaction.ts), and nothing outside the namespace.
  */
+
 import type { CoreV1Event, V1Endpoint, V1EndpointSlice, V1Service } from '@kubernetes/client-node'
+import {
+  DATA_PATH_EVENT_INTERVAL_MS,
+  DATA_PATH_FAILED_CODE,
+  DATA_PATH_PROBE_ANNOTATION,
+  DATA_PATH_REPORT_INTERVAL_MS,
+} from '../../diagnostics/data-path-result.ts'
 import type { ExplainFact, ExplainResponse } from '../../diagnostics/explain-response.ts'
-import { DATA_PATH_FAILED_CODE, DATA_PATH_PROBE_ANNOTATION } from '../../features/data-path-probe/messages.ts'
-import { DATA_PATH_EVENT_INTERVAL_MS, DATA_PATH_REPORT_INTERVAL_MS } from '../../features/data-path-probe/report.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
 import { type ApiResource, ENDPOINT_SLICES, EVENTS, SERVICES } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'

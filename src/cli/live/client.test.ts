@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
 import { type FakeLiveApiOptions, installFakeLiveApi } from '../../../test/framework/fake/live-api.ts'
+import { probeAddressOwners } from '../../features/l2-probe/cli/address-owners.ts'
 import { KubeError, type KubeErrorCode } from '../../kube/api.ts'
 import { BGP_SESSION_STATES } from '../../kube/api-resources.ts'
 import { runNodePeers } from '../peers/node-peers.ts'
-import { LiveApiError, probeAddressOwners, requestLiveApi } from './client.ts'
+import { LiveApiError, requestLiveApi } from './client.ts'
 import { getBrowserCommand } from './open-browser.ts'
 
 function createContext(respond: FakeLiveApiOptions['respond']): FakeCommandContext {

@@ -5,15 +5,12 @@
  */
 
 import type { AuthenticationV1TokenRequest, V1Pod } from '@kubernetes/client-node'
-import * as v from 'valibot'
 import { isDaemonSetPod, isSpeakerContainerRunning, OWN_SPEAKER_LABEL_SELECTOR } from '../../daemon/speaker-pods.ts'
-import { type OnDemandL2ProbeResult, parseOnDemandL2ProbeResult } from '../../features/l2-probe/on-demand-result.ts'
 import { hasKubeErrorCode, KubeError, type KubeRequest } from '../../kube/api.ts'
 import { defineResource, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { createObject, getThroughServiceProxy, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
-import { lenientObject, RawText } from '../../model/schema.ts'
 import type { ClusterAdminEndpoint } from '../../server/admin-endpoints.ts'
 import {
   buildSpeakerLivePath,
@@ -58,7 +55,6 @@ const TOKEN_LIFETIME_SECONDS = 600
 const CACHE_TTL_MS = (TOKEN_LIFETIME_SECONDS * 1000) / 2
 /** Added to the controller's timeout for a speaker, so that the controller's more precise error arrives first. */
 const RELAY_MARGIN_MS = 5000
-const MAX_WHO_HAS_REQUESTS = 3
 
 /** The tokens and the name of the controller's Service. Expiry uses wall time, which advances while a laptop sleeps. */
 const caches = new WeakMap<Cluster, Map<string, CacheEntry>>()
@@ -123,34 +119,6 @@ export async function listSpeakerNodes(
   const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: OWN_SPEAKER_LABEL_SELECTOR })
   const selected = pods.filter((pod) => isDaemonSetPod(pod) && matches(pod))
   return [...new Set(selected.map((pod) => pod.spec?.nodeName ?? ''))].toSorted()
-}
-
-const Referral = lenientObject({ instead: RawText })
-
-/**
- * Has a speaker send an ARP or NDP probe for an address, and returns the hosts that replied. Follows a speaker's
- * referral to a better placed node, and tries another node if a speaker fails. Throws like `requestLiveApi`, with code
- * `relayFailed` if no speaker has probed.
- */
-export async function probeAddressOwners(cluster: Cluster, address: string): Promise<OnDemandL2ProbeResult> {
-  const untried = new Set(await listSpeakerNodes(cluster))
-  let [referral, failure] = ['', 'no speaker is running']
-  for (let count = 0; count < MAX_WHO_HAS_REQUESTS; count++) {
-    const node = untried.has(referral) ? referral : untried.values().next().value
-    if (node === undefined) break
-    untried.delete(node)
-    try {
-      const response = await requestSpeaker(cluster, { node, endpoint: 'who-has', params: { address } })
-      const result = parseOnDemandL2ProbeResult(JSON.stringify(response))
-      if (result?.node === node) return result
-      referral = v.parse(Referral, response).instead
-      failure = `the speaker on node ${node} ${referral === '' ? 'sent an invalid response' : 'referred to another node'}`
-    } catch (error) {
-      if (!(error instanceof LiveApiError && error.kind.code === 'relayFailed')) throw error
-      failure = error.message
-    }
-  }
-  throw new LiveApiError({ code: 'relayFailed' }, `no speaker has probed ${address}: ${failure}`)
 }
 
 async function requestThroughProxy(cluster: Cluster, request: Omit<KubeRequest, 'method'>): Promise<unknown> {

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Computes the responses of `status` and `doctor` from API objects, with the same code as the controller. */
+
 import {
   buildDoctorResponse,
   buildStatusResponse,
   hasSharedService,
-  type StatusSources,
 } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import type { StatusSources } from '../../cluster-state/diagnostics/status-sources.ts'
 import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
 import { readLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
 import type { Finding } from '../../diagnostics/finding.ts'

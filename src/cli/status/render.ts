@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders the controller's `status` response as a human-readable cluster overview. */
 
+import { DIAGNOSTICS_FEATURES } from '../../cluster-state/diagnostics/features.ts'
 import { computeExitStatus } from '../../diagnostics/exit-status.ts'
 import {
   compareFindings,
@@ -21,7 +22,6 @@ import {
   type ServiceStatusRow,
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
-import { formatControlPlaneBackends, formatControlPlaneHeadline } from '../../features/control-plane/summary.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'
@@ -53,7 +53,7 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
     summarizeDataPath,
     summarizeBgpSessions,
     summarizeForwarding,
-    summarizeControlPlane,
+    summarizeFeatures,
     summarizeNodes,
     summarizePools,
     summarizeReservations,
@@ -163,10 +163,8 @@ function summarizeGlobalServices({ globalServices: rows }: StatusResponse): Sect
   return { title: 'CLUSTERS', summary: `share ${formatPluralizedCount(rows.length, 'Service')}`, rest }
 }
 
-function summarizeControlPlane({ controlPlane: vips }: StatusResponse): SectionSummary | null {
-  if (!vips) return null
-  const summary = vips.map(formatControlPlaneHeadline).join('; ')
-  return { title: 'CONTROL PLANE', summary, rest: vips.flatMap(formatControlPlaneBackends) }
+function summarizeFeatures(response: StatusResponse): readonly SectionSummary[] {
+  return DIAGNOSTICS_FEATURES.flatMap((feature) => feature.formatSection?.(response) ?? [])
 }
 
 function summarizeLayer2({ l2Probe: probeSummary }: StatusResponse): SectionSummary | null {

@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb explain` for addresses, pools, BGP peers and nodes. */
 
-import { type ExplainFact, type ExplainStep, NOT_CHECKED_STEP_TITLE } from '../../diagnostics/explain-response.ts'
+import { isDataPathFailure } from '../../diagnostics/data-path-result.ts'
+import {
+  type ExplainFact,
+  type ExplainStep,
+  NOT_CHECKED_STEP_TITLE,
+  ROUTER_POLICY_NOT_CHECKED,
+} from '../../diagnostics/explain-response.ts'
 import { formatObjectLabel } from '../../diagnostics/finding.ts'
 import {
   canNodeAnnounce,
@@ -15,10 +21,6 @@ import {
   formatPoolUtilization,
   type ServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
-import { ROUTER_POLICY_NOT_CHECKED } from '../../features/data-path-probe/messages.ts'
-import { isDataPathFailure } from '../../features/data-path-probe/report.ts'
-import { explainOnDemandL2ProbeResult } from '../../features/l2-probe/on-demand-result.ts'
-import { explainPoolReturnPath } from '../../features/return-path/status.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
 import { listAutoAssignPoolGroups } from '../../ipam/pool-selection.ts'
@@ -31,6 +33,7 @@ import type { Pool } from '../../model/pool/pool.ts'
 import { describeLoadBalancerClass } from '../../model/service/service.ts'
 import { compareIp, formatIp, parseIp } from '../../net/ip.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
+import { DIAGNOSTICS_FEATURES } from './features.ts'
 
 const EMPTY_EXPLANATION = { concerns: [], code: null, since: null, history: [], remediation: null } as const
 /** Maximum number of Services that an explanation lists individually. */
@@ -44,7 +47,7 @@ export const IMPORT_POLICY_STEP: ExplainStep = {
 }
 
 /** Explains which pool contains an address and which Services or hosts use it. `ip` must be in canonical form. */
-export function explainAddress(ip: string, { view, status, probeReplies }: ExplainContext): Explanation {
+export function explainAddress(ip: string, { view, status, explainProbe }: ExplainContext): Explanation {
   const { model } = view.configuration
   const parsed = parseIp(ip)
   const pool = parsed && model?.poolIndex.find(parsed)
@@ -71,7 +74,7 @@ export function explainAddress(ip: string, { view, status, probeReplies }: Expla
     network: users[0],
     steps: [
       ...(holders.length === 0 ? [] : [{ title: 'Services', facts: buildServiceFacts(users, foreign) }]),
-      ...(probeReplies ? [explainOnDemandL2ProbeResult(probeReplies, users, vipOwners)] : []),
+      ...(explainProbe ? [explainProbe(users, vipOwners)] : []),
     ],
   }
 }
@@ -136,7 +139,7 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
     network: { pool: pool.name },
     steps: [
       { title: 'Announced', facts: announced.length === 0 ? [noAdvertisement] : announced },
-      ...explainPoolReturnPath(pool, status, ads),
+      ...DIAGNOSTICS_FEATURES.flatMap((feature) => feature.explainPool?.(pool, status, ads) ?? []),
       { title: 'Services', facts: buildServiceFacts([...waiting, ...assigned], foreign) },
       ...(inUse.length === 0 ? [] : [{ title: 'Used by others', facts: describeInUse(inUse) }]),
     ],

@@ -19,10 +19,6 @@ import {
   type ServiceStatusRow,
   type UnreadableInputs,
 } from '../../diagnostics/status-response.ts'
-import { explainDataPath } from '../../features/data-path-probe/summary.ts'
-import { explainConnectionForwarding } from '../../features/forwarding/status.ts'
-import { explainPing } from '../../features/ping/status.ts'
-import { explainServiceReturnPath } from '../../features/return-path/status.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
@@ -51,6 +47,7 @@ import type { CachedService } from '../service-cache.ts'
 import { IMPORT_POLICY_STEP } from './explain-objects.ts'
 import { listPoolSteps } from './explain-pool-choice.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
+import { DIAGNOSTICS_FEATURES } from './features.ts'
 import { collectNonServiceAddresses } from './non-service-addresses.ts'
 import { buildAnnouncementPlannerInput, ServiceDryRunner } from './service-dry-run.ts'
 import { buildServiceRow } from './status-and-doctor-responses.ts'
@@ -97,13 +94,8 @@ export async function explainService(
   const backends = cluster.backends.get(service.key)
   const hasOtherEndpoints = isServed && backends?.pods.length === 0
   const networkSteps = buildClusterNetworkSteps(remediation?.addresses ?? row.addresses, networks)
-  const forwardingFacts = model
-    ? explainConnectionForwarding(service, {
-        endpoints,
-        clusterState: buildAnnouncementPlannerInput(model, speakers),
-        summary: status.connectionForwarding,
-      })
-    : []
+  const clusterState = model && buildAnnouncementPlannerInput(model, speakers)
+  const explained = { service, row, status, endpoints, knownEndpoints: cluster.endpoints, clusterState }
   return {
     ...summarize(row, status.findings),
     concerns: [`Service ${service.key}`, ...(networkSteps.length > 0 ? [`IPAddressPool ${row.pool}` as const] : [])],
@@ -117,25 +109,23 @@ export async function explainService(
       ...(table ? listClaimSteps(service, table) : []),
       ...listReservationSteps(row.addresses, status.reservations ?? []),
       ...(model && table ? listPoolSteps(service, model, table) : []),
-      ...(model && service.ingress.length > 0
+      ...(clusterState && service.ingress.length > 0
         ? buildPerNodeExplanationSteps(service, {
             endpoints,
-            clusterState: buildAnnouncementPlannerInput(model, speakers),
+            clusterState,
             row,
             speakers,
             sessions: status.sessions ?? [],
             unreadable: view.unreadable ?? {},
           })
         : []),
-      ...explainServiceReturnPath(row, status),
-      ...explainDataPath(row, status, service.ports),
+      ...DIAGNOSTICS_FEATURES.flatMap((feature) => feature.explainPath?.(explained) ?? []),
       ...(hasOtherEndpoints || !backends
         ? []
         : [{ title: PODS_STEP_TITLE, facts: explainBackendPods(backends, model?.nodes.values() ?? []) }]),
-      ...(row.state === 'Announced' && forwardingFacts.length > 0
-        ? [{ title: 'Open connections', facts: forwardingFacts }]
+      ...(row.state === 'Announced'
+        ? DIAGNOSTICS_FEATURES.flatMap((feature) => feature.explainAnnounced?.(explained) ?? [])
         : []),
-      ...(row.state === 'Announced' ? explainPing(service, cluster.endpoints, status) : []),
       ...(row.announcers?.some(({ protocol }) => protocol === 'bgp') ? [IMPORT_POLICY_STEP] : []),
     ],
     history: listRecentDecisions(row, history),

@@ -1,19 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Input and result types shared by the modules that implement `metallb explain`. */
 
-import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
+import type { ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
 import type { ObjectLabel } from '../../diagnostics/finding.ts'
-import type { ServiceAnnouncer, StatusResponse } from '../../diagnostics/status-response.ts'
-import type { OnDemandL2ProbeResult } from '../../features/l2-probe/on-demand-result.ts'
+import type { ServiceAnnouncer, ServiceStatusRow, StatusResponse } from '../../diagnostics/status-response.ts'
 import type { RecentLogBuffer } from '../../server/recent-log-buffer.ts'
-import type { StatusSources } from './status-and-doctor-responses.ts'
+import type { StatusSources } from './status-sources.ts'
+
+/**
+ * Builds the step about the hosts that replied to a probe for the queried address. `users` are the Services that have
+ * the address, and `vipOwners` the nodes that own it as the VIP of the API server.
+ */
+export type AddressProbeExplainer = (users: readonly ServiceStatusRow[], vipOwners?: readonly string[]) => ExplainStep
 
 /** The data sources that `metallb explain` uses. */
 export type ExplainInputs = Pick<StatusSources, 'view' | 'cluster' | 'certificate' | 'listNetworkPolicies'> &
   Readonly<{
     history: Pick<RecentLogBuffer, 'findEntries'>
-    /** The hosts that replied to an ARP or NDP probe for the queried address. */
-    probeReplies?: OnDemandL2ProbeResult | null
+    explainProbe?: AddressProbeExplainer | null
   }>
 
 /** The data sources that `metallb explain` uses, together with the cluster status computed from them. */

@@ -4,9 +4,11 @@
 import { STALE_CONFIG_CODE } from '../../daemon/config-problem-logger.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
+import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { FullSnapshot } from '../../diagnostics/checks/check.ts'
-import { type ClusterFacts, NO_KUBERNETES, type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
+import { NO_KUBERNETES, type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
+import { listDoctorChecks } from '../../diagnostics/doctor-checks.ts'
 import { formatRemediation } from '../../diagnostics/finding.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
 import {
@@ -35,23 +37,6 @@ import {
   type StaleConfigSection,
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
-import { addControlPlane } from '../../features/control-plane/overview.ts'
-import { formatControlPlaneBackends, formatControlPlaneHeadline } from '../../features/control-plane/summary.ts'
-import {
-  addDataPathResults,
-  mayBgpStatusesBeSampled,
-  type NetworkPolicyLister,
-} from '../../features/data-path-probe/overview.ts'
-import type { OnDemandDataPathProbes } from '../../features/data-path-probe/results.ts'
-import { summarizeConnectionForwarding } from '../../features/forwarding/status.ts'
-import {
-  createProbeResultMerger,
-  filterLiveProbeReports,
-  parseL2ProbeReports,
-  summarizeL2Probes,
-} from '../../features/l2-probe/summary.ts'
-import { summarizePing } from '../../features/ping/status.ts'
-import { listGatewayAddresses, summarizeGateways } from '../../features/return-path/status.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { getPoolCapacity } from '../../ipam/free-ranges.ts'
 import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/infrastructure-addresses.ts'
@@ -64,7 +49,7 @@ import { getConfigPart } from '../../model/config/config-error-scope.ts'
 import { loadConfig } from '../../model/config/load-config.ts'
 import { isFleetManaged } from '../../model/fleet/fleet-annotations.ts'
 import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node/node.ts'
-import type { Pool } from '../../model/pool/pool.ts'
+import { listGatewayAddresses, type Pool } from '../../model/pool/pool.ts'
 import type { Service } from '../../model/service/service.ts'
 import { formatIp } from '../../net/ip.ts'
 import { findLastResortReason } from '../../plan/last-resort.ts'
@@ -72,11 +57,13 @@ import { isIntentionallyNotAnnounced } from '../../plan/not-announced-reason.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { CachedService } from '../service-cache.ts'
 import { findAddressConflicts } from './address-conflicts.ts'
+import { DIAGNOSTICS_FEATURES } from './features.ts'
 import { checkNonServiceAddressConflict, collectNonServiceAddresses } from './non-service-addresses.ts'
 import { buildReservationRows } from './reservation-status-rows.ts'
 import { addBackendFindings, findAnnotationMistakes, listLocalServices } from './service-backend-checks.ts'
 import { buildAnnouncementPlannerInput, getDrainOnCordonPolicy } from './service-dry-run.ts'
 import { createRemediationResolver } from './service-remediation.ts'
+import type { StatusSources } from './status-sources.ts'
 
 /** Reasons of the AddressAssigned condition that concern the whole Service, and not one of its addresses. */
 const WHOLE_SERVICE_REASONS: ReadonlySet<string> = new Set([
@@ -85,20 +72,6 @@ const WHOLE_SERVICE_REASONS: ReadonlySet<string> = new Set([
   'objectTooLarge',
   OTHER_LOAD_BALANCER_REASON,
 ])
-
-export type StatusSources = Readonly<{
-  view: ClusterView
-  cluster: ClusterFacts
-  /** Returns the identity of the current leader, or null if there is none. */
-  leader(): string | null
-  /** Returns the expiry and Secret of the webhook certificate. Absent or null without webhooks. */
-  certificate?(): FullSnapshot['certificate']
-  nowMs: number
-  /** Called only for the namespaces in which a probe has failed. Absent in a controller, which lacks the permission. */
-  listNetworkPolicies?: NetworkPolicyLister
-  /** The results of `doctor --probe`, which replace those that the speakers have published. */
-  onDemandProbes?: OnDemandDataPathProbes
-}>
 
 /** Builds the cluster status that `metallb status` and the UI show, and on which `metallb explain` is based. */
 export async function buildStatusResponse(sources: StatusSources): Promise<StatusResponse> {
@@ -111,10 +84,8 @@ export async function buildDoctorResponse(
   sources: StatusSources,
 ): Promise<DoctorResponse & Readonly<{ version: string }>> {
   const { overview, findings, checks } = await collectFindings(sources)
-  const vips = (overview.controlPlane ?? []).flatMap((vip) =>
-    [`the VIP ${formatControlPlaneHeadline(vip)}`].concat(formatControlPlaneBackends(vip)),
-  )
-  return { version: VERSION, findings, checks, remarks: [...formatServiceNotes(overview.services), ...vips] }
+  const remarks = DIAGNOSTICS_FEATURES.flatMap((feature) => feature.listRemarks?.(overview) ?? [])
+  return { version: VERSION, findings, checks, remarks: [...formatServiceNotes(overview.services), ...remarks] }
 }
 
 /** Without Kubernetes, the inputs that a check lacks do not exist, so the check does not apply. */
@@ -124,17 +95,13 @@ function excuseWithoutKubernetes(check: DoctorCheckResult): DoctorCheckResult {
 
 async function collectFindings(sources: StatusSources) {
   const { view, cluster, nowMs } = sources
-  const [addressConflicts, vips = []] = await Promise.all([findAddressConflicts(view), view.readControlPlane?.()])
+  const addressConflicts = await findAddressConflicts(view)
   const baseOverview = buildOverview(sources)
   const addRemediation = createRemediationResolver(view.services, cluster)
   const services = baseOverview.services
     .map(addRemediation)
     .map((row) => addBackendFindings(row, cluster.backends, view))
-  const { overview: probed, dataPath } = await addDataPathResults(
-    { ...baseOverview, services },
-    { ...sources, ...cluster },
-  )
-  const { overview, ...controlPlane } = addControlPlane(probed, vips, view)
+  const overview = { ...baseOverview, services }
   const { objects, problems, namespace } = view.configuration
   const unusable = new Set([
     ...problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind),
@@ -147,15 +114,13 @@ async function collectFindings(sources: StatusSources) {
     ...collectNonServiceAddresses(view, cluster.serviceCidrs),
     invalidKinds: unusable,
   }
-  const snapshot = {
+  let snapshot: FullSnapshot = {
     ...cluster,
     nowMs,
     namespace,
     overview,
     lintContext: subject,
     addressConflicts,
-    dataPath,
-    ...controlPlane,
     serviceObjects: Array.from(view.services.values(), ({ object }) => object),
     localServices: listLocalServices(view),
     mayBgpBeSampled: mayBgpStatusesBeSampled(overview),
@@ -168,8 +133,13 @@ async function collectFindings(sources: StatusSources) {
       { component: 'controller', node: '', problems: view.getAccessProblems?.() ?? [] } as const,
     ],
   }
-  const { findings, checks } = runDoctorChecks(snapshot)
-  return { overview, findings, checks: cluster.hasKubernetes ? checks : checks.map(excuseWithoutKubernetes) }
+  for (const feature of DIAGNOSTICS_FEATURES) snapshot = (await feature.extendSnapshot?.(snapshot, sources)) ?? snapshot
+  const { findings, checks } = runDoctorChecks(snapshot, listDoctorChecks(DIAGNOSTICS_FEATURES))
+  return {
+    overview: snapshot.overview,
+    findings,
+    checks: cluster.hasKubernetes ? checks : checks.map(excuseWithoutKubernetes),
+  }
 }
 
 function buildOverview({ view, cluster, leader, nowMs }: StatusSources): ClusterOverview {
@@ -177,23 +147,18 @@ function buildOverview({ view, cluster, leader, nowMs }: StatusSources): Cluster
   const globalServices = hasSharedService(view) ? cluster.globalServices : []
   const { configuration } = view
   const announcers = view.listAnnouncers()
-  const reports = filterLiveProbeReports(states && parseL2ProbeReports(states), {
-    model: configuration.model,
-    speakers,
-  })
   // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left behind.
   const hasReports = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
   const nodeRows = buildNodeRows(view, { speakers, stalled, announcers })
   const nodes = addNodeMaintenance(nodeRows, { rollout, states: states ?? [], nowMs })
   const rows = markDeadSpeakerServicesNotAnnounced(buildServiceRows(view, announcers), nodes)
-  const services = (hasReports ? rows.map(createProbeResultMerger(reports)) : rows).toSorted(compareServiceRows)
-  const l2Probe = hasReports && summarizeL2Probes(reports, services)
+  const services = rows.toSorted(compareServiceRows)
+  const reports = { nodes, services, states: states ?? [], model: configuration.model, speakers }
+  const summaries: Partial<ClusterOverview> = {}
+  if (hasReports) for (const feature of DIAGNOSTICS_FEATURES) Object.assign(summaries, feature.summarize?.(reports))
   const staleParts = listStaleConfigParts(configuration)
   const reservationRows = buildReservationRows(view.reservationStore)
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
-  const connectionForwarding = hasReports && states && summarizeConnectionForwarding(states, nodes)
-  const gateways = hasReports && states ? summarizeGateways(configuration.model?.pools ?? [], states, nodes) : []
-  const ping = hasReports && states && summarizePing(states, nodes)
   return {
     at: new Date(nowMs).toISOString(),
     version: VERSION,
@@ -212,11 +177,10 @@ function buildOverview({ view, cluster, leader, nowMs }: StatusSources): Cluster
     services,
     sessions: sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states ?? []),
     conflicts: conflicts && filterCurrentConflicts(conflicts, services),
-    ...(l2Probe && { l2Probe }),
+    // In the JSON output, this key precedes `reservations`.
+    ...(summaries.l2Probe && { l2Probe: summaries.l2Probe }),
     ...(reservationRows.length > 0 && { reservations: reservationRows }),
-    ...(connectionForwarding && { connectionForwarding }),
-    ...(gateways.length > 0 && { gateways }),
-    ...(ping && { ping }),
+    ...summaries,
     globalServices: globalServices?.toSorted((a, b) => compareStrings(a.service, b.service)) ?? null,
     ...(view.unreadable && { unreadable: view.unreadable }),
   }
@@ -416,4 +380,9 @@ export function buildServiceRow(
   }
   const state = announcements && announcements.length > 0 ? 'Announced' : 'Assigned'
   return { ...common, state, code: null, message: '', since: getTransitionTime(ADDRESS_ASSIGNED_CONDITION) }
+}
+
+/** Reports whether the cluster is so large that only one of the nodes that announce a Service by BGP may report it. */
+function mayBgpStatusesBeSampled({ services, nodes }: ClusterOverview): boolean {
+  return services.length * nodes.length > MAX_PER_NODE_BGP_STATUSES / 2
 }

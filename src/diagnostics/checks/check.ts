@@ -1,20 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines a check of `metallb doctor`, its input and its possible outcomes. */
 
-import type { ControlPlaneReport } from '../../features/control-plane/report.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { ClusterFacts } from '../cluster-facts.ts'
 import type { TopicFindings } from '../controller-findings.ts'
 import type { Finding } from '../finding.ts'
 import type { LintContext } from '../lint/lint-context.ts'
 import type { ClusterOverview, DiagnosticInput } from '../status-response.ts'
-
-/** The evaluated results of the data path probes. `errors` says why results that should exist are missing. */
-export type DataPathCheckInput = Readonly<{
-  findings: readonly Finding[]
-  notChecked: readonly string[]
-  errors: readonly string[]
-}>
 
 /** The fields that look healthy while an input is unreadable, by that input. */
 type FieldsByInput = Readonly<{
@@ -29,8 +21,15 @@ export type ClusterSnapshot<Declared extends DiagnosticInput = never> = Omit<
   FieldsByInput[Exclude<keyof FieldsByInput, Declared>]
 >
 
+/** What features add to the snapshot. A feature declares its own fields by module augmentation. */
+export interface FeatureSnapshot {
+  /** The part of a Service's problem that other Services can share, keyed by `CODE ADDRESS`. */
+  readonly sharedMessages?: ReadonlyMap<string, string>
+}
+
 /** The input of all doctor checks together. */
 export type FullSnapshot = ClusterFacts &
+  FeatureSnapshot &
   Readonly<{
     nowMs: number
     namespace: string
@@ -52,10 +51,6 @@ export type FullSnapshot = ClusterFacts &
     localServices?: ReadonlySet<string>
     /** Whether only one of the nodes that announce a Service by BGP may report it. */
     mayBgpBeSampled?: boolean
-    /** The VIPs of the API server, and the findings about Services that claim one. Absent without a VIP. */
-    controlPlane?: Readonly<{ reports: readonly ControlPlaneReport[]; serviceFindings: readonly Finding[] }>
-    /** The evaluated results of the speakers' data path probes. */
-    dataPath?: DataPathCheckInput
     /**
      * The webhook serving certificate, or null without webhooks. `secret` is '' if the certificate files are managed
      * externally.

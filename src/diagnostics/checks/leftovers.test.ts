@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -8,9 +9,13 @@ import {
   type SnapshotOverrides,
   WEB,
 } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
+import { DIAGNOSTICS_FEATURES } from '../../cluster-state/diagnostics/features.ts'
 import type { KubeObject, ObjectMeta } from '../../lib/kube-object.ts'
+import { listDoctorChecks } from '../doctor-checks.ts'
 import { runDoctorChecks } from '../run-doctor-checks.ts'
 import { findLeftovers } from './leftovers.ts'
+
+const DOCTOR_CHECKS = listDoctorChecks(DIAGNOSTICS_FEATURES)
 
 const finalizers = ['service.kubernetes.io/load-balancer-cleanup']
 const buildObject = (metadata: Partial<ObjectMeta>, sections: object = {}): KubeObject => ({
@@ -99,7 +104,7 @@ test('findLeftovers patches at most 50 Services at once, starting with those tha
 })
 
 test('doctor lets a leftover be acknowledged on its pool', () => {
-  const [finding] = runDoctorChecks(buildSnapshot(HEALTHY, { serviceObjects })).findings
+  const [finding] = runDoctorChecks(buildSnapshot(HEALTHY, { serviceObjects }), DOCTOR_CHECKS).findings
   assert.match(finding?.acknowledgeCommand ?? '', /ipaddresspool lan \S+=leftoverFinalizer$/)
 })
 
@@ -110,7 +115,7 @@ test('doctor reports a second node that answers for an address as a symptom of t
     { metadata: { name: 'speaker-n2' }, status: { l2Probe: { failures } } },
   ]
   const services = [{ ...WEB, state: 'Conflict', code: 'duplicateResponder', message: 'n1 also answers' }] as const
-  const { findings } = runDoctorChecks(buildSnapshot(HEALTHY, { states, services }))
+  const { findings } = runDoctorChecks(buildSnapshot(HEALTHY, { states, services }), DOCTOR_CHECKS)
   assert.deepEqual(
     findings.map(({ code, severity }) => `${severity} ${code}`),
     ['error leftoverAddress'],

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks the nodes, their speaker Pods and what the speakers report about their hosts. */
 
-import { findSpeakersWithoutForwarding } from '../../features/forwarding/status.ts'
-import { formatPluralizedCount } from '../../lib/plural.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
+import type { FixedSeverityCode } from '../catalogue.ts'
 import { readUncordonTime } from '../drain-report.ts'
 import { createFinding, type Finding } from '../finding.ts'
-import { buildTransitionNote } from '../rollout.ts'
 import { checkNodeStatus } from '../status-findings.ts'
 import {
   type CheckOutcome,
@@ -21,13 +19,6 @@ import { createSpeakerCheck } from './speaker-reports.ts'
 
 /** Time that an administrator or a script gets between `kubectl uncordon` and `kubectl metallb undrain`. */
 const UNDRAIN_GRACE_MS = 20_000
-
-const FORWARDING_CHECK = createSpeakerCheck({
-  group: 'nodes',
-  subject: 'Connection forwarding',
-  codes: ['forwardingDisabled', 'forwardingResetRisk'],
-  explainUnused: explainForwardingUnused,
-})
 
 export const NODE_CHECKS: readonly DoctorCheck[] = [
   { group: 'nodes', subject: 'Nodes', inputs: ['Node', 'Pod'], run: checkNodes },
@@ -59,14 +50,17 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
     codes: ['failbackPending', 'lastResort', 'notReadyIgnored'],
     explainUnused: explainLayer2Unused,
   }),
-  { ...FORWARDING_CHECK, inputs: ['Node'], run: checkConnectionForwarding },
-  createSpeakerCheck({
+]
+
+/** Returns the check of the nftables agents. `codes` are those with which features report that they lack their rules. */
+export function createNftablesAgentCheck(codes: readonly FixedSeverityCode[]): DoctorCheck {
+  return createSpeakerCheck({
     group: 'nodes',
     subject: 'nftables agents',
-    codes: ['nftablesAgentMissing', 'pingDisabled', 'trafficMetricsDisabled', 'trafficMetricsIncomplete'],
+    codes: ['nftablesAgentMissing', ...codes],
     explainUnused: explainAgentUnused,
-  }),
-]
+  })
+}
 
 function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   const { overview } = snapshot
@@ -120,27 +114,7 @@ function findForgottenDrains({ states, lintContext, nowMs }: ClusterSnapshot): R
   return findings
 }
 
-function explainForwardingUnused({ overview, states }: ClusterSnapshot): string | null {
-  return states && !overview.connectionForwarding ? 'no running speaker has connection forwarding on' : null
-}
-
 function explainAgentUnused({ overview, states, rollout }: ClusterSnapshot): string | null {
   if (!states || !rollout || overview.connectionForwarding) return null
   return rollout.pods.some(({ hasNftablesAgent }) => hasNftablesAgent) ? null : 'no speaker Pod has the nftables agent'
-}
-
-function checkConnectionForwarding(snapshot: ClusterSnapshot): CheckOutcome {
-  const outcome = FORWARDING_CHECK.run(snapshot)
-  const { nodes, connectionForwarding } = snapshot.overview
-  const isRollingOut = nodes.some(({ maintenance }) => maintenance === 'restarting')
-  // A Pod that cannot start stops the rolling update, which leaves the other speakers without forwarding.
-  const causedBy = (['containerFailing', 'speakerNotReady', 'speakerMissing'] as const).map((code) => ({ code }))
-  const unconfigured = findSpeakersWithoutForwarding(connectionForwarding).map((finding) =>
-    isRollingOut
-      ? buildTransitionNote('connection forwarding is not active yet while the speakers are replaced', finding.concerns)
-      : { ...finding, causedBy },
-  )
-  if (unconfigured.length === 0) return outcome
-  const findings = [...('findings' in outcome ? outcome.findings : []), ...unconfigured]
-  return { findings, summary: `not configured on ${formatPluralizedCount(unconfigured.length, 'node')}` }
 }

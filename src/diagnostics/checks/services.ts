@@ -14,7 +14,6 @@ import {
   type ClusterSnapshot,
   type DoctorCheck,
   defineCheck,
-  explainLayer2Unused,
   reportUnreadable,
   summarizeFindings,
 } from './check.ts'
@@ -80,13 +79,6 @@ export const SERVICE_CHECKS: readonly DoctorCheck[] = [
   { group: 'services', subject: 'ARP/NDP replies', inputs: ['Node', 'ConfigurationState'], run: checkProbeReplies },
   { group: 'services', subject: 'Address conflicts with other hosts', run: checkConflicts },
   createSpeakerCheck({ group: 'services', subject: 'Service health checks', codes: ['healthCheckNeverPassed'] }),
-  createSpeakerCheck({
-    group: 'services',
-    subject: 'Proxy ARP',
-    codes: ['proxyArp'],
-    explainUnused: explainLayer2Unused,
-    listNotChecked: listSkippedProbes,
-  }),
 ]
 
 function findServices(

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -8,8 +9,12 @@ import {
   WEB,
 } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildBgpAdvertisement, buildPeerObject } from '../../../test/framework/builders/model/kube-objects.ts'
+import { DIAGNOSTICS_FEATURES } from '../../cluster-state/diagnostics/features.ts'
+import { listDoctorChecks } from '../doctor-checks.ts'
 import { runDoctorChecks } from '../run-doctor-checks.ts'
 import type { NodeStatusRow } from '../status-response.ts'
+
+const DOCTOR_CHECKS = listDoctorChecks(DIAGNOSTICS_FEATURES)
 
 const RUNNING = buildNodeRow('n1', { announces: null })
 const RESTARTING: NodeStatusRow = { ...RUNNING, name: 'n2', maintenance: 'restarting' }
@@ -25,7 +30,7 @@ const CASES: readonly Readonly<{ name: string; nodes: readonly NodeStatusRow[]; 
 for (const { name, nodes, isExpected } of CASES) {
   test(`doctor reports missing speaker states as ${isExpected ? 'not checked' : 'unknown'} if ${name}`, () => {
     const snapshot = buildSnapshot(OBJECTS, { states: [], services: [{ ...WEB, announcers: [] }] })
-    const { checks } = runDoctorChecks({ ...snapshot, overview: { ...snapshot.overview, nodes } })
+    const { checks } = runDoctorChecks({ ...snapshot, overview: { ...snapshot.overview, nodes } }, DOCTOR_CHECKS)
     const unknown = checks.filter(({ result, summary }) => result === 'unknown' && summary.includes('speaker'))
     const subjects = unknown.map(({ subject }) => subject)
     assert.equal(subjects.length === 0, isExpected, subjects.join())

@@ -14,6 +14,13 @@ import { buildControlPlaneFinding, diagnoseControlPlane } from './findings.ts'
 import type { ControlPlaneReport } from './report.ts'
 import { formatControlPlaneHeadline } from './summary.ts'
 
+declare module '../../diagnostics/checks/check.ts' {
+  interface FeatureSnapshot {
+    /** The VIPs of the API server, and the findings about Services that claim one. Absent without a VIP. */
+    readonly controlPlane?: Readonly<{ reports: readonly ControlPlaneReport[]; serviceFindings: readonly Finding[] }>
+  }
+}
+
 export const CONTROL_PLANE_CHECK: DoctorCheck = defineCheck({
   group: 'control plane',
   subject: 'VIP of the API server',

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildControlPlaneStatus, VIP } from '../../../test/framework/builders/control-plane-objects.ts'
-import { MAX_CONTROL_PLANE_NODES } from '../../model/node/control-plane.ts'
+import { type BackendState, MAX_CONTROL_PLANE_NODES } from '../../model/node/control-plane.ts'
 import { diagnoseControlPlane } from './findings.ts'
-import type { BackendState, ControlPlaneStatus } from './status.ts'
-import { parseControlPlaneStatus } from './status.ts'
+import { type ControlPlaneStatus, parseControlPlaneStatus } from './status.ts'
 import { type ControlPlaneObservation, formatControlPlaneHeadline, summarizeControlPlane } from './summary.ts'
 
 type Overrides = Partial<ControlPlaneStatus>

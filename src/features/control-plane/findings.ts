@@ -2,12 +2,12 @@
 /** Derives findings about the VIP of the API server from the statuses of the control-plane speakers. */
 
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import type { ControlPlaneSummary } from '../../diagnostics/status-response.ts'
 import { formatList, joinClauses } from '../../model/message-format.ts'
 import type { CONTROL_PLANE_CODES } from './codes.ts'
 import type { ControlPlaneProblemCode, ControlPlaneStatus } from './status.ts'
 import {
   type ControlPlaneObservation,
-  type ControlPlaneSummary,
   formatBackendName,
   formatBackendStates,
   isBackendReady,

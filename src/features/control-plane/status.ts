@@ -4,35 +4,18 @@
  * `status` and `doctor`, and `metallb control-plane status` reads it directly while the API server is down.
  */
 import * as v from 'valibot'
-import { MAX_CONTROL_PLANE_NODES, MAX_CONTROL_PLANE_PORTS } from '../../model/node/control-plane.ts'
+
+import {
+  BACKEND_STATES,
+  CONTROL_PLANE_PHASES,
+  MAX_CONTROL_PLANE_NODES,
+  MAX_CONTROL_PLANE_PORTS,
+} from '../../model/node/control-plane.ts'
 import { Address, boundedList, boundedText, Flag, Name, orElse, parseOrNull } from '../../model/schema.ts'
 
 const MAX_VERSION_LENGTH = 64
 
 export const CONTROL_PLANE_STATUS_PATH = '/status'
-
-/**
- * The health of an API server as one node observes it, from best to worst.
- *
- * - `Ready`: /readyz returns 200.
- * - `AssumedReady`: /readyz requires credentials (401 or 403), and has answered for 30 s or since the first probe.
- * - `Alive`: /readyz does not pass, but /livez?exclude=etcd returns 200, 401 or 403.
- * - `Failing`: it answers, but neither check passes.
- * - `Down`: it refuses or closes connections.
- * - `Unresponsive`: it does not answer, or its node is unreachable.
- * - `Unknown`: the first probe has not ended.
- */
-export const BACKEND_STATES = ['Ready', 'AssumedReady', 'Alive', 'Failing', 'Down', 'Unresponsive', 'Unknown'] as const
-export type BackendState = (typeof BACKEND_STATES)[number]
-
-/**
- * - `Starting`: the node is joining the memberlist, or checking that no other host uses the VIP.
- * - `Blocked`: a problem keeps the node from forwarding and announcing. It retries without a restart.
- * - `Standby`: with --migrate, the node waits for the previous owner to release the VIP.
- * - `Active`: the node forwards connections and takes part in the election.
- */
-export const CONTROL_PLANE_PHASES = ['Starting', 'Blocked', 'Standby', 'Active'] as const
-export type ControlPlanePhase = (typeof CONTROL_PLANE_PHASES)[number]
 
 /**
  * - `keyUnusable`: the key file is missing, unreadable or too short.

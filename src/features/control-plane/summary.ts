@@ -1,34 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges the statuses of the control-plane speakers into the owner and the backends of their VIP, and formats them. */
+import type { ControlPlaneBackendRow, ControlPlaneSummary } from '../../diagnostics/status-response.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { formatList } from '../../model/message-format.ts'
-import { BACKEND_STATES, type BackendState, type ControlPlanePhase, type ControlPlaneStatus } from './status.ts'
+import { BACKEND_STATES, type BackendState } from '../../model/node/control-plane.ts'
+import type { ControlPlaneStatus } from './status.ts'
 
 /** The status of one node, or why it could not be read. `endpoint` is the `host:port` that was asked, or ''. */
 export type ControlPlaneObservation = Readonly<{ endpoint: string; node: string | null }> &
   (Readonly<{ status: ControlPlaneStatus }> | Readonly<{ error: string }>)
-
-export type ControlPlaneBackendRow = Readonly<{
-  address: string
-  node: string | null
-  /** The nodes that observe each state, from the best state to the worst. */
-  states: readonly Readonly<{ state: BackendState; observers: readonly string[] }>[]
-  /** The nodes that send new connections to this backend. */
-  selectedBy: readonly string[]
-}>
-
-export type ControlPlaneSummary = Readonly<{
-  address: string
-  ports: readonly string[]
-  /**
-   * The nodes that say that they own the VIP. If none does, these are the owners that the active nodes name and whose
-   * own status is unknown.
-   */
-  owners: readonly string[]
-  /** The phase is null if the node's status is unknown. `name` is the endpoint if the node's name is unknown too. */
-  nodes: readonly Readonly<{ name: string; phase: ControlPlanePhase | null }>[]
-  backends: readonly ControlPlaneBackendRow[]
-}>
 
 /** Returns the statuses among the observations that are about the VIP `address`. */
 export function listControlPlaneStatuses(

@@ -8,10 +8,23 @@ import {
   defineCheck,
 } from '../../diagnostics/checks/check.ts'
 import { listLiveSpeakerStates } from '../../diagnostics/checks/speaker-reports.ts'
+import { ROUTER_POLICY_NOT_CHECKED } from '../../diagnostics/explain-response.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
 import { hasOutdatedCrd } from '../../diagnostics/speaker-findings.ts'
 import { formatDataPathSummary } from '../../diagnostics/status-response.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
-import { PROBE_LIMITS_NOT_CHECKED, ROUTER_POLICY_NOT_CHECKED } from './messages.ts'
+import { PROBE_LIMITS_NOT_CHECKED } from './messages.ts'
+
+declare module '../../diagnostics/checks/check.ts' {
+  interface FeatureSnapshot {
+    /** The evaluated results of the probes. `errors` says why results that should exist are missing. */
+    readonly dataPath?: Readonly<{
+      findings: readonly Finding[]
+      notChecked: readonly string[]
+      errors: readonly string[]
+    }>
+  }
+}
 
 export const DATA_PATH_CHECKS: readonly DoctorCheck[] = [
   defineCheck({

@@ -4,18 +4,17 @@
  * node from a blocked Service.
  */
 
+import { DATA_PATH_FAILED_CODE, type DataPathFailure, isDataPathFailure } from '../../diagnostics/data-path-result.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ObservedDataPathResult } from '../../diagnostics/status-response.ts'
 import { formatList } from '../../model/message-format.ts'
 import {
-  DATA_PATH_FAILED_CODE,
   DATA_PATH_FAILURE_LABELS,
   DATA_PATH_OPT_OUT_HINT,
   describeDataPathFailure,
   describeLikelyCauses,
   describeNodeCauses,
 } from './messages.ts'
-import { type DataPathFailure, isDataPathFailure } from './report.ts'
 import type { CurrentDataPathResults } from './results.ts'
 
 export type DataPathServiceFacts = Readonly<{

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Words the results of data path probes, for Events and for the CLI. No text mentions another Service by name. */
+import {
+  DATA_PATH_PROBE_ANNOTATION,
+  type DataPathFailure,
+  type DataPathResult,
+  type DataPathSkipReason,
+} from '../../diagnostics/data-path-result.ts'
 import { formatList } from '../../model/message-format.ts'
 import { selectDataPathProbePorts } from '../../model/service/service.ts'
 import type { ServicePort } from '../../model/service/service-types.ts'
-import type { DataPathFailure, DataPathResult, DataPathSkipReason } from './report.ts'
-
-export const DATA_PATH_FAILED_CODE = 'dataPathFailed'
-export const DATA_PATH_PROBE_ANNOTATION = 'metallb.io/data-path-probes'
 
 export const DATA_PATH_FAILURE_LABELS: Readonly<Record<DataPathFailure, string>> = {
   timeout: 'timeout',
@@ -28,10 +30,6 @@ export function describeSkipReason(reason: DataPathSkipReason, networkPolicy: st
   if (networkPolicy === undefined) return DATA_PATH_SKIP_LABELS[reason]
   return `the NetworkPolicy ${networkPolicy} admits outside clients but not the probing node; ${DATA_PATH_PROBE_ANNOTATION}=false on the Service stops the Events and the alert about its probes`
 }
-
-/** What no speaker can observe about BGP. FRR, for example, discards all eBGP routes unless it has an import policy. */
-export const ROUTER_POLICY_NOT_CHECKED =
-  'whether the router accepts the routes: check its import policy and its routing table'
 
 /** What a successful probe does not prove. */
 export const PROBE_LIMITS_NOT_CHECKED =

@@ -2,14 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { DataPathResult } from '../../diagnostics/data-path-result.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
-import {
-  buildDataPathReport,
-  buildDataPathStatus,
-  type DataPathResult,
-  parseDataPathReport,
-  parseOnDemandDataPathResult,
-} from './report.ts'
+import { buildDataPathReport, buildDataPathStatus, parseDataPathReport, parseOnDemandDataPathResult } from './report.ts'
 
 const NOW_MS = Date.parse('2027-03-01T09:00:00Z')
 const RESULT: DataPathResult = {

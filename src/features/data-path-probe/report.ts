@@ -6,6 +6,15 @@
  */
 
 import * as v from 'valibot'
+import {
+  DATA_PATH_FAILURES,
+  DATA_PATH_REPORT_INTERVAL_MS,
+  DATA_PATH_SKIP_REASONS,
+  type DataPathOutcome,
+  type DataPathResult,
+  type DataPathSkipReason,
+  isDataPathFailure,
+} from '../../diagnostics/data-path-result.ts'
 
 import { DNS_SUBDOMAIN, SERVICE_KEY } from '../../lib/object-names.ts'
 import { interleaveByTenant } from '../../lib/tenant-fair-share.ts'
@@ -14,41 +23,7 @@ import type { ConfigurationState, StatusField } from '../../model/configuration-
 import { boundedList, Count, type EntriesOf, parseOrNull, parseWithFallbacks, RawText } from '../../model/schema.ts'
 import { parseIp } from '../../net/ip.ts'
 
-/**
- * How probes can fail: no reply, a TCP reset, or an ICMP destination unreachable message. `intermittent` means that they
- * keep alternating between one of these and success.
- */
-export const DATA_PATH_FAILURES = ['timeout', 'reset', 'unreachable', 'intermittent'] as const
-export type DataPathFailure = (typeof DATA_PATH_FAILURES)[number]
-
-/** Why no probe is sent. `turnedOff` stands for both the annotation of the Service and the flag of the speaker. */
-export const DATA_PATH_SKIP_REASONS = [
-  'noTcpPort',
-  'noPeerOnLink',
-  'sourceRanges',
-  'noReadyEndpoints',
-  'turnedOff',
-] as const
-export type DataPathSkipReason = (typeof DATA_PATH_SKIP_REASONS)[number]
-
-/** `ok` means that a SYN-ACK arrived, and `pending` that there is no result yet. A failure has been confirmed. */
-export type DataPathOutcome = 'ok' | 'pending' | DataPathFailure | DataPathSkipReason
 const OUTCOMES: readonly DataPathOutcome[] = ['ok', 'pending', ...DATA_PATH_FAILURES, ...DATA_PATH_SKIP_REASONS]
-
-/** The latest result for one address and port of a Service through one announcing node. */
-export type DataPathResult = Readonly<{
-  /** `namespace/name`. */
-  service: string
-  address: string
-  /** The TCP port, or 0 if no probe is sent. */
-  port: number
-  protocol: 'layer2' | 'bgp'
-  /** The announcing node through which the probe is sent. The result no longer applies once it stops announcing. */
-  node: string
-  outcome: DataPathOutcome
-  /** Wall-clock time of the probe in milliseconds since the epoch, or 0 if none was sent. */
-  probedAtMs: number
-}>
 
 /** Counts all results of one speaker for one announcing node, including those that the report does not list. */
 export type DataPathNodeCounts = Readonly<{
@@ -80,20 +55,11 @@ export type OnDemandDataPathResult = Readonly<{ results: readonly DataPathResult
 
 /** Number of targets that one speaker probes for one on-demand request. */
 export const MAX_ON_DEMAND_DATA_PATH_TARGETS = 16
-/** A speaker rewrites its report at this interval. Readers ignore a report that has missed two of these writes. */
-export const DATA_PATH_REPORT_INTERVAL_MS = 300_000
 export const MAX_DATA_PATH_REPORT_AGE_MS = 3 * DATA_PATH_REPORT_INTERVAL_MS
-/** The API server deletes Events after an hour, so a speaker repeats the Event about a persistent failure. */
-export const DATA_PATH_EVENT_INTERVAL_MS = 1_800_000
 /** Size limits of `status.dataPath`. `maxItems` in the ConfigurationState CRD matches them. */
 export const MAX_LISTED_DATA_PATH_FAILURES = 100
 const MAX_LISTED_OTHER_RESULTS = 100
 const MAX_NODES = 256
-
-/** Reports whether a probe was sent and failed. */
-export function isDataPathFailure(outcome: DataPathOutcome): outcome is DataPathFailure {
-  return DATA_PATH_FAILURES.some((failure) => failure === outcome)
-}
 
 /** Reports whether an outcome is a reason for sending no probe. */
 export function isDataPathSkipReason(outcome: DataPathOutcome): outcome is DataPathSkipReason {

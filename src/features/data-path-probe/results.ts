@@ -1,29 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Selects the results of the speakers' data path probes that still apply to the cluster as it is now. */
 
+import {
+  type DataPathOutcome,
+  type DataPathResult,
+  isDataPathFailure,
+  type OnDemandDataPathProbes,
+} from '../../diagnostics/data-path-result.ts'
 import type { ClusterOverview, NodeStatusRow, ObservedDataPathResult } from '../../diagnostics/status-response.ts'
 import { type ConfigurationState } from '../../model/configuration-state.ts'
 import {
   type DataPathNodeCounts,
-  type DataPathOutcome,
   type DataPathReport,
-  type DataPathResult,
   getDataPathTargetKey,
-  isDataPathFailure,
   isDataPathSkipReason,
   MAX_DATA_PATH_REPORT_AGE_MS,
   parseDataPathReport,
 } from './report.ts'
-
-/** What `doctor --probe` has gathered. */
-export type OnDemandDataPathProbes = Readonly<{
-  /** The fresh results, keyed by the node that sent the probes. */
-  results: ReadonlyMap<string, readonly DataPathResult[]>
-  /** Why speakers did not respond. */
-  errors: readonly string[]
-  /** What the limits of an on-demand probe left out. */
-  notChecked: readonly string[]
-}>
 
 export type CurrentDataPathResults = Readonly<{
   listed: readonly ObservedDataPathResult[]

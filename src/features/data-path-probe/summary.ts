@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges the results of the speakers' data path probes into the status response, and explains them for a Service. */
 
+import { DATA_PATH_FAILED_CODE, DATA_PATH_SKIP_REASONS, isDataPathFailure } from '../../diagnostics/data-path-result.ts'
 import { type ExplainFact, type ExplainStep, NOT_CHECKED_STEP_TITLE } from '../../diagnostics/explain-response.ts'
 import type {
   ClusterOverview,
@@ -13,14 +14,13 @@ import { formatApproximateAge } from '../../lib/time-format.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { ServicePort } from '../../model/service/service-types.ts'
 import {
-  DATA_PATH_FAILED_CODE,
   describeDataPathFailure,
   describeSkipReason,
   describeUnprobedPorts,
   PROBE_LIMITS_NOT_CHECKED,
   UNPROBED_PORTS_REASON,
 } from './messages.ts'
-import { DATA_PATH_SKIP_REASONS, isDataPathFailure, isDataPathSkipReason } from './report.ts'
+import { isDataPathSkipReason } from './report.ts'
 import { type CurrentDataPathResults, getCountField } from './results.ts'
 
 /** With BGP, a Service has a result for each of up to hundreds of nodes. */

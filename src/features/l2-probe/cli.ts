@@ -10,6 +10,11 @@ const MAX_PROBE_SETTING = 3600
 
 export const L2_PROBE_CLI: CliFeature = {
   commands: { helpGroup: HELP_GROUP.node, define: () => [defineWhoHasCommand(), defineProbeAddressCommand()] },
+  async probeAddress(cluster, address) {
+    const result = await (await import('./cli/address-owners.ts')).probeAddressOwners(cluster, address)
+    const { explainOnDemandL2ProbeResult } = await import('./on-demand-result.ts')
+    return (users, vipOwners) => explainOnDemandL2ProbeResult(result, users, vipOwners)
+  },
 }
 
 function defineWhoHasCommand(): DocumentedCommand {

@@ -5,7 +5,6 @@ import type { CodeDescriptions } from '../../diagnostics/code-description.ts'
 export const L2_PROBE_CODES = {
   duplicateResponder: { severity: 'error', causedOnSameObjectBy: ['leftoverAddress'] },
   addressUnresponsive: { severity: 'error' },
-  addressConflict: { severity: 'error' },
   proxyArp: { severity: 'warning' },
   probesSkipped: { severity: 'warning' },
 } as const satisfies CodeDescriptions

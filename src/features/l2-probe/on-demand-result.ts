@@ -4,12 +4,11 @@
  * address` evaluates the replies.
  */
 import * as v from 'valibot'
-import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
+import { type ExplainFact, type ExplainStep, ON_DEMAND_PROBE_STEP_TITLE } from '../../diagnostics/explain-response.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { tryParseJson } from '../../lib/unstructured.ts'
 import { boundedList, Flag, parseOrNull, RawText } from '../../model/schema.ts'
 
-export const ON_DEMAND_PROBE_STEP_TITLE = 'On the network, just now'
 const MAX_RESPONDERS = 8
 
 /** The name of a node or interface, or a MAC address. */

@@ -7,6 +7,7 @@
 import * as v from 'valibot'
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from '../../diagnostics/catalogue.ts'
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import { L2_PROBES_SKIPPED_CODE } from '../../diagnostics/speaker-findings.ts'
 import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
 import { type ConfigurationState, getCondition, type StatusField } from '../../model/configuration-state.ts'
 import {
@@ -55,8 +56,6 @@ export type L2ProbeReport = Readonly<{
  */
 export type L2ProbeResult = Readonly<{ result: 'OK' | 'Unverified'; node: string }>
 
-/** Code of the condition that a speaker sets while it skips the ARP/NDP probes for some of its Layer 2 addresses. */
-export const L2_PROBES_SKIPPED_CODE = 'probesSkipped'
 /** Size limits of `status.l2Probe.failures`, per failure code. */
 const MAX_FAILED_ADDRESSES = 500
 const MAX_FAILURE_GROUPS = 20

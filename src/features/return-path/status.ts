@@ -15,9 +15,9 @@ import { isRecord } from '../../lib/unstructured.ts'
 import type { ConfigurationState, StatusField } from '../../model/configuration-state.ts'
 import { formatList } from '../../model/message-format.ts'
 import { sanitizeInterfaceName } from '../../model/node/node-network.ts'
-import type { Pool } from '../../model/pool/pool.ts'
+import { listGatewayAddresses, type Pool } from '../../model/pool/pool.ts'
 import { boundedList, type EntriesOf, orElse, RawText } from '../../model/schema.ts'
-import { formatIp, parseIp } from '../../net/ip.ts'
+import { parseIp } from '../../net/ip.ts'
 import { ASYMMETRY_CODES } from './codes.ts'
 
 /** The limit of `status.returnPath.gateways` in the ConfigurationState CRD. */
@@ -56,11 +56,6 @@ export function summarizeGateways(
       alike[0] ? { ...alike[0].report, nodes: alike.map(({ node }) => node).toSorted() } : [],
     )
   })
-}
-
-/** Returns spec.gateways of a pool in canonical text form. */
-export function listGatewayAddresses({ gateways }: Pool): readonly string[] {
-  return Object.values(gateways).map(formatIp)
 }
 
 /** Parses what an untrusted ConfigurationState says about one gateway. */

@@ -111,3 +111,28 @@ function parsePorts(texts: readonly string[]): ControlPlaneSettings['ports'] | s
     return `--ports has ${ports.length} ports; expected 1 to ${MAX_CONTROL_PLANE_PORTS}, starting with the API server’s, such as 6443,9345`
   return [apiServer, ...others]
 }
+
+/**
+ * The health of an API server as one node observes it, from best to worst.
+ *
+ * - `Ready`: /readyz returns 200.
+ * - `AssumedReady`: /readyz requires credentials (401 or 403), and has answered for 30 s or since the first probe.
+ * - `Alive`: /readyz does not pass, but /livez?exclude=etcd returns 200, 401 or 403.
+ * - `Failing`: it answers, but neither check passes.
+ * - `Down`: it refuses or closes connections.
+ * - `Unresponsive`: it does not answer, or its node is unreachable.
+ * - `Unknown`: the first probe has not ended.
+ */
+export const BACKEND_STATES = ['Ready', 'AssumedReady', 'Alive', 'Failing', 'Down', 'Unresponsive', 'Unknown'] as const
+
+export type BackendState = (typeof BACKEND_STATES)[number]
+
+/**
+ * - `Starting`: the node is joining the memberlist, or checking that no other host uses the VIP.
+ * - `Blocked`: a problem keeps the node from forwarding and announcing. It retries without a restart.
+ * - `Standby`: with --migrate, the node waits for the previous owner to release the VIP.
+ * - `Active`: the node forwards connections and takes part in the election.
+ */
+export const CONTROL_PLANE_PHASES = ['Starting', 'Blocked', 'Standby', 'Active'] as const
+
+export type ControlPlanePhase = (typeof CONTROL_PLANE_PHASES)[number]

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Ip, IpFamily } from '../../net/ip.ts'
+import { formatIp, type Ip, type IpFamily } from '../../net/ip.ts'
 import { type Cidr, convertCidrToRange, doRangesOverlap, type IpRange } from '../../net/prefix.ts'
 import type { Labels, Selector } from '../label-selector.ts'
 
@@ -54,4 +54,9 @@ export type Pool = Readonly<{
 export function doesPoolOverlapNetwork({ blocks }: Pool, network: Cidr): boolean {
   const networkRange = convertCidrToRange(network)
   return blocks.some(({ range }) => doRangesOverlap(range, networkRange))
+}
+
+/** Returns spec.gateways of a pool in canonical text form. */
+export function listGatewayAddresses({ gateways }: Pool): readonly string[] {
+  return Object.values(gateways).map(formatIp)
 }

@@ -15,12 +15,8 @@ import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '../../../src/cli/cluster/connect.ts'
-import {
-  probeAddressOwners,
-  requestLiveApi,
-  requestSpeaker,
-  requestTrafficRates,
-} from '../../../src/cli/live/client.ts'
+import { requestLiveApi, requestSpeaker, requestTrafficRates } from '../../../src/cli/live/client.ts'
+import { probeAddressOwners } from '../../../src/features/l2-probe/cli/address-owners.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
 import { getNestedField, getNestedString } from '../../../src/lib/unstructured.ts'
 import { createSelfSignedCertificate } from '../../../src/server/serving-certificate.ts'

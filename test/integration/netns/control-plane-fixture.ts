@@ -11,11 +11,10 @@ import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   CONTROL_PLANE_STATUS_PATH,
-  type ControlPlanePhase,
   type ControlPlaneProblemCode,
   type ControlPlaneStatus,
 } from '../../../src/features/control-plane/status.ts'
-import { CONTROL_PLANE_PORTS } from '../../../src/model/node/control-plane.ts'
+import { CONTROL_PLANE_PORTS, type ControlPlanePhase } from '../../../src/model/node/control-plane.ts'
 import { generateCertificates } from '../../framework/apiserver/credentials.ts'
 import { addHosts, buildNetwork } from '../../framework/netns/bridge-network.ts'
 import { buildControlPlaneCommands } from '../../framework/netns/control-plane-commands.ts'

@@ -10,6 +10,7 @@ import type { TerminalLayout } from '../../../cli/terminal.ts'
 import { computeExitStatus } from '../../../diagnostics/exit-status.ts'
 import type { Finding } from '../../../diagnostics/finding.ts'
 import { mergeFindings } from '../../../diagnostics/merge-findings.ts'
+import type { ControlPlaneSummary } from '../../../diagnostics/status-response.ts'
 import { OperationalError } from '../../../lib/errors.ts'
 import { parseIp } from '../../../net/ip.ts'
 import { fetchControlPlaneStatus } from '../cluster-state/fetch-status.ts'
@@ -17,7 +18,6 @@ import { diagnoseControlPlane } from '../findings.ts'
 import type { ControlPlaneStatus } from '../status.ts'
 import {
   type ControlPlaneObservation,
-  type ControlPlaneSummary,
   formatBackendStates,
   formatControlPlaneHeadline,
   summarizeControlPlane,

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { BackendState } from '../status.ts'
+import type { BackendState } from '../../../model/node/control-plane.ts'
 import { BackendHealth, PROBE_TICK_MS, type ProbeKind, type ProbeOutcome, rankBackends } from './backend-health.ts'
 
 /** The outcome of each probe of a server. A probe that is not listed gets no answer. */

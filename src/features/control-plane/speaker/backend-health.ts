@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the state of an API server from the results of its probes, and ranks the API servers. It performs no I/O. */
-import { BACKEND_STATES, type BackendState } from '../status.ts'
+import { BACKEND_STATES, type BackendState } from '../../../model/node/control-plane.ts'
 
 /**
  * The health endpoints of kube-apiserver. `live` excludes etcd, because no other server would do better without it.

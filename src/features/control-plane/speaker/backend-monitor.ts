@@ -3,7 +3,7 @@
 
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
-import type { BackendState } from '../status.ts'
+import type { BackendState } from '../../../model/node/control-plane.ts'
 import type { ApiServerProbe, ApiServerProbeOptions } from './api-server-probe.ts'
 import {
   BackendHealth,

@@ -2,7 +2,8 @@
 /** Registers the metrics of the control-plane speaker. docs/metrics.md describes them. */
 
 import type { MetricRegistry } from '../../../lib/metric-registry.ts'
-import { BACKEND_STATES, CONTROL_PLANE_PROBLEM_CODES, type ControlPlaneStatus } from '../status.ts'
+import { BACKEND_STATES } from '../../../model/node/control-plane.ts'
+import { CONTROL_PLANE_PROBLEM_CODES, type ControlPlaneStatus } from '../status.ts'
 
 export type ControlPlaneMetricSources = Readonly<{
   readStatus(): ControlPlaneStatus

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the phase and the problems of a control-plane speaker from what it has observed. It performs no I/O. */
+import type { ControlPlanePhase } from '../../../model/node/control-plane.ts'
 import {
   CONTROL_PLANE_PROBLEM_CODES,
-  type ControlPlanePhase,
   type ControlPlaneProblem,
   type ControlPlaneProblemCode,
   type ControlPlaneStatus,

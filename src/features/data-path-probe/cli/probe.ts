@@ -6,11 +6,11 @@ import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
 import { listSpeakerNodes, requestSpeaker } from '../../../cli/live/client.ts'
 import { parseNamespacedName } from '../../../cli/object-arguments.ts'
 import type { ClusterView } from '../../../cluster-state/cluster-view.ts'
+import type { DataPathResult, OnDemandDataPathProbes } from '../../../diagnostics/data-path-result.ts'
 import { OperationalError } from '../../../lib/errors.ts'
 import { formatPluralizedCount } from '../../../lib/plural.ts'
 import { formatList, joinClauses } from '../../../model/message-format.ts'
-import { type DataPathResult, parseOnDemandDataPathResult } from '../report.ts'
-import type { OnDemandDataPathProbes } from '../results.ts'
+import { parseOnDemandDataPathResult } from '../report.ts'
 
 /** Queries the speakers. `request` returns the untrusted response, and throws an OperationalError if there is none. */
 export type SpeakerProbeClient = Readonly<{ nodes: readonly string[]; request(node: string): Promise<unknown> }>

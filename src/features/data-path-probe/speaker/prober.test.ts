@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests the prober with its schedule and target table in simulated time, as one of three speakers. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/framework/fake/clock.ts'
+import { isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
 import { sleep } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
 import { ClusterRateLimiter } from '../../../speaker/status/cluster-rate-limiter.ts'
-import { isDataPathFailure, MAX_DATA_PATH_REPORT_AGE_MS } from '../report.ts'
+import { MAX_DATA_PATH_REPORT_AGE_MS } from '../report.ts'
 import { DataPathProber } from './prober.ts'
 import type { DataPathTargetSpec } from './target-table.ts'
 import type { DataPathAttemptOutcome } from './transport.ts'

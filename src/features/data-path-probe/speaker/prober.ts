@@ -4,14 +4,13 @@
  * results. No announcement depends on them.
  */
 
+import { type DataPathResult, isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
 import { runInBackground } from '../../../lib/background-task.ts'
 import { type Clock, sleep, type Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import {
   buildDataPathReport,
   type DataPathReport,
-  type DataPathResult,
-  isDataPathFailure,
   MAX_DATA_PATH_REPORT_AGE_MS,
   MAX_ON_DEMAND_DATA_PATH_TARGETS,
   type OnDemandDataPathRequest,

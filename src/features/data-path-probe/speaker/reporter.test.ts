@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/framework/fake/clock.ts'
+import type { DataPathOutcome, DataPathResult } from '../../../diagnostics/data-path-result.ts'
 import type { EventWrite } from '../../../lib/kube-object.ts'
-import { buildDataPathReport, type DataPathOutcome, type DataPathReport, type DataPathResult } from '../report.ts'
+import { buildDataPathReport, type DataPathReport } from '../report.ts'
 import { DataPathReporter } from './reporter.ts'
 
 const TARGET = { address: '192.0.2.1', port: 80, protocol: 'layer2', node: 'node-3', probedAtMs: 1 } as const

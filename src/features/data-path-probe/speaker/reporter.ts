@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Publishes the results of this speaker's data path probes: in its ConfigurationState and as Events. */
 
-import type { Clock, Timer } from '../../../lib/clock.ts'
-import type { EventWrite } from '../../../lib/kube-object.ts'
-import { describeDataPathFailure, describeLikelyCauses } from '../messages.ts'
 import {
   DATA_PATH_EVENT_INTERVAL_MS,
   DATA_PATH_REPORT_INTERVAL_MS,
-  type DataPathReport,
   type DataPathResult,
-  getDataPathTargetKey,
   isDataPathFailure,
-} from '../report.ts'
+} from '../../../diagnostics/data-path-result.ts'
+import type { Clock, Timer } from '../../../lib/clock.ts'
+import type { EventWrite } from '../../../lib/kube-object.ts'
+import { describeDataPathFailure, describeLikelyCauses } from '../messages.ts'
+import { type DataPathReport, getDataPathTargetKey } from '../report.ts'
 
 export type DataPathReporterOptions = Readonly<{
   /** The node of this speaker, which sends the probes. */

@@ -3,6 +3,7 @@
 
 import { crc32 } from 'node:zlib'
 import { SynSender } from '../../../daemon/tcp-probe/syn-sender.ts'
+import { isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { MetricRegistry } from '../../../lib/metric-registry.ts'
@@ -17,12 +18,7 @@ import type { ProbeSenderAddressPolicy } from '../../../speaker/layer2/probe-sen
 import type { Speaker } from '../../../speaker/reconciler.ts'
 import type { CachedService } from '../../../speaker/service-cache.ts'
 import { assignDataPathProbes, isAllowedSource, selectDataPathPorts } from '../plan.ts'
-import {
-  buildDataPathStatus,
-  type DataPathReport,
-  isDataPathFailure,
-  serializeOnDemandDataPathResult,
-} from '../report.ts'
+import { buildDataPathStatus, type DataPathReport, serializeOnDemandDataPathResult } from '../report.ts'
 import { DataPathProber } from './prober.ts'
 import { DataPathReporter } from './reporter.ts'
 import type { DataPathTargetSpec } from './target-table.ts'

@@ -4,8 +4,13 @@
  * probe of each target. It performs no I/O.
  */
 
+import {
+  type DataPathOutcome,
+  type DataPathResult,
+  type DataPathSkipReason,
+  isDataPathFailure,
+} from '../../../diagnostics/data-path-result.ts'
 import type { DataPathAssignment } from '../plan.ts'
-import { type DataPathOutcome, type DataPathResult, type DataPathSkipReason, isDataPathFailure } from '../report.ts'
 import { FlapDetector } from './flap-detector.ts'
 import { DataPathSchedule, formatPathKey } from './schedule.ts'
 import type { DataPathAttemptOutcome } from './transport.ts'

@@ -2,13 +2,13 @@
 /** Sends a data path probe through an announcing node: selects the link and the source, and resolves the node's MAC. */
 
 import type { SynSender } from '../../../daemon/tcp-probe/syn-sender.ts'
+import type { DataPathFailure } from '../../../diagnostics/data-path-result.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import { type Ip, parseIp } from '../../../net/ip.ts'
 import type { Link } from '../../../net/links.ts'
 import { findOnLinkInterface } from '../../../net/on-link.ts'
 import type { ProbeQueue } from '../../../speaker/address-probe/probe-queue.ts'
 import type { DataPathAssignment } from '../plan.ts'
-import type { DataPathFailure } from '../report.ts'
 
 export type DataPathTransportOptions = Readonly<{
   probeQueue: Pick<ProbeQueue, 'links' | 'probe' | 'waitForSlot'>

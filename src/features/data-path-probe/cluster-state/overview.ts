@@ -1,58 +1,45 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds the results of the speakers' data path probes to the cluster overview, and prepares them for the doctor check. */
 
-import type { V1NetworkPolicy } from '@kubernetes/client-node'
-import type { ClusterView } from '../../cluster-state/cluster-view.ts'
-import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
-import { findClosedTargetPorts } from '../../diagnostics/backend-checks.ts'
-import type { DataPathCheckInput } from '../../diagnostics/checks/check.ts'
-import { type ClusterFacts } from '../../diagnostics/cluster-facts.ts'
-import { readLastWriteMs } from '../../diagnostics/rollout.ts'
+import type { StatusSources } from '../../../cluster-state/diagnostics/status-sources.ts'
+import { findClosedTargetPorts } from '../../../diagnostics/backend-checks.ts'
+import type { FullSnapshot } from '../../../diagnostics/checks/check.ts'
+import { type ClusterFacts } from '../../../diagnostics/cluster-facts.ts'
+import { isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
+import { readLastWriteMs } from '../../../diagnostics/rollout.ts'
 import {
   type ClusterOverview,
   compareServiceRows,
   type ObservedDataPathResult,
-} from '../../diagnostics/status-response.ts'
-import { ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
-import { type Json } from '../../lib/kube-json.ts'
-import { findCondition } from '../../lib/kube-object.ts'
-import { getTenantOfKey } from '../../lib/tenant-fair-share.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import { type ConfigurationState } from '../../model/configuration-state.ts'
-import { formatList } from '../../model/message-format.ts'
-import { parseReportedNetworks } from '../../model/node/node-network.ts'
-import { type Ip, parseIp } from '../../net/ip.ts'
-import { isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
-import { diagnoseDataPath } from './diagnosis.ts'
-import { describeUnprobedPorts, UNPROBED_PORTS_REASON } from './messages.ts'
-import { evaluateNetworkPolicies, type PolicyVerdict } from './policies.ts'
-import { isDataPathFailure, MAX_DATA_PATH_REPORT_AGE_MS, parseDataPathReport } from './report.ts'
-import { type CurrentDataPathResults, collectDataPathResults, type OnDemandDataPathProbes } from './results.ts'
-import { listSkippedDataPaths, mergeDataPathResults, summarizeDataPath } from './summary.ts'
+} from '../../../diagnostics/status-response.ts'
+import { ANNOUNCED_CONDITION } from '../../../ipam/service-status.ts'
+import { findCondition } from '../../../lib/kube-object.ts'
+import { getTenantOfKey } from '../../../lib/tenant-fair-share.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../../lib/unstructured.ts'
+import { type ConfigurationState } from '../../../model/configuration-state.ts'
+import { formatList } from '../../../model/message-format.ts'
+import { parseReportedNetworks } from '../../../model/node/node-network.ts'
+import { type Ip, parseIp } from '../../../net/ip.ts'
+import { isIpInCidrPrefix, parseCidr } from '../../../net/prefix.ts'
+import { diagnoseDataPath } from '../diagnosis.ts'
+import { describeUnprobedPorts, UNPROBED_PORTS_REASON } from '../messages.ts'
+import { evaluateNetworkPolicies, type PolicyVerdict } from '../policies.ts'
+import { MAX_DATA_PATH_REPORT_AGE_MS, parseDataPathReport } from '../report.ts'
+import { type CurrentDataPathResults, collectDataPathResults } from '../results.ts'
+import { listSkippedDataPaths, mergeDataPathResults, summarizeDataPath } from '../summary.ts'
 
-/** Lists the NetworkPolicies of a namespace, or returns null if they are unknown. */
-export type NetworkPolicyLister = (namespace: string) => Promise<readonly Json<V1NetworkPolicy>[] | null>
-
-type Sources = Pick<ClusterFacts, 'rollout' | 'states' | 'backends'> &
-  Readonly<{
-    view: Pick<ClusterView, 'services'>
-    listNetworkPolicies?: NetworkPolicyLister
-    nowMs: number
-    onDemandProbes?: OnDemandDataPathProbes
-  }>
+type Sources = StatusSources & ClusterFacts
 
 /** Bounds the requests for NetworkPolicies. The failures in further namespaces remain findings. */
 const MAX_POLICY_NAMESPACES = 16
 /** After an address has moved, one speaker may withdraw its report over a minute before another publishes one. */
 const REPORT_HANDOVER_MS = 90_000
 
-/** Returns the overview with the results of the data path probes, and the input of their check. */
-export async function addDataPathResults(
-  overview: ClusterOverview,
-  sources: Sources,
-): Promise<Readonly<{ overview: ClusterOverview; dataPath: DataPathCheckInput }>> {
+/** Adds the results of the data path probes to the overview, together with the input of their check. */
+export async function addDataPathResults(snapshot: FullSnapshot, statusSources: StatusSources): Promise<FullSnapshot> {
+  const sources = { ...statusSources, ...statusSources.cluster }
   const { view, states, backends, nowMs, onDemandProbes: onDemand } = sources
-  const mayBgpBeSampled = mayBgpStatusesBeSampled(overview)
+  const { overview, mayBgpBeSampled = false } = snapshot
   const reported = collectDataPathResults({ ...overview, mayBgpBeSampled }, { states: states ?? [], nowMs, onDemand })
   const verdicts = await evaluateFailures(reported.listed, overview, sources)
   const results = { ...reported, listed: reported.listed.map((result) => skipIfIntended(result, verdicts.get(result))) }
@@ -77,14 +64,9 @@ export async function addDataPathResults(
     notChecked,
     errors: [...listStalledProbes(results, sources), ...(onDemand?.errors ?? [])],
   }
-  if (results.listed.length === 0 && results.unlisted.length === 0) return { overview, dataPath }
+  if (results.listed.length === 0 && results.unlisted.length === 0) return { ...snapshot, dataPath }
   const services = mergeDataPathResults(overview.services, results).toSorted(compareServiceRows)
-  return { overview: { ...overview, services, dataPath: summarizeDataPath(services, results) }, dataPath }
-}
-
-/** Reports whether the cluster is so large that only one of the nodes that announce a Service by BGP may report it. */
-export function mayBgpStatusesBeSampled({ services, nodes }: ClusterOverview): boolean {
-  return services.length * nodes.length > MAX_PER_NODE_BGP_STATUSES / 2
+  return { ...snapshot, overview: { ...overview, services, dataPath: summarizeDataPath(services, results) }, dataPath }
 }
 
 /** With externalTrafficPolicy Cluster, the Pods see a node's address for all clients, and so treat the probe like them. */

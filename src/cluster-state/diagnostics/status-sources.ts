@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the input of `status`, `doctor` and `explain`. */
+
+import type { V1NetworkPolicy } from '@kubernetes/client-node'
+import type { FullSnapshot } from '../../diagnostics/checks/check.ts'
+import type { ClusterFacts } from '../../diagnostics/cluster-facts.ts'
+import type { OnDemandDataPathProbes } from '../../diagnostics/data-path-result.ts'
+import type { Json } from '../../lib/kube-json.ts'
+import type { ClusterView } from '../cluster-view.ts'
+
+/** Lists the NetworkPolicies of a namespace, or returns null if they are unknown. */
+export type NetworkPolicyLister = (namespace: string) => Promise<readonly Json<V1NetworkPolicy>[] | null>
+
+export type StatusSources = Readonly<{
+  view: ClusterView
+  cluster: ClusterFacts
+  /** Returns the identity of the current leader, or null if there is none. */
+  leader(): string | null
+  /** Returns the expiry and Secret of the webhook certificate. Absent or null without webhooks. */
+  certificate?(): FullSnapshot['certificate']
+  nowMs: number
+  /** Called only for the namespaces in which a probe has failed. Absent in a controller, which lacks the permission. */
+  listNetworkPolicies?: NetworkPolicyLister
+  /** The results of `doctor --probe`, which replace those that the speakers have published. */
+  onDemandProbes?: OnDemandDataPathProbes
+}>

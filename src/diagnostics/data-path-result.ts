@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the results of data path probes, as the status response and the Events of a Service contain them. */
+
+export const DATA_PATH_FAILED_CODE = 'dataPathFailed'
+
+export const DATA_PATH_PROBE_ANNOTATION = 'metallb.io/data-path-probes'
+
+/** A speaker rewrites its report at this interval. Readers ignore a report that has missed two of these writes. */
+export const DATA_PATH_REPORT_INTERVAL_MS = 300_000
+
+/** The API server deletes Events after an hour, so a speaker repeats the Event about a persistent failure. */
+export const DATA_PATH_EVENT_INTERVAL_MS = 1_800_000
+
+/**
+ * How probes can fail: no reply, a TCP reset, or an ICMP destination unreachable message. `intermittent` means that they
+ * keep alternating between one of these and success.
+ */
+export const DATA_PATH_FAILURES = ['timeout', 'reset', 'unreachable', 'intermittent'] as const
+
+export type DataPathFailure = (typeof DATA_PATH_FAILURES)[number]
+
+/** Why no probe is sent. `turnedOff` stands for both the annotation of the Service and the flag of the speaker. */
+export const DATA_PATH_SKIP_REASONS = [
+  'noTcpPort',
+  'noPeerOnLink',
+  'sourceRanges',
+  'noReadyEndpoints',
+  'turnedOff',
+] as const
+
+export type DataPathSkipReason = (typeof DATA_PATH_SKIP_REASONS)[number]
+
+/** `ok` means that a SYN-ACK arrived, and `pending` that there is no result yet. A failure has been confirmed. */
+export type DataPathOutcome = 'ok' | 'pending' | DataPathFailure | DataPathSkipReason
+
+/** The latest result for one address and port of a Service through one announcing node. */
+export type DataPathResult = Readonly<{
+  /** `namespace/name`. */
+  service: string
+  address: string
+  /** The TCP port, or 0 if no probe is sent. */
+  port: number
+  protocol: 'layer2' | 'bgp'
+  /** The announcing node through which the probe is sent. The result no longer applies once it stops announcing. */
+  node: string
+  outcome: DataPathOutcome
+  /** Wall-clock time of the probe in milliseconds since the epoch, or 0 if none was sent. */
+  probedAtMs: number
+}>
+
+/** Reports whether a probe was sent and failed. */
+export function isDataPathFailure(outcome: DataPathOutcome): outcome is DataPathFailure {
+  return DATA_PATH_FAILURES.some((failure) => failure === outcome)
+}
+
+/** What `doctor --probe` has gathered. */
+export type OnDemandDataPathProbes = Readonly<{
+  /** The fresh results, keyed by the node that sent the probes. */
+  results: ReadonlyMap<string, readonly DataPathResult[]>
+  /** Why speakers did not respond. */
+  errors: readonly string[]
+  /** What the limits of an on-demand probe left out. */
+  notChecked: readonly string[]
+}>

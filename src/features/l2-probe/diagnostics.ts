@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
+import { explainLayer2Unused } from '../../diagnostics/checks/check.ts'
+import { createSpeakerCheck, listSkippedProbes } from '../../diagnostics/checks/speaker-reports.ts'
+import { compareServiceRows } from '../../diagnostics/status-response.ts'
+import { createProbeResultMerger, filterLiveProbeReports, parseL2ProbeReports, summarizeL2Probes } from './summary.ts'
+
+export const L2_PROBE_DIAGNOSTICS: DiagnosticsFeature = {
+  checks: {
+    services: [
+      createSpeakerCheck({
+        group: 'services',
+        subject: 'Proxy ARP',
+        codes: ['proxyArp'],
+        explainUnused: explainLayer2Unused,
+        listNotChecked: listSkippedProbes,
+      }),
+    ],
+  },
+  summarize({ states, services: rows, ...cluster }) {
+    const reports = filterLiveProbeReports(parseL2ProbeReports(states), cluster)
+    const services = rows.map(createProbeResultMerger(reports)).toSorted(compareServiceRows)
+    const l2Probe = summarizeL2Probes(reports, services)
+    return { services, ...(l2Probe && { l2Probe }) }
+  },
+  extendSnapshot(snapshot) {
+    const sharedMessages = new Map<string, string>()
+    for (const { failures } of parseL2ProbeReports(snapshot.states ?? []).values())
+      for (const [ip, { code, message }] of failures) sharedMessages.set(`${code} ${ip}`, message)
+    return { ...snapshot, sharedMessages }
+  },
+}

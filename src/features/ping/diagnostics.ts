@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
+import { explainPing, summarizePing } from './status.ts'
+
+export const PING_DIAGNOSTICS: DiagnosticsFeature = {
+  nftablesCodes: ['pingDisabled'],
+  summarize({ states, nodes }) {
+    const ping = summarizePing(states, nodes)
+    return ping ? { ping } : {}
+  },
+  explainAnnounced: ({ service, knownEndpoints, status }) => explainPing(service, knownEndpoints, status),
+}
