@@ -8,6 +8,7 @@ import { buildLoadBalancer, buildReport, createDiagnosedCluster } from '../../te
 import { buildDataPathReport, buildDataPathStatus } from '../features/data-path-probe/report.ts'
 import { CONFIGURATION_STATES, DEPLOYMENTS, NETWORK_POLICIES, NODES, PODS, SERVICES } from '../kube/api-resources.ts'
 import { sleep } from '../lib/clock.ts'
+import { OperationalError } from '../lib/errors.ts'
 import { runDoctor } from './doctor.ts'
 import { openUiData, type UiData } from './ui-data.ts'
 
@@ -97,6 +98,26 @@ for (const { readMs, pauseMs } of [
     })
   })
 }
+
+test('the live UI shows the previous result while a slow read lasts, and retries soon after it has failed', async () => {
+  const context = createDiagnosedCluster()
+  const { cluster, clock } = context
+  let lists = 0
+  cluster.api.intercept({ resource: NODES.plural }, async () => {
+    if (++lists !== 2) return
+    await sleep(clock, 20_000)
+    throw new OperationalError({ code: 'timeout' }, 'no response')
+  })
+  await queryUi(context, async (data) => {
+    const first = await data.status()
+    await sleep(clock, 2100)
+    assert.equal(await data.status(), first)
+    await sleep(clock, 15_100)
+    await assert.rejects(data.status(), /no response/)
+    await sleep(clock, 2000)
+    assert.notEqual(await data.status(), first)
+  })
+})
 
 test("the live UI explains a Service with the leader's recent decisions if the user is an operator", async () => {
   const context = createDiagnosedCluster()
