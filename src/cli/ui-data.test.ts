@@ -103,7 +103,7 @@ test('the live UI shows the previous result while a slow read lasts, and retries
   const context = createDiagnosedCluster()
   const { cluster, clock } = context
   let lists = 0
-  cluster.api.intercept({ resource: NODES.plural }, async () => {
+  cluster.api.intercept({ resource: 'ipaddresspools' }, async () => {
     if (++lists !== 2) return
     await sleep(clock, 20_000)
     throw new OperationalError({ code: 'timeout' }, 'no response')

@@ -5,16 +5,25 @@ import { explain, findExplainedService } from '../cluster-state/diagnostics/expl
 import { fetchServiceEndpoints } from '../cluster-state/service-endpoints.ts'
 import type { ExplainResponse } from '../diagnostics/explain-response.ts'
 import type { AnnouncerChangesResponse, StatusResponse } from '../diagnostics/status-response.ts'
-import type { Clock } from '../lib/clock.ts'
+import { awaitWithTimeout, type Clock } from '../lib/clock.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import type { CommandContext } from './command-context.ts'
 import { queryController } from './daemon-client.ts'
 import { selectReportedBackends } from './status/collect-cli-facts.ts'
 import { createInputLister, ReadFailures } from './status/list-cluster-objects.ts'
-import { buildClusterStatus, type ClusterReading, computeRefreshPauseMs, readCluster } from './status/read-cluster.ts'
+import {
+  buildClusterStatus,
+  type ClusterReading,
+  computeRefreshPauseMs,
+  dropOutdatedPods,
+  readCluster,
+} from './status/read-cluster.ts'
 import { requestFreshReport } from './status/read-controller-state.ts'
 
 type UiQuery = Readonly<{ kind: string; name: string }>
+
+/** Half the time after which the page reports that it gets no response. */
+const MAX_WAIT_MS = 5000
 
 /** The responses that the page asks for. Each throws an OperationalError if the cluster or the daemon is unreadable. */
 export type UiData = Readonly<{
@@ -58,18 +67,29 @@ export async function openUiData(
   }
 }
 
-/** Shares the result or the error of `read` among all callers, until the pause after it has passed. */
+/**
+ * Shares the result or the error of `read` among all callers, until the pause after it has passed. During a slow read,
+ * they get the previous one.
+ */
 function throttleReads<T>(clock: Clock, read: () => Promise<T>): () => Promise<T> {
   let latest: Promise<T> | null = null
+  let settled: Promise<T> | null = null
   let expiresAtMs = 0
-  return () => {
+  const finish = (costMs: number) => {
+    settled = latest
+    expiresAtMs = clock.monotonicMs() + computeRefreshPauseMs(costMs)
+  }
+  return async () => {
     const startMs = clock.monotonicMs()
-    if (latest && startMs < expiresAtMs) return latest
-    expiresAtMs = Number.POSITIVE_INFINITY
-    latest = read().finally(() => {
-      expiresAtMs = clock.monotonicMs() + computeRefreshPauseMs(clock.monotonicMs() - startMs)
-    })
-    return latest
+    if (!latest || startMs >= expiresAtMs) {
+      expiresAtMs = Number.POSITIVE_INFINITY
+      latest = read()
+      latest.then(
+        () => finish(clock.monotonicMs() - startMs),
+        () => finish(0),
+      )
+    }
+    return (await awaitWithTimeout(clock, MAX_WAIT_MS, latest)) ?? (await (settled ?? latest))
   }
 }
 
@@ -85,11 +105,9 @@ async function explainObject(
     service && new ReadFailures().tolerate('EndpointSlice', fetchServiceEndpoints(cluster.api, service)),
     service && isLive && controller.isFresh ? requestFreshReport(cluster, clock, { service: service.key }) : null,
   ])
-  const facts = {
-    ...sources.cluster,
-    endpoints,
-    ...(fresh && { backends: selectReportedBackends(fresh.report, view) }),
-  }
+  const published = service && endpoints && dropOutdatedPods(controller, service, endpoints)
+  const report = fresh?.report ?? (published && view.unreadable?.ControllerReport === undefined && published.report)
+  const facts = { ...sources.cluster, endpoints, ...(report && { backends: selectReportedBackends(report, view) }) }
   const history = { findEntries: () => fresh?.history ?? [] }
   return await explain({ ...sources, cluster: facts, history }, { ...query, nowMs })
 }

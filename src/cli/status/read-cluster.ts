@@ -116,7 +116,7 @@ function recordUnknownState({ reasons }: ReadFailures, controller: ControllerSta
 }
 
 /** Removes a Service's Pods from a published report if its endpoints show that their readiness has changed since. */
-function dropOutdatedPods(
+export function dropOutdatedPods(
   controller: ControllerState,
   { namespace, name }: NamespacedName,
   endpoints: readonly Endpoint[],

@@ -162,9 +162,10 @@ function listRecentDecisions(row: ServiceStatusRow, history: ExplainContext['his
   const entries = history
     .findEntries(key)
     .filter((entry) => getNestedString(entry, 'service') === key || getNestedList(entry, 'services').includes(key))
+  const current = getNestedString(entries.findLast(isRepetition), 'msg')
   return entries
     .slice(-MAX_HISTORY_ENTRIES)
-    .filter((entry) => !isRepetition(entry))
+    .filter((entry) => !isRepetition(entry) || getNestedString(entry, 'msg') !== current)
     .map((entry) => ({ at: getNestedString(entry, 'ts'), message: getNestedString(entry, 'msg') }))
 }
 

@@ -4,7 +4,6 @@
  * netfilter: on a cluster node, kube-proxy would route a normal connection directly to the Pods, so it would succeed
  * even if no node announced the address.
  */
-import assert from 'node:assert/strict'
 import { setInterval } from 'node:timers/promises'
 import type { TcpProbeResult } from '../../diagnostics/tcp-probe-result.ts'
 import { AddressProbe } from '../../l2/address-probe.ts'
@@ -32,6 +31,8 @@ export type TcpProbeOptions = Readonly<{
 
 /** Time without a reply after which the next hop is resolved again, as a client's neighbour cache would do. */
 const ARP_RETRY_MS = 1000
+/** With fewer SYNs sent than this share, an outage could hide in the gaps. */
+const MIN_SENT_RATIO = 0.95
 /** So many that at 100 attempts a second, conntrack has forgotten a port before it is used again. */
 const SOURCE_PORTS = { first: 32_768, count: 28_000 }
 
@@ -55,7 +56,7 @@ export async function probeTcpEndpoint(options: TcpProbeOptions): Promise<TcpPro
     const nextHop = await resolveNextHop(arp, address)
     arp.close([nextHop.link])
     const source = parseIp(selectSource(nextHop.link, nextHop.ip) ?? '')
-    assert(source, 'an ARP reply was read on a link without a source address')
+    if (!source) throw new OperationalError({ code: 'noAddress' }, `${nextHop.link.name} has no address to send from`)
     const attempts = await sendSynProbes({ arp, sender, nextHop, source }, options)
     const failed = attempts.filter(({ isAccepted }) => !isAccepted).length
     if (failed < attempts.length)
@@ -95,7 +96,10 @@ async function sendSynProbes(
     }
     attempts.push(connect(nowMs))
   }
-  return (await Promise.all(attempts)).flat()
+  const sent = (await Promise.all(attempts)).flat()
+  if (sent.length >= attempts.length * MIN_SENT_RATIO) return sent
+  const message = `this host could send only ${sent.length} of ${attempts.length} SYNs on ${link.name}; check that it still has the address ${formatIp(source)} and free file descriptors`
+  throw new OperationalError({ code: 'notSent' }, message)
 }
 
 /**
