@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import { OperationalError } from '../lib/errors.ts'
-import { writeTerminalSafeOutput } from '../lib/terminal-escape.ts'
 
 /**
  * Exit codes of the CLI commands. As with `grep` and `diff`, scripts can distinguish a negative result (1) from a
@@ -16,12 +15,6 @@ export type UsageErrorKind = { code: 'usage' }
 /** Creates the error for invalid command-line arguments. `message` names the argument and what was expected. */
 export function createUsageError(message: string): OperationalError<UsageErrorKind> {
   return new OperationalError({ code: 'usage' }, message)
-}
-
-/** Writes a command's output to stdout and sets the process exit code. */
-export function printOutput({ text, status }: CommandOutput): void {
-  writeTerminalSafeOutput(text)
-  process.exitCode = status
 }
 
 /** Formats a value as indented JSON with a trailing newline, for `-o json`. */

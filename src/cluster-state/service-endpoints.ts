@@ -4,10 +4,8 @@ import type { KubeApi } from '../kube/api.ts'
 import { ENDPOINT_SLICES } from '../kube/api-resources.ts'
 import { listPage } from '../kube/objects.ts'
 import { getNestedField } from '../lib/unstructured.ts'
-import { type Endpoint, parseEndpointSlice } from '../model/service/endpoint-slice.ts'
+import { type Endpoint, parseEndpointSlice, SERVICE_LABEL } from '../model/service/endpoint-slice.ts'
 import type { Service } from '../model/service/service.ts'
-
-const SERVICE_LABEL = 'kubernetes.io/service-name'
 
 /** Fetches the endpoints of a Service by listing its EndpointSlices. Throws KubeError. */
 export async function fetchServiceEndpoints(

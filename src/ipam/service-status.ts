@@ -116,7 +116,8 @@ function isSameCondition(a: ServiceCondition | null, b: ServiceCondition | null)
   return a?.status === b?.status && a?.reason === b?.reason && a?.message === b?.message
 }
 
-const MANAGED_CONDITIONS: ReadonlySet<string> = new Set([ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION])
+/** The types of the Service conditions that the controller writes. */
+export const MANAGED_CONDITIONS: ReadonlySet<string> = new Set([ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION])
 
 /**
  * Builds the write that sets a Service's status to `desired` and preserves the conditions of other controllers. `now`

@@ -13,6 +13,7 @@ import { runInBackground } from '../lib/background-task.ts'
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
 import { FairScheduler, type ScheduleTaskFn } from '../lib/fair-scheduler.ts'
 import { HttpConnectionLimiter } from '../lib/http-connection-limiter.ts'
+import type { PemKeyPair } from '../lib/x509.ts'
 import {
   type AdmissionDecision,
   type AdmissionRequest,
@@ -56,12 +57,10 @@ export type WebhookRoute =
     }>
   | Readonly<{ review: 'conversion'; decide(request: ConversionRequest): ConversionResult }>
 
-type TlsKeyPair = Readonly<{ cert: string; key: string }>
-
 export type WebhookServerOptions = Readonly<{
   getRoute(path: string): WebhookRoute
   /** Serving certificate and key in PEM. If null, handshakes fail until `setCertificate` is called. */
-  identity: TlsKeyPair | null
+  identity: PemKeyPair | null
   tls: Readonly<{ minVersion: 'TLSv1.2' | 'TLSv1.3'; ciphers?: string; ecdhCurve?: string }>
   /** TCP port to listen on; 0 picks a free port. */
   port: number
@@ -116,7 +115,7 @@ export class WebhookServer {
   }
 
   /** Sets the serving certificate for new connections. Established connections are not affected. */
-  setCertificate(identity: TlsKeyPair): void {
+  setCertificate(identity: PemKeyPair): void {
     this.#server.setSecureContext({ ...this.#options.tls, ...identity })
   }
 

@@ -21,11 +21,6 @@ import {
 import { EntryTable, MAX_ENTRIES_PER_NAMESPACE } from './entry-table.ts'
 import { TRAFFIC_MESSAGE_BYTES, type TrafficReading, TrafficReadingDecoder } from './traffic-protocol.ts'
 
-/**
- * Path of the Unix socket on which the nftables agent listens, unless --socket overrides it. The Helm
- * chart mounts this directory in both containers.
- */
-export const NFTABLES_AGENT_SOCKET_PATH = '/run/metallb-connections/socket'
 const RETRY_MS = 200
 /**
  * If the pending changes outnumber the connection forwarding entries by more than this, the speaker sends the

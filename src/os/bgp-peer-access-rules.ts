@@ -2,8 +2,8 @@
 /** Access rules (prefix, TCP MD5 key and minimum TTL) for the BGP peers that may connect to this speaker. */
 import { OperationalError } from '../lib/errors.ts'
 import type { BgpPeerSecurity } from '../net/bgp-sockets.ts'
-import { ADDRESS_BITS, type Ip, type IpFamily } from '../net/ip.ts'
-import { type Cidr, formatCidr, maskIp, parseCidr } from '../net/prefix.ts'
+import { ADDRESS_BITS, type IpFamily } from '../net/ip.ts'
+import { type Cidr, formatCidr, isIpInCidrPrefix, parseCidr } from '../net/prefix.ts'
 import { encodeMd5Key, parseScopedAddress, type TcpError } from './tcp-options.ts'
 
 export type PeerAccessRule = Readonly<{ cidr: Cidr; scope: string | null; key: Uint8Array | null; minTtl: number }>
@@ -47,13 +47,9 @@ export function findPeerAccessRule(rules: PeerAccessRules, address: string): Pee
   let best: PeerAccessRule | null = null
   for (const rule of rules.values()) {
     if (best && rule.cidr.prefixBits < best.cidr.prefixBits) continue
-    if (covers(rule.cidr, ip) && (rule.scope === null || rule.scope === scope)) best = rule
+    if (isIpInCidrPrefix(rule.cidr, ip) && (rule.scope === null || rule.scope === scope)) best = rule
   }
   return best
-}
-
-function covers({ family, first, prefixBits }: Cidr, ip: Ip): boolean {
-  return ip.family === family && maskIp(ip, prefixBits).bits === first
 }
 
 /** TCP MD5 keys by prefix in CIDR notation. */

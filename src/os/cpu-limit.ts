@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the CPU limit of this process from its cgroups (cgroups(7), CFS bandwidth control), version 1 or 2. */
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { readOrEmpty } from './procfs.ts'
 
 const CGROUP_ROOT = '/sys/fs/cgroup'
 
@@ -32,12 +32,4 @@ export function readCpuLimitMillicores(read: (path: string) => string = readOrEm
 function listAncestors(path: string): readonly string[] {
   const names = path.split('/')
   return names.map((_, index) => names.slice(0, index + 1).join('/'))
-}
-
-function readOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch {
-    return ''
-  }
 }

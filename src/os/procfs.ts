@@ -140,7 +140,7 @@ function parseRows(table: string): readonly (readonly string[])[] {
 }
 
 /** Reads a file, or returns '' if it is missing, as happens without IPv6 or for a link that was just deleted. */
-function readOrEmpty(path: string): string {
+export function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch {

@@ -7,6 +7,7 @@ import type { KubeApi } from '../kube/api.ts'
 import type { Clock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
+import type { PemKeyPair } from '../lib/x509.ts'
 import type { AdminCommands } from './admin-commands.ts'
 import { openAdminSocket } from './admin-socket-server.ts'
 import { DelegatedAuthorizer } from './delegated-auth.ts'
@@ -24,7 +25,7 @@ import {
 import type { ReadinessChecks } from './readiness.ts'
 import { type BindPortFn, bindPortOnce, RetryingPortBinder } from './retrying-port-binder.ts'
 import { NO_RUN_DIRECTORY, type RunDirectory } from './run-directory.ts'
-import { issueCertificateInBackground, type TlsKeyPair, watchCertificateDirectory } from './serving-certificate.ts'
+import { issueCertificateInBackground, watchCertificateDirectory } from './serving-certificate.ts'
 import { parseTlsFlags, type TlsSettings } from './tls-settings.ts'
 
 type ServerFlags = Pick<
@@ -188,7 +189,7 @@ async function startSecureMetricsServer(
     createRequestListener('the secure metrics server', handler),
     directory === '' ? firstAttempt.promise : undefined,
   )
-  const onChange = (certificate: TlsKeyPair) => server.setSecureContext({ ...settings, ...certificate })
+  const onChange = (certificate: PemKeyPair) => server.setSecureContext({ ...settings, ...certificate })
   const listener = await bind(server, { port, flag })
   const onState = (notReadyReason: string | null) => readiness.setCheck('certificate', () => notReadyReason)
   const certificateSource =

@@ -6,7 +6,7 @@
  */
 import * as v from 'valibot'
 import { asRecord } from '../lib/unstructured.ts'
-import { boundedList, Flag, orElse, parsedBy, type Schema } from '../model/schema.ts'
+import { Flag, listOf, orElse, parsedBy, type Schema } from '../model/schema.ts'
 
 /** Returns a schema that reads anything but an object as `{}`. `schema` must accept every object. */
 function orEmpty<T>(schema: Schema<T>) {
@@ -19,10 +19,6 @@ function lenientObject<Entries extends v.ObjectEntries>(entries: Entries) {
 
 function objectOrNull<Entries extends v.ObjectEntries>(entries: Entries) {
   return orElse(v.object(entries), null)
-}
-
-function listOf<T>(item: Schema<T>) {
-  return boundedList(item, Number.POSITIVE_INFINITY)
 }
 
 const Text = orElse(v.string(), '')

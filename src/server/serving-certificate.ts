@@ -12,10 +12,8 @@ import type { Clock, Timer } from '../lib/clock.ts'
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
 import { issueCertificate } from '../lib/issue-certificate.ts'
 import type { Log } from '../lib/log.ts'
+import type { PemKeyPair } from '../lib/x509.ts'
 import type { ListenErrorDetails } from './http-server.ts'
-
-/** A TLS certificate and its private key, both PEM-encoded. */
-export type TlsKeyPair = Readonly<{ cert: string; key: string }>
 
 const POLL_INTERVAL_MS = 1000
 const ISSUE_RETRY_INTERVAL_MS = 60_000
@@ -27,7 +25,7 @@ const HOUR_MS = 3600 * 1000
  * not to verify it. It is valid for ten years, longer than any process runs, and is backdated by an hour to tolerate
  * clock skew. Throws an OperationalError with code `certificateNotIssued`.
  */
-export async function createSelfSignedCertificate(clock: Clock): Promise<TlsKeyPair> {
+export async function createSelfSignedCertificate(clock: Clock): Promise<PemKeyPair> {
   const nowMs = clock.wallMs()
   const validity = { notBeforeMs: nowMs - HOUR_MS, notAfterMs: nowMs + 10 * YEAR_MS }
   return await issueCertificate({ commonName: hostname(), dnsNames: [hostname(), 'localhost'] }, validity)
@@ -73,7 +71,7 @@ export function issueCertificateInBackground({ clock, log, onChange, onAttempt }
  * Reads tls.crt and tls.key from a directory. Returns null if they equal `previous`. Throws an OperationalError with
  * code `badCertificate` if they cannot be used.
  */
-function readCertificate(directory: string, previous: TlsKeyPair | null): TlsKeyPair | null {
+function readCertificate(directory: string, previous: PemKeyPair | null): PemKeyPair | null {
   try {
     const [cert = '', key = ''] = ['tls.crt', 'tls.key'].map((name) => readFileSync(join(directory, name), 'utf8'))
     if (cert === previous?.cert && key === previous.key) return null
@@ -90,7 +88,7 @@ type CertificateWatchOptions = Readonly<{
   clock: Clock
   log: Log
   /** Called with the first usable certificate and with each new one. */
-  onChange(certificate: TlsKeyPair): void
+  onChange(certificate: PemKeyPair): void
   /** Called with the error if there is no usable certificate at startup, and with null once there is one. */
   onState(notReadyReason: string | null): void
 }>
@@ -103,7 +101,7 @@ export function watchCertificateDirectory({ directory, clock, log, onChange, onS
   close(): void
 } {
   let timer: Timer | undefined
-  let current: TlsKeyPair | null = null
+  let current: PemKeyPair | null = null
   let lastLogged = ''
   const reportError = (reason: string) => {
     if (reason === lastLogged) return

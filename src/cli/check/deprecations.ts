@@ -7,6 +7,7 @@ import { formatFieldPath } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
+import { BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2 } from '../../model/peer/convert-bgp-peer-version.ts'
 import {
   ANNOTATION_PREFIX,
   findUnknownAnnotations,
@@ -14,8 +15,6 @@ import {
   LEGACY_ANNOTATION_PREFIX,
 } from '../../model/service/service-annotations.ts'
 
-const DEPRECATED_PEER_VERSION = 'metallb.io/v1beta1'
-const CURRENT_PEER_VERSION = 'metallb.io/v1beta2'
 const LEGACY_CONFIG_PATTERN = /^(?:address-pools|peers):/m
 const LEGACY_CONFIG_MESSAGE =
   'MetalLB 0.13 and later do not read this ConfigMap; replace it with an IPAddressPool, and an L2Advertisement or BGPAdvertisement'
@@ -26,8 +25,8 @@ const LEGACY_CONFIG_MESSAGE =
  */
 export function* checkDeprecations(subject: LintContext): Generator<Problem> {
   for (const object of listMetallbObjects(subject, 'BGPPeer')) {
-    if (object.apiVersion !== DEPRECATED_PEER_VERSION) continue
-    const message = `BGPPeer ${DEPRECATED_PEER_VERSION} is deprecated; use ${CURRENT_PEER_VERSION}, which has the same field names`
+    if (object.apiVersion !== BGP_PEER_API_V1BETA1) continue
+    const message = `BGPPeer ${BGP_PEER_API_V1BETA1} is deprecated; use ${BGP_PEER_API_V1BETA2}, which has the same field names`
     yield buildLintWarning(object, { field: 'apiVersion', code: 'deprecatedVersion', message })
   }
   for (const object of subject.objects) {

@@ -2,7 +2,7 @@
 /** Decides what to remove from a Service, without touching what another load balancer has written. */
 import type { V1Service } from '@kubernetes/client-node'
 import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../ipam/converge-service.ts'
-import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
+import { MANAGED_CONDITIONS } from '../../ipam/service-status.ts'
 import type { Json } from '../../lib/kube-json.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { FLEET_ANNOTATIONS } from '../../model/fleet/fleet-annotations.ts'
@@ -12,7 +12,6 @@ export type ServiceCleanup = Readonly<{ namespace: string; name: string; address
 
 /** The field managers of our controller and of MetalLB's, whose unchanged addresses ours adopts without a write. */
 const [OUR_MANAGER, METALLB_MANAGER] = ['metallb-controller', 'controller']
-const CONDITIONS: ReadonlySet<string> = new Set([ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION])
 const POOL_ANNOTATIONS = [ALLOCATED_FROM_POOL_ANNOTATION, 'metallb.universe.tf/ip-allocated-from-pool']
 
 /**
@@ -22,7 +21,7 @@ const POOL_ANNOTATIONS = [ALLOCATED_FROM_POOL_ANNOTATION, 'metallb.universe.tf/i
 export function planServiceCleanup(service: Json<V1Service>, hasReplacedMetallb: boolean): ServiceCleanup | null {
   const { namespace = '', name = '', resourceVersion = '', annotations = {} } = service.metadata ?? {}
   const conditions = service.status?.conditions ?? []
-  const others = conditions.filter((condition) => !CONDITIONS.has(condition.type))
+  const others = conditions.filter((condition) => !MANAGED_CONDITIONS.has(condition.type))
   const writers = listAddressWriters(service)
   const hasPool = POOL_ANNOTATIONS.some((key) => key in annotations)
   const isOurWriter = (manager: string) =>

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks with a dry-run request whether the API server can call the admission webhooks. */
-import { type KubeApi, KubeError, MIN_WRITE_TIMEOUT_MS } from '../../kube/api.ts'
+import type { KubeApiWithNamespace } from '../../daemon/last-good-configmap.ts'
+import { KubeError, MIN_WRITE_TIMEOUT_MS } from '../../kube/api.ts'
 import { COMMUNITIES } from '../../kube/api-resources.ts'
 import { createObject, listPage } from '../../kube/objects.ts'
 import {
@@ -13,13 +14,11 @@ const DENIED = 'denied the request'
 /** The text that precedes the cause in the API server's error message. */
 const REASON_PREFIX = 'failed to call webhook: '
 
-type WebhookProbeDeps = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>
-
 /**
  * Returns why the API server cannot call the webhooks, or null if it can or none is registered. It creates, as a dry
  * run, an invalid Community that only a webhook denies. Throws KubeError.
  */
-export async function checkWebhookReachability({ api, namespace }: WebhookProbeDeps): Promise<string | null> {
+export async function checkWebhookReachability({ api, namespace }: KubeApiWithNamespace): Promise<string | null> {
   const query = { fieldSelector: `metadata.name=${WEBHOOK_CONFIGURATION_NAME}` }
   const registered = await listPage(api, WEBHOOK_CONFIGURATION_RESOURCE, { query })
   if (registered.items.length === 0) return null

@@ -55,7 +55,6 @@ const Backend = v.object({
   /** Whether this node sends new connections to this backend. */
   isSelected: Flag,
 })
-export type ControlPlaneBackend = Readonly<v.InferOutput<typeof Backend>>
 
 /** Lists are sorted, so that equal statuses have equal JSON. */
 export const ControlPlaneStatusSchema = v.object({

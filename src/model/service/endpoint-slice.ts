@@ -17,7 +17,8 @@ export type Endpoint = Readonly<{
   addresses: number
 }>
 
-const SERVICE_LABEL = 'kubernetes.io/service-name'
+/** The label of an EndpointSlice that names its Service. */
+export const SERVICE_LABEL = 'kubernetes.io/service-name'
 
 /**
  * Parses an EndpointSlice into the key of its Service (`namespace/name`) and its endpoints. Returns null if the slice
