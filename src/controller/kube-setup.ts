@@ -245,20 +245,21 @@ function createLeaderCallbacks(
     term = new AbortController()
     const signal = AbortSignal.any([term.signal, replica.signal])
     runInBackground('publishing the report', runWhileLeading(signal))
-    if (addresses.length > 0) {
-      const hooks = {
-        mayWrite: () => replica.mayWrite(),
-        writeEvent: replica.sink.writeEvent.bind(replica.sink),
-        setFindings: controller.setFindings.bind(controller),
-      }
-      const options = { ...deps, ...hooks, clock, addresses, view: controller.view }
-      runInBackground('reconciling the default pool', reconcileDefaultPool(options, signal))
+    const options = {
+      ...deps,
+      clock,
+      view: controller.view,
+      mayWrite: () => replica.mayWrite(),
+      writeEvent: replica.sink.writeEvent.bind(replica.sink),
+      setFindings: controller.setFindings.bind(controller),
     }
+    if (addresses.length > 0)
+      runInBackground('reconciling the default pool', reconcileDefaultPool({ ...options, addresses }, signal))
     if (frrDaemonSet === '') return
     const hasPeers = () => (controller.view.configuration.model?.peers.length ?? 0) > 0
     runInBackground(
       "removing MetalLB's FRR from the nodes",
-      removeLegacyFrr({ ...deps, clock, name: frrDaemonSet, hasPeers }, signal),
+      removeLegacyFrr({ ...options, name: frrDaemonSet, hasPeers }, signal),
     )
   }
   return {

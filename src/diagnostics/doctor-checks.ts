@@ -8,7 +8,7 @@ import type { DoctorCheck } from './checks/check.ts'
 import { CONFIGURATION_CHECKS } from './checks/configuration.ts'
 import { INSTALLATION_CHECKS } from './checks/installation.ts'
 import { createNftablesAgentCheck, NODE_CHECKS } from './checks/nodes.ts'
-import { POD_CHECKS } from './checks/pods.ts'
+import { CONTROLLER_PODS_CHECK, SPEAKER_PODS_CHECK } from './checks/pods.ts'
 import { SERVICE_CHECKS } from './checks/services.ts'
 import { SPEAKER_CHECKS } from './checks/speakers.ts'
 
@@ -20,7 +20,7 @@ export type FeatureChecks = Readonly<{
   nftablesCodes?: readonly FixedSeverityCode[]
 }>
 
-type CheckPosition = 'first' | 'nodes' | 'routing' | 'services'
+type CheckPosition = 'first' | 'controllers' | 'nodes' | 'routing' | 'services'
 
 /** Returns all checks of `metallb doctor`, in output order. */
 export function listDoctorChecks(features: readonly FeatureChecks[]): readonly DoctorCheck[] {
@@ -28,7 +28,9 @@ export function listDoctorChecks(features: readonly FeatureChecks[]): readonly D
   return [
     ...listAt('first'),
     ...INSTALLATION_CHECKS,
-    ...POD_CHECKS,
+    CONTROLLER_PODS_CHECK,
+    ...listAt('controllers'),
+    SPEAKER_PODS_CHECK,
     ...SPEAKER_CHECKS,
     ...NODE_CHECKS,
     ...listAt('nodes'),

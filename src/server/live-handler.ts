@@ -27,7 +27,7 @@ export type LiveHandlerOptions = Readonly<{
   log: Log
 }>
 
-/** Limits authenticated requests only, so that other clients cannot use it up. One web UI sends about one per second. */
+/** Limits authenticated requests only, so that other clients cannot use it up. */
 const RATE_LIMIT: RateLimit = { burst: 40, refillMs: 200 }
 const MAX_CONCURRENT_REQUESTS = 8
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { CONTROL_PLANE_DIAGNOSTICS } from '../../features/control-plane/diagnostics.ts'
 import { DATA_PATH_PROBE_DIAGNOSTICS } from '../../features/data-path-probe/diagnostics.ts'
+import { FLEET_DIAGNOSTICS } from '../../features/fleet/diagnostics.ts'
 import { FORWARDING_DIAGNOSTICS } from '../../features/forwarding/diagnostics.ts'
 import { L2_PROBE_DIAGNOSTICS } from '../../features/l2-probe/diagnostics.ts'
 import { PING_DIAGNOSTICS } from '../../features/ping/diagnostics.ts'
@@ -17,4 +18,5 @@ export const DIAGNOSTICS_FEATURES: readonly DiagnosticsFeature[] = [
   PING_DIAGNOSTICS,
   TRAFFIC_DIAGNOSTICS,
   CONTROL_PLANE_DIAGNOSTICS,
+  FLEET_DIAGNOSTICS,
 ]

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks that all containers of the speakers and controllers run, that their Pods become ready, and that a fleet controller leads. */
+/** Checks that all containers of the speakers and controllers run, and that their Pods become ready. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { DAEMON_TITLES } from '../access-problems.ts'
@@ -16,30 +16,22 @@ import {
 import { findUnresponsiveSpeakers } from '../speaker-liveness.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, defineCheck } from './check.ts'
 
-const FLEET_CHECK = {
+export const CONTROLLER_PODS_CHECK = defineCheck({
   group: 'cluster',
+  subject: 'Controller Pods',
   inputs: ['Pod', 'Deployment'],
-  isInstalled: ({ fleet }: ClusterSnapshot<'Deployment'>) => fleet !== undefined,
-} as const
+  run: (snapshot) => checkControllerPods(snapshot, 'controller', snapshot.rollout?.controllers),
+})
 
-export const POD_CHECKS: readonly DoctorCheck[] = [
-  defineCheck({
-    group: 'cluster',
-    subject: 'Controller Pods',
-    inputs: ['Pod', 'Deployment'],
-    run: (snapshot) => checkControllerPods(snapshot, 'controller'),
-  }),
-  defineCheck({
-    ...FLEET_CHECK,
-    subject: 'Fleet controller Pods',
-    run: (snapshot) => checkControllerPods(snapshot, 'fleet'),
-  }),
-  defineCheck({ ...FLEET_CHECK, subject: 'Fleet leader election', run: checkFleetLeader }),
-  { group: 'speakers', subject: 'Speaker Pods', inputs: ['Pod', 'DaemonSet'], run: checkSpeakerPods },
-]
+export const SPEAKER_PODS_CHECK: DoctorCheck = {
+  group: 'speakers',
+  subject: 'Speaker Pods',
+  inputs: ['Pod', 'DaemonSet'],
+  run: checkSpeakerPods,
+}
 
 /** A daemon that cannot use the API does not become ready. */
-const ACCESS_CAUSES = ACCESS_PROBLEM_CODES.map((code) => ({ code }))
+export const ACCESS_CAUSES = ACCESS_PROBLEM_CODES.map((code) => ({ code }))
 
 /**
  * Reports whether a controller is being replaced, or has gone down with a drained node. The API server may then send a
@@ -52,7 +44,8 @@ export function isControllerInTransition(snapshot: ClusterSnapshot): boolean {
   )
 }
 
-function listPods({ rollout }: ClusterSnapshot, wanted: ComponentPod['component']): readonly ComponentPod[] {
+/** Returns the Pods of one component, or none if they are unreadable. */
+export function listPods({ rollout }: ClusterSnapshot, wanted: ComponentPod['component']): readonly ComponentPod[] {
   return rollout?.pods.filter(({ component }) => component === wanted) ?? []
 }
 
@@ -80,29 +73,13 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
   return { findings, summary: `${pods.filter(({ isReady }) => isReady).length} of ${pods.length} ready` }
 }
 
-function checkFleetLeader(snapshot: ClusterSnapshot<'Deployment'>): CheckOutcome {
-  const { fleet, namespace, nowMs, accessReports = [] } = snapshot
-  const lease = fleet?.leader ?? { value: null }
-  if ('error' in lease) return { unknown: lease.error }
-  const leader = lease.value
-  if (leader?.isActive) return { findings: [], summary: 'a fleet controller is the leader' }
-  const summary = 'no fleet controller is the leader'
-  const pods = listPods(snapshot, 'fleet')
-  const { desired = 0, changedMs = 0 } = fleet?.workload ?? {}
-  const isHandover =
-    pods.some((pod) => isPodInTransition(pod, nowMs)) ||
-    (pods.some(({ isReady }) => isReady) && isWithinRolloutGrace(leader?.renewedAtMs ?? 0, nowMs)) ||
-    (pods.length === 0 && desired > 0 && isWithinRolloutGrace(changedMs, nowMs))
-  if (isHandover) return { findings: [buildTransitionNote('the fleet controllers are electing a leader')], summary }
-  const message = `${summary}, so GlobalServices do not fail over; see "kubectl describe deployments,pods -n ${namespace} -l app=metallb,component=fleet" and the logs of these Pods`
-  const isExplained = accessReports.some(({ component }) => component === 'fleet')
-  const causedBy = isExplained ? ACCESS_CAUSES : []
-  return { findings: [createFinding('noLeader', message, { causedBy })], summary }
-}
-
-function checkControllerPods(snapshot: ClusterSnapshot<'Deployment'>, component: 'controller' | 'fleet'): CheckOutcome {
+/** Checks that the Pods of a Deployment exist and are ready. `workload` is undefined if it is unknown. */
+export function checkControllerPods(
+  snapshot: ClusterSnapshot,
+  component: 'controller' | 'fleet',
+  workload: ComponentWorkload | null | undefined,
+): CheckOutcome {
   const title = DAEMON_TITLES[component]
-  const workload = component === 'fleet' ? snapshot.fleet?.workload : snapshot.rollout?.controllers
   const pods = listPods(snapshot, component).filter(({ isTerminating }) => !isTerminating)
   if (!workload && pods.every(({ isReady }) => isReady === null))
     return { notApplicable: `Kubernetes has not reported on a ${title} Pod` }

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks that the Pods of the fleet controller are ready, and that one of them leads. */
+import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
+import { type CheckOutcome, type ClusterSnapshot, defineCheck } from '../../diagnostics/checks/check.ts'
+import { ACCESS_CAUSES, checkControllerPods, listPods } from '../../diagnostics/checks/pods.ts'
+import { createFinding } from '../../diagnostics/finding.ts'
+import { buildTransitionNote, isPodInTransition, isWithinRolloutGrace } from '../../diagnostics/rollout.ts'
+
+const FLEET_CHECK = {
+  group: 'cluster',
+  inputs: ['Pod', 'Deployment'],
+  isInstalled: ({ fleet }: ClusterSnapshot<'Deployment'>) => fleet !== undefined,
+} as const
+
+export const FLEET_DIAGNOSTICS: DiagnosticsFeature = {
+  checks: {
+    controllers: [
+      defineCheck({
+        ...FLEET_CHECK,
+        subject: 'Fleet controller Pods',
+        run: (snapshot) => checkControllerPods(snapshot, 'fleet', snapshot.fleet?.workload),
+      }),
+      defineCheck({ ...FLEET_CHECK, subject: 'Fleet leader election', run: checkFleetLeader }),
+    ],
+  },
+}
+
+function checkFleetLeader(snapshot: ClusterSnapshot<'Deployment'>): CheckOutcome {
+  const { fleet, namespace, nowMs, accessReports = [] } = snapshot
+  const lease = fleet?.leader ?? { value: null }
+  if ('error' in lease) return { unknown: lease.error }
+  const leader = lease.value
+  if (leader?.isActive) return { findings: [], summary: 'a fleet controller is the leader' }
+  const summary = 'no fleet controller is the leader'
+  const pods = listPods(snapshot, 'fleet')
+  const { desired = 0, changedMs = 0 } = fleet?.workload ?? {}
+  const isHandover =
+    pods.some((pod) => isPodInTransition(pod, nowMs)) ||
+    (pods.some(({ isReady }) => isReady) && isWithinRolloutGrace(leader?.renewedAtMs ?? 0, nowMs)) ||
+    (pods.length === 0 && desired > 0 && isWithinRolloutGrace(changedMs, nowMs))
+  if (isHandover) return { findings: [buildTransitionNote('the fleet controllers are electing a leader')], summary }
+  const message = `${summary}, so GlobalServices do not fail over; see "kubectl describe deployments,pods -n ${namespace} -l app=metallb,component=fleet" and the logs of these Pods`
+  const isExplained = accessReports.some(({ component }) => component === 'fleet')
+  const causedBy = isExplained ? ACCESS_CAUSES : []
+  return { findings: [createFinding('noLeader', message, { causedBy })], summary }
+}
