@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares the start and the idle memory of a speaker between builds, with the method of process.bench.ts:
+ * Compares the start and the idle memory of a speaker between builds, without and with Services, by the method of process.bench.ts:
  * `node test/bench/compare-speaker-bundles.ts OLD_DIST NEW_DIST`. The builds take turns, so that other load on the
  * machine affects them equally. On a busy machine, only the CPU time and the memory are meaningful.
  */
@@ -9,10 +9,12 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { estimateWorkingSetMb } from '../framework/netns/working-set.ts'
+import { buildServiceWithEndpoint } from '../integration/interop/bgp-manifest-builders.ts'
 import { DaemonProcess, UNSHARE_NETNS_ARGS } from '../packaging/daemon-process.ts'
 import { median } from './measurement.ts'
 
 const ROUNDS = 7
+const SERVICE_COUNTS = [0, 2000]
 /** Long enough for the daemon to release its startup memory (src/daemon/lifecycle.ts). */
 const WARM_UP_MS = 6000
 const OBJECTS = [
@@ -23,6 +25,7 @@ const OBJECTS = [
     metadata: { name: 'benchmark', namespace: 'metallb-system' },
     spec: { addresses: ['198.18.0.0/15'] },
   },
+  { apiVersion: 'metallb.io/v1beta1', kind: 'L2Advertisement', metadata: { name: 'all', namespace: 'metallb-system' } },
 ]
 
 type Run = Readonly<{ readyMs: number; startCpuMs: number; workingSetMb: number }>
@@ -46,19 +49,27 @@ function readCpuMs(pid: number | undefined): number {
   return readdirSync(`/proc/${pid}/task`).reduce((sum, id) => sum + readThreadNs(id), 0) / 1e6
 }
 
-const builds = process.argv.slice(2).map((dist) => ({ dist, runs: new Array<Run>() }))
-const directory = mkdtempSync(join(tmpdir(), 'metallb-bench-'))
-try {
-  writeFileSync(join(directory, 'objects.json'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items: OBJECTS }))
+async function compareBuilds(serviceCount: number, directory: string): Promise<void> {
+  const services = Array.from({ length: serviceCount }, (_, index) =>
+    buildServiceWithEndpoint(`web-${index}`, [`198.18.${index >> 8}.${index & 255}`]),
+  )
+  const items = [...OBJECTS, ...services.flat()]
+  writeFileSync(join(directory, 'objects.json'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
+  const builds = process.argv.slice(2).map((dist) => ({ dist, runs: new Array<Run>() }))
   for (let round = 0; round < ROUNDS; round++) {
     for (const { dist, runs } of builds) runs.push(await measureSpeaker(dist, directory))
   }
+  for (const { dist, runs } of builds) {
+    const medians = (['readyMs', 'startCpuMs', 'workingSetMb'] as const).map(
+      (field) => `${field} ${median(runs.map((run) => run[field])).toFixed(1)}`,
+    )
+    console.log(`${dist}, ${serviceCount} Services: ${medians.join(', ')}`)
+  }
+}
+
+const directory = mkdtempSync(join(tmpdir(), 'metallb-bench-'))
+try {
+  for (const count of SERVICE_COUNTS) await compareBuilds(count, directory)
 } finally {
   rmSync(directory, { recursive: true })
-}
-for (const { dist, runs } of builds) {
-  const medians = (['readyMs', 'startCpuMs', 'workingSetMb'] as const).map(
-    (field) => `${field} ${median(runs.map((run) => run[field])).toFixed(1)}`,
-  )
-  console.log(`${dist}: ${medians.join(', ')}`)
 }

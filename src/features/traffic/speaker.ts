@@ -8,9 +8,11 @@ export const TRAFFIC: SpeakerFeature<typeof TRAFFIC_FLAGS> = {
   flags: TRAFFIC_FLAGS,
   getRequirements: (flags) => (flags['traffic-metrics'] ? { table: 'traffic', keepsAllProtocols: true } : {}),
   async setUp(context, flags) {
-    const { measureTraffic } = await import('./speaker/live-endpoint.ts')
     const setup = flags['traffic-metrics'] ? await import('./speaker/setup.ts') : null
     const traffic = setup && context.nftables?.add((agent) => setup.createTrafficMetrics({ ...context, agent }))
-    context.extensions.liveEndpoints.traffic = (params) => measureTraffic(traffic ?? null, params, context)
+    context.extensions.liveEndpoints.traffic = async (params) => {
+      const { measureTraffic } = await import('./speaker/live-endpoint.ts')
+      return await measureTraffic(traffic ?? null, params, context)
+    }
   },
 }
