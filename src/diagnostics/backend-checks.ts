@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Diagnoses the backends of a Service: source range restrictions, Pods that are not ready, and closed target ports. */
+
 import type { V1Pod } from '@kubernetes/client-node'
 import { findPodCondition, isPodReady, type Json } from '../lib/kube-json.ts'
 import { getNestedList } from '../lib/unstructured.ts'
@@ -7,6 +8,7 @@ import type { Labels } from '../model/label-selector.ts'
 import { formatList, quoteUserString, truncateName } from '../model/message-format.ts'
 import type { Node } from '../model/node/node.ts'
 import type { ExplainFact } from './explain-response.ts'
+import { buildFact } from './explain-response.ts'
 import { type Finding, formatRemediation, type Remediation } from './finding.ts'
 import type { ServiceStatusRow } from './status-response.ts'
 
@@ -127,10 +129,6 @@ export function addPodDiagnosis(
   if (!diagnosis || diagnosis.message === '') return row
   const remediation = { ...diagnosis, message: `${row.cause ?? row.message}; ${diagnosis.message}` }
   return { ...row, message: formatRemediation(remediation), ...(remediation.fix !== '' && { remediation }) }
-}
-
-function buildFact(ok: boolean | null, text: string): ExplainFact {
-  return { ok, subject: '', text }
 }
 
 function buildPortFact({ target, result, openPort, refusingPod }: TargetPortProbe): ExplainFact {

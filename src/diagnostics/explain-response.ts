@@ -63,3 +63,8 @@ export const ROUTER_POLICY_NOT_CHECKED =
   'whether the router accepts the routes: check its import policy and its routing table'
 
 export const ON_DEMAND_PROBE_STEP_TITLE = 'On the network, just now'
+
+/** Builds one fact of a step of `explain`. */
+export function buildFact(ok: boolean | null, text: string, subject = ''): ExplainFact {
+  return { ok, subject, text }
+}

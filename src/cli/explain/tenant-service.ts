@@ -12,6 +12,7 @@ import {
   DATA_PATH_REPORT_INTERVAL_MS,
 } from '../../diagnostics/data-path-result.ts'
 import type { ExplainFact, ExplainResponse } from '../../diagnostics/explain-response.ts'
+import { buildFact } from '../../diagnostics/explain-response.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
 import { type ApiResource, ENDPOINT_SLICES, EVENTS, SERVICES } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
@@ -76,7 +77,7 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
     { title: 'Address', facts: [describeAddress(view.service)] },
     { title: 'Announcement', facts: describeAnnouncement(view.service) },
     { title: 'Endpoints', facts: endpoints ? [describeEndpoints(endpoints)] : [] },
-    { title: 'Not checked', facts: [LIMITED_VIEW, ...view.missingPermissions].map((text) => createFact(null, text)) },
+    { title: 'Not checked', facts: [LIMITED_VIEW, ...view.missingPermissions].map((text) => buildFact(null, text)) },
   ].filter(({ facts }) => facts.length > 0)
   const verdict = evaluateService(view.service, endpoints)
   const probeFailure = verdict.isUnhealthy ? null : findDataPathFailure(view, nowMs)
@@ -130,21 +131,21 @@ function createProblem(summary: string, condition?: Condition): Verdict {
 
 function describeAddress(service: Json<V1Service>): ExplainFact {
   const addresses = listAddresses(service).join(', ')
-  if (addresses === '') return createFact(false, 'none is assigned')
+  if (addresses === '') return buildFact(false, 'none is assigned')
   const assigned = readCondition(service, ADDRESS_ASSIGNED_CONDITION)
-  return createFact(true, assigned?.code === 'Assigned' ? `${addresses} ${assigned.message}` : addresses)
+  return buildFact(true, assigned?.code === 'Assigned' ? `${addresses} ${assigned.message}` : addresses)
 }
 
 /** The condition is set only after a failure and stays as it is without a controller, so it never proves success. */
 function describeAnnouncement(service: Json<V1Service>): readonly ExplainFact[] {
   if (listAddresses(service).length === 0) return []
   const isFailing = readCondition(service, ANNOUNCED_CONDITION)?.isTrue === false
-  return [isFailing ? createFact(false, 'no node announces the address') : createFact(null, 'no failure is reported')]
+  return [isFailing ? buildFact(false, 'no node announces the address') : buildFact(null, 'no failure is reported')]
 }
 
 function describeEndpoints({ ready, total }: EndpointCount): ExplainFact {
-  if (total === 0) return createFact(false, "there are none; check that the Service's selector matches running Pods")
-  return createFact(ready > 0, `${ready} of ${total} ready`)
+  if (total === 0) return buildFact(false, "there are none; check that the Service's selector matches running Pods")
+  return buildFact(ready > 0, `${ready} of ${total} ready`)
 }
 
 /** A dual-stack Pod is in one slice of each family, and counts once. An unset `ready` means ready. */
@@ -185,10 +186,6 @@ function readCondition(service: Json<V1Service>, type: string): Condition | null
     message: truncate(found.message),
     since: normalizeTime(found.lastTransitionTime),
   }
-}
-
-function createFact(ok: boolean | null, text: string): ExplainFact {
-  return { ok, subject: '', text }
 }
 
 function truncate(text: string | undefined): string {

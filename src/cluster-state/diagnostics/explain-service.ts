@@ -7,6 +7,7 @@
 import { explainBackendPods } from '../../diagnostics/backend-checks.ts'
 import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
+import { buildFact } from '../../diagnostics/explain-response.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
 import { stripFixCommand } from '../../diagnostics/status-findings.ts'
@@ -251,10 +252,6 @@ function buildRequestStep(service: Service, model: ConfigModel | null, hasUnknow
     ),
   ]
   return { title: 'Request', facts }
-}
-
-function buildFact(ok: boolean | null, text: string, subject = ''): ExplainFact {
-  return { ok, subject, text }
 }
 
 /**
