@@ -57,8 +57,6 @@ export type ClusterOverview = Readonly<{
   reservations?: readonly ReservationStatusRow[]
   /** All Services of type LoadBalancer that this load balancer handles. */
   services: readonly ServiceStatusRow[]
-  /** Present if there are also Services of type LoadBalancer whose class it does not handle. */
-  hasOtherClasses?: true
   /** BGP sessions, as the speakers report them. */
   sessions: readonly BgpSessionStatusRow[] | null
   /** Addresses that a host outside the cluster has also claimed in the last few minutes. */

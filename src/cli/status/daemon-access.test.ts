@@ -272,7 +272,7 @@ const CASES: readonly Readonly<{
     },
     status: 2,
     expected: /--lb-class and --compatibility are unknown/,
-    unexpected: /shop\/cart|none of type LoadBalancer/,
+    unexpected: /shop\/cart|none that this load balancer handles/,
   },
   {
     name: 'does not claim that there are no Services while --lb-class is unknown',
@@ -281,7 +281,7 @@ const CASES: readonly Readonly<{
       deleteReport(context)
     },
     status: 2,
-    unexpected: /none of type LoadBalancer|handles no Service/,
+    unexpected: /none that this load balancer handles|handles no Service/,
   },
 ]
 

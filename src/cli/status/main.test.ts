@@ -110,8 +110,8 @@ const CASES: readonly Readonly<{
     },
     status: 1,
     expected:
-      /SERVICES none of a class that .* default\/old [^(]*undo the change of the Helm value loadBalancerClass \(--lb-class\), or add "none" to it \(otherClass\) (?!if this is intended)/,
-    unexpected: /none of type LoadBalancer|announceClasses/,
+      /SERVICES none that .* default\/old [^(]*undo the change of the Helm value loadBalancerClass \(--lb-class\), or add "none" to it \(otherClass\) (?!if this is intended)/,
+    unexpected: /announceClasses/,
   },
   {
     name: 'says why an address is not verified',

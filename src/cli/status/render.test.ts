@@ -167,7 +167,7 @@ UNKNOWN
     changes: { leader: null, nodes: [], pools: [], services: [], sessions: null, conflicts: null },
     expected: `metallb-ts 1.0.0, 2026-12-21 12:00:00 UTC
 
-SERVICES       none of type LoadBalancer
+SERVICES       none that this load balancer handles
 NODES          0 of 0 can announce
 POOLS          none: create an IPAddressPool
 `,

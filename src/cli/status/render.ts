@@ -144,15 +144,15 @@ function summarizeConfiguration({ staleConfig, findings }: StatusResponse): Sect
 }
 
 function summarizeServices(response: StatusResponse): SectionSummary {
-  const { services: rows, unreadable, hasOtherClasses } = response
-  const none = hasOtherClasses ? 'none of a class that this load balancer handles' : 'none of type LoadBalancer'
+  const { services: rows, unreadable } = response
   const counts = SERVICE_STATES.flatMap((state) => {
     const number = rows.filter((row) => row.state === state).length
     return number === 0 ? [] : `${number} ${state}`
   })
   return {
     title: 'SERVICES',
-    summary: counts.join(', ') || (unreadable?.LoadBalancerClasses ? 'unknown' : none),
+    summary:
+      counts.join(', ') || (unreadable?.LoadBalancerClasses ? 'unknown' : 'none that this load balancer handles'),
     rest: [...listServiceCauseReferences(response), ...formatServiceNotes(rows)],
   }
 }

@@ -206,9 +206,6 @@ function buildOverview({ view, cluster, leader, nowMs }: StatusSources): Cluster
     nodes,
     pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, view)),
     services,
-    ...(view.services.foreign.values().some(({ service }) => service.type === 'LoadBalancer') && {
-      hasOtherClasses: true,
-    }),
     sessions: sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states ?? []),
     conflicts: conflicts && filterCurrentConflicts(conflicts, services),
     // In the JSON output, this key precedes `reservations`.

@@ -53,7 +53,7 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
 
 const NAMES_CRD = [/ipaddresspools/, /crdMissing/]
 /** What the commands must not state about a cluster that they could not read. */
-const EMPTY_CLUSTER = /none of type LoadBalancer|0 of 0 can announce|create an IPAddressPool/
+const EMPTY_CLUSTER = /none that this load balancer handles|0 of 0 can announce|create an IPAddressPool/
 
 export const MISSING_CRD_ROUND: ScenarioRound = {
   name: 'a deleted CRD',
