@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Fake cluster for `revert-to-metallb`: two nodes that run metallb-ts, with fakes of Helm, the DaemonSet controller,
- * MetalLB's status objects and FRR. Each node announces one Service on Layer 2, and has two BGP peers with routes, one
- * without routes, and one that is down.
+ * MetalLB's status objects, its log and FRR. Each node announces one Service on Layer 2, and has two BGP peers with
+ * routes, one without routes, and one that is down.
  */
 import { stringify } from 'yaml'
 import { type RevertOptions, runRevert } from '../../../src/features/revert/cli/main.ts'
+import type { PodExecResult } from '../../../src/features/revert/cli/pod-exec.ts'
 import {
   BGP_SESSION_STATES,
   CONFIGURATION_STATES,
@@ -27,6 +28,13 @@ const READY = { conditions: [{ type: 'Ready', status: 'True' }] }
 const POD_START_MS = 2000
 const HEALTHY_PEER = { state: 'Established', pfxSnt: 3 }
 
+/** Formats a line like those that MetalLB's speaker logs in native BGP mode. */
+export function formatSessionEvent(event: string, host: number, fields: object = {}): string {
+  return JSON.stringify({ event, localASN: 64500, peer: `192.0.2.${host}:179`, ts: '2026-12-01T12:00:00Z', ...fields })
+}
+
+export const SESSIONS_UP = [1, 2, 3].map((host) => formatSessionEvent('sessionUp', host))
+
 /** How MetalLB behaves. Tests change the fields between runs. */
 type Behavior = {
   version: string
@@ -36,6 +44,11 @@ type Behavior = {
   announcesLayer2: boolean
   /** FRR's summary of the second peer. */
   secondPeer: object
+  logLevel?: string
+  /** Returns the log lines of a new speaker. The default is SESSIONS_UP. */
+  readLog?: () => readonly string[]
+  /** Why vtysh cannot be run. */
+  execError?: string
   /** Whether the chart applies the value speaker.updateStrategy.type. */
   honorsStrategy: boolean
   /** Helm fails when `log` has this length. */
@@ -80,7 +93,10 @@ export class FakeRevertCluster {
     }
     const tools = {
       runHelm: async (args: readonly string[]) => await Promise.resolve(this.#runHelm(args)),
-      execInPod: () => Promise.resolve({ ok: true, stdout: this.#buildFrrSummary() } as const),
+      execInPod: () => {
+        const error = this.behavior.execError
+        return Promise.resolve<PodExecResult>(error ? { ok: false, error } : { ok: true, stdout: this.#buildFrrSummary() })
+      },
     }
     return this.context.run((context) => runRevert(context, { ...defaults, ...options }, tools))
   }
@@ -111,6 +127,7 @@ export class FakeRevertCluster {
   }
 
   #addNode(node: string): void {
+    this.api.intercept({ name: `new-${node}`, subresource: 'log' }, () => (this.behavior.readLog?.() ?? SESSIONS_UP).join('\n'))
     this.#putSpeaker(node, { name: `old-${node}`, generation: '1', announcesLayer2: true })
     const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } }
     this.api.put(SERVICES, { metadata: { namespace: 'default', name: `web-${node}` }, status })
@@ -134,9 +151,9 @@ export class FakeRevertCluster {
   }
 
   #buildSpeakers(strategy: string) {
-    const { version, bgpMode } = this.behavior
+    const { version, bgpMode, logLevel = 'info' } = this.behavior
     const env = [{ name: 'METALLB_BGP_TYPE', value: bgpMode }]
-    const speaker = { name: 'speaker', image: `quay.io/metallb/speaker:v${version}`, env }
+    const speaker = { name: 'speaker', image: `quay.io/metallb/speaker:v${version}`, env, args: [`--log-level=${logLevel}`] }
     const containers = bgpMode === 'frr' ? [speaker, { name: 'frr' }] : [speaker]
     return {
       kind: 'DaemonSet',

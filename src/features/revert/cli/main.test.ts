@@ -5,8 +5,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { createScratchDirectory } from '../../../../test/framework/apiserver/scratch-directory.ts'
 import { buildControlPlanePod, VIP } from '../../../../test/framework/builders/control-plane-objects.ts'
-import { FakeRevertCluster, SPEAKERS } from '../../../../test/framework/fake/revert-cluster.ts'
+import { FakeRevertCluster, formatSessionEvent, SESSIONS_UP, SPEAKERS } from '../../../../test/framework/fake/revert-cluster.ts'
 import { REVERT_ANNOTATION } from '../../../cli/cluster/revert-state.ts'
+import { KubeError, type KubeErrorCode } from '../../../kube/api.ts'
 import {
   BGP_PEERS,
   BGP_SESSION_STATES,
@@ -15,7 +16,9 @@ import {
   IP_ADDRESS_POOLS,
   L2_ADVERTISEMENTS,
   LEASES,
+  NODES,
   PODS,
+  SERVICE_BGP_STATUSES,
   SERVICES,
 } from '../../../kube/api-resources.ts'
 import { getNestedField } from '../../../lib/unstructured.ts'
@@ -23,7 +26,8 @@ import { getNestedField } from '../../../lib/unstructured.ts'
 const { namespace } = SPEAKERS
 const UPGRADE = `upgrade lb chart --namespace=${namespace} --values=old --reset-values`
 const ON_DELETE = `${UPGRADE} --set=speaker.updateStrategy.type=OnDelete`
-const WHOLE_REVERT = [ON_DELETE, 'delete old-n1', 'delete old-n2', UPGRADE]
+const FIRST_NODE = [ON_DELETE, 'delete old-n1']
+const WHOLE_REVERT = [...FIRST_NODE, 'delete old-n2', UPGRADE]
 
 function addPool({ api }: FakeRevertCluster, name: string, spec: object = {}): void {
   const metadata = { namespace, name, annotations: { 'metallb.io/replaces': 'lan' } }
@@ -128,17 +132,10 @@ test('runRevert does not wait for a Service that is deleted meanwhile', async ()
   assert.equal(await cluster.run(), 0)
 })
 
-test('runRevert says what an old MetalLB in native mode does not let it verify, and exits with 2', async () => {
-  const cluster = new FakeRevertCluster({ version: '0.13.12', bgpMode: 'native', configuration: null })
-  assert.equal(await cluster.run(), 2)
-  assert.match(cluster.context.stdout, /^n1: .*could not verify Layer 2 .*; could not verify BGP sessions/m)
-  assert.deepEqual(cluster.log, WHOLE_REVERT)
-})
-
 const PEER = { resource: BGP_PEERS, spec: { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.254' } }
 const LAYER2 = { resource: L2_ADVERTISEMENTS, spec: {} }
 for (const { name, behavior, resource, spec, asks } of [
-  { name: 'BGP sessions in native mode', behavior: { bgpMode: 'native' }, ...PEER, asks: true },
+  { name: 'BGP sessions that are not logged', behavior: { bgpMode: 'native', logLevel: 'warn' }, ...PEER, asks: true },
   { name: 'Layer 2 before MetalLB 0.14.6', behavior: { version: '0.14.5' }, ...LAYER2, asks: true },
   { name: 'only the configuration', behavior: { version: '0.14.9' }, ...LAYER2, asks: false },
 ]) {
@@ -148,7 +145,7 @@ for (const { name, behavior, resource, spec, asks } of [
     assert.deepEqual([await cluster.run(), cluster.log], asks ? [1, []] : [0, WHOLE_REVERT])
     assert.match(cluster.context.stdout, /These cannot be verified/)
     assert.doesNotMatch(cluster.context.stdout, /These stop working|would reject/)
-    if (asks) assert.deepEqual([await cluster.run({ isConfirmed: true }), cluster.log], [2, WHOLE_REVERT])
+    if (asks) assert.deepEqual([await cluster.run({ isConfirmed: true }), cluster.log], [2, FIRST_NODE])
   })
 }
 
@@ -236,9 +233,9 @@ test('runRevert with --check-manifests only checks, and refuses a DaemonSet of a
 
 for (const annotation of [
   'n1/2',
-  '{"pending": {"node": "--all", "bgpPeers": 1}}',
-  '{"pending": {"node": "n1", "bgpPeers": "1; reboot"}}',
-  '{"pending": {"node": "n1", "bgpPeers": 1, "layer2Services": ["$(reboot)"]}}',
+  '{"pending": {"node": "--all", "bgpSessions": 1, "bgpPeers": 1}}',
+  '{"pending": {"node": "n1", "bgpSessions": 1, "bgpPeers": "1; reboot"}}',
+  '{"pending": {"node": "n1", "bgpSessions": 1, "bgpPeers": 1, "layer2Services": ["$(reboot)"]}}',
 ]) {
   test(`runRevert rejects the malformed checkpoint ${annotation}`, async () => {
     const cluster = new FakeRevertCluster()
@@ -270,4 +267,120 @@ test("runRevert waits for routes if the previous speaker reports no sessions, as
     cluster.api.delete(BGP_SESSION_STATES, { namespace, name: `n1-${peer}` })
   assert.equal(await cluster.run(), 0)
   assert.match(cluster.context.stdout, /^n1: .*FRR has sent routes/m)
+})
+
+const TWO_UP = SESSIONS_UP.slice(0, 2)
+const [UP, DOWN] = [formatSessionEvent('sessionUp', 3), formatSessionEvent('sessionDown', 3)]
+const CONNECT_ERROR = JSON.stringify({ op: 'connect', level: 'error', peer: '192.0.2.3:179' })
+
+for (const { name, lines, up } of [
+  { name: 'all sessions are up', lines: SESSIONS_UP, up: 3 },
+  { name: 'a session has recovered', lines: [...TWO_UP, CONNECT_ERROR, UP, DOWN, UP], up: 3 },
+  { name: 'other lines follow', lines: [...SESSIONS_UP, 'struct {', 'null', formatSessionEvent('other', 3)], up: 3 },
+  { name: "the node's clock is ahead", lines: [...TWO_UP, formatSessionEvent('sessionUp', 3, { ts: '2099-01-01T00:00:00Z' })], up: 3 },
+  { name: 'no router accepts a connection', lines: [CONNECT_ERROR], up: 0 },
+  { name: 'a session is down again', lines: [...SESSIONS_UP, DOWN], up: 2 },
+  { name: 'peers are repeated', lines: [...TWO_UP, ...TWO_UP], up: 2 },
+  { name: 'an event is only quoted', lines: [...TWO_UP, JSON.stringify({ msg: UP })], up: 2 },
+]) {
+  test(`runRevert in native mode ${up === 3 ? 'finishes' : 'stops after one node'} if ${name}`, async () => {
+    const cluster = new FakeRevertCluster({ bgpMode: 'native', readLog: () => lines })
+    cluster.api.put(BGP_PEERS, { metadata: { namespace, name: 'a' }, spec: PEER.spec })
+    assert.deepEqual([await cluster.run(), cluster.log], up === 3 ? [0, WHOLE_REVERT] : [2, FIRST_NODE])
+    const { stdout, stderr, prompts } = cluster.context
+    assert.match(stdout + stderr, new RegExp(`n1: .*${up} of 3 BGP sessions`))
+    assert.deepEqual(prompts, [])
+  })
+}
+
+for (const { periodMs, status } of [{ periodMs: 4000, status: 2 }, { periodMs: 7000, status: 0 }]) {
+  test(`runRevert exits with ${status} if a native session is reestablished every ${periodMs} ms`, async () => {
+    const cluster = new FakeRevertCluster({ bgpMode: 'native' })
+    const { clock } = cluster.context
+    const startMs = clock.monotonicMs()
+    cluster.behavior.readLog = () => {
+      const length = Math.floor((clock.monotonicMs() - startMs) / periodMs)
+      return [...SESSIONS_UP, ...Array.from({ length }, () => [DOWN, UP]).flat()]
+    }
+    assert.equal(await cluster.run(), status)
+  })
+}
+
+function failWith(code: KubeErrorCode): never {
+  throw new KubeError({ code, status: 0, retryAfterMs: null }, code)
+}
+
+test('runRevert reads the log again after a brief failure', async () => {
+  let reads = 0
+  const readLog = () => (reads++ < 3 ? failWith('unavailable') : SESSIONS_UP)
+  assert.equal(await new FakeRevertCluster({ bgpMode: 'native', readLog }).run(), 0)
+})
+
+for (const { name, behavior, reason } of [
+  { name: 'the log level hides sessions', behavior: { logLevel: 'error' }, reason: /--log-level/ },
+  { name: 'the log is forbidden', behavior: { readLog: () => failWith('forbidden') }, reason: /forbidden/ },
+  { name: 'the kubelet is unreachable', behavior: { readLog: () => failWith('unavailable') }, reason: /unavailable/ },
+  { name: 'the log was rotated', behavior: { readLog: () => [] }, reason: /names no BGP peer/ },
+  { name: 'vtysh cannot be run', behavior: { bgpMode: 'frr', execError: '403' }, reason: /vtysh failed/ },
+  { name: 'Layer 2 is not reported', behavior: { version: '0.13.12' }, reason: /could not verify Layer 2/ },
+]) {
+  test(`runRevert asks after each node and on each run, even with --yes, if ${name}`, async () => {
+    const cluster = new FakeRevertCluster({ bgpMode: 'native', ...behavior })
+    const { context } = cluster
+    for (const answer of [null, false, true]) {
+      context.answer = answer
+      assert.equal(await cluster.run({ isConfirmed: true }), 2)
+      assert.match(context.stdout, reason)
+      assert.match(context.stderr, answer ? /of n1 and n2 are not verified/ : /not finished.*--skip-node n1/s)
+      assert.equal(cluster.log.includes('delete old-n2'), answer === true)
+    }
+    assert.deepEqual(context.prompts.map((prompt) => /n\d/.exec(prompt)?.[0]), ['n1', 'n1', 'n1', 'n2'])
+  })
+}
+
+test('runRevert without a terminal passes only the unverifiable nodes that --skip-node names', async () => {
+  const cluster = new FakeRevertCluster({ bgpMode: 'native', logLevel: 'none' })
+  assert.equal(await cluster.run({ skippedNodes: ['n1'] }), 2)
+  assert.equal(cluster.log.at(-1), 'delete old-n2')
+  assert.equal(await cluster.run({ skippedNodes: ['n2'] }), 2)
+  assert.equal(cluster.log.at(-1), UPGRADE)
+})
+
+for (const bgpMode of ['native', 'frr']) {
+  const behavior = { bgpMode, readLog: () => TWO_UP, secondPeer: { state: 'Active' } }
+  for (const { name, stale, logged } of [
+    { name: 'all BGPSessionStates are stale', stale: ['a', 'b', 'unused'], logged: [] },
+    { name: "only the previous speaker's log shows it", stale: ['b'], logged: ['b'] },
+  ]) {
+    test(`runRevert in ${bgpMode} mode stops at a lost session if ${name}`, async () => {
+      const cluster = new FakeRevertCluster(behavior)
+      for (const peer of stale)
+        cluster.api.patch(BGP_SESSION_STATES, { namespace, name: `n1-${peer}` }, { status: { bgpStatus: 'Active' } })
+      const lines = logged.map((bgpPeer) => formatSessionEvent('sessionUp', 2, { bgpPeer }))
+      cluster.api.intercept({ name: 'old-n1', subresource: 'log' }, () => lines.join('\n'))
+      assert.deepEqual([await cluster.run(), cluster.log], [2, FIRST_NODE])
+    })
+  }
+
+  test(`runRevert in ${bgpMode} mode verifies BGP on the nodes that a BGPPeer selects, even without status objects`, async () => {
+    const cluster = new FakeRevertCluster({ bgpMode })
+    const spec = { ...PEER.spec, nodeSelectors: [{ matchLabels: { rack: 'n1' } }] }
+    cluster.api.put(BGP_PEERS, { metadata: { namespace, name: 'a' }, spec })
+    cluster.api.fail({ resource: BGP_SESSION_STATES.plural }, 'notFound')
+    for (const name of ['n1', 'n2']) {
+      cluster.api.put(NODES, { metadata: { name, labels: { rack: name } } })
+      cluster.api.delete(SERVICE_BGP_STATUSES, { namespace, name })
+    }
+    assert.equal(await cluster.run(), 0)
+    assert.deepEqual(cluster.context.stdout.match(/^n\d(?=: .*BGP sessions)/gm), ['n1'])
+  })
+}
+
+test('runRevert first verifies a speaker that something else has replaced', async () => {
+  const cluster = new FakeRevertCluster({ secondPeer: { state: 'Active' } })
+  cluster.applyMetallb('OnDelete')
+  cluster.api.delete(PODS, { namespace, name: 'old-n2' })
+  cluster.startMetallbSpeaker('n2')
+  assert.deepEqual([await cluster.run({ upgrade: null }), cluster.log], [2, []])
+  assert.match(cluster.context.stderr, /waiting for node n2: FRR/)
 })
