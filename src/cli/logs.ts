@@ -110,7 +110,7 @@ function hasValue(value: unknown, subject: string, depth = 3): boolean {
 }
 
 /** Yields the lines of a UTF-8 stream. A line that spans several chunks is truncated to `MAX_LINE_CHARS` per chunk. */
-async function* splitLines(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
+export async function* splitLines(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
   const decoder = new TextDecoder()
   let partial = ''
   for await (const chunk of chunks) {

@@ -30,13 +30,13 @@ const HELP: CommandHelp = {
     'Before it changes anything, the command refuses a configuration that this MetalLB version would reject in the BGP ' +
       'mode that the values select. It lists the features in use that will stop working and the announcements that ' +
       'it cannot verify, and asks for confirmation if there are any.',
-    "Before each further node, it verifies that MetalLB's speaker on the last one announces again. If it stops, run it " +
-      'again to resume. At the end, it names what metallb-ts has left behind.',
+    "Before each further node, it verifies that MetalLB's speaker on the last one announces again, and asks you if it " +
+      'cannot tell. If it stops, run it again to resume. At the end, it names what metallb-ts has left behind.',
     "Without a release, it only replaces the speakers, after you have applied MetalLB's manifests with the update " +
       'strategy OnDelete. It needs the permissions of a cluster administrator, and Helm 3.13 or later in PATH.',
   ].join('\n\n'),
   exitStatus:
-    '0 if the revert is finished and verified, or a dry run found no reason to refuse. 1 if MetalLB rejects the ' +
+    '0 if the revert is finished and every node is verified, or a dry run found no reason to refuse. 1 if MetalLB rejects the ' +
     'configuration, or you did not confirm. 2 if the revert stopped, or finished with unverified nodes.',
   examples: [
     {
@@ -69,7 +69,7 @@ function defineRevertCommand(): DocumentedCommand {
     .addOption(createDurationOption('--timeout <duration>', 'how long to wait for each node', '5m'))
     .option('--skip-node <node>', 'replace the speaker of this node without verifying it; may be repeated', collect)
     .addOption(createDryRunOption('only print the checks and the plan'))
-    .option('-y, --yes', 'accept what stops working or cannot be verified')
+    .option('-y, --yes', 'start without confirmation; does not continue past a node that cannot be verified')
     .action(() => runRevertCommand(command))
   return command
 }

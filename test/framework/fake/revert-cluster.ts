@@ -95,7 +95,9 @@ export class FakeRevertCluster {
       runHelm: async (args: readonly string[]) => await Promise.resolve(this.#runHelm(args)),
       execInPod: () => {
         const error = this.behavior.execError
-        return Promise.resolve<PodExecResult>(error ? { ok: false, error } : { ok: true, stdout: this.#buildFrrSummary() })
+        return Promise.resolve<PodExecResult>(
+          error ? { ok: false, error } : { ok: true, stdout: this.#buildFrrSummary() },
+        )
       },
     }
     return this.context.run((context) => runRevert(context, { ...defaults, ...options }, tools))
@@ -127,7 +129,9 @@ export class FakeRevertCluster {
   }
 
   #addNode(node: string): void {
-    this.api.intercept({ name: `new-${node}`, subresource: 'log' }, () => (this.behavior.readLog?.() ?? SESSIONS_UP).join('\n'))
+    this.api.intercept({ name: `new-${node}`, subresource: 'log' }, () =>
+      (this.behavior.readLog?.() ?? SESSIONS_UP).join('\n'),
+    )
     this.#putSpeaker(node, { name: `old-${node}`, generation: '1', announcesLayer2: true })
     const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } }
     this.api.put(SERVICES, { metadata: { namespace: 'default', name: `web-${node}` }, status })
@@ -153,7 +157,12 @@ export class FakeRevertCluster {
   #buildSpeakers(strategy: string) {
     const { version, bgpMode, logLevel = 'info' } = this.behavior
     const env = [{ name: 'METALLB_BGP_TYPE', value: bgpMode }]
-    const speaker = { name: 'speaker', image: `quay.io/metallb/speaker:v${version}`, env, args: [`--log-level=${logLevel}`] }
+    const speaker = {
+      name: 'speaker',
+      image: `quay.io/metallb/speaker:v${version}`,
+      env,
+      args: [`--log-level=${logLevel}`],
+    }
     const containers = bgpMode === 'frr' ? [speaker, { name: 'frr' }] : [speaker]
     return {
       kind: 'DaemonSet',

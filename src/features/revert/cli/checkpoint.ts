@@ -18,11 +18,14 @@ export const MAX_RECORDED_SERVICES = 500
 const MAX_RECORDED_NODES = 500
 
 const NodeName = v.pipe(v.string(), v.regex(DNS_SUBDOMAIN))
+const PeerCount = v.pipe(v.number(), v.integer(), v.minValue(0))
 
 const NodeBaselineSchema = v.object({
   node: NodeName,
   /** Number of BGP peers that had an established session and routes. */
-  bgpPeers: v.pipe(v.number(), v.integer(), v.minValue(0)),
+  bgpPeers: PeerCount,
+  /** Number of BGP sessions, with or without routes. Zero only if the node has no BGP peers. */
+  bgpSessions: PeerCount,
   /** Keys (`namespace/name`) of the Services that the node announced on Layer 2. */
   layer2Services: parsedBy((value): readonly string[] | undefined => {
     const keys: unknown[] = Array.isArray(value) ? value.slice(0, MAX_RECORDED_SERVICES) : []
@@ -35,6 +38,8 @@ const CheckpointSchema = v.object({
   pending: v.nullable(NodeBaselineSchema),
   /** The nodes that were passed without verification. The size limit of annotations bounds their number. */
   unverifiedNodes: boundedList(NodeName, Infinity),
+  /** The nodes that a rerun need not visit again, whether they were verified or not. */
+  passedNodes: boundedList(NodeName, Infinity),
 })
 
 /** What a node announced before its speaker was deleted, and so has to announce again. */
@@ -64,6 +69,9 @@ export async function writeCheckpoint(
   checkpoint: Checkpoint | null,
 ): Promise<void> {
   const unverifiedNodes = checkpoint?.unverifiedNodes.slice(0, MAX_RECORDED_NODES)
-  const annotations = { [REVERT_ANNOTATION]: checkpoint && JSON.stringify({ ...checkpoint, unverifiedNodes }) }
+  const passedNodes = checkpoint?.passedNodes.slice(0, MAX_RECORDED_NODES)
+  const annotations = {
+    [REVERT_ANNOTATION]: checkpoint && JSON.stringify({ ...checkpoint, unverifiedNodes, passedNodes }),
+  }
   await patchObject(api, DAEMON_SETS, { ...daemonSet, patch: { metadata: { annotations } } })
 }

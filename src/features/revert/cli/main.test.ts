@@ -5,7 +5,12 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { createScratchDirectory } from '../../../../test/framework/apiserver/scratch-directory.ts'
 import { buildControlPlanePod, VIP } from '../../../../test/framework/builders/control-plane-objects.ts'
-import { FakeRevertCluster, formatSessionEvent, SESSIONS_UP, SPEAKERS } from '../../../../test/framework/fake/revert-cluster.ts'
+import {
+  FakeRevertCluster,
+  formatSessionEvent,
+  SESSIONS_UP,
+  SPEAKERS,
+} from '../../../../test/framework/fake/revert-cluster.ts'
 import { REVERT_ANNOTATION } from '../../../cli/cluster/revert-state.ts'
 import { KubeError, type KubeErrorCode } from '../../../kube/api.ts'
 import {
@@ -172,7 +177,7 @@ test('runRevert deletes no speaker before frr-k8s is ready, and then asks its Po
   })
   assert.equal(await cluster.run(), 2)
   assert.match(cluster.context.stdout, /^n1: .*routes to 2 of 2/m)
-  assert.match(cluster.context.stderr, /waiting for node n2: no Pod runs FRR there/)
+  assert.match(cluster.context.stdout, /^n2: .*could not verify BGP sessions: no Pod runs FRR there/m)
 })
 
 test('runRevert says where it stands when it is interrupted, and a rerun verifies the same node first', async () => {
@@ -277,7 +282,11 @@ for (const { name, lines, up } of [
   { name: 'all sessions are up', lines: SESSIONS_UP, up: 3 },
   { name: 'a session has recovered', lines: [...TWO_UP, CONNECT_ERROR, UP, DOWN, UP], up: 3 },
   { name: 'other lines follow', lines: [...SESSIONS_UP, 'struct {', 'null', formatSessionEvent('other', 3)], up: 3 },
-  { name: "the node's clock is ahead", lines: [...TWO_UP, formatSessionEvent('sessionUp', 3, { ts: '2099-01-01T00:00:00Z' })], up: 3 },
+  {
+    name: "the node's clock is ahead",
+    lines: [...TWO_UP, formatSessionEvent('sessionUp', 3, { ts: '2099-01-01T00:00:00Z' })],
+    up: 3,
+  },
   { name: 'no router accepts a connection', lines: [CONNECT_ERROR], up: 0 },
   { name: 'a session is down again', lines: [...SESSIONS_UP, DOWN], up: 2 },
   { name: 'peers are repeated', lines: [...TWO_UP, ...TWO_UP], up: 2 },
@@ -293,7 +302,10 @@ for (const { name, lines, up } of [
   })
 }
 
-for (const { periodMs, status } of [{ periodMs: 4000, status: 2 }, { periodMs: 7000, status: 0 }]) {
+for (const { periodMs, status } of [
+  { periodMs: 4000, status: 2 },
+  { periodMs: 7000, status: 0 },
+]) {
   test(`runRevert exits with ${status} if a native session is reestablished every ${periodMs} ms`, async () => {
     const cluster = new FakeRevertCluster({ bgpMode: 'native' })
     const { clock } = cluster.context
@@ -334,7 +346,10 @@ for (const { name, behavior, reason } of [
       assert.match(context.stderr, answer ? /of n1 and n2 are not verified/ : /not finished.*--skip-node n1/s)
       assert.equal(cluster.log.includes('delete old-n2'), answer === true)
     }
-    assert.deepEqual(context.prompts.map((prompt) => /n\d/.exec(prompt)?.[0]), ['n1', 'n1', 'n1', 'n2'])
+    assert.deepEqual(
+      context.prompts.map((prompt) => /n\d/.exec(prompt)?.[0]),
+      ['n1', 'n1', 'n1', 'n2'],
+    )
   })
 }
 

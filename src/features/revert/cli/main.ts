@@ -80,7 +80,7 @@ export async function runRevert(
     return EXIT_CODE.problemsFound
   }
   if (options.isDryRun || options.checkManifests !== undefined) return EXIT_CODE.ok
-  // Whoever started the revert has already accepted the losses and what cannot be verified.
+  // Whoever started the revert has already answered this question.
   if (needsConfirmation && !options.isConfirmed && revert.checkpoint === null) {
     const answer = await context.io.confirm('Revert to MetalLB anyway?')
     if (answer !== true) {
@@ -184,7 +184,7 @@ async function execute(revert: Revert): Promise<number> {
   const { context, options, installation, release, target, execInPod } = revert
   const { api, namespace } = installation
   const name = revert.daemonSet.metadata?.name ?? ''
-  const checkpoint = revert.checkpoint ?? { pending: null, unverifiedNodes: [] }
+  const checkpoint = revert.checkpoint ?? { pending: null, unverifiedNodes: [], passedNodes: [] }
   const signal = context.trapInterrupts()
   await writeCheckpoint(api, { namespace, name }, checkpoint)
   let replacer: SpeakerReplacer | undefined

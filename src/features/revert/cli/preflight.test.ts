@@ -18,6 +18,7 @@ const TARGET: RevertTarget = {
   ignoresExcludeLabel: false,
   frrK8sNamespace: null,
   passesSecretsThrough: false,
+  hidesSessions: false,
 }
 const NATIVE = { bgpMode: 'native' } as const
 

@@ -4,10 +4,12 @@
 import type { V1DaemonSet, V1Deployment, V1Pod } from '@kubernetes/client-node'
 import * as v from 'valibot'
 import { describeChartVip } from '../../../cli/cluster/chart-vip.ts'
+import { NOOP_PROBLEM_REPORTER } from '../../../diagnostics/lint/lint-context.ts'
 import { ignoreNotFound, type KubeApi } from '../../../kube/api.ts'
 import {
   ADDRESS_RESERVATIONS,
   type ApiResource,
+  BGP_PEERS,
   CONFIG_MAPS,
   CONFIG_RESOURCES,
   CONFIGURATION_STATES,
@@ -28,6 +30,8 @@ import type { Json } from '../../../lib/kube-json.ts'
 import type { KubeObject } from '../../../lib/kube-object.ts'
 import { asRecord } from '../../../lib/unstructured.ts'
 import { parseKubeObject } from '../../../manifests/type-meta.ts'
+import { parseLabelSelectors } from '../../../model/config/parse-selector.ts'
+import { matchesAnySelector } from '../../../model/label-selector.ts'
 import { PeerPasswordFields } from '../../../model/object-schemas.ts'
 import { findContainer, type RevertTarget } from './target.ts'
 import { isOwnedBy, type Observation, type PodSummary, summarizePod } from './verification.ts'
@@ -157,6 +161,16 @@ async function listControllerPods(
   if (!deployment || !isRolledOut(deployment)) return []
   const pods = (await listSelectedPods(api, deployment)).map((pod) => summarizePod(pod, true))
   return pods.filter(({ isReady, isTerminating }) => isReady && !isTerminating)
+}
+
+/** Returns the names of the BGPPeers that select a node. */
+export async function listNodePeers({ api, namespace }: Installation, name: string): Promise<readonly string[]> {
+  const labels = (await getObject(api, NODES, { name }))?.metadata?.labels ?? {}
+  return (await listIfServed(api, BGP_PEERS, namespace))
+    .filter(({ spec }) =>
+      matchesAnySelector(parseLabelSelectors(spec?.nodeSelectors, '', NOOP_PROBLEM_REPORTER), labels),
+    )
+    .map(({ metadata }) => metadata?.name ?? '')
 }
 
 /** Returns the keys of the Services that have an address and that the target handles. */

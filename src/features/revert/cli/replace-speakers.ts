@@ -17,18 +17,22 @@ import {
   listDaemonPods,
   listHandledServices,
   listIfServed,
+  listNodePeers,
   observe,
   readFrrDaemonSet,
 } from './read-cluster.ts'
+import { readLoggedSessions, SessionAgeTracker } from './session-log.ts'
 import type { RevertTarget } from './target.ts'
 import {
+  type BgpReport,
   buildBaseline,
   checkController,
   evaluateNode,
-  type FrrReport,
   findInvalidConfiguration,
   findReadySpeaker,
+  HIDDEN_SESSIONS,
   type Observation,
+  type PodSummary,
   parseFrrSummary,
   restrictBaseline,
 } from './verification.ts'
@@ -53,7 +57,9 @@ export type SpeakerReplacerOptions = Readonly<{
 }>
 
 /** Why the replacement stopped. Only `invalidConfiguration` is a finding; the others leave the outcome unknown. */
-export type RevertStopped = OperationalError<{ code: 'invalidConfiguration' | 'timeout' | 'interrupted' }>
+export type RevertStopped = OperationalError<{
+  code: 'invalidConfiguration' | 'timeout' | 'interrupted' | 'unverified'
+}>
 
 /** Throws a RevertStopped error if the user has interrupted the command. */
 export function stopIfInterrupted(signal: AbortSignal): void {
@@ -65,6 +71,7 @@ export class SpeakerReplacer {
   pendingNode: string | null = null
   /** The nodes for which something could not be verified. */
   unverifiedNodes: readonly string[] = []
+  #passedNodes: readonly string[] = []
   readonly #options: SpeakerReplacerOptions
 
   constructor(options: SpeakerReplacerOptions) {
@@ -72,15 +79,24 @@ export class SpeakerReplacer {
   }
 
   /** Replaces all outdated speakers, starting with the node of an earlier run. Throws RevertStopped or KubeError. */
-  async run({ pending, unverifiedNodes }: Checkpoint): Promise<void> {
+  async run({ pending, unverifiedNodes, passedNodes }: Checkpoint): Promise<void> {
+    this.#passedNodes = passedNodes
     this.unverifiedNodes = unverifiedNodes
     this.pendingNode = pending?.node ?? null
-    if (!pending && (await this.listOutdatedNodes()).length === 0) return
+    if (!pending && (await this.#listRemainingNodes()).length === 0) return
     await this.#waitForPrerequisites()
     if (pending) await this.#replace(pending)
     // A skipped node may be down and keep its old Pod, so each node is visited once.
-    const nodes = (await this.listOutdatedNodes()).filter((node) => node !== pending?.node)
+    const nodes = (await this.#listRemainingNodes()).filter((node) => node !== pending?.node)
     for (const node of nodes) await this.#replace(await this.#readBaseline(node))
+  }
+
+  /** Lists the nodes to visit, starting with those whose speaker was replaced by something else, such as an eviction. */
+  async #listRemainingNodes(): Promise<readonly string[]> {
+    const outdated = await this.listOutdatedNodes()
+    const pods = await listDaemonPods(this.#options.installation.api, this.#options.daemonSet)
+    const unchecked = pods.filter(({ node, isUpdated }) => isUpdated && !this.#passedNodes.includes(node))
+    return [...new Set([...unchecked.map(({ node }) => node), ...outdated])]
   }
 
   /** Returns the sorted names of the nodes whose speaker does not have MetalLB's current Pod template. */
@@ -107,41 +123,62 @@ export class SpeakerReplacer {
   async #readBaseline(node: string): Promise<NodeBaseline> {
     const { installation, target } = this.#options
     const { api, namespace } = installation
-    const [observation, sessions, services] = await Promise.all([
+    const [observation, states, configuredPeers, services] = await Promise.all([
       this.#observe(),
       listIfServed(api, BGP_SESSION_STATES, namespace),
+      listNodePeers(installation, node),
       listHandledServices(api, target),
     ])
-    return restrictBaseline(buildBaseline(node, observation, sessions), services)
+    const pod = observation.speakers.find((speaker) => speaker.node === node)
+    const logged = pod ? await readLoggedSessions(installation, pod.name) : []
+    const loggedPeers = 'error' in logged ? [] : logged.flatMap(({ bgpPeer }) => bgpPeer || [])
+    return restrictBaseline(buildBaseline(node, observation, { states, loggedPeers, configuredPeers }), services)
   }
 
   async #replace(baseline: NodeBaseline): Promise<void> {
     const { context, installation, daemonSet, skippedNodes, signal } = this.#options
     const { api, namespace } = installation
     const { node } = baseline
-    const name = daemonSet.metadata?.name ?? ''
+    const isSkipped = skippedNodes.includes(node)
     stopIfInterrupted(signal)
     // The status objects disappear with the Pod, so a rerun needs the recorded baseline.
-    await writeCheckpoint(api, { namespace, name }, { pending: baseline, unverifiedNodes: this.unverifiedNodes })
-    this.pendingNode = node
+    await this.#saveProgress(baseline)
     for (const pod of await listDaemonPods(api, daemonSet)) {
       if (pod.node !== node || pod.isUpdated || pod.isTerminating) continue
       await ignoreNotFound(deleteObject(api, PODS, { namespace, name: pod.name }))
     }
-    const { verified, unverified } = skippedNodes.includes(node)
+    const { verified, unverified } = isSkipped
       ? { verified: [], unverified: ['anything, because of --skip-node'] }
       : await this.#verify(baseline)
-    if (unverified.length > 0) this.unverifiedNodes = [...new Set([...this.unverifiedNodes, node])]
     const findings = [...verified, ...unverified.map((text) => `could not verify ${text}`)]
     context.io.print(`${node}: ${findings.join('; ')}`)
-    await writeCheckpoint(api, { namespace, name }, { pending: null, unverifiedNodes: this.unverifiedNodes })
-    this.pendingNode = null
+    if (unverified.length > 0) {
+      // The node stays pending until the answer is yes, so a rerun asks again.
+      if (
+        !isSkipped &&
+        !(await context.io.confirm(`Check ${node} on your routers or from a client. Does it announce?`))
+      )
+        throw new OperationalError({ code: 'unverified' }, `there is no evidence that node ${node} announces`)
+      this.unverifiedNodes = [...new Set([...this.unverifiedNodes, node])]
+    }
+    this.#passedNodes = [...this.#passedNodes, node]
+    await this.#saveProgress(null)
+  }
+
+  async #saveProgress(pending: NodeBaseline | null): Promise<void> {
+    const { api, namespace } = this.#options.installation
+    const name = this.#options.daemonSet.metadata?.name ?? ''
+    const checkpoint = { pending, unverifiedNodes: this.unverifiedNodes, passedNodes: this.#passedNodes }
+    await writeCheckpoint(api, { namespace, name }, checkpoint)
+    this.pendingNode = pending?.node ?? null
   }
 
   async #verify(
     recorded: NodeBaseline,
   ): Promise<Readonly<{ verified: readonly string[]; unverified: readonly string[] }>> {
-    const { context, installation, target } = this.#options
+    const { context, installation, target, timeoutMs } = this.#options
+    const deadlineMs = context.clock.monotonicMs() + timeoutMs
+    const tracker = new SessionAgeTracker(installation, context.clock)
     let [baseline, refreshedMs] = [recorded, -Infinity]
     let result = { verified: [] as readonly string[], unverified: [] as readonly string[] }
     await this.#waitFor(`node ${baseline.node}`, async () => {
@@ -150,10 +187,10 @@ export class SpeakerReplacer {
         refreshedMs = context.clock.monotonicMs()
       }
       const observation = await this.#observe()
-      const needsFrr =
-        target.bgpMode !== 'native' && baseline.bgpPeers > 0 && findReadySpeaker(observation, baseline.node)
-      const frr = needsFrr ? await this.#askFrr(baseline.node) : null
-      const verdict = evaluateNode(baseline, observation, { target, frr })
+      const pod = findReadySpeaker(observation, baseline.node)
+      let bgp = pod && baseline.bgpSessions > 0 ? await this.#readBgpReport(pod, tracker) : null
+      if (bgp && 'error' in bgp && context.clock.monotonicMs() >= deadlineMs) bgp = { ...bgp, isPermanent: true }
+      const verdict = evaluateNode(baseline, observation, { target, bgp })
       if (verdict.type === 'waiting') return verdict.reason
       const isIdle = baseline.bgpPeers === 0 && baseline.layer2Services.length === 0
       const idle = isIdle ? ['its previous speaker reported no announcements'] : []
@@ -174,7 +211,13 @@ export class SpeakerReplacer {
     throw new OperationalError({ code: 'invalidConfiguration' }, `MetalLB rejects the configuration. ${reason}`)
   }
 
-  async #askFrr(node: string): Promise<FrrReport> {
+  async #readBgpReport({ name, node }: PodSummary, tracker: SessionAgeTracker): Promise<BgpReport> {
+    const { bgpMode, hidesSessions } = this.#options.target
+    if (hidesSessions) return HIDDEN_SESSIONS
+    return await (bgpMode === 'native' ? tracker.countStableSessions(name) : this.#askFrr(node))
+  }
+
+  async #askFrr(node: string): Promise<BgpReport> {
     const { installation, target, execInPod } = this.#options
     const daemonSet = await readFrrDaemonSet(installation, target)
     const pods = daemonSet === undefined ? [] : await listDaemonPods(installation.api, daemonSet)

@@ -6,7 +6,7 @@ import { quoteForShell } from '../../../cli/process-context.ts'
 import { formatList } from '../../../model/message-format.ts'
 import type { Leftover } from './leftovers.ts'
 import { isAtLeast, type RevertTarget } from './target.ts'
-import { reportsLayer2 } from './verification.ts'
+import { HIDDEN_SESSIONS, reportsLayer2 } from './verification.ts'
 
 /** Formats a heading and a list, or nothing if the list is empty. */
 export function formatSection(heading: string, items: readonly string[]): readonly string[] {
@@ -28,8 +28,8 @@ export function listVerificationGaps(target: RevertTarget, kinds: ReadonlySet<st
       hidesOutage: true,
     },
     {
-      applies: kinds.has('BGPPeer') && target.bgpMode === 'native',
-      text: 'BGP sessions: native BGP mode does not report them, so watch your routers',
+      applies: kinds.has('BGPPeer') && target.hidesSessions,
+      text: `BGP sessions: ${HIDDEN_SESSIONS.error}`,
       hidesOutage: true,
     },
     {

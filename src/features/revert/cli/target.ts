@@ -21,6 +21,8 @@ export type RevertTarget = Readonly<{
   frrK8sNamespace: string | null
   /** Whether MetalLB leaves it to frr-k8s to read the Secrets with BGP passwords. */
   passesSecretsThrough: boolean
+  /** Whether the log is the only evidence of BGP sessions, and its level omits them. */
+  hidesSessions: boolean
 }>
 
 /** Returns whether the target is at least the given MetalLB version. */
@@ -63,6 +65,8 @@ export function parseTarget(daemonSet: unknown, givenVersion?: string): RevertTa
     ignoresExcludeLabel: getContainerFlag(speaker, 'ignore-exclude-lb') === 'true',
     frrK8sNamespace: getContainerFlag(speaker, 'frrk8s-namespace') || getVariable('FRRK8S_NAMESPACE') || null,
     passesSecretsThrough: getContainerFlag(speaker, 'frrk8s-secret-passthrough') === 'true',
+    hidesSessions:
+      bgpMode === 'native' && ['warn', 'error', 'none'].includes(getContainerFlag(speaker, 'log-level') ?? ''),
   }
 }
 

@@ -89,8 +89,8 @@ for (const { name, change = {}, version = '0.16.1', expected } of [
   },
 ]) {
   test(`evaluateNode ${name}`, () => {
-    const baseline = { node: 'n1', bgpPeers: 1, layer2Services: ['default/web'] }
-    const evidence = { target: parseTarget({}, version), frr: { peersWithRoutes: 1 } }
+    const baseline = { node: 'n1', bgpPeers: 1, bgpSessions: 1, layer2Services: ['default/web'] }
+    const evidence = { target: parseTarget({}, version), bgp: { sessions: 1, peersWithRoutes: 1 } }
     assert.match(JSON.stringify(evaluateNode(baseline, { ...HEALTHY, ...change }, evidence)), expected)
   })
 }
@@ -122,13 +122,20 @@ test('buildBaseline counts established peers with routes, and omits Services tha
     { node: 'n1', bgpPeer: 'unused', bgpStatus: 'Established' },
     { node: 'n2', bgpPeer: 'a', bgpStatus: 'Established' },
   ].map((status) => ({ status }))
-  const expected = { node: 'n1', bgpPeers: 1, layer2Services: ['default/web'] }
-  assert.deepEqual(buildBaseline('n1', { ...HEALTHY, layer2Statuses }, sessions), expected)
+  const expected = { node: 'n1', bgpPeers: 1, bgpSessions: 2, layer2Services: ['default/web'] }
+  assert.deepEqual(
+    buildBaseline(
+      'n1',
+      { ...HEALTHY, layer2Statuses },
+      { states: sessions, loggedPeers: [], configuredPeers: ['a', 'unused', 'down'] },
+    ),
+    expected,
+  )
 })
 
 test('parseFrrSummary counts a peer once per VRF, and rejects text', () => {
   const family = { peers: { up: { state: 'Established', pfxSnt: 1 }, idle: { state: 'Established', pfxSnt: 0 } } }
   const summary = { default: { ipv4Unicast: family, ipv6Unicast: family }, red: { ipv4Unicast: family } }
-  assert.deepEqual(parseFrrSummary(JSON.stringify(summary)), { peersWithRoutes: 2 })
+  assert.deepEqual(parseFrrSummary(JSON.stringify(summary)), { sessions: 4, peersWithRoutes: 2 })
   assert.deepEqual(parseFrrSummary('bgpd is not running'), { error: 'vtysh did not print JSON' })
 })

@@ -40,8 +40,26 @@ export type Observation = Readonly<{
   bgpStatuses: readonly StatusObject<crd.ServiceBGPStatusStatus>[]
 }>
 
-/** What FRR reports on a node: the number of peers to which it has sent routes, or why that is unknown. */
-export type FrrReport = Readonly<{ peersWithRoutes: number } | { error: string }>
+/** Why the BGP sessions of a node are unknown. `isPermanent` means that waiting does not help. */
+export type MissingEvidence = Readonly<{ error: string; isPermanent?: boolean }>
+
+/** The number of a node's established BGP sessions. Only FRR also reports to how many peers it has sent routes. */
+export type BgpReport = Readonly<{ sessions: number; peersWithRoutes?: number }> | MissingEvidence
+
+export const HIDDEN_SESSIONS: MissingEvidence = {
+  error: "the speaker's --log-level hides them; set it to info (Helm value speaker.logLevel)",
+  isPermanent: true,
+}
+
+/** What is known about the BGP sessions of a node's previous speaker. */
+type PreviousSessions = Readonly<{
+  /** These are stale, because MetalLB's RBAC rules no longer let our speakers write them. */
+  states: readonly StatusObject<crd.BGPSessionStateStatus>[]
+  /** Names of the BGPPeers whose session is up according to the speaker's log. */
+  loggedPeers: readonly string[]
+  /** Names of the BGPPeers that select the node. */
+  configuredPeers: readonly string[]
+}>
 
 export type NodeVerdict = Readonly<
   { type: 'waiting'; reason: string } | { type: 'done'; verified: readonly string[]; unverified: readonly string[] }
@@ -71,27 +89,30 @@ const isOnNode = (object: StatusObject<{ node?: string }>, node: string): boolea
 const getServiceKey = (object: ServiceStatus): string =>
   `${object.status?.serviceNamespace ?? ''}/${object.status?.serviceName ?? ''}`
 
-/** Returns what a node announces according to the status objects of its speaker and our BGPSessionStates. */
+/** Returns what a node announces according to the status objects of its speaker, and its BGP sessions. */
 export function buildBaseline(
   node: string,
   observation: Observation,
-  sessions: readonly StatusObject<crd.BGPSessionStateStatus>[],
+  { states, loggedPeers, configuredPeers }: PreviousSessions,
 ): NodeBaseline {
   const { layer2Statuses, bgpStatuses } = observation
   const advertisedTo = new Set(
     bgpStatuses.filter((item) => isOnNode(item, node)).flatMap((item) => item.status?.peers ?? []),
   )
-  const withRoutes = sessions.filter(
-    (item) =>
-      isOnNode(item, node) && item.status?.bgpStatus === 'Established' && advertisedTo.has(item.status?.bgpPeer ?? ''),
-  )
+  const [allPeers, established] = [new Set(configuredPeers), new Set(loggedPeers)]
+  for (const { status } of states) {
+    if (status?.node !== node || !status.bgpPeer) continue
+    allPeers.add(status.bgpPeer)
+    if (status.bgpStatus === 'Established') established.add(status.bgpPeer)
+  }
+  // That no session is known to be up does not prove that none is.
+  const expected = established.size > 0 ? established : allPeers
+  const bgpPeers = expected.intersection(advertisedTo).size || Math.min(1, advertisedTo.size)
   // A node that stood in for the previous one may not have deleted its statuses for that node's Services yet.
   const elsewhere = new Set(layer2Statuses.filter((item) => !isOnNode(item, node)).map(getServiceKey))
   const own = new Set(layer2Statuses.filter((item) => isOnNode(item, node)).map(getServiceKey)).difference(elsewhere)
   const layer2Services = [...own].filter(isServiceKey).toSorted()
-  // MetalLB's own speaker, which a rerun with other values replaces again, does not report which sessions are up.
-  const hasSessions = sessions.some((item) => isOnNode(item, node))
-  return { node, bgpPeers: hasSessions ? withRoutes.length : Math.min(1, advertisedTo.size), layer2Services }
+  return { node, bgpPeers, bgpSessions: expected.size || bgpPeers, layer2Services }
 }
 
 /** Restricts a baseline to the Layer 2 Services that MetalLB is expected to announce, and to the recordable number. */
@@ -142,11 +163,11 @@ export function findReadySpeaker({ speakers }: Observation, node: string): PodSu
   return speakers.find((pod) => pod.node === node && pod.isUpdated && pod.isReady && !pod.isTerminating)
 }
 
-/** Decides whether a node announces again what it did before. `frr` is null if FRR was not asked. */
+/** Decides whether a node announces again what it did before. `bgp` is null if it has no BGP peers. */
 export function evaluateNode(
   baseline: NodeBaseline,
   observation: Observation,
-  { target, frr }: Readonly<{ target: RevertTarget; frr: FrrReport | null }>,
+  { target, bgp }: Readonly<{ target: RevertTarget; bgp: BgpReport | null }>,
 ): NodeVerdict {
   const pod = findReadySpeaker(observation, baseline.node)
   if (!pod) return { type: 'waiting', reason: "MetalLB's speaker is not ready" }
@@ -154,7 +175,7 @@ export function evaluateNode(
     checkConfiguration(findConfigurationStatus(observation, `speaker-${pod.node}`, [pod]), target),
     checkLayer2(baseline, observation, { pod, target }),
     baseline.bgpPeers === 0 ? null : checkBgpStatus(observation, pod, target),
-    baseline.bgpPeers === 0 ? null : checkBgpSessions(baseline, frr),
+    bgp && checkBgpSessions(baseline, bgp),
   ]
   const select = (type: Check['type']) => checks.flatMap((check) => (check?.type === type ? check.text : []))
   const [reason] = select('waiting')
@@ -201,25 +222,32 @@ function checkBgpStatus({ bgpStatuses }: Observation, pod: PodSummary, target: R
     : { type: 'waiting', text: "MetalLB's speaker has written no ServiceBGPStatus" }
 }
 
-function checkBgpSessions({ bgpPeers }: NodeBaseline, frr: FrrReport | null): Check {
-  if (frr === null) return { type: 'unverified', text: 'BGP sessions, which native BGP mode does not report' }
-  if ('error' in frr) return { type: 'waiting', text: frr.error }
-  const text = `FRR has sent routes to ${frr.peersWithRoutes} of ${bgpPeers} BGP peers`
-  return { type: frr.peersWithRoutes >= bgpPeers ? 'verified' : 'waiting', text }
+function checkBgpSessions({ bgpPeers, bgpSessions }: NodeBaseline, bgp: BgpReport): Check {
+  if ('error' in bgp)
+    return bgp.isPermanent
+      ? { type: 'unverified', text: `BGP sessions: ${bgp.error}` }
+      : { type: 'waiting', text: bgp.error }
+  if (bgp.peersWithRoutes === undefined || bgpPeers === 0) {
+    const text = `${bgp.sessions} of ${bgpSessions} BGP sessions are confirmed to be up`
+    return { type: bgp.sessions >= bgpSessions ? 'verified' : 'waiting', text }
+  }
+  const text = `FRR has sent routes to ${bgp.peersWithRoutes} of ${bgpPeers} BGP peers`
+  return { type: bgp.peersWithRoutes >= bgpPeers ? 'verified' : 'waiting', text }
 }
 
 const FrrFamily = lenientObject({ peers: RawObject })
 const FrrPeer = v.object({ state: v.literal('Established'), pfxSnt: Numeric })
 
 /** Parses FRR's `show bgp vrf all summary json`, which has the form `{VRF: {FAMILY: {peers: {NEIGHBOR: {…}}}}}`. */
-export function parseFrrSummary(text: string): FrrReport {
+export function parseFrrSummary(text: string): BgpReport {
   const summary = tryParseJson(text)
   if (summary === undefined) return { error: 'vtysh did not print JSON' }
   const peers = Object.entries(asRecord(summary)).flatMap(([vrf, families]) =>
     Object.values(asRecord(families))
       .flatMap((family) => Object.entries(v.parse(FrrFamily, family).peers))
-      .filter(([, peer]) => (parseOrNull(FrrPeer, peer)?.pfxSnt ?? 0) > 0)
-      .map(([neighbor]) => `${vrf} ${neighbor}`),
+      .map(([neighbor, peer]) => ({ key: `${vrf} ${neighbor}`, established: parseOrNull(FrrPeer, peer) })),
   )
-  return { peersWithRoutes: new Set(peers).size }
+  const sessions = new Set(peers.flatMap(({ key, established }) => (established ? key : [])))
+  const withRoutes = new Set(peers.flatMap(({ key, established }) => (established?.pfxSnt ? key : [])))
+  return { sessions: sessions.size, peersWithRoutes: withRoutes.size }
 }
