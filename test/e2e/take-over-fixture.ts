@@ -193,7 +193,7 @@ export async function applyUpstreamSpeakerObjects(fixture: E2eFixture): Promise<
 export type AdminEnvironment = Readonly<{ server: ApiServer; directory: string }>
 
 /** Runs a command in the environment of an administrator who has Helm, kubectl and the kubectl-metallb plugin. */
-async function runAsAdmin(
+export async function runAsAdmin(
   { server, directory }: AdminEnvironment,
   helmPath: string,
   command: readonly string[],

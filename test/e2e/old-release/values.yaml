@@ -3,6 +3,8 @@
 version: ""
 # Tags of our images.
 tag: ""
-# What FRR announces, and to whom.
+# Native BGP mode: no FRR, and only the speaker's log reports the sessions.
+native: false
+# What is announced by BGP, and to whom.
 routes: []
 routers: []

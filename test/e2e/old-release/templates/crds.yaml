@@ -21,7 +21,7 @@
 {{ include "crd" (dict "group" "metallb.io" "plural" $plural "kind" (first $what) "version" $.Values.version "versions" $versions) }}
 {{- end }}
 {{- end }}
-{{- if semverCompare ">=0.16.0" .Values.version }}
+{{- if and (semverCompare ">=0.16.0" .Values.version) (not .Values.native) }}
 {{- range $plural, $kind := dict "frrconfigurations" "FRRConfiguration" "frrnodestates" "FRRNodeState" "bgpsessionstates" "BGPSessionState" "frrk8sconfigurations" "FRRK8sConfiguration" }}
 ---
 {{ include "crd" (dict "group" "frrk8s.metallb.io" "plural" $plural "kind" $kind "versions" (list "v1beta1")) }}

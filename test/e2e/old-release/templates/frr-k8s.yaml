@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-{{- if semverCompare ">=0.16.0" .Values.version }}
+{{- if and (semverCompare ">=0.16.0" .Values.version) (not .Values.native) }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:

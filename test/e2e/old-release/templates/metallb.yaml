@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 {{- $cert := semverCompare "<0.14.0" .Values.version | ternary "webhook-server-cert" "metallb-webhook-cert" }}
-{{- $hasFrrK8s := semverCompare ">=0.16.0" .Values.version }}
+{{- $hasFrrK8s := and (semverCompare ">=0.16.0" .Values.version) (not .Values.native) }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -52,7 +52,7 @@ spec:
         # A plain memberlist member, without BFD between speakers. It reads manifest files, which contain no BGPPeer.
         - name: speaker
           image: localhost/metallb-ts/speaker:{{ .Values.tag }}
-          args: [--manifests=/objects, --health-probe-port=17472, --l2-bfd-interval=0, --port=7472]
+          args: [--manifests=/objects, --health-probe-port=17472, --l2-bfd-interval=0, --port=7472, --log-level={{ (.Values.speaker).logLevel | default "info" }}]
           resources: {requests: {cpu: 100m}} # without a request, the kernel serves it last on a busy machine
           env:
             - name: METALLB_NODE_NAME
@@ -60,25 +60,35 @@ spec:
             - name: METALLB_ML_BIND_ADDR
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - {name: METALLB_ML_SECRET_KEY_PATH, value: /etc/ml_secret_key}
+            {{- if .Values.native }}
+            - {name: NODE_OPTIONS, value: --import=/native/bgp.mjs}
+            {{- else }}
             - {name: METALLB_BGP_TYPE, value: {{ $hasFrrK8s | ternary "frr-k8s" "frr" }}}
             {{- if semverCompare "<0.14.0" .Values.version }}
             # MetalLB's speakers leave the ring when they are told to end. This one is killed before, as on a busy node.
             - {name: NODE_OPTIONS, value: "--import=data:text/javascript,process.on('SIGTERM',()=>process.reallyExit(1))"}
+            {{- end }}
             {{- end }}
           readinessProbe: {httpGet: {path: /readyz, port: 17472, host: 127.0.0.1}, initialDelaySeconds: 2, periodSeconds: 1}
           securityContext: {capabilities: {drop: [ALL], add: [NET_RAW]}}
           volumeMounts:
             - {name: memberlist, mountPath: /etc/ml_secret_key}
             - {name: objects, mountPath: /objects}
+            {{- if .Values.native }}
+            - {name: native, mountPath: /native}
+            {{- end }}
         {{- if semverCompare ">=0.14.6" .Values.version }}
         {{- include "statusWriter" . | nindent 8 }}
         {{- end }}
-        {{- if not $hasFrrK8s }}
+        {{- if not (or $hasFrrK8s .Values.native) }}
         {{- include "frr" . | nindent 8 }}
         {{- end }}
       volumes:
         - {name: memberlist, secret: {secretName: metallb-memberlist}}
         - {name: objects, configMap: {name: old-objects}}
+        {{- if .Values.native }}
+        - {name: native, configMap: {name: native-bgp}}
+        {{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -120,7 +130,15 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: "metallb:{{ . }}"}
 rules:
+  {{- if and $.Values.native (eq . "speaker") }}
+  # As with MetalLB's role, the remaining speakers of metallb-ts cannot update their BGPSessionStates.
+  - {apiGroups: ["*"], resources: ["*"], verbs: [get, list, watch]}
+  {{- range list "servicel2statuses" "servicebgpstatuses" "configurationstates" }}
+  - {apiGroups: [metallb.io], resources: [{{ . }}, {{ . }}/status], verbs: ["*"]}
+  {{- end }}
+  {{- else }}
   - {apiGroups: ["*"], resources: ["*"], verbs: ["*"]}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
