@@ -29,6 +29,9 @@ export class GeneratedCluster {
   readonly objects: object[] = []
   /** Keys of the Services whose address must change. */
   readonly changing: string[] = []
+  /** Keys of the Services that must be announced more widely. */
+  readonly widening: string[] = []
+  hasCiliumBgp = false
   readonly #random: () => number
   #services = 0
   // Addresses are taken from the top, so that a Service that moves does not take one that a manifest requests.
@@ -96,7 +99,8 @@ const CILIUM_KEEPING: readonly Scenario[] = [
     const ip = cluster.takeAddress(pool.subnet)
     const annotations = { [cluster.pick([CILIUM_IPS, 'io.cilium/lb-ipam-ips'])]: ip }
     const spec = cluster.pick([{}, { loadBalancerIP: ip }, { loadBalancerClass: 'io.cilium/l2-announcer' }, LOCAL])
-    cluster.addService({ ...pool, annotations, spec, held: cluster.chance() ? [ip] : [] })
+    const key = cluster.addService({ ...pool, annotations, spec, held: cluster.chance() ? [ip] : [] })
+    if (cluster.hasCiliumBgp && 'loadBalancerClass' in spec) cluster.widening.push(key)
   },
   (cluster, pool) => {
     const held = [cluster.takeAddress(pool.subnet), cluster.takeAddress(pool.subnet, 6)]
@@ -186,6 +190,7 @@ function generateCilium(cluster: GeneratedCluster): void {
     ? ['CiliumL2AnnouncementPolicy', { nodeSelector, serviceSelector, loadBalancerIPs: true }]
     : ['CiliumBGPPeeringPolicy', { nodeSelector, virtualRouters: [{ localASN: 64_500, serviceSelector, neighbors }] }]
   cluster.add('cilium.io/v2alpha1', kind, { name: 'policy' }, { spec })
+  cluster.hasCiliumBgp = kind === 'CiliumBGPPeeringPolicy'
   addScenarios(cluster, pools, CILIUM_KEEPING, CILIUM_CHANGING)
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks on generated clusters that `metallb import` names exactly the Services whose address would change. */
+/** Checks on generated clusters that `metallb import` names exactly the Services whose address or announcement would change. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,32 +8,77 @@ import { test } from 'node:test'
 import type { ImportResult } from '../../src/features/import/cli/import-objects.ts'
 import { runImportCommand } from '../../src/features/import/cli/main.ts'
 import { FakeCommandContext } from '../framework/fake/cli-context.ts'
+import { ANNOUNCEMENT_GENERATORS, evaluateManifests } from './import-announcements.ts'
 import { CLUSTER_GENERATORS, GeneratedCluster } from './import-clusters.ts'
 
-/** Registers a test for each tool, with the seeds 1 to `clusters`. */
+async function runImport({ objects }: GeneratedCluster): Promise<ImportResult & { status: number }> {
+  const directory = mkdtempSync(join(tmpdir(), 'import-'))
+  try {
+    const file = join(directory, 'cluster.json')
+    writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects }))
+    const context = new FakeCommandContext()
+    const status = await runImportCommand(context, [file], { output: 'json', namespace: undefined })
+    return { ...JSON.parse(context.stdout), status }
+  } finally {
+    rmSync(directory, { recursive: true })
+  }
+}
+
+/** Registers the tests for each tool, with the seeds 1 to `clusters`. */
 export function registerImportPropertyTests(clusters: number): void {
   for (const [tool, generate] of Object.entries(CLUSTER_GENERATORS)) {
     test(`import names exactly the changing Services of ${clusters} generated ${tool} clusters`, async (t) => {
-      const directory = mkdtempSync(join(tmpdir(), 'import-'))
-      t.after(() => rmSync(directory, { recursive: true }))
-      const file = join(directory, 'cluster.json')
       let unchanged = 0
       for (let seed = 1; seed <= clusters; seed++) {
         const cluster = new GeneratedCluster(seed)
         generate(cluster)
-        writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items: cluster.objects }))
-        const context = new FakeCommandContext()
-        const status = await runImportCommand(context, [file], { output: 'json', namespace: undefined })
-        const { tools, changes, unannounced }: ImportResult = JSON.parse(context.stdout)
+        const { status, tools, changes, unannounced, widened } = await runImport(cluster)
+        const widening = cluster.widening.toSorted()
         const changing = cluster.changing.toSorted()
         assert.deepEqual(
-          { seed, tools, status, changing: changes.map(({ service }) => service), unannounced },
-          { seed, tools: [tool], status: changing.length > 0 ? 1 : 0, changing, unannounced: [] },
+          {
+            seed,
+            tools,
+            status,
+            changing: changes.map(({ service }) => service),
+            unannounced,
+            widening: widened.map(({ service }) => service),
+          },
+          {
+            seed,
+            tools: [tool],
+            status: changing.length + widening.length > 0 ? 1 : 0,
+            changing,
+            unannounced: [],
+            widening,
+          },
         )
-        if (status === 0) unchanged++
+        if (changes.length === 0) unchanged++
       }
       t.diagnostic(`${unchanged} of ${clusters} clusters change no address`)
       assert(unchanged >= clusters / 2 && unchanged <= clusters * 0.8, `${unchanged} clusters change no address`)
+    })
+  }
+  for (const [tool, generate] of Object.entries(ANNOUNCEMENT_GENERATORS)) {
+    test(`import keeps or names the announcements of ${clusters} generated ${tool} clusters`, async (t) => {
+      let widenedClusters = 0
+      for (let seed = 1; seed <= clusters; seed++) {
+        const cluster = new GeneratedCluster(seed)
+        const { services, isExact } = generate(cluster)
+        const result = await runImport(cluster)
+        const widening = services.flatMap((service) => {
+          const [before, after] = [new Set(service.announcements), evaluateManifests(result, service)]
+          assert.deepEqual(isExact ? after : after.intersection(before), before, `seed ${seed}: ${service.key}`)
+          return after.size > before.size ? service.key : []
+        })
+        assert.deepEqual(
+          { seed, status: result.status, widening: result.widened.map(({ service }) => service) },
+          { seed, status: widening.length > 0 ? 1 : 0, widening: widening.toSorted() },
+        )
+        if (widening.length > 0) widenedClusters++
+      }
+      t.diagnostic(`an announcement widens in ${widenedClusters} of ${clusters} clusters`)
+      assert(widenedClusters >= clusters / 10)
     })
   }
 }

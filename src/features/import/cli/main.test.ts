@@ -1,74 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { after, test } from 'node:test'
-import { parse, parseAllDocuments } from 'yaml'
+import { test } from 'node:test'
+import { parse } from 'yaml'
+import {
+  bgpResources,
+  cilium,
+  configMap,
+  formatKubeVipPodSpec,
+  type ImportCase,
+  kubeVip,
+  LAN,
+  l2Policy,
+  node,
+  object,
+  PASSWORD,
+  pool,
+  RANGE,
+  registerImportCases,
+  run,
+  service,
+} from '../../../../test/framework/builders/import-cases.ts'
 import { runCommandLine } from '../../../../test/framework/fake/cli-command-line.ts'
 import { FakeCommandContext } from '../../../../test/framework/fake/cli-context.ts'
 import { type ApiResource, CONFIG_MAPS, DAEMON_SETS, defineResource, SERVICES } from '../../../kube/api-resources.ts'
 
-const directory = mkdtempSync(join(tmpdir(), 'import-'))
-after(() => rmSync(directory, { recursive: true }))
-
-async function run(command: readonly string[], documents: readonly string[]) {
-  const file = join(directory, 'in.yaml')
-  writeFileSync(file, documents.join('---\n'))
-  const context = new FakeCommandContext()
-  const status = await runCommandLine(context, [...command, file])
-  return { status, stdout: context.stdout, stderr: context.stderr }
-}
-
-const PASSWORD = '73219'
-const object = (apiVersion: string, kind: string, metadata: string, body: string) =>
-  `apiVersion: ${apiVersion}\nkind: ${kind}\nmetadata: {name: ${metadata}}\n${body}\n`
-const cilium = (kind: string, name: string, spec: string) =>
-  object('cilium.io/v2alpha1', `Cilium${kind}`, name, `spec: {${spec}}`)
-const pool = (spec: string, name = 'lan') => cilium('LoadBalancerIPPool', name, spec)
-const l2Policy = (spec: string) => cilium('L2AnnouncementPolicy', 'l2', `loadBalancerIPs: true, ${spec}`)
-const configMap = (data: string) => object('v1', 'ConfigMap', 'kubevip', `data: {${data}}`)
-const service = (metadata: string, ip: string, spec = '') =>
-  object(
-    'v1',
-    'Service',
-    metadata,
-    `spec: {type: LoadBalancer, ports: [{port: 80}], ${spec}}\nstatus: {loadBalancer: {ingress: [{ip: ${ip}}]}}`,
-  )
-const node = (name: string, labels: string, ip: string) =>
-  object('v1', 'Node', `${name}, labels: {${labels}}`, `status: {addresses: [{type: InternalIP, address: ${ip}}]}`)
-
-function formatKubeVipPodSpec(variables: object, rest = ''): string {
-  const env = Object.entries({ svc_enable: 'true', ...variables }).map(([name, value]) => ({ name, value }))
-  return `{containers: [{name: a, image: "ghcr.io/kube-vip/kube-vip:v0.8.2", env: ${JSON.stringify(env)}}], ${rest}}`
-}
-const kubeVip = (variables: object, rest = '') =>
-  object('apps/v1', 'DaemonSet', 'kube-vip', `spec: {template: {spec: ${formatKubeVipPodSpec(variables, rest)}}}`)
-
-const LAN = pool('blocks: [{start: 10.1.0.10, stop: 10.1.0.20}]')
-const RANGE = configMap('range-global: 10.1.0.10-10.1.0.20')
-const bgpResources = (config: string, entry: string) => [
-  cilium(
-    'BGPClusterConfig',
-    'c',
-    'bgpInstances: [{name: i, localASN: 64500, peers: [{name: tor, peerASN: 64501, peerAddress: 10.0.0.1, peerConfigRef: {name: p}}]}]',
-  ),
-  cilium('BGPPeerConfig', 'p', `families: [{afi: ipv4, safi: unicast, advertisements: {}}], ${config}`),
-  cilium(
-    'BGPAdvertisement',
-    'a',
-    `advertisements: [{advertisementType: PodCIDR}, {advertisementType: Service, ${entry}}]`,
-  ),
-]
-
-/** `specs` has the spec of some generated objects in YAML, or `null` for one that must not exist. */
-const CASES: readonly Readonly<{
-  name: string
-  input: readonly string[]
-  specs?: Readonly<Record<string, string>>
-  report?: readonly RegExp[]
-  status?: number
-}>[] = [
+const CASES: readonly ImportCase[] = [
   {
     name: 'reserves the ends of CIDRs, but not those of ranges and /31s',
     input: [pool('allowFirstLastIPs: "No", blocks: [{cidr: 10.1.0.0/28}, {cidr: 10.2.0.0/31}, {start: 10.3.0.0}]')],
@@ -129,7 +85,8 @@ const CASES: readonly Readonly<{
       l2Policy('serviceSelector: {matchLabels: {io.kubernetes.service.namespace: a}}'),
       service('web', '10.1.0.10'),
     ],
-    report: [/cannot select Services by namespace/, /default\/web: would newly be announced with ARP/],
+    report: [/cannot select Services by namespace/, /default\/web: 10.1.0.10: newly announced on all interfaces/],
+    status: 1,
   },
   {
     name: 'names external IPs that would no longer be announced',
@@ -419,23 +376,7 @@ const CASES: readonly Readonly<{
   },
 ]
 
-for (const { name, input, specs = {}, report = [], status = 0 } of CASES) {
-  test(`import ${name}`, async () => {
-    const result = await run(['import'], input)
-    assert.equal(result.status, status, result.stderr)
-    const manifests = parseAllDocuments(result.stdout).map((document) => document.toJS())
-    for (const [key, spec] of Object.entries(specs)) {
-      const found = manifests.find(({ kind, metadata }) => `${kind} ${metadata.name}` === key)
-      assert.deepEqual(found?.spec, spec === 'null' ? undefined : parse(`{${spec}}`), key)
-    }
-    for (const pattern of report) assert.match(result.stderr, pattern)
-    assert(!(result.stdout + result.stderr).includes(PASSWORD))
-    assert.deepEqual(await run(['import'], input.toReversed()), result, 'the order of the input must not matter')
-    if (manifests.length === 0) return
-    const checked = await run(['check', '--no-cluster'], [result.stdout])
-    assert.equal(checked.status, 0, checked.stdout + checked.stderr)
-  })
-}
+registerImportCases(CASES)
 
 const MALFORMED_CASES = [
   {
@@ -496,7 +437,7 @@ test('import reads a cluster without writing to it or reading its Secrets', asyn
   put(SERVICES, service('web', '10.1.0.12'))
   assert.equal(await runCommandLine(context, ['import', '-n', 'lb', '-o', 'json']), 0, context.stderr)
   const { helmValues, manifests, services } = JSON.parse(context.stdout)
-  assert.deepEqual([helmValues, services], [{ compatibility: ['cilium', 'kube-vip'] }, 1])
+  assert.deepEqual([helmValues, services], [{ compatibility: ['cilium', 'kube-vip'], 'speaker.ping': true }, 1])
   assert.deepEqual(
     manifests.map(({ metadata }: { metadata: object }) => metadata),
     ['kube-vip-global', 'lan', 'kube-vip'].map((name) => ({ name, namespace: 'lb' })),
