@@ -17,7 +17,14 @@ export type EmbeddedAnnotations = Readonly<{
 /** Matches the prefixes of our annotations, also with a letter missing or doubled. */
 const KEY_PATTERN = /^(?:ipam\.)?m[a-z]{1,5}l-?b[a-z.]{0,16}\//
 
-/** Returns the annotation maps in an object of another kind that have a key like ours. The parser limits the depth. */
+/** Matches `key: value` of a field that asks any load balancer for an address, also in Helm values that are one string. */
+const REQUEST_PATTERN =
+  /^ *(?:(?:service)?type: ["']?LoadBalancer["']?$|(?:[\w./-]{0,40}loadBalancerIPs?|lbipam\.cilium\.io\/ips|io\.cilium\/lb-ipam-ips|gatewayClassName): ["']?[\w$])/im
+
+/**
+ * Returns the annotation maps in an object of another kind that have a key like ours, and an empty map for each other
+ * field that asks for a LoadBalancer Service. The parser limits the depth.
+ */
 export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnotations[] {
   const ref = {
     kind: getNestedString(object, 'kind'),
@@ -28,10 +35,12 @@ export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnot
   const visit = (value: unknown, path: FieldPath): void => {
     const children = Array.isArray(value) ? [...value.entries()] : isRecord(value) ? Object.entries(value) : []
     for (const [key, child] of children) {
+      if (typeof child === 'string' && REQUEST_PATTERN.test(`${key}: ${child}\n${child}`))
+        found.push({ ref, path: [...path, key], annotations: {} })
       if (typeof child !== 'object' || child === null) continue
-      if (!/annotations$/i.test(String(key))) visit(child, [...path, key])
-      else if (Object.keys(child).some((name) => KEY_PATTERN.test(name)))
+      if (/annotations$/i.test(String(key)) && Object.keys(child).some((name) => KEY_PATTERN.test(name)))
         found.push({ ref, path: [...path, key], annotations: toStringMap(child) })
+      else visit(child, [...path, key])
     }
   }
   visit(object, [])

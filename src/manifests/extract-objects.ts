@@ -77,8 +77,12 @@ function extractItem(
   const unrenderedReason = allowForeignDocuments && isRelevant && isRecord(item) ? checkForPlaceholders(item) : null
   const parsed = parseKubeObject(item, namespace)
   if (unrenderedReason !== null) return { problems: [createUnrenderedProblem(item, parsed, unrenderedReason)] }
+  // Helm values may ask for a Service too. Their annotations are left out, because a problem with one needs an object.
   if (!parsed.ok && !isRelevant && !matchesObjectText(item, relevantTextPattern))
-    return { foreign: NON_KUBERNETES_DOCUMENTS_LABEL }
+    return {
+      foreign: NON_KUBERNETES_DOCUMENTS_LABEL,
+      embeddedAnnotations: findEmbeddedAnnotations(item).map((one) => ({ ...one, annotations: {} })),
+    }
   if (!parsed.ok) return { broken: true, problems: [{ severity: 'error', transient: false, ...parsed.error }] }
   const namespaceProblem = checkNamespace(parsed.object, namespace)
   if (namespaceProblem) return { problems: [namespaceProblem] }

@@ -18,11 +18,11 @@ function defineImportCommand(): DocumentedCommand {
     summary: 'Translate the configuration of Cilium, kube-vip or k3s ServiceLB (alpha)',
     description: `Read the pools, announcement policies, BGP settings and Services of Cilium, kube-vip or k3s ServiceLB, and print the equivalent pools, advertisements and BGP peers. Without a path, read the current cluster. This changes nothing and reads no Secrets, but needs permission to list Services, EndpointSlices, Nodes, Namespaces, DaemonSets, Deployments, ConfigMaps, the resources of cilium.io, metallb.io and ipam.metallb.io, and the Pods in kube-system.
 
-The manifests go to stdout. stderr lists the Helm values to set, the settings that have no equivalent, and each Service whose address would change or would no longer be announced. With -o json, stdout has all of this as one object. BGP passwords are never printed.
+The manifests go to stdout. stderr lists the Helm values to set, the settings that have no equivalent, and each Service whose address would change, would no longer be announced or would be announced more widely. With -o json, stdout has all of this as one object. BGP passwords are never printed.
 
 --metallb-namespace or --namespace is the namespace of the generated objects. The default is metallb-system. Objects of metallb.io in the input are part of the simulation, and are not printed.`,
     exitStatus:
-      '0 if every Service keeps its address, 1 if an address would change (also only when a Service that requests it is recreated) or would no longer be announced, 2 if the input is unreadable or malformed, or has nothing to import.',
+      '0 if every Service keeps its address, 1 if an address would change (also only when a Service that requests it is recreated), would no longer be announced, or would be announced on more interfaces, to more peers or by more nodes, 2 if the input is unreadable or malformed, or has nothing to import.',
     examples: [
       { comment: 'Translate the configuration in the current cluster', args: 'import' },
       { comment: 'Translate manifests; only the Services among them are compared', args: 'import clusters/prod/' },

@@ -4,7 +4,7 @@ import { matchesSelector, type Selector } from '../../../model/label-selector.ts
 import { formatIp, getOtherFamily, type Ip } from '../../../net/ip.ts'
 import { findWidestPrefixLength } from '../../../net/prefix.ts'
 import { type AdvertisementDraft, addBgpAdvertisements } from './cilium-bgp-advertisements.ts'
-import { type AdvertisedServices, EXTERNAL_IPS_MESSAGE, translateServiceSelector } from './cilium-l2.ts'
+import { type AdvertisedServices, type Announcer, dropExternalIps, translateServiceSelector } from './cilium-l2.ts'
 import { formatSelectors, readSelector, readStrings } from './selectors.ts'
 import { MAX_UINT32, type SourceField } from './source-field.ts'
 import type { Translation } from './translation.ts'
@@ -69,12 +69,19 @@ function translateVirtualRouter(translation: Translation, router: SourceField, n
   if (router.get('exportPodCIDR').getBoolean()) translation.drop(router.get('exportPodCIDR'), POD_ROUTES_MESSAGE)
   if (router.get('podIPPoolSelector').isSet) translation.drop(router.get('podIPPoolSelector'), POD_ROUTES_MESSAGE)
   const types = router.get('serviceAdvertisements')
-  const selected = selectServices(translation, router.get('serviceSelector'), { types, nodes: [nodes] })
+  const neighbors = router
+    .get('neighbors')
+    .getItems()
+    .map((peer) => {
+      const field = peer.get('peerAddress')
+      return { peer, address: field.getIp(field.getString().replace(/\/\d+$/, '')) }
+    })
+  const announcers = neighbors.map(({ peer, address }) =>
+    buildAnnouncer({ nodes, address }, peer.get('families').getItems()),
+  )
+  const selected = selectServices(translation, router.get('serviceSelector'), { types, announcers })
   const drafts: AdvertisementDraft[] = []
-  const neighbors = router.get('neighbors').getItems()
-  const peers = neighbors.map((peer) => {
-    const field = peer.get('peerAddress')
-    const address = field.getIp(field.getString().replace(/\/\d+$/, ''))
+  const peers = neighbors.map(({ peer, address }) => {
     const [port, multihopTtl] = [peer.get('peerPort'), peer.get('eBGPMultihopTTL')]
     const session = { router, peer, address, nodes, config: peer, timers: peer, port, multihopTtl }
     const name = addPeer(translation, { ...session, name: `${policy}-${formatIp(address)}` })
@@ -94,6 +101,18 @@ function translateVirtualRouter(translation: Translation, router: SourceField, n
   if (selected) addBgpAdvertisements(translation, [{ ...selected, name: policy, source: router, peers }, ...drafts])
 }
 
+/** Returns what a session announces. Without `families`, it carries both address families. */
+function buildAnnouncer(
+  { nodes, address }: Pick<Session, 'nodes' | 'address'>,
+  families: readonly SourceField[],
+): Announcer {
+  const names = families.map((family) => family.get('afi').getString())
+  return {
+    nodes: [nodes],
+    listTargets: (_, family) => (names.length === 0 || names.includes(family) ? [formatIp(address)] : []),
+  }
+}
+
 function translateClusterConfigs(translation: Translation): void {
   const configs = translation.list('CiliumBGPPeerConfig')
   const sessions = translation.list('CiliumBGPClusterConfig').flatMap((root) => {
@@ -109,10 +128,9 @@ function translateClusterConfigs(translation: Translation): void {
     return found
   })
   const drafts = translation.list('CiliumBGPAdvertisement').flatMap((root) => {
-    const isSelected = (selector: Selector | null): boolean =>
-      selector !== null && matchesSelector(selector, root.object.metadata.labels)
-    const users = sessions.filter(({ advertisements }) => advertisements.some(isSelected))
-    if (users.some(({ advertisements }) => !advertisements.every(isSelected)))
+    const isSelected = (family: SourceField) => selectsAdvertisement(family, root)
+    const users = sessions.filter(({ families }) => families.some(isSelected))
+    if (users.some(({ families }) => !families.every(isSelected)))
       translation.drop(root.get('metadata', 'labels'), 'selected for only one address family, but now applies to both')
     if (users.length === 0) translation.drop(root.get('spec'), 'no peer of the input selects it, so it is left out')
     const entries = users.length === 0 ? [] : root.get('spec', 'advertisements').getItems()
@@ -127,12 +145,17 @@ function translateClusterConfigs(translation: Translation): void {
   }
 }
 
-/** `advertisements` has the selector of each address family, or null for a family without one. */
+function selectsAdvertisement(family: SourceField, { object }: SourceField): boolean {
+  const selector = family.get('advertisements')
+  return selector.isSet && matchesSelector(readSelector(selector), object.metadata.labels)
+}
+
 type TranslatedPeer = Readonly<{
   name: string
   nodes: Selector
   config: SourceField
-  advertisements: (Selector | null)[]
+  address: Ip
+  families: readonly SourceField[]
 }>
 
 function translateInstancePeer(
@@ -152,11 +175,12 @@ function translateInstancePeer(
   if (!root) translation.review(reference, 'names no CiliumBGPPeerConfig of the input, so the peer gets no routes')
   // A peer has no field `spec`, so every setting has its default without a CiliumBGPPeerConfig.
   const config = (root ?? peer).get('spec')
+  const address = peer.get('peerAddress').getIp()
   const name = addPeer(translation, {
     name: `${peer.object.metadata.name}-${peer.get('name').getString()}`,
     router,
     peer,
-    address: peer.get('peerAddress').getIp(),
+    address,
     nodes,
     config,
     timers: config.get('timers'),
@@ -164,8 +188,9 @@ function translateInstancePeer(
     multihopTtl: config.get('ebgpMultihop'),
   })
   const families = config.get('families').getItems().filter(isUnicastFamily)
-  const selectors = families.map((family) => family.get('advertisements'))
-  return { name, nodes, config, advertisements: selectors.map((field) => (field.isSet ? readSelector(field) : null)) }
+  // The selectors count as read even if the input has no advertisement.
+  for (const family of families) readSelector(family.get('advertisements'))
+  return { name, nodes, config, address, families }
 }
 
 /** Returns why a peer that Cilium accepts cannot become a BGPPeer, or null if it can. */
@@ -245,11 +270,11 @@ function needsOtherFamily(translation: Translation, { address, config }: Session
 function selectServices(
   translation: Translation,
   selector: SourceField,
-  { types, nodes }: Readonly<{ types: SourceField; nodes: readonly Selector[] }>,
+  { types, announcers }: Readonly<{ types: SourceField; announcers: readonly Announcer[] }>,
 ): AdvertisedServices | null {
   const names = types.isSet ? readStrings(types) : ['LoadBalancerIP']
   for (const item of types.getItems()) {
-    if (item.value === 'ExternalIP') translation.drop(item, EXTERNAL_IPS_MESSAGE)
+    if (item.value === 'ExternalIP') dropExternalIps(translation, item)
     else if (item.value === 'ClusterIP') translation.drop(item, `cluster IPs: ${POD_ROUTES_MESSAGE}`)
     else if (item.value !== 'LoadBalancerIP') item.fail('expected LoadBalancerIP, ExternalIP or ClusterIP')
   }
@@ -259,7 +284,7 @@ function selectServices(
   }
   return translateServiceSelector(translation, selector, {
     protocol: 'bgp',
-    nodes,
+    announcers,
     announcesLoadBalancerIps: names.includes('LoadBalancerIP'),
     announcesExternalIps: names.includes('ExternalIP'),
   })
@@ -276,11 +301,16 @@ function readAdvertisement(
     translation.drop(entry, `${type.getString()}: ${POD_ROUTES_MESSAGE}`)
     return null
   }
-  const nodes = peers.map((peer) => peer.nodes)
+  const announcers = peers.map((peer) =>
+    buildAnnouncer(
+      peer,
+      peer.families.filter((family) => selectsAdvertisement(family, entry)),
+    ),
+  )
   const types = entry.get('service', 'addresses')
   if (!types.isSet)
     translation.review(types, 'is not set, and LoadBalancerIP is assumed; Cilium may have advertised nothing')
-  const selected = selectServices(translation, entry.get('selector'), { types, nodes })
+  const selected = selectServices(translation, entry.get('selector'), { types, announcers })
   if (!selected) {
     entry.skip()
     return null

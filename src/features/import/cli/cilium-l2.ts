@@ -2,16 +2,26 @@
 /** Translates CiliumL2AnnouncementPolicies, and the Service selectors of Cilium's announcements. */
 import type { Selector } from '../../../model/label-selector.ts'
 import { quoteUserString } from '../../../model/message-format.ts'
-import type { PoolDraft } from './pool-draft.ts'
+import { isKubeVipPool, listUsers, type PoolDraft } from './pool-draft.ts'
 import { formatSelectors, readSelector, readServiceSelector, readStrings } from './selectors.ts'
 import type { SourceField } from './source-field.ts'
-import { isInterfaceName, listPoolNames, type Protocol, type Translation } from './translation.ts'
+import {
+  ALL_INTERFACES,
+  isInterfaceName,
+  listPoolNames,
+  type OldAnnouncement,
+  type Protocol,
+  type Translation,
+} from './translation.ts'
 
 const CLASSES = { layer2: 'io.cilium/l2-announcer', bgp: 'io.cilium/bgp-control-plane' }
 
+/** Some nodes, and the interfaces or peers on which Cilium announces from them. */
+export type Announcer = Pick<OldAnnouncement, 'nodes' | 'listTargets'>
+
 type Announcement = Readonly<{
   protocol: Protocol
-  nodes: readonly Selector[]
+  announcers: readonly Announcer[]
   announcesLoadBalancerIps: boolean
   announcesExternalIps: boolean
 }>
@@ -23,15 +33,21 @@ export type AdvertisedServices = Readonly<{ pools: readonly PoolDraft[]; labels:
 export function translateServiceSelector(
   translation: Translation,
   field: SourceField,
-  { protocol, nodes, announcesLoadBalancerIps, announcesExternalIps }: Announcement,
+  { protocol, announcers, announcesLoadBalancerIps, announcesExternalIps }: Announcement,
 ): AdvertisedServices | null {
   const { matches, allowsNamespace, selectsName, namespace, labels } = readServiceSelector(field)
   const selects: typeof matches = (service) =>
     (service.loadBalancerClass ?? CLASSES[protocol]) === CLASSES[protocol] && matches(service)
-  if (announcesExternalIps) translation.oldAnnouncements.push({ protocol, nodes, selects, addresses: 'external' })
+  const record = (addresses: OldAnnouncement['addresses']) =>
+    translation.oldAnnouncements.push(...announcers.map((one) => ({ ...one, protocol, selects, addresses })))
+  if (announcesExternalIps) record('external')
   if (!announcesLoadBalancerIps) return null
-  translation.oldAnnouncements.push({ protocol, nodes, selects, addresses: 'loadBalancer' })
-  const pools = translation.pools.filter(({ namespaces }) => namespaces?.some(allowsNamespace) ?? true)
+  record('loadBalancer')
+  const ofOtherClass = translation.services.filter(({ service }) => matches(service) && !selects(service))
+  const pools = translation.pools
+    .filter(({ namespaces }) => namespaces?.some(allowsNamespace) ?? true)
+    // kube-vip's pools have advertisements of their own, which this one must not widen.
+    .filter((pool) => !isKubeVipPool(pool) || listUsers(pool, ofOtherClass).length === 0)
   if (pools.length === 0 && translation.pools.length > 0) {
     translation.review(field, 'selects no namespace that has a pool, so there is no advertisement')
     return null
@@ -53,12 +69,15 @@ export function translateCiliumL2Policies(translation: Translation): void {
     const nodes = [readSelector(spec.get('nodeSelector'))]
     const announcesLoadBalancerIps = spec.get('loadBalancerIPs').getBoolean()
     const announcesExternalIps = spec.get('externalIPs').getBoolean()
-    if (announcesExternalIps) translation.drop(spec.get('externalIPs'), EXTERNAL_IPS_MESSAGE)
+    if (announcesExternalIps) dropExternalIps(translation, spec.get('externalIPs'))
     if (!announcesLoadBalancerIps)
       translation.review(spec.get('loadBalancerIPs'), 'is not true, so there is no L2Advertisement for this policy')
-    const announcement = { protocol: 'layer2', nodes, announcesLoadBalancerIps, announcesExternalIps } as const
+    const patterns = readStrings(spec.get('interfaces'))
+    const isUnlimited = patterns.length === 0 || patterns.some((pattern) => /^\^?(?:\.[*+]\$?)?$/.test(pattern))
+    const interfaces = isUnlimited ? undefined : translateInterfaces(translation, spec.get('interfaces'))
+    const announcers = [{ nodes, listTargets: () => (isUnlimited ? [ALL_INTERFACES] : (interfaces ?? patterns)) }]
+    const announcement = { protocol: 'layer2', announcers, announcesLoadBalancerIps, announcesExternalIps } as const
     const selected = translateServiceSelector(translation, spec.get('serviceSelector'), announcement)
-    const interfaces = translateInterfaces(translation, spec.get('interfaces'))
     if (selected) {
       translation.add('L2Advertisement', root.object.metadata.name, spec, {
         ipAddressPools: listPoolNames(selected.pools),
@@ -71,14 +90,20 @@ export function translateCiliumL2Policies(translation: Translation): void {
   }
 }
 
-export const EXTERNAL_IPS_MESSAGE =
+/** Names a setting that announces external IPs, unless the Services of the input show that it is unused. */
+export function dropExternalIps(translation: Translation, field: SourceField): void {
+  const { services } = translation
+  if (services.length === 0 || services.some(({ service }) => service.externalIps.length > 0))
+    translation.drop(field, EXTERNAL_IPS_MESSAGE)
+}
+
+const EXTERNAL_IPS_MESSAGE =
   'spec.externalIPs of Services are not announced; a LoadBalancer Service can use them with allowExternalIPs of a pool'
 
 /** Returns the interface names that Cilium's regular expressions stand for, or undefined for all interfaces. */
 function translateInterfaces(translation: Translation, field: SourceField): readonly string[] | undefined {
   const names = new Set<string>()
-  const patterns = readStrings(field)
-  for (const pattern of patterns) {
+  for (const pattern of readStrings(field)) {
     const alternatives = /^\^\((.*)\)\$$/.exec(pattern)?.[1]?.split('|')
     const literals = (alternatives ?? [pattern.replaceAll(/^\^|\$$/g, '')]).map((text) => text.replaceAll('\\.', '.'))
     const isAnchored = pattern.startsWith('^') && pattern.endsWith('$')
@@ -96,5 +121,5 @@ function translateInterfaces(translation: Translation, field: SourceField): read
       translation.review(field, `${quoteUserString(pattern)} is taken as a whole name; Cilium also matched longer ones`)
     for (const name of literals) names.add(name)
   }
-  return patterns.length === 0 ? undefined : [...names]
+  return [...names]
 }

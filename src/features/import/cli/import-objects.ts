@@ -6,9 +6,10 @@ import { COMPATIBILITY_MODES, KUBE_VIP_IGNORE_ANNOTATION } from '../../../model/
 import { translateCiliumBgp } from './cilium-bgp.ts'
 import { translateCiliumL2Policies } from './cilium-l2.ts'
 import { translateCiliumPools } from './cilium-pools.ts'
+import type { AnnouncementChange } from './compare-announcements.ts'
 import { INTERFACE_ANNOTATION, translateKubeVipAnnouncements, translateKubeVipPools } from './kube-vip.ts'
 import { describeKubeVipSetting } from './kube-vip-workloads.ts'
-import { type AddressChange, type LostAnnouncement, simulateSwitch } from './simulate-switch.ts'
+import { type AddressChange, simulateSwitch } from './simulate-switch.ts'
 import type { ImportInput } from './source-field.ts'
 import {
   CILIUM_KEY_PATTERN,
@@ -29,7 +30,9 @@ export type ImportResult = Readonly<{
   /** The number of LoadBalancer Services in the input. */
   services: number
   changes: readonly AddressChange[]
-  unannounced: readonly LostAnnouncement[]
+  unannounced: readonly AnnouncementChange[]
+  /** The addresses that would be announced on more interfaces, to more peers or by more nodes. */
+  widened: readonly AnnouncementChange[]
   notes: readonly ImportNote[]
 }>
 
@@ -58,18 +61,37 @@ export function importObjects(input: ImportInput): ImportResult {
   const services = translation.services.filter(({ service }) => service.type === 'LoadBalancer').length
   noteMissingInput(translation, services)
   const compatibility = COMPATIBILITY_MODES.filter((mode) => tools.has(mode))
-  const { changes, unannounced, needsExcludedNodes } = simulateSwitch(translation, compatibility)
+  const { changes, unannounced, widened, needsExcludedNodes } = simulateSwitch(translation, compatibility)
+  // The addresses of these two are on the nodes' interfaces.
+  const answersPing = tools.has('kube-vip') || tools.has('k3s')
+  if (answersPing)
+    translation.review(
+      null,
+      'the addresses stop answering ping without speaker.ping=true, which adds a container with NET_ADMIN',
+    )
+  if (kubeVip.workloads.some((one) => one.servesServices && one.isEnabled('vip_arp')))
+    translation.review(
+      null,
+      'periodic gratuitous ARP stops; speaker.extraArgs={--gratuitous-arp-interval=3} restores it',
+    )
+  if (translation.oldAnnouncements.some(({ protocol }) => protocol === 'layer2'))
+    translation.review(
+      null,
+      'an address now moves back to a recovered node; speaker.layer2.failback=manual prevents that',
+    )
   return {
     tools: IMPORT_TOOLS.filter((tool) => tools.has(tool)),
     helmValues: {
       ...(compatibility.length > 0 && { compatibility }),
       ...(translation.classes.length > 0 && { loadBalancerClass: translation.classes.join() }),
       ...(needsExcludedNodes && { 'speaker.ignoreExcludeLB': true }),
+      ...(answersPing && { 'speaker.ping': true }),
     },
     manifests: translation.listManifests(),
     services,
     changes,
     unannounced,
+    widened,
     notes: translation.listNotes(),
   }
 }
@@ -102,6 +124,11 @@ function noteMissingInput(translation: Translation, services: number): void {
       : "add the old load balancer's pools and Services"
     translation.review(null, `the input has no pool; ${advice}`)
   }
+  for (const name of input.serviceGenerators ?? [])
+    translation.review(
+      null,
+      `${name} may create a LoadBalancer Service, which was not compared and may be in no pool unless it is in the input; add the rendered Service, or import from the cluster`,
+    )
   if (services === 0) translation.review(null, 'the input has no LoadBalancer Service, so no address was compared')
   else if (nodes.length === 0)
     translation.review(null, 'the input has no Nodes, so each node selector is assumed to match one that may announce')

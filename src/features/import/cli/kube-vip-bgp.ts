@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Translates kube-vip's BGP variables. They contain passwords, so no message shows a part of their values. */
-import type { Selector } from '../../../model/label-selector.ts'
 import { formatIp, parseIp } from '../../../net/ip.ts'
-import type { KubeVipWorkload } from './kube-vip-workloads.ts'
+import { formatWorkloadNodes, type KubeVipWorkload } from './kube-vip-workloads.ts'
 import type { PoolDraft } from './pool-draft.ts'
-import { formatSelectors } from './selectors.ts'
 import { MAX_UINT32, type SourceField } from './source-field.ts'
 import { isInterfaceName, listPoolNames, type Translation } from './translation.ts'
 
@@ -20,13 +18,19 @@ type Peer = Readonly<{
   port?: number | undefined
 }>
 
-/** Adds the BGPPeers of the workloads and one BGPAdvertisement. Static Pods with equal sessions share a BGPPeer. */
+/** Adds the BGPPeers of the workloads, and a BGPAdvertisement for each set of pools. Static Pods with equal sessions share a BGPPeer. */
 export function translateKubeVipBgp(
   translation: Translation,
   workloads: readonly KubeVipWorkload[],
-  pools: readonly PoolDraft[],
+  {
+    listPools,
+    isIdle,
+  }: Readonly<{
+    listPools(workload: KubeVipWorkload): readonly PoolDraft[]
+    isIdle(workload: KubeVipWorkload): boolean
+  }>,
 ): void {
-  const families = new Set(pools.flatMap(({ ranges }) => ranges.map(({ family }) => family)))
+  const families = new Set(workloads.flatMap(listPools).flatMap(({ ranges }) => ranges.map(({ family }) => family)))
   const sessions = workloads.flatMap((workload) => {
     const readSeconds = (name: string): string | undefined => {
       const seconds = readNumber(workload.get(name), 65_535)
@@ -34,7 +38,6 @@ export function translateKubeVipBgp(
     }
     const myASN = readNumber(workload.get('bgp_as'), MAX_UINT32) ?? DEFAULT_ASN
     const timers = { holdTime: readSeconds('bgp_hold_time'), keepaliveTime: readSeconds('bgp_keepalive_interval') }
-    const nodes: readonly Selector[] = workload.readNodeSelectors()
     const peers = readPeers(translation, workload)
     if (peers.length === 0) translation.review(workload.container, 'names no BGP peer; write the BGPPeers yourself')
     return peers.map(({ source, endpoint, asn, hasPassword, isMultihop, port }) => {
@@ -48,24 +51,34 @@ export function translateKubeVipBgp(
         ...timers,
         dualStackAddressFamily: (family && [...families].some((other) => other !== family)) || undefined,
       }
-      return { source, spec, nodes, hasPassword, name: `kube-vip-${Object.values(endpoint).join()}` }
+      return { source, spec, workload, hasPassword, name: `kube-vip-${Object.values(endpoint).join()}` }
     })
   })
   const groups = Map.groupBy(sessions, ({ spec, hasPassword }) => JSON.stringify([spec, hasPassword]))
-  const peers = [...groups.values()].flatMap((group) =>
-    group.slice(0, 1).map(({ name, source, spec, hasPassword }) => {
+  const named = [...groups.values()].flatMap((group) =>
+    group.slice(0, 1).flatMap(({ name, source, spec, hasPassword }) => {
       const secretName = `${name.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-')}-password`
-      return translation.add('BGPPeer', name, source, {
+      const users = group.map(({ workload }) => workload)
+      const peer = translation.add('BGPPeer', name, source, {
         ...spec,
         passwordSecret: hasPassword ? translation.referToPasswordSecret(source, secretName) : undefined,
-        nodeSelectors: formatSelectors(...group.flatMap(({ nodes }) => nodes)),
+        nodeSelectors: formatWorkloadNodes(translation, users),
       })
+      return users.map((workload) => ({ workload, source, peer, pools: listPoolNames(listPools(workload)) }))
     }),
   )
-  const [first] = sessions
-  const ipAddressPools = listPoolNames(pools)
-  if (first && (pools.length > 0 || translation.pools.length === 0))
-    translation.add('BGPAdvertisement', 'kube-vip', first.source, { ipAddressPools, peers })
+  const byPools = Map.groupBy(named, ({ pools }) => pools?.join())
+  for (const group of byPools.values()) {
+    const [first] = group
+    if (!first || isIdle(first.workload)) continue
+    const users = group.map(({ workload }) => workload)
+    translation.add('BGPAdvertisement', 'kube-vip', first.source, {
+      ipAddressPools: first.pools,
+      peers: [...new Set(group.map(({ peer }) => peer))],
+      // A BGPPeer may also select the nodes of another class.
+      nodeSelectors: byPools.size > 1 ? formatWorkloadNodes(translation, users) : undefined,
+    })
+  }
 }
 
 function readNumber(field: SourceField | undefined, max: number, text = field?.getString() ?? ''): number | undefined {
@@ -74,7 +87,8 @@ function readNumber(field: SourceField | undefined, max: number, text = field?.g
   return isValid ? Number(text) : field?.fail(`expected a whole number from 1 to ${max}`)
 }
 
-function readPeers(translation: Translation, workload: KubeVipWorkload): readonly Peer[] {
+/** Returns the BGP peers of a workload. Throws a usage error for a malformed one. */
+export function readPeers(translation: Translation, workload: KubeVipWorkload): readonly Peer[] {
   const list = workload.get('bgp_peers')
   const texts = list?.getString().split(',') ?? []
   const peers = texts.flatMap((text) => (list && text.trim() ? parsePeer(translation, list, text.trim()) : []))

@@ -3,10 +3,12 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import * as v from 'valibot'
+import { compareStrings } from '../../../lib/compare.ts'
 import type { KubeObject } from '../../../lib/kube-object.ts'
 import { asRecord } from '../../../lib/unstructured.ts'
 import { PoolSpecFields } from '../../../model/object-schemas.ts'
 import { parseAddressBlock } from '../../../model/pool/parse-pool.ts'
+import { NO_LB_CLASS } from '../../../model/service/service.ts'
 import { formatIp, type Ip } from '../../../net/ip.ts'
 import { convertIpToRange, type IpRange } from '../../../net/prefix.ts'
 import { readKubeVipFlag } from './kube-vip-workloads.ts'
@@ -93,9 +95,14 @@ function addWithoutOverlap(translation: Translation, pool: PoolDraft): void {
 
 /**
  * Adds a pool for the addresses that kube-vip announces although no pool would give them to their Services. kube-vip
- * accepts any requested address, with or without a cloud provider. `vips` are those of the API server.
+ * accepts any requested address, with or without a cloud provider. `vips` are those of the API server. With
+ * `isPerClass`, all addresses in use go into one pool for each load balancer class instead.
  */
-export function deriveStaticPool(translation: Translation, services: readonly SourceService[], vips: readonly Ip[]) {
+export function deriveStaticPools(
+  translation: Translation,
+  services: readonly SourceService[],
+  { vips, isPerClass }: Readonly<{ vips: readonly Ip[]; isPerClass: boolean }>,
+): void {
   const { objects } = translation.input
   const users = new Map<string, string>([
     ...objects.flatMap(listNodeAddresses).map((address) => [address, 'belongs to a node'] as const),
@@ -111,6 +118,7 @@ export function deriveStaticPool(translation: Translation, services: readonly So
     if (taken) translation.changeReasons.set(service.key, `${taken} ${users.get(taken)}; request another address`)
     return !taken && !usesDhcp && !addresses.some((ip) => otherPools.some((pool) => containsIp(pool, ip)))
   })
+  if (isPerClass) return deriveClassPools(translation, candidates, own)
   const pinned = new Set<SourceService>()
   // Taking an address out of a pool affects the other Services that share it, so this repeats until nothing changes.
   for (let size = -1; size !== pinned.size; ) {
@@ -128,6 +136,25 @@ export function deriveStaticPool(translation: Translation, services: readonly So
   translation.review(
     null,
     'pool kube-vip-static has the addresses of Services that no pool of the cloud provider covers; check them, and add an address to it before a new Service requests it',
+  )
+}
+
+/** A pool cannot select a class, so with autoAssign a new Service could be announced in the network of another. */
+function deriveClassPools(
+  translation: Translation,
+  services: readonly SourceService[],
+  own: readonly PoolDraft[],
+): void {
+  for (const pool of own) pool.autoAssign = false
+  const byClass = Map.groupBy(services, ({ service }) => service.loadBalancerClass ?? NO_LB_CLASS)
+  for (const [name, users] of [...byClass].toSorted(([a], [b]) => compareStrings(a, b))) {
+    const ranges = normalizeRanges(users.flatMap(({ addresses }) => addresses.map(convertIpToRange)))
+    for (const pool of translation.pools) removeRanges(pool, ranges)
+    if (users[0]) translation.pools.push({ name: `kube-vip-${name}`, source: users[0].root, ranges, autoAssign: false })
+  }
+  translation.review(
+    null,
+    'each class of kube-vip gets a pool with the addresses in use; new Services must request their pool with metallb.io/address-pool, after you have added free addresses to it',
   )
 }
 

@@ -3,15 +3,18 @@
 
 import * as v from 'valibot'
 import type { KubeObject } from '../../../lib/kube-object.ts'
-import type { Selector } from '../../../model/label-selector.ts'
+import { matchesAnySelector, type Selector } from '../../../model/label-selector.ts'
+import { CONTROL_PLANE_LABELS } from '../../../model/node/node.ts'
 import { ContainerFields, PodSpecFields, WorkloadFields } from '../../../model/object-schemas.ts'
+import { COMPATIBILITY_CLASSES } from '../../../model/service/compatibility.ts'
+import { NO_LB_CLASS } from '../../../model/service/service.ts'
 import { type Ip, parseIp } from '../../../net/ip.ts'
-import { parseSelector, readSelector, readStrings } from './selectors.ts'
+import { formatSelectors, parseSelector, readSelector, readStrings } from './selectors.ts'
 import type { SourceField } from './source-field.ts'
-import type { Translation } from './translation.ts'
+import { HOSTNAME_LABEL, type Translation } from './translation.ts'
 
 const IMAGE_PATTERN = /(?:^|\/)(?:[\w-]+-)?kube-vip(?:-iptables)?(?:[:@]|$)/
-const HOSTNAME_LABEL = 'kubernetes.io/hostname'
+export const [DEFAULT_CLASS = ''] = COMPATIBILITY_CLASSES['kube-vip']
 
 /** Variables that configure only kube-vip's own process, leader election or control-plane VIP. */
 const INTERNAL_VARIABLE_PATTERN =
@@ -105,6 +108,15 @@ export class KubeVipWorkload {
     return readKubeVipFlag(this.get(name))
   }
 
+  /** Returns the load balancer classes of the Services that this workload announces. */
+  readClasses(): readonly string[] {
+    const name = this.getText('lb_class_name')
+    if (!/^[\w./-]*$/.test(name)) this.get('lb_class_name')?.reject(name, 'a loadBalancerClass')
+    const isLegacy = !this.has('lb_class_legacy_handling') || this.isEnabled('lb_class_legacy_handling')
+    const isClassOnly = this.isEnabled('lb_class_only') || (!isLegacy && name !== '')
+    return [name || DEFAULT_CLASS, ...(isClassOnly ? [] : [NO_LB_CLASS])]
+  }
+
   /** Returns the selectors of the nodes that run kube-vip, one of which must match. */
   readNodeSelectors(): readonly Selector[] {
     const pod = this.#pod
@@ -112,7 +124,11 @@ export class KubeVipWorkload {
       const name = pod.get('nodeName').getString()
       const node = this.#translation.nodes.find(({ metadata }) => metadata.name === name)
       const hostname = node?.metadata.labels[HOSTNAME_LABEL]
-      if (!hostname) this.#translation.review(pod, 'the node of this static Pod is unknown, so all nodes announce')
+      if (!hostname)
+        this.#translation.review(
+          pod,
+          'the node of this static Pod is unknown and was not compared, so all nodes announce',
+        )
       return [parseSelector({ matchLabels: hostname ? { [HOSTNAME_LABEL]: hostname } : {} }, pod)]
     }
     const labels = pod.get('nodeSelector').getEntries()
@@ -127,8 +143,15 @@ export class KubeVipWorkload {
 
   /** Names the variables that no translator has read. Their values are never shown. */
   dropUnreadVariables(): void {
+    const hasServices = this.#translation.services.length > 0
+    // Each Service that uses DHCP or egress gets a note of its own.
+    const isUnused = (name: string): boolean =>
+      name.startsWith('dhcp_') ||
+      (name.startsWith('egress_') && hasServices) ||
+      (name.startsWith('bgp_') && !this.isEnabled('bgp_enable'))
     const unread = [...this.#variables].filter(
-      ([name, variable]) => !this.#readNames.has(name) && this.has(name) && variable.get('value').value !== 'false',
+      ([name, variable]) =>
+        !this.#readNames.has(name) && this.has(name) && variable.get('value').value !== 'false' && !isUnused(name),
     )
     const internal = unread.map(([name]) => name).filter((name) => INTERNAL_VARIABLE_PATTERN.test(name))
     if (internal.length > 0)
@@ -145,4 +168,18 @@ export function readKubeVipWorkloads(translation: Translation): readonly KubeVip
   return roots
     .filter(({ object }) => !hasDaemonSet || !Object.hasOwn(object.metadata.labels, 'controller-revision-hash'))
     .map((root) => new KubeVipWorkload(translation, root))
+}
+
+/**
+ * Returns spec.nodeSelectors for the nodes of some workloads. Static Pods on exactly the control-plane nodes give that
+ * role, which survives the replacement of a node.
+ */
+export function formatWorkloadNodes({ nodes }: Translation, workloads: readonly KubeVipWorkload[]): unknown {
+  const selectors = workloads.flatMap((workload) => workload.readNodeSelectors())
+  const formatted = formatSelectors(...selectors)
+  if (!formatted || workloads.some(({ container }) => container.object.kind !== 'Pod')) return formatted
+  const role = CONTROL_PLANE_LABELS.find((key) =>
+    nodes.every(({ metadata: { labels } }) => Object.hasOwn(labels, key) === matchesAnySelector(selectors, labels)),
+  )
+  return role ? [{ matchExpressions: [{ key: role, operator: 'Exists' }] }] : formatted
 }

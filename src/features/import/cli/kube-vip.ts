@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Translates kube-vip's configuration in two phases, because advertisements refer to the pools of all tools. */
-import { COMPATIBILITY_CLASSES, KUBE_VIP_IGNORE_ANNOTATION } from '../../../model/service/compatibility.ts'
+import { KUBE_VIP_IGNORE_ANNOTATION } from '../../../model/service/compatibility.ts'
 import { NO_LB_CLASS, type Service } from '../../../model/service/service.ts'
 import { convertIpToRange } from '../../../net/prefix.ts'
-import { translateKubeVipBgp } from './kube-vip-bgp.ts'
-import { deriveStaticPool, GLOBAL_SCOPE, isKubeVipConfigMap, translateKubeVipConfigMap } from './kube-vip-pools.ts'
-import { type KubeVipWorkload, readKubeVipWorkloads } from './kube-vip-workloads.ts'
-import { containsIp, type PoolDraft, removeRanges } from './pool-draft.ts'
-import { formatSelectors } from './selectors.ts'
+import { readPeers, translateKubeVipBgp } from './kube-vip-bgp.ts'
+import { deriveStaticPools, GLOBAL_SCOPE, isKubeVipConfigMap, translateKubeVipConfigMap } from './kube-vip-pools.ts'
+import { DEFAULT_CLASS, formatWorkloadNodes, type KubeVipWorkload, readKubeVipWorkloads } from './kube-vip-workloads.ts'
+import { isKubeVipPool, listUsers, type PoolDraft, removeRanges } from './pool-draft.ts'
 import type { SourceField } from './source-field.ts'
 import type { SourceService } from './source-services.ts'
-import { isInterfaceName, listPoolNames, type Translation } from './translation.ts'
+import {
+  ALL_INTERFACES,
+  isInterfaceName,
+  listPoolNames,
+  type OldAnnouncement,
+  type Translation,
+} from './translation.ts'
 
-const [DEFAULT_CLASS = ''] = COMPATIBILITY_CLASSES['kube-vip']
 export const INTERFACE_ANNOTATION = 'kube-vip.io/serviceInterface'
 
 export type KubeVipSetup = Readonly<{
@@ -21,6 +25,8 @@ export type KubeVipSetup = Readonly<{
   /** The cloud provider's interfaces by namespace or `global`. */
   interfaces: ReadonlyMap<string, SourceField>
   services: readonly SourceService[]
+  /** Whether the workloads announce different load balancer classes. */
+  isPerClass: boolean
 }>
 
 /** Adds kube-vip's pools, and returns what its announcements depend on. */
@@ -40,9 +46,14 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
   }
   const classes = readClasses(translation, serving)
   const isAlone = translation.tools.has('kube-vip') && !translation.tools.has('cilium')
-  const services = translation.services.filter(({ service, tool }) => {
+  const inPools = new Set(
+    translation.pools.filter(isKubeVipPool).flatMap((pool) => listUsers(pool, translation.services)),
+  )
+  const services = translation.services.filter((one) => {
+    const { service, tool } = one
     const isIgnored = service.type !== 'LoadBalancer' || service.annotations[KUBE_VIP_IGNORE_ANNOTATION] === 'true'
-    const isMarked = tool === 'kube-vip' || (tool === null && (isAlone || service.loadBalancerClass !== null))
+    const isMarked =
+      tool === 'kube-vip' || (tool === null && (isAlone || inPools.has(one) || service.loadBalancerClass !== null))
     return !isIgnored && isMarked && classes.has(service.loadBalancerClass ?? NO_LB_CLASS)
   })
   const vips = workloads.flatMap(({ controlPlaneVip }) => controlPlaneVip ?? [])
@@ -50,21 +61,16 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
     if (removeRanges(pool, vips.map(convertIpToRange)))
       translation.review(pool.source, 'contains the VIP of the API server, which is left out of the pool')
   }
-  deriveStaticPool(translation, services, vips)
-  return { workloads, interfaces, services }
+  const isPerClass = serving.some((workload) => workload.readClasses().length < classes.size)
+  deriveStaticPools(translation, services, { vips, isPerClass })
+  return { workloads, interfaces, services, isPerClass }
 }
 
 /** Returns the classes that kube-vip handles, and sets ours if the compatibility mode does not give the same. */
 function readClasses(translation: Translation, workloads: readonly KubeVipWorkload[]): ReadonlySet<string> {
-  const classes = new Set(workloads.length === 0 ? [NO_LB_CLASS, DEFAULT_CLASS] : [])
-  for (const workload of workloads) {
-    const name = workload.getText('lb_class_name')
-    if (!/^[\w./-]*$/.test(name)) workload.get('lb_class_name')?.reject(name, 'a loadBalancerClass')
-    const isLegacy = !workload.has('lb_class_legacy_handling') || workload.isEnabled('lb_class_legacy_handling')
-    const isClassOnly = workload.isEnabled('lb_class_only') || (!isLegacy && name !== '')
-    classes.add(name || DEFAULT_CLASS)
-    if (!isClassOnly) classes.add(NO_LB_CLASS)
-  }
+  const classes = new Set(
+    workloads.length === 0 ? [NO_LB_CLASS, DEFAULT_CLASS] : workloads.flatMap((one) => one.readClasses()),
+  )
   const hasOtherTool = translation.tools.size > 1
   const ours = hasOtherTool ? new Set([...classes, NO_LB_CLASS]) : classes
   if (!ours.has(NO_LB_CLASS) || [...ours].some((name) => name !== NO_LB_CLASS && name !== DEFAULT_CLASS))
@@ -75,33 +81,44 @@ function readClasses(translation: Translation, workloads: readonly KubeVipWorklo
 /** Adds the advertisements and BGPPeers for kube-vip. */
 export function translateKubeVipAnnouncements(translation: Translation, setup: KubeVipSetup): void {
   const serving = setup.workloads.filter(({ servesServices }) => servesServices)
-  const keys = new Set(setup.services.map(({ service }) => service.key))
-  const common = { addresses: 'loadBalancer', selects: ({ key }: Service) => keys.has(key) } as const
   const arp = serving.filter((workload) => workload.isEnabled('vip_arp'))
   const bgp = serving.filter((workload) => workload.isEnabled('bgp_enable'))
   const pool = translation.pools.find(isKubeVipPool)
   const pools = translation.pools.filter((one) => isKubeVipPool(one) || listUsers(one, setup.services).length > 0)
-  // Without ipAddressPools, an advertisement would apply to Cilium's pools too.
-  const isIdle = pools.length === 0 && translation.pools.length > 0
-  if (isIdle && serving.length > 0) translation.review(null, 'kube-vip has no addresses, so it gets no advertisement')
+  // The cloud provider's free addresses are for Services without a class.
+  const listPools = (workload: KubeVipWorkload) =>
+    pools.filter((one) => {
+      if (!setup.isPerClass) return true
+      const users = listUsers(one, setup.services)
+      return users.length > 0 ? listServed(workload, users).length > 0 : workload.readClasses().includes(NO_LB_CLASS)
+    })
+  // Without ipAddressPools, an advertisement would apply to the pools of Cilium and of other classes too.
+  const isIdle = (workload: KubeVipWorkload) =>
+    listPools(workload).length === 0 && (setup.isPerClass || translation.pools.length > 0)
   if (pool && serving.length === 0 && translation.oldAnnouncements.length === 0) {
     translation.review(null, 'the input has no kube-vip DaemonSet or Pod with svc_enable, so ARP mode is assumed')
-    translation.oldAnnouncements.push({ ...common, protocol: 'layer2', nodes: [] })
+    recordAnnouncements(translation, setup, null)
     addL2Advertisements(translation, setup, { pools, source: pool.source, device: '', nodeSelectors: undefined })
   }
   for (const workload of serving) {
-    const protocol = arp.includes(workload) ? 'layer2' : bgp.includes(workload) ? 'bgp' : null
-    const nodes = workload.readNodeSelectors()
-    translation.oldAnnouncements.push({ ...common, protocol, nodes })
-    if (protocol === 'layer2' && bgp.includes(workload))
-      translation.oldAnnouncements.push({ ...common, protocol: 'bgp', nodes })
+    if (isIdle(workload)) translation.review(workload.container, 'has no addresses, so it gets no advertisement')
+    recordAnnouncements(translation, { ...setup, services: listServed(workload, setup.services) }, workload)
   }
-  for (const [device, group] of Map.groupBy(isIdle ? [] : arp, readDevice)) {
-    const nodeSelectors = formatSelectors(...group.flatMap((workload) => workload.readNodeSelectors()))
-    for (const { container } of group.slice(0, 1))
-      addL2Advertisements(translation, setup, { pools, source: container, device, nodeSelectors })
+  for (const group of Map.groupBy(
+    arp,
+    (workload) => `${readDevice(workload)} ${workload.readClasses().join()}`,
+  ).values()) {
+    const [first] = group
+    if (!first || isIdle(first)) continue
+    const nodeSelectors = formatWorkloadNodes(translation, group)
+    addL2Advertisements(translation, setup, {
+      pools: listPools(first),
+      source: first.container,
+      device: readDevice(first),
+      nodeSelectors,
+    })
   }
-  translateKubeVipBgp(translation, bgp, pools)
+  translateKubeVipBgp(translation, bgp, { listPools, isIdle })
   for (const workload of serving) workload.dropUnreadVariables()
   if (serving.length > 0 && arp.length === 0)
     for (const field of setup.interfaces.values()) translation.drop(field, 'only an L2Advertisement has interfaces')
@@ -114,12 +131,45 @@ function readInterface(field: SourceField | undefined): string {
   return name === 'auto' || name === 'lo' ? '' : name
 }
 
-function isKubeVipPool({ source }: PoolDraft): boolean {
-  return !source.object.kind.startsWith('Cilium')
+/** Returns the interface of a Service, or '' if kube-vip chooses it. `device` is the workload's default. */
+function findInterface(
+  { interfaces }: KubeVipSetup,
+  { namespace, annotations }: Pick<Service, 'namespace' | 'annotations'>,
+  device: string,
+): string {
+  const name = annotations[INTERFACE_ANNOTATION] ?? ''
+  if (name === 'auto') return ''
+  return isInterfaceName(name)
+    ? name
+    : readInterface(interfaces.get(namespace) ?? interfaces.get(GLOBAL_SCOPE)) || device
 }
 
-function listUsers(pool: PoolDraft, services: readonly SourceService[]): readonly SourceService[] {
-  return services.filter(({ addresses }) => addresses.some((ip) => containsIp(pool, ip)))
+function listServed(workload: KubeVipWorkload, services: readonly SourceService[]): readonly SourceService[] {
+  const classes = workload.readClasses()
+  return services.filter(({ service }) => classes.includes(service.loadBalancerClass ?? NO_LB_CLASS))
+}
+
+/** Records where a workload announces the Services of `setup`. Without one, all nodes are assumed to use ARP. */
+function recordAnnouncements(translation: Translation, setup: KubeVipSetup, workload: KubeVipWorkload | null): void {
+  const namespace = workload?.get('svc_namespace')
+  if (namespace) translation.drop(namespace, 'svc_namespace: the Services of all namespaces are announced')
+  const keys = new Set(setup.services.map(({ service }) => service.key))
+  const selects = (service: Service) => keys.has(service.key) && (!namespace || namespace.value === service.namespace)
+  const nodes = workload?.readNodeSelectors() ?? []
+  const record = (protocol: OldAnnouncement['protocol'], listTargets: OldAnnouncement['listTargets']) =>
+    translation.oldAnnouncements.push({ addresses: 'loadBalancer', selects, nodes, protocol, listTargets })
+  const isArp = workload?.isEnabled('vip_arp') ?? true
+  if (isArp) {
+    const device = workload ? readDevice(workload) : ''
+    // The interface that kube-vip chooses may be the only one, unless the input names another.
+    const hasOther = setup.workloads.some((one) => one.servesServices && one.isEnabled('vip_arp') && readDevice(one))
+    const unknown = hasOther ? "the interface of kube-vip's choice" : ALL_INTERFACES
+    record('layer2', (service) => [findInterface(setup, service, device) || unknown])
+  }
+  if (workload?.isEnabled('bgp_enable')) {
+    const peers = readPeers(translation, workload).flatMap(({ endpoint }) => Object.values(endpoint))
+    record('bgp', () => peers)
+  } else if (!isArp) record(null, () => [])
 }
 
 type L2Settings = Readonly<{ pools: readonly PoolDraft[]; source: SourceField; device: string; nodeSelectors: unknown }>
@@ -127,23 +177,19 @@ type L2Settings = Readonly<{ pools: readonly PoolDraft[]; source: SourceField; d
 /** Adds one L2Advertisement for each set of interfaces. kube-vip chooses them per Service, and we do per pool. */
 function addL2Advertisements(
   translation: Translation,
-  { interfaces, services }: KubeVipSetup,
+  setup: KubeVipSetup,
   { pools, source, device, nodeSelectors }: L2Settings,
 ): void {
-  const getDefault = (scope: string): string =>
-    readInterface(interfaces.get(scope) ?? interfaces.get(GLOBAL_SCOPE)) || device
   const listInterfaces = (pool: PoolDraft): string => {
-    const used = listUsers(pool, services).map(({ service }) => {
-      const name = service.annotations[INTERFACE_ANNOTATION] ?? ''
-      if (name === 'auto') return ''
-      return isInterfaceName(name) ? name : getDefault(service.namespace)
-    })
-    const names = new Set([...(pool.autoAssign ? (pool.namespaces ?? [GLOBAL_SCOPE]).map(getDefault) : []), ...used])
+    const current = listUsers(pool, setup.services).map(({ service }) => service)
+    const scopes = pool.autoAssign ? (pool.namespaces ?? [GLOBAL_SCOPE]) : []
+    const future = scopes.map((namespace) => ({ namespace, annotations: {} }))
+    const names = new Set([...current, ...future].map((service) => findInterface(setup, service, device)))
     if (names.size > 1)
       translation.review(null, `the Services of pool ${pool.name} use different interfaces, and now each uses all`)
     return names.has('') ? '' : [...names].toSorted().join() || device
   }
-  for (const [scope, field] of interfaces) {
+  for (const [scope, field] of setup.interfaces) {
     if (scope !== GLOBAL_SCOPE && !translation.pools.some(({ namespaces }) => namespaces?.includes(scope)))
       translation.drop(field, 'interfaces are chosen per pool, and this namespace has no pool of its own')
   }
@@ -155,7 +201,10 @@ function addL2Advertisements(
       nodeSelectors,
     })
     if (names === '')
-      translation.review(null, `kube-vip chose the interface itself, and L2Advertisement ${name} uses all interfaces`)
+      translation.review(
+        null,
+        `kube-vip chose the interface itself, and L2Advertisement ${name} uses all interfaces; set its spec.interfaces, because that choice was not compared`,
+      )
   }
 }
 

@@ -7,6 +7,7 @@ import { DEFAULT_METALLB_NAMESPACE } from '../../../cli/load-manifests.ts'
 import { formatStructuredOutput } from '../../../cli/structured-output.ts'
 import { DNS_LABEL } from '../../../lib/object-names.ts'
 import { quoteUserString } from '../../../model/message-format.ts'
+import type { AnnouncementChange } from './compare-announcements.ts'
 import { type ImportResult, importObjects } from './import-objects.ts'
 import { readCluster, readFiles } from './read-input.ts'
 import type { ImportNote } from './translation.ts'
@@ -35,10 +36,20 @@ export async function runImportCommand(
     context.io.write(documents.join('---\n'))
     for (const line of renderReport(result)) context.io.warn(line)
   }
-  return result.changes.length + result.unannounced.length > 0 ? EXIT_CODE.problemsFound : EXIT_CODE.ok
+  return result.changes.length + result.unannounced.length + result.widened.length > 0
+    ? EXIT_CODE.problemsFound
+    : EXIT_CODE.ok
 }
 
-function renderReport({ tools, helmValues, notes, changes, unannounced, services }: ImportResult): readonly string[] {
+function renderReport({
+  tools,
+  helmValues,
+  notes,
+  changes,
+  unannounced,
+  widened,
+  services,
+}: ImportResult): readonly string[] {
   const listNotes = (wanted: ImportNote['type']): readonly string[] =>
     notes
       .filter(({ type }) => type === wanted)
@@ -48,16 +59,15 @@ function renderReport({ tools, helmValues, notes, changes, unannounced, services
     return `--set '${key}=${text}'`
   })
   const lost = new Set(unannounced.map(({ service }) => service)).size
+  const wider = new Set(widened.map(({ service }) => service)).size
   return [
     `Found: ${tools.map((tool) => TOOL_NAMES[tool]).join(', ') || 'kube-vip, for the control plane only'}`,
     ...tools.map((tool) => `Before you apply anything, read docs/guides/migrate-from-${GUIDE_NAMES[tool]}.md`),
     ...renderSection('Helm values to set:', values),
     ...renderSection('No equivalent:', listNotes('noEquivalent')),
     ...renderSection('To review:', listNotes('review')),
-    ...renderSection(
-      'Would no longer be announced:',
-      unannounced.map(({ service, addresses, reason }) => `${service}: ${addresses.join()}: ${reason}`),
-    ),
+    ...renderSection('Would no longer be announced:', unannounced.map(formatChange)),
+    ...renderSection('Would be announced more widely:', widened.map(formatChange)),
     ...renderSection(
       'Addresses that would change:',
       changes.map(({ service, from, to, reason }) => `${service}: ${from.join()} -> ${to.join() || 'none'}: ${reason}`),
@@ -65,7 +75,12 @@ function renderReport({ tools, helmValues, notes, changes, unannounced, services
     '',
     `${changes.length} of ${services} LoadBalancer Services would change their address.`,
     ...(lost > 0 ? [`${lost} would no longer be announced.`] : []),
+    ...(wider > 0 ? [`${wider} would be announced more widely.`] : []),
   ]
+}
+
+function formatChange({ service, addresses, reason }: AnnouncementChange): string {
+  return `${service}: ${addresses.join()}: ${reason}`
 }
 
 function renderSection(title: string, lines: readonly string[]): readonly string[] {

@@ -13,6 +13,7 @@ import {
   subtractRanges,
 } from '../../../net/prefix.ts'
 import type { SourceField } from './source-field.ts'
+import type { SourceService } from './source-services.ts'
 
 export type PoolDraft = {
   readonly name: string
@@ -63,6 +64,16 @@ export function removeRanges(pool: PoolDraft, removed: readonly IpRange[]): bool
 /** Returns whether an address is in one of the ranges. */
 export function containsIp({ ranges }: Pick<PoolDraft, 'ranges'>, ip: Ip): boolean {
   return ranges.some((range) => doRangesOverlap(range, convertIpToRange(ip)))
+}
+
+/** Returns whether a pool is for kube-vip's addresses. */
+export function isKubeVipPool({ source }: PoolDraft): boolean {
+  return !source.object.kind.startsWith('Cilium')
+}
+
+/** Returns the Services that have an address of a pool. */
+export function listUsers(pool: PoolDraft, services: readonly SourceService[]): readonly SourceService[] {
+  return services.filter(({ addresses }) => addresses.some((ip) => containsIp(pool, ip)))
 }
 
 /** Returns the spec of the IPAddressPool. Fields that have their default are undefined. */

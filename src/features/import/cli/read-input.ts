@@ -58,7 +58,10 @@ export async function readFiles(paths: readonly string[], namespace: string | nu
   const problem = merged.problems.find(isFatal)
   if (problem) throw createUsageError(formatInputProblem(problem))
   const objects = merged.entries.flatMap(({ object }) => object ?? [])
-  return { objects, namespace: loaded.namespace, locate: (found) => merged.locate(found) }
+  const serviceGenerators = merged.embeddedAnnotations.map(({ ref, locate }) =>
+    ref.name ? `${ref.kind} ${ref.namespace}/${ref.name}` : (locate('').file ?? ''),
+  )
+  return { objects, serviceGenerators, namespace: loaded.namespace, locate: (found) => merged.locate(found) }
 }
 
 function isFatal({ severity, code, object: { kind } }: Problem): boolean {

@@ -9,12 +9,14 @@ import { type StepSnapshot, simulate } from '../../../cli/simulate/simulation.ts
 import { compareStrings } from '../../../lib/compare.ts'
 import { getObjectKey, type KubeObject, toObjectRef } from '../../../lib/kube-object.ts'
 import { METALLB_KINDS, validateAgainstCrdSchema } from '../../../manifests/validate-against-crd.ts'
+import { loadConfig } from '../../../model/config/load-config.ts'
 import { EXCLUDE_FROM_LB_LABEL } from '../../../model/node/node.ts'
 import { PeerPasswordFields, StringMap } from '../../../model/object-schemas.ts'
 import { lenientObject, listOf, RawList, RawText } from '../../../model/schema.ts'
 import type { CompatibilityMode } from '../../../model/service/compatibility.ts'
 import { parseEndpointSlice } from '../../../model/service/endpoint-slice.ts'
 import { formatIp } from '../../../net/ip.ts'
+import { type AnnouncementChange, compareAnnouncements } from './compare-announcements.ts'
 import { formatInputProblem } from './source-field.ts'
 import type { SourceService } from './source-services.ts'
 import type { Protocol, Translation } from './translation.ts'
@@ -22,12 +24,10 @@ import type { Protocol, Translation } from './translation.ts'
 /** A Service whose address would change. `to` is empty if it would have none. */
 export type AddressChange = Readonly<{ service: string; from: string[]; to: readonly string[]; reason: string }>
 
-/** A Service with addresses that the old load balancer announces and that no speaker would. */
-export type LostAnnouncement = Readonly<{ service: string; addresses: readonly string[]; reason: string }>
-
 export type SwitchOutcome = Readonly<{
   changes: readonly AddressChange[]
-  unannounced: readonly LostAnnouncement[]
+  unannounced: readonly AnnouncementChange[]
+  widened: readonly AnnouncementChange[]
   /** Whether the speakers need --ignore-exclude-lb to announce what the old load balancer did. */
   needsExcludedNodes: boolean
 }>
@@ -55,7 +55,9 @@ export function simulateSwitch(translation: Translation, compatibility: readonly
   })
   noteSplitAddresses(translation, kept, snapshot)
   changes.push(...simulateRecreation(translation, kept, { objects, compatibility }))
-  return { changes, unannounced, needsExcludedNodes }
+  const { model } = loadConfig(objects, { namespace: translation.input.namespace })
+  const widened = compareAnnouncements(translation, kept, { model, ignoreExcludeLabel: needsExcludedNodes || null })
+  return { changes, unannounced, widened, needsExcludedNodes }
 }
 
 /** Returns the changes that follow when the Services that keep and request an address are created again. */
@@ -215,10 +217,10 @@ function findLostAnnouncements(
   translation: Translation,
   before: SourceService,
   snapshot: StepSnapshot,
-): readonly LostAnnouncement[] {
+): readonly AnnouncementChange[] {
   const { service } = before
   const after = snapshot.services.get(service.key)
-  const lost: LostAnnouncement[] = []
+  const lost: AnnouncementChange[] = []
   const external = service.externalIps.filter((address) => !after?.ips.includes(address))
   if (external.length > 0 && translation.listOldProtocols(service, 'external').size > 0) {
     const reason = 'spec.externalIPs are not announced; request the address for a LoadBalancer Service instead'
@@ -262,16 +264,16 @@ function compareAddresses(
   if (after.error) {
     const outcome = from.length > 0 ? 'keeps its address, but with an error' : 'has no address, and would get none'
     translation.review(root, `${outcome}: ${after.error.message}`)
-  }
+  } else if (from.length === 0 && service.type === 'LoadBalancer')
+    translation.review(root, 'has no address in the input, so it was not compared')
   if (from.length === 0) return null
   const added = after.ips.filter((address) => !from.includes(address))
   if (added.length > 0) translation.review(root, `would also get ${added.join(', ')}`)
   const [old, now] = [translation.listOldProtocols(service, 'loadBalancer'), listProtocols(after, snapshot)]
   if (old.size === 0 && now.length === 0)
     translation.review(root, 'keeps its address, but nothing in the input announces it; add an advertisement')
-  for (const protocol of translation.oldAnnouncements.length > 0 ? now : []) {
-    if (!old.has(protocol)) translation.review(root, `would newly be announced with ${PROTOCOL_NAMES[protocol]}`)
-  }
+  else if (translation.oldAnnouncements.length === 0)
+    translation.review(null, 'the input does not say where the old load balancer announces, so that was not compared')
   return null
 }
 

@@ -13,6 +13,8 @@ export type ImportInput = Readonly<{
   objects: readonly KubeObject[]
   /** Namespace of the objects to generate. */
   namespace: string
+  /** Names the documents from which another program may create a LoadBalancer Service, such as HelmReleases. */
+  serviceGenerators?: readonly string[]
   locate(problem: Problem): Problem
 }>
 

@@ -4,6 +4,7 @@ import { compareStrings } from '../../../lib/compare.ts'
 import type { KubeObject } from '../../../lib/kube-object.ts'
 import { matchesAnySelector, type Selector } from '../../../model/label-selector.ts'
 import type { Service } from '../../../model/service/service.ts'
+import type { IpFamily } from '../../../net/ip.ts'
 import { buildPoolSpec, type PoolDraft } from './pool-draft.ts'
 import { type ImportInput, SourceField } from './source-field.ts'
 import { type ImportTool, readSourceServices, type SourceService } from './source-services.ts'
@@ -26,7 +27,12 @@ export type OldAnnouncement = Readonly<{
   addresses: 'loadBalancer' | 'external'
   nodes: readonly Selector[]
   selects(service: Service): boolean
+  /** Returns the interfaces for Layer 2, and for BGP the addresses of the peers or the interfaces of unnumbered ones. */
+  listTargets(service: Service, family: IpFamily): readonly string[]
 }>
+
+export const ALL_INTERFACES = 'all interfaces'
+export const HOSTNAME_LABEL = 'kubernetes.io/hostname'
 
 const KIND_ORDER = ['IPAddressPool', 'L2Advertisement', 'BFDProfile', 'BGPPeer', 'BGPAdvertisement']
 
@@ -71,6 +77,11 @@ export class Translation {
     const metadata = { name, namespace: this.input.namespace }
     const manifest = { apiVersion, kind, metadata, spec: JSON.parse(JSON.stringify(spec)) }
     this.#generated.set(`${kind}/${name}`, { manifest, source })
+    if (JSON.stringify(manifest.spec.nodeSelectors ?? []).includes(HOSTNAME_LABEL))
+      this.review(
+        null,
+        `${kind} ${name} selects nodes by ${HOSTNAME_LABEL}; use a label that a replacement node has too`,
+      )
     return name
   }
 
