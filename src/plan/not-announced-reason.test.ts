@@ -14,7 +14,10 @@ import {
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { FLEET_PERMIT_REQUIRED_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../model/fleet/fleet-annotations.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import { checkForeignAnnotations } from '../model/service/foreign-address-annotations.ts'
 import type { Service } from '../model/service/service.ts'
+import { planBgp } from './bgp.ts'
+import { planL2 } from './l2.ts'
 import { NodeSubnetIndex } from './node-subnet-index.ts'
 import {
   checkAnyNodeAnnounces,
@@ -326,3 +329,54 @@ test('checkSessionsEstablished names each BGPPeer with its cause and nodes if al
   const others = sessionsDown.filter(({ peer: name }) => name !== 'spine')
   assert.equal(checkSessionsEstablished(buildService(), ON_A, { ...spec, sessionsDown: others }), null)
 })
+
+const OPT_IN = { 'metallb.io/announce-without-endpoints': 'true' }
+const KUBE_VIP_OPT_IN = { 'kube-vip.io/allow-reconcile-without-endpoints': 'True' }
+const OPT_IN_CASES: readonly Readonly<{
+  name: string
+  fields: Partial<Service>
+  announces: boolean
+  warnings?: number
+}>[] = [
+  { name: 'our annotation', fields: { annotations: OPT_IN }, announces: true },
+  { name: 'policy Local', fields: { annotations: OPT_IN, externalTrafficPolicy: 'Local' }, announces: false },
+  {
+    name: 'a GlobalService',
+    fields: { annotations: { ...OPT_IN, ...SHARED.annotations, [FLEET_ROUTE_RANK_ANNOTATION]: '0' } },
+    announces: false,
+  },
+  {
+    name: "kube-vip's annotation",
+    fields: { annotations: KUBE_VIP_OPT_IN, compatibility: ['kube-vip'] },
+    announces: true,
+  },
+  {
+    name: "kube-vip's annotation but not its mode",
+    fields: { annotations: KUBE_VIP_OPT_IN, compatibility: ['cilium'] },
+    announces: false,
+    warnings: 1,
+  },
+  {
+    name: "our annotation against kube-vip's",
+    fields: {
+      annotations: { ...KUBE_VIP_OPT_IN, 'metallb.io/announce-without-endpoints': 'false' },
+      compatibility: ['kube-vip'],
+    },
+    announces: false,
+  },
+]
+for (const { name, fields, announces, warnings = 0 } of OPT_IN_CASES) {
+  test(`the planner ${announces ? 'announces' : 'does not announce'} a Service without endpoints that has ${name}`, () => {
+    const clusterState = buildClusterState({
+      nodes: [buildNode('a')],
+      l2: [buildL2Advertisement(NAMES)],
+      bgp: [buildBgpAdvertisement(NAMES)],
+      peers: [buildPeer('tor', NAMES)],
+    })
+    const service = buildService(fields)
+    assert.equal(planL2(service, [], { clusterState, node: 'a' }).announce, announces)
+    assert.equal(planBgp(service, [], { clusterState, node: 'a' }).announce, announces)
+    assert.equal(checkAnyNodeAnnounces(service, [], clusterState)?.reason, announces ? undefined : 'noEndpoints')
+    assert.equal(checkForeignAnnotations(service).length, warnings)
+  })
+}

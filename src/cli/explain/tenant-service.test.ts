@@ -83,6 +83,18 @@ for (const { name, spec = { type: 'LoadBalancer' }, status = HEALTHY_STATUS, end
   })
 }
 
+test('buildTenantExplanation reports no problem for a Service that is announced without endpoints', () => {
+  const metadata = { annotations: { 'metallb.io/announce-without-endpoints': 'true' } }
+  const service = { metadata, spec: { type: 'LoadBalancer' }, status: HEALTHY_STATUS }
+  const { isUnhealthy, steps } = buildTenantExplanation(
+    'shop/web',
+    { service, endpointSlices: [], events: [], missingPermissions: [] },
+    0,
+  )
+  assert.equal(isUnhealthy, false)
+  assert.ok(steps.every(({ facts }) => facts.every(({ ok }) => ok !== false)))
+})
+
 function createContext(): FakeCommandContext {
   const context = new FakeCommandContext()
   const service = { metadata: { ...NAME, uid: 'new' }, spec: { type: 'LoadBalancer' }, status: HEALTHY_STATUS }

@@ -151,8 +151,7 @@ test('no address changes in the switch, although the controller starts before th
   await assertNoAddressChanged()
 })
 
-test("a speaker answers ARP requests for a Service of Cilium's class", async () => {
-  const address = EXPECTED.get('classed') ?? ''
+async function waitForArpReply(address: string): Promise<void> {
   const macs = NODE_NAMES.map((node) => fixture.getMac(node))
   const attempt = async () => {
     await fixture.client.triggerNeighborLookup(address)
@@ -160,7 +159,36 @@ test("a speaker answers ARP requests for a Service of Cilium's class", async () 
     return macs.find((mac) => entry.includes(mac))
   }
   await pollUntil(attempt, () => `no node answers for ${address}`, TIMEOUT_MS)
-})
+}
+
+test("a speaker answers ARP requests for a Service of Cilium's class", () =>
+  waitForArpReply(EXPECTED.get('classed') ?? ''))
+
+for (const { name, annotation } of [
+  { name: 'pinned', annotation: 'metallb.io/announce-without-endpoints' },
+  { name: 'vip-copied', annotation: 'kube-vip.io/allow-reconcile-without-endpoints' },
+])
+  test(`${annotation} announces a Service without endpoints, and ends the alarm`, async () => {
+    const waitForAlarm = (isExpected: boolean) => {
+      let codes: readonly string[] = []
+      const attempt = async () => {
+        codes = getNestedList(JSON.parse(await runAsAdmin('kubectl metallb doctor -o json || true')), 'findings')
+          .filter((one) => getNestedList(one, 'concerns').includes(`Service default/${name}`))
+          .map((one) => getNestedString(one, 'code'))
+          .filter((code) => code !== 'leftoverCondition')
+        return codes.join() === (isExpected ? 'noEndpoints' : '') || undefined
+      }
+      return pollUntil(attempt, () => `doctor reports [${codes}] for ${name}`, TIMEOUT_MS)
+    }
+    await runAsAdmin(`kubectl set selector service ${name} app=none`)
+    await waitForAlarm(true)
+    await runAsAdmin(`kubectl annotate --warnings-as-errors service ${name} ${annotation}=true`)
+    await waitForArpReply(EXPECTED.get(name) ?? '')
+    await waitForAlarm(false)
+    const explanation = await runAsAdmin(`kubectl metallb explain default/${name}`)
+    assert.match(explanation, /announced by node-.*even without a ready endpoint/s)
+    assert.doesNotMatch(explanation, /no Pod has/)
+  })
 
 test("doctor's command removes Cilium's condition, and keeps ours", async () => {
   const [finding] = await waitForFindings('leftoverCondition', 1)

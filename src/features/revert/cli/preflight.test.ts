@@ -289,6 +289,11 @@ const LOSS_CASES: readonly Case[] = [
     expected: /health check/,
   },
   {
+    name: 'an announcement without endpoints',
+    objects: [service({}, { 'metallb.io/announce-without-endpoints': 'true' })],
+    expected: /no ready endpoint/,
+  },
+  {
     name: 'a drain',
     objects: [node('n1', {}, { annotations: { 'metallb.io/drain': 'repair' } })],
     expected: /^Node n1/,
