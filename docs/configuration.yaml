@@ -396,6 +396,7 @@ metadata:
   annotations:
     metallb.io/healthCheckNodePort: "8080"
     metallb.io/data-path-probes: 'false'
+    metallb.io/announce-without-endpoints: 'true'
 spec:
   type: LoadBalancer
   ports:

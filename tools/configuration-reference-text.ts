@@ -63,6 +63,11 @@ export const SERVICE_ANNOTATION_DOCS: Readonly<
       'With `"false"`, speakers send no [TCP probes](packets.md#data-path-probes) to this Service, and it is reported as not checked. Use it if a NetworkPolicy or firewall admits only clients outside the cluster.',
     defaultText: 'the Service is probed',
   },
+  'announce-without-endpoints': {
+    description:
+      'With `"true"` and `externalTrafficPolicy: Cluster`, the Service is [announced even without a ready endpoint](guides/services.md#announce-a-service-without-endpoints).',
+    defaultText: 'it needs an endpoint',
+  },
   'ip-allocated-from-pool': {
     description: 'Name of the pool from which the address was allocated. Do not set it.',
     defaultText: 'the controller adds it',

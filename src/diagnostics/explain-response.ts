@@ -72,3 +72,8 @@ export function buildFact(ok: boolean | null, text: string, subject = ''): Expla
 export function buildLimitStep(text: string): ExplainStep {
   return { title: 'Never checked', facts: [buildFact(null, text)], isLimit: true }
 }
+
+export const WITHOUT_ENDPOINTS_FACT = buildFact(
+  null,
+  'it asks to be announced even without a ready endpoint; kube-proxy then rejects its connections',
+)

@@ -67,7 +67,7 @@ const KINDS_WITH_ANNOTATIONS: ReadonlySet<string> = new Set(['Service', 'Secret'
 const METALLB_ANNOTATION_PATTERN = /^(?:(?:[a-z]+\.)?metallb\.io|metallb\.universe\.tf)\//
 /** Matches the annotations of Cilium and kube-vip that affect decisions with --compatibility (model/service/compatibility.ts). */
 const COMPATIBLE_ANNOTATION_PATTERN =
-  /^(?:lbipam\.cilium\.io\/|io\.cilium\/lb-ipam-|kube-vip\.io\/(?:loadbalancerIPs|ignore)$)/
+  /^(?:lbipam\.cilium\.io\/|io\.cilium\/lb-ipam-|kube-vip\.io\/(?:loadbalancerIPs|ignore|allow-reconcile-without-endpoints)$)/
 /**
  * Kinds whose labels are limited because tenants can write them. Nodes are exempt: they often have hundreds of labels,
  * and only administrators and kubelets write them.

@@ -11,6 +11,7 @@ import { matchesAnySelector } from '../model/label-selector.ts'
 import { formatList, joinClauses } from '../model/message-format.ts'
 import { isNodeExcluded } from '../model/node/node.ts'
 import type { Peer } from '../model/peer/peer.ts'
+import { isAnnouncedWithoutEndpoints } from '../model/service/compatibility.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import type { SpeakerCachedService } from '../model/service/service.ts'
 import { isSameIp } from '../net/ip.ts'
@@ -229,7 +230,7 @@ function checkServingEndpoints(
       `${formatService(service)} has externalTrafficPolicy Local and no endpoint that can serve on ${node}`,
     )
   }
-  return serving.length > 0 ? null : buildNoEndpointsResult(service)
+  return serving.length > 0 || isAnnouncedWithoutEndpoints(service) ? null : buildNoEndpointsResult(service)
 }
 
 /**

@@ -7,6 +7,7 @@ import type { AddressClaim } from '../l2/claimed-address-table.ts'
 import type { L2Advertisement } from '../model/advertisement/advertisement.ts'
 import { matchesAnySelector } from '../model/label-selector.ts'
 import { formatList } from '../model/message-format.ts'
+import { isAnnouncedWithoutEndpoints } from '../model/service/compatibility.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import type { SpeakerCachedService } from '../model/service/service.ts'
 import { hasAnnotation } from '../model/service/service-annotations.ts'
@@ -164,7 +165,7 @@ function prepareElection(
   const shared = checkL2AllowedByFleet(service, assigned)
   if (shared) return { ok: false, skipped: shared }
   const { ips, ip, pool } = assigned
-  if (!endpoints.some(({ canServe }) => canServe)) {
+  if (!endpoints.some(({ canServe }) => canServe) && !isAnnouncedWithoutEndpoints(service)) {
     return buildNotAnnouncedServiceResult(
       'notOwner',
       `${formatService(service)} has no endpoint that can serve, so no node answers for it`,

@@ -8,6 +8,7 @@ import { needsAnnouncePermit, parseFleetRouteRankAnnotation } from '../model/fle
 import { formatList, joinClauses } from '../model/message-format.ts'
 import { EXCLUDE_FROM_LB_LABEL, isNodeExcluded } from '../model/node/node.ts'
 import type { Pool } from '../model/pool/pool.ts'
+import { isAnnouncedWithoutEndpoints } from '../model/service/compatibility.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import type { Service, SpeakerCachedService } from '../model/service/service.ts'
 import { type BgpPlan, buildNoEndpointsResult, planBgp } from './bgp.ts'
@@ -235,7 +236,8 @@ export function checkAnyNodeAnnounces(
   if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)
   if (!resolveFleetRoute(service, assigned, clusterState).announces)
     return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
-  if (!endpoints.some(({ canServe }) => canServe)) return toNotAnnouncedStatus(buildNoEndpointsResult(service))
+  if (!endpoints.some(({ canServe }) => canServe) && !isAnnouncedWithoutEndpoints(service))
+    return toNotAnnouncedStatus(buildNoEndpointsResult(service))
   const { announcer, preferredOwner: wouldBeOwner } = planL2ForAllNodes(service, endpoints, clusterState)
   if (announcer || findBgpAnnouncers(service, endpoints, clusterState).some(() => true)) return null
   const excluded = checkAllNodesExcluded(service, { pool: assigned.pool.name, endpoints }, clusterState)

@@ -10,6 +10,7 @@ import {
   CILIUM_CROSS_NAMESPACE_ANNOTATIONS,
   CILIUM_SHARING_KEY_ANNOTATIONS,
   KUBE_VIP_IGNORE_ANNOTATION,
+  KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION,
 } from '../../model/service/compatibility.ts'
 import { FOREIGN_ADDRESS_ANNOTATIONS } from '../../model/service/foreign-address-annotations.ts'
 import { CLI_FEATURES } from '../features.ts'
@@ -129,9 +130,15 @@ export const ALLOWED_ANNOTATIONS: ReadonlySet<string> = new Set([
       (name) => `${prefix}/${name}`,
     ),
   ),
-  ...['drain', 'failback', 'replaces', 'conflict-mac', 'data-path-probes', 'acknowledged-warnings'].map(
-    (name) => `metallb.io/${name}`,
-  ),
+  ...[
+    'drain',
+    'failback',
+    'replaces',
+    'conflict-mac',
+    'data-path-probes',
+    'announce-without-endpoints',
+    'acknowledged-warnings',
+  ].map((name) => `metallb.io/${name}`),
   ...['address', 'rank', 'permits', 'shared', 'drain', 'leads-to', 'switched-to', 'switch-order'].map(
     (name) => `fleet.metallb.io/${name}`,
   ),
@@ -140,6 +147,7 @@ export const ALLOWED_ANNOTATIONS: ReadonlySet<string> = new Set([
   ...CILIUM_SHARING_KEY_ANNOTATIONS,
   ...CILIUM_CROSS_NAMESPACE_ANNOTATIONS,
   KUBE_VIP_IGNORE_ANNOTATION,
+  KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION,
 ])
 
 /** The labels that the selectors of the configuration use are allowed as well. */

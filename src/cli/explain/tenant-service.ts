@@ -12,13 +12,14 @@ import {
   DATA_PATH_REPORT_INTERVAL_MS,
 } from '../../diagnostics/data-path-result.ts'
 import type { ExplainFact, ExplainResponse } from '../../diagnostics/explain-response.ts'
-import { buildFact } from '../../diagnostics/explain-response.ts'
+import { buildFact, WITHOUT_ENDPOINTS_FACT } from '../../diagnostics/explain-response.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
 import { type ApiResource, ENDPOINT_SLICES, EVENTS, SERVICES } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { parseConditionReason } from '../../lib/event-condition-reason.ts'
 import type { Json } from '../../lib/kube-json.ts'
+import { isAnnouncedWithoutEndpoints } from '../../model/service/compatibility.ts'
 import { parseIp } from '../../net/ip.ts'
 import { isIntentionallyNotAnnounced } from '../../plan/not-announced-reason.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -74,13 +75,24 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
     return { ...base, found: false, summary, isUnhealthy: false, code: null, since: null, steps: [], history: [] }
   }
   const endpoints = view.endpointSlices && countEndpoints(view.endpointSlices)
+  const needsNoEndpoints =
+    endpoints?.ready === 0 &&
+    isAnnouncedWithoutEndpoints({
+      annotations: view.service.metadata?.annotations ?? {},
+      externalTrafficPolicy: view.service.spec?.externalTrafficPolicy === 'Local' ? 'Local' : 'Cluster',
+      // A tenant cannot read --compatibility. If it is off, the Service's condition reports the missing endpoints.
+      compatibility: ['kube-vip'],
+    })
   const steps = [
     { title: 'Address', facts: [describeAddress(view.service)] },
     { title: 'Announcement', facts: describeAnnouncement(view.service) },
-    { title: 'Endpoints', facts: endpoints ? [describeEndpoints(endpoints)] : [] },
+    {
+      title: 'Endpoints',
+      facts: endpoints ? [needsNoEndpoints ? WITHOUT_ENDPOINTS_FACT : describeEndpoints(endpoints)] : [],
+    },
     { title: 'Not checked', facts: [LIMITED_VIEW, ...view.missingPermissions].map((text) => buildFact(null, text)) },
   ].filter(({ facts }) => facts.length > 0)
-  const verdict = evaluateService(view.service, endpoints)
+  const verdict = evaluateService(view.service, needsNoEndpoints ? null : endpoints)
   const probeFailure = verdict.isUnhealthy ? null : findDataPathFailure(view, nowMs)
   return { ...base, found: true, ...(probeFailure ?? verdict), steps, history: listHistory(view) }
 }

@@ -3,6 +3,7 @@
 
 import { type BgpRoute, mergeRoutes } from '../../bgp/route.ts'
 import { compareStrings } from '../../lib/compare.ts'
+import { isAnnouncedWithoutEndpoints } from '../../model/service/compatibility.ts'
 import { type Endpoint, parseEndpointSlice } from '../../model/service/endpoint-slice.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
@@ -100,9 +101,9 @@ export class AnnouncementSimulator {
     return { l2: l2.toSorted((a, b) => compareStrings(a.ip, b.ip)), bgp, notAnnounced }
   }
 
-  /** Returns whether the manifests contain an EndpointSlice of the Service. In a cluster, even an idle one has one. */
-  hasEndpointSlice({ service }: SimulatedService): boolean {
-    return this.#endpoints.has(service.key)
+  /** Returns whether the manifests contain an EndpointSlice of the Service, as even an idle one has, or it needs none. */
+  hasEndpointFacts({ service }: SimulatedService): boolean {
+    return this.#endpoints.has(service.key) || isAnnouncedWithoutEndpoints(service)
   }
 
   /** Returns whether the Service has an address from a pool with an advertisement, whichever nodes that selects. */
@@ -119,7 +120,7 @@ export class AnnouncementSimulator {
     const clusterState = this.#state
     if (!clusterState) return null
     const service = assigned.announced ?? assigned.service
-    const isKnown = this.hasEndpointSlice(assigned)
+    const isKnown = this.hasEndpointFacts(assigned)
     // A reason that remains with an endpoint on every node does not depend on the absent EndpointSlices.
     const endpoints = isKnown
       ? this.#getEndpoints(assigned)
@@ -127,7 +128,8 @@ export class AnnouncementSimulator {
     const status =
       checkServiceHasAdvertisement(service, clusterState) ?? checkAnyNodeAnnounces(service, endpoints, clusterState)
     if (!status) return isKnown ? null : 'EndpointSlices'
-    if (!this.#hasNodes && this.hasAdvertisement(assigned) && endpoints.some(({ canServe }) => canServe)) return 'Nodes'
+    const isServed = endpoints.some(({ canServe }) => canServe) || isAnnouncedWithoutEndpoints(service)
+    if (!this.#hasNodes && this.hasAdvertisement(assigned) && isServed) return 'Nodes'
     if (status.reason === 'announceFailed') return status
     // A speaker's report also says whether a node without a running speaker would announce the Service.
     const reporter = { clusterState, node: '', interfaces: new Set<string>(), arpInterfaces: [] }

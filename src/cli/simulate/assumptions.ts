@@ -47,7 +47,7 @@ const RULES: readonly AssumptionRule[] = [
   {
     code: 'endpoints',
     findSubjects: (input) =>
-      listKeys(listAdvertised(input).filter((one) => !input.announcements.hasEndpointSlice(one))),
+      listKeys(listAdvertised(input).filter((one) => !input.announcements.hasEndpointFacts(one))),
     describe: (keys) =>
       `the endpoints of ${keys} are unknown, and nothing is announced without any; add the EndpointSlices`,
   },
@@ -138,7 +138,7 @@ function findDanglingReferences({ problems, services }: AssumptionInput): readon
 /** Returns, for each pool in use, the running speakers that its L2Advertisements select. */
 function listLayer2Candidates(input: AssumptionInput): readonly { nodes: string[]; namesInterfaces: boolean }[] {
   const { model, settings, announcements } = input
-  const served = listAdvertised(input).filter((one) => announcements.hasEndpointSlice(one))
+  const served = listAdvertised(input).filter((one) => announcements.hasEndpointFacts(one))
   return [...new Set(served.map(({ pool }) => pool ?? ''))].map((pool) => {
     const advertisements = model?.l2ByPool.get(pool) ?? []
     const selected = new Set(advertisements.flatMap(({ nodes }) => [...nodes]))

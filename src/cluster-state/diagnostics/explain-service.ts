@@ -7,7 +7,7 @@
 import { explainBackendPods } from '../../diagnostics/backend-checks.ts'
 import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
-import { buildFact } from '../../diagnostics/explain-response.ts'
+import { buildFact, WITHOUT_ENDPOINTS_FACT } from '../../diagnostics/explain-response.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
 import { stripFixCommand } from '../../diagnostics/status-findings.ts'
@@ -31,7 +31,11 @@ import {
 } from '../../model/fleet/fleet-annotations.ts'
 import { formatList } from '../../model/message-format.ts'
 import { RESERVATION_ANNOTATION } from '../../model/pool/reservation.ts'
-import { findCiliumSharing, resolveForeignRequest } from '../../model/service/compatibility.ts'
+import {
+  findCiliumSharing,
+  isAnnouncedWithoutEndpoints,
+  resolveForeignRequest,
+} from '../../model/service/compatibility.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import { checkForeignAnnotations } from '../../model/service/foreign-address-annotations.ts'
 import type { Service } from '../../model/service/service.ts'
@@ -84,7 +88,7 @@ export async function explainService(
   const everywhere = assumeEndpointsOnAllNodes(model)
   const endpoints = cluster.endpoints ?? everywhere
   // A pending Service may get its Pods later, so its announcer is planned as if they already existed.
-  const isServed = endpoints.some(({ canServe }) => canServe)
+  const isServed = endpoints.some(({ canServe }) => canServe) || isAnnouncedWithoutEndpoints(service)
   const input = { view, key: service.key, endpoints: isServed ? endpoints : everywhere, speakers }
   const dryRun = new ServiceDryRunner(input)
   const hasFaultyNode = status.findings.some(
@@ -106,7 +110,9 @@ export async function explainService(
       : null
   const remediation = fix && formatFix(fix, status.findings)
   const backends = cluster.backends.get(service.key)
-  const hasOtherEndpoints = isServed && backends?.pods.length === 0
+  const needsNoPods = isAnnouncedWithoutEndpoints(service)
+    ? !backends?.pods.some(({ isReady }) => isReady)
+    : isServed && backends?.pods.length === 0
   const networkSteps = buildClusterNetworkSteps(remediation?.addresses ?? row.addresses, networks)
   const clusterState = model && buildAnnouncementPlannerInput(model, speakers)
   const explained = { service, row, status, endpoints, knownEndpoints: cluster.endpoints, clusterState }
@@ -134,7 +140,7 @@ export async function explainService(
           })
         : []),
       ...DIAGNOSTICS_FEATURES.flatMap((feature) => feature.explainPath?.(explained) ?? []),
-      ...(hasOtherEndpoints || !backends
+      ...(needsNoPods || !backends
         ? []
         : [{ title: PODS_STEP_TITLE, facts: explainBackendPods(backends, model?.nodes.values() ?? []) }]),
       ...(row.state === 'Announced'
@@ -260,6 +266,7 @@ function buildRequestStep(service: Service, model: ConfigModel | null, hasUnknow
     ...(all.length === 0 && hasUnknownRequest
       ? []
       : [buildFact(null, `the Service requests ${all.join(', ') || 'no particular pool or address'}`)]),
+    ...(isAnnouncedWithoutEndpoints(service) ? [WITHOUT_ENDPOINTS_FACT] : []),
     ...findUnknownAnnotations(service, 3).map(({ message }) => ({
       ...buildFact(false, message),
       restates: 'unknownAnnotation',

@@ -4,7 +4,7 @@
  * this load balancer honor. Only `metallb import` also interprets them.
  */
 import { formatIp, type Ip, isSameIp, parseIp } from '../../net/ip.ts'
-import { FLEET_ADDRESS_ANNOTATION } from '../fleet/fleet-annotations.ts'
+import { FLEET_ADDRESS_ANNOTATION, isFleetManaged } from '../fleet/fleet-annotations.ts'
 import { formatList, quoteUserString } from '../message-format.ts'
 import type { Pool } from '../pool/pool.ts'
 import { RESERVATION_ANNOTATION } from '../pool/reservation.ts'
@@ -32,6 +32,7 @@ export const CILIUM_CROSS_NAMESPACE_ANNOTATIONS = [
   'io.cilium/lb-ipam-sharing-cross-namespace',
 ]
 export const KUBE_VIP_IGNORE_ANNOTATION = 'kube-vip.io/ignore'
+export const KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION = 'kube-vip.io/allow-reconcile-without-endpoints'
 
 /** A tenant writes the list of requested addresses. Further entries are not read. */
 const MAX_LISTED_ADDRESSES = 16
@@ -53,11 +54,25 @@ export function formatCompatibilityHint(mode: CompatibilityMode): string {
 }
 
 /**
- * Returns whether other Services may have the Service's address. Speakers cache no annotation of another load
+ * Returns whether other Services may have the Service's address. Speakers cache no sharing annotation of another load
  * balancer, so they assume this of every Service while a mode is on.
  */
 export function mayShareAddress(service: Pick<SpeakerCachedService, 'annotations' | 'compatibility'>): boolean {
   return service.compatibility !== undefined || hasAnnotation(service, 'allow-shared-ip')
+}
+
+/**
+ * Returns whether the Service has opted in to being announced while no endpoint can serve. Our annotation overrides
+ * kube-vip's. The Service of a GlobalService cannot opt in, because its traffic must fail over to another cluster.
+ */
+export function isAnnouncedWithoutEndpoints(
+  service: Pick<SpeakerCachedService, 'annotations' | 'compatibility' | 'externalTrafficPolicy'>,
+): boolean {
+  const foreign = service.compatibility?.includes('kube-vip')
+    ? service.annotations[KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION]
+    : undefined
+  const value = getAnnotation(service, 'announce-without-endpoints') ?? foreign
+  return value?.toLowerCase() === 'true' && service.externalTrafficPolicy === 'Cluster' && !isFleetManaged(service)
 }
 
 /** Returns the first of the annotations that the Service has, or null if it has none or that one is empty. */

@@ -8,6 +8,8 @@ import {
   COMPATIBILITY_MODES,
   type CompatibilityMode,
   formatCompatibilityHint,
+  isAnnouncedWithoutEndpoints,
+  KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION,
   type PoolFinder,
   readAddressAnnotation,
   readCiliumSharing,
@@ -47,6 +49,7 @@ export function checkForeignAnnotations(service: Service, findPool?: PoolFinder)
   return [
     ...findIgnoredRequests(service, findPool),
     ...findIgnoredSharing(service),
+    ...findIgnoredOptIn(service),
     ...checkCompatibleAnnotations(service, findPool),
   ]
 }
@@ -94,6 +97,18 @@ function findIgnoredSharing(service: Service): readonly ForeignAnnotationWarning
   if (!sharing || service.compatibility?.includes('cilium') || hasAnnotation(service, 'allow-shared-ip')) return []
   const alternative = `copy its value to the annotation ${ANNOTATION_PREFIX}allow-shared-ip`
   return [buildModeOffWarning(sharing.key, 'cilium', alternative)]
+}
+
+function findIgnoredOptIn(service: Service): readonly ForeignAnnotationWarning[] {
+  if (isAnnouncedWithoutEndpoints(service) || !isAnnouncedWithoutEndpoints({ ...service, compatibility: ['kube-vip'] }))
+    return []
+  return [
+    buildModeOffWarning(
+      KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION,
+      'kube-vip',
+      `write ${ANNOTATION_PREFIX}announce-without-endpoints: "true"`,
+    ),
+  ]
 }
 
 function buildModeOffWarning(key: string, mode: CompatibilityMode, alternative: string): ForeignAnnotationWarning {

@@ -12,7 +12,14 @@ import type { Service } from './service-types.ts'
 export const ANNOTATION_PREFIX = 'metallb.io/'
 export const LEGACY_ANNOTATION_PREFIX = 'metallb.universe.tf/'
 
-const NAMES = ['address-pool', 'allow-shared-ip', 'loadBalancerIPs', 'healthCheckNodePort', 'data-path-probes'] as const
+const NAMES = [
+  'address-pool',
+  'allow-shared-ip',
+  'loadBalancerIPs',
+  'healthCheckNodePort',
+  'data-path-probes',
+  'announce-without-endpoints',
+] as const
 export type ServiceAnnotationName = (typeof NAMES)[number]
 /**
  * Unprefixed name of the annotation that the controller writes together with a Service's address. Earlier MetalLB

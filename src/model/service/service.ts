@@ -8,7 +8,7 @@ import { FieldErrorCollector, FieldReader } from '../config/field-reader.ts'
 import { FLEET_ANNOTATIONS } from '../fleet/fleet-annotations.ts'
 import { quoteUserString } from '../message-format.ts'
 import type { PoolIndex } from '../pool/pool-index.ts'
-import { type CompatibilityMode, findModeOfClass } from './compatibility.ts'
+import { type CompatibilityMode, findModeOfClass, KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION } from './compatibility.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX, stripAnnotationPrefix } from './service-annotations.ts'
 import type { Service, SpeakerCachedService } from './service-types.ts'
 
@@ -103,6 +103,7 @@ export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOp
   const speakerAnnotations = Object.entries(metadata.annotations).filter(
     ([key]) =>
       FLEET_ANNOTATIONS.includes(key) ||
+      key === KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION ||
       key === SOURCE_RANGES_ANNOTATION ||
       !CONTROLLER_ANNOTATIONS.has(stripAnnotationPrefix(key) ?? ALLOCATED_FROM_POOL_ANNOTATION_NAME),
   )

@@ -178,7 +178,7 @@ for (const { name, annotation } of [
           .filter((code) => code !== 'leftoverCondition')
         return codes.join() === (isExpected ? 'noEndpoints' : '') || undefined
       }
-      return pollUntil(attempt, () => `doctor reports [${codes}] for ${name}`, TIMEOUT_MS)
+      return pollUntil(attempt, () => `doctor reports [${codes.join()}] for ${name}`, TIMEOUT_MS)
     }
     await runAsAdmin(`kubectl set selector service ${name} app=none`)
     await waitForAlarm(true)

@@ -38,7 +38,7 @@ export type ImportResult = Readonly<{
 
 /** Annotations that the compatibility modes honor, or with which kube-vip records its state. */
 const COVERED_ANNOTATION_PATTERN =
-  /^(?:lbipam\.cilium\.io\/|io\.cilium\/lb-ipam-)sharing-(?:key|cross-namespace)$|^kube-vip\.io\/(?:vipHost|active-endpoint.*)$/
+  /^(?:lbipam\.cilium\.io\/|io\.cilium\/lb-ipam-)sharing-(?:key|cross-namespace)$|^kube-vip\.io\/(?:vipHost|allow-reconcile-without-endpoints|active-endpoint.*)$/
 
 /** Runs the import without any I/O. Throws a usage error for malformed input, or if there is nothing to import. */
 export function importObjects(input: ImportInput): ImportResult {

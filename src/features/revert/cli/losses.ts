@@ -13,6 +13,7 @@ import { parseRetentionRecordName, RESERVATION_ANNOTATION, ReservationStatus } f
 import {
   COMPATIBILITY_MODES,
   findCiliumSharing,
+  isAnnouncedWithoutEndpoints,
   resolveForeignRequest,
   sharesImplicitly,
 } from '../../../model/service/compatibility.ts'
@@ -125,6 +126,7 @@ function findServiceLosses(services: readonly Service[], model: ConfigModel, tar
       affected: handled.filter((service) => hasAnnotation(service, 'healthCheckNodePort')),
       effect: 'the annotation healthCheckNodePort is ignored, so nodes that fail the health check announce',
     },
+    { affected: handled.filter(isAnnouncedWithoutEndpoints), effect: 'not announced while it has no ready endpoint' },
   ].map(({ affected, effect }) => ({ kind: 'Service', names: affected.map(({ key }) => key), effect }))
 }
 
