@@ -36,6 +36,8 @@ class ProbeFixture {
   readonly probers: L2Prober[] = []
   readonly probes: Readonly<{ ip: string; atMs: number; senderIp: number }>[] = []
   readonly events: EventWrite[] = []
+  /** The MAC addresses whose replies were only noted, because of a migration. */
+  readonly noted = new Set<string>()
   readonly reports: L2ProbeReport[] = []
   /** External hosts by MAC address, each with a predicate for the addresses that it replies for. */
   readonly externalHosts = new Map<string, (ip: string) => boolean>()
@@ -98,7 +100,15 @@ class ProbeFixture {
       excludeInterfaces: [],
       openPort,
     })
-    const prober = createL2Prober({ ...deps, ...resolvers, speaker, links, readDefaultGateways: () => this.gateways })
+    const conflicts = { noteClaim: ({ mac }: { mac: string }) => void this.noted.add(mac) }
+    const prober = createL2Prober({
+      ...deps,
+      ...resolvers,
+      conflicts,
+      speaker,
+      links,
+      readDefaultGateways: () => this.gateways,
+    })
     prober.listen({ probeReport: (report) => this.reports.push(report), event: (event) => this.events.push(event) })
     this.probers.push(prober)
   }
@@ -282,6 +292,32 @@ test('ARP/NDP probes do not mistake a legacy MetalLB speaker that replies from a
   const legacyCount = fixture.cluster.ips.filter((ip) => legacy.repliesToArp(ip)).length
   assert.deepEqual([fixture.eventLines, fixture.progress], [[], { ok: 40 - legacyCount, unverified: legacyCount }])
 })
+
+for (const { name, count, reason } of [
+  { name: 'one address', count: 1, reason: 'addressConflict' },
+  { name: 'many addresses', count: 20, reason: 'proxyArp' },
+]) {
+  test(`ARP/NDP probes only note an unknown host that replies for ${name} until two minutes after MetalLB's speaker has left`, async () => {
+    const fixture = await ProbeFixture.start([{}, {}], { services: 20, nodes: 3 })
+    const { cluster } = fixture
+    const legacy = await SimUpstreamSpeaker.join(cluster, 2)
+    const claimed = cluster.ips.filter((ip) => !legacy.repliesToArp(ip)).slice(0, count)
+    fixture.externalHosts.set(
+      EXTERNAL_MAC,
+      (ip) => claimed.includes(ip) || (cluster.ips.includes(ip) && legacy.repliesToArp(ip)),
+    )
+    await cluster.advance(180_000)
+    await cluster.runUntilSettled(legacy.gossip.leave(1000))
+    legacy.halt()
+    await cluster.advance(118_000)
+    assert.deepEqual([fixture.eventLines, [...fixture.noted]], [[], [EXTERNAL_MAC]])
+    await cluster.advance(70_000)
+    assert.ok(
+      fixture.events.some((event) => event.reason === reason),
+      fixture.eventLines.join(),
+    )
+  })
+}
 
 for (const { name, repliesTo, expected } of [
   { name: 'a proxy ARP host', repliesTo: () => true, expected: ['proxyArp', 'proxyArp'] },

@@ -32,6 +32,12 @@ const CASES: Readonly<{
     expected: `false ${MAC} answers, and is not a Node`,
   },
   {
+    name: 'does not flag an unknown host during a migration',
+    overrides: { externalHosts: [MAC], isMigrating: true },
+    users: WEB,
+    expected: `null ${MAC} answers, and may be a Node with MetalLB's speaker`,
+  },
+  {
     name: 'lists an external host that replies for an unallocated address',
     overrides: { externalHosts: [MAC] },
     users: [],

@@ -24,7 +24,7 @@ const buildAnnounced = (key: string, ...ips: readonly string[]): PlannedService 
 })
 const buildDeleted = (key: string): PlannedService => ({ key, uid: '', l2: null, bgp: null, healthCheck: null })
 
-function createFixture() {
+function createFixture(isMigrating = () => false) {
   let nowMs = 0
   const events: string[] = []
   const lines: string[] = []
@@ -33,6 +33,7 @@ function createFixture() {
     clock: { ...systemClock, monotonicMs: () => nowMs, wallMs: () => 1_700_000_000_000 + nowMs },
     log: createLog('all', (line) => lines.push(line)),
     isMember: (mac) => mac === MEMBER_MAC,
+    isMigrating,
   })
   conflicts.onEvent(({ object, type, reason, uid, message }) => {
     assert.match(message, /host 02:[0-9a-f:]+ on interface eth0 of node "n1" claims the address/)
@@ -144,3 +145,33 @@ for (const { host, isProxy, expected } of [
     assert.equal(events.length, expected)
   })
 }
+
+test('AddressConflictReporter only notes an unknown host during a migration, and reports it if it persists afterwards', () => {
+  let isMigrating = true
+  const { conflicts, events, lines, injectConflict } = createFixture(() => isMigrating)
+  conflicts.onPlanned(buildAnnounced('a/web', IP))
+  for (const ms of [0, 3000, 6000]) injectConflict(ms)
+  assert.deepEqual([events, [...conflicts.active()], [...conflicts.counts()]], [[], [], [[IP, 0]]])
+  assert.deepEqual(
+    lines.map((line) => JSON.parse(line).level),
+    ['info'],
+  )
+  const [note] = conflicts.listNotes()
+  assert.equal(note?.severity, 'note')
+  assert.match(note.message, /^02:00:00:00:00:ff answered for 192.0.2.1 on interface eth0; it may be a node/)
+  isMigrating = false
+  injectConflict(7000)
+  assert.deepEqual([events, conflicts.listNotes()], [[], []])
+  injectConflict(10_000)
+  assert.equal(events.length, 1)
+})
+
+test('AddressConflictReporter has no note about a MAC address that is known to belong to a node', () => {
+  const { conflicts, lines, injectConflict } = createFixture(() => true)
+  conflicts.onPlanned(buildAnnounced('a/web', IP))
+  injectConflict(0, { mac: MEMBER_MAC })
+  assert.deepEqual(lines, [])
+  injectConflict(0)
+  conflicts.suppressReports((mac) => mac === EXTERNAL_MAC)
+  assert.deepEqual(conflicts.listNotes(), [])
+})

@@ -39,6 +39,7 @@ const WEBHOOK_KIND = 'ValidatingWebhookConfiguration'
 export class FleetCluster {
   readonly config: FleetClusterConfig
   readonly server: ApiServer
+  speakers: readonly MetallbProcess[] = []
   readonly #hosts: readonly NetnsHost[]
   readonly #directory: string
   readonly #processes: MetallbProcess[] = []
@@ -220,11 +221,11 @@ export class FleetCluster {
   }
 
   async #startComponents(): Promise<void> {
-    const speakers = this.config.nodes.map(({ name }) => this.#startComponent('speaker', name, ['--node-name', name]))
+    this.speakers = this.config.nodes.map(({ name }) => this.#startComponent('speaker', name, ['--node-name', name]))
     const controller = this.#startComponent('controller', this.config.host, ['--webhook-mode=disabled'])
     await Promise.all([
       controller.waitForLog('leading', READY_TIMEOUT_MS),
-      ...speakers.map((candidate) => candidate.waitForLog('ready', READY_TIMEOUT_MS)),
+      ...this.speakers.map((candidate) => candidate.waitForLog('ready', READY_TIMEOUT_MS)),
     ])
   }
 
