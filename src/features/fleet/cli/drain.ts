@@ -18,6 +18,7 @@ import {
   formatDryRunSuffix,
   formatOutcomeLine,
   type GlobalServiceCopy,
+  getMaxTakeoverDelayMs,
   listGlobalServices,
 } from './global-services.ts'
 
@@ -49,7 +50,11 @@ export async function runFleetDrain(
   if (dryRun !== 'none') return printDrainPreview(context, drained, dryRun)
 
   io.showProgress(`Waiting for other clusters to take over from ${name}`)
-  const timeoutMs = timeout ?? (copies.some((one) => one.isStrict) ? DEFAULT_STRICT_TIMEOUT_MS : DEFAULT_TIMEOUT_MS)
+  const timeoutMs =
+    timeout ??
+    (copies.some((one) => one.isStrict)
+      ? DEFAULT_STRICT_TIMEOUT_MS + getMaxTakeoverDelayMs(copies)
+      : DEFAULT_TIMEOUT_MS)
   let outcomes: readonly DrainOutcome[] = []
   const waited = await withErrorContext(
     pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS, signal }, async () => {

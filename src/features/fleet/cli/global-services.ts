@@ -25,6 +25,7 @@ import {
   RawText,
 } from '../../../model/schema.ts'
 import { ClusterName, type MemberEntry, parseGlobalServiceStatus } from '../policy/global-service-status-codec.ts'
+import { MAX_LEASE_EXTENSION_MS } from '../policy/single-active-lease-election.ts'
 
 /** One cluster's copy of a GlobalService. */
 export type GlobalServiceCopy = NamespacedName &
@@ -193,4 +194,13 @@ export function formatOutcomeLine(outcome: string, key: string, detail: string):
 /** Returns what kubectl appends to the lines of a dry run. */
 export function formatDryRunSuffix(dryRun: DryRunMode): string {
   return { none: '', client: ' (dry run)', server: ' (server dry run)' }[dryRun]
+}
+
+/**
+ * Returns how much longer than usual a takeover of these GlobalServices may take, in ms. Any problem of a member counts,
+ * because a status shows only the worst one, which may hide `slowWithdrawal`.
+ */
+export function getMaxTakeoverDelayMs(copies: readonly GlobalServiceCopy[]): number {
+  const mayBeSlow = copies.some(({ isStrict, status }) => isStrict && status?.members.some(({ code }) => code))
+  return mayBeSlow ? MAX_LEASE_EXTENSION_MS : 0
 }

@@ -3,7 +3,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FakeCommandContext } from '../../../../test/framework/fake/cli-context.ts'
-import { buildGlobalService, type GlobalServiceChanges } from '../../../../test/framework/fake/cli-fleet.ts'
+import {
+  buildGlobalService,
+  buildMembers,
+  type GlobalServiceChanges,
+} from '../../../../test/framework/fake/cli-fleet.ts'
 import { GLOBAL_SERVICES } from '../../../kube/api-resources.ts'
 import { getNestedString } from '../../../lib/unstructured.ts'
 import { SWITCHED_TO_ANNOTATION } from '../../../model/fleet/fleet-annotations.ts'
@@ -37,7 +41,7 @@ function createFleet(services: readonly GlobalServiceChanges[] = [{}]) {
     })
   }
   const run = (options: Partial<FleetSwitchOptions>, ...names: readonly string[]) =>
-    context.run(() => runFleetSwitch(context, names, { timeout: 60_000, dryRun: 'none', yes: true, ...options }))
+    context.run(() => runFleetSwitch(context, names, { dryRun: 'none', yes: true, ...options }))
   const listAnnotations = (name = 'shop') =>
     ALL.map((cluster) => getSwitchedTo(getApi(cluster).get(GLOBAL_SERVICES, { namespace: 'd', name })))
   return { context, getApi, state, run, listAnnotations }
@@ -234,4 +238,13 @@ test('fleet switch stops at a GlobalService whose target has failed since the pr
   assert.match(context.stdout, /blocked +d\/shop: c has no endpoints\nStopped\./)
   setEndpoints(2)
   assert.deepEqual([await run({ to: 'c' }), state.written], [0, ['db', 'shop', 'app'].flatMap(listExpectedWrites)])
+})
+
+test('fleet switch outwaits the extended Leases of a strict GlobalService before it gives up', async () => {
+  const { context, state, run } = createFleet([
+    { spec: { strict: true }, status: { members: buildMembers(['a', 'b', 'c'], { a: { code: 'slowWithdrawal' } }) } },
+  ])
+  state.frozen = 'a'
+  assert.equal(await run({ to: 'b' }), 1)
+  assert.match(context.stdout, /timed out after 360 s/)
 })

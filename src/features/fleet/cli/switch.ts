@@ -22,10 +22,13 @@ import {
   GLOBAL_SERVICE_KIND_NAMES,
   type GlobalServiceCopy,
   getGlobalService,
+  getMaxTakeoverDelayMs,
   listGlobalServices,
 } from './global-services.ts'
 import { GlobalServiceMover, type SwitchSession, splitKey } from './switch-move.ts'
 import { planSwitch, type SwitchRequest, type SwitchStep } from './switch-plan.ts'
+
+const DEFAULT_TIMEOUT_MS = 60_000
 
 export type FleetSwitchOptions = Readonly<{
   to?: string
@@ -35,7 +38,7 @@ export type FleetSwitchOptions = Readonly<{
   contexts?: readonly string[]
   without?: readonly string[]
   /** Time limit for each GlobalService in milliseconds. */
-  timeout: number
+  timeout?: number
   yes?: boolean
   dryRun: DryRunMode
 }>
@@ -65,7 +68,9 @@ export async function runFleetSwitch(
   if (options.dryRun === 'none' && !options.yes && !(await confirmSwitch(context))) return EXIT_CODE.problemsFound
 
   const signal = context.trapInterrupts({ ignoreRepeats: true })
-  const session = { context, members, timeoutMs: options.timeout, signal }
+  const timeoutMs =
+    options.timeout ?? DEFAULT_TIMEOUT_MS + getMaxTakeoverDelayMs(members.flatMap(({ copies }) => copies))
+  const session = { context, members, timeoutMs, signal }
   if (options.dryRun === 'server') {
     for (const move of moves) await new GlobalServiceMover(session, move).validate()
     return EXIT_CODE.ok

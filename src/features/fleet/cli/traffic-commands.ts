@@ -90,7 +90,7 @@ function defineDrainCommand(): DocumentedCommand {
     .addOption(
       createDurationOption(
         '--timeout <duration>',
-        'how long to wait (default: 10s, or 40s with strict GlobalServices)',
+        'how long to wait (default: 10s, or 40s with strict GlobalServices, and 5m more if one of those has a problem)',
       ),
     )
     .addOption(createDryRunOption('only list what the cluster serves'))
@@ -140,7 +140,12 @@ function defineSwitchCommand(): DocumentedCommand {
     .option('--contexts <contexts>', 'comma-separated contexts of all clusters', appendNames)
     .option('--without <clusters>', 'comma-separated lost clusters to skip', appendClusterNames)
     .option('-y, --yes', 'do not ask for confirmation')
-    .addOption(createDurationOption('--timeout <duration>', 'how long to wait for each GlobalService', '60s'))
+    .addOption(
+      createDurationOption(
+        '--timeout <duration>',
+        'how long to wait for each GlobalService (default: 60s, or 6m if a strict one has a problem)',
+      ),
+    )
     .addOption(createDryRunOption('only print the plan'))
     .action((names: string[], _options: FleetSwitchOptions, command: Command) =>
       runCommand(command, async (context) =>

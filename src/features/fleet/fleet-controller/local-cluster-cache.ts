@@ -19,8 +19,9 @@ import { type Endpoint, parseEndpointSlice } from '../../../model/service/endpoi
 import { formatIp, type Ip } from '../../../net/ip.ts'
 import type { GlobalService } from '../policy/global-service.ts'
 import { buildLocalServiceSummary, countServingEndpoints } from '../policy/local-service-summary.ts'
-import type { LocalServiceSummary, MemberProblem } from '../policy/member-problems.ts'
+import type { LocalServiceSummary } from '../policy/member-problems.ts'
 import { extractLocalNetworks, findProtectedNetworks, type ProtectedNetwork } from '../policy/protected-networks.ts'
+import type { RouteWithdrawal } from '../policy/route-withdrawal-check.ts'
 import { BgpSessionTimerCache } from './quorum/bgp-session-timer-cache.ts'
 
 export type LocalClusterCacheOptions = Readonly<{
@@ -105,13 +106,10 @@ export class LocalClusterCache {
     return { member: buildLocalServiceSummary(input), endpoints: countServingEndpoints(endpoints) }
   }
 
-  /**
-   * Returns why routers may retain the routes of the strict Service `namespace/name` for too long, or null if they do
-   * not or the Service is missing.
-   */
-  findWithdrawalProblem(key: string): MemberProblem | null {
+  /** Returns how long routers may retain the routes of the Service `namespace/name`, or null if it is missing. */
+  checkWithdrawal(key: string): RouteWithdrawal | null {
     const service = this.getService(key)
-    return service && this.#sessions.findProblem(service, this.pools)
+    return service && this.#sessions.checkWithdrawal(service, this.pools)
   }
 
   /** Applies a batch of watch events to the cache. `isInitial` is true for the initial list. */

@@ -275,12 +275,13 @@ export class GlobalServiceReconciler {
       singleActive.forget(key)
       return evaluateGlobalService(input)
     }
+    const { withdrawalMs = null, problem = null } = local.checkWithdrawal(key) ?? {}
     const evaluation = evaluateGlobalService({
       ...input,
       leases: singleActive.getQuorumState(key),
-      withdrawal: local.findWithdrawalProblem(key),
+      withdrawal: problem,
     })
-    singleActive.setIntent(key, input.members, decideLeaseIntent(evaluation, input))
+    singleActive.setIntent(key, { members: input.members, intent: decideLeaseIntent(evaluation, input) }, withdrawalMs)
     return evaluation
   }
 

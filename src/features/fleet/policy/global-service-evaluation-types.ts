@@ -83,7 +83,7 @@ export type TrafficRouting = Pick<GlobalServiceEvaluation, 'route' | 'targets'> 
 
 /** The observed state of the Leases of a strict GlobalService. */
 export type LeaseQuorumState = Readonly<{
-  /** The cluster that holds the most Leases; null if no cluster is known to hold one. */
+  /** The cluster that holds the most Leases and still renews them; null if no cluster is known to hold one. */
   leadingHolder: string | null
   /** Until when the local cluster may serve, in milliseconds since the Unix epoch; null if it may not serve. */
   validUntilWallMs: number | null

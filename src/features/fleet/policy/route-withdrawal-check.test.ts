@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import {
+  checkRouteWithdrawal,
   checkSessionWithdrawalTime,
   findSlowestWithdrawingSessions,
-  findSlowRouteWithdrawalProblem,
   parseBgpAdvertisementScope,
 } from './route-withdrawal-check.ts'
 
@@ -23,12 +23,12 @@ const SESSIONS: readonly Readonly<{ name: string; status: object; expected: RegE
   {
     name: 'rejects a hold time just over the limit',
     status: { holdTime: '5s' },
-    expected: /^slowWithdrawal: .*for 5 s/,
+    expected: /^slowWithdrawal: every takeover is delayed .*for 5 s/,
   },
   {
     name: 'rejects a hold time of zero',
     status: { holdTime: '0s' },
-    expected: /^slowWithdrawal: .*without a time limit/,
+    expected: /^slowWithdrawal: two clusters may serve at once .*without a time limit/,
   },
   { name: 'accepts a hold time of zero with BFD', status: { ...BFD, holdTime: '0s' }, expected: null },
   {
@@ -80,7 +80,7 @@ const buildMetadata = (name: string, labels = {}, annotations = {}) => ({ name, 
 /** Returns the problem code for a Service with the label app=shop in the pool `lan`, which has the label zone=a. */
 function findCode(statuses: readonly object[], specs: readonly object[]): string | undefined {
   const service = buildMetadata('shop', { app: 'shop' }, { 'metallb.io/ip-allocated-from-pool': 'lan' })
-  return findSlowRouteWithdrawalProblem(service, {
+  return checkRouteWithdrawal(service, {
     advertisements: specs.map((spec) =>
       parseBgpAdvertisementScope({ apiVersion: '', kind: '', metadata: buildMetadata('ad'), spec }),
     ),
@@ -88,7 +88,7 @@ function findCode(statuses: readonly object[], specs: readonly object[]): string
     sessions: findSlowestWithdrawingSessions(
       statuses.map((status) => checkSessionWithdrawalTime({ ...UP, ...status })),
     ),
-  })?.code
+  }).problem?.code
 }
 
 const TO_TOR = { peers: ['tor'] }
@@ -139,7 +139,7 @@ for (const { name, specs, reachesSlowPeer } of ADVERTISEMENTS) {
   })
 }
 
-test('findSlowRouteWithdrawalProblem finds no problem only if a BGP session is established and all such sessions withdraw routes quickly', () => {
+test('checkRouteWithdrawal finds no problem only if a BGP session is established and all such sessions withdraw routes quickly', () => {
   const kinds = { fast: BFD, slow: {}, unknown: { holdTime: '' }, down: { bgpStatus: 'Active' } }
   const session = fc.record({
     kind: fc.constantFrom('fast', 'fast', 'slow', 'unknown', 'down'),

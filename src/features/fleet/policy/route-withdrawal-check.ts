@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks the precondition of `strict`: routers must drop the routes of a speaker that has frozen or lost power before
- * another cluster can acquire the Leases. That speaker sends no withdrawal, so only BFD or the BGP hold timer removes
- * its routes.
+ * Computes the withdrawal time: how long routers keep the routes of a speaker that has frozen or lost power. That
+ * speaker sends no withdrawal, so only BFD or the BGP hold timer removes its routes. With `strict`, no other cluster
+ * may acquire the Leases until then.
  */
 
 import * as v from 'valibot'
@@ -17,27 +17,35 @@ import type { BGPAdvertisementSpec } from '../../../model/resources.generated.ts
 import { lenientObject, RawText } from '../../../model/schema.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX } from '../../../model/service/service-annotations.ts'
 import type { MemberProblem } from './member-problems.ts'
-import { LEASE_DURATION_MS } from './single-active-lease-election.ts'
+import { clampLeaseDurationMs, LEASE_DURATION_MS, MAX_LEASE_EXTENSION_MS } from './single-active-lease-election.ts'
 
 /**
  * Interval at which a speaker checks its permits. It may freeze this long after a permit has expired, with its routes
  * still announced.
  */
 const PERMIT_CHECK_MS = 1000
-/** Maximum time for which a router may retain the routes of an unresponsive speaker of a strict Service, in ms. */
+/** Longest withdrawal time that a Lease of the minimum duration covers, in ms. */
 export const MAX_STALE_ROUTE_RETENTION_MS = LEASE_DURATION_MS - LEASE_RENEW_DEADLINE_MS - PERMIT_CHECK_MS
 const LIMIT_TEXT = `${MAX_STALE_ROUTE_RETENTION_MS / 1000} s`
+
+/** Returns the Lease duration in ms that outlasts routes which stay for `withdrawalMs`, as far as its limit allows. */
+export function computeLeaseDurationMs(withdrawalMs: number): number {
+  return clampLeaseDurationMs(LEASE_DURATION_MS + withdrawalMs - MAX_STALE_ROUTE_RETENTION_MS)
+}
+
+/** A withdrawal time, which is null if unknown and may be infinite, and what to report about it. */
+export type RouteWithdrawal = Readonly<{ withdrawalMs: number | null; problem: MemberProblem | null }>
 
 /**
  * The result of checking whether the router of one BGP session drops a frozen speaker's routes in time. A session that
  * is down carries no routes, and has no problem.
  */
-export type SessionWithdrawalCheck = Readonly<{
-  node: string
-  bgpPeer: string
-  isEstablished: boolean
-  problem: MemberProblem | null
-}>
+export type SessionWithdrawalCheck = RouteWithdrawal &
+  Readonly<{
+    node: string
+    bgpPeer: string
+    isEstablished: boolean
+  }>
 
 const SessionStatus = lenientObject({
   node: RawText,
@@ -58,10 +66,15 @@ export function checkSessionWithdrawalTime(value: unknown): SessionWithdrawalChe
   const { node, bgpPeer } = status
   const isEstablished = status.bgpStatus === 'Established'
   const session = `BGPPeer ${truncateName(bgpPeer)} of node ${truncateName(node)}`
-  return { node, bgpPeer, isEstablished, problem: isEstablished ? checkTimers(status, session) : null }
+  return {
+    node,
+    bgpPeer,
+    isEstablished,
+    ...(isEstablished ? checkTimers(status, session) : { withdrawalMs: null, problem: null }),
+  }
 }
 
-function checkTimers(status: v.InferOutput<typeof SessionStatus>, session: string): MemberProblem | null {
+function checkTimers(status: v.InferOutput<typeof SessionStatus>, session: string): RouteWithdrawal {
   const negotiatedHoldMs = parseDuration(status.holdTime)
   if (negotiatedHoldMs === undefined) {
     return describeUnknown(`the BGPSessionState for ${session} has no holdTime; upgrade the speakers and the CRDs`)
@@ -72,15 +85,19 @@ function checkTimers(status: v.InferOutput<typeof SessionStatus>, session: strin
   const bfdMs = (bfdStatus === 'up' && parseDuration(status.bfdDetectionTime)) || Number.POSITIVE_INFINITY
   // RFC 4724 §4.2: the restart time begins when the router detects that the session has ended.
   const restartMs = parseDuration(status.gracefulRestartTime) ?? 0
-  const retentionMs = Math.min(holdMs, bfdMs) + restartMs
-  if (retentionMs <= MAX_STALE_ROUTE_RETENTION_MS) return null
+  const withdrawalMs = Math.min(holdMs, bfdMs) + restartMs
+  if (withdrawalMs <= MAX_STALE_ROUTE_RETENTION_MS) return { withdrawalMs, problem: null }
   const causes = [
     ...(Math.min(holdMs, bfdMs) > MAX_STALE_ROUTE_RETENTION_MS ? [describeSlowDetection(bfdStatus)] : []),
     ...(restartMs > 0 ? ['graceful restart is on; turn it off in the BGPPeer'] : []),
   ]
-  const time = Number.isFinite(retentionMs) ? `for ${retentionMs / 1000} s` : 'without a time limit'
-  const message = `two clusters may serve at once if a speaker of this cluster hangs: ${session} keeps its routes ${time}, and strict allows ${LIMIT_TEXT}: ${causes.join('; ')}`
-  return { code: 'slowWithdrawal', message }
+  const time = Number.isFinite(withdrawalMs) ? `for ${withdrawalMs / 1000} s` : 'without a time limit'
+  const effect =
+    withdrawalMs > MAX_STALE_ROUTE_RETENTION_MS + MAX_LEASE_EXTENSION_MS
+      ? 'two clusters may serve at once if'
+      : 'every takeover is delayed in case'
+  const message = `${effect} a speaker of this cluster hangs: ${session} keeps its routes ${time}, and strict expects ${LIMIT_TEXT}: ${causes.join('; ')}`
+  return { withdrawalMs, problem: { code: 'slowWithdrawal', message } }
 }
 
 function describeSlowDetection(bfdStatus: string): string {
@@ -90,10 +107,13 @@ function describeSlowDetection(bfdStatus: string): string {
   return `it has no BFD; set its bfdProfile, or a holdTime of at most ${LIMIT_TEXT}`
 }
 
-function describeUnknown(reason: string): MemberProblem {
+function describeUnknown(reason: string): RouteWithdrawal {
   return {
-    code: 'withdrawalUnknown',
-    message: `it is not known whether routers drop the routes of this cluster within ${LIMIT_TEXT}, as strict needs: ${reason}`,
+    withdrawalMs: null,
+    problem: {
+      code: 'withdrawalUnknown',
+      message: `it is not known whether routers drop the routes of this cluster within ${LIMIT_TEXT}, as strict needs: ${reason}`,
+    },
   }
 }
 
@@ -129,8 +149,12 @@ export function findSlowestWithdrawingSessions(
   sessions: Iterable<SessionWithdrawalCheck>,
 ): ReadonlyMap<string, SessionWithdrawalCheck> {
   // Sorting by node keeps the message independent of the order of watch events.
-  const sorted = [...sessions].toSorted((a, b) => rateSession(a) - rateSession(b) || (a.node < b.node ? 1 : -1))
+  const sorted = [...sessions].toSorted((a, b) => compareSessions(a, b) || (a.node < b.node ? 1 : -1))
   return new Map(sorted.map((session) => [session.bgpPeer, session]))
+}
+
+function compareSessions(a: SessionWithdrawalCheck, b: SessionWithdrawalCheck): number {
+  return rateSession(a) - rateSession(b) || (a.withdrawalMs ?? 0) - (b.withdrawalMs ?? 0)
 }
 
 function rateSession({ isEstablished, problem }: SessionWithdrawalCheck): number {
@@ -146,18 +170,17 @@ export type RouteWithdrawalCheckInput = Readonly<{
 }>
 
 /**
- * Returns why BGP routers may keep the routes of a single-active Service for too long, or null if all sessions that can
- * get these routes are known to drop them in time. The check also runs while the cluster is not serving, so a standby
- * cluster is checked before a failover.
+ * Returns the withdrawal time and the problem of the worst session that can get the routes of a single-active Service.
+ * The check also runs while the cluster is not serving, so a standby cluster is checked before a failover.
  */
-export function findSlowRouteWithdrawalProblem(
+export function checkRouteWithdrawal(
   service: KubeObject['metadata'],
   inputs: RouteWithdrawalCheckInput,
-): MemberProblem | null {
+): RouteWithdrawal {
   const peers = selectPeers(service, inputs)
   const sessions = [...inputs.sessions.values()].filter(({ bgpPeer }) => peers?.has(bgpPeer) ?? true)
-  const [worst] = sessions.toSorted((a, b) => rateSession(b) - rateSession(a) || (a.bgpPeer < b.bgpPeer ? -1 : 1))
-  if (worst?.isEstablished) return worst.problem
+  const [worst] = sessions.toSorted((a, b) => compareSessions(b, a) || (a.bgpPeer < b.bgpPeer ? -1 : 1))
+  if (worst?.isEstablished) return worst
   return describeUnknown('no BGPSessionState shows an established session for this Service; see kubectl metallb peers')
 }
 

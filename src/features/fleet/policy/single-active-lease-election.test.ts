@@ -24,7 +24,16 @@ function parseLeases(text: string): LeaseWithWriteTimeBounds[] {
     const atMs = word.includes('!') ? NOW_MS - LEASE_DURATION_MS : NOW_MS - LEASE_DURATION_MS + 1
     const id = word === '-' ? '' : String(index)
     const apiServers = word.includes('?') ? 'a,b,x' : LOCAL_SERVERS
-    return { holder, uid: id, version: id, apiServers, notBeforeMs: atMs, notAfterMs: atMs, requestedMs: NOW_MS }
+    return {
+      holder,
+      uid: id,
+      version: id,
+      apiServers,
+      durationMs: LEASE_DURATION_MS,
+      notBeforeMs: atMs,
+      notAfterMs: atMs,
+      requestedMs: NOW_MS,
+    }
   })
 }
 
@@ -93,7 +102,7 @@ for (const { name, intent, found, written } of WRITES) {
     const leases = parseLeases(found)
     const due = selectLeasesToWrite(
       { members: ['a', 'b', 'c'], leases, nowMs: NOW_MS },
-      { self: 'b', intent, apiServers: LOCAL_SERVERS },
+      { self: 'b', intent, apiServers: LOCAL_SERVERS, durationMs: LEASE_DURATION_MS },
     )
     assert.deepEqual(
       due.map((observed) => leases.indexOf(observed)),
@@ -102,7 +111,13 @@ for (const { name, intent, found, written } of WRITES) {
   })
 }
 
-const buildLease = (version: string, uid = 'one') => ({ holder: 'a', uid, version, apiServers: LOCAL_SERVERS })
+const buildLease = (version: string, uid = 'one') => ({
+  holder: 'a',
+  uid,
+  version,
+  apiServers: LOCAL_SERVERS,
+  durationMs: LEASE_DURATION_MS,
+})
 const observeRenewal = (uid: string, atMs: number) => {
   const read = recordLeaseRead(undefined, buildLease('1', uid), { sentMs: atMs, receivedMs: atMs + 100 })
   return recordLeaseRead(read, buildLease('2', uid), { sentMs: atMs + 100, receivedMs: atMs + 900 })

@@ -7,6 +7,8 @@
  *   10 s  the holder has stopped serving, unless it has renewed two Leases again (LEASE_RENEW_DEADLINE_MS)
  *   15 s  another cluster may acquire a Lease that it has seen unchanged for this long (LEASE_DURATION_MS)
  *
+ * A holder whose routers are slow to drop its routes extends the last of these times (route-withdrawal-check.ts).
+ *
  * A Lease is never released early, because a speaker may still rely on it. All times come from one local clock that
  * keeps running during suspend. The timestamps in a Lease are informational only.
  */
@@ -15,12 +17,19 @@ import { LEASE_RENEW_DEADLINE_MS } from '../../../model/fleet/announce-permit-co
 export const LEASE_API_SERVER_COUNT = 3
 export const LEASE_QUORUM_SIZE = 2
 /**
- * Time after a renewal of a single-active GlobalService's Lease for which other clusters must wait before they acquire
+ * Minimum time after a renewal of a single-active GlobalService's Lease for which other clusters must wait before they acquire
  * it, in ms.
  */
 export const LEASE_DURATION_MS = 15_000
+/** Maximum time that a holder can add to LEASE_DURATION_MS. */
+export const MAX_LEASE_EXTENSION_MS = 300_000
 
-/** A strict GlobalService's Lease as stored in one API server. All fields are '' if the Lease does not exist. */
+/** Limits a Lease duration in ms to the range that all clusters honor. */
+export function clampLeaseDurationMs(durationMs: number): number {
+  return Math.min(Math.max(durationMs, LEASE_DURATION_MS), LEASE_DURATION_MS + MAX_LEASE_EXTENSION_MS)
+}
+
+/** A strict GlobalService's Lease as stored in one API server. All strings are '' if the Lease does not exist. */
 export type SingleActiveLeaseRecord = Readonly<{
   /** Name of the cluster that holds the Lease. */
   holder: string
@@ -28,6 +37,8 @@ export type SingleActiveLeaseRecord = Readonly<{
   version: string
   /** Comma-separated names of the three API servers, as configured in the holder. */
   apiServers: string
+  /** From `spec.leaseDurationSeconds`. */
+  durationMs: number
 }>
 
 /** A Lease together with the bounds on the local time at which this version was written. */
@@ -149,6 +160,6 @@ export function usesDifferentLeaseApiServers(
   return holder !== '' && apiServers !== localServers
 }
 
-function isExpired({ notAfterMs }: LeaseWithWriteTimeBounds, nowMs: number): boolean {
-  return nowMs - notAfterMs >= LEASE_DURATION_MS
+function isExpired({ notAfterMs, durationMs }: LeaseWithWriteTimeBounds, nowMs: number): boolean {
+  return nowMs - notAfterMs >= durationMs
 }

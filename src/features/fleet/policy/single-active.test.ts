@@ -190,7 +190,7 @@ test("a cluster that holds a single-active GlobalService's Leases but has no end
 
 const HEALTHY = { names: ['a', 'b', 'w'], failures: [], foreignLeases: [], hasDuplicateServer: false }
 const failServers = (...names: string[]) => ({ failures: names.map((name) => ({ name, reason: 'no answer' })) })
-const OTHER = { holder: 'a', apiServers: 'a,b,x' }
+const OTHER = { holder: 'a', apiServers: 'a,b,x', durationMs: 15_000 }
 const PROBLEMS: readonly Readonly<{ overrides: object; expectedPrefix: string }>[] = [
   {
     overrides: { names: [] },

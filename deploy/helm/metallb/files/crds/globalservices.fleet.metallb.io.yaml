@@ -175,7 +175,7 @@ spec:
                     - weighted
                 strict:
                   description: 'At most one cluster serves, even during a network partition. Leases in three API servers
-                    decide which one, so a switch takes up to 20 s. Needs the policy failover, and BGP. Default: false.'
+                    decide which one, so a switch takes up to 20 s with BFD. Needs the policy failover, and BGP. Default: false.'
                   type: boolean
                 ttl:
                   description: 'TTL of the DNS records for the hostnames, from 1s to 24h. Default: 10s.'

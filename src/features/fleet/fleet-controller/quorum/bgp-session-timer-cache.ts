@@ -5,13 +5,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { KubeObject, ObjectWatchEvent } from '../../../../lib/kube-object.ts'
 import { parseNode } from '../../../../model/node/node.ts'
-import type { MemberProblem } from '../../policy/member-problems.ts'
 import {
   type BgpAdvertisementScope,
+  checkRouteWithdrawal,
   checkSessionWithdrawalTime,
   findSlowestWithdrawingSessions,
-  findSlowRouteWithdrawalProblem,
   parseBgpAdvertisementScope,
+  type RouteWithdrawal,
   type RouteWithdrawalCheckInput,
   type SessionWithdrawalCheck,
 } from '../../policy/route-withdrawal-check.ts'
@@ -25,12 +25,12 @@ export class BgpSessionTimerCache {
   readonly #sessions = new Map<string, SessionWithdrawalCheck>()
   readonly #advertisements = new Map<string, BgpAdvertisementScope>()
   /**
-   * Nodes whose sessions are ignored. The last state of a lost node stays in the API server until its Pod is deleted,
-   * and is stale.
+   * Nodes whose sessions are not reported as a problem. The last state of a lost node stays in the API server until its
+   * Pod is deleted, and is stale.
    */
   readonly #lostNodes = new Set<string>()
-  /** Worst session of each BGPPeer, or null if it must be recomputed. */
-  #worst: RouteWithdrawalCheckInput['sessions'] | null = null
+  /** Worst session of each BGPPeer, with and without the lost nodes, or null if it must be recomputed. */
+  #worst: Record<'all' | 'live', RouteWithdrawalCheckInput['sessions']> | null = null
 
   /** Applies a watch event, ignoring irrelevant kinds. */
   apply({ type, object }: ObjectWatchEvent): void {
@@ -52,15 +52,15 @@ export class BgpSessionTimerCache {
     }
   }
 
-  /**
-   * Returns why routers may retain the routes of a Service for too long, or null if they are known to drop them in
-   * time.
-   */
-  findProblem(service: KubeObject, pools: RouteWithdrawalCheckInput['pools']): MemberProblem | null {
-    this.#worst ??= findSlowestWithdrawingSessions(
-      this.#sessions.values().filter(({ node }) => !this.#lostNodes.has(node)),
-    )
+  /** Returns how long routers may retain the routes of a Service, including those of lost nodes. */
+  checkWithdrawal({ metadata }: KubeObject, pools: RouteWithdrawalCheckInput['pools']): RouteWithdrawal {
+    this.#worst ??= {
+      all: findSlowestWithdrawingSessions(this.#sessions.values()),
+      live: findSlowestWithdrawingSessions(this.#sessions.values().filter(({ node }) => !this.#lostNodes.has(node))),
+    }
     const advertisements = [...this.#advertisements.values()]
-    return findSlowRouteWithdrawalProblem(service.metadata, { advertisements, pools, sessions: this.#worst })
+    const { withdrawalMs } = checkRouteWithdrawal(metadata, { advertisements, pools, sessions: this.#worst.all })
+    const { problem } = checkRouteWithdrawal(metadata, { advertisements, pools, sessions: this.#worst.live })
+    return { withdrawalMs, problem }
   }
 }

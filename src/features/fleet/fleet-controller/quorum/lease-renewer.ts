@@ -17,11 +17,13 @@ import { runInBackground } from '../../../../lib/background-task.ts'
 import { type Clock, sleep } from '../../../../lib/clock.ts'
 import { formatApiMicroTime } from '../../../../lib/time-format.ts'
 import { LEASE_RENEW_DEADLINE_MS } from '../../../../model/fleet/announce-permit-codec.ts'
-import { lenientObject, RawText } from '../../../../model/schema.ts'
+import { Count, lenientObject, RawText } from '../../../../model/schema.ts'
 import type { LeaseQuorumState } from '../../policy/global-service-evaluation-types.ts'
 import { isValidClusterName } from '../../policy/global-service-status-codec.ts'
+import { computeLeaseDurationMs } from '../../policy/route-withdrawal-check.ts'
 import { checkLeaseApiServerQuorum } from '../../policy/single-active.ts'
 import {
+  clampLeaseDurationMs,
   computeLeaseQuorumExpiryMs,
   findClusterHoldingMostLeases,
   LEASE_API_SERVER_COUNT,
@@ -93,6 +95,8 @@ export class SingleActiveLeaseRenewer {
   /** API servers whose Lease is being read or acquired. `recordLeaseRead` requires that reads do not overlap. */
   readonly #busy = new Set<string>()
   readonly #closing = new AbortController()
+  /** The Lease duration for the last known withdrawal time. */
+  #durationMs: number | undefined
 
   /** Starts polling the Leases of the GlobalService `service`, given as `namespace/name`. */
   constructor(service: string, options: SingleActiveLeaseRenewerOptions) {
@@ -107,6 +111,11 @@ export class SingleActiveLeaseRenewer {
   get remainingMs(): number {
     const { self, bootMs } = this.#options
     return computeLeaseQuorumExpiryMs(self, [...this.#leases.values()]) - bootMs()
+  }
+
+  /** Sets how long routers keep the routes of a frozen speaker of this cluster. With null, the last value stays. */
+  setWithdrawalTime(withdrawalMs: number | null): void {
+    if (withdrawalMs !== null) this.#durationMs = computeLeaseDurationMs(withdrawalMs)
   }
 
   /** Stops renewing. The Leases are not released and expire by themselves. */
@@ -182,6 +191,7 @@ export class SingleActiveLeaseRenewer {
     const body = [
       { op: 'test', path: '/spec/holderIdentity', value: this.#options.self },
       { op: 'add', path: '/spec/renewTime', value: renewTime },
+      { op: 'add', path: '/spec/leaseDurationSeconds', value: this.#durationSeconds },
       { op: 'add', path: '/metadata/annotations', value: annotations },
     ]
     try {
@@ -239,8 +249,10 @@ export class SingleActiveLeaseRenewer {
     )
     const uids = input.leases.flatMap(({ uid }) => uid || [])
     const { remainingMs, view: before } = this
+    // A holder that no longer renews has stopped serving, however long its Leases keep the others waiting.
+    const leases = input.leases.map((observed) => ({ ...observed, durationMs: LEASE_DURATION_MS }))
     this.view = {
-      leadingHolder: findClusterHoldingMostLeases(input),
+      leadingHolder: findClusterHoldingMostLeases({ ...input, leases }),
       validUntilWallMs: remainingMs > 0 ? clock.wallMs() + remainingMs : null,
       problem: checkLeaseApiServerQuorum({
         names,
@@ -263,10 +275,11 @@ export class SingleActiveLeaseRenewer {
   ): Promise<void> {
     const { bootMs } = this.#options
     const sentMs = bootMs()
-    const lease = parseLease(await send(api))
+    const response = await send(api)
     const timing = { sentMs, receivedMs: bootMs() }
     const before = this.#leases.get(name)
     if (before && sentMs < before.requestedMs) return
+    const lease = parseLease(response, before)
     this.#leases.set(name, verb === 'read' ? recordLeaseRead(before, lease, timing) : recordLeaseWrite(lease, timing))
   }
 
@@ -280,7 +293,7 @@ export class SingleActiveLeaseRenewer {
     const { name, ...options } = this.#target
     const object = {
       metadata: { name, annotations, ...(version !== '' && { resourceVersion: version }) },
-      spec: { holderIdentity: version === '' ? '' : self, leaseDurationSeconds: LEASE_DURATION_MS / 1000, renewTime },
+      spec: { holderIdentity: version === '' ? '' : self, leaseDurationSeconds: this.#durationSeconds, renewTime },
     }
     return version === ''
       ? createObject(api, LEASES, { ...options, object })
@@ -293,6 +306,12 @@ export class SingleActiveLeaseRenewer {
       annotations: { [API_SERVERS_ANNOTATION]: this.#names.join(','), [WRITE_ID_ANNOTATION]: randomUUID() },
       renewTime: formatApiMicroTime(this.#options.clock.wallMs()),
     }
+  }
+
+  /** The duration to write. After a restart, only the cluster's own Leases may have the last known value. */
+  get #durationSeconds(): number {
+    const own = this.#leases.values().filter(({ holder }) => holder === this.#options.self)
+    return Math.ceil((this.#durationMs ?? Math.max(LEASE_DURATION_MS, ...own.map((one) => one.durationMs))) / 1000)
   }
 
   get #names(): readonly string[] {
@@ -315,14 +334,14 @@ const Lease = lenientObject({
     resourceVersion: RawText,
     annotations: lenientObject({ [API_SERVERS_ANNOTATION]: RawText }),
   }),
-  spec: lenientObject({ holderIdentity: RawText }),
+  spec: lenientObject({ holderIdentity: RawText, leaseDurationSeconds: Count }),
 })
 
 /**
  * Parses a Lease. Its names are validated, because another cluster wrote them and they are copied into the local
- * status.
+ * status. A Lease without a holder keeps the duration that it had `before` it was deleted.
  */
-function parseLease(response: unknown): SingleActiveLeaseRecord {
+function parseLease(response: unknown, before?: SingleActiveLeaseRecord): SingleActiveLeaseRecord {
   const { metadata, spec } = v.parse(Lease, response)
   const holder = spec.holderIdentity
   const apiServers = metadata.annotations[API_SERVERS_ANNOTATION].split(',', LEASE_API_SERVER_COUNT)
@@ -331,5 +350,6 @@ function parseLease(response: unknown): SingleActiveLeaseRecord {
     uid: metadata.uid,
     version: metadata.resourceVersion,
     apiServers: apiServers.filter(isValidClusterName).join(','),
+    durationMs: clampLeaseDurationMs(holder === '' ? (before?.durationMs ?? 0) : spec.leaseDurationSeconds * 1000),
   }
 }

@@ -16,8 +16,11 @@ import {
 import { formatIp, type Ip } from '../../../../net/ip.ts'
 import type { LeaseQuorumState } from '../../policy/global-service-evaluation-types.ts'
 import type { MemberProblem } from '../../policy/member-problems.ts'
-import { type LeaseIntent } from '../../policy/single-active-lease-election.ts'
-import { SingleActiveLeaseRenewer, type SingleActiveLeaseRenewerOptions } from './lease-renewer.ts'
+import {
+  type MemberClustersAndLeaseIntent,
+  SingleActiveLeaseRenewer,
+  type SingleActiveLeaseRenewerOptions,
+} from './lease-renewer.ts'
 
 /**
  * Options of the coordinator that lets at most one cluster announce each single-active GlobalService. `podIp` is the
@@ -90,12 +93,14 @@ export class SingleActiveCoordinator {
   }
 
   /**
-   * Sets the local cluster's intent for the Leases of a GlobalService. It has no effect before `getQuorumState` has
-   * been called for it.
+   * Sets the local cluster's intent for the Leases of a GlobalService, and how long its routers keep its routes (null
+   * if unknown). It has no effect before `getQuorumState` has been called for it.
    */
-  setIntent(key: string, members: readonly string[], intent: LeaseIntent): void {
+  setIntent(key: string, candidacy: MemberClustersAndLeaseIntent, withdrawalMs: number | null): void {
     const entry = this.#services.get(key)
-    if (entry) entry.renewer.candidacy = { members, intent }
+    if (!entry) return
+    entry.renewer.candidacy = candidacy
+    entry.renewer.setWithdrawalTime(withdrawalMs)
   }
 
   /**
@@ -161,7 +166,7 @@ export class SingleActiveCoordinator {
     const remediation = !podIp
       ? 'set --pod-ip or METALLB_POD_IP on the fleet controller'
       : this.#socketError ||
-        `upgrade the speakers, and let the nodes reach UDP port ${ANNOUNCE_PERMIT_PORT} of ${formatIp(podIp)}`
+        `check that the speakers are running and ready, and that the nodes reach UDP port ${ANNOUNCE_PERMIT_PORT} of ${formatIp(podIp)}`
     return {
       code: 'permitNotRequested',
       message: `no speaker has requested a permit to announce from the fleet controller: ${remediation}`,
