@@ -112,6 +112,7 @@ const ENTRIES = {
   healthCheckNeverPassed: { severity: 'warning' },
   failbackPending: { severity: 'note', allowedCommand: /^kubectl metallb failback \w[\w.-]*$/ },
   lastResort: { severity: 'note' },
+  unidentifiedResponder: { severity: 'note' },
   notReadyIgnored: { severity: 'note' },
 
   // Configuration that is valid but probably unintended.

@@ -264,6 +264,7 @@ function startNodeCheck(
   })
   speaker.observe(reporter.observer)
   speaker.observe({ onConfigProblems: () => check.trigger() })
+  components.conflicts.onNote(() => check.trigger())
   bgpAnnouncer.onSession((sessionEvent) => {
     reporter.onSessionEvent(sessionEvent)
     if (sessionEvent.type !== 'failed') check.trigger()

@@ -258,6 +258,7 @@ async function createComponents(
     clock,
     log,
     isMember: (mac) => membership?.speakerList.hasMac(mac) ?? false,
+    isMigrating: () => membership?.speakerList.isMigrating ?? false,
   })
   responder.onConflict((conflict) => conflicts.recordConflict(conflict))
   const tables = SERVICE_TABLES.filter((table) => environment.requirements.some((required) => required.table === table))

@@ -11,7 +11,7 @@ export const SPEAKER_CHECKS: readonly DoctorCheck[] = [
   createSpeakerCheck({
     group: 'speakers',
     subject: 'Memberlist between speakers',
-    codes: ['speakerUnreachable', ...GOSSIP_BLOCKED_CODES],
+    codes: ['speakerUnreachable', 'unidentifiedResponder', ...GOSSIP_BLOCKED_CODES],
   }),
   createSpeakerCheck({
     group: 'speakers',

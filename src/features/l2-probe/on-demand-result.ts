@@ -27,6 +27,8 @@ const Result = v.object({
   nodes: boundedList(Identifier, MAX_RESPONDERS),
   /** MAC addresses of responders that are not cluster nodes. */
   externalHosts: boundedList(Identifier, MAX_RESPONDERS),
+  /** The external hosts may be nodes with MetalLB's speaker after all. */
+  isMigrating: v.exactOptional(Flag),
 })
 export type OnDemandL2ProbeResult = Readonly<v.InferOutput<typeof Result>>
 
@@ -67,7 +69,11 @@ export function explainOnDemandL2ProbeResult(
         ? buildFact(true, name, 'answers')
         : buildFact(false, name, 'answers, and is not the owner')
     }),
-    ...externalHosts.map((mac) => buildFact(isUnused ? null : false, mac, 'answers, and is not a Node')),
+    ...externalHosts.map((mac) =>
+      result.isMigrating
+        ? buildFact(null, mac, "answers, and may be a Node with MetalLB's speaker")
+        : buildFact(isUnused ? null : false, mac, 'answers, and is not a Node'),
+    ),
   ]
   const none = isOwner ? 'no other host answers' : 'no host answers'
   const probeText = `sent a probe on interface ${link}${isOwner ? ', and does not receive its own reply' : ''}`

@@ -41,6 +41,7 @@ export function createProbeReplySenderIdentifier({ view, membership, ...deps }: 
       probeQueue,
       nodes,
       getPublishedMacs,
+      isMigrating: () => membership?.speakerList.isMigrating ?? false,
       findGateway: findGatewayByMac,
     }),
   }

@@ -23,6 +23,8 @@ export type ProbeReplySenderIdentifierOptions = Readonly<{
   getPublishedMacs(): ReadonlyMap<string, readonly string[]>
   /** Returns the default gateway that has this MAC address, or null if there is none. */
   findGateway?(mac: string): string | null
+  /** Returns `SpeakerList.isMigrating`. */
+  isMigrating?(): boolean
   clock: Clock
 }>
 
@@ -33,11 +35,6 @@ export type ProbeReplySenderIdentifierOptions = Readonly<{
 export type ProbeResponders = Readonly<{ nodes: readonly string[]; externalHosts: readonly string[] }>
 
 type ResolveOptions = Readonly<{
-  /**
-   * Whether the owner's speaker publishes no MAC addresses. A single reply may then be the owner's and is not evidence
-   * of proxy ARP.
-   */
-  isOwnerMacUnknown?: boolean
   /** Whether the previous probe of the address succeeded. */
   isRoutine?: boolean
 }>
@@ -96,6 +93,11 @@ export class ProbeReplySenderIdentifier {
     this.#options = options
   }
 
+  /** Whether an external host may really be a Node with MetalLB's speaker. Its replies are then no evidence of proxy ARP. */
+  get isMigrating(): boolean {
+    return this.#options.isMigrating?.() ?? false
+  }
+
   /** Sets the listener that is called when a new ARP proxy is detected. */
   onProxyFound(listener: () => void): void {
     this.#onProxyFound = listener
@@ -126,26 +128,20 @@ export class ProbeReplySenderIdentifier {
    * Probes an address once and returns all MAC addresses that replied, sorted, including those of Nodes and ARP
    * proxies.
    */
-  async probe(
-    ip: string,
-    link: Link,
-    { isOwnerMacUnknown = false, isRoutine = false }: ResolveOptions = {},
-  ): Promise<readonly string[]> {
+  async probe(ip: string, link: Link, { isRoutine = false }: ResolveOptions = {}): Promise<readonly string[]> {
     const { probeQueue, clock } = this.#options
     const macs = [...(await probeQueue.probe(ip, link, isRoutine))].toSorted()
     const nowMs = clock.monotonicMs()
     const unpublished = macs
       .filter((mac) => this.#findPublisher(mac) === null)
       .map((mac) => this.#getOrAddHost(mac, link))
-    const count = () => {
+    if (!this.isMigrating) {
       for (const { ips } of unpublished)
         setEvictingOldest(ips, { key: ip, value: nowMs, maxSize: MIN_ADDRESSES_TO_ASSUME_PROXY_ARP })
     }
-    if (!isOwnerMacUnknown) count()
     const unknown = unpublished.filter(({ lastResolvedMs }) => nowMs - lastResolvedMs >= MAC_CACHE_TTL_MS)
     if (unknown.length > 0) await this.#sweepNodes(link)
     for (const host of unknown) host.lastResolvedMs = nowMs
-    if (isOwnerMacUnknown && macs.some((mac) => this.#resolveNode(mac) !== null)) count()
     if (unpublished.length > 0) this.#countProxies()
     return macs
   }
@@ -161,7 +157,7 @@ export class ProbeReplySenderIdentifier {
   ): Promise<ProbeResponders> {
     let responders = await this.whoHas(ip, link, options)
     const [host] = responders.externalHosts
-    if (host !== undefined && !options.isOwnerMacUnknown && needsConfirmation(responders))
+    if (host !== undefined && !this.isMigrating && needsConfirmation(responders))
       await this.identifyHost({ ip, mac: host, link: link.name })
     for (let attempts = 1; attempts < MAX_PROBE_ATTEMPTS && needsConfirmation(responders); attempts++) {
       await sleep(this.#options.clock, RETRY_DELAY_MS)

@@ -6,6 +6,7 @@
  * defended.
  */
 import { buildConflictAnnotations, formatAddressConflict } from '../../diagnostics/address-conflict-event.ts'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import { AddressConflictDetector } from '../../l2/conflict-detector.ts'
 import type { L2AddressConflict } from '../../l2/responder.ts'
 import { runInBackground } from '../../lib/background-task.ts'
@@ -21,6 +22,8 @@ export type AddressConflictReporterOptions = Readonly<{
   log: Log
   /** Returns whether a MAC address belongs to a speaker in the memberlist. */
   isMember(mac: string): boolean
+  /** Returns `SpeakerList.isMigrating`. During a migration, a claim is only a note. */
+  isMigrating?(): boolean
 }>
 
 /** An address conflict as shown by the admin API. Times are in ISO 8601 format. */
@@ -62,6 +65,8 @@ export class AddressConflictReporter implements AddressConflictStats {
   #isSuppressed: (mac: string) => boolean = () => false
   #identify: ((conflict: L2AddressConflict) => Promise<void>) | undefined
   #recordEvent: ((event: EventWrite) => void) | null = null
+  #note: Readonly<{ mac: string; message: string; atMs: number }> | undefined
+  #onNote: (() => void) | undefined
 
   constructor(options: AddressConflictReporterOptions) {
     this.#options = options
@@ -71,6 +76,11 @@ export class AddressConflictReporter implements AddressConflictStats {
   /** Sets the listener that receives Events about Services. Conflicts are logged whether or not it is set. */
   onEvent(listener: (event: EventWrite) => void): void {
     this.#recordEvent = listener
+  }
+
+  /** Sets the listener that is called when `listNotes` has a new note. */
+  onNote(listener: () => void): void {
+    this.#onNote = listener
   }
 
   /**
@@ -98,6 +108,8 @@ export class AddressConflictReporter implements AddressConflictStats {
 
   /** Records a frame in which another host claims an address that this node announces. */
   recordConflict(conflict: L2AddressConflict): void {
+    // The detector's counts would fire an alert.
+    if (this.#options.isMigrating?.()) return this.noteClaim(conflict)
     const nowMs = this.#options.clock.monotonicMs()
     if (this.#detector.observe(conflict, nowMs) !== 'report') return
     const address = this.#addresses.get(conflict.ip)
@@ -106,6 +118,23 @@ export class AddressConflictReporter implements AddressConflictStats {
     if (!this.#identify) return this.#report(conflict)
     const reported = this.#identify(conflict).then(() => this.#report(conflict))
     runInBackground('identifying a conflicting host', reported)
+  }
+
+  /** Notes that an unknown MAC address claimed an address during a migration, at most once a minute. */
+  noteClaim({ ip, mac, link }: L2AddressConflict): void {
+    const { clock, log } = this.#options
+    const atMs = clock.monotonicMs()
+    if ((this.#note && atMs - this.#note.atMs < REPORT_INTERVAL_MS) || this.#isKnown(mac)) return
+    const message = `${mac} answered for ${ip} on interface ${link}; it may be a node of this cluster, because MetalLB's speakers publish no MAC addresses`
+    log.info(message, { event: 'unidentifiedResponder', ips: [ip], mac, interface: link })
+    this.#note = { mac, message, atMs }
+    this.#onNote?.()
+  }
+
+  /** Returns the last noted claim, until its sender is identified or the migration ends. */
+  listNotes(): readonly Finding[] {
+    if (this.#note && (!this.#options.isMigrating?.() || this.#isKnown(this.#note.mac))) this.#note = undefined
+    return this.#note ? [createFinding('unidentifiedResponder', this.#note.message)] : []
   }
 
   *active(): Generator<AddressConflictStatus> {
@@ -122,6 +151,10 @@ export class AddressConflictReporter implements AddressConflictStats {
     return this.#detector.listCounts()
   }
 
+  #isKnown(mac: string): boolean {
+    return this.#options.isMember(mac) || this.#isSuppressed(mac)
+  }
+
   #adjustRefCount(ip: string, delta: 1 | -1): void {
     const address = this.#addresses.get(ip) ?? { services: 0, lastReportedMs: Number.NEGATIVE_INFINITY }
     address.services += delta
@@ -136,6 +169,8 @@ export class AddressConflictReporter implements AddressConflictStats {
 
   #report({ ip, mac, link }: L2AddressConflict): void {
     if (this.#isSuppressed(mac) || !this.#addresses.has(ip)) return
+    // MetalLB's speaker may have joined while the host was being identified.
+    if (this.#options.isMigrating?.()) return this.noteClaim({ ip, mac, link })
     const { node, log } = this.#options
     const holders = [...this.#announced.values()].filter((planned) => listClaimedAddresses(planned).includes(ip))
     const services = holders.map(({ key }) => key)

@@ -47,6 +47,8 @@ const LEAVE_TIMEOUT_MS = 1000
 const BASE_HANDOVER_MS = 500
 const HANDOVER_MS_PER_SERVICE = 0.5
 const MAX_HANDOVER_MS = 3000
+/** Time for the successor of a MetalLB speaker to start and publish its MAC addresses. */
+const MIGRATION_GRACE_MS = 120_000
 
 export type SpeakerListOptions = Readonly<{
   node: string
@@ -90,6 +92,7 @@ export class SpeakerList {
   #state = INITIAL_JOIN_STATE
   #isNotifyScheduled = false
   #isHandingOver = false
+  #migrationEndMs = Number.NEGATIVE_INFINITY
   #backoffTimer: Timer | undefined
   /** Resolves when the peers have learned about this speaker. */
   #aliveBroadcast: Promise<unknown> = Promise.resolve()
@@ -377,6 +380,14 @@ export class SpeakerList {
   }
 
   /**
+   * Whether a member runs MetalLB's speaker, or did in the last two minutes. Any unknown MAC address may then belong to
+   * a second interface of its node.
+   */
+  get isMigrating(): boolean {
+    return this.view()?.hasLegacySpeaker || this.#options.clock.monotonicMs() < this.#migrationEndMs
+  }
+
+  /**
    * Runs a push/pull with a peer after a process pause, so that any `dead` message about this node is refuted before it
    * announces again.
    */
@@ -451,6 +462,9 @@ export class SpeakerList {
   #indexPeer(member: MemberView): void {
     const { name, meta } = member
     this.#eventLog.logMemberUpdate(member)
+    const before = this.#others.get(name)
+    if (before && !decodeSpeakerMetadata(before.meta))
+      this.#migrationEndMs = this.#options.clock.monotonicMs() + MIGRATION_GRACE_MS
     if (isLiveMember(member)) {
       this.#others.set(name, member)
       this.#index.set({ name, metadata: decodeSpeakerMetadata(meta) })

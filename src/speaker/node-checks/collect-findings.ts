@@ -39,7 +39,7 @@ export function collectNodeFindings(
     gateways: extensions.gateways?.list(),
     portConflicts: [...listenerConflicts, ...(membership?.portConflicts ?? [])],
   })
-  return [...findings, ...extensions.nodeChecks.flatMap((check) => check())]
+  return [...findings, ...parts.conflicts.listNotes(), ...extensions.nodeChecks.flatMap((check) => check())]
 }
 
 function buildMemberlistInput({

@@ -6,15 +6,20 @@ import { execFile, execFileSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import { after, before, test } from 'node:test'
 import { parseOnDemandL2ProbeResult } from '../../../src/features/l2-probe/on-demand-result.ts'
+import { deriveMemberlistKey } from '../../../src/gossip/crypto.ts'
+import { buildGratuitousArp, encodeArpFrame } from '../../../src/l2/arp.ts'
+import { parseIp } from '../../../src/net/ip.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { buildEndpointSlice, buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
+import { EthernetTap } from '../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
+import { GossipMemberProcess } from '../interop/gossip-member.ts'
 import { formatCondition, SERVICES_PATH, startLeader } from './controller-fixture.ts'
-import { MemberlistFixture, NODE_NAMES, type NodeName } from './speaker-memberlist-fixture.ts'
+import { MEMBERLIST_SECRET, MemberlistFixture, NODE_NAMES, type NodeName } from './speaker-memberlist-fixture.ts'
 
 /** Allows for a busy machine. */
 const TIMEOUT_MS = 40_000
@@ -76,6 +81,30 @@ test("status, explain and doctor report an external host that responds for a Ser
   await fixture.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
   await waitForCliOutput(/SERVICES 1 Announced LAYER 2 1 verified by ARP\/NDP/, 'status')
   await waitForCliOutput(/announced by node-1, verified by ARP\/NDP/, 'explain', 'service', 'default/web')
+})
+
+test("doctor only notes a claim from an unknown MAC address just after MetalLB's speaker has left the memberlist", async (t) => {
+  // Like MetalLB's speaker, this member has no metadata.
+  const key = deriveMemberlistKey(Buffer.from(MEMBERLIST_SECRET))
+  const legacy = await GossipMemberProcess.start(fixture.client, directory, { key })
+  t.after(() => legacy.kill())
+  assert.equal(await legacy.joinAddresses('192.168.1.11', '192.168.1.12'), 2)
+  await legacy.leave()
+  const [address, mac] = [await fixture.createServiceOwnedBy('dmz', 'node-1'), '02:00:00:00:01:c8']
+  const tap = new EthernetTap('switch')
+  await tap.ready
+  const frame = encodeArpFrame(buildGratuitousArp('request', Number(parseIp(address)?.bits), mac))
+  const claims = setInterval(() => tap.send(frame), 300)
+  try {
+    await waitForCliOutput(new RegExp(`${mac} answered for ${address} .*unidentifiedResponder`), 'doctor')
+    await waitForCliOutput(new RegExp(`^(?!.*${mac} on interface).*SERVICES 2 Announced`), 'status')
+    const selector = encodeURIComponent('involvedObject.name=dmz,type=Warning')
+    const events = await fixture.server.client.get(`/api/v1/namespaces/default/events?fieldSelector=${selector}`)
+    assert.deepEqual(events['items'], [])
+  } finally {
+    clearInterval(claims)
+    await tap.close()
+  }
 })
 
 const reportsAnnounceFailed = (web?: Manifest) => formatCondition(web, 'Announced') === 'False announceFailed'

@@ -28,6 +28,7 @@ import { runIp } from '../../framework/netns/network-namespace.ts'
 
 const STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicel2statuses'
 export const SPEAKER_LABEL_SELECTOR = 'app=metallb,component=speaker'
+export const MEMBERLIST_SECRET = 'a-secret-of-22-letters'
 export const NODE_NAMES = ['node-1', 'node-2'] as const
 export type NodeName = (typeof NODE_NAMES)[number]
 
@@ -58,7 +59,7 @@ export class MemberlistFixture {
   constructor(server: ApiServer, client: NetnsHost) {
     this.server = server
     this.client = client
-    writeFileSync(join(this.#keyDirectory, 'secretkey'), 'a-secret-of-22-letters')
+    writeFileSync(join(this.#keyDirectory, 'secretkey'), MEMBERLIST_SECRET)
   }
 
   /**

@@ -15,6 +15,7 @@ test('probeAddressOnDemand lists its own node if the kernel replies for the addr
       macResolver: {
         findLink: () => ETH0,
         canProbe: () => true,
+        isMigrating: false,
         whoHas: () => Promise.resolve({ nodes: ['node-3'], externalHosts: [] }),
       },
       doesKernelReply: () => true,

@@ -15,7 +15,7 @@ import type { OnDemandL2ProbeResult } from '../on-demand-result.ts'
 type WhoHasDeps = Readonly<{
   view: Pick<SpeakerStateView, 'node' | 'decisions'>
   memberlist: Pick<MembershipView, 'speakers' | 'networks' | 'legacySpeakers' | 'l2Disabled'> | null
-  macResolver: Pick<ProbeReplySenderIdentifier, 'findLink' | 'canProbe' | 'whoHas'>
+  macResolver: Pick<ProbeReplySenderIdentifier, 'findLink' | 'canProbe' | 'whoHas' | 'isMigrating'>
   /** Returns whether this node's kernel replies for the address on the link. A node does not receive its own replies. */
   doesKernelReply(ip: string, link: Link): boolean
   clock: Clock
@@ -47,5 +47,5 @@ export async function probeAddressOnDemand(
   const responders = await awaitWithTimeout(clock, PROBE_TIMEOUT_MS, macResolver.whoHas(ip, link))
   if (!responders) return null
   const nodes = doesKernelReply(ip, link) ? [...new Set([...responders.nodes, node])] : responders.nodes
-  return { node, link: link.name, isOwner, ...responders, nodes }
+  return { node, link: link.name, isOwner, ...responders, nodes, ...(macResolver.isMigrating && { isMigrating: true }) }
 }

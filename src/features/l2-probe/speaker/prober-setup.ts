@@ -28,6 +28,7 @@ type L2ProberDeps = Readonly<{
   membership: MembershipComponents | null
   probeQueue: ProbeQueue
   macResolver: ProbeReplySenderIdentifier
+  conflicts: Pick<SpeakerContext['conflicts'], 'noteClaim'>
   links: Pick<LinkMonitor, 'list'>
   /** Returns the addresses of this node's default gateways on an interface. */
   readDefaultGateways(link: string): readonly string[]
@@ -103,6 +104,7 @@ export function createL2Prober(deps: L2ProberDeps): L2Prober {
   const prober = new L2Prober({
     node,
     macResolver,
+    conflicts: deps.conflicts,
     isEnabled,
     memberlist,
     listTargets: (key) => query(key, assignProbeTargets) ?? [],

@@ -15,6 +15,7 @@ import {
   type ProbeResponders,
 } from '../../../speaker/address-probe/reply-sender-identifier.ts'
 import type { PlannedService } from '../../../speaker/announce-decision-observer.ts'
+import type { AddressConflictReporter } from '../../../speaker/layer2/address-conflict-reporter.ts'
 import type { L2ProbeTarget } from '../plan.ts'
 import type { L2ProbeFailure, L2ProbeReport, L2ProbeResult } from '../report.ts'
 import {
@@ -29,6 +30,7 @@ import { type ProbeTargetState, ProbeTargetTable } from './probe-targets.ts'
 export type L2ProberOptions = Readonly<{
   node: string
   macResolver: ProbeReplySenderIdentifier
+  conflicts?: Pick<AddressConflictReporter, 'noteClaim'>
   /** Whether ARP/NDP probes are enabled (--l2-probes). */
   isEnabled: boolean
   memberlist: ProberMemberlistView
@@ -271,20 +273,18 @@ export class L2Prober {
       const isNewFailure = isFailure(one) && !isDeepStrictEqual(one, address.result)
       return (address.isSuspected = isNewFailure && !(isOwnerSilent && isUnresponsive(one)))
     }
-    const isOwnerMacUnknown = memberlist.getSpeakerState(owner) === 'metallb'
-    const result = classify(
-      await macResolver.probeAndConfirm(ip, link, { isOwnerMacUnknown, isRoutine, needsConfirmation }),
-    )
-    // Upstream MetalLB speakers publish no MAC addresses. If their Node does not reply on this link, their reply looks
-    // like that of an external host.
-    const mayBeOwner = isFailure(result) && result.code === 'addressConflict' && isOwnerMacUnknown
-    if (!isUnresponsive(result) && !mayBeOwner) return result
+    const responders = await macResolver.probeAndConfirm(ip, link, { isRoutine, needsConfirmation })
+    const [result, [host]] = [classify(responders), responders.externalHosts]
+    if (host && macResolver.isMigrating && isFailure(result) && result.code === 'addressConflict') {
+      this.#options.conflicts?.noteClaim({ ip, mac: host, link: link.name })
+      return 'unverified'
+    }
+    if (!isUnresponsive(result)) return result
     const isOwnerReachable = !isOwnerSilent && (await isOwnerResponding())
-    if (mayBeOwner) return isOwnerReachable ? result : 'unverified'
     if (!isOwnerReachable && !(await macResolver.isAnyResponding(listOtherHosts(address, link), link)))
       return 'unverified'
     // This node's own link may have recovered just now. A reply can also be that of a proxy between isolated ports.
-    const macs = await macResolver.probe(ip, link, { isOwnerMacUnknown })
+    const macs = await macResolver.probe(ip, link)
     if (macs.some((mac) => macResolver.findNode(mac) === owner)) return 'pending'
     if (isOwnerReachable) return result
     return macs.length === 0 ? silentOwnerFailure : 'unverified'
