@@ -1935,7 +1935,8 @@ spec:
               strict:
                 description: 'At most one cluster serves, even during a network partition.
                   Leases in three API servers decide which one, so a switch takes
-                  up to 20 s. Needs the policy failover, and BGP. Default: false.'
+                  up to 20 s with BFD. Needs the policy failover, and BGP. Default:
+                  false.'
                 type: boolean
               ttl:
                 description: 'TTL of the DNS records for the hostnames, from 1s to

@@ -497,7 +497,7 @@ export type GlobalServiceSpec = Readonly<{
   hostnames?: readonly string[]
   /** How traffic is shared: all (every cluster serves; routers send clients to the nearest one, or spread them), failover (the first cluster that can serve gets all) or weighted (by the weights of the clusters, which need addresses of their own). Default: all. */
   policy?: 'all' | 'failover' | 'weighted'
-  /** At most one cluster serves, even during a network partition. Leases in three API servers decide which one, so a switch takes up to 20 s. Needs the policy failover, and BGP. Default: false. */
+  /** At most one cluster serves, even during a network partition. Leases in three API servers decide which one, so a switch takes up to 20 s with BFD. Needs the policy failover, and BGP. Default: false. */
   strict?: boolean
   /** TTL of the DNS records for the hostnames, from 1s to 24h. Default: 10s. */
   ttl?: string

@@ -102,7 +102,7 @@ for (const { name, intent, found, written } of WRITES) {
     const leases = parseLeases(found)
     const due = selectLeasesToWrite(
       { members: ['a', 'b', 'c'], leases, nowMs: NOW_MS },
-      { self: 'b', intent, apiServers: LOCAL_SERVERS, durationMs: LEASE_DURATION_MS },
+      { self: 'b', intent, apiServers: LOCAL_SERVERS },
     )
     assert.deepEqual(
       due.map((observed) => leases.indexOf(observed)),
