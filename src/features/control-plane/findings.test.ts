@@ -74,7 +74,19 @@ const CASES: readonly Readonly<{
   {
     name: 'a peer without a speaker',
     observations: observeBoth(withBackend('AssumedReady', null)),
-    expected: ['warning MemberMissing'],
+    expected: ['warning MemberMissing', 'note ReadinessAssumed'],
+  },
+  {
+    name: 'a server that rejects all probes',
+    observations: observeBoth(withBackend('AssumedReady')),
+    expected: ['note ReadinessAssumed'],
+    headline: 'is owned by cp-1, 2 of 2 nodes active, 0 of 1 API server ready, 1 assumed ready',
+  },
+  {
+    name: 'a server that rejects the probes of one node',
+    observations: [observe('cp-1'), observe('cp-2', withBackend('AssumedReady'))],
+    expected: ['note ReadinessAssumed'],
+    headline: 'is owned by cp-1, 2 of 2 nodes active, 2 of 2 API servers ready',
   },
   {
     name: 'an unreachable owner',
@@ -106,6 +118,13 @@ for (const { name, observations, expected, headline } of CASES) {
       assert.equal(formatControlPlaneHeadline(summarizeControlPlane(VIP, observations)), `${VIP} ${headline}`)
   })
 }
+
+test('diagnoseControlPlane names the node and the interface that keep a migration waiting', () => {
+  const standby = { phase: 'Standby', owner: null } as const
+  const observations = [observe('cp-1', standby), observe('cp-2', { ...standby, interfaceWithVip: 'bond0' })]
+  const [finding] = diagnoseControlPlane(VIP, observations)
+  assert.match(finding?.message ?? '', /; the VIP is on the interface bond0 of cp-2; .*ip address delete/)
+})
 
 const STATUS = buildControlPlaneStatus('cp-1')
 const PARSER_CASES = [

@@ -9,7 +9,7 @@ export function buildControlPlaneStatus(node: string, overrides: Partial<Control
   const members = [1, 2].map((number) => ({ node: `cp-${number}`, address: `192.0.2.10${number}` }))
   const backends = members.map((member) => ({ ...member, state: 'Ready', isSelected: member.node === node }) as const)
   const common = { version: '1', address: VIP, ports: ['6443'], phase: 'Active', owner: 'cp-1' } as const
-  return { ...common, node, members, backends, problems: [], ...overrides }
+  return { ...common, node, members, backends, problems: [], interfaceWithVip: '', ...overrides }
 }
 
 /** Builds the mirror Pod of a control-plane speaker, without a status. */

@@ -181,6 +181,28 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
   })
 
   for (const family of FAMILIES) {
+    test(`answers only repeated requests while it has neither a majority nor a ready server (${family})`, async (t) => {
+      const subnet = new Subnet(t, family, 3)
+      const [node, client] = await Promise.all([subnet.addNode(1, null), subnet.addClient()])
+      const otherMac = '02:00:00:00:00:77'
+      const setEntry = () => client.run(`ip neighbor replace ${subnet.vip} lladdr ${otherMac} nud stale dev eth0`)
+      const hasEntry = async (mac: string) => (await client.run(`ip neighbor show ${subnet.vip}`)).includes(mac)
+      await setEntry()
+      node.startPod()
+      await subnet.waitForOwner([node])
+      assert.deepEqual(await client.listVipHolders(), [])
+      assert.ok(await hasEntry(otherMac), 'the node has announced the VIP')
+      await client.run('ip neighbor flush all')
+      await subnet.waitFor('the kernel of the client resolves the VIP', async () => {
+        await client.request()
+        return await hasEntry(node.mac)
+      })
+      await setEntry()
+      await node.startServer()
+      await subnet.waitFor('the node announces the VIP', () => hasEntry(node.mac))
+      assert.deepEqual(await (await subnet.addClient(1)).listVipHolders(), [node.mac])
+    })
+
     test(`recovers when its interface goes down and loses its addresses (${family})`, async (t) => {
       const subnet = new Subnet(t, family)
       const { owner, other, client } = await startPair(subnet)

@@ -149,6 +149,7 @@ suite('a starting control-plane speaker', { concurrency: 4 }, () => {
       node.startPod({ flags: ['--migrate'] })
       await node.waitForPhase('Standby')
       assert.equal(stream.hasExited, false)
+      assert.equal((await node.readStatus())?.interfaceWithVip, 'eth0')
       await node.run(`ip address flush to ${subnet.vip}; ip route flush table local ${subnet.vip} 2>/dev/null || true`)
       await node.waitForAnswer(node)
       await subnet.waitFor('the connection is reset', () => stream.hasExited)

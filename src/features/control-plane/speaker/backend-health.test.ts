@@ -56,6 +56,16 @@ const STATE_CASES: readonly Readonly<{ name: string; history: readonly Period[];
   { name: 'sends 401 for under 30 s after a restart', history: [down(250), unauthorized(30_000)], expected: 'Alive' },
   { name: 'sends 401 for 30 s after a restart', history: [down(250), unauthorized(30_250)], expected: 'AssumedReady' },
   {
+    name: 'was ready until the token expired',
+    history: [down(250), ready(250), unauthorized(250)],
+    expected: 'AssumedReady',
+  },
+  {
+    name: 'was not ready when the token expired',
+    history: [ready(250), notReady(500), unauthorized(250)],
+    expected: 'Alive',
+  },
+  {
     name: 'sends 401 after it hung',
     history: [unauthorized(250), silent(2000), unauthorized(5000)],
     expected: 'Alive',
