@@ -116,7 +116,12 @@ function checkStandby({ address, owners }: ControlPlaneSummary, statuses: readon
     owners.length > 0
       ? `the control-plane speaker still waits for the VIP ${address}, although ${formatList(owners)} has taken it over; stop keepalived or kube-vip on this node, and compare its key with the owner's`
       : `the control-plane speaker runs with --migrate and waits for another program to release the VIP ${address}; stop keepalived or kube-vip on each node to finish the migration`
-  return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneStandby', message, nodes)] : []
+  const places = statuses.flatMap(({ node, interfaceWithVip: name }) => (name ? `the interface ${name} of ${node}` : []))
+  const leftover =
+    places.length > 0
+      ? `; the VIP is on ${formatList(places)}; if it stays there after the program has stopped, remove it with "ip address delete"`
+      : ''
+  return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneStandby', message + leftover, nodes)] : []
 }
 
 function checkBackends({ address, backends, nodes }: ControlPlaneSummary): readonly Finding[] {

@@ -14,6 +14,7 @@ import {
 import { Address, boundedList, boundedText, Flag, Name, orElse, parseOrNull } from '../../model/schema.ts'
 
 const MAX_VERSION_LENGTH = 64
+const MAX_INTERFACE_NAME_LENGTH = 15
 
 export const CONTROL_PLANE_STATUS_PATH = '/status'
 
@@ -67,6 +68,8 @@ export const ControlPlaneStatusSchema = v.object({
   phase: v.picklist(CONTROL_PLANE_PHASES),
   /** The node that answers ARP or NDP for the VIP according to this node's election, or null if none is known. */
   owner: orElse(Name, null),
+  /** The interface of this node on which another program has put the VIP, or ''. */
+  interfaceWithVip: boundedText(MAX_INTERFACE_NAME_LENGTH),
   /** The live members of the memberlist, including this node. */
   members: boundedList(v.object({ node: Name, address: Address }), MAX_CONTROL_PLANE_NODES, compareAddresses),
   backends: boundedList(Backend, MAX_CONTROL_PLANE_NODES, compareAddresses),

@@ -20,7 +20,7 @@ import { formatIp, type Ip } from '../../../net/ip.ts'
 import type { ControlPlaneFlags } from '../flags.ts'
 import type { ControlPlaneProblem, ControlPlaneStatus } from '../status.ts'
 import { ControlPlaneSpeaker } from './control-plane-speaker.ts'
-import { shouldRebind } from './local-network.ts'
+import { findInterfaceWithVip, shouldRebind } from './local-network.ts'
 import { registerControlPlaneMetrics } from './metrics.ts'
 import { acquireResources, type ControlPlaneHost, openHost } from './setup.ts'
 
@@ -101,12 +101,13 @@ async function createSpeakerWhenPossible(
   return null
 }
 
-function buildStatus({ node, settings }: ControlPlaneHost, { speaker, problem }: Progress): ControlPlaneStatus {
+function buildStatus({ node, settings, links }: ControlPlaneHost, { speaker, problem }: Progress): ControlPlaneStatus {
   return {
     version: VERSION,
     node,
     address: formatIp(settings.address),
     ports: settings.ports.map(formatControlPlanePort),
+    interfaceWithVip: findInterfaceWithVip(settings.address, links.list()) ?? '',
     ...(speaker?.readStatus() ?? {
       phase: problem ? 'Blocked' : 'Starting',
       owner: null,
