@@ -24,6 +24,11 @@ function findObject(objects: readonly unknown[], kind: string, name = 'metallb-c
   )
 }
 
+const TOKEN_MOUNT = { name: 'token', mountPath: '/var/run/secrets/kubernetes.io/serviceaccount', readOnly: true }
+const TOKEN_SOURCES = [
+  { serviceAccountToken: { path: 'token', expirationSeconds: 3607 } },
+  { configMap: { name: 'kube-root-ca.crt', optional: true } },
+]
 const EQUIVALENT_SETTINGS = [
   { name: 'the defaults', values: { controlPlane: VIP }, flags: '--address 192.0.2.10 --peers 192.0.2.11,192.0.2.12' },
   {
@@ -47,14 +52,20 @@ const EQUIVALENT_SETTINGS = [
   },
 ]
 for (const { name, values, flags } of EQUIVALENT_SETTINGS) {
-  test(`the DaemonSet and the static Pod differ only in scheduling and in the key's volume, with ${name}`, async () => {
+  test(`the DaemonSet and the static Pod differ only in scheduling, the key's volume and the speaker's token, with ${name}`, async () => {
     const context = new FakeCommandContext()
     assert.equal(await runCommandLine(context, `control-plane manifest ${flags}`.split(' ')), 0)
     const { priority: _priority, ...expected } = asRecord(getNestedField(parse(context.stdout), 'spec'))
     const template = getNestedField(findObject(renderObjects(values), 'DaemonSet'), 'spec', 'template')
     const { nodeSelector: _selector, affinity, tolerations, ...spec } = asRecord(getNestedField(template, 'spec'))
     const key = { name: 'key', secret: { secretName: 'vip-key', defaultMode: 0o400 } }
-    assert.deepEqual(spec, { ...expected, volumes: getNestedList(expected, 'volumes').with(0, key) })
+    const [speaker, agent] = getNestedList(expected, 'containers')
+    assert.deepEqual(spec, {
+      ...expected,
+      serviceAccountName: 'metallb-control-plane',
+      containers: [{ ...asRecord(speaker), volumeMounts: [...getNestedList(speaker, 'volumeMounts'), TOKEN_MOUNT] }, agent],
+      volumes: [...getNestedList(expected, 'volumes').with(0, key), { name: 'token', projected: { sources: TOKEN_SOURCES } }],
+    })
     assert.match(JSON.stringify(affinity), /"node-role\.kubernetes\.io\/control-plane","operator":"Exists"/)
     assert.deepEqual(tolerations, [{ operator: 'Exists' }])
     // With the speakers' labels, the ordinary speakers would try to join these Pods.
@@ -64,6 +75,12 @@ for (const { name, values, flags } of EQUIVALENT_SETTINGS) {
     })
   })
 }
+
+test('the ServiceAccount of the DaemonSet has no binding', () => {
+  const objects = renderObjects({ controlPlane: VIP })
+  assert.ok(findObject(objects, 'ServiceAccount'))
+  assert.doesNotMatch(JSON.stringify(objects.flatMap((one) => getNestedList(one, 'subjects'))), /control-plane/)
+})
 
 const REJECTED = [
   { change: { address: '' }, error: /controlPlane\.address is missing/ },

@@ -11,6 +11,7 @@ export const CONTROL_PLANE_CODES = {
   controlPlaneProblem: { severity: 'error' },
   controlPlaneStandby: { severity: 'warning' },
   controlPlaneBackendUnhealthy: { severity: 'error' },
+  controlPlaneReadinessAssumed: { severity: 'note' },
   controlPlaneStatusUnavailable: { severity: 'warning' },
   controlPlaneAddressClaimed: { severity: 'warning' },
 } as const satisfies CodeDescriptions

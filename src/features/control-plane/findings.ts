@@ -35,6 +35,7 @@ export function diagnoseControlPlane(
     ...checkAgreement(address, active),
     ...checkStandby(summary, statuses),
     ...checkBackends(summary),
+    ...checkAssumedReadiness(address, statuses),
     ...observations.flatMap((one) => checkAvailability(address, one)),
   ]
 }
@@ -145,6 +146,12 @@ function checkBackends({ address, backends, nodes }: ControlPlaneSummary): reado
     const message = `${row.address} runs an API server but is no member of the VIP ${address}, so it cannot take the VIP over; put the manifest and the key on that node`
     return buildControlPlaneFinding('controlPlaneMemberMissing', message)
   })
+}
+
+function checkAssumedReadiness(address: string, statuses: readonly ControlPlaneStatus[]): readonly Finding[] {
+  const nodes = statuses.flatMap(({ node, backends }) => (backends.some(({ state }) => state === 'AssumedReady') ? node : []))
+  const message = `API servers behind the VIP ${address} reject the probes, so one that loses etcd keeps getting connections; with static Pods, allow anonymous requests for /readyz and /livez in an AuthenticationConfiguration; with the DaemonSet, check its ServiceAccount token and that the servers' certificates are valid for kubernetes.default.svc`
+  return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneReadinessAssumed', message, nodes)] : []
 }
 
 function checkAvailability(address: string, observation: ControlPlaneObservation): readonly Finding[] {

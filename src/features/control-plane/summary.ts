@@ -64,11 +64,13 @@ export function isBackendReady(state: BackendState): boolean {
 export function formatControlPlaneHeadline({ address, owners, nodes, backends }: ControlPlaneSummary): string {
   const noOwner = nodes.length > 0 && nodes.every(({ phase }) => phase !== null) ? 'no owner' : 'no known owner'
   const active = nodes.filter(({ phase }) => phase === 'Active').length
-  const ready = backends.filter(({ states }) => states.some(({ state }) => isBackendReady(state))).length
+  const ready = backends.filter(({ states }) => states.some(({ state }) => state === 'Ready')).length
+  const assumed = backends.filter(({ states }) => states.some(({ state }) => isBackendReady(state))).length - ready
   return [
     owners.length > 0 ? `${address} is owned by ${formatList(owners)}` : `${address} has ${noOwner}`,
     ...(nodes.length > 0 ? [`${active} of ${formatPluralizedCount(nodes.length, 'node')} active`] : []),
     ...(backends.length > 0 ? [`${ready} of ${formatPluralizedCount(backends.length, 'API server')} ready`] : []),
+    ...(assumed > 0 ? [`${assumed} assumed ready`] : []),
   ].join(', ')
 }
 

@@ -7,6 +7,16 @@
 {{- include "metallb.validateControlPlaneAddresses" . }}
 {{- include "metallb.validateControlPlanePorts" $ }}
 {{- include "metallb.requirePodSecurityLevel" $ }}
+# Its token lets the probes read /readyz and /livez where anonymous access is off. Grant it nothing.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ include "metallb.object" (list $ "control-plane") }}
+  namespace: {{ $.Release.Namespace }}
+  labels:
+    {{- include "metallb.controlPlaneLabels" $ | nindent 4 }}
+automountServiceAccountToken: false
+---
 # Provides a virtual IP for the API server. The containers are those of `metallb control-plane manifest`.
 apiVersion: apps/v1
 kind: DaemonSet
@@ -37,6 +47,7 @@ spec:
     spec:
       hostNetwork: true
       priorityClassName: system-node-critical
+      serviceAccountName: {{ include "metallb.object" (list $ "control-plane") }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 10
@@ -101,6 +112,7 @@ spec:
             - {name: key, mountPath: /etc/metallb-control-plane, readOnly: true}
             - {name: state, mountPath: /var/lib/metallb-control-plane}
             - {name: connections, mountPath: /run/metallb-connections, readOnly: true}
+            - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
         - name: connections
           image: {{ include "metallb.image" (list $ "connections") }}
           imagePullPolicy: {{ $.Values.connections.image.pullPolicy | default $.Values.image.pullPolicy }}
@@ -118,5 +130,11 @@ spec:
           hostPath: {path: /var/lib/metallb-control-plane, type: DirectoryOrCreate}
         - name: connections
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
+        - name: token
+          projected:
+            sources:
+              # Kubernetes extends exactly this lifetime to a year, so the token outlasts an outage that stops its rotation.
+              - serviceAccountToken: {path: token, expirationSeconds: 3607}
+              - configMap: {name: kube-root-ca.crt, optional: true}
 {{- end }}
 {{- end }}

@@ -4,10 +4,12 @@
  * handshake for each probe, and its end shows at once that the server has exited.
  */
 import type { ClientRequest } from 'node:http'
-import { Agent, get } from 'node:https'
-import { createSecureContext, type SecureContext } from 'node:tls'
+import { Agent, get, type RequestOptions } from 'node:https'
+import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls'
 import { getErrorCode } from '../../../lib/errors.ts'
 import type { ProbeOutcome } from './backend-health.ts'
+import { type ProbeCredentials, readProbeCredentials } from './probe-credentials.ts'
+import { type Clock, systemClock } from '../../../lib/clock.ts'
 
 export type ApiServerProbeOptions = Readonly<{
   host: string
@@ -19,6 +21,8 @@ export type ApiServerProbeOptions = Readonly<{
 
 /** After this time, the next probe uses a new connection, because the old one may lead to a node that has rebooted. */
 const PROBE_TIMEOUT_MS = 3000
+/** An API server logs each token that it rejects. */
+const TOKEN_RETRY_MS = 5000
 const MAX_RESPONSE_BYTES = 64 * 1024
 const UNREACHABLE_CODES: ReadonlySet<string> = new Set(['EHOSTUNREACH', 'ENETUNREACH', 'EADDRNOTAVAIL', 'ETIMEDOUT'])
 
@@ -26,21 +30,26 @@ const UNREACHABLE_CODES: ReadonlySet<string> = new Set(['EHOSTUNREACH', 'ENETUNR
 let secureContext: SecureContext | undefined
 
 /**
- * The certificate is not verified, since the cluster's CA does not exist before `kubeadm init`. The probe sends no
- * credentials, and the clients verify the server themselves.
+ * Probes are anonymous until one gets status 401 or 403, and then have the Pod's token for as long as that works. The
+ * outcome is `unauthorized` only if neither way works.
  */
 export class ApiServerProbe {
   readonly #options: ApiServerProbeOptions
   readonly #agent: Agent
+  readonly #readCredentials: () => ProbeCredentials | null
+  readonly #clock: Clock
   #request: ClientRequest | null = null
+  #usesToken = false
+  #nextTokenAttemptMs = 0
   /** Limits a server that closes every connection to one additional probe for each regular one. */
   #mayRepeat = false
   #isClosed = false
 
-  constructor(options: ApiServerProbeOptions) {
+  constructor(options: ApiServerProbeOptions, readCredentials = readProbeCredentials, clock: Clock = systemClock) {
     this.#options = options
-    secureContext ??= createSecureContext({ ca: [] })
-    this.#agent = new Agent({ keepAlive: true, maxCachedSessions: 0, secureContext, rejectUnauthorized: false })
+    this.#readCredentials = readCredentials
+    this.#clock = clock
+    this.#agent = new Agent({ keepAlive: true, maxCachedSessions: 0 })
   }
 
   /** Sends a probe, unless the last one is still waiting for its response. */
@@ -57,11 +66,16 @@ export class ApiServerProbe {
   #send(): void {
     if (this.#request || this.#isClosed) return
     const { host, port, path, onOutcome } = this.#options
-    const request = get({ host, port, path, agent: this.#agent, headers: { 'User-Agent': 'metallb-control-plane' } })
+    const credentials = this.#usesToken ? this.#readCredentials() : null
+    const request = get({ host, port, path, agent: this.#agent, ...buildRequestOptions(credentials) })
     this.#request = request
     let isDecided = false
+    let shouldRetry = false
     const decide = (outcome: ProbeOutcome | null) => {
-      if (outcome !== null && !isDecided && !this.#isClosed) onOutcome(outcome)
+      if (outcome !== null && !isDecided && !this.#isClosed) {
+        shouldRetry = outcome === 'unauthorized' && this.#switchAuthentication()
+        if (!shouldRetry) onOutcome(outcome)
+      }
       isDecided = true
     }
     const timer = setTimeout(() => {
@@ -79,18 +93,49 @@ export class ApiServerProbe {
     })
     // A server may close an idle connection at any time, so only the failure of a new one counts.
     request.on('error', (error) => {
-      decide(request.reusedSocket ? null : UNREACHABLE_CODES.has(getErrorCode(error)) ? 'unreachable' : 'refused')
+      if (credentials && request.socket instanceof TLSSocket && request.socket.authorizationError) decide('unauthorized')
+      else decide(request.reusedSocket ? null : UNREACHABLE_CODES.has(getErrorCode(error)) ? 'unreachable' : 'refused')
     })
     request.on('close', () => {
       clearTimeout(timer)
       this.#request = null
+      // The agent takes the connection back only after this event.
+      if (shouldRetry) setImmediate(() => this.#send())
     })
+  }
+
+  /** Switches between anonymous probes and the token after a rejection. Returns false if there is nothing else to try. */
+  #switchAuthentication(): boolean {
+    const nowMs = this.#clock.monotonicMs()
+    if (!this.#usesToken) {
+      if (nowMs < this.#nextTokenAttemptMs) return false
+      this.#nextTokenAttemptMs = nowMs + TOKEN_RETRY_MS
+      if (!this.#readCredentials()) return false
+    }
+    this.#usesToken = !this.#usesToken
+    return true
   }
 
   /** Probes again when the connection has closed. A request on that connection reports its own end first. */
   #repeat(): void {
     if (this.#mayRepeat) setImmediate(() => this.#send())
     this.#mayRepeat = false
+  }
+}
+
+/**
+ * An anonymous probe does not verify the certificate, since the cluster's CA does not exist before `kubeadm init`. The
+ * agent pools connections by these options, so the token never travels over an unverified one.
+ */
+function buildRequestOptions(credentials: ProbeCredentials | null): RequestOptions & { secureContext?: SecureContext } {
+  const headers = { 'User-Agent': 'metallb-control-plane' }
+  secureContext ??= createSecureContext({ ca: [] })
+  if (!credentials) return { headers, secureContext, rejectUnauthorized: false }
+  return {
+    headers: { ...headers, Authorization: `Bearer ${credentials.token}` },
+    ca: credentials.ca,
+    servername: 'kubernetes.default.svc',
+    rejectUnauthorized: true,
   }
 }
 

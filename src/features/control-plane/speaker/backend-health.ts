@@ -15,7 +15,7 @@ export type ProbeKind = keyof typeof PROBE_PATHS
 
 /**
  * - `passed`: status 200.
- * - `unauthorized`: status 401 or 403, which k3s and RKE2 send to every request without credentials.
+ * - `unauthorized`: status 401 or 403, which k3s and RKE2 send to every request without valid credentials.
  * - `failed`: any other status.
  * - `refused`: the node refused or closed a new connection.
  * - `unreachable`: there is no route or no neighbor for the node.
@@ -65,6 +65,8 @@ export class BackendHealth {
     const mayHaveRestarted = !isCurrent || this.#silentMs >= RESET_UNRESPONSIVE_AFTER_MS
     if (mayHaveRestarted || ready === 'failed') this.#unauthorizedMs = 0
     else if (ready === 'unauthorized') this.#unauthorizedMs += PROBE_TICK_MS
+    // If the token expires, a server that was ready must stay ahead of one that was not.
+    else if (ready === 'passed') this.#unauthorizedMs = ASSUME_READY_AFTER_MS
     const isNotReady = ready !== 'unauthorized' && (this.state === 'Alive' || this.state === 'Failing')
     this.#notReadyMs = isNotReady ? this.#notReadyMs + PROBE_TICK_MS : 0
     if (!isNotReady) this.#outcomes.readyButForShutdown = null

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+import { readFileSync } from 'node:fs'
+
+/** A ServiceAccount's token, and the cluster's certificate authorities in PEM. */
+export type ProbeCredentials = Readonly<{ token: string; ca: string }>
+
+const SERVICE_ACCOUNT_DIR = '/var/run/secrets/kubernetes.io/serviceaccount'
+
+/** Reads the files that the kubelet projects and rotates. Returns null if one is unusable or, as in a static Pod, missing. */
+export function readProbeCredentials(directory = SERVICE_ACCOUNT_DIR): ProbeCredentials | null {
+  try {
+    const token = readFileSync(`${directory}/token`, 'utf8').trim()
+    const ca = readFileSync(`${directory}/ca.crt`, 'utf8')
+    // Node throws for an invalid header, and replaces an empty CA with the public ones.
+    return /^[\w.-]+$/.test(token) && ca !== '' ? { token, ca } : null
+  } catch {
+    return null
+  }
+}
