@@ -236,6 +236,12 @@ export class L2Responder {
     this.#repeatTimer?.cancel()
   }
 
+  /** Turns the fast path's passive mode on or off. Turning it off announces all addresses. */
+  setPassive(isPassive: boolean): void {
+    this.#options.fastPath.setPassive(isPassive)
+    if (!isPassive) this.#announceAll()
+  }
+
   /** Resets the fast path's watchdog. The caller must call this again within `withinMs`. */
   heartbeat(withinMs: number): void {
     this.#options.fastPath.heartbeat(withinMs)

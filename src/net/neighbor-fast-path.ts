@@ -33,7 +33,7 @@ export const ARP_DROP_REASONS = [
 /**
  * Reason why a received ARP frame got no reply, in order: not a request; not addressed to this host; address not
  * announced; address not announced on this interface; malformed (wrong protocol, truncated or VLAN-tagged); responder
- * suspended.
+ * suspended or passive.
  */
 export type ArpDropReason = (typeof ARP_DROP_REASONS)[number]
 
@@ -61,7 +61,7 @@ export type NeighborCounters = Readonly<{
 
 /**
  * Result of sending an ARP or NDP frame. `lost`: the interface is not attached, is down or has a full queue.
- * `suspended`: the responder is suspended until `confirm` is called.
+ * `suspended`: the responder is passive, or suspended until `confirm` is called.
  */
 export type FrameSendResult = 'sent' | 'lost' | 'suspended'
 
@@ -106,6 +106,11 @@ export interface NeighborFastPath {
    * `onSuspended` follows. 0, the initial value, disables the watchdog. It has no effect after `close`.
    */
   heartbeat(withinMs: number): void
+  /**
+   * Turns passive mode on or off, in which any other host that has the address wins. `send` refuses, and a request is
+   * answered only if it is broadcast or multicast, and the same MAC address has sent such a request in the last 1.5 s.
+   */
+  setPassive(isPassive: boolean): void
   /** Returns the counters, with IPv4 addresses before IPv6 addresses and each in ascending order. */
   counters(): NeighborCounters
   /** Withdraws all addresses and stops. No reply is sent after this returns. */

@@ -32,6 +32,7 @@ export type NativeAddon = Readonly<{
   ): number
   neighborSend(fastPath: NativeHandle, protocol: number, index: number, frame: Uint8Array): number
   neighborConfirm(fastPath: NativeHandle): void
+  neighborSetPassive(fastPath: NativeHandle, isPassive: number): void
   neighborRead(fastPath: NativeHandle, protocol: number, counts: Uint8Array, drops: Uint8Array): number
   neighborHeartbeat(fastPath: NativeHandle, withinMs: number): void
   neighborClose(fastPath: NativeHandle): void

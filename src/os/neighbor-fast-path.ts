@@ -105,6 +105,10 @@ class LinuxNeighborFastPath implements NeighborFastPath {
     this.#native.neighborConfirm(this.#handle)
   }
 
+  setPassive(isPassive: boolean): void {
+    this.#native.neighborSetPassive(this.#handle, Number(isPassive))
+  }
+
   heartbeat(withinMs: number): void {
     this.#native.neighborHeartbeat(this.#handle, withinMs)
   }

@@ -151,6 +151,14 @@ static napi_value neighbor_confirm(napi_env env, napi_callback_info info) {
   return NULL;
 }
 
+/* neighborSetPassive(handle, 0 | 1) */
+static napi_value neighbor_set_passive(napi_env env, napi_callback_info info) {
+  napi_value arguments[2];
+  struct fast_path *fast_path = addon_fast_path_arguments(env, info, 2, arguments);
+  if (fast_path) fast_path_set_passive(fast_path, addon_int32(env, arguments[1]));
+  return NULL;
+}
+
 /*
  * neighborRead(handle, protocol, counts, drops): 0. Fills 64-bit counters: requests and replies per address, and drops
  * per reason.
@@ -226,6 +234,7 @@ void addon_init_neighbors(napi_env env, napi_value exports) {
   addon_export(env, exports, "neighborSend", neighbor_send);
   addon_export(env, exports, "neighborConfirm", neighbor_confirm);
   addon_export(env, exports, "neighborHeartbeat", addon_fast_path_heartbeat);
+  addon_export(env, exports, "neighborSetPassive", neighbor_set_passive);
   addon_export(env, exports, "neighborRead", neighbor_read);
   addon_export(env, exports, "neighborClose", addon_fast_path_close);
   addon_export(env, exports, "packetOpen", packet_open_for);

@@ -12,6 +12,7 @@
 #define FAST_PATH_REPLY_BYTES 86  /* size of the longest reply */
 
 #define FAST_PATH_QUEUED_REPLIES 512 /* requests that are answered after a pause; clients repeat the others */
+#define FAST_PATH_REQUESTERS 256     /* hosts that are remembered in passive mode; others wait for a free entry */
 
 /* The operations and sizes that differ between ARP and NDP. */
 struct protocol_ops {
@@ -48,6 +49,12 @@ struct claims {
   uint64_t drops[NEIGHBOR_DROPS];
 };
 
+/* A host whose next request counts as a repetition until the given time. */
+struct requester {
+  uint8_t mac[6];
+  uint64_t until_ns;
+};
+
 struct fast_path {
   pthread_t thread;
   pthread_mutex_t lock; /* protects all fields below; held for one batch or swap, never while waiting */
@@ -57,6 +64,7 @@ struct fast_path {
   bool stopping;
   bool suspended; /* a pause is not confirmed yet, so fast_path_send refuses */
   bool replaced;  /* another host has claimed an address while suspended, so nothing is answered either */
+  bool passive;   /* see fast_path_set_passive */
   uint64_t pause_ns;
   uint64_t pauses;      /* number of pauses to confirm so far, which also identifies the last one */
   uint64_t paused_ms;   /* duration of the last pause */
@@ -68,6 +76,7 @@ struct fast_path {
   struct interface *interfaces;
   struct reply replies[FAST_PATH_QUEUED_REPLIES];
   size_t replies_len;
+  struct requester requesters[FAST_PATH_REQUESTERS];
   fast_path_report report;
   void *context;
 };

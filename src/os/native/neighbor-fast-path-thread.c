@@ -18,6 +18,7 @@
 #define DRAIN_LIMIT 4096        /* exceeds a receive buffer, but keeps a flood from blocking the thread */
 #define CONFLICTS_PER_SECOND 10 /* limits how often a flood can wake JavaScript */
 #define SECOND_NS 1000000000ull
+#define REPEAT_WITHIN_NS 1500000000ull /* hosts repeat an unanswered request after 1 s (RFC 4861 §10) */
 #define FRAME_BYTES 1514 /* longer frames are truncated: malformed for NDP, lost padding for ARP */
 
 const struct protocol_ops PROTOCOL_OPS[FAST_PATH_PROTOCOLS] = {
@@ -65,6 +66,25 @@ static void check_conflict(struct fast_path *fast_path, const struct interface *
   fast_path->report(fast_path->context, &event);
 }
 
+/* Records a broadcast or multicast request, and returns whether its sender has just sent another. */
+static bool is_repeated(struct fast_path *fast_path, const uint8_t *request) {
+  if (!(request[0] & 1)) return false; /* a reply to unicast would keep the client from looking for another node */
+  const uint8_t *mac = request + ETH_ALEN;
+  uint64_t now = fast_path_now_ns();
+  struct requester *entry = NULL;
+  bool repeated = false;
+  for (size_t i = 0; i < FAST_PATH_REQUESTERS && !repeated; i++) {
+    struct requester *one = &fast_path->requesters[i];
+    bool expired = one->until_ns < now;
+    repeated = !expired && memcmp(one->mac, mac, ETH_ALEN) == 0;
+    if (expired || repeated) entry = one;
+  }
+  if (!entry) return false;
+  memcpy(entry->mac, mac, ETH_ALEN);
+  entry->until_ns = now + REPEAT_WITHIN_NS;
+  return repeated;
+}
+
 /* Reads one frame, and queues the reply for `send_replies`. Returns false if the socket is empty. */
 static bool read_frame(struct fast_path *fast_path, struct interface *interface) {
   uint8_t bytes[FRAME_BYTES];
@@ -79,7 +99,7 @@ static bool read_frame(struct fast_path *fast_path, struct interface *interface)
   reply.index = PROTOCOL_OPS[interface->protocol].build_reply(&claims->table, &interface->id, &frame, reply.bytes);
   if (reply.index < 0)
     claims->drops[-reply.index]++;
-  else if (fast_path->replies_len == FAST_PATH_QUEUED_REPLIES)
+  else if (fast_path->replies_len == FAST_PATH_QUEUED_REPLIES || (fast_path->passive && !is_repeated(fast_path, bytes)))
     claims->drops[DROP_SUSPENDED]++;
   else
     fast_path->replies[fast_path->replies_len++] = reply;

@@ -177,7 +177,8 @@ int fast_path_send(struct fast_path *fast_path, enum fast_path_protocol protocol
   struct interface *interface = fast_path_find_interface(fast_path, fast_path_epoll_tag(protocol, ifindex));
   int error = interface ? 0 : -ENODEV;
   /* After a pause, this thread may run before the other one has detected it. */
-  if (interface) error = fast_path_check_suspended(fast_path) ? -ECANCELED : packet_send(interface->fd, frame, len);
+  if (interface && (fast_path_check_suspended(fast_path) || fast_path->passive)) error = -ECANCELED;
+  if (error == 0) error = packet_send(interface->fd, frame, len);
   pthread_mutex_unlock(&fast_path->lock);
   return error;
 }
@@ -186,6 +187,12 @@ void fast_path_confirm(struct fast_path *fast_path, uint64_t pause) {
   pthread_mutex_lock(&fast_path->lock);
   fast_path_check_suspended(fast_path); /* this thread may be the first to resume after another pause */
   if (pause == fast_path->pauses) fast_path->suspended = fast_path->replaced = false;
+  pthread_mutex_unlock(&fast_path->lock);
+}
+
+void fast_path_set_passive(struct fast_path *fast_path, bool passive) {
+  pthread_mutex_lock(&fast_path->lock);
+  fast_path->passive = passive;
   pthread_mutex_unlock(&fast_path->lock);
 }
 

@@ -67,12 +67,15 @@ int fast_path_set_filter(struct fast_path *fast_path, enum fast_path_protocol pr
 int fast_path_swap(struct fast_path *fast_path, enum fast_path_protocol protocol, const struct neighbor_table *table);
 size_t fast_path_key_bytes(enum fast_path_protocol protocol);
 
-/* Sends a frame, such as a gratuitous ARP. Returns -ECANCELED while suspended. */
+/* Sends a frame, such as a gratuitous ARP. Returns -ECANCELED while suspended or passive. */
 int fast_path_send(struct fast_path *fast_path, enum fast_path_protocol protocol, int32_t ifindex, const uint8_t *frame,
                    size_t len);
 
 /* Ends the suspension with this pause number, unless another host has claimed an address in a later pause. */
 void fast_path_confirm(struct fast_path *fast_path, uint64_t pause);
+
+/* Turns passive mode on or off. `setPassive` in src/net/neighbor-fast-path.ts defines it. */
+void fast_path_set_passive(struct fast_path *fast_path, bool passive);
 
 /* Copies the counters of the first `len` addresses, in the order of the table, and the protocol's drops. Returns the
  * number of addresses. */

@@ -74,6 +74,7 @@ const NOOP_FAST_PATH: NeighborFastPath = {
   update() {},
   confirm() {},
   heartbeat() {},
+  setPassive() {},
   close() {},
   send: () => 'lost',
   counters: () => ({

@@ -47,6 +47,10 @@ export class SimNeighborFastPath implements NeighborFastPath {
     ndp: { ...ARP_ZERO, hopLimit: 0, checksum: 0, option: 0, source: 0 },
   }
   readonly #watchdog: SimWatchdog
+  readonly #clock: Pick<Clock, 'monotonicMs'>
+  /** When each MAC address last sent a request in passive mode. */
+  readonly #requestedMs = new Map<string, number>()
+  #isPassive = false
   #listener: NeighborFastPathListener | undefined
   #suspended = false
   /** Whether another host has claimed an address since the suspension began. */
@@ -54,6 +58,7 @@ export class SimNeighborFastPath implements NeighborFastPath {
 
   /** `clock` is the clock of the process's JavaScript timers. By default, time does not advance. */
   constructor(clock: Pick<Clock, 'monotonicMs'> = new SimClock()) {
+    this.#clock = clock
     this.#watchdog = new SimWatchdog(clock)
   }
 
@@ -78,7 +83,7 @@ export class SimNeighborFastPath implements NeighborFastPath {
 
   send({ protocol, index }: InterfaceWithNeighborProtocol, frame: Uint8Array): FrameSendResult {
     if (!this.#attached[protocol].has(index)) return 'lost'
-    if (this.#isSuspended) return 'suspended'
+    if (this.#isSuspended || this.#isPassive) return 'suspended'
     this.sent.push({ index, frame: frame.slice() })
     return 'sent'
   }
@@ -91,6 +96,10 @@ export class SimNeighborFastPath implements NeighborFastPath {
   heartbeat(withinMs: number): void {
     const stalledMs = this.#watchdog.heartbeat(withinMs)
     if (stalledMs > 0) this.wakeAfter(stalledMs, { isClaimed: this.#isReplaced })
+  }
+
+  setPassive(isPassive: boolean): void {
+    this.#isPassive = isPassive
   }
 
   counters(): NeighborCounters {
@@ -167,7 +176,7 @@ export class SimNeighborFastPath implements NeighborFastPath {
     const claimed = { ip: formatIpv4(frame.senderIp), mac: frame.senderMac }
     if (frame.operation !== 'request') return { drop: 'operation', claimed }
     if (frame.destination !== BROADCAST_MAC && frame.destination !== link.mac) return { drop: 'destination', claimed }
-    const drop = this.#countRequest(formatIpv4(frame.targetIp), link)
+    const drop = this.#countRequest(formatIpv4(frame.targetIp), link, frame)
     return drop ? { drop, claimed } : { reply: buildArpReplyCached(link, frame), claimed }
   }
 
@@ -197,18 +206,26 @@ export class SimNeighborFastPath implements NeighborFastPath {
       return { drop: 'source' }
     }
     if (!isAddressedToLink(frame, link)) return { drop: 'destination', claimed }
-    const drop = this.#countRequest(frame.target, link)
+    const drop = this.#countRequest(frame.target, link, frame)
     return drop ? { drop, claimed } : { reply: buildNeighborAdvertisement(link, frame), claimed }
   }
 
   /** Counts a request and its reply, or returns the reason why it gets no reply. */
-  #countRequest(ip: string, link: Link): 'notAnnounced' | 'notOnInterface' | undefined {
+  #countRequest(ip: string, link: Link, frame: ArpFrame | NdpFrame): 'suspended' | 'notAnnounced' | 'notOnInterface' | undefined {
     const address = this.#addresses.get(ip)
     if (!address) return 'notAnnounced'
     if (!this.#isAnnouncedOn(ip, link)) return 'notOnInterface'
+    if (this.#isPassive && !this.#isRepeated(frame)) return 'suspended'
     address.requests++
     address.replies++
     return undefined
+  }
+
+  #isRepeated({ source, destination }: ArpFrame | NdpFrame): boolean {
+    if (!isMulticastMac(destination)) return false
+    const [lastMs, nowMs] = [this.#requestedMs.get(source), this.#clock.monotonicMs()]
+    this.#requestedMs.set(source, nowMs)
+    return lastMs !== undefined && nowMs - lastMs <= 1500
   }
 
   #isAnnouncedOn(ip: string, { index }: Link): boolean {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BackendState } from '../../../model/node/control-plane.ts'
-import { BackendHealth, PROBE_TICK_MS, type ProbeKind, type ProbeOutcome, rankBackends } from './backend-health.ts'
+import { BackendHealth, isCutOff, PROBE_TICK_MS, type ProbeKind, type ProbeOutcome, rankBackends } from './backend-health.ts'
 
 /** The outcome of each probe of a server. A probe that is not listed gets no answer. */
 type Answers = Partial<Record<ProbeKind, ProbeOutcome>>
@@ -122,5 +122,19 @@ for (const { name, states, current, expected } of [
   test(`rankBackends prefers ${name}`, () => {
     const ranked = rankBackends(new Map<string, BackendState>(Object.entries(states)), { local: 'b', current })
     assert.equal(ranked.join(''), expected)
+  })
+}
+
+for (const { states, liveMembers, expected } of [
+  { states: ['Alive', 'Unresponsive', 'Unresponsive'], liveMembers: 1, expected: true },
+  { states: ['Unknown', 'Unknown', 'Unknown'], liveMembers: 1, expected: true },
+  { states: ['Alive', 'Alive', 'Down', 'Down'], liveMembers: 2, expected: true },
+  { states: ['Alive', 'Alive', 'Unresponsive'], liveMembers: 2, expected: false },
+  { states: ['Down', 'Ready', 'Unresponsive'], liveMembers: 1, expected: false },
+  { states: ['AssumedReady', 'Down', 'Down'], liveMembers: 1, expected: false },
+  { states: ['Down'], liveMembers: 1, expected: false },
+] as const) {
+  test(`isCutOff is ${expected} with ${liveMembers} live members and the servers ${states.join(', ')}`, () => {
+    assert.equal(isCutOff(new Map(states.map((state, index) => [String(index), state])), liveMembers), expected)
   })
 }

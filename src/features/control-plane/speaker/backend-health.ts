@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the state of an API server from the results of its probes, and ranks the API servers. It performs no I/O. */
 import { BACKEND_STATES, type BackendState } from '../../../model/node/control-plane.ts'
+import { isBackendReady } from '../summary.ts'
 
 /**
  * The health endpoints of kube-apiserver. `live` excludes etcd, because no other server would do better without it.
@@ -109,6 +110,14 @@ function getRank(state: BackendState): number {
 /** Returns whether an API server in this state answers requests. */
 export function isAnswering(state: BackendState): boolean {
   return getRank(state) < getRank('Down')
+}
+
+/**
+ * Returns whether this node sees no majority of the nodes, and reaches no ready API server. `states` has an entry for
+ * each node. Both arguments include this one.
+ */
+export function isCutOff(states: ReadonlyMap<string, BackendState>, liveMembers: number): boolean {
+  return liveMembers <= states.size / 2 && !states.values().some(isBackendReady)
 }
 
 /**

@@ -33,6 +33,7 @@ function startMonitor(servers: Servers = {}) {
       return { send, close: () => void seen.openProbes-- }
     },
     onSelected: (address) => seen.selected.push(address),
+    onStates() {},
     resetConnections: (address) => environment.canReset && seen.reset.push(address) > 0,
     clock,
     log: createLog('error', () => {}),

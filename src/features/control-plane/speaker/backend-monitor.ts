@@ -22,6 +22,8 @@ export type BackendMonitorOptions = Readonly<{
   createProbe(options: ApiServerProbeOptions): Pick<ApiServerProbe, 'send' | 'close'>
   /** Called when `selected` changes, for the first time when the first probes have ended. */
   onSelected(address: string): void
+  /** Called when `listStates` may have changed. */
+  onStates(): void
   /** Resets the connections to a failed API server. If it returns false, it is called again shortly. */
   resetConnections(address: string): boolean
   clock: Clock
@@ -136,7 +138,8 @@ export class BackendMonitor {
   }
 
   #select(): void {
-    const { localAddress, log, onSelected } = this.#options
+    const { localAddress, log, onSelected, onStates } = this.#options
+    onStates()
     const states = this.listStates()
     const [best = localAddress] = this.#rank(states)
     const isUndecided = states.get(localAddress) !== 'Ready' && states.values().some((state) => state === 'Unknown')

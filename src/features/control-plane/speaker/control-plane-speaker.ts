@@ -17,6 +17,7 @@ import { Speaker } from '../../../speaker/reconciler.ts'
 import type { ControlPlaneStatus } from '../status.ts'
 import { AddressCheck } from './address-check.ts'
 import { FIRST_START_TIMING, MIGRATION_TIMING } from './address-usage.ts'
+import { isCutOff } from './backend-health.ts'
 import { Forwarder } from './forwarder.ts'
 import { recordJoined } from './host-files.ts'
 import { findInterfaceWithVip } from './local-network.ts'
@@ -46,6 +47,7 @@ export class ControlPlaneSpeaker {
   #conflict: Readonly<{ mac: string; atMs: number }> | null = null
   #stateError: string | null = null
   #isStopping = false
+  #isPassive = false
 
   constructor(host: ControlPlaneHost, resources: ControlPlaneResources) {
     const { flags, settings, node, responder, log } = host
@@ -68,8 +70,9 @@ export class ControlPlaneSpeaker {
     })
     probeSources.setSpeaker(this.#speaker)
     const onChange = () => this.#reconcile()
+    const onStates = () => this.#updatePassiveMode()
     const ports = { proxyPort: flags['proxy-port'], socketPath: flags['nftables-agent-socket'] }
-    this.forwarder = new Forwarder({ ...ports, settings, localIp: local.localIp, proxies, onChange, clock, log })
+    this.forwarder = new Forwarder({ ...ports, settings, localIp: local.localIp, proxies, onChange, onStates, clock, log })
     const listSuspects = () => (membership.speakerList.hasReceivedUndecryptableGossip ? this.#listMissingPeers() : [])
     this.#otherKeys = new OtherKeyDetector({ port: flags['ml-bindport'], listSuspects, clock })
     membership.speakerList.onChange(onChange)
@@ -194,6 +197,21 @@ export class ControlPlaneSpeaker {
     const dead = new Set(others.flatMap(({ state, address }) => (state === 'dead' ? [address] : [])))
     for (const address of dead.difference(this.#deadMembers)) backends.markUnreachable(address)
     this.#deadMembers = dead
+  }
+
+  /** A change of the members gets here too, through `setBackends`, before the responder can announce a new claim. */
+  #updatePassiveMode(): void {
+    const { responder, log } = this.#host
+    const liveMembers = this.#resources.membership.speakerList.listLivePeers().length + 1
+    const isPassive = isCutOff(this.forwarder.backends.listStates(), liveMembers)
+    if (this.#isStopping || isPassive === this.#isPassive) return
+    this.#isPassive = isPassive
+    responder.setPassive(isPassive)
+    log.info(
+      isPassive
+        ? 'this node sees neither a majority of the nodes nor a ready API server, so it answers for the VIP only if no other does'
+        : 'this node sees a majority of the nodes or a ready API server',
+    )
   }
 
   #observe(): NodeObservations {

@@ -21,6 +21,8 @@ export type ForwarderOptions = Readonly<{
   socketPath: string
   /** Called when `isForwarding` or `agentError` may have changed. */
   onChange(): void
+  /** Called when the states of the backends may have changed. */
+  onStates(): void
   clock: Clock
   log: Log
 }>
@@ -40,7 +42,7 @@ export class Forwarder {
 
   /** Starts probing the API servers. The table stays empty until `enable`, which already shows whether the agent works. */
   constructor(options: ForwarderOptions) {
-    const { settings, localIp, socketPath, onChange, clock, log } = options
+    const { settings, localIp, socketPath, onChange, onStates, clock, log } = options
     this.#options = options
     this.#agent = new NftablesAgentClient({ socketPath, tables: ['controlPlane'], clock, onChange })
     this.#agent.start()
@@ -50,6 +52,7 @@ export class Forwarder {
       port: settings.ports[0].targetPort,
       createProbe: (probe) => new ApiServerProbe(probe),
       onSelected: () => this.#writeEntries(),
+      onStates,
       resetConnections: (address) => this.#resetConnections(address),
       clock,
       log,
