@@ -349,3 +349,11 @@ test('the DaemonSet of the chart provides the VIP', async () => {
   const headline = `${VIP} is owned by ${(await findOwner()).name}, [23] of 3 nodes active, 3 of 3 API servers ready`
   await waitForOutput(() => runPlugin('status || true'), new RegExp(headline))
 })
+
+test('the DaemonSet sees through its token that the API servers are ready, when they reject anonymous probes', async () => {
+  await runOnClient('kubectl delete clusterrolebinding system:public-info-viewer')
+  for (const peer of PEERS) await waitForOutput(() => runOnClient(`curl -sk https://${peer}:6443/readyz`), /Forbidden/)
+  await sleep(2000) // The results of the earlier probes expire.
+  const status = () => runOnNode(first, 'metallb control-plane status || true')
+  await waitForOutput(status, /^(?![^]*AssumedReady).*3 of 3 API servers ready\n/)
+})

@@ -63,8 +63,14 @@ for (const { name, values, flags } of EQUIVALENT_SETTINGS) {
     assert.deepEqual(spec, {
       ...expected,
       serviceAccountName: 'metallb-control-plane',
-      containers: [{ ...asRecord(speaker), volumeMounts: [...getNestedList(speaker, 'volumeMounts'), TOKEN_MOUNT] }, agent],
-      volumes: [...getNestedList(expected, 'volumes').with(0, key), { name: 'token', projected: { sources: TOKEN_SOURCES } }],
+      containers: [
+        { ...asRecord(speaker), volumeMounts: [...getNestedList(speaker, 'volumeMounts'), TOKEN_MOUNT] },
+        agent,
+      ],
+      volumes: [
+        ...getNestedList(expected, 'volumes').with(0, key),
+        { name: 'token', projected: { sources: TOKEN_SOURCES } },
+      ],
     })
     assert.match(JSON.stringify(affinity), /"node-role\.kubernetes\.io\/control-plane","operator":"Exists"/)
     assert.deepEqual(tolerations, [{ operator: 'Exists' }])

@@ -117,7 +117,9 @@ function checkStandby({ address, owners }: ControlPlaneSummary, statuses: readon
     owners.length > 0
       ? `the control-plane speaker still waits for the VIP ${address}, although ${formatList(owners)} has taken it over; stop keepalived or kube-vip on this node, and compare its key with the owner's`
       : `the control-plane speaker runs with --migrate and waits for another program to release the VIP ${address}; stop keepalived or kube-vip on each node to finish the migration`
-  const places = statuses.flatMap(({ node, interfaceWithVip: name }) => (name ? `the interface ${name} of ${node}` : []))
+  const places = statuses.flatMap(({ node, interfaceWithVip: name }) =>
+    name ? `the interface ${name} of ${node}` : [],
+  )
   const leftover =
     places.length > 0
       ? `; the VIP is on ${formatList(places)}; if it stays there after the program has stopped, remove it with "ip address delete"`
@@ -149,7 +151,9 @@ function checkBackends({ address, backends, nodes }: ControlPlaneSummary): reado
 }
 
 function checkAssumedReadiness(address: string, statuses: readonly ControlPlaneStatus[]): readonly Finding[] {
-  const nodes = statuses.flatMap(({ node, backends }) => (backends.some(({ state }) => state === 'AssumedReady') ? node : []))
+  const nodes = statuses.flatMap(({ node, backends }) =>
+    backends.some(({ state }) => state === 'AssumedReady') ? node : [],
+  )
   const message = `API servers behind the VIP ${address} reject the probes, so one that loses etcd keeps getting connections; with static Pods, allow anonymous requests for /readyz and /livez in an AuthenticationConfiguration; with the DaemonSet, check its ServiceAccount token and that the servers' certificates are valid for kubernetes.default.svc`
   return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneReadinessAssumed', message, nodes)] : []
 }

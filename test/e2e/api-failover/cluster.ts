@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs three control-plane nodes in network namespaces, each with kube-apiserver, kube-proxy and a FORWARD policy of
- * DROP, and a client host. etcd runs on the switch, as in kubeadm's external etcd topology, so that its leader
- * elections are not part of the measurements. All addresses are dual-stack.
+ * DROP, and a client host. By default, etcd runs on the switch, as in kubeadm's external etcd topology, so that its
+ * leader elections are not part of the measurements. All addresses are dual-stack.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -25,13 +25,23 @@ import { type FailureDescriber, pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 
 export type Family = 'IPv4' | 'IPv6'
-export type ApiServerSettings = Readonly<{ shutdownDelaySeconds: number; allowsAnonymous: boolean }>
+export type ApiServerSettings = Readonly<{
+  shutdownDelaySeconds: number
+  /** `health` uses the AuthenticationConfiguration of the documentation. */
+  allowsAnonymous: boolean | 'health'
+  /** Whether the server uses a member on its own node, of a second etcd cluster. */
+  hasStackedEtcd: boolean
+}>
 
 export const API_PORT = 6443
 export const VIP = { IPv4: '192.168.1.10', IPv6: 'fd00:1::10' } as const
 export const ETCD = { address: '192.168.1.1', port: 2379 } as const
 export const OUTSIDE_HOST = 'outside'
-export const DEFAULT_API_SETTINGS: ApiServerSettings = { shutdownDelaySeconds: 0, allowsAnonymous: true }
+export const DEFAULT_API_SETTINGS: ApiServerSettings = {
+  shutdownDelaySeconds: 0,
+  allowsAnonymous: true,
+  hasStackedEtcd: false,
+}
 
 const ETCD_URL = `http://${ETCD.address}:${ETCD.port}`
 const HOST_NUMBERS = { cp1: 11, cp2: 12, cp3: 13, [OUTSIDE_HOST]: 100 }
@@ -113,6 +123,8 @@ export class ControlPlaneNode {
   async ensureApiServer(wanted: Partial<ApiServerSettings> = {}): Promise<void> {
     const differs = Object.entries(wanted).some(([key, value]) => Reflect.get(this.#apiSettings, key) !== value)
     if (differs) await this.stop('kube-apiserver', 'SIGKILL')
+    if (wanted.hasStackedEtcd) this.#startEtcdMember()
+    else await this.stop('etcd', 'SIGKILL')
     if (!this.isRunning('kube-apiserver')) this.#startApiServer({ ...DEFAULT_API_SETTINGS, ...wanted })
     await waitFor(
       async () => (await this.api.send('GET', '/readyz')).status === 200,
@@ -149,12 +161,37 @@ export class ControlPlaneNode {
     await this.setLink('up')
   }
 
+  #startEtcdMember(): void {
+    const members = Object.entries(HOST_NUMBERS).filter(([name]) => name !== OUTSIDE_HOST)
+    const flags = {
+      ...buildEtcdFlags(this.#files.directory, this.#etcdMemberUrl),
+      name: this.name,
+      'data-dir': this.resolveFile('etcd'),
+      'initial-cluster': members.map(([name, number]) => `${name}=http://192.168.1.${number}:${ETCD.port + 1}`).join(),
+    }
+    this.start('etcd', [join(this.#files.components, 'etcd'), ...formatFlags(flags)])
+  }
+
+  get #etcdMemberUrl(): string {
+    return `http://${this.addresses.IPv4}:${ETCD.port}`
+  }
+
+  #writeAuthenticationConfig(): string {
+    const page = readFileSync(join(import.meta.dirname, '../../../docs/concepts/control-plane-vip.md'), 'utf8')
+    const file = this.resolveFile('authentication.yaml')
+    writeFileSync(file, /^apiVersion: apiserver[^`]+/m.exec(page)?.[0] ?? '')
+    return file
+  }
+
   #startApiServer(settings: ApiServerSettings): void {
     this.#apiSettings = settings
+    const etcdUrl = settings.hasStackedEtcd ? this.#etcdMemberUrl : ETCD_URL
     const flags = {
-      ...buildApiServerFlags({ ...this.#files, address: this.addresses.IPv4, port: API_PORT, etcdUrl: ETCD_URL }),
+      ...buildApiServerFlags({ ...this.#files, address: this.addresses.IPv4, port: API_PORT, etcdUrl }),
       'bind-address': '::',
-      'anonymous-auth': String(settings.allowsAnonymous),
+      ...(settings.allowsAnonymous === 'health'
+        ? { 'authentication-config': this.#writeAuthenticationConfig() }
+        : { 'anonymous-auth': String(settings.allowsAnonymous) }),
       'shutdown-delay-duration': `${settings.shutdownDelaySeconds}s`,
       // Otherwise, open watches keep a server that no longer listens from exiting for 60 s.
       'shutdown-watch-termination-grace-period': '1s',
@@ -172,12 +209,14 @@ export class ControlPlaneCluster {
   readonly nodes: readonly ControlPlaneNode[]
   readonly caFile: string
   readonly token: string
+  readonly serviceAccountKeyFile: string
   readonly #files: SharedFiles
   #etcd: ManagedChildProcess | undefined
 
   constructor(hosts: readonly NetnsHost[], files: SharedFiles) {
     this.nodes = hosts.map((host) => new ControlPlaneNode(host, files))
     this.caFile = files.certificates.certFile
+    this.serviceAccountKeyFile = files.certificates.serviceAccountKeyFile
     this.token = files.admin.token
     this.#files = files
   }

@@ -23,6 +23,8 @@ export type TrafficOptions = Readonly<{
   writer?: ControlPlaneNode
   /** Hosts whose clients take no part, because they lose their link or their power. */
   without?: readonly ControlPlaneNode[]
+  /** The time at the start of the action that is not measured. */
+  graceMs?: number
 }>
 
 /** Waits until all clients have succeeded for a second, starting now, and their watches receive events. */
@@ -38,7 +40,6 @@ export class ApiFailoverFixture {
   readonly keepalived: KeepalivedWithHaproxy
   readonly #clients: readonly MeasuringClient[]
   #running: LoadBalancer[] = []
-  #hasNodeObjects = false
 
   constructor(cluster: ControlPlaneCluster) {
     const { nodes, caFile, token } = cluster
@@ -79,11 +80,10 @@ export class ApiFailoverFixture {
       this.cluster.nodes.map(async (node) => {
         await node.powerOn()
         node.signal('kube-apiserver', 'SIGCONT')
-        await node.ensureApiServer(api)
-        if (!this.#hasNodeObjects) await registerNode(node)
+        await node.ensureApiServer({ hasStackedEtcd: false, ...api })
+        await registerNode(node)
       }),
     )
-    this.#hasNodeObjects = true
   }
 
   /** Records that a scenario starts a second load balancer, so that the next `prepare` stops it. */
@@ -94,7 +94,7 @@ export class ApiFailoverFixture {
   /** Runs the action while all clients use the VIP, and returns the worst that any of them noticed until they are stable again. */
   async measure(
     { address, port }: LoadBalancer,
-    { path = '/readyz', writer, without = [] }: TrafficOptions,
+    { path = '/readyz', writer, without = [], graceMs = 0 }: TrafficOptions,
     action: (waitUntilStable: StabilityWaiter) => Promise<void>,
   ): Promise<Measurement> {
     const clients = this.#clients.filter(({ host }) => !without.some(({ name }) => name === host))
@@ -113,7 +113,7 @@ export class ApiFailoverFixture {
       await waitUntilStable()
       // The delay keeps the failure from always having the same phase relative to the health checks.
       await sleep(Math.random() * 500)
-      fromMs = readClockMs()
+      fromMs = readClockMs() + graceMs
       await action(waitUntilStable)
       await waitUntilStable()
       toMs = readClockMs()

@@ -22,6 +22,9 @@ export type LoadBalancer = Readonly<{
 export const HAPROXY_PORT = 8443
 
 const HAPROXY_STATS_PORT = 8404
+const ACCOUNT_DIRECTORY = '/var/run/secrets/kubernetes.io/serviceaccount'
+/** Mounts a directory where a Pod has its token, and runs a command. The sandbox has its own /run. */
+const MOUNT_ACCOUNT = `mkdir -p ${ACCOUNT_DIRECTORY}; mount --bind "$0" ${ACCOUNT_DIRECTORY}; exec "$@"`
 const KEY = generateToken()
 
 export class ControlPlaneSpeakers implements LoadBalancer {
@@ -39,7 +42,7 @@ export class ControlPlaneSpeakers implements LoadBalancer {
 
   /** Starts the speaker and the nftables agent, each with the capabilities of its container. */
   start(node: ControlPlaneNode, flags: readonly string[] = []): void {
-    for (const directory of ['key', 'state']) mkdirSync(node.resolveFile(directory), { recursive: true })
+    for (const directory of ['key', 'state', 'account']) mkdirSync(node.resolveFile(directory), { recursive: true })
     writeFileSync(join(node.resolveFile('key'), 'secretkey'), KEY, { mode: 0o600 })
     const commands = buildControlPlaneCommands({
       node: node.name,
@@ -49,7 +52,15 @@ export class ControlPlaneSpeakers implements LoadBalancer {
       flags: [`--ports=${this.port}:${API_PORT}`, ...flags],
     })
     node.start('connections', commands.connections)
-    node.start('speaker', commands.speaker)
+    node.start('speaker', [
+      'unshare',
+      '--mount',
+      'sh',
+      '-ec',
+      MOUNT_ACCOUNT,
+      node.resolveFile('account'),
+      ...commands.speaker,
+    ])
   }
 
   /** Stops both programs at once, as the kubelet does. */

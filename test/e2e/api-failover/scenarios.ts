@@ -7,6 +7,7 @@ import type { Measurement } from './client.ts'
 import { API_PORT, type ApiServerSettings, type ControlPlaneNode, ETCD, VIP, waitFor } from './cluster.ts'
 import type { ApiFailoverFixture } from './fixture.ts'
 import type { LoadBalancer } from './load-balancers.ts'
+import { measureEtcdLossWithConfig, measureEtcdLossWithToken, measurePartition } from './stacked-etcd.ts'
 
 export type Run = Readonly<{
   fixture: ApiFailoverFixture
@@ -120,6 +121,34 @@ export const SCENARIOS: readonly Scenario[] = [
     allowsFailedRequests: true,
     maxRuns: 1,
     measure: measureCrashWithoutReadiness,
+  },
+  {
+    name: 'the owner loses etcd, with a token',
+    maxGapMs: 5000,
+    allowsFailedRequests: true,
+    maxRuns: 2,
+    measure: measureEtcdLossWithToken,
+  },
+  {
+    name: 'the owner loses etcd, with an AuthenticationConfiguration',
+    maxGapMs: 5000,
+    allowsFailedRequests: true,
+    maxRuns: 2,
+    measure: measureEtcdLossWithConfig,
+  },
+  {
+    name: 'a partition splits etcd, after 10 s',
+    maxGapMs: null,
+    allowsFailedRequests: false,
+    maxRuns: 2,
+    measure: (run) => measurePartition(run, 'IPv4'),
+  },
+  {
+    name: 'a partition splits etcd, after 10 s, with IPv6',
+    maxGapMs: null,
+    allowsFailedRequests: false,
+    maxRuns: 2,
+    measure: (run) => measurePartition(run, 'IPv6'),
   },
 ]
 

@@ -211,7 +211,11 @@ export class SimNeighborFastPath implements NeighborFastPath {
   }
 
   /** Counts a request and its reply, or returns the reason why it gets no reply. */
-  #countRequest(ip: string, link: Link, frame: ArpFrame | NdpFrame): 'suspended' | 'notAnnounced' | 'notOnInterface' | undefined {
+  #countRequest(
+    ip: string,
+    link: Link,
+    frame: ArpFrame | NdpFrame,
+  ): 'suspended' | 'notAnnounced' | 'notOnInterface' | undefined {
     const address = this.#addresses.get(ip)
     if (!address) return 'notAnnounced'
     if (!this.#isAnnouncedOn(ip, link)) return 'notOnInterface'

@@ -136,6 +136,22 @@ export function defineArpAndLinkTests(name: string, createFixture: () => Promise
     assert.deepEqual(fixture.fastPath.counters().addresses, [{ ip: CLAIMED_IP_TEXT, requests: 1, replies: 1 }])
   })
 
+  defineTest('a passive ARP fast path answers only a broadcast that one host repeats within 1.5 s', async (fixture) => {
+    const countReplies = async (...requests: Partial<ArpFrame>[]) => {
+      for (const fields of requests) fixture.inject(buildRequest(fields))
+      return (await fixture.received()).length
+    }
+    const unicast = { destination: fixture.near().mac ?? '' }
+    claimAddress(fixture)
+    fixture.fastPath.setPassive(true)
+    assert.equal(fixture.fastPath.send({ protocol: 'arp', index: fixture.near().index }, buildRequest()), 'suspended')
+    assert.equal(await countReplies(unicast, unicast, {}, unicast, { source: '02:00:00:00:00:77' }), 0)
+    await fixture.advance(1600)
+    assert.equal(await countReplies({}, {}), 1)
+    fixture.fastPath.setPassive(false)
+    assert.equal(await countReplies(unicast), 1)
+  })
+
   defineTest('ARP fast path replies to a probe from 0.0.0.0 and to a unicast request', async (fixture) => {
     claimAddress(fixture)
     fixture.inject(buildRequest({ senderIp: 0 }))

@@ -6,10 +6,10 @@
 import type { ClientRequest } from 'node:http'
 import { Agent, get, type RequestOptions } from 'node:https'
 import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls'
+import { type Clock, systemClock } from '../../../lib/clock.ts'
 import { getErrorCode } from '../../../lib/errors.ts'
 import type { ProbeOutcome } from './backend-health.ts'
 import { type ProbeCredentials, readProbeCredentials } from './probe-credentials.ts'
-import { type Clock, systemClock } from '../../../lib/clock.ts'
 
 export type ApiServerProbeOptions = Readonly<{
   host: string
@@ -93,7 +93,8 @@ export class ApiServerProbe {
     })
     // A server may close an idle connection at any time, so only the failure of a new one counts.
     request.on('error', (error) => {
-      if (credentials && request.socket instanceof TLSSocket && request.socket.authorizationError) decide('unauthorized')
+      if (credentials && request.socket instanceof TLSSocket && request.socket.authorizationError)
+        decide('unauthorized')
       else decide(request.reusedSocket ? null : UNREACHABLE_CODES.has(getErrorCode(error)) ? 'unreachable' : 'refused')
     })
     request.on('close', () => {

@@ -3,7 +3,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BackendState } from '../../../model/node/control-plane.ts'
-import { BackendHealth, isCutOff, PROBE_TICK_MS, type ProbeKind, type ProbeOutcome, rankBackends } from './backend-health.ts'
+import {
+  BackendHealth,
+  isCutOff,
+  PROBE_TICK_MS,
+  type ProbeKind,
+  type ProbeOutcome,
+  rankBackends,
+} from './backend-health.ts'
 
 /** The outcome of each probe of a server. A probe that is not listed gets no answer. */
 type Answers = Partial<Record<ProbeKind, ProbeOutcome>>

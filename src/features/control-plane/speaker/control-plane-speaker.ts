@@ -72,7 +72,16 @@ export class ControlPlaneSpeaker {
     const onChange = () => this.#reconcile()
     const onStates = () => this.#updatePassiveMode()
     const ports = { proxyPort: flags['proxy-port'], socketPath: flags['nftables-agent-socket'] }
-    this.forwarder = new Forwarder({ ...ports, settings, localIp: local.localIp, proxies, onChange, onStates, clock, log })
+    this.forwarder = new Forwarder({
+      ...ports,
+      settings,
+      localIp: local.localIp,
+      proxies,
+      onChange,
+      onStates,
+      clock,
+      log,
+    })
     const listSuspects = () => (membership.speakerList.hasReceivedUndecryptableGossip ? this.#listMissingPeers() : [])
     this.#otherKeys = new OtherKeyDetector({ port: flags['ml-bindport'], listSuspects, clock })
     membership.speakerList.onChange(onChange)

@@ -35,7 +35,11 @@ async function setUp(context: TestContext, statuses: Record<string, number>, key
   const target = { host: '127.0.0.1', port: Number(getNestedField(server.address(), 'port')), path: '/readyz' }
   const outcomes: ProbeOutcome[] = []
   const clock = new SimClock()
-  const probe = new ApiServerProbe({ ...target, onOutcome: (one) => outcomes.push(one) }, () => readProbeCredentials(directory), clock)
+  const probe = new ApiServerProbe(
+    { ...target, onOutcome: (one) => outcomes.push(one) },
+    () => readProbeCredentials(directory),
+    clock,
+  )
   context.after(() => {
     probe.close()
     server.close().closeAllConnections()
@@ -44,7 +48,10 @@ async function setUp(context: TestContext, statuses: Record<string, number>, key
   /** Returns the tokens that the server receives for one probe, and the outcome. */
   const send = async () => {
     probe.send()
-    const outcome = await pollUntil(() => outcomes.shift(), () => 'the probe has no outcome')
+    const outcome = await pollUntil(
+      () => outcomes.shift(),
+      () => 'the probe has no outcome',
+    )
     return `${tokens.splice(0).join()}: ${outcome}`
   }
   return { send, write, clock }
@@ -53,8 +60,16 @@ async function setUp(context: TestContext, statuses: Record<string, number>, key
 for (const { name, statuses, expected } of [
   { name: 'sends no token if none is needed', statuses: { none: 500 }, expected: ['none: failed', 'none: failed'] },
   { name: 'uses the token after status 401', statuses: { a: 200 }, expected: ['none,a: passed', 'a: passed'] },
-  { name: 'uses the token after status 403', statuses: { none: 403, a: 500 }, expected: ['none,a: failed', 'a: failed'] },
-  { name: 'stops sending a rejected token', statuses: {}, expected: ['none,a,none: unauthorized', 'none: unauthorized'] },
+  {
+    name: 'uses the token after status 403',
+    statuses: { none: 403, a: 500 },
+    expected: ['none,a: failed', 'a: failed'],
+  },
+  {
+    name: 'stops sending a rejected token',
+    statuses: {},
+    expected: ['none,a,none: unauthorized', 'none: unauthorized'],
+  },
 ]) {
   test(`ApiServerProbe ${name}`, async (context) => {
     const { send } = await setUp(context, statuses)
@@ -62,7 +77,7 @@ for (const { name, statuses, expected } of [
   })
 }
 
-for (const { name, keyPair, file, text } of [
+for (const { name, keyPair, file, text = '' } of [
   { name: 'the certificate is for another name', keyPair: await createKeyPair('node-1') },
   { name: 'the certificate has expired', keyPair: await createKeyPair(undefined, 1000) },
   { name: 'the certificate is from another CA', file: 'ca.crt', text: OTHER_CA.cert },
