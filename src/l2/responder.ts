@@ -181,9 +181,7 @@ export class L2Responder {
     return this.#options.fastPath.send(attachment, frame) !== 'suspended'
   }
 
-  /**
-   * Ends the suspension after a process pause, and re-announces the addresses that this node still owns.
-   */
+  /** Ends the suspension after a process pause, and re-announces the addresses that this node still owns. */
   confirm(): void {
     this.#flush() // Update the table first, so that no reply is sent for a stale address.
     this.#options.fastPath.confirm()

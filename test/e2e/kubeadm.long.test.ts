@@ -354,6 +354,8 @@ test('the DaemonSet sees through its token that the API servers are ready, when 
   await runOnClient('kubectl delete clusterrolebinding system:public-info-viewer')
   for (const peer of PEERS) await waitForOutput(() => runOnClient(`curl -sk https://${peer}:6443/readyz`), /Forbidden/)
   await sleep(2000) // The results of the earlier probes expire.
-  const status = () => runOnNode(first, 'metallb control-plane status || true')
-  await waitForOutput(status, /^(?![^]*AssumedReady).*3 of 3 API servers ready\n/)
+  await waitForOutput(
+    () => runOnNode(first, 'metallb control-plane status || true'),
+    /^(?![^]*AssumedReady).*3 of 3 API servers ready\n/,
+  )
 })
