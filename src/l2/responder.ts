@@ -181,9 +181,7 @@ export class L2Responder {
     return this.#options.fastPath.send(attachment, frame) !== 'suspended'
   }
 
-  /**
-   * Ends the suspension after a process pause, and re-announces the addresses that this node still owns.
-   */
+  /** Ends the suspension after a process pause, and re-announces the addresses that this node still owns. */
   confirm(): void {
     this.#flush() // Update the table first, so that no reply is sent for a stale address.
     this.#options.fastPath.confirm()
@@ -234,6 +232,12 @@ export class L2Responder {
     this.#isLeaving = true
     this.#announcer.stop()
     this.#repeatTimer?.cancel()
+  }
+
+  /** Turns the fast path's passive mode on or off. Turning it off announces all addresses. */
+  setPassive(isPassive: boolean): void {
+    this.#options.fastPath.setPassive(isPassive)
+    if (!isPassive) this.#announceAll()
   }
 
   /** Resets the fast path's watchdog. The caller must call this again within `withinMs`. */

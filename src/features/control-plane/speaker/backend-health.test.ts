@@ -3,7 +3,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BackendState } from '../../../model/node/control-plane.ts'
-import { BackendHealth, PROBE_TICK_MS, type ProbeKind, type ProbeOutcome, rankBackends } from './backend-health.ts'
+import {
+  BackendHealth,
+  isCutOff,
+  PROBE_TICK_MS,
+  type ProbeKind,
+  type ProbeOutcome,
+  rankBackends,
+} from './backend-health.ts'
 
 /** The outcome of each probe of a server. A probe that is not listed gets no answer. */
 type Answers = Partial<Record<ProbeKind, ProbeOutcome>>
@@ -55,6 +62,16 @@ const STATE_CASES: readonly Readonly<{ name: string; history: readonly Period[];
   { name: 'has always required credentials', history: [unauthorized(250)], expected: 'AssumedReady' },
   { name: 'sends 401 for under 30 s after a restart', history: [down(250), unauthorized(30_000)], expected: 'Alive' },
   { name: 'sends 401 for 30 s after a restart', history: [down(250), unauthorized(30_250)], expected: 'AssumedReady' },
+  {
+    name: 'was ready until the token expired',
+    history: [down(250), ready(250), unauthorized(250)],
+    expected: 'AssumedReady',
+  },
+  {
+    name: 'was not ready when the token expired',
+    history: [ready(250), notReady(500), unauthorized(250)],
+    expected: 'Alive',
+  },
   {
     name: 'sends 401 after it hung',
     history: [unauthorized(250), silent(2000), unauthorized(5000)],
@@ -112,5 +129,19 @@ for (const { name, states, current, expected } of [
   test(`rankBackends prefers ${name}`, () => {
     const ranked = rankBackends(new Map<string, BackendState>(Object.entries(states)), { local: 'b', current })
     assert.equal(ranked.join(''), expected)
+  })
+}
+
+for (const { states, liveMembers, expected } of [
+  { states: ['Alive', 'Unresponsive', 'Unresponsive'], liveMembers: 1, expected: true },
+  { states: ['Unknown', 'Unknown', 'Unknown'], liveMembers: 1, expected: true },
+  { states: ['Alive', 'Alive', 'Down', 'Down'], liveMembers: 2, expected: true },
+  { states: ['Alive', 'Alive', 'Unresponsive'], liveMembers: 2, expected: false },
+  { states: ['Down', 'Ready', 'Unresponsive'], liveMembers: 1, expected: false },
+  { states: ['AssumedReady', 'Down', 'Down'], liveMembers: 1, expected: false },
+  { states: ['Down'], liveMembers: 1, expected: false },
+] as const) {
+  test(`isCutOff is ${expected} with ${liveMembers} live members and the servers ${states.join(', ')}`, () => {
+    assert.equal(isCutOff(new Map(states.map((state, index) => [String(index), state])), liveMembers), expected)
   })
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the state of an API server from the results of its probes, and ranks the API servers. It performs no I/O. */
 import { BACKEND_STATES, type BackendState } from '../../../model/node/control-plane.ts'
+import { isBackendReady } from '../summary.ts'
 
 /**
  * The health endpoints of kube-apiserver. `live` excludes etcd, because no other server would do better without it.
@@ -15,7 +16,7 @@ export type ProbeKind = keyof typeof PROBE_PATHS
 
 /**
  * - `passed`: status 200.
- * - `unauthorized`: status 401 or 403, which k3s and RKE2 send to every request without credentials.
+ * - `unauthorized`: status 401 or 403, which k3s and RKE2 send to every request without valid credentials.
  * - `failed`: any other status.
  * - `refused`: the node refused or closed a new connection.
  * - `unreachable`: there is no route or no neighbor for the node.
@@ -65,6 +66,8 @@ export class BackendHealth {
     const mayHaveRestarted = !isCurrent || this.#silentMs >= RESET_UNRESPONSIVE_AFTER_MS
     if (mayHaveRestarted || ready === 'failed') this.#unauthorizedMs = 0
     else if (ready === 'unauthorized') this.#unauthorizedMs += PROBE_TICK_MS
+    // If the token expires, a server that was ready must stay ahead of one that was not.
+    else if (ready === 'passed') this.#unauthorizedMs = ASSUME_READY_AFTER_MS
     const isNotReady = ready !== 'unauthorized' && (this.state === 'Alive' || this.state === 'Failing')
     this.#notReadyMs = isNotReady ? this.#notReadyMs + PROBE_TICK_MS : 0
     if (!isNotReady) this.#outcomes.readyButForShutdown = null
@@ -107,6 +110,14 @@ function getRank(state: BackendState): number {
 /** Returns whether an API server in this state answers requests. */
 export function isAnswering(state: BackendState): boolean {
   return getRank(state) < getRank('Down')
+}
+
+/**
+ * Returns whether this node sees no majority of the nodes, and reaches no ready API server. `states` has an entry for
+ * each node. Both arguments include this one.
+ */
+export function isCutOff(states: ReadonlyMap<string, BackendState>, liveMembers: number): boolean {
+  return liveMembers <= states.size / 2 && !states.values().some(isBackendReady)
 }
 
 /**
