@@ -29,6 +29,7 @@ const SERVICE_SPEC_TRIMMERS: FieldTrimmers = {
   ipFamilies: trimPerFamilyList,
   ipFamilyPolicy: trimScalar,
   externalTrafficPolicy: trimScalar,
+  sessionAffinity: trimScalar,
   healthCheckNodePort: trimScalar,
   loadBalancerIP: trimScalar,
   loadBalancerClass: (value, limiter) => limiter.limitScalar(value, MAX_CLASS_CHARS),

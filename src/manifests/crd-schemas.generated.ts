@@ -1176,6 +1176,13 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             "type": "string"
            }
           },
+          "loadBalancing": {
+           "type": "string",
+           "enum": [
+            "None",
+            "DirectServerReturn"
+           ]
+          },
           "retainFor": {
            "type": "string"
           },

@@ -51,7 +51,7 @@ async function createConnectedClient(t: TestContext) {
     })
   }
   const sendReport = (done: number, errno = 0) =>
-    socket.write(Buffer.concat([Buffer.of(4, 0, 0, 0, 0, 0, 0, done)], AGENT_STATUS_REPORT_BYTES).fill(errno, 49, 50))
+    socket.write(Buffer.concat([Buffer.of(5, 0, 0, 0, 0, 0, 0, done)], AGENT_STATUS_REPORT_BYTES).fill(errno, 49, 50))
   rules.set('a', buildPortList(1))
   rules.start()
   assert.deepEqual(await readCommit(), ['whole', 1])
@@ -77,7 +77,7 @@ test("the client of the nftables agent does not accumulate a Service's removed p
 
 test('the client of the nftables agent names an enabled table if the removal of the others fails too', async (t) => {
   const socketPath = `\0metallb-${randomUUID()}`
-  const report = Buffer.concat([Buffer.of(4)], AGENT_STATUS_REPORT_BYTES)
+  const report = Buffer.concat([Buffer.of(5)], AGENT_STATUS_REPORT_BYTES)
   for (const index of AGENT_TABLES.keys()) report.writeUInt16BE(constants.errno.EPERM, 48 + 2 * index)
   const server = createServer((socket) => socket.end(report)).listen(socketPath)
   const failure = Promise.withResolvers<string>()

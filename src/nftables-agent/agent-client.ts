@@ -11,6 +11,7 @@ import {
   encodeAgentCommand,
   encodeTableEntryRecord,
   encodeWholeRecord,
+  expandRecord,
   type ForwardingCounters,
   MAX_FORWARDING_ENTRIES,
   type NftablesAgentReport,
@@ -317,7 +318,9 @@ export class NftablesAgentClient {
         ? [encodeWholeRecord(this.#options.tables), ...tables.flatMap((entries) => entries.all())]
         : changes
     const records =
-      this.#phase === 'removing' ? [encodeAgentCommand('remove')] : [...list, encodeAgentCommand('commit')]
+      this.#phase === 'removing'
+        ? [encodeAgentCommand('remove')]
+        : [...list.map(expandRecord), encodeAgentCommand('commit')]
     this.#socket.write(Buffer.concat(records))
     this.#pending = 'nothing'
     this.#sent++

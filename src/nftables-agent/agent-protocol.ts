@@ -8,7 +8,7 @@
  *
  *    0      1        2      4         20       36       52       68       84
  *    +------+--------+------+---------+--------+--------+--------+--------+
- *    | kind | family | port | address | hop[0] | hop[1] | hop[2] | hop[3] |
+ *    | kind | family | port | address | arg[0] | arg[1] | arg[2] | arg[3] |
  *    +------+--------+------+---------+--------+--------+--------+--------+
  *
  *    kind: the low four bits are one of the commands below. The high four bits of `put` and `delete` are the index of
@@ -16,15 +16,16 @@
  *
  *    family: 4 or 6, plus the type of the entry. The forwarding table has these types; see `TableEntry` for the others.
  *
- *      0x00  a port, with packets from any source; 0x08: only from its source ranges
+ *      0x00  a TCP port, with packets from any source; 0x08: only from its source ranges. 0x50 and 0x58: a UDP port
  *      0x10  an ingress interface of the address; 0x20 transit, 0x30 asymmetric (see `ForwardingInterface`).
- *            The port is 0, and hop[0] holds the name.
- *      0x40  a source range of a port. hop[0] holds its first address, and byte 36 its prefix length.
- *      0x80  the targets for the ICMP errors of the address. The port is 0.
+ *            The port is 0, and arg[0] holds the name.
+ *      0x40  a source range of a port. arg[0] holds its first address, and byte 36 its prefix length.
+ *      0x60  a bucket of the address, whose number is in `port`. arg[0] to arg[2] hold its `BucketTargets`.
+ *      0x70  the address is balanced; 0x80 it has affinity, 0x90 it is on hold (see `ForwardingEntry`). The port is 0.
  *
  *    1 whole   clears all entries; the first record of each connection, unless that is `remove`. Byte 1 has
  *              one bit for each enabled table. The next commit deletes the other tables.
- *    2 put     adds or replaces the entry of an address and port; port 0 is the reject rule and has no hops
+ *    2 put     adds or replaces the entry of an address and port; TCP port 0 is the reject rule
  *    3 delete  deletes that entry
  *    4 commit  writes the changes to the kernel; no packet sees a partially written entry
  *    5 remove  clears all entries and deletes the tables
@@ -51,10 +52,8 @@ import type { Ip, IpFamily } from '../net/ip.ts'
 import { encodeIpToBytes } from '../net/ip-bytes.ts'
 import type { Cidr } from '../net/prefix.ts'
 
-/**
- * Maximum number of times a packet is forwarded between nodes. The last hop returns it to the node at which it arrived.
- */
-export const MAX_FORWARDING_HOPS = 4
+const TARGETS_PER_BUCKET = 3
+const BUCKET_BYTES = 16 * TARGETS_PER_BUCKET
 /**
  * Maximum number of entries per table and IP family that the nftables agent accepts. It drops further entries and reports E2BIG
  * until it receives a `whole` record.
@@ -67,13 +66,24 @@ export const AGENT_STATUS_REPORT_BYTES = 88
  * the kernel an nftables set and a rule.
  */
 export const SOURCE_PREFIX_LENGTH_STEP_BITS = 4
-const VERSION = 4
+const VERSION = 5
 const TABLE_SHIFT = 4
 const KIND_MASK = 0x0f
 const FAMILY_MASK = 0x07
 const RESTRICTED_FLAG = 0x08
 const TYPE_MASK = 0xf0
-const TYPES = { port: 0x00, ingress: 0x10, transit: 0x20, asymmetric: 0x30, source: 0x40, icmp: 0x80 } as const
+const TYPES = {
+  port: 0x00,
+  ingress: 0x10,
+  transit: 0x20,
+  asymmetric: 0x30,
+  source: 0x40,
+  udpPort: 0x50,
+  bucket: 0x60,
+  balanced: 0x70,
+  affinity: 0x80,
+  hold: 0x90,
+} as const
 const MATCH_OFFSET = 20
 const PREFIX_BITS_OFFSET = 36
 const VALUES_OFFSET = 52
@@ -101,11 +111,11 @@ export type TableEntry = Readonly<{
   type: number
   ip: Ip
   port?: number
-  /** Up to 16 bytes, stored in hop[0]. */
+  /** Up to 16 bytes, stored in arg[0]. */
   match?: Uint8Array
   /** Stored in byte 36. */
   prefixBits?: number
-  /** Up to two values of up to 16 bytes, stored in hop[2] and hop[3]. */
+  /** Up to two values of up to 16 bytes, stored in arg[2] and arg[3]. */
   values?: readonly Uint8Array[]
 }>
 
@@ -119,20 +129,32 @@ export type TableEntry = Readonly<{
  */
 export type ForwardingInterface = Readonly<{ name: string; role: 'ingress' | 'asymmetric' | 'transit' }>
 
-/** Specifies where this node forwards a TCP packet for `ip` and `port` that belongs to no local connection. */
+/**
+ * The nodes to which this node sends the packets of a bucket, as `[first, next, owner]`; native/forwarding-search.c says
+ * when each is used. They are addresses in the packet's IP family on a link of this node. A missing one skips its step.
+ */
+export type BucketTargets = readonly (Ip | undefined)[]
+
+/**
+ * Specifies where this node forwards a packet for `ip` and `port` that belongs to no local flow. Only `port`, `isUdp`
+ * and `sourceRanges` may differ between the entries of an address.
+ */
 export type ForwardingEntry = Readonly<{
   ip: Ip
   port: number
+  /** UDP needs `buckets`. */
+  isUdp?: boolean
+  /** Bucket 0, which is used without `buckets`. If it is empty, this node only counts the connections that reach it. */
+  targets: BucketTargets
+  /** The 256 buckets of a balanced address, which also distribute new flows. */
+  buckets?: readonly BucketTargets[] | undefined
+  /** Whether the client's address alone selects one of `buckets`, without its port. */
+  hasAffinity?: boolean
+  /** Whether a TCP packet that no node claims is dropped, instead of being delivered and answered with a reset. */
+  isOnHold?: boolean
   /**
-   * Addresses of the nodes to forward to, in the family of `ip` and on a link of this node. The index is the number of
-   * hops that the packet has already made: the first target receives packets that come directly from a client. Past the
-   * end of the list, kube-proxy handles the packet. If the list is empty, this node only counts the connections that
-   * other nodes forward to it.
-   */
-  targets: readonly Ip[]
-  /**
-   * Interfaces on which packets are forwarded; packets from any other interface are left to the host. The list must be
-   * equal for all ports of an address. Defaults to none.
+   * Interfaces on which packets are forwarded; packets from any other interface are left to the host.
+   * Defaults to none.
    */
   links?: readonly ForwardingInterface[]
   /**
@@ -235,32 +257,62 @@ function readForwardingType(put: Buffer): number | null {
   return put.readUInt8(0) >> TABLE_SHIFT === 0 ? put.readUInt8(1) & TYPE_MASK : null
 }
 
-/**
- * Encodes the `put` record of a connection forwarding entry. Port 0 denotes the rule that rejects packets which match
- * no Service. Throws a RangeError if there are too many target nodes or one is in another IP family.
- */
-export function encodeForwardingEntryRecord({ ip, port, targets, sourceRanges }: ForwardingEntry): Buffer {
-  if (targets.length > (port === 0 ? 0 : MAX_FORWARDING_HOPS) || targets.some(({ family }) => family !== ip.family)) {
-    throw new RangeError(
-      `a forwarding entry must have at most ${MAX_FORWARDING_HOPS} targets, all in the IP family of its address, and none for port 0`,
-    )
-  }
-  const record = Buffer.alloc(AGENT_RECORD_BYTES)
-  record[0] = KINDS.put
-  record[1] = (ip.family === 'ipv4' ? 4 : 6) | (sourceRanges ? RESTRICTED_FLAG : 0)
-  record.writeUInt16BE(port, 2)
-  for (const [index, address] of [ip, ...targets].entries()) record.set(encodeIpToBytes(address), 4 + 16 * index)
-  return record
+function encodeRecord(type: number, ip: Ip, port = 0): Buffer {
+  const record = encodeTableEntryRecord('forwarding', { type: 0, ip, port })
+  return record.fill(record.readUInt8(1) | type, 1, 2)
+}
+
+/** Encodes the `put` record of a forwarded port. Port 0 denotes the rule that rejects packets which match no Service. */
+export function encodePortRecord({ ip, port, isUdp, sourceRanges }: Omit<ForwardingEntry, 'targets'>): Buffer {
+  return encodeRecord((isUdp ? TYPES.udpPort : TYPES.port) | (sourceRanges ? RESTRICTED_FLAG : 0), ip, port)
 }
 
 /**
- * Encodes the connection forwarding `put` record that forwards the ICMP errors for `ip` to the given nodes, one for
- * each hop. Throws the same errors as `encodeForwardingEntryRecord`.
+ * Encodes the `put` records of an address's buckets and flags. Its 256 `buckets` are appended to a single record, so that
+ * the speaker tracks them as one entry until `expandRecord`. Throws a RangeError if a bucket has too many targets, or one
+ * in another IP family.
  */
-export function encodeIcmpForwardingRecord(ip: Ip, targets: readonly Ip[]): Buffer {
-  const record = encodeForwardingEntryRecord({ ip, port: 1, targets })
-  record.writeUInt8(record.readUInt8(1) | TYPES.icmp, 1)
-  return record.fill(0, 2, 4)
+export function encodeAddressRecords({ ip, targets, buckets, hasAffinity, isOnHold }: ForwardingEntry): Buffer[] {
+  const records = isOnHold ? [encodeRecord(TYPES.hold, ip)] : []
+  if (targets.length === 0 && !buckets) return records
+  const bucketZero = encodeRecord(TYPES.bucket, ip)
+  bucketZero.set(encodeBuckets([targets], ip.family), MATCH_OFFSET)
+  records.push(bucketZero)
+  if (buckets) records.push(Buffer.concat([encodeRecord(TYPES.balanced, ip), encodeBuckets(buckets, ip.family)]))
+  if (buckets && hasAffinity) records.push(encodeRecord(TYPES.affinity, ip))
+  return records
+}
+
+function encodeBuckets(buckets: readonly BucketTargets[], family: IpFamily): Buffer {
+  const bytes = Buffer.alloc(buckets.length * BUCKET_BYTES)
+  const encoded = new Map<Ip, Uint8Array>()
+  for (const [bucket, targets] of buckets.entries()) {
+    for (const [index, target] of targets.entries()) {
+      if (!target) continue
+      if (index >= TARGETS_PER_BUCKET || target.family !== family)
+        throw new RangeError(
+          `a bucket must have at most ${TARGETS_PER_BUCKET} targets, all in the IP family of its address`,
+        )
+      const address = encoded.get(target) ?? encodeIpToBytes(target)
+      encoded.set(target, address)
+      bytes.set(address, bucket * BUCKET_BYTES + 16 * index)
+    }
+  }
+  return bytes
+}
+
+/** Returns a `put` or `delete` record as it is sent: with a further record for each bucket that is appended to it. */
+export function expandRecord(record: Buffer): Buffer {
+  const count = (record.length - AGENT_RECORD_BYTES) / BUCKET_BYTES
+  if (count === 0) return record
+  const records = Buffer.alloc((1 + count) * AGENT_RECORD_BYTES, record.subarray(0, AGENT_RECORD_BYTES))
+  for (let bucket = 1; bucket <= count; bucket++) {
+    const [offset, end] = [bucket * AGENT_RECORD_BYTES, AGENT_RECORD_BYTES + bucket * BUCKET_BYTES]
+    records[offset + 1] = (record.readUInt8(1) & FAMILY_MASK) | TYPES.bucket
+    records.writeUInt16BE(bucket, offset + 2)
+    record.copy(records, offset + MATCH_OFFSET, end - BUCKET_BYTES, end)
+  }
+  return records
 }
 
 /**
@@ -276,8 +328,7 @@ export function isNftSafeInterfaceName(name: string): boolean {
  * interface. The interface name must pass `isNftSafeInterfaceName`.
  */
 export function encodeAllowedInterfaceRecord(ip: Ip, { name, role }: ForwardingInterface): Buffer {
-  const record = encodeForwardingEntryRecord({ ip, port: 0, targets: [] })
-  record.writeUInt8(record.readUInt8(1) | TYPES[role], 1)
+  const record = encodeRecord(TYPES[role], ip)
   record.write(name, MATCH_OFFSET, 'latin1')
   return record
 }
@@ -287,8 +338,8 @@ export function encodeAllowedInterfaceRecord(ip: Ip, { name, role }: ForwardingI
  * source range of the same IP family.
  */
 export function encodeAllowedSourceRangeRecord(ip: Ip, port: number, { family, first, prefixBits }: Cidr): Buffer {
-  const record = encodeForwardingEntryRecord({ ip, port, targets: [{ family, bits: first }] })
-  record.writeUInt8(record.readUInt8(1) | TYPES.source, 1)
+  const record = encodeRecord(TYPES.source, ip, port)
+  record.set(encodeIpToBytes({ family, bits: first }), MATCH_OFFSET)
   record[PREFIX_BITS_OFFSET] = prefixBits
   return record
 }
@@ -296,15 +347,13 @@ export function encodeAllowedSourceRangeRecord(ip: Ip, port: number, { family, f
 /** Returns whether the interface or source range of a `put` record is part of its key. */
 function hasMatch(put: Buffer): boolean {
   const type = readForwardingType(put)
-  return type !== TYPES.port && type !== TYPES.icmp
+  return type !== TYPES.port && type !== TYPES.bucket
 }
 
-/**
- * Returns whether a connection forwarding `put` record is the rule that rejects packets for an address that match no
- * Service.
- */
-export function isRejectRuleRecord(put: Buffer): boolean {
-  return readForwardingType(put) === TYPES.port && put.readUInt16BE(2) === 0
+/** Returns whether a forwarding `put` record serves open TCP connections, and neither rejects nor balances new flows. */
+export function isRetainableRecord(put: Buffer): boolean {
+  const type = readForwardingType(put) ?? 0
+  return type === TYPES.port ? put.readUInt16BE(2) !== 0 : type <= TYPES.source || type === TYPES.bucket
 }
 
 /**
@@ -316,14 +365,11 @@ export function isLooseReversePathRecord(put: Buffer): boolean {
   return type === TYPES.transit || type === TYPES.asymmetric
 }
 
-/**
- * Returns the key (see `getEntryKey`) of the forwarding entry for ICMP errors that has the same address as the given
- * `put` record.
- */
-export function getIcmpForwardingEntryKey(put: Buffer): string {
-  const icmp = Buffer.from(put).fill(0, 2, 4)
-  icmp.writeUInt8((put.readUInt8(1) & FAMILY_MASK) | TYPES.icmp, 1)
-  return getEntryKey(icmp)
+/** Returns the key (see `getEntryKey`) of bucket 0 of the address in a `put` record. */
+export function getBucketZeroKey(put: Buffer): string {
+  const bucket = Buffer.from(put).fill(0, 2, 4)
+  bucket.writeUInt8((put.readUInt8(1) & FAMILY_MASK) | TYPES.bucket, 1)
+  return getEntryKey(bucket)
 }
 
 /** Encodes the `delete` record that removes the connection forwarding entry set by a `put` record. */

@@ -7,8 +7,10 @@ import { type Cidr, parseCidr } from '../net/prefix.ts'
 import {
   AGENT_TABLES,
   decodeAgentReport,
+  encodeAddressRecords,
   encodeAllowedInterfaceRecord,
-  encodeForwardingEntryRecord,
+  encodePortRecord,
+  expandRecord,
   type ForwardingInterface,
   getEntryKey,
   type ServiceForwardingRules,
@@ -23,10 +25,12 @@ const forwardTo = (node: number): ServiceForwardingRules => ({
   forwards: [{ ip: ADDRESS, port: 80, targets: [ip(`10.0.0.${node}`)] }],
   rejects: [],
 })
-/** Formats a record as its kind, its port, and the last byte of its first target. */
-const formatRecord = (record: Buffer) => `${record[0] === 2 ? 'put' : 'delete'} ${record.readUInt16BE(2)} ${record[23]}`
-const isIcmp = (record: Buffer) => record[1] === 128 + 4
-const summarize = (records: readonly Buffer[]) => records.filter((record) => !isIcmp(record)).map(formatRecord)
+/** Formats a record as its kind, its port, and the last byte of the first target in `bucket`. */
+const formatRecord = (record: Buffer, bucket = record) =>
+  `${record[0] === 2 ? 'put' : 'delete'} ${record.readUInt16BE(2)} ${bucket[23]}`
+const isBucket = (record: Buffer) => record[1] === 0x64
+const summarize = (records: readonly Buffer[]) =>
+  records.filter((record) => !isBucket(record)).map((record) => formatRecord(record, records.find(isBucket)))
 
 type Step = [service: string, list: ServiceForwardingRules]
 const CASES: Readonly<{ name: string; before: Step[]; step: Step; changes: string[]; allEntries: string[] }>[] = [
@@ -96,15 +100,27 @@ for (const { name, before, step, changes, allEntries } of CASES) {
   })
 }
 
-test('the connection forwarding table adds one entry for the ICMP errors of an address, regardless of its number of ports', () => {
+test('the connection forwarding table adds one bucket for an address, regardless of its number of ports', () => {
   const entries = new EntryTable()
   entries.set('a', {
     forwards: [80, 443].map((port) => ({ ip: ADDRESS, port, targets: [ip('10.0.0.2')] })),
     rejects: [ADDRESS],
   })
-  assert.deepEqual(entries.drainChanges().filter(isIcmp).map(formatRecord), ['put 0 2'])
+  assert.deepEqual(
+    entries
+      .drainChanges()
+      .filter(isBucket)
+      .map((record) => formatRecord(record)),
+    ['put 0 2'],
+  )
   entries.set('a', REJECT)
-  assert.deepEqual(entries.drainChanges().filter(isIcmp).map(formatRecord), ['delete 0 0'])
+  assert.deepEqual(
+    entries
+      .drainChanges()
+      .filter(isBucket)
+      .map((record) => formatRecord(record)),
+    ['delete 0 0'],
+  )
 })
 
 test('retained connection forwarding entries omit the reject rule, and the entries of any current Service take precedence over them', () => {
@@ -125,35 +141,54 @@ test("the connection forwarding table replaces a port's entry when it gets sourc
   const [entry = assert.fail()] = forwardTo(1).forwards
   const set = (name: string, sourceRanges?: readonly Cidr[]) => {
     entries.set('a', { forwards: [{ ...entry, links: [{ name, role: 'ingress' }], sourceRanges }], rejects: [] })
-    const changes = entries.drainChanges().filter((record) => !isIcmp(record))
+    const changes = entries.drainChanges().filter((record) => !isBucket(record))
     return changes.map((record) => `${record.toString('hex', 0, 2)} ${record.toString('hex', 20, 22)} ${record[36]}`)
   }
   set('a')
   assert.deepEqual(set('b', [parseCidr('10.1.0.0/16') ?? assert.fail()]), [
-    '020c 0a00 0',
+    '020c 0000 0',
     '0314 6100 0',
     '0214 6200 0',
     '0244 0a01 16',
   ])
-  assert.deepEqual(set('b'), ['0204 0a00 0', '0214 6200 0', '0344 0a01 16'])
+  assert.deepEqual(set('b'), ['0204 0000 0', '0214 6200 0', '0344 0a01 16'])
 })
 
 test('a connection forwarding entry is encoded in the documented 84-byte record layout', () => {
-  const record = encodeForwardingEntryRecord({ ip: ADDRESS, port: 443, targets: [ip('10.0.0.2')] })
-  assert.equal(record.toString('hex'), `020401bb${'c0000201'.padEnd(32, '0')}${'0a000002'.padEnd(128, '0')}`)
+  const entry = { ip: ADDRESS, port: 443, targets: [undefined, ip('10.0.0.2')] }
+  assert.deepEqual(
+    [encodePortRecord(entry), encodePortRecord({ ...entry, isUdp: true }), ...encodeAddressRecords(entry)].map(
+      (record) => record.toString('hex'),
+    ),
+    ['020401bbc0000201', '025401bbc0000201', `02640000${'c0000201'.padEnd(64, '0')}0a000002`].map((hex) =>
+      hex.padEnd(168, '0'),
+    ),
+  )
 })
 
-test('encoding a connection forwarding entry throws a RangeError for a target in another IP family or for more than four targets', () => {
-  assert.throws(() => encodeForwardingEntryRecord({ ip: ADDRESS, port: 80, targets: [ip('fd00::1')] }), RangeError)
-  assert.throws(
-    () => encodeForwardingEntryRecord({ ip: ADDRESS, port: 80, targets: Array.from({ length: 5 }, () => ADDRESS) }),
-    RangeError,
-  )
+test('encodeAddressRecords throws a RangeError for a target in another IP family or for more than three targets', () => {
+  for (const targets of [[ip('fd00::1')], [ADDRESS, ADDRESS, ADDRESS, ADDRESS]])
+    assert.throws(() => encodeAddressRecords({ ip: ADDRESS, port: 80, targets }), RangeError)
+})
+
+test('the connection forwarding table sends each bucket of a balanced address, and retains only bucket 0', () => {
+  const entries = new EntryTable()
+  const buckets = Array.from({ length: 256 }, (_, at) => [ip(`10.0.1.${at}`)])
+  const drainBuckets = () => {
+    const bytes = Buffer.concat(entries.drainChanges().map(expandRecord))
+    const records = Array.from({ length: bytes.length / 84 }, (_, at) => bytes.subarray(84 * at))
+    return records.filter(isBucket).map((record) => formatRecord(record))
+  }
+  entries.set('a', { forwards: [{ ip: ADDRESS, port: 80, targets: [ip('10.0.0.7')], buckets }], rejects: [] })
+  assert.deepEqual(drainBuckets(), ['put 0 7', ...buckets.map((_, at) => `put ${at + 1} ${at}`)])
+  entries.retain('a', 'copy')
+  entries.set('a', NONE)
+  assert.deepEqual(drainBuckets(), ['put 0 7', ...buckets.map((_, at) => `delete ${at + 1} 0`)])
 })
 
 test("the decoder of the nftables agent's reports parses the documented layout and rejects short reports and other versions", () => {
   const bytes = Buffer.from(
-    `0402000000000003${['4', '5', '6', '7', '800000009', '2000000000000', '0', 'a', 'b', 'c'].map((n) => n.padStart(16, '0')).join('')}`,
+    `0502000000000003${['4', '5', '6', '7', '800000009', '2000000000000', '0', 'a', 'b', 'c'].map((n) => n.padStart(16, '0')).join('')}`,
     'hex',
   )
   const counters = { found: 4, passed: 5, limited: 6, blocked: 7 }

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import { getTenantOfKey, TenantQuota } from '../lib/tenant-fair-share.ts'
 import {
+  encodeAddressRecords,
   encodeAllowedInterfaceRecord,
   encodeAllowedSourceRangeRecord,
   encodeDeleteEntryRecord,
-  encodeForwardingEntryRecord,
-  encodeIcmpForwardingRecord,
+  encodePortRecord,
+  getBucketZeroKey,
   getEntryKey,
-  getIcmpForwardingEntryKey,
   isLooseReversePathRecord,
-  isRejectRuleRecord,
+  isRetainableRecord,
   type ServiceForwardingRules,
 } from './agent-protocol.ts'
 
@@ -32,7 +32,7 @@ export class EntryTable {
   /** The names in `#lists` that were created by `retain`. */
   readonly #copies = new Set<string>()
   /**
-   * Interface records with a loose reverse-path check, by the key of their address's ICMP entry. Most nodes have none.
+   * Interface records with a loose reverse-path check, by the key of their address's bucket 0. Most nodes have none.
    */
   readonly #looseRecords = new Map<string, readonly string[]>()
   readonly #changes = new Map<string, Buffer>()
@@ -96,8 +96,8 @@ export class EntryTable {
    * list. The entries of any Service take precedence over them, so the kernel's rules do not change.
    */
   retain(service: string, copy: string): void {
-    const records = (this.#lists.get(service) ?? []).filter(
-      (record) => !isRejectRuleRecord(Buffer.from(record, 'latin1')),
+    const records = (this.#lists.get(service) ?? []).filter((record) =>
+      isRetainableRecord(Buffer.from(record, 'latin1')),
     )
     if (records.length === 0 || !this.#quota.allows(getTenantOfKey(copy), records.length)) return
     this.#quota.charge(getTenantOfKey(copy), records.length)
@@ -125,11 +125,11 @@ export class EntryTable {
   /**
    * Returns whether every Service that forwards for an address allows the loose reverse-path check on an interface. The
    * check is safe only if every copy stays in the network in which the packet arrived, and the kernel applies it to all
-   * ports of the address. Each list with forwarding targets has exactly one ICMP record, so the counts can be compared.
+   * ports of the address. Each list with forwarding targets has exactly one bucket 0, so the counts can be compared.
    */
   #isUnanimous(loosePut: Buffer): boolean {
     const count = this.#records.get(getEntryKey(loosePut))?.length
-    return count !== undefined && count === this.#records.get(getIcmpForwardingEntryKey(loosePut))?.length
+    return count !== undefined && count === this.#records.get(getBucketZeroKey(loosePut))?.length
   }
 
   #updateEntry(record: string, change: (all: readonly string[]) => string[]): void {
@@ -141,13 +141,13 @@ export class EntryTable {
     else this.#records.set(key, all)
     this.#changes.set(key, last === undefined ? encodeDeleteEntryRecord(put) : Buffer.from(last, 'latin1'))
     if (isLooseReversePathRecord(put)) {
-      const icmpKey = getIcmpForwardingEntryKey(put)
-      const others = (this.#looseRecords.get(icmpKey) ?? []).filter((other) => other !== record)
+      const addressKey = getBucketZeroKey(put)
+      const others = (this.#looseRecords.get(addressKey) ?? []).filter((other) => other !== record)
       if (last !== undefined) others.push(record)
-      if (others.length > 0) this.#looseRecords.set(icmpKey, others)
-      else this.#looseRecords.delete(icmpKey)
+      if (others.length > 0) this.#looseRecords.set(addressKey, others)
+      else this.#looseRecords.delete(addressKey)
     }
-    // Only the key of an ICMP entry can be found in `#looseRecords`.
+    // Only the key of a bucket 0 can be found in `#looseRecords`.
     for (const loose of isLooseReversePathRecord(put) ? [record] : (this.#looseRecords.get(key) ?? [])) {
       const loosePut = Buffer.from(loose, 'latin1')
       this.#changes.set(
@@ -159,15 +159,14 @@ export class EntryTable {
 }
 
 function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly Buffer[] {
-  const puts = [...forwards, ...rejects.map((ip) => ({ ip, port: 0, targets: [] }))].map(encodeForwardingEntryRecord)
-  // All ports of an address have the same targets, so any port can supply the targets for its ICMP errors.
+  const puts = [...forwards, ...rejects.map((ip) => ({ ip, port: 0 }))].map(encodePortRecord)
   const byAddress = new Map(forwards.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
-  for (const { ip, targets } of byAddress.values())
-    if (targets.length > 0) puts.push(encodeIcmpForwardingRecord(ip, targets))
-  for (const { ip, targets, links = [] } of byAddress.values()) {
+  for (const entry of byAddress.values()) {
+    const { ip, targets, buckets, links = [] } = entry
+    puts.push(...encodeAddressRecords(entry))
     const linkPuts = links.map((link) => encodeAllowedInterfaceRecord(ip, link))
     // A list without targets does not constrain where copies go, so it must not relax the check for another list.
-    puts.push(...linkPuts.filter((put) => targets.length > 0 || !isLooseReversePathRecord(put)))
+    puts.push(...linkPuts.filter((put) => targets.length > 0 || buckets || !isLooseReversePathRecord(put)))
   }
   for (const { ip, port, sourceRanges = [] } of forwards) {
     puts.push(...sourceRanges.map((range) => encodeAllowedSourceRangeRecord(ip, port, range)))

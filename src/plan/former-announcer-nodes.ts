@@ -14,8 +14,8 @@ export type CurrentAndFormerAnnouncerNodes = Readonly<{
   former: readonly string[]
 }>
 
-/** Maximum number of nodes per list. A forwarded packet visits at most four nodes, so more would never be used. */
-const MAX_NODES = 4
+/** Maximum number of nodes per list. A forwarded packet visits at most eight nodes, so more would never be used. */
+const MAX_NODES = 8
 
 /**
  * Returns the updated lists of the current and former announcing nodes of an address, given the `nodes` that may now

@@ -10,6 +10,11 @@ export type OnLinkNode = Readonly<{
   canForward: boolean
 }>
 
+/** The nodes of a list that can forward, the first that cannot, and the first that is leaving. */
+type ClassifiedNodes = Readonly<
+  { ring: readonly OnLinkNode[] } & Record<'withoutRules' | 'leaving', OnLinkNode | undefined>
+>
+
 /** An L2Advertisement or a BGPAdvertisement. */
 type NodeSelectingAdvertisement = Readonly<{ name: string; nodes: ReadonlySet<string> }>
 
@@ -24,7 +29,7 @@ export class OnLinkNodeSet {
   readonly leaving: ReadonlySet<OnLinkNode>
   readonly #indexByName: ReadonlyMap<string, number>
   readonly #selected = new Map<string, readonly OnLinkNode[]>()
-  readonly #staying = new WeakMap<readonly OnLinkNode[], readonly OnLinkNode[]>()
+  readonly #classified = new WeakMap<readonly OnLinkNode[], ClassifiedNodes>()
 
   constructor(nodes: readonly OnLinkNode[], isLeaving: (name: string) => boolean) {
     this.nodes = nodes
@@ -65,10 +70,14 @@ export class OnLinkNodeSet {
     return found
   }
 
-  /** Returns the given nodes without those that are leaving. The result is cached per list. */
-  excludeLeaving(nodes: readonly OnLinkNode[]): readonly OnLinkNode[] {
-    const found = this.#staying.get(nodes) ?? nodes.filter((node) => !this.leaving.has(node))
-    this.#staying.set(nodes, found)
+  /** Classifies nodes by their role in a search. The result is cached per list. */
+  classify(nodes: readonly OnLinkNode[]): ClassifiedNodes {
+    const found = this.#classified.get(nodes) ?? {
+      ring: nodes.filter(({ canForward }) => canForward),
+      withoutRules: nodes.find(({ canForward }) => !canForward),
+      leaving: nodes.find((node) => this.leaving.has(node)),
+    }
+    this.#classified.set(nodes, found)
     return found
   }
 }

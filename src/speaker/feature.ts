@@ -39,7 +39,8 @@ export type SpeakerFeature<Flags extends FlagSet = FlagSet> = Readonly<{
   setUp(context: SpeakerContext, flags: FlagValues<Flags>): Promise<void>
 }>
 
-export type FeatureRequirements = Partial<ServiceTrimOptions> & Readonly<{ table?: ServiceTable }>
+export type FeatureRequirements = Partial<ServiceTrimOptions> &
+  Readonly<{ table?: ServiceTable; countsEndpoints?: boolean }>
 
 /** The parts of the core speaker. */
 export type SpeakerComponents = Readonly<{

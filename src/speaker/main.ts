@@ -286,6 +286,7 @@ async function createComponents(
     node,
     classes: flags['lb-class'],
     compatibility: flags.compatibility,
+    countsEndpoints: environment.requirements.some(({ countsEndpoints }) => countsEndpoints),
     needsApprovals: flags.manifests === '',
     ignoreExcludeLabel,
     drainOnCordon,

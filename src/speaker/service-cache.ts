@@ -35,9 +35,11 @@ export type ServiceCacheOptions = Readonly<{
    * AddressReservations decide.
    */
   needsApprovals?: boolean
+  /** Whether equal endpoints of one node are all kept, so that its Pods can be counted. */
+  countsEndpoints?: boolean
 }>
 
-/** A cached EndpointSlice. `serving` holds its deduplicated endpoints. */
+/** A cached EndpointSlice. `serving` holds its interned endpoints. */
 type CachedSlice = Readonly<{ name: string; serving: readonly Endpoint[] }>
 
 /** Size at which the cache behind `hasAddress` is cleared. A node has few addresses, but they may change over time. */
@@ -71,7 +73,7 @@ export class ServiceCache {
    */
   readonly #services = new Map<string, Readonly<{ service: SpeakerCachedService; uid: string }>>()
   readonly #problems = new Map<string, readonly Problem[]>()
-  readonly #interner = new EndpointInterner()
+  readonly #interner: EndpointInterner
   /** EndpointSlices by Service key. A Service rarely has more than one. */
   readonly #slices = new Map<string, readonly CachedSlice[]>()
   /** Service keys by the `namespace/name` of an EndpointSlice. */
@@ -81,10 +83,11 @@ export class ServiceCache {
   readonly #delay: EndpointReadinessDelay | undefined
 
   constructor(
-    { classes, compatibility, namespace, needsApprovals }: ServiceCacheOptions,
+    { classes, compatibility, namespace, needsApprovals, countsEndpoints = false }: ServiceCacheOptions,
     delay?: EndpointReadinessDelay,
   ) {
     this.#approvals = needsApprovals ? new OtherClassAddressAllowlistCache() : null
+    this.#interner = new EndpointInterner(countsEndpoints)
     this.#namespace = namespace
     this.#delay = delay
     this.#classes = classes
@@ -263,12 +266,18 @@ const MAX_INTERNED_ENDPOINTS = 8192
  */
 class EndpointInterner {
   readonly #interned = new Map<string, InternedEndpoint>()
+  readonly #keepsDuplicates: boolean
 
-  /** Returns the interned endpoints without duplicates. The address count of each endpoint is clamped to 0 or 1. */
+  constructor(keepsDuplicates: boolean) {
+    this.#keepsDuplicates = keepsDuplicates
+  }
+
+  /** Returns the interned endpoints. The address count of each endpoint is clamped to 0 or 1. */
   reduce(endpoints: readonly Endpoint[]): readonly Endpoint[] {
-    const distinct = [...new Set(endpoints.map((endpoint) => this.#intern(endpoint)))]
-    const [first, second] = distinct
-    return first && !second ? first.singleton : distinct.map(({ endpoint }) => endpoint)
+    const all = endpoints.map((endpoint) => this.#intern(endpoint))
+    const kept = this.#keepsDuplicates ? all : [...new Set(all)]
+    const [first, second] = kept
+    return first && !second ? first.singleton : kept.map(({ endpoint }) => endpoint)
   }
 
   #intern({ nodeName, canServe, isTerminating, addresses }: Endpoint): InternedEndpoint {

@@ -4,20 +4,20 @@
 import { listPingEntries } from '../../src/features/ping/speaker/nftables-entries.ts'
 import { listAddressEntries, listGatewayEntries } from '../../src/features/return-path/speaker/nftables-entries.ts'
 import {
+  encodeAddressRecords,
   encodeAgentCommand,
   encodeAllowedInterfaceRecord,
   encodeAllowedSourceRangeRecord,
   encodeDeleteEntryRecord,
-  encodeForwardingEntryRecord,
-  encodeIcmpForwardingRecord,
+  encodePortRecord,
   encodeTableEntryRecord,
   encodeWholeRecord,
+  expandRecord,
 } from '../../src/nftables-agent/agent-protocol.ts'
 import { encodeTrafficKey, toTrafficEntry } from '../../src/nftables-agent/traffic-protocol.ts'
 import { defineParserFuzzTests } from './libfuzzer-harness.ts'
 
-const encodePutRecord = (family: 'ipv4' | 'ipv6', port: number) =>
-  encodeForwardingEntryRecord({ ip: { family, bits: 80n }, port, targets: port === 0 ? [] : [{ family, bits: 2n }] })
+const encodePutRecord = (family: 'ipv4' | 'ipv6', port: number) => encodePortRecord({ ip: { family, bits: 80n }, port })
 const buildSeed = (...records: readonly Buffer[]) =>
   Buffer.concat([encodeWholeRecord(['forwarding']), ...records]).toString('hex')
 const COMMIT = encodeAgentCommand('commit')
@@ -52,8 +52,16 @@ defineParserFuzzTests(
       buildSeed(...[0, 1, 2, 3].map((port) => encodePutRecord('ipv4', port)), COMMIT, encodeAgentCommand('remove')),
     ],
     [
-      'ICMP errors',
-      buildSeed(encodeIcmpForwardingRecord({ family: 'ipv4', bits: 80n }, [{ family: 'ipv4', bits: 2n }]), COMMIT),
+      'a balanced address',
+      buildSeed(
+        ...encodeAddressRecords({
+          ip: { family: 'ipv4', bits: 80n },
+          port: 80,
+          targets: [],
+          buckets: [[{ family: 'ipv4', bits: 2n }]],
+        }).map(expandRecord),
+        COMMIT,
+      ),
     ],
     [
       'an interface',

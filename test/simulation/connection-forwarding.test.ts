@@ -45,7 +45,7 @@ const CASES: readonly Readonly<{ name: string; trial: ForwardingSimulationOption
 ]
 
 for (const { name, trial, minFoundRatio } of CASES) {
-  test(`connection forwarding finds at least ${minFoundRatio * 100} % of connections within four nodes, even with inconsistent views (${name})`, (t) => {
+  test(`connection forwarding finds at least ${minFoundRatio * 100} % of connections within eight nodes, even with inconsistent views (${name})`, (t) => {
     const { packets, elsewhere, lost } = simulateConnectionForwarding(trial)
     t.diagnostic(`${packets} lookups, ${elsewhere} arrived at another node, ${lost} not found`)
     assert(elsewhere > packets / 50, 'the simulated events move too few connections for a meaningful result')

@@ -62,7 +62,7 @@ export const ALLOWED_FIELDS: Readonly<Record<string, readonly string[]>> = {
   IPAddressPool: [
     ...below(
       'spec',
-      'addresses allowExternalIPs announceClasses autoAssign avoidBuggyIPs gateways retainFor serviceAllocation',
+      'addresses allowExternalIPs announceClasses autoAssign avoidBuggyIPs gateways loadBalancing retainFor serviceAllocation',
     ),
     'status',
   ],

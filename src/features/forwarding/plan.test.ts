@@ -10,9 +10,10 @@ import {
   buildReadyEndpoint,
   buildService,
 } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
+import { traceSearch } from '../../../test/framework/builders/plan/trace-search.ts'
 import { rankL2Candidates } from '../../plan/l2-election.ts'
 import { OnLinkNodeSet } from '../../plan/on-link-nodes.ts'
-import { type ConnectionResetRisk, planConnectionForwarding } from './plan.ts'
+import { type Bucket, type ConnectionResetRisk, planConnectionForwarding } from './plan.ts'
 
 /** Nodes are numbered by their rank in the election, which in these tests is also the order of their addresses. */
 type ForwardingCase = Readonly<{
@@ -46,8 +47,10 @@ function planCase({
   routed,
   moved,
 }: ForwardingCase): Readonly<{
-  hops: number[]
-  returnTo: number | undefined
+  /** The first, the next and the owner. */
+  hops: (number | null)[]
+  bucket: Bucket
+  names: readonly string[]
   resetRisk: ConnectionResetRisk | undefined
 }> {
   const names = rankL2Candidates({
@@ -86,56 +89,69 @@ function planCase({
     ...(terminating.includes(at) && { isTerminating: true as const }),
   }))
   const [forwarding] = planConnectionForwarding(svc, endpoints, context).forwardings
-  const hops = forwarding?.targets.map(({ name }) => names.indexOf(name)) ?? []
-  return {
-    hops,
-    resetRisk: forwarding?.resetRisk,
-    returnTo: forwarding?.returnTo && names.indexOf(forwarding.returnTo.name),
-  }
+  const bucket: Bucket = forwarding ?? {}
+  const hops = [bucket.first, bucket.next, bucket.owner].map((node) => (node ? names.indexOf(node.name) : null))
+  return { hops, bucket, names, resetRisk: forwarding?.resetRisk }
 }
 
-const CASES: readonly Readonly<{ name: string; spec: ForwardingCase; expected: readonly number[] }>[] = [
-  { name: 'forwards from a restarted owner to its successors in the election', spec: { self: 0 }, expected: [1, 1, 2] },
+const CASES: readonly Readonly<{ name: string; spec: ForwardingCase; expected: readonly (number | null)[] }>[] = [
+  {
+    name: 'forwards from a restarted owner to its successors in the election',
+    spec: { self: 0 },
+    expected: [1, 1, null],
+  },
   {
     name: 'forwards from the successor to the drained former owner',
     spec: { self: 1, owners: [0], drained: [0] },
-    expected: [0, 0, 2],
+    expected: [0, 2, null],
   },
-  { name: 'skips a control-plane node with the exclude label', spec: { self: 0, labelled: [1] }, expected: [2, 2, 3] },
+  {
+    name: 'skips a control-plane node with the exclude label',
+    spec: { self: 0, labelled: [1] },
+    expected: [2, 2, null],
+  },
   {
     name: 'forwards between control-plane nodes with the exclude label',
     spec: { self: 0, nodes: 3, labelled: [0, 1, 2] },
-    expected: [1, 1, 2],
+    expected: [1, 1, null],
   },
-  { name: 'forwards to the previous owners first', spec: { self: 0, owners: [20, 9] }, expected: [20, 20, 9] },
+  { name: 'forwards to the previous owners first', spec: { self: 0, owners: [20, 9] }, expected: [20, 1, null] },
   {
     name: 'lets a target continue with its local owner history',
-    spec: { self: 20, owners: [20, 9, 7] },
-    expected: [0, 9, 7],
+    spec: { self: 9, owners: [20, 9, 7] },
+    expected: [0, 20, 0],
   },
   { name: 'forwards from any other node to the current owner', spec: { self: 25 }, expected: [0, 0, 0] },
   { name: 'forwards from a top-ranked node among 1,000 nodes', spec: { self: 7, nodes: 1000 }, expected: [0, 0, 0] },
-  { name: 'does not forward from a lower-ranked node among 1,000 nodes', spec: { self: 8, nodes: 1000 }, expected: [] },
+  {
+    name: 'does not forward from a lower-ranked node among 1,000 nodes',
+    spec: { self: 8, nodes: 1000 },
+    expected: [null, null, null],
+  },
   {
     name: 'forwards only to nodes with Pods under policy Local',
     spec: { self: 3, pods: [3, 11, 17], owners: [5] },
-    expected: [11, 11, 17],
+    expected: [11, 11, null],
   },
   {
     name: 'forwards first to the owner for the previous Service under policy Local',
     spec: { self: 3, pods: [3, 11, 17], owners: [5], moved: true },
-    expected: [5, 5, 11],
+    expected: [5, 5, null],
   },
   {
     name: 'skips the owner for the previous Service if it has no forwarding rules',
     spec: { self: 3, pods: [3, 11, 17], owners: [5], moved: true, withoutRules: [5] },
-    expected: [11, 11, 17],
+    expected: [11, 11, null],
   },
-  { name: 'has no targets for a single Pod under policy Local', spec: { self: 3, pods: [3] }, expected: [] },
+  {
+    name: 'has no targets for a single Pod under policy Local',
+    spec: { self: 3, pods: [3] },
+    expected: [null, null, null],
+  },
   {
     name: 'keeps the node of a terminating Pod as a target under policy Local',
     spec: { self: 17, pods: [3, 17], terminating: [3], owners: [3] },
-    expected: [3, 3, 3],
+    expected: [3, 3, null],
   },
   {
     name: 'uses a node without the nftables agent as the last hop',
@@ -143,40 +159,40 @@ const CASES: readonly Readonly<{ name: string; spec: ForwardingCase; expected: r
     expected: [2, 2, 1],
   },
   {
-    name: 'uses a node without the nftables agent as the first hop if there is no other',
+    name: 'uses a node without the nftables agent as the only hop if there is no other',
     spec: { self: 0, nodes: 2, withoutRules: [1] },
-    expected: [1, 1, 1],
+    expected: [null, null, 1],
   },
   {
     name: 'does not forward to a node in another subnet',
     spec: { self: 0, owners: [1], offSegment: [1, 2] },
-    expected: [3, 3, 4],
+    expected: [3, 3, null],
   },
-  { name: 'forwards in a cycle among four BGP nodes', spec: { self: 3, nodes: 4, routed: true }, expected: [0, 0, 0] },
+  { name: 'forwards in a cycle among four BGP nodes', spec: { self: 3, nodes: 4, routed: true }, expected: [2, 0, 1] },
   {
     name: 'ends the BGP cycle at a node without the nftables agent',
     spec: { self: 3, nodes: 4, routed: true, withoutRules: [0] },
-    expected: [1, 1, 0],
+    expected: [2, 1, 0],
   },
   {
     name: 'forwards in a cycle among the BGP nodes with Pods under policy Local',
     spec: { self: 9, routed: true, pods: [2, 9, 20] },
-    expected: [20, 20, 20],
+    expected: [2, 20, null],
   },
   {
     name: 'forwards to the adjacent nodes among many BGP nodes',
     spec: { self: 10, routed: true },
-    expected: [9, 12, 7],
+    expected: [7, 11, 6],
   },
   {
     name: 'keeps the node of a terminating Pod as a target among many BGP nodes',
-    spec: { self: 3, routed: true, pods: [1, 2, 3, 4, 5, 6, 7], terminating: [7] },
-    expected: [2, 5, 7],
+    spec: { self: 3, routed: true, pods: [1, 2, 3, 4, 5, 6, 7, 8, 9], terminating: [7] },
+    expected: [9, 4, 7],
   },
   {
     name: 'uses a drained BGP node as the last hop',
     spec: { self: 10, routed: true, drained: [9] },
-    expected: [8, 12, 9],
+    expected: [7, 11, 9],
   },
 ]
 for (const { name, spec, expected } of CASES) {
@@ -184,19 +200,29 @@ for (const { name, spec, expected } of CASES) {
     assert.deepEqual(planCase(spec).hops, expected))
 }
 
-/** Follows a packet that no node claims, and returns the node whose kube-proxy gets it. */
-function findLastNode(spec: ForwardingCase): number {
-  let self = spec.self
-  for (let hop = 0; hop < 4 && !spec.withoutRules?.includes(self); hop++) {
-    const { hops, returnTo } = planCase({ ...spec, self })
-    const next = hops.length === 0 ? undefined : (hops[hop] ?? returnTo)
-    if (next === undefined) break
-    self = next
+/** Follows a packet that no node claims, and returns the nodes that it visits. */
+function trace(spec: ForwardingCase): number[] {
+  const { names } = planCase(spec)
+  const getBucket = (name: string) => {
+    const self = names.indexOf(name)
+    return spec.withoutRules?.includes(self) ? {} : planCase({ ...spec, self }).bucket
   }
-  return self
+  return traceSearch(names[spec.self] ?? '', getBucket).map((name) => names.indexOf(name))
 }
 
-for (const nodes of [1, 2, 3, 4, 5, 6, 30]) {
+const findLastNode = (spec: ForwardingCase) => trace(spec).at(-1)
+
+for (const nodes of [2, 3, 6, 8]) {
+  test(`connection forwarding visits all of ${nodes} nodes, on Layer 2 and with BGP`, () => {
+    for (const spec of [
+      { self: 0, nodes },
+      { self: 1, nodes, routed: true },
+    ] as const)
+      assert.equal(new Set(trace(spec)).size, nodes)
+  })
+}
+
+for (const nodes of [1, 2, 3, 4, 5, 6, 8, 9, 30]) {
   test(`connection forwarding among ${nodes} nodes returns a packet to its ingress node if no node has the connection`, () => {
     const all = Array.from({ length: nodes }, (_, at) => at)
     assert.equal(findLastNode({ self: 0, nodes }), 0)
@@ -209,7 +235,7 @@ for (const nodes of [1, 2, 3, 4, 5, 6, 30]) {
   })
 }
 
-const SIX_PODS = { self: 2, nodes: 6, pods: [0, 1, 2, 3, 4, 5], routed: true } as const
+const NINE_PODS = { self: 2, nodes: 9, pods: [0, 1, 2, 3, 4, 5, 6, 7, 8], routed: true } as const
 const RISKS: readonly Readonly<{ title: string; spec: ForwardingCase; risk?: ConnectionResetRisk }>[] = [
   { title: 'all targets have the forwarding rules', spec: { self: 0, pods: [0, 1, 2] } },
   {
@@ -217,10 +243,10 @@ const RISKS: readonly Readonly<{ title: string; spec: ForwardingCase; risk?: Con
     spec: { self: 0, pods: [0, 1, 2], withoutRules: [2] },
     risk: 'targetWithoutRules',
   },
-  { title: 'six nodes announce over BGP', spec: SIX_PODS },
-  { title: 'one of four nodes is drained', spec: { ...SIX_PODS, pods: [0, 1, 2, 3], drained: [3] } },
-  { title: 'one of six nodes is drained', spec: { ...SIX_PODS, drained: [4] }, risk: 'tooManyNodes' },
-  { title: 'one of six Pods is terminating', spec: { ...SIX_PODS, terminating: [4] }, risk: 'tooManyNodes' },
+  { title: 'nine nodes announce over BGP', spec: NINE_PODS },
+  { title: 'one of four nodes is drained', spec: { ...NINE_PODS, pods: [0, 1, 2, 3], drained: [3] } },
+  { title: 'one of nine nodes is drained', spec: { ...NINE_PODS, drained: [4] }, risk: 'tooManyNodes' },
+  { title: 'one of nine Pods is terminating', spec: { ...NINE_PODS, terminating: [4] }, risk: 'tooManyNodes' },
 ]
 for (const { title, spec, risk } of RISKS) {
   test(`connection forwarding reports a risk of resets only if a packet that no node recognizes does not return to its ingress node: ${title}`, () => {

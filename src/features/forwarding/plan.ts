@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Plans connection forwarding: the nodes to which a node forwards a packet of a connection that it does not know
- * (docs/guides/connections.md). Only the node on which a connection started knows it. A packet is forwarded at most
- * three times, and each node chooses the next hop from its local view. If none of them has the connection, a fourth hop
- * returns the packet to the ingress node: that node may only have lost its conntrack entry, and its Pod can then resume
- * the connection.
+ * (docs/guides/connections.md). Only the node on which a connection started knows it. This is the plan for an
+ * address with one bucket; buckets.ts has the one for 256.
  *
- * Layer 2: the targets are the previous owners, most recent first. A restarted speaker does not know them, and forwards
- * to its successors in the election. Those have their own owner history and continue from it.
+ * The nodes that may have the connection form a ring in address order. A packet makes eight hops along it, and each node
+ * chooses the next from its local view. If no node has the connection, the packet returns to the ingress node: that node
+ * may only have lost its conntrack entry, and its Pod can then resume the connection.
  *
- * BGP: up to four eligible nodes form a cycle. With more nodes, a connection can be anywhere. The targets are then the
- * adjacent nodes, because a router moves flows to those when a next hop is added or removed (RFC 2992).
+ * Layer 2: the ring has the previous owners, and the search starts at the most recent one. A restarted speaker does not
+ * know them, so the best-ranked nodes of the election fill the ring.
+ *
+ * BGP: the ring has all eligible nodes. The search starts just before the ingress node, because a router moves flows to
+ * adjacent next hops when one is added or removed (RFC 2992).
  */
 
 import { getExcludeLabelEffect } from '../../model/node/node.ts'
@@ -27,7 +29,7 @@ import type { PlanContext } from '../../plan/planner-input.ts'
 import { findNodesWithOnlyTerminatingEndpoints } from '../../plan/terminating-endpoints.ts'
 
 /** Maximum number of nodes that a forwarded packet visits, including the ingress node. */
-export const MAX_NODES_PER_FORWARDED_PACKET = 4
+export const MAX_NODES_PER_FORWARDED_PACKET = 8
 
 /** Up to this number of nodes, every node tracks the owner of each address. */
 const MAX_SMALL_CLUSTER_NODES = 64
@@ -53,18 +55,23 @@ export type ForwardingPlanInput = PlanContext &
   ForwardingStateBetweenPlans &
   Readonly<{ segments: Readonly<Record<IpFamily, OnLinkNodeSet>>; isL2Owner: boolean }>
 
-/**
- * Connection forwarding targets for one address. `targets[n]` receives a packet that has already been forwarded n
- * times. The list has three nodes or none, and never contains the local node.
- */
-export type AddressForwardingTargets = Readonly<{
-  ip: Ip
-  targets: readonly OnLinkNode[]
-  /** Receives a packet that is still unclaimed after three hops. If unset, kube-proxy on the local node handles it. */
-  returnTo?: OnLinkNode | undefined
-  /** Why an unclaimed packet may not return to this node, whose Pod could have resumed the connection. */
-  resetRisk?: ConnectionResetRisk | undefined
+/** The targets of one bucket on the local node. None of them is the local node, and one that is unset is skipped. */
+export type Bucket = Readonly<{
+  /** Receives a packet whose search starts here. */
+  first?: OnLinkNode | undefined
+  /** Receives a packet whose search has started elsewhere. */
+  next?: OnLinkNode | undefined
+  /** Receives a packet that no node has claimed, and the new flows of a balanced address. */
+  owner?: OnLinkNode | undefined
 }>
+
+/** Connection forwarding targets for one address. */
+export type AddressForwardingTargets = Bucket &
+  Readonly<{
+    ip: Ip
+    /** Why an unclaimed packet may not return to this node, whose Pod could have resumed the connection. */
+    resetRisk?: ConnectionResetRisk | undefined
+  }>
 
 /**
  * Reason why connection forwarding may reset a connection. `targetWithoutRules`: a target without forwarding rules
@@ -117,7 +124,7 @@ export function planConnectionForwarding(
     const segment = context.segments[ip.family]
     const self = segment.get(node)
     if (!self) return []
-    if (!tracksOwner && bgp.length === 0) return { ip, targets: [] }
+    if (!tracksOwner && bgp.length === 0) return { ip }
     const eligible = pods
       ? segment.resolve(pods.values().filter(isSelected))
       : segment.filterSelected(l2, bgp, isExcluded)
@@ -132,16 +139,13 @@ export function planConnectionForwarding(
       [...findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState)].filter(isSelected),
     )
     const input = { self, segment, eligible, terminating, owners: listTargets(owners), ranked }
+    const { resetRisk, ...bucket } =
+      bgp.length === 0
+        ? selectLayer2Targets(input, hasPods)
+        : selectBgpTargets({ ...input, eligible: addFormerAnnouncers(input, listTargets(former)) })
     // With policy Cluster a connection is masqueraded, so losing its conntrack entry breaks it even without forwarding.
-    const addResetRisk = (forwarding: AddressForwardingTargets, isOneWay = false): AddressForwardingTargets =>
-      pods?.has(node) ? { ...forwarding, resetRisk: findResetRisk(forwarding.targets, isOneWay) } : forwarding
-    if (bgp.length === 0) {
-      const forwarding = { ip, targets: selectLayer2Targets(input), returnTo: findLayer2ReturnNode(input, hasPods) }
-      return context.isL2Owner ? addResetRisk(forwarding) : forwarding
-    }
-    const routed = { ...input, eligible: addFormerAnnouncers(input, listTargets(former)) }
-    const forwarding = { ip, targets: selectBgpTargets(routed), returnTo: findBgpReturnNode(routed, hasPods) }
-    return addResetRisk(forwarding, usesSharedThirdHop(routed))
+    const mayResume = pods?.has(node) && (bgp.length > 0 || context.isL2Owner)
+    return { ip, ...bucket, resetRisk: mayResume ? resetRisk : undefined }
   })
   return { forwardings, owners, announcers }
 }
@@ -157,48 +161,12 @@ function createExclusionPredicate({ clusterState, node }: PlanContext): (name: s
   return (name) => !tolerated.includes(getEffect(name))
 }
 
-function findResetRisk(targets: Nodes, isOneWay: boolean): ConnectionResetRisk | undefined {
-  if (targets.some(({ canForward }) => !canForward)) return 'targetWithoutRules'
-  return isOneWay && targets.length > 0 ? 'tooManyNodes' : undefined
-}
-
-/**
- * Reports whether `selectBgpTargets` sends the third hop to a node that all others share, and which therefore cannot
- * return the packet.
- */
-function usesSharedThirdHop({ segment, eligible, terminating, owners }: TargetInput): boolean {
-  if (eligible.length <= MAX_NODES_PER_FORWARDED_PACKET) return false
-  const hasWithdrawn = terminating.length > 0 && terminating.length < eligible.length
-  return hasWithdrawn || owners.length > 0 || segment.excludeLeaving(eligible).length < eligible.length
-}
-
 /** Adds former announcers to the eligible nodes, as long as a packet can still visit all of them. */
 function addFormerAnnouncers({ eligible, segment }: TargetInput, former: Nodes): Nodes {
   if (former.length === 0 || eligible.length >= MAX_NODES_PER_FORWARDED_PACKET) return eligible
   return segment.resolve(
     [...new Set([...eligible, ...former])].slice(0, MAX_NODES_PER_FORWARDED_PACKET).map(({ name }) => name),
   )
-}
-
-/** Returns the node to which an unclaimed Layer 2 packet returns. That is the owner, where every packet arrives. */
-function findLayer2ReturnNode({ self, eligible, owners }: TargetInput, hasPods: (name: string) => boolean) {
-  const first = owners.find(({ name }) => hasPods(name)) ?? eligible[0]
-  return first === self ? undefined : first
-}
-
-/**
- * Returns the node that completes the cycle of `selectBgpTargets`. If the packet went through a leaving node, the
- * ingress node is unknown.
- */
-function findBgpReturnNode({ self, segment, eligible }: TargetInput, hasPods: (name: string) => boolean) {
-  const order = eligible.length <= MAX_NODES_PER_FORWARDED_PACKET ? eligible : segment.excludeLeaving(eligible)
-  const position = findPosition(order, self, segment)
-  if (order !== eligible) return [order[(position + 2) % order.length]].find((node) => node !== self)
-  const others = [...order.slice(position), ...order.slice(0, position)].filter(
-    (node) => node !== self && node.canForward,
-  )
-  // Among three nodes, the third hop has already returned the packet.
-  return others.length === 2 && hasPods(self.name) ? undefined : others.find(({ name }) => hasPods(name))
 }
 
 /**
@@ -218,12 +186,9 @@ function isLikelyOwner(
   return ahead.length < MAX_OWNER_TRACKING_NODES
 }
 
-/**
- * Moves the current owner to the front of the owner history. The history is longer than the target list, because some
- * of its nodes may lose power.
- */
+/** Moves the current owner to the front of the owner history. */
 function updateOwnerHistory(before: readonly string[], owner: string | undefined): readonly string[] {
-  return owner === undefined ? before : [...new Set([owner, ...before])].slice(0, 2 * MAX_NODES_PER_FORWARDED_PACKET)
+  return owner === undefined ? before : [...new Set([owner, ...before])].slice(0, MAX_NODES_PER_FORWARDED_PACKET)
 }
 
 /** Returns the nodes of all endpoints, because a terminating or unready Pod still has its connections. */
@@ -246,58 +211,42 @@ type TargetInput = Readonly<{
   ranked(): Nodes
 }>
 
-function selectLayer2Targets({ self, eligible, owners, ranked }: TargetInput): Nodes {
-  const known = owners.slice(0, MAX_NODES_PER_FORWARDED_PACKET)
-  const isL2Owner = known[0] === self
-  // Guessing costs one hash per node, so in a large cluster only the owner guesses.
-  const guesses =
-    known.length < MAX_NODES_PER_FORWARDED_PACKET && (isL2Owner || eligible.length <= MAX_NODES_PER_FORWARDED_PACKET)
-      ? ranked()
-      : []
-  const likely = [...new Set([...known, ...guesses.slice(0, MAX_NODES_PER_FORWARDED_PACKET)])].slice(
-    0,
-    MAX_NODES_PER_FORWARDED_PACKET,
-  )
-  return assignHops(
-    likely.filter((node) => node !== self),
-    // The first of the other nodes is the owner, which has already checked the packet. If a packet returns to the
-    // owner, the most likely target had no better candidate.
-    (others) => (isL2Owner ? [0, 0, 1] : [0, 1, others - 1]),
-  )
+type Search = Omit<AddressForwardingTargets, 'ip'>
+
+function selectLayer2Targets(input: TargetInput, hasPods: (name: string) => boolean): Search {
+  const { self, segment, eligible, owners, ranked } = input
+  // Ranking costs a hash for each node. Only the owner, where every packet arrives, needs it if all nodes fit.
+  const guesses = owners[0] === self || eligible.length > MAX_NODES_PER_FORWARDED_PACKET ? ranked() : eligible
+  const likely = [...new Set([...owners, ...guesses])].slice(0, MAX_NODES_PER_FORWARDED_PACKET)
+  const forwarders = likely.filter((node) => node !== self && node.canForward)
+  const ring = segment.resolve(forwarders.map(({ name }) => name))
+  const search = { first: forwarders[0], next: findNeighbor(ring, 1, input) }
+  const withoutRules = likely.find((node) => node !== self && !node.canForward)
+  if (withoutRules) return { ...search, owner: withoutRules, resetRisk: 'targetWithoutRules' }
+  const owner = likely.find(({ name }) => hasPods(name))
+  return { ...search, owner: owner === self ? undefined : owner }
 }
 
-function selectBgpTargets({ self, segment, eligible, terminating, owners }: TargetInput): Nodes {
-  // Nodes with only terminating endpoints have withdrawn their routes, unless no node has a ready one.
-  const withdrawn = terminating.length < eligible.length ? terminating : []
-  const routed = (nodes: Nodes) => (withdrawn.length === 0 ? nodes : nodes.filter((node) => !withdrawn.includes(node)))
-  const order = eligible.length <= MAX_NODES_PER_FORWARDED_PACKET ? eligible : routed(segment.excludeLeaving(eligible))
-  const position = findPosition(order, self, segment)
-  const isOther = (node: OnLinkNode | undefined): node is OnLinkNode => node !== undefined && node !== self
-  if (order === eligible) {
-    const cycle = [...order.slice(position), ...order.slice(0, position)].filter(isOther)
-    return assignHops(cycle, () => [0, 0, 0])
-  }
-  const getNeighbor = (steps: number) => order.at((position + steps) % order.length)
-  const leavingNode =
-    withdrawn.find(isOther) ??
-    segment.leaving.values().find((node) => node !== self && eligible[findPosition(eligible, node, segment)] === node)
-  // Relative to the ingress node, the hops go one to the left, one to the right, and two to the left.
-  return assignHops(
-    [getNeighbor(-1), getNeighbor(2), leavingNode ?? owners.find(isOther) ?? getNeighbor(-3)].filter(isOther),
-    () => [0, 1, 2],
-  )
+function selectBgpTargets(input: TargetInput): Search {
+  const { self, segment, eligible, terminating, owners } = input
+  const { ring, withoutRules, leaving } = segment.classify(eligible)
+  const isComplete = ring.length <= MAX_NODES_PER_FORWARDED_PACKET
+  const start = isComplete ? -1 : -3
+  const search = { first: findNeighbor(ring, start, input), next: findNeighbor(ring, 1, input) }
+  if (withoutRules && withoutRules !== self) return { ...search, owner: withoutRules, resetRisk: 'targetWithoutRules' }
+  // A router may have moved the flows of a node without routes anywhere. Those with only terminating endpoints have
+  // withdrawn their routes, unless no node has a ready one.
+  const distant = (terminating.length < eligible.length ? terminating[0] : undefined) ?? leaving ?? owners[0]
+  if (!isComplete && distant && distant !== self) return { ...search, owner: distant, resetRisk: 'tooManyNodes' }
+  return { ...search, owner: findNeighbor(ring, 1 - start - MAX_NODES_PER_FORWARDED_PACKET, input) }
 }
 
-/**
- * Assigns a target to each of the three hops. Given the number of nodes that can forward, `choose` returns their
- * indexes; an index past the end means the last. The first node that cannot forward gets the third hop.
- */
-function assignHops(others: Nodes, choose: (count: number) => readonly number[]): Nodes {
-  const forwarders = others.filter(({ canForward }) => canForward)
-  const last = others.find(({ canForward }) => !canForward)
-  return choose(forwarders.length).flatMap((index, hop) => {
-    return (hop === 2 ? last : undefined) ?? forwarders[index] ?? forwarders.at(-1) ?? last ?? []
-  })
+/** Returns the node that is `steps` places after the local node in a ring, unless that is the local node again. */
+function findNeighbor(ring: Nodes, steps: number, { self, segment }: TargetInput): OnLinkNode | undefined {
+  const position = findPosition(ring, self, segment)
+  const distance = steps > 0 && ring[position] !== self ? steps - 1 : steps
+  const node = ring.at((position + distance) % ring.length)
+  return node === self ? undefined : node
 }
 
 /** Returns the index that a node has, or would have, in a list that is sorted in segment order. */

@@ -94,7 +94,7 @@ const CASES: readonly Readonly<{
     protocol: 'l2',
     fields: { ingress: [IPV6] },
     summary: ALL,
-    expected: /^not preserved for 2001:db8::1 if they reach a, b, c and 2 more, /,
+    expected: /^not preserved for 2001:db8::1 if they reach a, b, c and 6 more, /,
   },
   {
     protocol: 'l2',
@@ -114,18 +114,19 @@ const CASES: readonly Readonly<{
     summary: ALL,
     expected: /^preserved for TCP: a node forwards unknown connections to the other announcing nodes/,
   },
-  { protocol: 'bgp', fields: {}, summary: ALL, expected: /^preserved only in part: 5 nodes announce/ },
+  { protocol: 'bgp', fields: {}, summary: ALL, expected: /^preserved only in part: 9 nodes announce/ },
 ]
+const NINE_NAMES = [...NAMES, 'f', 'g', 'h', 'i']
 for (const { protocol, fields, summary, expected } of CASES) {
   test(`the explanation of connection forwarding for an ${protocol} Service matches ${expected.source}`, () => {
     const ads =
       protocol === 'l2'
-        ? { l2: [buildL2Advertisement(NAMES)] }
-        : { bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] }
+        ? { l2: [buildL2Advertisement(NINE_NAMES)] }
+        : { bgp: [buildBgpAdvertisement(NINE_NAMES)], peers: [buildPeer('tor', NINE_NAMES)] }
     const context = {
       endpoints: [buildReadyEndpoint('a')],
       clusterState: buildClusterState({
-        nodes: NAMES.map((name) => buildNode(name, { addresses: [{ family: 'ipv4', bits: 1n }] })),
+        nodes: NINE_NAMES.map((name) => buildNode(name, { addresses: [{ family: 'ipv4', bits: 1n }] })),
         ...ads,
       }),
       summary,

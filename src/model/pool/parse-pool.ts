@@ -65,6 +65,7 @@ export function parsePool(
     allowExternalIps: spec.allowExternalIPs ?? false,
     announceClasses: spec.announceClasses ?? [],
     gateways: Object.fromEntries(gateways.map(({ ip }) => [ip.family, ip])),
+    ...(spec.loadBalancing === 'DirectServerReturn' && { loadBalancing: spec.loadBalancing }),
     ...parseRetainFor(spec.retainFor ?? '0', reporter),
     ...(acknowledgesUnadvertisedPool(object.metadata.annotations) && ({ allowsNoAdvertisement: true } as const)),
     allocation: spec.serviceAllocation ? parseServiceAllocation(spec.serviceAllocation, namespaces, reporter) : null,

@@ -42,6 +42,8 @@ export type Pool = Readonly<{
   announceClasses: readonly string[]
   /** The routers through which replies from the pool's addresses are sent (spec.gateways). Invalid entries are omitted. */
   gateways: Readonly<Partial<Record<IpFamily, Ip>>>
+  /** spec.loadBalancing. Absent for `None`. */
+  loadBalancing?: 'DirectServerReturn'
   /**
    * How long the addresses of a deleted Service are retained for it, in milliseconds. Absent if they are not retained.
    */

@@ -26,6 +26,8 @@ export type SpeakerCachedService = Readonly<{
   type: string
   loadBalancerClass: string | null
   externalTrafficPolicy: 'Cluster' | 'Local'
+  /** Set if spec.sessionAffinity is `ClientIP`. */
+  hasAffinity?: true
   healthCheckNodePort: number | null
   /**
    * The Service's spec.ports. In a cluster, a speaker caches only the ports that it needs for data path probes,

@@ -56,6 +56,7 @@ export function parseService(
     loadBalancerClass: spec.getString('loadBalancerClass') ?? null,
     ...readFamilies(spec, fillDefaults),
     externalTrafficPolicy: spec.getEnum('externalTrafficPolicy', TRAFFIC_POLICIES) ?? 'Cluster',
+    ...(spec.getString('sessionAffinity') === 'ClientIP' && { hasAffinity: true }),
     podSelector: spec.getLabels('selector'),
     ports,
     ...(sourceRanges.length > 0 && { sourceRanges }),
@@ -88,7 +89,7 @@ const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
 
 /** Which ports of a Service a speaker caches in addition to those of its data path probes. */
 export type ServiceTrimOptions = Readonly<{
-  /** Keeps the TCP ports for connection forwarding. */
+  /** Keeps the TCP and UDP ports for connection forwarding and load balancing. */
   keepsPorts?: boolean
   /** Keeps the ports of all protocols for traffic metrics. */
   keepsAllProtocols?: boolean
@@ -119,10 +120,14 @@ export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOp
 function selectPortFields(spec: unknown, { keepsPorts, keepsAllProtocols }: ServiceTrimOptions): object {
   const ranges = getNestedList(spec, 'loadBalancerSourceRanges')
   const all = getNestedList(spec, 'ports')
-  const tcpPorts = new Set((keepsPorts ? selectConnectionForwardingPorts : selectDataPathProbePorts)(all))
+  const needed = new Set(
+    keepsPorts
+      ? [...selectConnectionForwardingPorts(all), ...selectConnectionForwardingPorts(all, 'UDP')]
+      : selectDataPathProbePorts(all),
+  )
   // One port beyond the limit is kept, so that the speaker can report that some are not counted.
   const ports = all
-    .filter((port, index) => tcpPorts.has(port) || (keepsAllProtocols && index <= MAX_TRAFFIC_METRICS_PORTS))
+    .filter((port, index) => needed.has(port) || (keepsAllProtocols && index <= MAX_TRAFFIC_METRICS_PORTS))
     .map(asRecord)
     .map(({ port, protocol }) => (protocol && protocol !== 'TCP' ? { port, protocol } : { port }))
   return { ...(ports.length > 0 && { ports }), ...(ranges.length > 0 && { loadBalancerSourceRanges: ranges }) }
@@ -147,11 +152,11 @@ export const MAX_CONNECTION_FORWARDING_PORTS = 100
 
 /**
  * Returns the Service ports whose established connections are forwarded to their original node after the traffic has
- * moved: the first `MAX_CONNECTION_FORWARDING_PORTS` TCP ports. Accepts parsed or unstructured ports.
+ * moved: the first `MAX_CONNECTION_FORWARDING_PORTS` ports of a protocol. Accepts parsed or unstructured ports.
  */
-export function selectConnectionForwardingPorts<Port>(ports: readonly Port[]): readonly Port[] {
+export function selectConnectionForwardingPorts<Port>(ports: readonly Port[], protocol = 'TCP'): readonly Port[] {
   return ports
-    .filter((port) => (getNestedString(port, 'protocol') || 'TCP') === 'TCP')
+    .filter((port) => (getNestedString(port, 'protocol') || 'TCP') === protocol)
     .slice(0, MAX_CONNECTION_FORWARDING_PORTS)
 }
 

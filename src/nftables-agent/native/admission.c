@@ -21,21 +21,22 @@ void add_rate_limit_sets(void) {
 }
 
 void add_rate_limit_rules(const struct family *family, struct rate_limit limit) {
+  int verdict = limit.excess_chain ? NFT_GOTO : NF_DROP;
   uint64_t packets = limit.packets_per_second;
   const struct rate rates[] = {{NFT_LIMIT_PKTS, packets}, {NFT_LIMIT_PKT_BYTES, packets * BYTES_PER_PACKET}};
   /* One client gets a quarter of the limit, so it cannot starve the others. Hash buckets bound the size of the sets. */
   for (int i = 0; i < 2; i++) {
     begin_rule(limit.chain);
     load_fields(&(struct field){NFT_PAYLOAD_NETWORK_HEADER, family->source.offset, family->client_bytes}, 1);
-    load_hash(family->client_bytes, 1024, limit.seed);
+    load_hash_at(0, family->client_bytes, (struct hash){0, 1024, limit.seed});
     if_over_rate_per_key(CLIENT_SETS[i], (struct rate){rates[i].unit, (rates[i].per_second + 3) / 4});
     increment_counter(limit.counter);
-    set_verdict(NF_DROP, NULL);
+    set_verdict(verdict, limit.excess_chain);
   }
   for (int i = 0; i < 2; i++) {
     begin_rule(limit.chain);
     if_over_rate(rates[i]);
     increment_counter(limit.counter);
-    set_verdict(NF_DROP, NULL);
+    set_verdict(verdict, limit.excess_chain);
   }
 }

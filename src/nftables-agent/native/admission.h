@@ -13,15 +13,16 @@ const char *format_source_set(uint32_t prefix_bits);
 
 struct rate_limit {
   const char *chain;
-  const char *counter; /* counts the dropped packets */
+  const char *counter; /* counts the packets beyond the limit */
   uint32_t packets_per_second;
   uint32_t seed; /* see struct settings */
+  const char *excess_chain; /* gets the packets beyond the limit; if NULL, they are dropped */
 };
 
 /* Adds the sets that hold the state of each client's rate limit. */
 void add_rate_limit_sets(void);
 
-/* Appends rules that drop the packets beyond a limit on packets and bytes, for each client and in total. */
+/* Appends rules that limit the rates of packets and bytes, for each client and in total. */
 void add_rate_limit_rules(const struct family *family, struct rate_limit limit);
 
 #endif

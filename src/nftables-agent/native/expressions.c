@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+#define _GNU_SOURCE
 #include "expressions.h"
 
+#include <endian.h>
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
 
 #define FIRST NFT_REG32_00
@@ -44,15 +46,18 @@ static void begin_payload(struct field field) {
   nft_u32(NFTA_PAYLOAD_LEN, field.length);
 }
 
-void load_fields(const struct field *fields, size_t count) {
-  uint32_t reg = FIRST;
+uint32_t load_fields_at(const struct field *fields, size_t count, uint32_t offset) {
+  uint32_t words = 0;
   for (size_t i = 0; i < count; i++) {
     begin_payload(fields[i]);
-    nft_u32(NFTA_PAYLOAD_DREG, reg);
+    nft_u32(NFTA_PAYLOAD_DREG, FIRST + offset / 4 + words);
     end();
-    reg += (fields[i].length + 3) / 4;
+    words += (fields[i].length + 3) / 4;
   }
+  return 4 * words;
 }
+
+void load_fields(const struct field *fields, size_t count) { load_fields_at(fields, count, 0); }
 
 void load_meta_at(uint32_t key, uint32_t offset) {
   begin("meta");
@@ -79,13 +84,14 @@ void load_original_tuple_at(uint32_t key, uint32_t offset) {
   end();
 }
 
-void load_hash(uint32_t length, uint32_t buckets, uint32_t seed) {
+void load_hash_at(uint32_t offset, uint32_t length, struct hash hash) {
   begin("hash");
-  nft_u32(NFTA_HASH_SREG, FIRST);
-  nft_u32(NFTA_HASH_DREG, FIRST);
+  nft_u32(NFTA_HASH_SREG, FIRST + offset / 4);
+  nft_u32(NFTA_HASH_DREG, FIRST + offset / 4);
   nft_u32(NFTA_HASH_LEN, length);
-  nft_u32(NFTA_HASH_MODULUS, buckets);
-  nft_u32(NFTA_HASH_SEED, seed);
+  nft_u32(NFTA_HASH_OFFSET, hash.first_bucket);
+  nft_u32(NFTA_HASH_MODULUS, hash.buckets);
+  nft_u32(NFTA_HASH_SEED, hash.seed);
   end();
 }
 
@@ -121,6 +127,7 @@ static void compare(uint32_t comparison, const void *value, uint32_t length) {
 }
 
 void if_byte(uint32_t comparison, uint8_t value) { compare(comparison, &value, 1); }
+void if_u16(uint32_t comparison, uint16_t value) { compare(comparison, &(uint16_t){htobe16(value)}, sizeof value); }
 void if_u32(uint32_t comparison, uint32_t value) { compare(comparison, &value, sizeof value); }
 
 static const uint8_t zeros[16];

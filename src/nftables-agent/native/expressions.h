@@ -21,6 +21,8 @@ void begin_rule(const char *chain);
 
 /* Loads the concatenation of `fields`, each padded to 4 bytes like the keys of sets. */
 void load_fields(const struct field *fields, size_t count);
+/* Does the same at a byte offset in the register, and returns the padded length in bytes. */
+uint32_t load_fields_at(const struct field *fields, size_t count, uint32_t offset);
 void load_bytes(const uint8_t *value, uint32_t length);
 void load_meta(uint32_t key);
 void load_conntrack(uint32_t key);
@@ -33,13 +35,20 @@ void append_interface_name(uint32_t loaded_bytes);
 void load_next_hop_at(uint32_t key, uint32_t offset);
 /* Masks the address of `length` bytes that was loaded at `offset` to its first `prefix_bits` bits. */
 void keep_prefix(uint32_t offset, uint32_t length, uint32_t prefix_bits);
-/* Replaces the first `length` loaded bytes with their hash, from 0 to buckets - 1. */
-void load_hash(uint32_t length, uint32_t buckets, uint32_t seed);
+
+struct hash {
+  uint32_t first_bucket, buckets, seed;
+};
+
+/* Replaces the `length` bytes that were loaded at `offset` with the number of their bucket, in host byte order. */
+void load_hash_at(uint32_t offset, uint32_t length, struct hash hash);
 /* Replaces the loaded key with its value in a map. The rule does not match if the key is missing. */
 void load_from_map(const char *map);
 
 /* Compares the first loaded byte with `value`. `comparison` is one of NFT_CMP_*. */
 void if_byte(uint32_t comparison, uint8_t value);
+/* Compares a loaded number in network byte order with `value`. */
+void if_u16(uint32_t comparison, uint16_t value);
 /* Compares a loaded number in host byte order with `value`. */
 void if_u32(uint32_t comparison, uint32_t value);
 /* Masks the loaded bytes and compares the result with 0. */

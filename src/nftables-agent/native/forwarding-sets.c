@@ -1,24 +1,60 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "forwarding-sets.h"
 
+#include <linux/in.h>
+
 #include "admission.h"
 
-const char *const HOP_TARGETS[MAX_HOPS] = {"hop0", "hop1", "hop2", "hop3"};
-const char *const ICMP_TARGETS[MAX_HOPS] = {"icmp0", "icmp1", "icmp2", NULL}; /* ICMP errors have no return hop */
+const struct port_sets PORT_SETS[PORT_PROTOCOLS] = {{IPPROTO_TCP, ENTRY_PORT, "services", "any_source"},
+                                                    {IPPROTO_UDP, ENTRY_UDP_PORT, "udp_services", "udp_any_source"}};
+const char *const TARGETS[MAX_TARGETS] = {"to_first", "to_next", "to_owner"};
 const char *const INTERFACES[ENTRY_ASYMMETRIC + 1] = {
     [ENTRY_INGRESS] = "ingress_links", [ENTRY_TRANSIT] = "transit_links", [ENTRY_ASYMMETRIC] = "asymmetric_links"};
+
+static const struct entry_set ADDRESS_SETS[] = {
+    {.name = ADDRESSES, .type = ENTRY_BUCKET, .field = FIELD_EXTRA_SET(EXTRA_BUCKET_ZERO)},
+    {.name = BALANCED, .type = ENTRY_BALANCED, .field = FIELD_LISTED},
+    {.name = AFFINITY, .type = ENTRY_AFFINITY, .field = FIELD_LISTED},
+    {.name = HOLD, .type = ENTRY_HOLD, .field = FIELD_LISTED},
+    {.name = REJECTED, .type = ENTRY_PORT, .field = FIELD_LISTED},
+};
+#define ADDRESS_SET_COUNT (sizeof ADDRESS_SETS / sizeof *ADDRESS_SETS)
+
+/* The user data of `nft` consists of attributes with one byte each for type and length. Our targets are little-endian. */
+#define ATTRIBUTE(type, ...) type, sizeof((uint8_t[]){__VA_ARGS__}), __VA_ARGS__
+#define NUMBER(type, value) ATTRIBUTE(type, (value) & 0xff, (value) >> 8, 0, 0)
+#define EXPRESSION(type, kind, ...) ATTRIBUTE(type, NUMBER(0, kind), ATTRIBUTE(1, __VA_ARGS__))
+enum { DATA_BYTE_ORDER = 1, KEY_TYPEOF = 3, DATA_TYPEOF = 4 };
+enum { NETWORK_ORDER = 2, KIND_PAYLOAD = 7, KIND_CONCATENATION = 13, KIND_NUMGEN = 23 };
+
+/*
+ * Adds a map that `nft` lists as `typeof ip daddr . numgen inc mod 256 : ip daddr`. A hash has no named type, so nft
+ * could not otherwise load a saved ruleset. `numgen` stands for any integer, because nft 1.0.6 crashes on `jhash` here.
+ */
+static void add_bucket_map(const struct family *family, const char *name) {
+  /* The numbers that nft has for the IP header and its destination field. */
+  uint8_t header = family->number == NFPROTO_IPV4 ? 12 : 13, field = family->number == NFPROTO_IPV4 ? 12 : 9;
+  const uint8_t user_data[] = {
+      NUMBER(DATA_BYTE_ORDER, NETWORK_ORDER),
+      EXPRESSION(KEY_TYPEOF, KIND_CONCATENATION, EXPRESSION(0, KIND_PAYLOAD, NUMBER(0, header), NUMBER(1, field)),
+                 EXPRESSION(1, KIND_NUMGEN, NUMBER(0, NFT_NG_INCREMENTAL), NUMBER(1, BUCKETS), NUMBER(2, 0))),
+      EXPRESSION(DATA_TYPEOF, KIND_PAYLOAD, NUMBER(0, header), NUMBER(1, field)),
+  };
+  add_address_map(family, name, family->address_type << 6 | TYPE_INTEGER, family->destination.length + 4);
+  nft_bytes(NFTA_SET_USERDATA, user_data, sizeof user_data);
+}
 
 void add_forwarding_sets(const struct family *family) {
   uint32_t length = family->destination.length;
   uint32_t with_port = family->address_type << 6 | TYPE_PORT;
-  add_set(SERVICES, with_port, length + 4, 0);
-  for (int hop = 0; hop < MAX_HOPS; hop++) add_address_map(family, HOP_TARGETS[hop], with_port, length + 4);
-  add_set(ICMP_ADDRESSES, family->address_type, length, 0);
-  for (int hop = 0; ICMP_TARGETS[hop]; hop++) add_address_map(family, ICMP_TARGETS[hop], family->address_type, length);
-  add_set(REJECTED, family->address_type, length, 0);
+  for (int i = 0; i < PORT_PROTOCOLS; i++) {
+    add_set(PORT_SETS[i].services, with_port, length + 4, 0);
+    add_set(PORT_SETS[i].any_source, with_port, length + 4, 0);
+  }
+  for (int target = 0; target < MAX_TARGETS; target++) add_bucket_map(family, TARGETS[target]);
+  for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) add_set(ADDRESS_SETS[i].name, family->address_type, length, 0);
   for (int type = ENTRY_INGRESS; is_interface_type(type); type++)
     add_set(INTERFACES[type], family->address_type << 6 | TYPE_INTERFACE_NAME, length + INTERFACE_NAME_BYTES, 0);
-  add_set(ANY_SOURCE, with_port, length + 4, 0);
   for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS)
     add_set(format_source_set(bits), with_port << 6 | family->address_type, 2 * length + 4, 0);
   add_rate_limit_sets();
@@ -27,17 +63,16 @@ void add_forwarding_sets(const struct family *family) {
 }
 
 size_t list_forwarding_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
-  const struct entry_set port = {.type = ENTRY_PORT, .has_port = true}, icmp = {.type = ENTRY_ICMP};
+  const struct entry_set bucket = {.type = ENTRY_BUCKET, .match_bytes = 4};
   uint8_t length = (uint8_t)family->source.length;
   size_t count = 0;
-  sets[count++] = name_entry_set(port, SERVICES, FIELD_LISTED);
-  sets[count++] = name_entry_set(port, ANY_SOURCE, FIELD_EXTRA_SET(EXTRA_ANY_SOURCE));
-  sets[count++] = name_entry_set((struct entry_set){.type = ENTRY_PORT}, REJECTED, FIELD_LISTED);
-  sets[count++] = name_entry_set(icmp, ICMP_ADDRESSES, FIELD_LISTED);
-  for (int hop = 0; hop < MAX_HOPS; hop++) {
-    sets[count++] = name_entry_set(port, HOP_TARGETS[hop], hop);
-    if (ICMP_TARGETS[hop]) sets[count++] = name_entry_set(icmp, ICMP_TARGETS[hop], hop);
+  for (int i = 0; i < PORT_PROTOCOLS; i++) {
+    const struct entry_set port = {.type = PORT_SETS[i].entry_type, .has_port = true};
+    sets[count++] = name_entry_set(port, PORT_SETS[i].services, FIELD_LISTED);
+    sets[count++] = name_entry_set(port, PORT_SETS[i].any_source, FIELD_EXTRA_SET(EXTRA_ANY_SOURCE));
   }
+  for (int target = 0; target < MAX_TARGETS; target++) sets[count++] = name_entry_set(bucket, TARGETS[target], target);
+  for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) sets[count++] = ADDRESS_SETS[i];
   for (uint8_t type = ENTRY_INGRESS; is_interface_type(type); type++) {
     const struct entry_set link = {.type = type, .match_bytes = INTERFACE_NAME_BYTES};
     sets[count++] = name_entry_set(link, INTERFACES[type], FIELD_LISTED);

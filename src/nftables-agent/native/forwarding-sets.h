@@ -6,23 +6,27 @@
 #include "records.h"
 #include "sets.h"
 
-/*
- * SERVICES holds the address and port of each entry. HOP_TARGETS maps them to the next node, with one map per hop.
- * REJECTED holds the addresses of the reject rule.
- */
-#define SERVICES "services"
-extern const char *const HOP_TARGETS[MAX_HOPS];
+/* The sets of one protocol's Service ports, keyed by address and port. */
+struct port_sets {
+  uint8_t protocol, entry_type;
+  const char *services;
+  const char *any_source; /* those without source ranges; a missing element fails closed: less is forwarded */
+};
+#define PORT_PROTOCOLS 2
+extern const struct port_sets PORT_SETS[PORT_PROTOCOLS];
+
+/* The maps from an address and a bucket to a node. forwarding-search.c explains them. */
+enum { TO_FIRST, TO_NEXT, TO_OWNER };
+extern const char *const TARGETS[MAX_TARGETS];
+
+/* Sets of addresses. ADDRESSES has all that have buckets, and ../agent-protocol.ts describes the others. */
+#define ADDRESSES "addresses"
+#define BALANCED "balanced"
+#define AFFINITY "affinity"
+#define HOLD "hold"
 #define REJECTED "rejected"
-/*
- * The set and maps for ICMP errors are keyed by address only, because `nft` cannot load a saved rule that looks up the
- * quoted port.
- */
-#define ICMP_ADDRESSES "icmp_addresses"
-extern const char *const ICMP_TARGETS[MAX_HOPS];
 /* Address and interface name, indexed by ENTRY_INGRESS, ENTRY_TRANSIT and ENTRY_ASYMMETRIC. */
 extern const char *const INTERFACES[ENTRY_ASYMMETRIC + 1];
-/* Address and port of the Services without source ranges. A missing element fails closed: less is forwarded. */
-#define ANY_SOURCE "any_source"
 
 /* Adds the missing sets to the transaction. */
 void add_forwarding_sets(const struct family *family);

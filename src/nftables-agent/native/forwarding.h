@@ -5,8 +5,8 @@
 
 #include "table.h"
 
-/* The TTL that the first node gives a packet before forwarding it. */
-#define FIRST_TTL 10
+/* The TTL of a packet on the node at which its search starts. forwarding-search.c explains the other values. */
+#define FIRST_TTL 24
 
 /* Counters, in the order of the status report. */
 enum { FOUND, PASSED, LIMITED, BLOCKED, COUNTERS };

@@ -7,8 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Three hops search for the connection, and the fourth returns the packet to the node at which it arrived. */
-#define MAX_HOPS 4
+#define MAX_TARGETS 3
 #define MAX_EXTRA_SETS 5
 /* Limit per table and IP family. During a full resync, both the old and the new entries count towards it. */
 #ifndef MAX_ENTRIES
@@ -21,14 +20,14 @@ struct key {
   uint8_t address[16];
   uint8_t port[2];     /* big-endian; 0 if the entry has no port */
   uint8_t type;        /* the meaning depends on the table */
-  uint8_t match[16];   /* interface name, or first address of a source range */
+  uint8_t match[16];   /* interface name, bucket in host byte order, or first address of a source range */
   uint8_t prefix_bits; /* prefix length of the source range */
 };
 
 struct value {
   bool listed;
   bool in_extra_set[MAX_EXTRA_SETS]; /* membership in further sets that have the same key */
-  uint8_t targets[MAX_HOPS][16];     /* values in maps, such as the next node for each hop; all zeros if none */
+  uint8_t targets[MAX_TARGETS][16];  /* values in maps, such as the next nodes of a bucket; all zeros if none */
 };
 
 struct list_entry {

@@ -222,7 +222,7 @@ static void report_counters(int id, const char *const *names, size_t count, uint
  */
 static void send_report(void) {
   if (speaker.socket < 0 || speaker.traffic.is_finished) return; /* `send_traffic` calls this again when it is done */
-  struct report now = {.version = 4, .done = htobe32(speaker.done)};
+  struct report now = {.version = 5, .done = htobe32(speaker.done)};
   now.families_without_dup = (uint8_t)(settings.lacks_dup[IPV4] | settings.lacks_dup[IPV6] << 1);
   now.counts_done = htobe32(speaker.counts_done);
   now.open_connections = htobe32(speaker.open_connections);

@@ -13,14 +13,17 @@ void if_conntrack(uint32_t key, uint32_t bits) {
   if_bits(NFT_CMP_NEQ, &bits, sizeof bits);
 }
 
-void if_tcp(void) {
+void if_protocol(uint8_t protocol) {
   load_meta(NFT_META_L4PROTO);
-  if_byte(NFT_CMP_EQ, IPPROTO_TCP);
+  if_byte(NFT_CMP_EQ, protocol);
 }
 
-void if_icmp(const struct family *family) {
-  load_meta(NFT_META_L4PROTO);
-  if_byte(NFT_CMP_EQ, family->icmp_protocol);
+void if_tcp(void) { if_protocol(IPPROTO_TCP); }
+void if_icmp(const struct family *family) { if_protocol(family->icmp_protocol); }
+
+void if_destination_in(const struct family *family, const char *set) {
+  load_fields(&family->destination, 1);
+  if_in(set);
 }
 
 void if_echo_request(const struct family *family) {
@@ -45,7 +48,7 @@ void if_alive(void) {
   if_in(ALIVE);
 }
 
-void load_service(const struct family *family) {
-  if_tcp();
+void load_service(const struct family *family, uint8_t protocol) {
+  if_protocol(protocol);
   load_fields((struct field[]){family->destination, PORT}, 2);
 }

@@ -43,32 +43,30 @@ static bool has_source_range(const uint8_t *record) {
   return is_zero_from(record, AT_PREFIX_BITS + 1);
 }
 
-/* Returns whether a record for the forwarding table has a known type, and zeros in all unused bytes. */
-static bool is_forwarding_entry(const uint8_t *record) {
-  int family = read_family(record), type = read_type(record);
-  bool has_port = !is_zero(record + AT_PORT, 2);
-  if (record[AT_FAMILY] & RESTRICTED_FLAG && !(type == ENTRY_PORT && has_port)) return false;
-  if (is_interface_type(type)) return !has_port && has_interface_name(record, AT_MATCH);
-  if (type == ENTRY_SOURCE) return has_port && has_source_range(record);
-  if (type != ENTRY_PORT && (type != ENTRY_ICMP || has_port)) return false;
-  for (int at = AT_TARGETS; family == 4 && at < RECORD_BYTES; at += 16)
-    if (!is_zero(record + at + 4, 12)) return false;
-  bool may_have_targets = read_kind(record) == PUT && (type == ENTRY_ICMP || has_port);
-  return may_have_targets || is_zero_from(record, AT_TARGETS);
+/* A bucket's number is in the place of the port. In the kernel's key, it follows the address as the result of a hash. */
+static bool parse_bucket(const uint8_t *record, struct key *key, struct value *value) {
+  uint32_t bucket = (uint32_t)key->port[0] << 8 | key->port[1];
+  memset(key->port, 0, sizeof key->port);
+  memcpy(key->match, &bucket, sizeof bucket);
+  memcpy(value->targets, record + AT_TARGETS, sizeof value->targets);
+  for (int i = 0; i < MAX_TARGETS; i++)
+    if (!is_zero(value->targets[i], 16) && !is_address(record, value->targets[i])) return false;
+  value->in_extra_set[EXTRA_BUCKET_ZERO] = bucket == 0;
+  value->listed = bucket == 0 || !is_zero_from(record, AT_TARGETS);
+  return bucket <= BUCKETS && is_zero_from(record, AT_TARGETS + (read_kind(record) == PUT ? sizeof value->targets : 0));
 }
 
 static bool parse_forwarding_entry(const uint8_t *record, struct key *key, struct value *value) {
-  if (!is_forwarding_entry(record)) return false;
-  if (key->type == ENTRY_PORT || key->type == ENTRY_ICMP) {
-    size_t hops = key->type == ENTRY_ICMP ? MAX_HOPS - 1 : MAX_HOPS; /* ICMP errors have no return hop */
-    memcpy(value->targets, record + AT_TARGETS, hops * sizeof *value->targets);
-  } else {
-    memcpy(key->match, record + AT_MATCH, sizeof key->match);
-    key->prefix_bits = record[AT_PREFIX_BITS];
-  }
-  bool is_service = key->type == ENTRY_PORT && !is_zero(key->port, sizeof key->port);
-  value->in_extra_set[EXTRA_ANY_SOURCE] = is_service && !(record[AT_FAMILY] & RESTRICTED_FLAG);
-  return true;
+  bool has_port = !is_zero(key->port, sizeof key->port), is_restricted = record[AT_FAMILY] & RESTRICTED_FLAG;
+  bool is_service = has_port && (key->type == ENTRY_PORT || key->type == ENTRY_UDP_PORT);
+  if (key->type > ENTRY_HOLD || (is_restricted && !is_service)) return false;
+  if (key->type == ENTRY_BUCKET) return parse_bucket(record, key, value);
+  memcpy(key->match, record + AT_MATCH, sizeof key->match);
+  key->prefix_bits = record[AT_PREFIX_BITS];
+  value->in_extra_set[EXTRA_ANY_SOURCE] = is_service && !is_restricted;
+  if (is_interface_type(key->type)) return !has_port && has_interface_name(record, AT_MATCH);
+  if (key->type == ENTRY_SOURCE) return has_port && has_source_range(record);
+  return (key->type == ENTRY_PORT || has_port == (key->type == ENTRY_UDP_PORT)) && is_zero_from(record, AT_MATCH);
 }
 
 static bool parse_ping_entry(const uint8_t *record, struct key *key, struct value *value) {

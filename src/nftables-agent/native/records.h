@@ -14,7 +14,22 @@
 enum table_id { TABLE_FORWARDING, TABLE_PING, TABLE_RETURN_PATH, TABLE_TRAFFIC, TABLE_CONTROL_PLANE, TABLE_IDS };
 
 /* The types of the forwarding table's entries. An ENTRY_PORT with port 0 is the reject rule. */
-enum entry_type { ENTRY_PORT, ENTRY_INGRESS, ENTRY_TRANSIT, ENTRY_ASYMMETRIC, ENTRY_SOURCE, ENTRY_ICMP = 8 };
+enum entry_type {
+  ENTRY_PORT,
+  ENTRY_INGRESS,
+  ENTRY_TRANSIT,
+  ENTRY_ASYMMETRIC,
+  ENTRY_SOURCE,
+  ENTRY_UDP_PORT,
+  ENTRY_BUCKET,
+  ENTRY_BALANCED,
+  ENTRY_AFFINITY,
+  ENTRY_HOLD,
+};
+/* The number of buckets that a balanced address has besides bucket 0. */
+#define BUCKETS 256
+/* The index in `in_extra_set` of bucket 0, which also stands for its address. */
+#define EXTRA_BUCKET_ZERO 0
 /* The index in `in_extra_set` of a policy-routed address whose slot is not 1. The indexes below it are the slot's bits. */
 #define EXTRA_LATER_SLOT 4
 /* The index in `in_extra_set` of a forwarded port whose Service has no source ranges. */

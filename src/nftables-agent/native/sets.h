@@ -9,7 +9,7 @@
 
 /* Data type numbers of `nft`. A concatenated type uses 6 bits per field. */
 enum { TYPE_IPV4 = 7, TYPE_IPV6 = 8, TYPE_PROTOCOL = 12, TYPE_PORT = 13, TYPE_MARK = 19, TYPE_PACKET = 31 };
-enum { TYPE_INTERFACE_NAME = 41 };
+enum { TYPE_INTEGER = 4, TYPE_INTERFACE_NAME = 41 };
 
 /* Holds the packet type `host` with a timeout. Once it has expired, the rules match no packets. */
 #define ALIVE "alive"

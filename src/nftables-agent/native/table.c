@@ -142,8 +142,10 @@ static void parse_elements(struct span attributes, void *context) {
   const struct dump *dump = context;
   const struct entry_set *set = dump->set;
   size_t length = dump->table->family->destination.length, match_at = set->has_port ? length + 4 : length;
-  /* An entry that has no other set is listed if it is in this one, even if this one is a map. */
-  bool is_only_set = count_sets(dump->table, set->type) == 1;
+  /* If no set lists the entries of this type, an element in any of their maps does. */
+  bool implies_listed = true;
+  for (const struct entry_set *other = dump->table->sets; other < dump->table->sets + dump->table->set_count; other++)
+    implies_listed &= other->type != set->type || other->field != FIELD_LISTED;
   struct span elements = nft_find(attributes, NFTA_SET_ELEM_LIST_ELEMENTS), element;
   while (nft_next(&elements, &element) >= 0) {
     struct span bytes = nft_find(nft_find(element, NFTA_SET_ELEM_KEY), NFTA_DATA_VALUE);
@@ -159,7 +161,7 @@ static void parse_elements(struct span attributes, void *context) {
     if (!entry) continue;
     if (set->field < 0) *get_membership(&entry->written, set->field) = true;
     else decode_mapped_value(set, target, length, &entry->written);
-    entry->written.listed |= is_only_set;
+    entry->written.listed |= implies_listed;
   }
 }
 

@@ -2,7 +2,7 @@
 /**
  * The part of the memberlist metadata that other nodes need to forward connections to this one.
  *
- *   u8 flags: 1 strict · for each address: u8 length (4 or 16) · its bytes
+ *   u8 flags: 1 strict, 2 agent missing · for each address: u8 length (4 or 16, plus 128 in `filteredAddresses`) · its bytes
  */
 import type { Ip } from '../../net/ip.ts'
 import { decodeIpFromBytes, encodeIpToBytes } from '../../net/ip-bytes.ts'
@@ -12,7 +12,13 @@ export type ForwardingMetadata = Readonly<{
   addresses: readonly Ip[]
   /** Whether the interface with the node's IPv4 InternalIP uses strict reverse-path filtering. */
   isStrict: boolean
+  /** The node's addresses on interfaces that have a strict filter but not the default route. Absent if there are none. */
+  filteredAddresses?: readonly Ip[]
+  /** Set if the node has rules, but no nftables agent that could update them. */
+  isAgentMissing?: boolean
 }>
+
+const FILTERED_FLAG = 0x80
 
 /**
  * Maximum size of the connection forwarding metadata in bytes. It fits 19 IPv4 addresses or 4 dual-stack interfaces.
@@ -23,18 +29,33 @@ export const MAX_FORWARDING_METADATA_BYTES = 96
  * Encodes connection forwarding metadata. The flags and each address are separate byte arrays, so that the caller can
  * drop trailing addresses that do not fit.
  */
-export function encodeForwardingMetadata({ addresses, isStrict }: ForwardingMetadata): number[][] {
-  return [[Number(isStrict)], ...addresses.map(encodeIpToBytes).map((bytes) => [bytes.length, ...bytes])]
+export function encodeForwardingMetadata(metadata: ForwardingMetadata): number[][] {
+  const { addresses, isStrict, filteredAddresses = [], isAgentMissing } = metadata
+  const flags = Number(isStrict) | (isAgentMissing ? 2 : 0)
+  return [[flags], ...encodeAddresses(addresses, 0), ...encodeAddresses(filteredAddresses, FILTERED_FLAG)]
+}
+
+function encodeAddresses(addresses: readonly Ip[], flag: number): number[][] {
+  return addresses.map(encodeIpToBytes).map((bytes) => [bytes.length | flag, ...bytes])
 }
 
 /** Decodes connection forwarding metadata, stopping at the first address that is truncated or has an invalid length. */
 export function decodeForwardingMetadata(bytes: Uint8Array): ForwardingMetadata {
   const addresses: Ip[] = []
+  const filteredAddresses: Ip[] = []
   for (let offset = 1; offset < Math.min(bytes.length, MAX_FORWARDING_METADATA_BYTES); ) {
-    const length = bytes[offset++] ?? 0
+    const header = bytes[offset++] ?? 0
+    const length = header & ~FILTERED_FLAG
     if ((length !== 4 && length !== 16) || offset + length > bytes.length) break
-    addresses.push(decodeIpFromBytes(bytes.subarray(offset, offset + length), length === 4 ? 'ipv4' : 'ipv6'))
+    const list = header & FILTERED_FLAG ? filteredAddresses : addresses
+    list.push(decodeIpFromBytes(bytes.subarray(offset, offset + length), length === 4 ? 'ipv4' : 'ipv6'))
     offset += length
   }
-  return { addresses, isStrict: ((bytes[0] ?? 0) & 1) !== 0 }
+  const [flags = 0] = bytes
+  return {
+    addresses,
+    isStrict: (flags & 1) !== 0,
+    ...((flags & 2) !== 0 && { isAgentMissing: true }),
+    ...(filteredAddresses.length > 0 && { filteredAddresses }),
+  }
 }

@@ -110,8 +110,8 @@ const buildProbes = (sources: readonly string[], ttls: readonly number[]) =>
       ),
     ]),
   )
-const ALL_TTLS = [64, 10, 9, 8, 7, 6, 5, 4, 3]
-const FORWARDED_TTLS = [64, 10, 9, 8]
+const ALL_TTLS = [64, 25, 24, 23, 17, 16, 15, 14, 8, 7, 3]
+const FORWARDED_TTLS = [64, 24, 23, 17]
 const UPLINK: ForwardingInterface = { name: 'uplink', role: 'ingress' }
 
 // Resolve the neighbors first, so that no test packet waits for ARP or NDP.
@@ -137,8 +137,8 @@ test('connection forwarding ignores packets from another interface or a Pod, wha
 
 test('in connection forwarding, an interface with the transit role accepts only forwarded packets, and an asymmetric one any routable source', async () => {
   await updateSecondAgent({ links: [UPLINK, { name: 'side', role: 'transit' }] })
-  assert.equal(await countCopies('outsider', buildProbes([...CLIENT, ...ATTACKER], [64, 10])), 0)
-  assert.equal(await countCopies('outsider', buildProbes(CLIENT, [9, 8])), 16)
+  assert.equal(await countCopies('outsider', buildProbes([...CLIENT, ...ATTACKER], [64, 24])), 0)
+  assert.equal(await countCopies('outsider', buildProbes(CLIENT, [23, 17])), 16)
   assert.equal(await countCopies('outsider', buildProbes(NODE, ALL_TTLS)), 0)
   await updateSecondAgent({ links: [{ name: 'side', role: 'asymmetric' }] })
   assert.equal(await countCopies('outsider', buildProbes(CLIENT, [64])), 8)
@@ -196,7 +196,7 @@ test('the nftables agent restores flushed nftables sets and maps and removes for
   await updateSecondAgent((entry) => ({ ...restrictPort80(entry), links }))
   const before = await listElements()
   const sets = [...new Set(before.map((element) => element.split(' ').slice(0, 4).join(' ')))]
-  assert.equal(sets.length, 2 * 15 + RANGES.length)
+  assert.equal(sets.length, 2 * 10 + RANGES.length)
   for (const damage of [
     sets
       .filter((set) => !set.endsWith('alive'))
@@ -219,7 +219,7 @@ test('forged TCP segments with wrong sequence numbers do not break a connection 
   const attacks = [[syn], [syn, rst], [syn, ack], [syn, fin | ack], [ack, syn], [syn | ack]]
   for (const { target, ttl } of [
     { target: 2, ttl: 64 },
-    { target: 2, ttl: 6 },
+    { target: 2, ttl: 15 },
     { target: 3, ttl: 64 },
   ] as const) {
     const sockets = await openConnectionsViaNode(1, 4 * attacks.length)

@@ -59,7 +59,7 @@ export function startOnHost(host: string, command: readonly string[], name = hos
 }
 
 /**
- * Returns a node's default forwarding list. Each node forwards to the next, so the fourth hop returns a packet to the
+ * Returns a node's default forwarding list. Each node forwards to the next, so the eighth hop returns a packet to the
  * node where it arrived.
  */
 export function buildForwardingList(node: number): ServiceForwardingRules {
@@ -69,7 +69,7 @@ export function buildForwardingList(node: number): ServiceForwardingRules {
     [80, 81].map((port) => ({
       ip: mustParseIp(SERVICE_IPS[family] ?? ''),
       port,
-      targets: NODES.map(() => mustParseIp(target)),
+      targets: [target, target].map(mustParseIp),
       links,
     })),
   )

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { formatIp } from '../../../src/net/ip.ts'
 import {
   encodeAgentCommand,
-  encodeForwardingEntryRecord,
+  encodePortRecord,
   encodeWholeRecord,
   type ServiceForwardingRules,
 } from '../../../src/nftables-agent/agent-protocol.ts'
@@ -83,7 +83,7 @@ for (const [name, buildRules] of Object.entries(CNI_RULE_BUILDERS)) {
 
 test('connection forwarding works with nf_conntrack_tcp_loose=0', async () => {
   await runOnAllNodes(['sysctl', '-w', 'net.netfilter.nf_conntrack_tcp_loose=0'])
-  const listChains = () => runOnAllNodes(['nft', 'list', 'chain', 'ip6', 'metallb', 'search'])
+  const listChains = () => runOnAllNodes(['nft', 'list', 'chain', 'ip6', 'metallb', 'mismatch'])
   await waitForCondition('the agents have applied the setting', async () =>
     (await listChains()).every((chain) => !chain.includes('invalid')),
   )
@@ -178,7 +178,7 @@ async function listKernelElements(): Promise<string[]> {
   for (const family of await first.listTableFamilies()) {
     const table = await listNftObjects('node-1', 'table', family, 'metallb')
     for (const [, set, list = ''] of table.matchAll(
-      / (services|hop\d|rejected|icmp_addresses|icmp\d) \{[^{}]*elements = \{([^}]*)/g,
+      / (services|to_\w+|rejected|addresses) \{[^{}]*elements = \{([^}]*)/g,
     )) {
       found.push(...list.split(',').map((element) => `${set} ${element.trim().replaceAll(/ [.:] /g, ' ')}`))
     }
@@ -192,14 +192,13 @@ function listExpectedElements(lists: readonly ServiceForwardingRules[]): string[
       ...rejects.map((address) => `rejected ${formatIp(address)}`),
       ...new Set(
         forwards.flatMap(({ ip: address, targets }) => [
-          ...(targets.length > 0 ? [`icmp_addresses ${formatIp(address)}`] : []),
-          ...targets.slice(0, 3).map((node, hop) => `icmp${hop} ${formatIp(address)} ${formatIp(node)}`),
+          ...(targets.length > 0 ? [`addresses ${formatIp(address)}`] : []),
+          ...targets.flatMap((node, at) =>
+            node ? `to_${['first', 'next', 'owner'][at]} ${formatIp(address)} 0 ${formatIp(node)}` : [],
+          ),
         ]),
       ),
-      ...forwards.flatMap(({ ip: address, port, targets }) => [
-        `services ${formatIp(address)} ${port}`,
-        ...targets.map((node, hop) => `hop${hop} ${formatIp(address)} ${port} ${formatIp(node)}`),
-      ]),
+      ...forwards.map(({ ip: address, port }) => `services ${formatIp(address)} ${port}`),
     ])
     .toSorted()
 }
@@ -225,7 +224,7 @@ test('the kernel has the connection forwarding entries of 2,000 Services after r
     () => first.sendList({ forwards: [], rejects: [] }),
     () => first.restart([SANITIZED_AGENT]),
     () => applyNftScript('node-1', `flush ruleset\n${buildKubeProxyRules(1)}`),
-    () => applyNftScript('node-1', 'flush map ip metallb hop0'),
+    () => applyNftScript('node-1', 'flush map ip metallb to_first'),
     async () =>
       applyNftScript('node-1', `delete table ip metallb\n${await listNftObjects('node-1', 'table', 'ip', 'metallb')}`),
     async () => {
@@ -273,7 +272,7 @@ test('the nftables agent writes only the changed entries to the kernel when its 
 test('the nftables agent ignores text input, a list of changes without a preceding full list, and a truncated list', async () => {
   first.rules.close()
   const before = await listKernelElements()
-  const put = encodeForwardingEntryRecord({ ip: mustParseIp('192.0.2.9'), port: 80, targets: [] })
+  const put = encodePortRecord({ ip: mustParseIp('192.0.2.9'), port: 80 })
   const text = Buffer.from('flush ruleset\n'.repeat(10))
   for (const records of [
     [text],

@@ -125,10 +125,10 @@ test('connection forwarding leaves new connections on the node where they arrive
   destroySockets(sockets)
 })
 
-test('connection forwarding still delivers packets of distant clients with a TTL as low as 10 to the fourth node', async () => {
+test('connection forwarding still delivers packets of distant clients with a TTL as low as 19 to the fourth node', async () => {
   const sockets = await openConnectionsViaNode(1, 2)
   await routeServicesToNode(2)
-  for (const ttl of [10, 11, 37, 40, 254]) {
+  for (const ttl of [19, 24, 25, 37, 40, 254]) {
     const rules = `iifname outside ip ttl set ${ttl}; iifname outside ip6 hoplimit set ${ttl}`
     await applyNftScript(
       'router',
@@ -140,15 +140,15 @@ test('connection forwarding still delivers packets of distant clients with a TTL
   destroySockets(sockets)
 })
 
-test('a TCP connection that no node knows is reset after its packet has been forwarded between nodes four times', async () => {
+test('a TCP connection that no node knows is reset after its packet has been forwarded between nodes eight times', async () => {
   const sockets = await openConnectionsViaNode(1, 2)
   await second.sendList({ forwards: [], rejects: [] })
   await routeServicesToNode(2)
   assert.equal(await countBrokenConnections(sockets), 8)
   const before = await sumCounter('passed')
   await run([PEER_TOOL, 'flood', SERVICE_IPS[0], '50', '1'])
-  await waitForCondition('all packets are forwarded', async () => (await sumCounter('passed')) >= before + 200)
-  assert.equal(await sumCounter('passed'), before + 200)
+  await waitForCondition('all packets are forwarded', async () => (await sumCounter('passed')) >= before + 400)
+  assert.equal(await sumCounter('passed'), before + 400)
 })
 
 test('with connection forwarding, the client gets a reset even if the last node in the chain delivers the packet to a dead Pod', async () => {

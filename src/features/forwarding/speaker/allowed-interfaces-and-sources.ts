@@ -137,7 +137,7 @@ export function listAllowedSourceRanges(
  */
 export function explainTruncatedSourceRanges(service: string): string {
   return (
-    `connections to ${service} are forwarded for only some of its loadBalancerSourceRanges, because ranges times TCP ports ` +
+    `connections to ${service} are forwarded for only some of its loadBalancerSourceRanges, because ranges times ports ` +
     `exceed ${MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS}; use fewer of them, and prefix lengths that are multiples of ${SOURCE_PREFIX_LENGTH_STEP_BITS}`
   )
 }

@@ -107,7 +107,7 @@ async function finishStart({ finishWrite, started, speaker, lists }: StartingSpe
   return async (service = 'default/web-1') => {
     await new Promise(setImmediate)
     await speaker.waitUntilIdle()
-    return lists.get(service)?.forwards[0]?.targets.map(formatIp)
+    return lists.get(service)?.forwards[0]?.targets.map((ip) => ip && formatIp(ip))
   }
 }
 

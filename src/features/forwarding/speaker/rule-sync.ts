@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { InterfaceNamePattern } from '../../../l2/interface-filter.ts'
 import { type Clock } from '../../../lib/clock.ts'
+import { CoalescingTaskRunner } from '../../../lib/coalescing-task-runner.ts'
 import type { ConfigModel } from '../../../model/config/config-model.ts'
 import { type SpeakerCachedService, selectConnectionForwardingPorts } from '../../../model/service/service.ts'
 import { formatIp, type Ip, type IpFamily, parseIp } from '../../../net/ip.ts'
@@ -14,6 +15,7 @@ import type { NftablesAgentClient } from '../../../nftables-agent/agent-client.t
 import type { ForwardingEntry, ServiceForwardingRules } from '../../../nftables-agent/agent-protocol.ts'
 import { findServiceAdvertisements, resolveAssignedAddresses } from '../../../plan/eligibility.ts'
 import { OnLinkNodeSet } from '../../../plan/on-link-nodes.ts'
+import { DEPENDS_ON_ALL_NODES } from '../../../plan/plan-node-dependencies.ts'
 import type { ClusterState, PlanContext } from '../../../plan/planner-input.ts'
 import type { ServicePlans } from '../../../speaker/planner.ts'
 import type { CachedService } from '../../../speaker/service-cache.ts'
@@ -24,6 +26,7 @@ import {
   listAllowedIngressLinks,
   listAllowedSourceRanges,
 } from './allowed-interfaces-and-sources.ts'
+import { Balancer, type BucketTable, type IngressNetwork, toBucketTargets } from './balancer.ts'
 import {
   chooseForwardingTargets,
   explainTargetsBlockedByRpFilter,
@@ -58,7 +61,10 @@ export type ForwardingRuleSyncOptions = Readonly<{
 }>
 
 /** The interfaces on which the packets of an address arrive and through which they are forwarded. */
-type PacketPath = Pick<ForwardingTargets, 'ingress' | 'egress'> & Readonly<{ hasTransitSenders: boolean }>
+type PacketPath = IngressNetwork & Readonly<{ hasTransitSenders: boolean }>
+
+/** A Service, and whether this node announces it. */
+type PlannedService = CachedService & Readonly<{ isL2Owner: boolean; isRouted: boolean }>
 
 const NO_RULES: ServiceForwardingRules = { forwards: [], rejects: [] }
 const NO_SEGMENT = new OnLinkNodeSet([], () => false)
@@ -66,6 +72,7 @@ const NO_SEGMENT = new OnLinkNodeSet([], () => false)
 /** Keeps the nftables agent's connection forwarding and reject rules in sync with the speaker's plans. */
 export class ForwardingRuleSync {
   readonly topology: ForwardingTopologyTracker
+  readonly balancer: Balancer
   readonly #options: ForwardingRuleSyncOptions
   readonly #replanListeners: (() => void)[] = []
   readonly #topologyListeners: (() => void)[] = []
@@ -81,6 +88,13 @@ export class ForwardingRuleSync {
   readonly #resetRisks = new Map<string, ConnectionResetRisk>()
   /** Cached forwarding targets, keyed by IP family and ingress interfaces. */
   readonly #targets = new Map<string, ForwardingTargets>()
+  /** The Services in whose balancing this node takes part, and the keys of those whose rules are out of date. */
+  readonly #balanced = new Map<string, PlannedService>()
+  readonly #stale = new Set<string>()
+  readonly #staleLoop = new CoalescingTaskRunner(() => this.#syncStale())
+  /** The state with which all Services were last planned. */
+  #cluster: ClusterState | null = null
+  #isPlanning = false
   #forwardingLinks: readonly Link[] = []
   #linkCheck: Readonly<{ nodes: ConfigModel['nodes']; links: readonly Link[]; result: ForwardingLinkCheck }> | null =
     null
@@ -94,6 +108,11 @@ export class ForwardingRuleSync {
       this.requestReplan()
     }
     this.topology = new ForwardingTopologyTracker({ ...options, onChange })
+    const onStale = (key: string) => {
+      this.#stale.add(key)
+      this.#staleLoop.trigger()
+    }
+    this.balancer = new Balancer({ ...options, published: this.topology.published, onStale })
     options.links.onChange(() => this.#onLinksChanged())
   }
 
@@ -139,76 +158,123 @@ export class ForwardingRuleSync {
     if (this.#linkCheck) this.topology.updateLocal(this.#linkCheck.nodes, this.#forwardingLinks)
   }
 
-  /** Cancels the timers that retain the rules of released addresses. */
+  /** Stops changing the rules. */
   close(): void {
     this.#history.close()
+    this.balancer.close()
+    this.#staleLoop.close()
   }
 
   /** Updates the forwarding and reject rules of a Service from its Layer 2 and BGP plans. */
-  onServicePlanned(
-    { service, endpoints }: CachedService,
-    { l2, bgp }: ServicePlans,
-    { clusterState: cluster, dependsOn }: Omit<PlanContext, 'node'>,
-  ): void {
-    const { node, isForwardingEnabled, rejectsUnusedPorts, rules } = this.#options
-    const rejects = rejectsUnusedPorts && bgp?.announce ? service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []) : []
-    const ports = isForwardingEnabled ? selectConnectionForwardingPorts(service.ports) : []
-    this.#history.assign(service.key, ports.length === 0 ? [] : service.ingress.map(({ ip }) => ip))
-    this.#limitations.delete(service.key)
-    this.#resetRisks.delete(service.key)
-    if (ports.length === 0) return rules.set(service.key, { forwards: [], rejects })
-    const { segments, paths } = this.#chooseSegments(service, cluster)
-    const context = { clusterState: cluster, node, dependsOn, segments, isL2Owner: l2.announce }
-    const { forwardings, ...history } = planConnectionForwarding(service, endpoints, {
-      ...context,
-      ...this.#history.get(service.key),
-    })
-    this.#history.set(service.key, history)
-    for (const { resetRisk } of forwardings) if (resetRisk) this.#resetRisks.set(service.key, resetRisk)
-    const all = forwardings.flatMap((search) => {
-      const { family } = search.ip
-      const { ranges, isTruncated } = listAllowedSourceRanges(service.sourceRanges ?? [], family, ports.length)
-      if (isTruncated) this.#limitations.set(service.key, explainTruncatedSourceRanges(service.key))
-      const entry = this.#buildAddressEntry(service.key, search, paths[family])
-      return ports.map(({ port }) => ({ ...entry, port, sourceRanges: ranges }))
-    })
-    rules.set(service.key, { forwards: all, rejects })
+  onServicePlanned(cached: CachedService, { l2, bgp }: ServicePlans, context: Omit<PlanContext, 'node'>): void {
+    const { key } = cached.service
+    const planned = { ...cached, isL2Owner: l2.announce, isRouted: bgp?.announce === true }
+    this.#isPlanning = true
+    if (this.#cluster && this.#cluster !== context.clusterState && this.#balanced.has(key)) {
+      // Buckets take long to plan, and the present ones still find every flow. A failover's announcements come first.
+      this.#balanced.set(key, planned)
+      this.#stale.add(key)
+    } else this.#sync(planned, context)
+    if (this.#balanced.has(key)) context.dependsOn?.(DEPENDS_ON_ALL_NODES)
   }
 
   /** Removes the forwarding rules of the deleted Service `namespace/name`. */
   onServiceDeleted(key: string): void {
     this.#history.assign(key, [])
-    this.#limitations.delete(key)
-    this.#resetRisks.delete(key)
+    this.balancer.forget(key)
+    this.#clear(key)
     this.#options.rules.set(key, NO_RULES)
   }
 
-  /** Checks the node's links, so that `disabledReason` is set even if there is no Service. */
+  /** Starts updating the buckets, and checks the node's links, so that `disabledReason` is set even without a Service. */
   onAllPlanned(cluster: ClusterState): void {
     if (this.#options.isForwardingEnabled) this.#checkLinks(cluster.model.nodes)
+    // Weights also depend on state that changes no announcement, such as the BGP sessions of other nodes.
+    if (cluster !== this.#cluster) for (const key of this.#balanced.keys()) this.#stale.add(key)
+    this.#cluster = cluster
+    this.#isPlanning = false
+    if (this.#stale.size > 0) this.#staleLoop.trigger()
   }
 
-  /**
-   * Returns the part of a forwarding rule that all ports of an address share: the target of each hop, and the
-   * interfaces on which packets are forwarded.
-   */
+  *#syncStale(): Generator<void> {
+    for (const key of this.#stale) {
+      if (this.#isPlanning || !this.#cluster) return
+      this.#stale.delete(key)
+      const planned = this.#balanced.get(key)
+      if (planned) this.#sync(planned, { clusterState: this.#cluster })
+      yield
+    }
+  }
+
+  #clear(key: string): void {
+    for (const map of [this.#limitations, this.#resetRisks, this.#balanced]) map.delete(key)
+  }
+
+  #sync(planned: PlannedService, { clusterState: cluster, dependsOn }: Omit<PlanContext, 'node'>): void {
+    const { node, isForwardingEnabled, rejectsUnusedPorts, rules } = this.#options
+    const { service, endpoints, isL2Owner, isRouted } = planned
+    const { key, ingress } = service
+    const rejects = rejectsUnusedPorts && isRouted ? ingress.flatMap(({ ip }) => parseIp(ip) ?? []) : []
+    if (!isForwardingEnabled) return rules.set(key, { forwards: [], rejects })
+    const isForwarded = service.ports.some(({ protocol }) => protocol === 'TCP')
+    this.#history.assign(key, isForwarded ? ingress.map(({ ip }) => ip) : [])
+    this.#clear(key)
+    const { segments, paths } = this.#chooseSegments(service, cluster)
+    const before = this.#history.get(key)
+    const context = { clusterState: cluster, node, dependsOn, segments, isL2Owner }
+    const { forwardings, ...history } = planConnectionForwarding(service, endpoints, { ...context, ...before })
+    this.#history.set(key, history)
+    const balancing = this.balancer.update(planned, {
+      cluster,
+      networks: paths,
+      isKnown: before.announcers !== undefined,
+    })
+    const forwards = forwardings.flatMap((search) => {
+      const { family } = search.ip
+      const table = balancing?.tables.get(family)
+      if (search.resetRisk && !table) this.#resetRisks.set(key, search.resetRisk)
+      const entry = this.#buildAddressEntry(key, search, { path: paths.get(family), table })
+      const flags = balancing && { isOnHold: balancing.isOnHold, hasAffinity: service.hasAffinity === true }
+      return this.#listPorts(service, family, table).map((port) => ({ ...entry, ...flags, ...port }))
+    })
+    if (!isForwarded && forwards.length === 0) this.#clear(key)
+    if (balancing) this.#balanced.set(key, planned)
+    rules.set(key, { forwards, rejects })
+  }
+
+  /** Returns the forwarded ports of one address of a Service, with their source ranges. */
+  #listPorts(
+    { key, ports, sourceRanges = [] }: SpeakerCachedService,
+    family: IpFamily,
+    table: BucketTable | undefined,
+  ) {
+    return (table?.hasOwners ? ['TCP', 'UDP'] : ['TCP']).flatMap((protocol) => {
+      const selected = selectConnectionForwardingPorts(ports, protocol)
+      const { ranges, isTruncated } = listAllowedSourceRanges(sourceRanges, family, selected.length)
+      if (isTruncated) this.#limitations.set(key, explainTruncatedSourceRanges(key))
+      return selected.map(({ port }) => ({ port, isUdp: protocol === 'UDP', sourceRanges: ranges }))
+    })
+  }
+
+  /** Returns what all ports of an address share: the buckets, and the interfaces on which packets are forwarded. */
   #buildAddressEntry(
     key: string,
-    { ip, targets: ask, returnTo }: AddressForwardingTargets,
-    path: PacketPath | undefined,
+    search: AddressForwardingTargets,
+    { path, table }: Readonly<{ path: PacketPath | undefined; table: BucketTable | undefined }>,
   ): Omit<ForwardingEntry, 'port'> {
-    const targets = returnTo && ask.length > 0 ? [...ask, returnTo] : ask
+    const { ip, first, next, owner } = search
+    const targets = [first, next, owner].filter((target) => target !== undefined)
     const admission = {
       ingress: path?.ingress ?? [],
       internalIpLink: path?.egress.get(this.#options.node),
-      egress: targets.map(({ name }) => path?.egress.get(name)),
+      egress: path && table ? path.ingress : targets.map(({ name }) => path?.egress.get(name)),
       isAsymmetric: (link: string) => this.topology.isAsymmetric(link),
       gatewayLink: this.#options.findGatewayLink?.(ip) ?? null,
     }
     const routing = { defaultLink: this.topology.defaultLink, hasTransitSenders: path?.hasTransitSenders === true }
     const rejection = explainDisallowedIngressLinks(formatIp(ip), admission, routing)
     if (rejection !== null && !this.#limitations.has(key)) this.#limitations.set(key, rejection)
-    return { ip, targets: targets.map(({ address }) => address), links: listAllowedIngressLinks(admission) }
+    return { ip, targets: toBucketTargets(search), buckets: table?.buckets, links: listAllowedIngressLinks(admission) }
   }
 
   /**
@@ -243,7 +309,7 @@ export class ForwardingRuleSync {
   /** Returns, for each address of the Service, the nodes that this node can reach on the address's ingress network. */
   #chooseSegments(service: SpeakerCachedService, cluster: ClusterState) {
     const { node, excludeInterfaces } = this.#options
-    const paths: Partial<Record<IpFamily, PacketPath>> = {}
+    const paths = new Map<IpFamily, PacketPath>()
     const segments = { ipv4: NO_SEGMENT, ipv6: NO_SEGMENT }
     const linkCheck = this.#checkLinks(cluster.model.nodes)
     const assigned = resolveAssignedAddresses(service, cluster.model)
@@ -265,7 +331,14 @@ export class ForwardingRuleSync {
         name !== node && egress.get(name) === internalIpLink && isSelected(name) && published.has(name)
       const isSplit = bgp.length > 0 && targets.hasIngressAddress && internalIpLink !== targets.ingress[0]
       const hasTransitSenders = isSplit && egress.keys().some(isSender)
-      paths[ip.family] = { ingress: targets.ingress.filter(isAnnounced), egress, hasTransitSenders }
+      paths.set(ip.family, {
+        ...targets,
+        ingress: targets.ingress.filter(isAnnounced),
+        segment: segments[ip.family],
+        isBgpOnly: l2.length === 0,
+        hasReturnPath: Boolean(this.#options.findGatewayLink?.(ip)),
+        hasTransitSenders,
+      })
       const missed = targets.filtered.filter(
         (name) => isSelected(name) && !isOutside(name) && this.#canForward(name, cluster) !== undefined,
       )

@@ -25,7 +25,7 @@ const CASES = [
 for (const { name, noDup, connectionForwarding, expected } of CASES) {
   test(`createConnectionForwarding ${name}`, async (t) => {
     const socketPath = `\0metallb-${randomUUID()}`
-    const report = Buffer.concat([Buffer.of(4, noDup)], AGENT_STATUS_REPORT_BYTES)
+    const report = Buffer.concat([Buffer.of(5, noDup)], AGENT_STATUS_REPORT_BYTES)
     const server = createServer((socket) => socket.write(report)).listen(socketPath)
     await once(server, 'listening')
     const reported = Promise.withResolvers<void>()

@@ -78,7 +78,11 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
   const isForwarding = () => isForwardingEnabled && hasRules && !isRemovingRules && explainDisabled() === null
   const publishMetadata = () => {
     const { local } = ruleSync.topology
-    membership?.speakerList.updateMetadata({ forwardsConnections: isForwarding(), ...(local && { forwarding: local }) })
+    const isAgentMissing = hasRules && rules.state.code === 'absent'
+    membership?.speakerList.updateMetadata({
+      forwardsConnections: isForwarding(),
+      ...(local && { forwarding: { ...local, isAgentMissing } }),
+    })
   }
   const isDetectionSuspended = () => membership?.linkMonitor.isDetectionSuspended ?? false
   const reachability = new NodeReachability({

@@ -63,7 +63,7 @@ const CASES: readonly Readonly<{
     name: 'reports a reset risk seen in two polls',
     before: RISK,
     after: RISK,
-    expected: /,forwardingResetRisk a connection to shop\/web .* at most 4 nodes/,
+    expected: /,forwardingResetRisk a connection to shop\/web .* at most 8 nodes/,
   },
   {
     name: 'clears the firewall finding when packets are no longer dropped',

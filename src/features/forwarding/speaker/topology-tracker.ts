@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { filterExcludedLinks, type InterfaceNamePattern } from '../../../l2/interface-filter.ts'
 import type { Node } from '../../../model/node/node.ts'
 import type { Link } from '../../../net/links.ts'
+import { findOnLinkInterface } from '../../../net/on-link.ts'
 import type { ForwardingMetadata } from '../../../speaker/membership/forwarding-metadata.ts'
 import { buildLocalForwardingMetadata } from './forwarding-targets.ts'
 
@@ -69,9 +70,17 @@ export class ForwardingTopologyTracker {
     )
     // The InternalIP may be on an interface that is excluded from Layer 2.
     const { isStrict } = buildLocalForwardingMetadata(links, internalIps, kernel.isStrict)
-    const hasChanged = this.#store(node, { addresses, isStrict })
     const before = this.defaultLink
     this.defaultLink = kernel.defaultLink()
+    const filteredAddresses = [...internalIps, ...addresses].filter((ip) => {
+      const link = findOnLinkInterface(ip, links)?.link.name
+      return link !== undefined && this.defaultLink !== null && link !== this.defaultLink && kernel.isStrict(link)
+    })
+    const hasChanged = this.#store(node, {
+      addresses,
+      isStrict,
+      ...(filteredAddresses.length > 0 && { filteredAddresses }),
+    })
     const hasFilterChanged = this.#strictLinks
       .entries()
       .some(([link, wasStrict]) => kernel.isStrict(link) !== wasStrict)

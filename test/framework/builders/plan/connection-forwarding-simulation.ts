@@ -5,7 +5,11 @@
  * functions.
  */
 
-import { type ForwardingStateBetweenPlans, planConnectionForwarding } from '../../../../src/features/forwarding/plan.ts'
+import {
+  type Bucket,
+  type ForwardingStateBetweenPlans,
+  planConnectionForwarding,
+} from '../../../../src/features/forwarding/plan.ts'
 import { planBgp } from '../../../../src/plan/bgp.ts'
 import { runL2Election } from '../../../../src/plan/l2.ts'
 import { OnLinkNodeSet } from '../../../../src/plan/on-link-nodes.ts'
@@ -18,6 +22,7 @@ import {
   buildPeer,
   buildService,
 } from './cluster-state-fixture.ts'
+import { traceSearch } from './trace-search.ts'
 
 /**
  * Parameters of a connection forwarding simulation. `nodesWithoutAgent` nodes do not run the nftables agent. `routed`
@@ -45,7 +50,7 @@ type SimNode = {
   failure: NodeFailure | null
   hasStarted: boolean
   history: ForwardingStateBetweenPlans
-  forwardTo: string[]
+  bucket: Bucket
 }
 type Pod = { on: SimNode; isTerminating: boolean }
 type Connection = Readonly<{ flow: number; holder: SimNode; pod: Pod }>
@@ -87,7 +92,7 @@ class SimulationRun {
         failure: null,
         hasStarted: false,
         history: { owners: [] },
-        forwardTo: [],
+        bucket: {},
       }
     })
     this.#nodes = new Map(simNodes.map((simNode) => [simNode.name, simNode]))
@@ -119,7 +124,7 @@ class SimulationRun {
     simNode.failure = this.#pick(['drained', 'speakerDead', 'off'] as const)
     if (simNode.failure !== 'drained') Object.assign(simNode, { hasStarted: false, history: { owners: [] } })
     if (simNode.failure !== 'off') return
-    simNode.forwardTo = []
+    simNode.bucket = {}
     this.#connections = this.#connections.filter(({ holder }) => holder !== simNode)
   }
 
@@ -158,7 +163,7 @@ class SimulationRun {
         isL2Owner: one.name === owner,
       })
       one.history = { owners: plan.owners, announcers: plan.announcers }
-      one.forwardTo = one.lacksAgent ? [] : (plan.forwardings[0]?.targets.map(({ name }) => name) ?? [])
+      one.bucket = one.lacksAgent ? {} : (plan.forwardings[0] ?? {})
       if (one.name === owner) this.#entries = [one]
       if (this.#options.routed) {
         const { announce } = planBgp(this.#service, endpoints, context)
@@ -222,8 +227,8 @@ class SimulationRun {
       // A node without the agent breaks every unknown connection that it receives, regardless of what other nodes do.
       if (entry?.lacksAgent && entry !== holder) return false
       if (!entry || entry.failure === 'off') return true
-      let at = entry
-      for (let hop = 0; hop < 3 && at !== holder; hop++) at = this.#nodes.get(at.forwardTo[hop] ?? '') ?? at
+      const path = traceSearch(entry.name, (name) => this.#nodes.get(name)?.bucket ?? {})
+      const at = path.includes(holder.name) ? holder : (this.#nodes.get(path.at(-1) ?? '') ?? entry)
       const isLost = at !== holder && (isSettled || at.failure !== 'off')
       this.#stats.packets++
       if (entry !== holder) this.#stats.elsewhere++

@@ -93,6 +93,7 @@ export function createForwardingFixture(
     node: 'node-1',
     classes: [],
     ignoreExcludeLabel: false,
+    countsEndpoints: true,
     drainOnCordon: false,
   }
   const otherFeatures = createFeatures?.({ links, responder, log }) ?? []

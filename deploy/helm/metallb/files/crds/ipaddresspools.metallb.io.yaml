@@ -82,6 +82,12 @@ spec:
                   type: array
                   items:
                     type: string
+                loadBalancing:
+                  description: 'DirectServerReturn spreads the connections of Services with externalTrafficPolicy Local evenly over the
+                    Pods of all nodes, which reply directly to the client. Needs the Helm value speaker.connectionForwarding.
+                    Alpha. Not in MetalLB. Default: None.'
+                  type: string
+                  enum: [None, DirectServerReturn]
                 retainFor:
                   description: 'How long the address of a deleted Service is retained for the same namespace and name, such as 24h. Not in
                     MetalLB. Default: 0.'

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Decides which nodes take part in the load balancing of a Service (docs/concepts/load-balancing.md), and from when. */
+import { isDeepStrictEqual } from 'node:util'
+import { isNodeExcluded } from '../../model/node/node.ts'
+import type { Endpoint } from '../../model/service/endpoint-slice.ts'
+import type { SpeakerCachedService } from '../../model/service/service.ts'
+import { planBgp } from '../../plan/bgp.ts'
+import {
+  buildEligibilityInput,
+  findL2Candidates,
+  findServiceAdvertisements,
+  resolveAssignedAddresses,
+} from '../../plan/eligibility.ts'
+import type { ClusterState } from '../../plan/planner-input.ts'
+
+/** Time until a node with a new endpoint is searched. It has written its buckets by then. */
+const SEARCH_DELAY_MS = 1000
+/** Time until a new Pod gets flows. All nodes search its node by then, and kube-proxy knows it. */
+const WEIGHT_DELAY_MS = 2000
+
+/** Maximum numbers of balanced addresses on one node. Their buckets use half of the agent's entries for one IP family. */
+export const MAX_BALANCED_ADDRESSES = { perNode: 256, perNamespace: 224 } as const
+
+/**
+ * Why a node with working rules does not balance an address: it has no InternalIP of the IP family, packets may arrive
+ * on several interfaces, it has no address on the interface, its rp_filter drops routed clients there, or it has reached
+ * MAX_BALANCED_ADDRESSES.
+ */
+export type BalancingObstacle = 'NoInternalIP' | 'SeveralInterfaces' | 'NoAddress' | 'ReversePathFilter' | 'Quota'
+
+/** Numbers of ready endpoints by node name. A dual-stack Pod has two. A node with only other endpoints has 0. */
+export type EndpointCounts = ReadonlyMap<string, number>
+
+/**
+ * Counts the endpoints on the nodes that an advertisement selects for a Service. Returns null unless the Service has
+ * externalTrafficPolicy Local and its pool has spec.loadBalancing.
+ */
+export function countBalancedEndpoints(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  { model, ignoreExcludeLabel }: ClusterState,
+): EndpointCounts | null {
+  if (service.externalTrafficPolicy !== 'Local') return null
+  const assigned = resolveAssignedAddresses(service, model)
+  if (!assigned.ok || !assigned.pool.loadBalancing) return null
+  const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, { model })
+  const ads = [...l2, ...bgp]
+  const counts = new Map<string, number>()
+  for (const { nodeName, canServe, isTerminating } of endpoints) {
+    if (nodeName === null || !ads.some(({ nodes }) => nodes.has(nodeName))) continue
+    if (isNodeExcluded(model.nodes.get(nodeName), ignoreExcludeLabel)) continue
+    counts.set(nodeName, (counts.get(nodeName) ?? 0) + Number(canServe && !isTerminating))
+  }
+  return counts
+}
+
+/**
+ * Returns the nodes that may get new flows of a `Local` Service: those that advertise it by BGP, and the candidates of its
+ * Layer 2 election, unless they are drained.
+ */
+export function findBalancingTargets(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  state: ClusterState,
+): ReadonlySet<string> {
+  const assigned = resolveAssignedAddresses(service, state.model)
+  if (!assigned.ok) return new Set()
+  const clusterState = { ...state, failback: undefined, draining: false }
+  const { model, speakers, drained, noBgpSession } = clusterState
+  const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)
+  const input = buildEligibilityInput(service, endpoints, { clusterState, ads: l2, assigned })
+  const hasRoute = (node: string) =>
+    speakers.has(node) && !noBgpSession?.has(node) && planBgp(service, endpoints, { clusterState, node }).announce
+  const routed = bgp.length > 0 ? [...(input.serving ?? [])].filter(hasRoute) : []
+  const isStaying = (node: string) => !drained?.has(node) && !model.nodes.get(node)?.leaving
+  return new Set([...findL2Candidates(input), ...routed].filter(isStaying))
+}
+
+/** The recent results of `countBalancedEndpoints`, oldest first. The last one is current, and ends at Infinity. */
+export type EndpointHistory = readonly Readonly<{ counts: EndpointCounts | null; endMs: number }>[]
+
+/** Appends the current counts to a history if they have changed, and drops those that no longer matter. */
+export function recordEndpointCounts(
+  history: EndpointHistory,
+  counts: EndpointCounts | null,
+  nowMs: number,
+): EndpointHistory {
+  const recent = history.filter(({ endMs }) => endMs + WEIGHT_DELAY_MS > nowMs)
+  if (isDeepStrictEqual(recent.at(-1)?.counts, counts)) return recent
+  return [...recent.map((past) => ({ ...past, endMs: Math.min(past.endMs, nowMs) })), { counts, endMs: Infinity }]
+}
+
+/**
+ * Returns the counts that are in effect: a new node or Pod counts after a delay, and one that is gone stops counting at
+ * once. Turning balancing on or off is delayed too, and the result is null while it is off.
+ */
+export function getEffectiveCounts(history: EndpointHistory, nowMs: number): EndpointCounts | null {
+  if (!history[0]?.counts) return null
+  const enabled = history.flatMap(({ counts, endMs }) => (counts ? { counts, endMs } : []))
+  const effective = new Map(enabled.at(-1)?.counts)
+  for (const { counts, endMs } of enabled) {
+    for (const [node, count] of effective) {
+      if (!counts.has(node) && endMs + SEARCH_DELAY_MS > nowMs) effective.delete(node)
+      else effective.set(node, Math.min(count, counts.get(node) ?? 0))
+    }
+  }
+  return effective
+}
+
+/** Returns the times at which the result of `getEffectiveCounts` may change by itself. */
+export function listCountDeadlinesMs(history: EndpointHistory): readonly number[] {
+  return history.flatMap(({ endMs }) => [endMs + SEARCH_DELAY_MS, endMs + WEIGHT_DELAY_MS])
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Distributes the buckets of a balanced address over nodes (docs/concepts/load-balancing.md). The results depend only on
+ * names and weights, so the speakers need no agreement protocol.
+ */
+import { hash } from 'node:crypto'
+import type { OnLinkNode } from '../../plan/on-link-nodes.ts'
+import { type Bucket, MAX_NODES_PER_FORWARDED_PACKET } from './plan.ts'
+
+/** Number of buckets of a balanced address. It equals BUCKETS of the nftables agent. */
+export const BUCKET_COUNT = 256
+
+/** How far a node may exceed its share if the search cannot visit all nodes. Slack keeps the owners among those that it visits. */
+const MAX_LOAD_RATIO = 1.05
+
+/**
+ * Returns the name of each bucket's owner, by weighted rendezvous hashing with bounded loads. `weights` maps node names to
+ * positive numbers. If it is empty, no bucket has an owner.
+ */
+export function assignBucketOwners(weights: ReadonlyMap<string, number>): readonly (string | undefined)[] {
+  const total = weights.values().reduce((sum, weight) => sum + weight, 0)
+  const capacity = BUCKET_COUNT * (weights.size > MAX_NODES_PER_FORWARDED_PACKET ? MAX_LOAD_RATIO : 1)
+  const bids = [...weights].flatMap(([name, weight]) => {
+    const bidder = { name, room: Math.ceil((capacity * weight) / total) }
+    return computeScores(name).map((score, bucket) => ({ bidder, bucket, score: score / weight }))
+  })
+  const owners = Array.from<string | undefined>({ length: BUCKET_COUNT })
+  for (const { bidder, bucket } of bids.toSorted((a, b) => a.score - b.score)) {
+    if (owners[bucket] !== undefined || bidder.room === 0) continue
+    owners[bucket] = bidder.name
+    bidder.room--
+  }
+  return owners
+}
+
+/**
+ * Returns the buckets of the node named `self`. `searched` has the nodes that may hold flows, including all in `weights`.
+ * Their order in a search ignores the weights, so that nodes which disagree about those still find every flow.
+ */
+export function planBuckets(
+  self: string,
+  searched: readonly OnLinkNode[],
+  weights: ReadonlyMap<string, number>,
+): readonly Bucket[] {
+  const ownScores = computeScores(self)
+  const scored = searched.map((node) => ({ node, scores: computeScores(node.name) }))
+  const omitSelf = (node: OnLinkNode | undefined) => (node?.name === self ? undefined : node)
+  return assignBucketOwners(weights).map((owner, bucket) => {
+    const order = scored
+      .map(({ node, scores }) => ({ node, score: scores[bucket] ?? 0 }))
+      .toSorted((a, b) => a.score - b.score)
+      .slice(0, MAX_NODES_PER_FORWARDED_PACKET)
+    return {
+      first: omitSelf(order[0]?.node),
+      next: order.find(({ score }) => score > (ownScores[bucket] ?? 0))?.node,
+      owner: omitSelf(searched.find(({ name }) => name === owner)),
+    }
+  })
+}
+
+/** Returns a node's score for each bucket; the lowest wins. They are exponentially distributed, so a weight can divide them. */
+function computeScores(name: string): readonly number[] {
+  const bytes = hash('shake128', name, { outputEncoding: 'buffer', outputLength: 4 * BUCKET_COUNT })
+  return Array.from({ length: BUCKET_COUNT }, (_, bucket) => -Math.log((bytes.readUInt32BE(4 * bucket) + 1) / 2 ** 32))
+}

@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Keeps the buckets of this node's balanced addresses up to date, with the delays that protect open connections. */
+import type { Clock, Timer } from '../../../lib/clock.ts'
+import { getTenantOfKey, TenantQuota } from '../../../lib/tenant-fair-share.ts'
+import { type IpFamily, isSameIp } from '../../../net/ip.ts'
+import type { BucketTargets } from '../../../nftables-agent/agent-protocol.ts'
+import type { OnLinkNode, OnLinkNodeSet } from '../../../plan/on-link-nodes.ts'
+import type { ClusterState } from '../../../plan/planner-input.ts'
+import type { ForwardingMetadata } from '../../../speaker/membership/forwarding-metadata.ts'
+import type { CachedService } from '../../../speaker/service-cache.ts'
+import {
+  type BalancingObstacle,
+  countBalancedEndpoints,
+  type EndpointCounts,
+  type EndpointHistory,
+  findBalancingTargets,
+  getEffectiveCounts,
+  listCountDeadlinesMs,
+  MAX_BALANCED_ADDRESSES,
+  recordEndpointCounts,
+} from '../balancing.ts'
+import { planBuckets } from '../buckets.ts'
+import type { Bucket } from '../plan.ts'
+import type { ForwardingTargets } from './forwarding-targets.ts'
+
+/** How long unclaimed TCP packets are dropped after the searched nodes have changed. Other nodes may not agree until then. */
+const HOLD_MS = 3000
+/**
+ * How long a node keeps its buckets after its last endpoint has gone, for hosts that still send to it. A node that cannot
+ * update its buckets, or may have lost its uplink, is searched for as long.
+ */
+const GRACE_MS = 60_000
+/** Size at which the cache of buckets is cleared. It serves the Services whose Pods are spread alike. */
+const MAX_CACHED_TABLES = 32
+
+/** The network on which the packets for one address arrive. */
+export type IngressNetwork = Pick<ForwardingTargets, 'ingress' | 'egress' | 'hasIngressAddress'> &
+  Readonly<{ segment: OnLinkNodeSet; hasReturnPath: boolean; isBgpOnly: boolean }>
+
+export type BalancerInput = Readonly<{
+  cluster: ClusterState
+  networks: ReadonlyMap<IpFamily, IngressNetwork>
+  /** Whether the Service's addresses have been planned before, so that other nodes may use their single bucket. */
+  isKnown: boolean
+}>
+
+/** The buckets of one address. Without owners, new flows stay where they arrive, which for UDP rules out the search. */
+export type BucketTable = Readonly<{ buckets: readonly BucketTargets[]; hasOwners: boolean }>
+
+export type BalancerOptions = Readonly<{
+  node: string
+  clock: Clock
+  /** The metadata of all speakers, by node name. */
+  published: ReadonlyMap<string, ForwardingMetadata>
+  /** Called with the key of a Service when `update` must be called again. */
+  onStale(key: string): void
+}>
+
+type ServiceState = {
+  history: EndpointHistory
+  /** Until when this node takes part. It is Infinity while the node has an endpoint. */
+  memberUntilMs: number
+  /** When each impaired node leaves the search. */
+  searchedUntilMs: ReadonlyMap<string, number>
+  /** Identifies the searched nodes of all addresses. */
+  searchKey: string
+  holdUntilMs: number
+  tableCount: number
+  timer?: Timer
+}
+
+/** Returns the addresses of a bucket's targets for the nftables agent, or an empty list if it has none. */
+export function toBucketTargets({ first, next, owner }: Bucket): BucketTargets {
+  return first || next || owner ? [first?.address, next?.address, owner?.address] : []
+}
+
+/** Plans the buckets of the Services whose pool has spec.loadBalancing. */
+export class Balancer {
+  /** Why this node does not balance an address of a Service with endpoints here and elsewhere, by Service key. */
+  readonly obstacles = new Map<string, BalancingObstacle>()
+  readonly #options: BalancerOptions
+  readonly #states = new Map<string, ServiceState>()
+  readonly #cache = new Map<string, BucketTable>()
+  readonly #quota = new TenantQuota(MAX_BALANCED_ADDRESSES.perNamespace)
+  #tableCount = 0
+
+  constructor(options: BalancerOptions) {
+    this.#options = options
+  }
+
+  /** Returns the tables of a Service by IP family, and whether it is on hold. Returns null if this node takes no part. */
+  update(cached: CachedService, input: BalancerInput) {
+    const { node, clock, onStale } = this.#options
+    const { key } = cached.service
+    const nowMs = clock.monotonicMs()
+    const counts = countBalancedEndpoints(cached.service, cached.endpoints, input.cluster)
+    const state = this.#states.get(key) ?? (counts && createState(input.isKnown))
+    if (!state) return null
+    this.forget(key)
+    state.history = recordEndpointCounts(state.history, counts, nowMs)
+    state.memberUntilMs = counts?.has(node) ? Infinity : Math.min(state.memberUntilMs, nowMs + GRACE_MS)
+    const isMember = nowMs < state.memberUntilMs
+    if (counts || isMember) this.#states.set(key, state)
+    if (!isMember) return null
+
+    const tables = this.#planTables(cached, input, { state, nowMs })
+    const retryMs = this.obstacles.get(key) === 'Quota' ? [nowMs + GRACE_MS] : []
+    if (!counts?.has(node) || counts.size === 1) this.obstacles.delete(key)
+    const { history, holdUntilMs, memberUntilMs, searchedUntilMs } = state
+    const deadlinesMs = [
+      ...listCountDeadlinesMs(history),
+      holdUntilMs,
+      memberUntilMs,
+      ...searchedUntilMs.values(),
+      ...retryMs,
+    ]
+    const nextMs = Math.min(...deadlinesMs.filter((atMs) => atMs > nowMs))
+    if (nextMs < Infinity) state.timer = clock.after(nextMs - nowMs, () => onStale(key))
+    // One bucket and 256 are searched in different orders, so all nodes are on hold before the first one switches.
+    const isSwitching = history.some((past) => !past.counts !== !counts)
+    return { tables, isOnHold: isSwitching || nowMs < holdUntilMs }
+  }
+
+  /** Drops the state of the Service `namespace/name`. */
+  forget(key: string): void {
+    const state = this.#states.get(key)
+    if (!state) return
+    state.timer?.cancel()
+    this.#charge(key, state, -state.tableCount)
+    this.#states.delete(key)
+    this.obstacles.delete(key)
+  }
+
+  close(): void {
+    for (const key of this.#states.keys()) this.forget(key)
+  }
+
+  #charge(key: string, state: ServiceState, tables: number): void {
+    state.tableCount += tables
+    this.#tableCount += tables
+    this.#quota.charge(getTenantOfKey(key), tables)
+  }
+
+  #planTables(
+    { service, endpoints }: CachedService,
+    input: BalancerInput,
+    { state, nowMs }: Readonly<{ state: ServiceState; nowMs: number }>,
+  ): ReadonlyMap<IpFamily, BucketTable> {
+    const { node } = this.#options
+    const counts: EndpointCounts = getEffectiveCounts(state.history, nowMs) ?? new Map()
+    const impaired = counts.keys().filter((name) => this.#isImpaired(name, input))
+    state.searchedUntilMs = new Map(impaired.map((name) => [name, state.searchedUntilMs.get(name) ?? nowMs + GRACE_MS]))
+    const members = [...counts.keys()].filter((name) => nowMs < (state.searchedUntilMs.get(name) ?? Infinity))
+    const targets = findBalancingTargets(service, endpoints, input.cluster).difference(state.searchedUntilMs)
+    const tables = new Map<IpFamily, BucketTable>()
+    let searchKey = ''
+    for (const [family, network] of input.networks) {
+      const obstacle = this.#findObstacle(node, network)
+      if (obstacle) this.obstacles.set(service.key, obstacle)
+      const hasCarrier = (name: string) =>
+        !network.ingress.some((link) => input.cluster.noCarrier?.get(name)?.has(link))
+      const searched = network.segment
+        .resolve(members)
+        .filter(({ name, canForward }) => canForward && hasCarrier(name) && !this.#findObstacle(name, network))
+      if (searched.every(({ name }) => name === node)) continue
+      if (this.#tableCount >= MAX_BALANCED_ADDRESSES.perNode || !this.#quota.allows(getTenantOfKey(service.key))) {
+        this.obstacles.set(service.key, 'Quota')
+        continue
+      }
+      this.#charge(service.key, state, 1)
+      tables.set(
+        family,
+        this.#getTable(searched, (name) => (targets.has(name) ? (counts.get(name) ?? 0) : 0)),
+      )
+      searchKey += `${searched.map(({ name }) => name).join()} `
+    }
+    if (searchKey !== state.searchKey) state.holdUntilMs = nowMs + HOLD_MS
+    state.searchKey = searchKey
+    return tables
+  }
+
+  /** Reports whether a node's buckets may become stale, or its link to the router may be down. */
+  #isImpaired(name: string, { cluster, networks }: BalancerInput): boolean {
+    if (!cluster.speakers.has(name) || this.#options.published.get(name)?.isAgentMissing) return true
+    return cluster.noBgpSession?.has(name) === true && networks.values().some(({ isBgpOnly }) => isBgpOnly)
+  }
+
+  /** Returns why a node cannot get flows from a network. They must not leave it, or they would bypass firewall rules. */
+  #findObstacle(name: string, network: IngressNetwork): BalancingObstacle | null {
+    const { node, published } = this.#options
+    const { segment, ingress, egress, hasIngressAddress, hasReturnPath } = network
+    const address = segment.get(name)?.address
+    if (!address) return 'NoInternalIP'
+    if (ingress.length > 1) return 'SeveralInterfaces'
+    if (!hasIngressAddress || (name !== node && egress.get(name) !== ingress[0])) return 'NoAddress'
+    const isFiltered = published.get(name)?.filteredAddresses?.some((ip) => isSameIp(ip, address))
+    return isFiltered && !hasReturnPath ? 'ReversePathFilter' : null
+  }
+
+  #getTable(searched: readonly OnLinkNode[], getWeight: (name: string) => number): BucketTable {
+    const key = searched.map(({ name, address }) => `${name} ${address.bits} ${getWeight(name)}`).join()
+    const cached = this.#cache.get(key)
+    if (cached) return cached
+    const weights = new Map(searched.flatMap(({ name }) => (getWeight(name) > 0 ? [[name, getWeight(name)]] : [])))
+    const table = {
+      buckets: planBuckets(this.#options.node, searched, weights).map(toBucketTargets),
+      hasOwners: weights.size > 0,
+    }
+    if (this.#cache.size >= MAX_CACHED_TABLES) this.#cache.clear()
+    this.#cache.set(key, table)
+    return table
+  }
+}
+
+/** Without a history, the first counts apply at once: after a restart, the kernel already has their buckets. */
+function createState(isKnown: boolean): ServiceState {
+  const history = isKnown ? [{ counts: null, endMs: Infinity }] : []
+  return { history, memberUntilMs: 0, searchedUntilMs: new Map(), searchKey: '', holdUntilMs: 0, tableCount: 0 }
+}

@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+/*
+ * A packet of an unknown flow belongs to a bucket of its address, and three maps give the next node for each bucket. A
+ * balanced address hashes its flows into the buckets 1 to 256. Any other address has only bucket 0, and starts at the
+ * second stage. The TTL tells the stage. Each copy decrements it and no rule raises it, so no packet can loop, even if
+ * the nodes disagree.
+ *
+ *   above 24  from a client   goes to `to_owner`
+ *   24        at the owner    is delivered if it starts a connection, and otherwise goes to `to_first`
+ *   23 to 16  in the search   goes to `to_next`, and at the end back to `to_owner`
+ *   15        returned        is delivered: kube-proxy handles it as it would without these rules
+ *   14 to 7   mismatched      goes to `to_next`, and is dropped at the end
+ *
+ * A packet is mismatched if it does not fit the conntrack entry that a node has for its ports. Either the entry is
+ * stale and another node has the connection, or the packet is a stray of a live connection, which the reset of another
+ * Pod would end. It has TTL 15 only inside the node that found the mismatch.
+ */
+#include "forwarding-search.h"
+
+#include <linux/in.h>
+#include <stdio.h>
+
+#include "admission.h"
+#include "forwarding-sets.h"
+#include "forwarding.h"
+#include "matches.h"
+
+#define SEARCH_HOPS 8
+#define LAST_HOP_TTL (FIRST_TTL - SEARCH_HOPS)
+#define RETURNED_TTL (LAST_HOP_TTL - 1)
+#define LOWEST_TTL (RETURNED_TTL - SEARCH_HOPS)
+/* All nodes must compute the same bucket. */
+#define BUCKET_SEED 0x6d6c62
+#define ICMP_HEADER_BYTES 8
+
+/* One way to find the bucket of a packet. A rule cannot pass its hash on to another, so each way has its own chains. */
+struct hash_key {
+  const char *chain;
+  const char *addresses; /* the set of the addresses that use it, or NULL for bucket 0 */
+  bool is_icmp;
+  size_t field_count;
+  struct field fields[2];
+};
+
+static void set_ttl(const struct family *family, uint8_t ttl) {
+  store_byte(family->time_to_live, ttl, family->checksum_offset);
+}
+
+/* Ends a rule by sending the packet to its bucket's node in a map. Without such a node, the next rule follows. */
+static void send_to(const struct family *family, const struct hash_key *key, int target) {
+  uint32_t offset = family->destination.length;
+  load_fields(&family->destination, 1);
+  uint32_t length = load_fields_at(key->fields, key->field_count, offset);
+  load_hash_at(offset, length, key->addresses ? (struct hash){1, BUCKETS, BUCKET_SEED} : (struct hash){0, 1, BUCKET_SEED});
+  load_from_map(TARGETS[target]);
+  send_copy();
+  set_verdict(NFT_GOTO, "copied");
+}
+
+static void jump(const char *from, const char *to) {
+  begin_rule(from);
+  set_verdict(NFT_JUMP, to);
+}
+
+static void end_chain(const char *chain, int verdict) {
+  begin_rule(chain);
+  set_verdict(verdict, NULL);
+}
+
+static void drop_mismatched(const struct family *family, const char *chain) {
+  begin_rule(chain);
+  if_ttl(family, NFT_CMP_LTE, RETURNED_TTL);
+  set_verdict(NF_DROP, NULL);
+}
+
+/* While the nodes may disagree, a search can miss the connection. TCP then retransmits instead of being reset. */
+static void drop_held(const struct family *family, const char *chain) {
+  begin_rule(chain);
+  if_tcp();
+  if_destination_in(family, HOLD);
+  set_verdict(NF_DROP, NULL);
+}
+
+static void forward_by_key(const struct family *family, const struct hash_key *key) {
+  char start[32];
+  snprintf(start, sizeof start, "%s_start", key->chain);
+  add_chain(key->chain);
+  add_chain(start);
+
+  begin_rule("search");
+  if (key->is_icmp) if_icmp(family);
+  if (key->addresses) if_destination_in(family, key->addresses);
+  set_verdict(NFT_GOTO, key->chain);
+
+  if (key->addresses) {
+    begin_rule(key->chain);
+    if_ttl(family, NFT_CMP_GT, FIRST_TTL);
+    set_ttl(family, FIRST_TTL + 1);
+    send_to(family, key, TO_OWNER);
+  }
+  jump(key->chain, "admit");
+
+  begin_rule(key->chain);
+  if_ttl(family, NFT_CMP_GTE, FIRST_TTL);
+  set_ttl(family, FIRST_TTL);
+  set_verdict(NFT_JUMP, start);
+  jump(start, "mismatch");
+  begin_rule(start);
+  send_to(family, key, TO_FIRST);
+
+  jump(key->chain, "mismatch");
+  begin_rule(key->chain);
+  if_ttl(family, NFT_CMP_GT, LOWEST_TTL);
+  if_ttl(family, NFT_CMP_NEQ, LAST_HOP_TTL);
+  send_to(family, key, TO_NEXT);
+  drop_mismatched(family, key->chain);
+  drop_held(family, key->chain);
+
+  /* The owner starts a new UDP flow. It may also have lost a conntrack entry whose Pod still has the socket. */
+  begin_rule(key->chain);
+  set_ttl(family, LAST_HOP_TTL);
+  send_to(family, key, TO_OWNER);
+  jump(key->chain, "unclaimed");
+}
+
+/* Delivers the packets that need no search, and rate-limits the others. */
+static void admit_to_search(const struct family *family, const struct settings *settings) {
+  begin_rule("admit");
+  if_flags(NFT_CMP_NEQ, SYN);
+  set_verdict(NF_ACCEPT, NULL);
+
+  begin_rule("admit"); /* a DNS query is a flow of its own */
+  if_protocol(IPPROTO_UDP);
+  load_fields(&PORT, 1);
+  if_u16(NFT_CMP_EQ, 53);
+  set_verdict(NF_ACCEPT, NULL);
+
+  begin_rule("admit");
+  if_protocol(IPPROTO_UDP);
+  if_ttl(family, NFT_CMP_LTE, RETURNED_TTL);
+  set_verdict(NF_ACCEPT, NULL);
+
+  /* TCP retransmits a dropped packet, whereas a Pod would reset its connection. UDP has neither. */
+  add_rate_limit_rules(family, (struct rate_limit){"admit", COUNTER[LIMITED], settings->packets_per_second, settings->seed, "over_limit"});
+  begin_rule("over_limit");
+  if_protocol(IPPROTO_UDP);
+  set_verdict(NF_ACCEPT, NULL);
+  end_chain("over_limit", NF_DROP);
+
+  begin_rule("admit");
+  if_ttl(family, NFT_CMP_EQ, RETURNED_TTL);
+  set_verdict(NFT_GOTO, "returned");
+
+  begin_rule("returned");
+  if_conntrack(NFT_CT_STATE, INVALID);
+  set_verdict(NF_DROP, NULL);
+  drop_held(family, "returned");
+  jump("returned", "unclaimed");
+}
+
+/*
+ * Among packets without an entry, loose conntrack marks only FIN and RST as invalid. Strict conntrack marks all of them
+ * invalid, so it needs no such rule: kube-proxy delivers none to a Pod.
+ */
+static void mark_mismatched(const struct family *family) {
+  begin_rule("mismatch");
+  if_ttl(family, NFT_CMP_GT, RETURNED_TTL);
+  if_conntrack(NFT_CT_STATE, INVALID);
+  if_flags(NFT_CMP_EQ, FIN | RST);
+  set_ttl(family, RETURNED_TTL);
+}
+
+/*
+ * When no node has the connection, kube-proxy delivers the packet to a Pod, which resumes or resets the connection. An
+ * existing conntrack entry means that this Pod has not replied. Masqueraded entries are reset: they may point to a dead
+ * node, would send all packets there, and cannot resume a connection because their source port is random. Any other
+ * entry points to a local Pod, which may just be slow or have had nothing to send.
+ */
+static void reset_unanswered(void) {
+  begin_rule("unclaimed");
+  if_conntrack(NFT_CT_STATE, NEW);
+  if_conntrack(NFT_CT_STATUS, IPS_CONFIRMED);
+  if_conntrack(NFT_CT_STATUS, IPS_SRC_NAT);
+  if_tcp();
+  reject(NFT_REJECT_TCP_RST, 0);
+  end_chain("unclaimed", NF_ACCEPT);
+}
+
+/*
+ * The copy has passed the `output` hook when `send_copy` returns. If no copy has left for a second, a firewall is
+ * dropping them. The packet then goes to kube-proxy, as without these rules, so that the client does not hang.
+ */
+static void drop_copied(const struct family *family) {
+  begin_rule("output");
+  if_ttl(family, NFT_CMP_LTE, FIRST_TTL);
+  if_conntrack(NFT_CT_STATE, UNTRACKED);
+  load_meta(NFT_META_L4PROTO);
+  update_set("leaving");
+
+  begin_rule("copied");
+  load_meta(NFT_META_L4PROTO);
+  if_in("leaving");
+  increment_counter(COUNTER[PASSED]);
+  set_verdict(NF_DROP, NULL);
+
+  begin_rule("copied");
+  increment_counter(COUNTER[BLOCKED]);
+  drop_mismatched(family, "copied");
+  end_chain("copied", NF_ACCEPT);
+}
+
+void write_search_rules(const struct family *family, const struct settings *settings) {
+  static const char *const chains[] = {"admit", "over_limit", "returned", "mismatch", "unclaimed", "copied"};
+  for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
+  admit_to_search(family, settings);
+  if (settings->loose) mark_mismatched(family);
+  reset_unanswered();
+  drop_copied(family);
+
+  begin_rule("search"); /* a UDP flow of this node that has had no reply */
+  if_protocol(IPPROTO_UDP);
+  if_conntrack(NFT_CT_STATUS, IPS_CONFIRMED);
+  set_verdict(NF_ACCEPT, NULL);
+
+  /* An ICMP error quotes a reply, so the client is the destination, which ends the quoted IP header. */
+  const struct field client = {NFT_PAYLOAD_TRANSPORT_HEADER, ICMP_HEADER_BYTES + family->destination.offset, family->destination.length};
+  const struct field client_port = {client.header, client.offset + client.length + PORT.offset, PORT.length};
+  const struct hash_key keys[] = {
+      {"by_quoted_client", AFFINITY, true, 1, {client}},
+      {"by_quoted_flow", BALANCED, true, 2, {client, client_port}},
+      {"by_client", AFFINITY, false, 1, {family->source}},
+      {"by_flow", BALANCED, false, 2, {family->source, SOURCE_PORT}},
+      {"by_address", NULL, false, 1, {family->destination}},
+  };
+  for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) forward_by_key(family, &keys[i]);
+}

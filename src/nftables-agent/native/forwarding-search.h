@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+/* The part of the forwarding table that sends packets to other nodes. */
+#ifndef METALLB_FORWARDING_SEARCH_H
+#define METALLB_FORWARDING_SEARCH_H
+
+#include <linux/netfilter/nf_conntrack_common.h>
+
+#include "ruleset.h"
+
+enum { FIN = 1, SYN = 2, RST = 4 };
+enum {
+  INVALID = NF_CT_STATE_INVALID_BIT,
+  NEW = NF_CT_STATE_BIT(IP_CT_NEW),
+  ESTABLISHED = NF_CT_STATE_BIT(IP_CT_ESTABLISHED),
+  UNTRACKED = NF_CT_STATE_UNTRACKED_BIT,
+};
+
+/* Fills the existing chains `search` and `output`, and adds those that `search` leads to. */
+void write_search_rules(const struct family *family, const struct settings *settings);
+
+#endif
