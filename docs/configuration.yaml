@@ -58,6 +58,7 @@ spec:
   autoAssign: false
   gateways:
     - 192.168.4.1
+  loadBalancing: DirectServerReturn
 ---
 apiVersion: ipam.metallb.io/v1alpha1
 kind: AddressReservation

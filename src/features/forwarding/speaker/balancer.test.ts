@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the Balancer inside the speaker of node-1. A node is identified by the last byte of its address. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import {
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+} from '../../../../test/framework/builders/model/kube-objects.ts'
+import {
+  buildLocalService,
+  createForwardingFixture,
+  UPLINK,
+} from '../../../../test/framework/builders/speaker/connection-forwarding-fixture.ts'
+import { SimClock } from '../../../../test/framework/fake/clock.ts'
+import { asRecord } from '../../../lib/unstructured.ts'
+import { type Ip, parseIp } from '../../../net/ip.ts'
+import type { ServiceForwardingRules } from '../../../nftables-agent/agent-protocol.ts'
+import {
+  decodeForwardingMetadata,
+  encodeForwardingMetadata,
+  type ForwardingMetadata,
+} from '../../../speaker/membership/forwarding-metadata.ts'
+import { MAX_BALANCED_ADDRESSES } from '../balancing.ts'
+
+const buildPool = (loadBalancing: string) => buildPoolObject('a', ['10.0.0.0/16'], { loadBalancing })
+const toNode = (address: Ip | undefined) => (address ? Number(address.bits & 255n) : 1)
+const ip = (text: string) => parseIp(text) ?? assert.fail(text)
+
+async function startSpeaker(t: TestContext, pods: readonly number[], loadBalancing = 'DirectServerReturn') {
+  const [lists, clock] = [new Map<string, ServiceForwardingRules>(), new SimClock()]
+  const set = (key: string, list: ServiceForwardingRules) => void lists.set(key, list)
+  const fixture = createForwardingFixture(
+    4,
+    { set, retain() {}, start() {}, waitUntilWritten: () => Promise.resolve() },
+    { clock },
+  )
+  t.after(() => fixture.speaker.stop())
+  fixture.objects.apply(buildPool(loadBalancing), ...buildLocalService(1, pods))
+  await fixture.speaker.start()
+  const settle = async () => {
+    await new Promise(setImmediate)
+    await fixture.speaker.waitUntilIdle()
+    await new Promise(setImmediate)
+  }
+  /** Waits, and then describes the rules as `node:buckets` for each searched node, followed by the flags. */
+  const describeAfter = async (waitMs: number, key = 'default/web-1') => {
+    await settle()
+    await clock.advance(waitMs)
+    await settle()
+    const forwards = lists.get(key)?.forwards ?? []
+    const { buckets = [], isOnHold, hasAffinity } = forwards[0] ?? {}
+    const searched = [...new Set(buckets.map(([first]) => toNode(first)))].toSorted((a, b) => a - b)
+    const shares = searched.map((node) => `${node}:${buckets.filter((targets) => toNode(targets[2]) === node).length}`)
+    return [...shares, forwards.some(({ isUdp }) => isUdp) && 'udp', hasAffinity && 'affinity', isOnHold && 'hold']
+      .filter(Boolean)
+      .join(' ')
+  }
+  const publish = (name: string, metadata: Partial<ForwardingMetadata>) => {
+    const bytes = Uint8Array.from(encodeForwardingMetadata({ addresses: [], isStrict: false, ...metadata }).flat())
+    fixture.finder.topology.updateRemote([{ name, forwarding: decodeForwardingMetadata(bytes) }])
+  }
+  const initial = await describeAfter(0)
+  await describeAfter(3000)
+  return {
+    ...fixture,
+    describeAfter,
+    publish,
+    initial,
+    listObstacles: () => [...fixture.finder.balancer.obstacles.values()],
+  }
+}
+
+test('Balancer weighs the nodes by their ready Pods as soon as the speaker starts', async (t) => {
+  const { initial, describeAfter } = await startSpeaker(t, [1, 2, 2, 3, 3, 3, 3, 3])
+  assert.deepEqual([initial, await describeAfter(0)], ['1:32 2:64 3:160 udp hold', '1:32 2:64 3:160 udp'])
+})
+
+for (const { name, pods } of [
+  { name: 'no Pod', pods: [2, 3] },
+  { name: 'all Pods', pods: [1, 1] },
+]) {
+  test(`Balancer writes no buckets on a node that has ${name}`, async (t) =>
+    assert.equal((await startSpeaker(t, pods)).initial, ''))
+}
+
+test('Balancer searches a new node after 1 s, and gives it flows after 2 s', async (t) => {
+  const { objects, describeAfter } = await startSpeaker(t, [1, 2])
+  objects.apply(...buildLocalService(1, [1, 2, 3, 3]))
+  assert.equal(await describeAfter(999), '1:128 2:128 udp')
+  assert.equal(await describeAfter(1), '1:128 2:128 3:0 udp hold')
+  assert.equal(await describeAfter(1000), '1:64 2:64 3:128 udp hold')
+  assert.equal(await describeAfter(2000), '1:64 2:64 3:128 udp')
+})
+
+test('Balancer has buckets from the first local endpoint until a minute after the last', async (t) => {
+  const { objects, describeAfter } = await startSpeaker(t, [2, 3])
+  objects.apply(...buildLocalService(1, [1, 2, 3]))
+  assert.equal(await describeAfter(0), '2:128 3:128 udp hold')
+  objects.apply(...buildLocalService(1, [2, 3]))
+  assert.equal(await describeAfter(59_000), '2:128 3:128 udp')
+  assert.equal(await describeAfter(1000), '')
+})
+
+test('Balancer still searches the node of a terminating Pod, and leaves UDP alone if no node has a weight', async (t) => {
+  const { objects, describeAfter } = await startSpeaker(t, [1, 2])
+  const terminate = (nodes: readonly number[]) => {
+    const endpoints = [1, 2].map((at) => ({
+      addresses: ['10.244.0.1'],
+      nodeName: `node-${at}`,
+      conditions: { ready: !nodes.includes(at), serving: true },
+    }))
+    objects.apply({ ...buildLocalService(1, [])[1], endpoints })
+  }
+  terminate([1])
+  assert.equal(await describeAfter(0), '1:0 2:256 udp')
+  terminate([1, 2])
+  assert.equal(await describeAfter(0), '1:256 2:0')
+})
+
+test('Balancer gives no flows to a node that may not announce', async (t) => {
+  const { objects, describeAfter } = await startSpeaker(t, [1, 2])
+  const addresses = [{ type: 'InternalIP', address: '192.168.1.2' }]
+  objects.apply(
+    buildNodeObject('node-2', {}, { addresses, conditions: [{ type: 'NetworkUnavailable', status: 'True' }] }),
+  )
+  assert.equal(await describeAfter(0), '1:256 2:0 udp')
+})
+
+test("Balancer puts an address on hold before and after the pool's field takes effect", async (t) => {
+  const { objects, describeAfter } = await startSpeaker(t, [1, 2], 'None')
+  const observe = async () => [await describeAfter(0), await describeAfter(2000), await describeAfter(3000)]
+  objects.apply(buildPool('DirectServerReturn'))
+  assert.deepEqual(await observe(), ['hold', '1:128 2:128 udp hold', '1:128 2:128 udp'])
+  objects.apply(buildPool('None'))
+  assert.deepEqual(await observe(), ['1:128 2:128 udp hold', 'hold', ''])
+})
+
+test("Balancer follows a Service's sessionAffinity and externalTrafficPolicy", async (t) => {
+  const { objects, describeAfter } = await startSpeaker(t, [1, 2])
+  const [service] = buildLocalService(1, [])
+  objects.apply({ ...service, spec: { ...asRecord(service.spec), sessionAffinity: 'ClientIP' } })
+  assert.equal(await describeAfter(0), '1:128 2:128 udp affinity')
+  objects.apply({ ...service, spec: { ...asRecord(service.spec), externalTrafficPolicy: 'Cluster' } })
+  assert.equal(await describeAfter(2000), 'hold')
+})
+
+test('Balancer takes the weight from a node whose agent has gone, and searches it for another minute', async (t) => {
+  const { publish, describeAfter } = await startSpeaker(t, [1, 2, 3])
+  publish('node-3', { isAgentMissing: true })
+  assert.equal(await describeAfter(59_000), '1:128 2:128 3:0 udp')
+  assert.equal(await describeAfter(1000), '1:128 2:128 udp hold')
+})
+
+test('Balancer omits the nodes that have no address or a blocking rp_filter on the ingress interface', async (t) => {
+  const { objects, links, strictLinks, finder, publish, describeAfter, listObstacles } = await startSpeaker(
+    t,
+    [1, 2, 3, 4],
+  )
+  objects.apply(buildL2Advertisement('a', { interfaces: ['ext0'] }))
+  assert.deepEqual([await describeAfter(3000), listObstacles()], ['', ['NoAddress']])
+  links.replace([UPLINK, { ...UPLINK, index: 3, name: 'ext0', addresses: [{ address: '172.16.0.1', prefixBits: 24 }] }])
+  publish('node-2', { addresses: [ip('172.16.0.2')] })
+  publish('node-3', { addresses: [ip('172.16.0.3')], filteredAddresses: [ip('172.16.0.3')] })
+  assert.deepEqual([await describeAfter(3000), listObstacles()], ['1:128 2:128 udp', []])
+  strictLinks.add('ext0')
+  finder.refresh()
+  assert.deepEqual([await describeAfter(3000), listObstacles()], ['2:256 udp', ['ReversePathFilter']])
+  objects.apply(buildL2Advertisement('a', { interfaces: ['eth0', 'ext0'] }))
+  assert.deepEqual([await describeAfter(3000), listObstacles()], ['', ['SeveralInterfaces']])
+})
+
+test("Balancer leaves an address beyond its namespace's quota with one bucket until there is room", async (t) => {
+  const { objects, describeAfter, listObstacles } = await startSpeaker(t, [1, 2])
+  const last = MAX_BALANCED_ADDRESSES.perNamespace + 1
+  for (let number = 2; number <= last; number++) objects.apply(...buildLocalService(number, [1, 2]))
+  assert.deepEqual([await describeAfter(0, `default/web-${last}`), listObstacles()], ['', ['Quota']])
+  for (let number = 1; number < last; number++) objects.delete('Service', 'default', `web-${number}`)
+  assert.deepEqual([await describeAfter(60_000, `default/web-${last}`), listObstacles()], ['1:128 2:128 udp hold', []])
+})
