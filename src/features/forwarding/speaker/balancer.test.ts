@@ -118,6 +118,13 @@ test('Balancer still searches the node of a terminating Pod, and leaves UDP alon
   assert.equal(await describeAfter(0), '1:256 2:0')
 })
 
+test('Balancer searches the nodes of the old Pods for a minute after a new selector has replaced all endpoints', async (t) => {
+  const { objects, describeAfter } = await startSpeaker(t, [3, 4])
+  objects.apply(...buildLocalService(1, [1, 2]))
+  assert.match(await describeAfter(59_000), /^1:128 2:128 3:0 4:0 udp/)
+  assert.equal(await describeAfter(1000), '1:128 2:128 udp hold')
+})
+
 test('Balancer gives no flows to a node that may not announce', async (t) => {
   const { objects, describeAfter } = await startSpeaker(t, [1, 2])
   const addresses = [{ type: 'InternalIP', address: '192.168.1.2' }]

@@ -27,7 +27,7 @@ import type { ForwardingTargets } from './forwarding-targets.ts'
 const HOLD_MS = 3000
 /**
  * How long a node keeps its buckets after its last endpoint has gone, for hosts that still send to it. A node that cannot
- * update its buckets, or may have lost its uplink, is searched for as long.
+ * update its buckets, or may have lost its uplink, is searched for as long. So is a former announcer.
  */
 const GRACE_MS = 60_000
 /** Size at which the cache of buckets is cleared. It serves the Services whose Pods are spread alike. */
@@ -42,6 +42,8 @@ export type BalancerInput = Readonly<{
   networks: ReadonlyMap<IpFamily, IngressNetwork>
   /** Whether the Service's addresses have been planned before, so that other nodes may use their single bucket. */
   isKnown: boolean
+  /** The nodes that have just become former announcers. Their Pods are no longer endpoints, but still have connections. */
+  replaced: readonly string[]
 }>
 
 /** The buckets of one address. Without owners, new flows stay where they arrive, which for UDP rules out the search. */
@@ -62,6 +64,7 @@ type ServiceState = {
   memberUntilMs: number
   /** When each impaired node leaves the search. */
   searchedUntilMs: ReadonlyMap<string, number>
+  former?: Readonly<{ nodes: readonly string[]; untilMs: number }>
   /** Identifies the searched nodes of all addresses. */
   searchKey: string
   holdUntilMs: number
@@ -97,8 +100,11 @@ export class Balancer {
     const state = this.#states.get(key) ?? (counts && createState(input.isKnown))
     if (!state) return null
     this.forget(key)
-    state.history = recordEndpointCounts(state.history, counts, nowMs)
-    state.memberUntilMs = counts?.has(node) ? Infinity : Math.min(state.memberUntilMs, nowMs + GRACE_MS)
+    if (input.replaced.length > 0) state.former = { nodes: input.replaced, untilMs: nowMs + GRACE_MS }
+    const former = state.former && nowMs < state.former.untilMs ? state.former.nodes : []
+    const members = counts && new Map([...former.map((name) => [name, 0] as const), ...counts])
+    state.history = recordEndpointCounts(state.history, members, nowMs)
+    state.memberUntilMs = members?.has(node) ? Infinity : Math.min(state.memberUntilMs, nowMs + GRACE_MS)
     const isMember = nowMs < state.memberUntilMs
     if (counts || isMember) this.#states.set(key, state)
     if (!isMember) return null
@@ -106,19 +112,11 @@ export class Balancer {
     const tables = this.#planTables(cached, input, { state, nowMs })
     const retryMs = this.obstacles.get(key) === 'Quota' ? [nowMs + GRACE_MS] : []
     if (!counts?.has(node) || counts.size === 1) this.obstacles.delete(key)
-    const { history, holdUntilMs, memberUntilMs, searchedUntilMs } = state
-    const deadlinesMs = [
-      ...listCountDeadlinesMs(history),
-      holdUntilMs,
-      memberUntilMs,
-      ...searchedUntilMs.values(),
-      ...retryMs,
-    ]
-    const nextMs = Math.min(...deadlinesMs.filter((atMs) => atMs > nowMs))
+    const nextMs = Math.min(...[...listDeadlinesMs(state), ...retryMs].filter((atMs) => atMs > nowMs))
     if (nextMs < Infinity) state.timer = clock.after(nextMs - nowMs, () => onStale(key))
     // One bucket and 256 are searched in different orders, so all nodes are on hold before the first one switches.
-    const isSwitching = history.some((past) => !past.counts !== !counts)
-    return { tables, isOnHold: isSwitching || nowMs < holdUntilMs }
+    const isSwitching = state.history.some((past) => !past.counts !== !counts)
+    return { tables, isOnHold: isSwitching || nowMs < state.holdUntilMs }
   }
 
   /** Drops the state of the Service `namespace/name`. */
@@ -216,4 +214,14 @@ export class Balancer {
 function createState(isKnown: boolean): ServiceState {
   const history = isKnown ? [{ counts: null, endMs: Infinity }] : []
   return { history, memberUntilMs: 0, searchedUntilMs: new Map(), searchKey: '', holdUntilMs: 0, tableCount: 0 }
+}
+
+function listDeadlinesMs({ history, holdUntilMs, memberUntilMs, searchedUntilMs, former }: ServiceState): number[] {
+  return [
+    ...listCountDeadlinesMs(history),
+    ...searchedUntilMs.values(),
+    holdUntilMs,
+    memberUntilMs,
+    former?.untilMs ?? 0,
+  ]
 }

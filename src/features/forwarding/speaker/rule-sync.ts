@@ -228,6 +228,7 @@ export class ForwardingRuleSync {
       cluster,
       networks: paths,
       isKnown: before.announcers !== undefined,
+      replaced: history.announcers?.former.filter((name) => !before.announcers?.former.includes(name)) ?? [],
     })
     const forwards = forwardings.flatMap((search) => {
       const { family } = search.ip
