@@ -1607,6 +1607,36 @@ spec:
                     minimum: 0
                     type: integer
                 type: object
+              loadBalancing:
+                description: The Services that this node balances with other nodes,
+                  followed by those that it cannot balance.
+                items:
+                  description: One Service.
+                  properties:
+                    ipv4:
+                      description: How many of the 256 buckets of the IPv4 address
+                        the node owns. Absent if it does not balance that address.
+                      format: int32
+                      minimum: 0
+                      type: integer
+                    ipv6:
+                      description: The same for the IPv6 address.
+                      format: int32
+                      minimum: 0
+                      type: integer
+                    obstacle:
+                      description: Why the node takes no part for an address. One
+                        of NoInternalIP, SeveralInterfaces, NoAddress, ReversePathFilter
+                        and Quota.
+                      maxLength: 64
+                      type: string
+                    service:
+                      description: The Service, as namespace/name.
+                      maxLength: 253
+                      type: string
+                  type: object
+                maxItems: 512
+                type: array
               networks:
                 description: Networks of the node, if its speaker is the first by
                   name in them. No Service gets the first or the last address of such
@@ -2188,6 +2218,15 @@ spec:
                 items:
                   type: string
                 type: array
+              loadBalancing:
+                description: 'DirectServerReturn spreads the connections of Services
+                  with externalTrafficPolicy Local evenly over the Pods of all nodes,
+                  which reply directly to the client. Needs the Helm value speaker.connectionForwarding.
+                  Alpha. Not in MetalLB. Default: None.'
+                enum:
+                - None
+                - DirectServerReturn
+                type: string
               retainFor:
                 description: 'How long the address of a deleted Service is retained
                   for the same namespace and name, such as 24h. Not in MetalLB. Default:

@@ -9,7 +9,9 @@ import type { LintRule } from '../diagnostics/lint/lint-context.ts'
 import type { FlagSet } from '../flags/parse.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import type { Service } from '../model/service/service.ts'
+import type { ClusterState } from '../plan/planner-input.ts'
 import type { Cluster } from './cluster/cluster.ts'
 
 /** The headings in `--help` under which features may list commands next to those of the core. */
@@ -27,6 +29,9 @@ export type ManifestEffects = Readonly<{
   mutateService(service: Service): Service
 }>
 
+/** A node of a balanced Service. `percent` is its share of the new flows that reach its subnet. */
+export type NodeShare = Readonly<{ node: string; readyPods: number; percent: number }>
+
 /** `problems` prevent a drain unless it is forced. `notChecked` names what could not be verified, and why. */
 export type DrainCheckResult = Readonly<{ problems: readonly string[]; notChecked: readonly string[] }>
 
@@ -39,6 +44,8 @@ export type CliFeature = Readonly<{
   commands?: Readonly<{ helpGroup: string; define(): Command[] }>
   /** Evaluates the feature's objects for `check` and `simulate`. */
   evaluateManifests?(objects: readonly KubeObject[]): ManifestEffects
+  /** Predicts for `simulate` how a Service is balanced. */
+  simulateShares?(service: Service, endpoints: readonly Endpoint[], state: ClusterState): readonly NodeShare[]
   /** An additional rule of `check`. */
   lintRule?: LintRule
   /** Implements `doctor --probe`. `service` is the argument of that option. The remark says what succeeded. */

@@ -392,6 +392,8 @@ export type ServiceStatusRow = Readonly<{
   l2ProbeReason?: string
   /** The first results of the TCP probes of the Service, failures first. Absent if no speaker lists one. */
   dataPath?: readonly ObservedDataPathResult[]
+  /** The nodes that report a share of the Service's new flows. Absent unless it is balanced. */
+  balancingTargets?: readonly string[]
   /** The speakers that announce the Service; empty if none does. */
   announcers: readonly ServiceAnnouncer[] | null
 }>

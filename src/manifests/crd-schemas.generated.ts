@@ -924,6 +924,33 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
            "format": "int64",
            "minimum": 0
           },
+          "loadBalancing": {
+           "type": "array",
+           "maxItems": 512,
+           "items": {
+            "type": "object",
+            "properties": {
+             "ipv4": {
+              "type": "integer",
+              "format": "int32",
+              "minimum": 0
+             },
+             "ipv6": {
+              "type": "integer",
+              "format": "int32",
+              "minimum": 0
+             },
+             "obstacle": {
+              "type": "string",
+              "maxLength": 64
+             },
+             "service": {
+              "type": "string",
+              "maxLength": 253
+             }
+            }
+           }
+          },
           "interfaceAddresses": {
            "type": "array",
            "items": {

@@ -371,6 +371,17 @@ export type ConfigurationStateStatus = Readonly<{
   pingEnabled?: boolean
   /** The number of connections that this node has forwarded to another node. Absent unless it forwards connections. */
   forwardedConnections?: number
+  /** The Services that this node balances with other nodes, followed by those that it cannot balance. */
+  loadBalancing?: readonly Readonly<{
+    /** How many of the 256 buckets of the IPv4 address the node owns. Absent if it does not balance that address. */
+    ipv4?: number
+    /** The same for the IPv6 address. */
+    ipv6?: number
+    /** Why the node takes no part for an address. One of NoInternalIP, SeveralInterfaces, NoAddress, ReversePathFilter and Quota. */
+    obstacle?: string
+    /** The Service, as namespace/name. */
+    service?: string
+  }>[]
   /** Addresses on the interfaces of the node that its Node does not list, such as a virtual IP of the API server. A Service gets one only if no other address of its pool is free. */
   interfaceAddresses?: readonly Readonly<{
     /** The IP address. */

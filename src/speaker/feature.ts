@@ -9,10 +9,12 @@ import type { L2Responder } from '../l2/responder.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
 import type { MetricRegistry } from '../lib/metric-registry.ts'
-import type { ServiceTrimOptions } from '../model/service/service.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import type { ServiceTrimOptions, SpeakerCachedService } from '../model/service/service.ts'
 import type { Ip } from '../net/ip.ts'
 import type { LinkMonitor } from '../net/links.ts'
 import type { ServiceTable } from '../nftables-agent/agent-protocol.ts'
+import type { PlanContext } from '../plan/planner-input.ts'
 import type { AdminCommands } from '../server/admin-commands.ts'
 import type { ProbeQueue } from './address-probe/probe-queue.ts'
 import type { ProbeReplySenderIdentifier } from './address-probe/reply-sender-identifier.ts'
@@ -73,6 +75,8 @@ export type SpeakerExtensions = {
   /** Run with the node checks of the core. */
   readonly nodeChecks: (() => readonly Finding[])[]
   readonly liveEndpoints: LiveEndpoints
+  /** Reports whether the node in `context` may get a share of the flows of a balanced Service. */
+  isBalancingTarget?: (service: SpeakerCachedService, endpoints: readonly Endpoint[], context: PlanContext) => boolean
   /** Called once the speaker announces. */
   readonly onStart: (() => void)[]
   whoHas?: AdminCommands['whoHas']

@@ -130,7 +130,14 @@ function registerObservability(
       getIngress: (key) => speaker.services.get(key)?.service.ingress ?? [],
       async probeTcp(target) {
         const { probeTcpEndpoint } = await import('../daemon/tcp-probe/tcp-probe.ts')
-        return await probeTcpEndpoint({ ...target, intervalMs: 10, links: links.list(), excludeInterfaces, signal })
+        return await probeTcpEndpoint({
+          ...target,
+          intervalMs: 10,
+          links: links.list(),
+          excludeInterfaces,
+          signal,
+          isNode: true,
+        })
       },
     })
   Object.assign(exposed, { adminHandlers: endpoints, adminCommands: commands, liveApi, api })

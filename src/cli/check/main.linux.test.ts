@@ -203,6 +203,17 @@ spec:
       /^-:8:7: error: .*spec\.gateways\[1\]: gateway 192\.0\.2\.1 is an address of pool dmz.*\[gatewayInPool\]/m,
   },
   {
+    name: 'lists the values of spec.loadBalancing',
+    args: ['-'],
+    input: `apiVersion: metallb.io/v1beta1
+kind: IPAddressPool
+metadata: {name: dmz, namespace: metallb-system}
+spec: {addresses: [192.0.2.0/24], loadBalancing: DSR}
+`,
+    status: 1,
+    expectedOutput: /error: .*spec\.loadBalancing.*DirectServerReturn/,
+  },
+  {
     name: 'exits with 0 on a warning',
     args: ['-'],
     input: POOL,

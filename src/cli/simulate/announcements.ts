@@ -16,6 +16,8 @@ import {
 } from '../../plan/not-announced-reason.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import type { SkipReason } from '../../plan/skip-reason.ts'
+import type { NodeShare } from '../feature.ts'
+import { CLI_FEATURES } from '../features.ts'
 import type { SimulatedService } from './allocation.ts'
 import { hasNodes, listGivenObjects, type SimulatedCluster } from './cluster.ts'
 
@@ -98,6 +100,15 @@ export class AnnouncementSimulator {
     const l2 = (announcer?.claims ?? []).map(({ ip, interfaces }) => ({ ip, node: announcer?.node ?? '', interfaces }))
     const bgp = this.#speakers.flatMap((node) => this.#buildBgpRows(node, plans.get(node)))
     return { l2: l2.toSorted((a, b) => compareStrings(a.ip, b.ip)), bgp, notAnnounced }
+  }
+
+  /** Returns the nodes over which a Service is balanced, if it is. */
+  listShares(assigned: SimulatedService): readonly NodeShare[] {
+    const [state, service] = [this.#state, assigned.announced]
+    if (!state || !service) return []
+    return CLI_FEATURES.flatMap(
+      (feature) => feature.simulateShares?.(service, this.#getEndpoints(assigned), state) ?? [],
+    )
   }
 
   /** Returns whether the manifests contain an EndpointSlice of the Service. In a cluster, even an idle one has one. */

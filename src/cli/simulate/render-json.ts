@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Streams the result of `simulate` as JSON. 10,000 Services on 100 nodes produce about 300 MB of text, so only one
- * Service's chunk is held in memory at a time. All keys are always present and in a fixed order.
+ * Service's chunk is held in memory at a time. The keys have a fixed order, and all but `shares` are always present.
  */
 
 import type { Problem } from '../../lib/config-problem.ts'
@@ -60,5 +60,18 @@ function serviceToJson(assigned: SimulatedService, { announcements }: StepSnapsh
   const eventsJson = events.map(({ type, reason, message }) => ({ type, reason, message }))
   const errorJson = error && { code: error.code, message: error.message }
   const { namespace, name } = service
-  return { namespace, name, handled, ips, pool, error: errorJson, events: eventsJson, l2, bgp, notAnnounced }
+  const shares = announcements.listShares(assigned)
+  return {
+    namespace,
+    name,
+    handled,
+    ips,
+    pool,
+    error: errorJson,
+    events: eventsJson,
+    l2,
+    bgp,
+    notAnnounced,
+    ...(shares.length > 0 && { shares }),
+  }
 }

@@ -4,6 +4,7 @@
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
 import { ADDRESS_CONFLICT_CODES } from '../../ipam/unallocated-pool-address-use.ts'
 import type { Problem } from '../../lib/config-problem.ts'
+import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet/fleet-annotations.ts'
 import { formatTableSection } from '../table.ts'
@@ -104,7 +105,12 @@ function describeAnnouncements(assigned: SimulatedService, announcements: Announ
     return `layer 2: ${node}${names === 'all' ? '' : ` on ${names.join(', ')}`}`
   })
   const routes = bgp.length === 0 ? [] : [`bgp: ${formatRoutes(bgp)}`]
-  const announcementLines = [...l2Lines, ...routes]
+  const shares = announcements
+    .listShares(assigned)
+    .map(({ node, readyPods, percent }) => `${node}: ${formatPluralizedCount(readyPods, 'ready Pod')}, ${percent}%`)
+  const heading =
+    shares.length === 0 ? [] : ['balanced within each subnet of --networks, if all nodes forward connections:']
+  const announcementLines = [...l2Lines, ...routes, ...heading, ...shares]
   if (announcementLines.length > 0) return announcementLines
   const cause = announcements.explainNotAnnounced(assigned)
   if (typeof cause === 'string') return [`unknown (no ${cause} in these files)`]

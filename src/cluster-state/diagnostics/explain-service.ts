@@ -75,7 +75,7 @@ export async function explainService(
   { view, cluster, history, status }: ExplainContext,
 ): Promise<Explanation> {
   const { service } = entry
-  const { speakers } = cluster
+  const { speakers, states } = cluster
   const { networks } = collectNonServiceAddresses(view, cluster.serviceCidrs)
   const shared = cluster.globalServices?.find((one) => one.service === service.key)
   const { model } = view.configuration
@@ -109,7 +109,7 @@ export async function explainService(
   const hasOtherEndpoints = isServed && backends?.pods.length === 0
   const networkSteps = buildClusterNetworkSteps(remediation?.addresses ?? row.addresses, networks)
   const clusterState = model && buildAnnouncementPlannerInput(model, speakers)
-  const explained = { service, row, status, endpoints, knownEndpoints: cluster.endpoints, clusterState }
+  const explained = { service, row, status, endpoints, knownEndpoints: cluster.endpoints, clusterState, states }
   return {
     ...summarize(row, status.findings),
     concerns: [`Service ${service.key}`, ...(networkSteps.length > 0 ? [`IPAddressPool ${row.pool}` as const] : [])],

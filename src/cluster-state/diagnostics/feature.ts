@@ -52,4 +52,6 @@ type ExplainedService = Readonly<{
   endpoints: readonly Endpoint[]
   /** Null without a valid configuration. */
   clusterState: ClusterState | null
+  /** Null if they are unreadable. */
+  states: readonly ConfigurationState[] | null
 }>

@@ -80,11 +80,11 @@ export class SynSender {
       to: { ip: encodeIpToBytes(ip), port },
       // The acknowledgment number is one higher, and must have the same prefix.
       sequence: this.#sequencePrefix * 0x1_0000 + randomInt(0xffff),
-      ...(ttl !== undefined && { ttl }),
     }
     const pending: PendingSyn = { request, handshake, result: null }
     this.#pending.set(sourcePort, pending)
-    socket.send(encodeTcpSegment('open', handshake), link, mac)
+    // The RST keeps the default TTL, or the node would count it as a forwarded connection.
+    socket.send(encodeTcpSegment('open', { ...handshake, ...(ttl !== undefined && { ttl }) }), link, mac)
     let isOpen = true
     for (const delayMs of READ_DELAYS_MS) {
       await sleep(this.#options.clock, delayMs)

@@ -28,10 +28,14 @@ export type TcpProbeOptions = Readonly<{
   links: readonly Link[]
   excludeInterfaces: readonly InterfaceNamePattern[]
   signal?: AbortSignal
+  /** Whether this host is a node of the cluster. */
+  isNode?: boolean
 }>
 
 /** Time without a reply after which the next hop is resolved again, as a client's neighbour cache would do. */
 const ARP_RETRY_MS = 1000
+/** Load balancing passes on no SYN with this TTL. It might choose the sender, which drops packets from its own address. */
+const UNBALANCED_TTL = 20
 /** With fewer SYNs sent than this share, an outage could hide in the gaps. */
 const MIN_SENT_RATIO = 0.95
 /** So many that at 100 attempts a second, conntrack has forgotten a port before it is used again. */
@@ -87,14 +91,22 @@ type ProbeContext = Readonly<{
 /** Returns the attempts in the order of sending. A SYN that could not be sent is no attempt. */
 async function sendSynProbes(
   { arp, sender, nextHop, source, bypassesTc }: ProbeContext,
-  { ip, port, durationMs, intervalMs, signal }: TcpProbeOptions,
+  { ip, port, durationMs, intervalMs, signal, isNode }: TcpProbeOptions,
 ): Promise<readonly TcpProbeAttempt[]> {
   const { link } = nextHop
   let { mac } = nextHop
   const untilMs = performance.now() + durationMs
   let arpDueMs = performance.now() + ARP_RETRY_MS
   const connect = async (atMs: number): Promise<readonly TcpProbeAttempt[]> => {
-    const { type } = await sender.send({ link, source, mac, ip, port, bypassesTc })
+    const { type } = await sender.send({
+      link,
+      source,
+      mac,
+      ip,
+      port,
+      bypassesTc,
+      ...(isNode && { ttl: UNBALANCED_TTL }),
+    })
     if (type === 'synAck') arpDueMs = Math.max(arpDueMs, atMs + ARP_RETRY_MS)
     return type === 'notSent' ? [] : [{ atMs, isAccepted: type === 'synAck' }]
   }

@@ -4,17 +4,18 @@
  * network are probed by the next speaker in that network, in the order of the node names. A speaker therefore computes
  * the plans of only one or two other nodes at any cluster size, and sees a fault of a whole node by itself.
  */
+import type { Pool } from '../../model/pool/pool.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import { type SpeakerCachedService, selectDataPathProbePorts } from '../../model/service/service.ts'
 import { getAnnotation } from '../../model/service/service-annotations.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import { isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
 import { planBgp } from '../../plan/bgp.ts'
-import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
+import { findServiceAdvertisements, resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { planL2, planL2ForAllNodes } from '../../plan/l2.ts'
 import type { ClusterState, PlanContext } from '../../plan/planner-input.ts'
 
-/** An address of a Service, and a node that announces it. */
+/** An address of a Service, and a node that announces it or gets a share of its flows. */
 export type DataPathAssignment = Readonly<{
   address: string
   node: string
@@ -26,7 +27,9 @@ export type DataPathAssignment = Readonly<{
    */
   nextHop: string | null
   /** The Node's address, which is resolved on that link instead if the node does not answer for `nextHop`. */
-  nodeAddress?: string
+  nodeAddress?: string | undefined
+  /** Set if the node may pass a client's SYN on to another node. */
+  isBalanced?: boolean | undefined
 }>
 
 /** Why the owner of a Layer 2 address gives it up. Not every node takes over from a drained one (plan/l2-election.ts). */
@@ -35,17 +38,27 @@ export type HandoverCause = (typeof HANDOVER_CAUSES)[number]
 
 export type DataPathPlanSkipReason = 'turnedOff' | 'noTcpPort' | 'noReadyEndpoints' | 'noPeerOnLink'
 
-/** Returns the announcements of a Service whose data path the node in `context` must probe or report as not checked. */
+/**
+ * Returns the announcements of a Service whose data path the node in `context` must probe or report as not checked.
+ * `isTarget` tells whether a node gets a share of the Service's flows if its pool has spec.loadBalancing.
+ */
 export function assignDataPathProbes(
   service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
-  { clusterState, node: prober }: PlanContext,
+  {
+    clusterState,
+    node: prober,
+    isTarget,
+  }: PlanContext & Readonly<{ isTarget?: (context: PlanContext) => boolean | undefined }>,
 ): readonly DataPathAssignment[] {
   if (clusterState.linkOutage) return [] // This node's view of the others is outdated, and its probes would be lost.
   const { speakers, routedNodes, otherNodesState } = getProberView(clusterState, prober)
   const assignments: DataPathAssignment[] = []
   const assigned = resolveAssignedAddresses(service, clusterState.model)
-  for (const [address, ip] of assigned.ok ? assigned.ips : []) {
+  if (!assigned.ok) return []
+  const flags = getBalancingFlags(service, assigned.pool)
+  const hasL2Targets = flags && findServiceAdvertisements(service, assigned.pool.name, clusterState).l2.length > 0
+  for (const [address, ip] of assigned.ips) {
     const isOnLink = createSubnetPredicate(ip, clusterState)
     const neighbors = listProbedNodes(prober, { speakers, clusterState, isOnLink })
     for (const node of new Set([...neighbors, ...routedNodes.keys()])) {
@@ -54,11 +67,19 @@ export function assignDataPathProbes(
       const mayProbeL2 = isDirect ? neighbors.includes(node) : routedNodes.has(node)
       const l2 = mayProbeL2 ? planL2(service, endpoints, context) : null
       const routedNextHop = routedNodes.get(node) ?? null
-      if (l2?.announce) {
-        const directNextHop = node === prober ? null : address
-        assignments.push({ address, node, protocol: 'layer2', nextHop: isDirect ? directNextHop : routedNextHop })
-      } else if (routedNodes.has(node) && announcesRoute(ip, { service, endpoints, context }))
-        assignments.push({ address, node, protocol: 'bgp', nextHop: routedNextHop })
+      const directNextHop = node === prober ? null : address
+      const path = {
+        address,
+        node,
+        protocol: 'layer2',
+        nextHop: isDirect ? directNextHop : routedNextHop,
+        ...flags,
+      } as const
+      if (l2?.announce) assignments.push(path)
+      else if (routedNodes.has(node) && announcesRoute(ip, { service, endpoints, context }))
+        assignments.push({ ...path, protocol: 'bgp', nextHop: routedNextHop })
+      else if (mayProbeL2 && hasL2Targets && isTarget?.(context))
+        assignments.push({ ...path, nodeAddress: clusterState.model.nodes.get(node)?.addresses.map(formatIp)[0] })
     }
   }
   return assignments
@@ -81,11 +102,15 @@ export function assignSuccessorProbes(
   if (node === owner || !assigned.ok) return []
   const nodeIp = model.nodes.get(node)?.addresses[0]
   return Array.from(assigned.ips, ([address, ip]) => {
-    const path = { address, node, protocol: 'layer2' } as const
+    const path = { address, node, protocol: 'layer2', ...getBalancingFlags(service, assigned.pool) } as const
     if (!nodeIp) return { ...path, nextHop: null }
     const nodeAddress = formatIp(nodeIp)
     return { ...path, nodeAddress, nextHop: createSubnetPredicate(ip, clusterState)(owner) ? address : nodeAddress }
   })
+}
+
+function getBalancingFlags({ externalTrafficPolicy }: SpeakerCachedService, { loadBalancing }: Pool) {
+  return loadBalancing && externalTrafficPolicy === 'Local' ? { isBalanced: true } : null
 }
 
 /** Returns the TCP ports to probe for an announcement, or the reason why none is probed. */

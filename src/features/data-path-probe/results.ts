@@ -60,9 +60,10 @@ export function collectDataPathResults(
     live.has(node) && report.updatedAtMs > 0 && isStale(report) ? node : [],
   )
   const isCurrent = createAnnouncerFilter(cluster)
-  const announcing = new Set(
-    cluster.nodes.flatMap(({ name, announces }) => (announces?.layer2 || announces?.bgp ? name : [])),
-  )
+  const announcing = new Set([
+    ...cluster.nodes.flatMap(({ name, announces }) => (announces?.layer2 || announces?.bgp ? name : [])),
+    ...cluster.services.flatMap(({ balancingTargets = [] }) => balancingTargets),
+  ])
   const bySpeaker = [...live].map((from) => {
     const report = published.get(from)
     const { results, nodes } = report && !isStale(report) ? report : { results: [], nodes: [] }
@@ -92,12 +93,12 @@ export function findUnprobedPaths(
   { listed, unlisted }: CurrentDataPathResults,
 ): Readonly<{ unreported: number; names: readonly string[] }> {
   const byPath = Map.groupBy(listed, ({ service, node }) => `${service} through ${node}`)
-  const missing = rows.filter(isAnnounced).flatMap(({ service, addresses, announcers }) =>
-    [...Map.groupBy(announcers ?? [], ({ node }) => node)].flatMap(([node, protocols]) => {
-      const name = `${service} through ${node}`
+  const missing = rows.filter(isAnnounced).flatMap((row) =>
+    [...Map.groupBy(listProbedNodes(row), ({ node }) => node)].flatMap(([node, protocols]) => {
+      const name = `${row.service} through ${node}`
       const probed = new Set(byPath.get(name)?.map(({ address }) => address))
       // A node may send routes of only one IP family.
-      const expected = protocols.some(({ protocol }) => protocol === 'layer2') ? addresses.length : 1
+      const expected = protocols.some(({ protocol }) => protocol === 'layer2') ? row.addresses.length : 1
       return Array.from({ length: expected - probed.size }, () => ({ name, node }))
     }),
   )
@@ -123,6 +124,12 @@ function isAnnounced({ state }: ServiceStatusRow): boolean {
   return state === 'Announced' || state === 'RequestRejected'
 }
 
+/** Returns the announcers of a Service, and the nodes over which its Layer 2 owner balances it. */
+function listProbedNodes({ announcers, balancingTargets = [] }: ServiceStatusRow) {
+  const targets = announcers?.some(({ protocol }) => protocol === 'layer2') ? balancingTargets : []
+  return [...(announcers ?? []), ...targets.map((node) => ({ node, protocol: 'layer2' }))]
+}
+
 function hasRunningSpeaker({ ready, speaker }: NodeStatusRow): boolean {
   return ready && speaker !== false
 }
@@ -134,7 +141,7 @@ function createAnnouncerFilter({ services, mayBgpBeSampled }: Cluster): (result:
     const row = rows.get(service)
     if (!row?.addresses.includes(address)) return false
     const isAnyNode = protocol === 'bgp' && mayBgpBeSampled
-    return row.announcers?.some((one) => one.protocol === protocol && (isAnyNode || one.node === node)) ?? false
+    return listProbedNodes(row).some((one) => one.protocol === protocol && (isAnyNode || one.node === node))
   }
 }
 

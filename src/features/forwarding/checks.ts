@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks that all speakers forward connections if any does. */
+/** Checks that all speakers forward connections if any does, and that nothing prevents load balancing. */
 
 import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from '../../diagnostics/checks/check.ts'
-import { createSpeakerCheck } from '../../diagnostics/checks/speaker-reports.ts'
+import {
+  createSpeakerCheck,
+  listLiveSpeakerStates,
+  reportNoSpeakerStates,
+} from '../../diagnostics/checks/speaker-reports.ts'
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import { buildTransitionNote } from '../../diagnostics/rollout.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { FORWARDING_OFF, findNodeObstacle, parseBalancingReports } from './balancing-report.ts'
 import { findSpeakersWithoutForwarding } from './status.ts'
 
 const SPEAKER_REPORTS = createSpeakerCheck({
@@ -34,4 +40,43 @@ function checkConnectionForwarding(snapshot: ClusterSnapshot): CheckOutcome {
   if (unconfigured.length === 0) return outcome
   const findings = [...('findings' in outcome ? outcome.findings : []), ...unconfigured]
   return { findings, summary: `not configured on ${formatPluralizedCount(unconfigured.length, 'node')}` }
+}
+
+export const BALANCING_CHECK: DoctorCheck = {
+  group: 'nodes',
+  subject: 'Load balancing',
+  inputs: ['Node', 'ConfigurationState'],
+  isInstalled: ({ lintContext }) => lintContext.draft.model.pools.some(({ loadBalancing }) => loadBalancing),
+  run: checkBalancing,
+}
+
+function checkBalancing(snapshot: ClusterSnapshot): CheckOutcome {
+  const { overview, lintContext, localServices } = snapshot
+  const pools = lintContext.draft.model.pools.filter(({ loadBalancing }) => loadBalancing)
+  const rows = overview.services.filter(
+    ({ service, pool }) => localServices?.has(service) && pools.some(({ name }) => name === pool),
+  )
+  if (rows.length === 0) return { notApplicable: 'no Service of a pool with spec.loadBalancing has the policy Local' }
+  const states = listLiveSpeakerStates(snapshot)
+  if (states.length === 0) return reportNoSpeakerStates(snapshot)
+  const isRollingOut = overview.nodes.some(({ maintenance }) => maintenance === 'restarting')
+  const ofNodes = states.flatMap((state): Finding | [] => {
+    const obstacle = findNodeObstacle(state)
+    if (obstacle === null) return []
+    const finding = createFinding('notBalanced', `no load balancing: ${obstacle}`, { concerns: [`Node ${state.node}`] })
+    // In every other case, another check warns about the cause.
+    const isOff = obstacle === FORWARDING_OFF && !overview.connectionForwarding && !isRollingOut
+    return isOff ? finding : { ...finding, severity: 'note' }
+  })
+  const ofServices = parseBalancingReports(states).flatMap(({ node, service, obstacle }) => {
+    const concerns = [`Node ${node}`, `Service ${service}`] as const
+    return obstacle && localServices?.has(service)
+      ? createFinding('notBalanced', `no load balancing: ${obstacle}`, { concerns })
+      : []
+  })
+  const { length } = rows.filter(({ balancingTargets }) => balancingTargets)
+  return {
+    findings: [...ofNodes, ...ofServices],
+    summary: `${length} of ${formatPluralizedCount(rows.length, 'Service')} balanced`,
+  }
 }

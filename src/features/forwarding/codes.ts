@@ -5,4 +5,5 @@ import type { CodeDescriptions } from '../../diagnostics/code-description.ts'
 export const FORWARDING_CODES = {
   forwardingDisabled: { severity: 'warning', expectedDuring: ['anyRestart'] },
   forwardingResetRisk: { severity: 'warning', expectedDuring: ['anyRestart', 'anyDrain'] },
+  notBalanced: { severity: 'warning' },
 } as const satisfies CodeDescriptions

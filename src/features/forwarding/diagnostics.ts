@@ -1,17 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
-import { FORWARDING_CHECK } from './checks.ts'
+import { listLiveSpeakerStates } from '../../diagnostics/checks/speaker-reports.ts'
+import { addBalancingTargets } from './balancing-report.ts'
+import { BALANCING_CHECK, FORWARDING_CHECK } from './checks.ts'
+import { explainBalancing } from './shares.ts'
 import { explainConnectionForwarding, summarizeConnectionForwarding } from './status.ts'
 
 export const FORWARDING_DIAGNOSTICS: DiagnosticsFeature = {
-  checks: { nodes: [FORWARDING_CHECK] },
+  checks: { nodes: [FORWARDING_CHECK, BALANCING_CHECK] },
   summarize({ states, nodes }) {
     const connectionForwarding = summarizeConnectionForwarding(states, nodes)
     return connectionForwarding ? { connectionForwarding } : {}
   },
-  explainAnnounced({ service, endpoints, clusterState, status: { connectionForwarding: summary } }) {
-    const facts = clusterState ? explainConnectionForwarding(service, { endpoints, clusterState, summary }) : []
+  extendSnapshot(snapshot) {
+    const services = addBalancingTargets(snapshot.overview.services, listLiveSpeakerStates(snapshot))
+    return { ...snapshot, overview: { ...snapshot.overview, services } }
+  },
+  explainPath(explained) {
+    const facts = explainBalancing(explained)
+    return facts.length > 0 ? [{ title: 'Load balancing', facts }] : []
+  },
+  explainAnnounced({ service, row, endpoints, clusterState, status: { connectionForwarding: summary } }) {
+    const isBalanced = row.balancingTargets !== undefined
+    const facts = clusterState
+      ? explainConnectionForwarding(service, { endpoints, clusterState, summary, isBalanced })
+      : []
     return facts.length > 0 ? [{ title: 'Open connections', facts }] : []
   },
 }

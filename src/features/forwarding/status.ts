@@ -76,6 +76,7 @@ type ForwardingContext = Readonly<{
   endpoints: readonly Endpoint[]
   clusterState: ClusterState
   summary: ConnectionForwardingSummary | undefined
+  isBalanced?: boolean
 }>
 
 /**
@@ -84,7 +85,7 @@ type ForwardingContext = Readonly<{
  */
 export function explainConnectionForwarding(
   service: SpeakerCachedService,
-  { endpoints, clusterState, summary }: ForwardingContext,
+  { endpoints, clusterState, summary, isBalanced = false }: ForwardingContext,
 ): readonly ExplainFact[] {
   const assigned = resolveAssignedAddresses(service, clusterState.model)
   if (!assigned.ok) return []
@@ -112,14 +113,19 @@ export function explainConnectionForwarding(
       nodesWithoutFamily: forwardingNodes.filter(isMissingFamily),
     }
   })
-  const { tcp = [], others = [] } = Object.groupBy(service.ports, (item) =>
-    item.protocol === 'TCP' ? 'tcp' : 'others',
+  const protocols = isBalanced ? ['TCP', 'UDP'] : ['TCP']
+  const others = service.ports.filter(({ protocol }) => !protocols.includes(protocol))
+  const excessPorts = protocols.flatMap((one) =>
+    service.ports.filter(({ protocol }) => protocol === one).slice(MAX_CONNECTION_FORWARDING_PORTS),
   )
-  const excessPorts = tcp.slice(MAX_CONNECTION_FORWARDING_PORTS)
+  const description = isBalanced
+    ? describeBalancedSearch(forwardingNodes.length)
+    : describeForwarding(bgp.length > 0 ? eligibleNodes.length : null)
   const isForwarded =
-    tcp.length > 0 && addresses.some(({ nodesWithoutFamily }) => nodesWithoutFamily.length < forwardingNodes.length)
+    others.length < service.ports.length &&
+    addresses.some(({ nodesWithoutFamily }) => nodesWithoutFamily.length < forwardingNodes.length)
   return [
-    ...(isForwarded ? [describeForwarding(bgp.length > 0 ? eligibleNodes.length : null)] : []),
+    ...(isForwarded ? [description] : []),
     ...(disabledNodes.length > 0
       ? [buildInfoFact(`not preserved if they reach ${formatList(disabledNodes)}, where connection forwarding is off`)]
       : []),
@@ -131,7 +137,7 @@ export function explainConnectionForwarding(
     ...(excessPorts.length > 0
       ? [
           buildInfoFact(
-            `not preserved on ${formatPorts(excessPorts)}: only the first ${MAX_CONNECTION_FORWARDING_PORTS} TCP ports of a Service are forwarded`,
+            `not preserved on ${formatPorts(excessPorts)}: only the first ${MAX_CONNECTION_FORWARDING_PORTS} ports of a protocol are forwarded`,
           ),
         ]
       : []),
@@ -158,6 +164,18 @@ function describeForwarding(routes: number | null): ExplainFact {
     subject: '',
     text: `preserved for TCP: a node forwards unknown connections to ${targets}, within its own network`,
   }
+}
+
+function describeBalancedSearch(nodes: number): ExplainFact {
+  return nodes > MAX_NODES_PER_FORWARDED_PACKET
+    ? buildInfoFact(
+        `preserved only in part: ${nodes} nodes have Pods, and a packet is tried on ${MAX_NODES_PER_FORWARDED_PACKET}`,
+      )
+    : {
+        ok: true,
+        subject: '',
+        text: 'preserved for TCP and UDP: a node forwards unknown flows to the other nodes with Pods, within its own network',
+      }
 }
 
 function buildInfoFact(text: string): ExplainFact {

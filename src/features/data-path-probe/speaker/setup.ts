@@ -47,6 +47,7 @@ export type DataPathProberDeps = Readonly<{
     services: Speaker['services']
     observe: Speaker['observe']
   }>
+  extensions?: Pick<SpeakerContext['extensions'], 'isBalancingTarget'>
   probeQueue: ProbeQueue
   probeSources: Pick<ProbeSenderAddressPolicy, 'select'>
   macResolver: Pick<ProbeReplySenderIdentifier, 'findNode'>
@@ -97,7 +98,12 @@ export function createDataPathProber(deps: DataPathProberDeps): DataPathProber {
   const transport = createTransport(deps, { probeQueue, sender })
   let fullSync: Timer | null = null
   const prober = new DataPathProber({
-    listTargets: createTargetLister(deps, transport, assignDataPathProbes),
+    listTargets: createTargetLister(deps, transport, (service, endpoints, context) =>
+      assignDataPathProbes(service, endpoints, {
+        ...context,
+        isTarget: (probed) => deps.extensions?.isBalancingTarget?.(service, endpoints, probed),
+      }),
+    ),
     waitForSlot: () => probeQueue.waitForSlot(),
     transport,
     onStop() {

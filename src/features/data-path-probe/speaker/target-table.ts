@@ -182,11 +182,11 @@ function isCompleteFailure(outcome: DataPathOutcome): boolean {
 
 /** Lists each field, because an object that is built with spread syntax takes more memory. */
 function createTarget(service: string, spec: DataPathTargetSpec): DataPathTarget {
-  const { address, node, protocol, nextHop, port, revision, outcome } = spec
-  return { service, address, node, protocol, nextHop, port, revision, outcome, probedAtMs: 0 }
+  const { address, node, protocol, nextHop, nodeAddress, isBalanced, port, revision, outcome } = spec
+  return { service, address, node, protocol, nextHop, nodeAddress, isBalanced, port, revision, outcome, probedAtMs: 0 }
 }
 
 function isSameTarget(target: DataPathTarget, spec: DataPathTargetSpec): boolean {
-  const fields = ['address', 'node', 'protocol', 'nextHop', 'port', 'revision'] as const
+  const fields = ['address', 'node', 'protocol', 'nextHop', 'nodeAddress', 'isBalanced', 'port', 'revision'] as const
   return fields.every((field) => target[field] === spec[field]) && (spec.port !== 0 || target.outcome === spec.outcome)
 }

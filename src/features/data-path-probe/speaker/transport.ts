@@ -34,14 +34,17 @@ export type DataPathAttemptOutcome =
   | 'pending'
   | Exclude<DataPathFailure, 'intermittent'>
 
-type Destination = Pick<DataPathAssignment, 'address' | 'node' | 'nextHop' | 'nodeAddress'>
+type Destination = Pick<DataPathAssignment, 'address' | 'node' | 'nextHop' | 'nodeAddress' | 'isBalanced'>
 type ResolvedMac = Readonly<{ mac: Promise<string | null>; atMs: number }>
 
 /** Age after which a MAC address that is missing or in doubt is resolved again. */
 const MAC_RECHECK_MS = 5000
 /** A successor has no periodic probe that would make up for a lost or late reply to ARP or NDP. */
 const SUCCESSOR_RESOLVE_ATTEMPTS = 3
-/** Enough to reach a Pod on another node, but not if the announcing node first returns the packet to a router. */
+/**
+ * Enough to reach a Pod on another node, but not if the announcing node first returns the packet to a router. Load
+ * balancing leaves such a SYN on the node at which it arrives.
+ */
 const DIRECT_PATH_TTL = 3
 
 export class DataPathTransport {
@@ -77,7 +80,7 @@ export class DataPathTransport {
     const mac = path && (await this.#resolveMac(target, path.link, verifiesLink))
     if (!path || !mac) return 'noPeerOnLink'
     const request = { ...path, mac, port: target.port, bypassesTc: isEbpf() }
-    let result = await sender.send(request)
+    let result = await sender.send(target.isBalanced ? { ...request, ttl: DIRECT_PATH_TTL } : request)
     // A switch floods a frame for a node that it cannot reach, and another node's bridge may pass it to kube-proxy.
     const isIndirect = result.type === 'synAck' && findNode(result.senderMac) !== target.node
     if (isIndirect && !(await this.#resolveMac(target, path.link, true))) return 'noPeerOnLink'
@@ -86,7 +89,7 @@ export class DataPathTransport {
     if (result.type === 'synAck' && (findNode(result.senderMac) ?? target.node) !== target.node) {
       await probeQueue.waitForSlot()
       result = await sender.send({ ...request, ttl: DIRECT_PATH_TTL })
-      this.hasSeenDirectServerReturn ||= result.type === 'synAck'
+      this.hasSeenDirectServerReturn ||= result.type === 'synAck' && findNode(result.senderMac) !== target.node
     }
     if (result.type === 'notSent') return 'pending'
     if (result.type === 'timeout' && request.bypassesTc) return 'noReplyWithEbpf'
@@ -104,7 +107,8 @@ export class DataPathTransport {
     mustBeRecent: boolean,
   ): Promise<string | null> {
     const { probeQueue, findNode, clock } = this.#options
-    const key = `${node}/${link.index}`
+    // A node that ignores ARP for its Node address on this link still answers for the addresses that it announces.
+    const key = `${node}/${link.index}/${nodeAddress}`
     const cached = this.#macs.get(key)
     const known = await cached?.mac
     const isRecent = cached !== undefined && clock.monotonicMs() - cached.atMs < MAC_RECHECK_MS

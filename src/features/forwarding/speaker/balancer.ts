@@ -78,6 +78,8 @@ export function toBucketTargets({ first, next, owner }: Bucket): BucketTargets {
 export class Balancer {
   /** Why this node does not balance an address of a Service with endpoints here and elsewhere, by Service key. */
   readonly obstacles = new Map<string, BalancingObstacle>()
+  /** The current tables, by Service key. */
+  readonly tables = new Map<string, ReadonlyMap<IpFamily, BucketTable>>()
   readonly #options: BalancerOptions
   readonly #states = new Map<string, ServiceState>()
   readonly #cache = new Map<string, BucketTable>()
@@ -104,6 +106,7 @@ export class Balancer {
     if (!isMember) return null
 
     const tables = this.#planTables(cached, input, { state, nowMs })
+    if (tables.size > 0) this.tables.set(key, tables)
     const retryMs = this.obstacles.get(key) === 'Quota' ? [nowMs + GRACE_MS] : []
     if (!counts?.has(node) || counts.size === 1) this.obstacles.delete(key)
     const { history, holdUntilMs, memberUntilMs, searchedUntilMs } = state
@@ -128,6 +131,7 @@ export class Balancer {
     state.timer?.cancel()
     this.#charge(key, state, -state.tableCount)
     this.#states.delete(key)
+    this.tables.delete(key)
     this.obstacles.delete(key)
   }
 

@@ -15,10 +15,17 @@ import { isLiveMember } from '../../../speaker/membership/join-loop.ts'
 import { decodeSpeakerMetadata } from '../../../speaker/membership/node-meta.ts'
 import type { MembershipComponents } from '../../../speaker/membership/setup.ts'
 import type { NftablesFeature } from '../../../speaker/nftables/feature.ts'
+import { findBalancingTargets } from '../balancing.ts'
 import { DrainConnectionCounter } from './drain-connection-counter.ts'
 import { NodeReachability } from './node-reachability.ts'
 import { ForwardingRuleSync, type ForwardingRuleSyncOptions } from './rule-sync.ts'
-import { countForwardedConnections, type ForwardingStatus, listForwardingFindings } from './status.ts'
+import {
+  buildBalancingStatus,
+  countForwardedConnections,
+  type ForwardingStatus,
+  isBlocked,
+  listForwardingFindings,
+} from './status.ts'
 
 export type ConnectionForwardingOptions = Pick<SpeakerContext, 'node' | 'links' | 'excludeInterfaces' | 'log'> &
   Pick<ForwardingRuleSyncOptions, 'findGatewayLink'> &
@@ -32,6 +39,8 @@ export type ConnectionForwardingOptions = Pick<SpeakerContext, 'node' | 'links' 
 export type ConnectionForwarding = NftablesFeature &
   Readonly<{
     read(): ForwardingStatus
+    /** Reports whether a node has the forwarding rules, and an agent that updates them. */
+    canBalance(node: string): boolean
     /**
      * Counts the open connections that entered the cluster at this node. Resolves to null if the node does not forward
      * connections or its nftables agent does not respond.
@@ -57,7 +66,10 @@ export function setUpConnectionForwarding(
   const forwarding = nftables?.add((agent) =>
     createConnectionForwarding({ ...context, agent, enabled, findGatewayLink }),
   )
-  if (!forwarding || !status) return
+  if (!forwarding) return
+  extensions.isBalancingTarget = (service, endpoints, { clusterState, node }) =>
+    forwarding.canBalance(node) && findBalancingTargets(service, endpoints, clusterState).has(node)
+  if (!status) return
   const counter = new DrainConnectionCounter({
     clock,
     count: () => forwarding.countOpenConnections(),
@@ -142,7 +154,10 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
       const now = read()
       const before = lastPolled ?? now
       lastPolled = now
-      const fields = { forwardedConnections: countForwardedConnections(before, now) } satisfies StatusFields
+      const forwardedConnections = countForwardedConnections(before, now)
+      const isBalancing = forwardedConnections !== null && !isBlocked(before, now)
+      const loadBalancing = isBalancing ? buildBalancingStatus(ruleSync.balancer) : null
+      const fields = { forwardedConnections, loadBalancing } satisfies StatusFields
       return { findings: listForwardingFindings(before, now), fields }
     },
     registerMetrics: (metrics) => registerForwardingMetrics(metrics, { read }),
@@ -152,6 +167,10 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
         : null
     },
     read,
+    canBalance: (name) =>
+      name === node
+        ? isForwarding()
+        : reachability.canForward(name) === true && !ruleSync.topology.published.get(name)?.isAgentMissing,
     prepareRemoval() {
       isRemovingRules = true
       publishMetadata()

@@ -2,8 +2,11 @@
 /** Computes the connection forwarding status that the speaker reports in its ConfigurationState. */
 
 import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
+import type { IpFamily } from '../../../net/ip.ts'
 import type { ForwardingCounters } from '../../../nftables-agent/agent-protocol.ts'
+import { MAX_BALANCING_REPORTS } from '../balancing-report.ts'
 import { type ConnectionResetRisk, MAX_NODES_PER_FORWARDED_PACKET } from '../plan.ts'
+import type { Balancer } from './balancer.ts'
 
 /** A snapshot of the connection forwarding state on this node. */
 export type ForwardingStatus = Readonly<{
@@ -27,15 +30,14 @@ const RESET_CAUSES: Readonly<Record<ConnectionResetRisk, string>> = {
 
 /** Returns the problems with connection forwarding that two consecutive snapshots of its state show. */
 export function listForwardingFindings(before: ForwardingStatus, now: ForwardingStatus): readonly Finding[] {
-  const { isForwardingEnabled, disabledReason, limitation, agentError, counters } = now
+  const { isForwardingEnabled, disabledReason, limitation, agentError } = now
   if (disabledReason !== null)
     return [createFinding('forwardingDisabled', `connection forwarding is disabled: ${disabledReason}`)]
   if (!isForwardingEnabled || (agentError !== null && before.agentError !== null)) return []
   const blocked =
     'forwarded packets cannot leave this node; configure its firewall to accept `ct state untracked` in OUTPUT'
-  const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
   // The addresses of starting speakers are not known yet, so a limitation is reported only if both snapshots have it.
-  const cause = isBlocked ? blocked : before.limitation && limitation
+  const cause = isBlocked(before, now) ? blocked : before.limitation && limitation
   const findings = cause ? [createFinding('forwardingDisabled', cause)] : []
   if (!before.resetRisk || !now.resetRisk) return findings
   const message = `a connection to ${now.resetRisk.service} that loses its conntrack entry is reset instead of resumed, because ${RESET_CAUSES[now.resetRisk.cause]}`
@@ -53,4 +55,23 @@ export function countForwardedConnections(
   return isForwardingEnabled && disabledReason === null && (agentError === null || before.agentError === null)
     ? counters.found
     : null
+}
+
+/** Reports whether two consecutive snapshots show that a firewall keeps forwarded packets from leaving the node. */
+export function isBlocked(before: ForwardingStatus, { counters }: ForwardingStatus): boolean {
+  return counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
+}
+
+/** Builds `status.loadBalancing`, or returns null if it is empty. Its order is stable, so that a replan causes no write. */
+export function buildBalancingStatus({ tables, obstacles }: Pick<Balancer, 'tables' | 'obstacles'>) {
+  const services = new Set([tables, obstacles].flatMap((map) => [...map.keys()].toSorted()))
+  if (services.size === 0) return null
+  return [...services].slice(0, MAX_BALANCING_REPORTS).map((service) => {
+    const obstacle = obstacles.get(service)
+    const owned: Partial<Record<IpFamily, number>> = {}
+    // A node's own buckets name no owner.
+    for (const [family, { buckets, hasOwners }] of tables.get(service) ?? [])
+      if (hasOwners) owned[family] = buckets.filter(([, , owner]) => !owner).length
+    return { service, ...owned, ...(obstacle && { obstacle }) }
+  })
 }

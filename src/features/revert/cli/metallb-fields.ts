@@ -19,6 +19,11 @@ export const NEWER_FIELDS: readonly NewerField[] = [
     { field: 'allowExternalIPs', since: null, effect: 'spec.externalIPs no longer requests an address' },
     { field: 'announceClasses', since: null, effect: 'Services of other classes are not announced' },
     { field: 'gateways', since: null, effect: 'replies leave by the default route, where a firewall may drop them' },
+    {
+      field: 'loadBalancing',
+      since: null,
+      effect: 'only the Pods on announcing nodes get traffic, and open connections to others break',
+    },
     { field: 'avoidBuggyIPs', since: '0.13.4', effect: 'addresses that end in .0 or .255 are allocated' },
     { field: 'serviceAllocation', since: '0.13.9', effect: 'any Service can get an address of the pool' },
   ]),

@@ -225,6 +225,11 @@ const LOSS_CASES: readonly Case[] = [
     name: 'a plain configuration',
     objects: [pool('a'), peer('a', { passive: false }), bgp('a'), service({}, REQUEST)],
   },
+  {
+    name: 'loadBalancing',
+    objects: [pool('a', { loadBalancing: 'DirectServerReturn' })],
+    expected: /^IPAddressPool a: spec\.loadBalancing/,
+  },
   { name: 'retainFor', objects: [pool('a', { retainFor: '1h' })], expected: /^IPAddressPool a: spec\.retainFor/ },
   { name: 'a MED of 0', objects: [bgp('a', { med: 0 }), bgp('b', { med: 5 })], expected: /a and b: spec\.med/ },
   { name: 'the default password key', objects: [peer('a', { passwordSecret: { name: 's', key: 'password' } })] },

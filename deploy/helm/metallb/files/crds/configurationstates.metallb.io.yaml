@@ -296,6 +296,32 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
+                loadBalancing:
+                  description: The Services that this node balances with other nodes, followed by those that it cannot balance.
+                  type: array
+                  maxItems: 512
+                  items:
+                    description: One Service.
+                    type: object
+                    properties:
+                      ipv4:
+                        description: How many of the 256 buckets of the IPv4 address the node owns. Absent if it does not balance that address.
+                        type: integer
+                        format: int32
+                        minimum: 0
+                      ipv6:
+                        description: The same for the IPv6 address.
+                        type: integer
+                        format: int32
+                        minimum: 0
+                      obstacle:
+                        description: Why the node takes no part for an address. One of NoInternalIP, SeveralInterfaces, NoAddress, ReversePathFilter and Quota.
+                        type: string
+                        maxLength: 64
+                      service:
+                        description: The Service, as namespace/name.
+                        type: string
+                        maxLength: 253
                 interfaceAddresses:
                   description: Addresses on the interfaces of the node that its Node does not list, such as a virtual IP of the API
                     server. A Service gets one only if no other address of its pool is free.

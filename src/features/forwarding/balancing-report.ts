@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads what the speakers report about load balancing in their ConfigurationStates. Only they know the subnets, links and
+ * health checks on which the shares depend.
+ */
+import * as v from 'valibot'
+import { hasOutdatedCrd, parseSpeakerFinding } from '../../diagnostics/speaker-findings.ts'
+import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import type { ConfigurationState, StatusField } from '../../model/configuration-state.ts'
+import { boundedList, Count, type EntriesOf, Name, parsedBy } from '../../model/schema.ts'
+import { type BalancingObstacle, MAX_BALANCED_ADDRESSES } from './balancing.ts'
+import { BUCKET_COUNT } from './buckets.ts'
+
+/** `maxItems` of `status.loadBalancing` in the CRD. */
+export const MAX_BALANCING_REPORTS = 512
+
+export const FORWARDING_OFF = 'connection forwarding is off; set the Helm value speaker.connectionForwarding=true'
+
+const OBSTACLES: Readonly<Record<BalancingObstacle, string>> = {
+  NoInternalIP: 'the Node has no InternalIP in the IP family of the address; add one with --node-ip of the kubelet',
+  SeveralInterfaces: 'packets may arrive on several interfaces; advertise the address on only one',
+  NoAddress: 'the node has no address on the interface on which the packets arrive; add one',
+  ReversePathFilter: 'a strict reverse-path filter would drop the packets; set rp_filter=2 on their interface',
+  Quota: `a node balances at most ${MAX_BALANCED_ADDRESSES.perNode} addresses, and ${MAX_BALANCED_ADDRESSES.perNamespace} of one namespace; move Services to a pool without spec.loadBalancing`,
+}
+
+const Buckets = v.exactOptional(v.pipe(Count, v.maxValue(BUCKET_COUNT)))
+const Reports = boundedList(
+  v.object({
+    service: Name,
+    ipv4: Buckets,
+    ipv6: Buckets,
+    obstacle: parsedBy((value) => Object.entries(OBSTACLES).find(([name]) => name === value)?.[1] ?? null),
+  } satisfies EntriesOf<StatusField<'loadBalancing'>>),
+  MAX_BALANCING_REPORTS,
+)
+
+/** Returns the valid entries of `status.loadBalancing` with their nodes. Each `obstacle` becomes a message. */
+export function parseBalancingReports(states: readonly ConfigurationState[]) {
+  return states.flatMap(({ node, status }) =>
+    v.parse(Reports, status.loadBalancing).map((report) => Object.assign(report, { node })),
+  )
+}
+
+export type BalancingReport = ReturnType<typeof parseBalancingReports>[number]
+
+/** Returns why a node takes no part in any load balancing, or null if it reports no reason. */
+export function findNodeObstacle(state: ConfigurationState): string | null {
+  if (state.status.forwardedConnections !== undefined) return null
+  const finding = parseSpeakerFinding(state, 'forwardingDisabled') ?? parseSpeakerFinding(state, 'nftablesAgentMissing')
+  return finding?.message ?? (hasOutdatedCrd(state) ? null : FORWARDING_OFF)
+}
+
+/** Returns the IP families in which an announcing node balances a Service. The buckets of others get no flows. */
+export function listBalancedFamilies({ announcers }: ServiceStatusRow, reports: readonly BalancingReport[]) {
+  const ofAnnouncers = reports.filter(({ node }) => announcers?.some((one) => one.node === node))
+  return (['ipv4', 'ipv6'] as const).filter((family) => ofAnnouncers.some((report) => family in report))
+}
+
+/** Sets `balancingTargets` in the rows of the balanced Services. */
+export function addBalancingTargets(
+  rows: readonly ServiceStatusRow[],
+  states: readonly ConfigurationState[],
+): readonly ServiceStatusRow[] {
+  const byService = Map.groupBy(parseBalancingReports(states), ({ service }) => service)
+  return rows.map((row) => {
+    const reports = byService.get(row.service) ?? []
+    const families = listBalancedFamilies(row, reports)
+    const targets = reports.filter((report) => families.some((family) => report[family]))
+    return targets.length > 0 ? { ...row, balancingTargets: targets.map(({ node }) => node) } : row
+  })
+}

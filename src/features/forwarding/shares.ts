@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lists the nodes of a balanced Service with their ready Pods and shares, for `explain` and `simulate`. */
+import { buildFact, type ExplainFact } from '../../diagnostics/explain-response.ts'
+import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import { formatPluralizedCount } from '../../lib/plural.ts'
+import type { ConfigurationState } from '../../model/configuration-state.ts'
+import type { Endpoint } from '../../model/service/endpoint-slice.ts'
+import type { Service } from '../../model/service/service.ts'
+import type { ClusterState } from '../../plan/planner-input.ts'
+import { countBalancedEndpoints, findBalancingTargets } from './balancing.ts'
+import { findNodeObstacle, listBalancedFamilies, parseBalancingReports } from './balancing-report.ts'
+import { assignBucketOwners, BUCKET_COUNT } from './buckets.ts'
+
+/** Predicts the shares within each subnet, provided that all nodes can take part. Empty unless the Service is balanced. */
+export function simulateShares(service: Service, endpoints: readonly Endpoint[], state: ClusterState) {
+  const counts = countBalancedEndpoints(service, endpoints, state)
+  if (!counts) return []
+  const targets = findBalancingTargets(service, endpoints, state)
+  const nodes = [...counts.keys()].toSorted()
+  const subnets = Map.groupBy(
+    [...counts].filter(([node, count]) => count > 0 && targets.has(node)),
+    ([node]) => {
+      const ip = state.model.nodes.get(node)?.addresses[0]
+      return ip && state.networks && nodes.filter(state.networks.createContainsPredicate(ip)).join()
+    },
+  )
+  const owners = [...subnets.values()].flatMap((weights) => assignBucketOwners(new Map(weights)))
+  if (owners.length === 0) return []
+  return nodes.map((node) => ({
+    node,
+    readyPods: countPods(service, counts.get(node)),
+    percent: toPercent(owners.filter((owner) => owner === node).length),
+  }))
+}
+
+type BalancingContext = Readonly<{
+  service: Service
+  row: ServiceStatusRow
+  knownEndpoints: readonly Endpoint[] | null
+  clusterState: ClusterState | null
+  states: readonly ConfigurationState[] | null
+}>
+
+/** Gives the share that each node reports, or why it has none. Empty unless the pool has spec.loadBalancing. */
+export function explainBalancing(context: BalancingContext): readonly ExplainFact[] {
+  const { service, row, knownEndpoints, clusterState, states } = context
+  const pool = clusterState?.model.pools.find(({ name }) => name === row.pool)
+  if (!clusterState || !pool?.loadBalancing || !row.announcers?.length) return []
+  const counts = countBalancedEndpoints(service, knownEndpoints ?? [], clusterState)
+  if (!counts) return [buildFact(null, 'left to kube-proxy, because externalTrafficPolicy is Cluster')]
+  if (!knownEndpoints || !states) return [buildFact(null, 'unknown without EndpointSlices and ConfigurationStates')]
+  const live = states.filter(({ node }) => clusterState.speakers.has(node))
+  const reports = parseBalancingReports(live).filter((report) => report.service === service.key)
+  const families = listBalancedFamilies(row, reports)
+
+  const explainNode = (node: string) => {
+    const state = live.find((one) => one.node === node)
+    const report = reports.find((one) => one.node === node)
+    const obstacle = state ? (findNodeObstacle(state) ?? report?.obstacle) : 'no running speaker reports for it'
+    const isUniform = row.addresses.length === 1 || (families.length === 2 && report?.ipv4 === report?.ipv6)
+    const shares = families.flatMap((family) => {
+      const buckets = report?.[family]
+      return buckets === undefined ? [] : `${toPercent(buckets)}%${isUniform ? '' : family.replace('ip', ' of IP')}`
+    })
+    const pods = countPods(service, counts.get(node))
+    const hasShare = row.balancingTargets?.includes(node)
+    const otherCause = report
+      ? 'it is drained, may not announce the address, or its Pods are new'
+      : 'it reports no other node in its subnet to balance with'
+    const cause = obstacle ?? (families.length > 0 && pods > 0 && !hasShare && otherCause)
+    const text = [formatPluralizedCount(pods, 'ready Pod'), ...new Set(shares)].join(', ')
+    return buildFact(obstacle ? false : hasShare || null, cause ? `${text}; ${cause}` : text, node)
+  }
+  const summary =
+    families.length > 0
+      ? "direct server return; shares of the new flows that are balanced in each node's subnet, up to 10 s old"
+      : 'not balanced: no announcing node reports another node in its subnet to balance with'
+  return [buildFact(null, summary), ...[...counts.keys()].toSorted().map(explainNode)]
+}
+
+/** A Pod has an endpoint in each IP family of its Service. */
+function countPods({ clusterFamilies }: Service, endpoints = 0): number {
+  return Math.ceil(endpoints / (clusterFamilies.length || 1))
+}
+
+function toPercent(buckets: number): number {
+  return Math.round((1000 * buckets) / BUCKET_COUNT) / 10
+}
