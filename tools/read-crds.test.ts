@@ -305,6 +305,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
     'spec.autoAssign: boolean = true',
     'spec.avoidBuggyIPs: boolean = false',
     'spec.gateways: []string',
+    'spec.loadBalancing: string None|DirectServerReturn',
     'spec.retainFor: string',
     'spec.serviceAllocation: object',
     'spec.serviceAllocation.namespaceSelectors: []selector',

@@ -9,6 +9,7 @@ import {
   formatEndpointSliceYaml,
   formatGlobalServiceYaml,
   formatL2AdYaml,
+  formatNodeYaml,
   formatPeerYaml,
   formatPoolYaml,
   formatServiceYaml,
@@ -113,3 +114,35 @@ test('simulate -o table reports a pool with template placeholders as skipped rat
   const message = 'IPAddressPool a was skipped because it contains template placeholders; render the template first'
   assert.match(text, new RegExp(`default/web .* noPools: ${message}\n`))
 })
+
+const SHARE_CASES = [
+  { name: 'in one subnet', expected: ['n1: 1 ready Pod, 12.5%', 'n2: 3 ready Pods, 37.5%', 'n3: 4 ready Pods, 50%'] },
+  {
+    name: 'in two subnets',
+    args: ['n1=10.0.0.0/30', 'n2=10.0.0.0/30', 'n3=10.0.3.0/24'].flatMap((one) => ['--networks', one]),
+    expected: ['n1: 1 ready Pod, 25%', 'n2: 3 ready Pods, 75%', 'n3: 4 ready Pods, 100%'],
+  },
+  {
+    name: 'if a speaker is down',
+    args: ['--speakers', 'n1,n2'],
+    expected: ['n1: 1 ready Pod, 25%', 'n2: 3 ready Pods, 75%', 'n3: 4 ready Pods, 0%'],
+  },
+  { name: 'only with the policy Local', policy: 'Cluster', expected: null },
+]
+for (const { name, args = [], policy = 'Local', expected } of SHARE_CASES) {
+  test(`simulate -o table shows the shares of a balanced Service ${name}`, async () => {
+    const file = join(tempDir, 'balanced.yaml')
+    const objects = [
+      ...['10.0.0.1', '10.0.0.2', '10.0.3.1'].map(
+        (ip, at) => `${formatNodeYaml(`n${at + 1}`)}status: { addresses: [{ type: InternalIP, address: ${ip} }] }\n`,
+      ),
+      formatPoolYaml('a', '192.0.2.0/28', ', loadBalancing: DirectServerReturn'),
+      formatBgpAdYaml(),
+      formatPeerYaml('p', 'peerAddress: 10.0.9.1'),
+      formatServiceYaml('web', `, externalTrafficPolicy: ${policy}`),
+      formatEndpointSliceYaml('web', 'n1', 'n2', 'n2', 'n2', 'n3', 'n3', 'n3', 'n3'),
+    ]
+    writeFileSync(file, objects.join(''))
+    assert.deepEqual((await simulateAsTable(file, ...args)).match(/n\d: .*%/g), expected)
+  })
+}

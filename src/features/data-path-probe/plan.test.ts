@@ -7,6 +7,7 @@ import {
   buildL2Advertisement,
   buildNode,
   buildPeer,
+  buildPool,
   buildReadyEndpoint,
   buildService,
 } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
@@ -232,3 +233,28 @@ for (const { name, state, service, cause = 'failure', pods = ['a'], expected } o
     )
   })
 }
+
+test('the probes of a balanced Service cover its owner, its targets and its successor, and are marked as balanced', () => {
+  const spec = {
+    nodes: NODES.map((name, at) => buildNode(name, { addresses: [toIp(`192.168.1.${at + 1}`)] })),
+    pools: [{ ...buildPool('a', POOL_NETWORK), loadBalancing: 'DirectServerReturn' as const }],
+    l2: [buildL2Advertisement(NODES, { scores: new Map([['a', 1]]) })],
+  }
+  const clusterState = buildClusterState(spec, { networks: buildNetworks({ a: BOTH, b: BOTH, c: BOTH }) })
+  const service = buildService({ externalTrafficPolicy: 'Local' })
+  const endpoints = NODES.map((node) => buildReadyEndpoint(node))
+  const path = { address: '10.0.0.1', protocol: 'layer2', nextHop: '10.0.0.1', isBalanced: true }
+  assert.deepEqual(
+    NODES.flatMap((node) =>
+      assignDataPathProbes(service, endpoints, { clusterState, node, isTarget: (probed) => probed.node !== 'c' }),
+    ),
+    [
+      { ...path, node: 'a' },
+      { ...path, node: 'b', nodeAddress: '192.168.1.2' },
+    ],
+  )
+  assert.equal(
+    assignSuccessorProbes(service, endpoints, { clusterState, node: 'a', cause: 'drain' })[0]?.isBalanced,
+    true,
+  )
+})

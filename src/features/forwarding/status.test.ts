@@ -62,8 +62,23 @@ const CASES: readonly Readonly<{
   protocol: 'l2' | 'bgp'
   fields: Partial<Service>
   summary: ConnectionForwardingSummary | undefined
+  isBalanced?: boolean
   expected: RegExp
 }>[] = [
+  {
+    protocol: 'l2',
+    fields: { externalTrafficPolicy: 'Local', ports: [UDP, { protocol: 'SCTP', port: 9 }] },
+    summary: ALL,
+    isBalanced: true,
+    expected: /^preserved for TCP and UDP.*;not preserved on 9\/SCTP$/,
+  },
+  {
+    protocol: 'l2',
+    fields: {},
+    summary: ALL,
+    isBalanced: true,
+    expected: /^preserved only in part: 9 nodes have Pods/,
+  },
   { protocol: 'l2', fields: {}, summary: undefined, expected: /^they break .* speaker\.connectionForwarding=true/ },
   {
     protocol: 'l2',
@@ -117,7 +132,7 @@ const CASES: readonly Readonly<{
   { protocol: 'bgp', fields: {}, summary: ALL, expected: /^preserved only in part: 9 nodes announce/ },
 ]
 const NINE_NAMES = [...NAMES, 'f', 'g', 'h', 'i']
-for (const { protocol, fields, summary, expected } of CASES) {
+for (const { protocol, fields, summary, isBalanced = false, expected } of CASES) {
   test(`the explanation of connection forwarding for an ${protocol} Service matches ${expected.source}`, () => {
     const ads =
       protocol === 'l2'
@@ -130,6 +145,7 @@ for (const { protocol, fields, summary, expected } of CASES) {
         ...ads,
       }),
       summary,
+      isBalanced,
     }
     assert.match(
       explainConnectionForwarding(buildService(fields), context)

@@ -155,3 +155,9 @@ for (const senderMac of ['mac-c', 'router']) {
     assert.equal(await transport.probe(TARGET, false), 'noPeerOnLink')
   })
 }
+
+test('DataPathTransport probes a balanced address with a TTL of 3', async () => {
+  const { transport, sent } = createTransport([synAckFrom('mac-a')], ['mac-a'])
+  assert.equal(await transport.probe({ ...TARGET, isBalanced: true }, false), 'ok')
+  assert.deepEqual(sent, ['mac-a 3'])
+})

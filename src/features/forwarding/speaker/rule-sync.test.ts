@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import {
@@ -6,6 +7,7 @@ import {
   buildL2Advertisement,
   buildNodeObject,
   buildPeerObject,
+  buildPoolObject,
 } from '../../../../test/framework/builders/model/kube-objects.ts'
 import {
   buildLocalService,
@@ -20,6 +22,7 @@ import { formatIp, parseIp } from '../../../net/ip.ts'
 import type { Link } from '../../../net/links.ts'
 import { formatCidr } from '../../../net/prefix.ts'
 import type { ServiceForwardingRules } from '../../../nftables-agent/agent-protocol.ts'
+import { buildBalancingStatus } from './status.ts'
 
 /**
  * Starts a speaker in a cluster of three nodes with one Service, whose Pods run on the nodes `pods`. The nftables
@@ -287,3 +290,16 @@ for (const { changedLinks, expectedReason } of DISABLING_LINKS) {
     assert.deepEqual([await listRules(), finder.disabledReason], [['10.0.0.1:80 192.168.1.2'], null])
   })
 }
+
+test("buildBalancingStatus has the node's buckets only while the Service is balanced", async (t) => {
+  const { started, finishWrite, objects, speaker, finder } = await beginSpeakerStart(t, [1])
+  finishWrite()
+  await started
+  objects.apply(buildPoolObject('a', ['10.0.0.0/16'], { loadBalancing: 'DirectServerReturn' }))
+  await speaker.waitUntilIdle()
+  objects.apply(...buildLocalService(2, [1, 2, 2, 2]).toReversed())
+  await speaker.waitUntilIdle()
+  assert.deepEqual(buildBalancingStatus(finder.balancer), [{ service: 'default/web-2', ipv4: 64 }])
+  finder.onServiceDeleted('default/web-2')
+  assert.equal(buildBalancingStatus(finder.balancer), null)
+})

@@ -69,6 +69,7 @@ export function isFieldSet(value: unknown): boolean {
 export function findLostFields({ kind, spec }: KubeObject, target: RevertTarget): readonly NewerField[] {
   return listUnknownFields(kind, target).filter(({ field }) => {
     const value = getNestedField(spec, ...field.split('.'))
+    if (field === 'loadBalancing' && value === 'None') return false
     // A MED of 0 differs from none, and the default key of a password is the one that MetalLB reads.
     return field === 'med' ? value !== undefined : isFieldSet(value) && value !== 'password'
   })

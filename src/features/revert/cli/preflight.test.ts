@@ -223,7 +223,7 @@ const REQUEST = { 'metallb.io/loadBalancerIPs': '192.0.2.1' }
 const LOSS_CASES: readonly Case[] = [
   {
     name: 'a plain configuration',
-    objects: [pool('a'), peer('a', { passive: false }), bgp('a'), service({}, REQUEST)],
+    objects: [pool('a', { loadBalancing: 'None' }), peer('a', { passive: false }), bgp('a'), service({}, REQUEST)],
   },
   {
     name: 'loadBalancing',
