@@ -70,7 +70,11 @@ const CASES = [
     expected: /^direct .*\nn1 1 ready Pod, 25%\nn2 3 ready Pods, 75%$/,
   },
   { name: 'a node is drained', statuses: [own(256), own(0)], expected: /100%\nn2 3 ready Pods, 0%; it is drained/ },
-  { name: 'the nodes share no subnet', statuses: [ALONE, ALONE], expected: /^not balanced[^%]*$/ },
+  {
+    name: 'the nodes share no subnet',
+    statuses: [ALONE, ALONE],
+    expected: /^not balanced[^%]*no other node in its subnet[^%]*$/,
+  },
   { name: 'a report is invalid', statuses: [own(257), own(192)], expected: /^not balanced[^%]*$/ },
   { name: 'the policy is Cluster', statuses: [{}, {}], policy: 'Cluster', expected: /^left to kube-proxy.*$/ },
   {

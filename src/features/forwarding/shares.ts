@@ -67,14 +67,14 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
     const otherCause = report
       ? 'it is drained, may not announce the address, or its Pods are new'
       : 'it reports no other node in its subnet to balance with'
-    const cause = obstacle ?? (families.length > 0 && pods > 0 && !hasShare && otherCause)
+    const cause = obstacle ?? ((!report || families.length > 0) && pods > 0 && !hasShare && otherCause)
     const text = [formatPluralizedCount(pods, 'ready Pod'), ...new Set(shares)].join(', ')
     return buildFact(obstacle ? false : hasShare || null, cause ? `${text}; ${cause}` : text, node)
   }
   const summary =
     families.length > 0
       ? "direct server return; shares of the new flows that are balanced in each node's subnet, up to 10 s old"
-      : 'not balanced: no announcing node reports another node in its subnet to balance with'
+      : 'not balanced, as far as the announcing nodes report'
   return [buildFact(null, summary), ...[...counts.keys()].toSorted().map(explainNode)]
 }
 
