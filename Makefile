@@ -135,10 +135,13 @@ test-doc-pages: packages-integration native ## Follow the tutorials and the guid
 test-dmz: packages-integration native ## Test the return path, ping and traffic metrics behind a stateful firewall, in all combinations, and follow the DMZ guide (needs root)
 	@METALLB_DMZ=all $(NODE_TEST) test/e2e/dmz.long.test.ts
 
-test-lifecycle: packages-integration native ## Take ten clusters through 12 random, overlapping operations and faults each, while a client uses their Services (needs root; LIFECYCLE_SEEDS="3 7" runs only these)
-	@failed=; for seed in $(or $(LIFECYCLE_SEEDS),$$(seq 10)); do \
+test-lifecycle: packages-integration native ## Take 12 clusters through 12 random, overlapping operations and faults each, while a client uses their Services (needs root; LIFECYCLE_SEEDS="3 7" runs only these; LIFECYCLE_BALANCING=1 only with load balancing)
+	@failed=; for seed in $(or $(LIFECYCLE_SEEDS),$(if $(filter 1,$(LIFECYCLE_BALANCING)),2 7,$$(seq 10))); do \
 	  LIFECYCLE_SEED=$$seed $(NODE_TEST) test/matrix/lifecycle.test.ts || failed="$$failed $$seed"; done; \
 	  [ -z "$$failed" ] || { echo "test-lifecycle: these seeds failed:$$failed" >&2; exit 1; }
+ifeq ($(LIFECYCLE_SEEDS)$(LIFECYCLE_BALANCING),)
+	@$(MAKE) --no-print-directory test-lifecycle LIFECYCLE_BALANCING=1
+endif
 
 test-api-failover: packages-integration native ## Measure failovers of the API server's VIP with three API servers, and compare with keepalived and HAProxy (needs root; API_FAILOVER_RUNS=20, API_FAILOVER_KEEPALIVED_RUNS=4, API_FAILOVER_SCENARIO=regex)
 	@tools/build-kubernetes node >/dev/null

@@ -5,7 +5,6 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asRecord, getNestedList, getNestedString } from '../../../src/lib/unstructured.ts'
-import { CHART_DIRECTORY } from '../../../tools/render-chart.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import type { ClusterNode } from '../../framework/cluster/cluster-node.ts'
 import { isNodeReady } from '../../framework/cluster/e2e-cluster.ts'
@@ -131,7 +130,7 @@ async function removeNode(fixture: LifecycleFixture, event: LifecycleEvent): Pro
 /** Replaces all speakers and controllers. */
 async function upgradeChart(fixture: LifecycleFixture, { id }: LifecycleEvent): Promise<void> {
   const values = `--set-string=speaker.podAnnotations.event=${id},controller.podAnnotations.event=${id}`
-  await runExclusively(() => runHelm(fixture, 'upgrade', 'metallb', CHART_DIRECTORY, values))
+  await runExclusively(() => runHelm(fixture, 'upgrade', ...fixture.release, values))
   await waitForRollout(fixture, WORKLOADS.speaker)
   await waitForRollout(fixture, WORKLOADS.controller)
 }

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { electL2OwnerNode } from '../../../src/plan/l2-election.ts'
 import { CHART_DIRECTORY } from '../../../tools/render-chart.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
-import { buildMetallbObject, buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
+import { buildMetallbObject, buildService } from '../../framework/apiserver/object-builders.ts'
 import type { ClusterNode } from '../../framework/cluster/cluster-node.ts'
 import { buildE2eCluster, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { type E2eFixture, runKubectl } from '../../framework/cluster/e2e-fixture.ts'
@@ -31,6 +31,8 @@ export type LifecycleFixture = E2eFixture &
     /** The nodes that belong to the cluster now, by name. */
     members: Map<string, ClusterNode>
     pools: AddressPools
+    /** The arguments with which Helm installs and upgrades the release. */
+    release: readonly string[]
     router: BirdRouter
     observer: ServiceObserver
   }>
@@ -43,6 +45,7 @@ export const WORKLOADS = {
   controller: ['deployment/metallb-controller', '--namespace=metallb-system'],
   web: ['deployment/web'],
 } as const
+export const WEB_REPLICAS = 3
 
 const WEB_IMAGE = 'localhost/metallb-lab/nginx:1'
 const ROUTER_ADDRESSES = { ipv4: CLIENT_IP, ipv6: '2001:db8:1::100' }
@@ -75,12 +78,20 @@ function findAddressesWonBy(candidates: readonly string[]): string[] {
 /** Each revision of a pool has a larger IPv4 range than the last, and another IPv6 prefix. */
 export class AddressPools {
   readonly #revisions = { lan: 1, routed: 1 }
+  /** Whether the pools have spec.loadBalancing. */
+  readonly isBalanced: boolean
+
+  constructor(isBalanced: boolean) {
+    this.isBalanced = isBalanced
+  }
 
   /** Returns the IPAddressPool in its current revision. */
   build(pool: PoolName): Manifest {
     const [ipv4, ipv6] = [pool === 'lan' ? '192.168.1.' : '198.51.100.', this.#getIpv6Prefix(pool)]
     const first = FIRST_ADDRESSES[pool].map((ip) => `${ip}/32`)
-    return buildPool(pool, ...first, `${ipv4}200-${ipv4}${220 + this.#revisions[pool]}`, `${ipv6}1-${ipv6}ff`)
+    const addresses = [...first, `${ipv4}200-${ipv4}${220 + this.#revisions[pool]}`, `${ipv6}1-${ipv6}ff`]
+    const balancing = this.isBalanced && { loadBalancing: 'DirectServerReturn' }
+    return buildMetallbObject('IPAddressPool', pool, { addresses, ...balancing })
   }
 
   revise(pool: PoolName): void {
@@ -107,7 +118,10 @@ export function getAlternativeAddress(address: string): string {
 }
 
 /** Creates the cluster, which may still be starting its Pods. It must be called inside a sandbox. */
-export async function createLifecycleFixture(hasSpareNode: boolean): Promise<LifecycleFixture> {
+export async function createLifecycleFixture({
+  hasSpareNode,
+  isBalanced,
+}: Readonly<{ hasSpareNode: boolean; isBalanced: boolean }>): Promise<LifecycleFixture> {
   const directory = getSandboxDirectory()
   assert(directory, 'this file must run in a sandbox')
   const cluster = await buildE2eCluster(directory, () => {}, {
@@ -123,18 +137,19 @@ export async function createLifecycleFixture(hasSpareNode: boolean): Promise<Lif
     await client.run(['sysctl', '-w', ...settings.map((setting) => `net.${family}.${setting}`)])
   }
   mkdirSync(join(directory, 'router'))
-  const pools = new AddressPools()
+  const pools = new AddressPools(isBalanced)
   const fixture = {
     ...cluster,
     traffic: new PollingHttpClient(client),
     members: new Map(nodes.map((node) => [node.name, node])),
     pools,
+    release: ['metallb', CHART_DIRECTORY, ...(isBalanced ? ['--set=speaker.connectionForwarding=true'] : [])],
     router: new BirdRouter({ host: client, directory: join(directory, 'router'), name: 'router' }),
     observer: new ServiceObserver(server.client, client, pools.isValid),
   }
   await fixture.router.start(buildRouterConfig(cluster))
   await applyObjects(cluster, WEB_DEPLOYMENT)
-  await runHelm(fixture, 'install', 'metallb', CHART_DIRECTORY, '--create-namespace', '--wait')
+  await runHelm(fixture, 'install', ...fixture.release, '--create-namespace', '--wait')
   await applyObjects(cluster, ...POOLS.map((pool) => pools.build(pool)), ...ADVERTISEMENTS)
   for (const pool of POOLS) {
     for (const index of FIRST_ADDRESSES[pool].keys())
@@ -216,7 +231,7 @@ const WEB_DEPLOYMENT: Manifest = {
   kind: 'Deployment',
   metadata: { name: 'web', namespace: 'default' },
   spec: {
-    replicas: 3,
+    replicas: WEB_REPLICAS,
     selector: { matchLabels: { app: 'web' } },
     template: {
       metadata: { labels: { app: 'web' } },
@@ -234,7 +249,14 @@ const WEB_DEPLOYMENT: Manifest = {
             ],
           },
         },
-        containers: [{ name: 'web', image: WEB_IMAGE, resources: { requests: { cpu: '50m' } } }],
+        containers: [
+          {
+            name: 'web',
+            image: WEB_IMAGE,
+            env: [{ name: 'POD', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } }],
+            resources: { requests: { cpu: '50m' } },
+          },
+        ],
       },
     },
   },

@@ -20,6 +20,8 @@ export class ServiceObserver {
   readonly failures: FailedRequest[] = []
   readonly #client: NetnsHost
   readonly #isValid: (ip: string) => boolean
+  /** For each address, when each page was last received. A page names its Pod. */
+  readonly #pages = new Map<string, Map<string, number>>()
   #requestCount = 0
 
   /** Starts observing, until the process exits. `isValid` reports whether an address is still in a pool. */
@@ -48,6 +50,11 @@ export class ServiceObserver {
     return this.samples.findLast((sample) => sample.name === name)?.ips.filter(this.#isValid).length === 2
   }
 
+  /** Returns the number of Pods that have answered the requests to an address since `sinceMs`. */
+  countPods(ip: string, sinceMs: number): number {
+    return [...(this.#pages.get(ip)?.values() ?? [])].filter((atMs) => atMs >= sinceMs).length
+  }
+
   /** Sends an ARP request or a neighbor solicitation, and returns the MAC addresses of all hosts that reply. */
   async listResponders(ip: string): Promise<string[]> {
     const command = ip.includes(':') ? `ndisc6 -m -n -q -r 1 -w 1000 ${ip} eth0` : `arping -r -c 2 -W 0.5 -i eth0 ${ip}`
@@ -59,7 +66,8 @@ export class ServiceObserver {
     const atMs = performance.now()
     const port = SOURCE_PORTS.first + (this.#requestCount++ % SOURCE_PORTS.count)
     const response = await this.#client.fetch(`http://${ip.includes(':') ? `[${ip}]` : ip}/`, REQUEST_TIMEOUT_MS, port)
-    if (!response.ok) this.failures.push({ ip, atMs, reason: response.reason })
+    if (response.ok) this.#pages.set(ip, (this.#pages.get(ip) ?? new Map()).set(response.body, atMs))
+    else this.failures.push({ ip, atMs, reason: response.reason })
   }
 
   /** Uses a watch, because polling would miss an address that is released and allocated again. */

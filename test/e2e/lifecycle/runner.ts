@@ -12,6 +12,7 @@ import {
   createLifecycleFixture,
   isOnLink,
   type LifecycleFixture,
+  WEB_REPLICAS,
   WORKLOADS,
   waitForRollout,
   waitForSpeakerProcess,
@@ -31,14 +32,18 @@ const READY_MS = 3000
 const CHECK_INTERVAL_MS = 500
 /** A failed request that was sent at most this long ago is a current problem. */
 const RECENT_MS = REQUEST_TIMEOUT_MS + 2000
+/** Time for 100 requests, which do not miss one of three Pods by chance. */
+const SPREAD_MS = 10_000
 
 /**
  * Builds a cluster and takes it through the first `roundCount` rounds of the seed, or until it does not settle. Throws
- * an error with the seed, the violations and the events. It can be called only once in a sandbox.
+ * an error with the seed, the violations and the events. It can be called only once in a sandbox. `isBalanced` turns on
+ * connection forwarding, and spec.loadBalancing of both pools.
  */
-export async function runLifecycle(seed: number, roundCount: number): Promise<void> {
+export async function runLifecycle(seed: number, roundCount: number, { isBalanced = false } = {}): Promise<void> {
   const rounds = drawSchedule(seed, roundCount)
-  const fixture = await createLifecycleFixture(rounds.flat().some(({ kind }) => kind === 'add-node'))
+  const hasSpareNode = rounds.flat().some(({ kind }) => kind === 'add-node')
+  const fixture = await createLifecycleFixture({ hasSpareNode, isBalanced })
   const lines: string[] = []
   const log: Log = (message) => {
     lines.push(`${new Date().toISOString().slice(11, 21)} ${formatTime(performance.now()).padStart(7)}  ${message}`)
@@ -54,6 +59,7 @@ export async function runLifecycle(seed: number, roundCount: number): Promise<vo
     const faults = [undefined, ...drawFaults(seed)]
     for (const [index, round] of rounds.entries()) {
       await runRound(fixture, round, log, report)
+      if (isBalanced) reportUnbalancedAddresses(fixture, report)
       await compareDoctorWithClient(fixture, log, report)
       const fault = faults[index]
       if (fault) await runFault(fixture, fault, log, report)
@@ -85,6 +91,14 @@ async function runRound(fixture: LifecycleFixture, round: Round, log: Log, repor
     const record = { fromMs, toMs: performance.now(), events, samples, failures, isValid: fixture.pools.isValid }
     for (const violation of findViolations(record)) report(violation)
     for (const summary of summarizeFailures(record)) log(summary)
+  }
+}
+
+/** Balancing fails safe, so the client's failures would not show that it has stopped. */
+function reportUnbalancedAddresses({ observer }: LifecycleFixture, report: Log): void {
+  for (const ip of observer.listAddresses()) {
+    const count = observer.countPods(ip, performance.now() - SPREAD_MS)
+    if (count < WEB_REPLICAS) report(`requests to ${ip} reach only ${count} of ${WEB_REPLICAS} Pods`)
   }
 }
 
@@ -151,8 +165,8 @@ async function findProblem(observer: ServiceObserver): Promise<string | undefine
 }
 
 /** Copies the logs of all Pods and daemons out of the sandbox, and returns their directory. */
-function saveLogs({ directory }: LifecycleFixture, seed: number): string {
-  const target = join(LOG_DIRECTORY, `lifecycle-${seed}`)
+function saveLogs({ directory, pools }: LifecycleFixture, seed: number): string {
+  const target = join(LOG_DIRECTORY, `lifecycle-${seed}${pools.isBalanced ? '-balanced' : ''}`)
   rmSync(target, { recursive: true, force: true })
   for (const file of globSync(['*/*.log', '*/logs/**/*.log'], { cwd: directory }))
     cpSync(join(directory, file), join(target, file))
