@@ -21,6 +21,7 @@ import {
 } from '../test/framework/netns/wait-for-service.ts'
 import type { DemoLogger, DemoStep } from './run-steps.ts'
 import { continueDownload, drainDuringDownload } from './scenario-connection-forwarding.ts'
+import { balanceRequests } from './scenario-load-balancing.ts'
 
 const ADDRESS = '192.168.1.240'
 const NEXT_ADDRESS = '192.168.1.241'
@@ -31,6 +32,7 @@ export const LAYER2_DEMO_STEPS: readonly DemoStep<DemoFixture>[] = [
   { name: 'exactly one node replies to ARP', run: checkSingleResponder },
   { name: 'a request reaches the Pods', run: sendRequests },
   { name: 'the address answers ping', run: sendPing },
+  { name: 'load is balanced over all Pods', run: balanceRequests },
   { name: 'the address fails over', run: killOwner },
   { name: 'a download survives a crash', run: checkDownloadContinues },
   { name: 'a download survives a drain', run: (fixture, log) => drainDuringDownload(fixture, ADDRESS, log) },

@@ -8,4 +8,6 @@ import { LAYER2_DEMO_STEPS } from './scenario-layer2.ts'
 
 export const DEMO_STEPS: readonly DemoStep<DemoFixture>[] = [...LAYER2_DEMO_STEPS, ...BGP_DEMO_STEPS]
 /** Demo steps without those that need connection forwarding, which requires root. */
-export const ROOTLESS_DEMO_STEPS = DEMO_STEPS.filter(({ name }) => !name.startsWith('a download survives'))
+export const ROOTLESS_DEMO_STEPS = DEMO_STEPS.filter(
+  ({ name }) => !/^(a download survives|load is balanced)/.test(name),
+)

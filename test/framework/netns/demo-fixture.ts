@@ -53,6 +53,7 @@ const ROOT = join(import.meta.dirname, '../../..')
 export const BASICS_EXAMPLE_DIR = join(ROOT, 'examples', 'basics')
 export const SHARED_IP_MANIFESTS_DIR = join(import.meta.dirname, '../../../demo/manifests', 'share')
 export const FULL_POOL_MANIFESTS_DIR = join(import.meta.dirname, '../../../demo/manifests', 'full')
+export const BALANCED_MANIFESTS_DIR = join(ROOT, 'demo/manifests', 'balanced')
 export const BGP_EXAMPLE_DIR = join(ROOT, 'examples', 'bgp-multi-router')
 export const METALLB_BINARY = join(ROOT, 'bin', 'metallb')
 /** Firewall rules that drop outgoing BGP traffic. */
@@ -202,9 +203,13 @@ function buildNodeConfig({ name, address, mac }: (typeof NODES)[number], pods: r
 
 /** Returns the backend Pods of all demo Services. A Pod with two ports is listed twice. */
 function listAllPods(): BackendPod[] {
-  const services = [BASICS_EXAMPLE_DIR, SHARED_IP_MANIFESTS_DIR, FULL_POOL_MANIFESTS_DIR, BGP_EXAMPLE_DIR].flatMap(
-    (directory) => readServices(directory),
-  )
+  const services = [
+    BASICS_EXAMPLE_DIR,
+    SHARED_IP_MANIFESTS_DIR,
+    FULL_POOL_MANIFESTS_DIR,
+    BALANCED_MANIFESTS_DIR,
+    BGP_EXAMPLE_DIR,
+  ].flatMap((directory) => readServices(directory))
   const backends = services.flatMap(({ ports }) => ports.flatMap((port) => port.backends))
   return [...new Map(backends.map((backend) => [`${backend.ip}:${backend.port}`, backend])).values()]
 }

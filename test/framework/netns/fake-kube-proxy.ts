@@ -23,23 +23,33 @@ export function startFakeKubeProxy(nodes: readonly NetnsHost[], directory: strin
 }
 
 async function syncRulesForever(nodes: readonly NetnsHost[], directory: string): Promise<never> {
-  let loaded = ''
+  const loaded = new Map<NetnsHost, string>()
   let lastFingerprint = ''
   for (;;) {
     const current = fingerprintManifests(directory)
-    const rules = current === lastFingerprint ? loaded : renderKubeProxyRules(readFrontends(directory))
-    if (rules !== loaded) await Promise.all(nodes.map((node) => node.run(['nft', '-f', '-'], rules)))
-    loaded = rules
+    if (current !== lastFingerprint) {
+      const frontends = readFrontends(directory)
+      const syncNode = async (node: NetnsHost) => {
+        const rules = renderKubeProxyRules(frontends.map((frontend) => applyTrafficPolicy(frontend, node.name)))
+        if (rules !== loaded.get(node)) await node.run(['nft', '-f', '-'], rules)
+        loaded.set(node, rules)
+      }
+      await Promise.all(nodes.map(syncNode))
+    }
     lastFingerprint = current
     await sleep(POLL_INTERVAL_MS)
   }
 }
 
-function readFrontends(directory: string): ServiceFrontend[] {
-  return readServices(directory).flatMap(({ namespace, name, ports }) => {
+function applyTrafficPolicy(frontend: ServiceFrontend & { isLocal: boolean }, nodeName: string): ServiceFrontend {
+  return { ...frontend, backends: frontend.backends.filter(({ node }) => !frontend.isLocal || node === nodeName) }
+}
+
+function readFrontends(directory: string) {
+  return readServices(directory).flatMap(({ namespace, name, isLocal, ports }) => {
     const { addresses } = readServiceStatus(directory, namespace, name)
     // The test network is IPv4-only.
-    return addresses.filter((ip) => !ip.includes(':')).flatMap((ip) => ports.map((port) => ({ ip, ...port })))
+    return addresses.filter((ip) => !ip.includes(':')).flatMap((ip) => ports.map((port) => ({ ip, isLocal, ...port })))
   })
 }
 

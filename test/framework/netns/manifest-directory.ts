@@ -10,8 +10,13 @@ import { readFileIfExists } from './read-file-if-exists.ts'
 
 export type BackendPod = Readonly<{ pod: string; node: string; ip: string; port: number }>
 export type ServicePort = Readonly<{ protocol: string; port: number; backends: readonly BackendPod[] }>
-/** A Service of type LoadBalancer, with the ready Pods behind each port. */
-export type LoadBalancerService = Readonly<{ namespace: string; name: string; ports: readonly ServicePort[] }>
+/** A Service of type LoadBalancer, with the ready Pods behind each port. `isLocal` is its externalTrafficPolicy. */
+export type LoadBalancerService = Readonly<{
+  namespace: string
+  name: string
+  isLocal: boolean
+  ports: readonly ServicePort[]
+}>
 
 const SERVICE_LABEL = 'kubernetes.io/service-name'
 
@@ -44,7 +49,8 @@ export function readServices(...directories: readonly string[]): LoadBalancerSer
         port: Number(getNestedField(port, 'port')),
         backends: slices.flatMap((slice) => listBackends(slice, getNestedString(port, 'name'))),
       }))
-      return { namespace: getNamespace(service), name: getNestedString(service, 'metadata', 'name'), ports }
+      const isLocal = getNestedString(service, 'spec', 'externalTrafficPolicy') === 'Local'
+      return { namespace: getNamespace(service), name: getNestedString(service, 'metadata', 'name'), isLocal, ports }
     })
 }
 

@@ -55,7 +55,7 @@ test('the demo passes without root privileges, in a user namespace with BIRD as 
     parseStepResults(ROOTLESS_DEMO_STEPS, demo.output),
     ROOTLESS_DEMO_STEPS.map(({ name }) => [name, 'ok']),
   )
-  assert.match(demo.output, /skipping two connection forwarding steps/)
+  assert.match(demo.output, /skipping load balancing and connection forwarding/)
   assert.match(demo.output, /router-1: BIRD /)
   demo.assertCleanedUp()
 })
