@@ -4,16 +4,12 @@
  * Services while all features of the nftables agent are on. The Service gets a new address, which changes every table.
  */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { PingFeature } from '../../src/features/ping/speaker/ping-feature.ts'
 import { ReturnPath } from '../../src/features/return-path/speaker/feature.ts'
 import { createTrafficMetrics } from '../../src/features/traffic/speaker/setup.ts'
 import { systemClock as clock } from '../../src/lib/clock.ts'
-import { NftablesAgentClient } from '../../src/nftables-agent/agent-client.ts'
+import type { NftablesAgentClient } from '../../src/nftables-agent/agent-client.ts'
 import { SERVICE_TABLES } from '../../src/nftables-agent/agent-protocol.ts'
 import { buildPoolObject } from '../framework/builders/model/kube-objects.ts'
 import {
@@ -22,11 +18,10 @@ import {
 } from '../framework/builders/speaker/connection-forwarding-fixture.ts'
 import { buildArpReply, SimArpProbeSocket } from '../framework/fake/arp-probe-socket.ts'
 import { buildLink } from '../framework/fake/link-builder.ts'
-import { run } from '../framework/netns/run-command.ts'
 import { readCombinedCpuMs } from './cpu-time.ts'
+import { startIsolatedAgent } from './isolated-agent.ts'
 import { type Measurement, median } from './measurement.ts'
 
-const AGENT_PATH = join(import.meta.dirname, '../../build/native/connections')
 const NODES = 30
 const ROUNDS = 15
 const CHANGES_PER_ROUND = 20
@@ -50,17 +45,12 @@ function createSpeaker(agent: NftablesAgentClient) {
 
 /** Starts a speaker with `count` Services, and its agent in a network namespace of its own. */
 async function startNode(count: number, cleanups: (() => Promise<void>)[]) {
-  const directory = mkdtempSync(join(tmpdir(), 'metallb-connections-'))
-  const socketPath = join(directory, 'socket')
-  const child = spawn('unshare', ['--net', AGENT_PATH, `--socket=${socketPath}`], { stdio: 'ignore' })
-  const agent = new NftablesAgentClient({ socketPath, tables: SERVICE_TABLES, clock, onChange: () => {} })
+  const { client: agent, pid, runNft, stop } = startIsolatedAgent(SERVICE_TABLES)
   const { objects, speaker, finder, otherFeatures } = createSpeaker(agent)
   cleanups.push(async () => {
     await speaker.stop()
     for (const feature of [finder, ...otherFeatures]) feature.close()
-    agent.close()
-    child.kill('SIGKILL')
-    rmSync(directory, { recursive: true })
+    stop()
   })
   objects.apply(buildPoolObject('a', ['10.0.0.0/16'], { gateways: [GATEWAY] }))
   for (let number = 0; number < count; number++) objects.apply(...buildLocalService(number, [2 + (number % 9)]))
@@ -69,7 +59,7 @@ async function startNode(count: number, cleanups: (() => Promise<void>)[]) {
   return {
     /** Returns the CPU milliseconds per change. */
     async changeServices(round: number): Promise<number> {
-      const before = readCombinedCpuMs(child.pid)
+      const before = readCombinedCpuMs(pid)
       for (let number = 0; number < CHANGES_PER_ROUND; number++) {
         const status = { loadBalancer: { ingress: [{ ip: `10.0.${200 + round}.${number}` }] } }
         objects.apply({ ...buildLocalService(number, [])[0], status })
@@ -77,13 +67,11 @@ async function startNode(count: number, cleanups: (() => Promise<void>)[]) {
         await speaker.waitUntilIdle()
         await agent.waitUntilWritten()
       }
-      return (readCombinedCpuMs(child.pid) - before) / CHANGES_PER_ROUND
+      return (readCombinedCpuMs(pid) - before) / CHANGES_PER_ROUND
     },
     async assertAllTablesHave(address: string): Promise<void> {
       assert.deepEqual(agent.state, { code: 'writing' })
-      const tables = (await run(['nsenter', `--net=/proc/${child.pid}/ns/net`, 'nft', 'list', 'ruleset'])).split(
-        /^table /m,
-      )
+      const tables = (await runNft('list ruleset')).split(/^table /m)
       assert.equal(tables.filter((table) => table.includes(address)).length, SERVICE_TABLES.length)
     },
   }

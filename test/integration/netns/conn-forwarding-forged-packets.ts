@@ -13,6 +13,8 @@ export const TCP_FLAGS = { fin: 0x01, syn: 0x02, rst: 0x04, ack: 0x10 } as const
  */
 export type ForgedTcpSegment = Readonly<{
   source: string
+  /** Replaces the Service address. */
+  destination?: string
   sourcePort?: number
   port?: number
   ttl?: number
@@ -50,7 +52,7 @@ function addIpHeader(addresses: Buffer, payload: Buffer, { protocol = 6, ttl = 6
 /** Returns an IP packet with the TCP segment. */
 export function buildSegment(segment: ForgedTcpSegment): Buffer {
   const { source, sourcePort = 999, port = 80, ttl = 64, flags = TCP_FLAGS.ack, sequence = 0, dataBytes = 0 } = segment
-  const addresses = encodeAddresses(source, findServiceAddress(source))
+  const addresses = encodeAddresses(source, segment.destination ?? findServiceAddress(source))
   const header = encodeWords(
     sourcePort,
     port,
