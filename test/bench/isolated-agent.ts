@@ -20,7 +20,7 @@ export function startIsolatedAgent(tables: readonly AgentTable[]) {
     client,
     pid: child.pid ?? 0,
     runNft: (command: string) => run(['nsenter', `--net=/proc/${child.pid}/ns/net`, 'nft', command]),
-    stop(): void {
+    stop: () => {
       client.close()
       child.kill('SIGKILL')
       rmSync(directory, { recursive: true })

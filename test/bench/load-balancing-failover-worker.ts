@@ -47,7 +47,7 @@ function applyPool(isBalanced: boolean): void {
 
 /** Each node has one to six Pods. No two Services have the same numbers, with which they would share their buckets. */
 function buildService(ip: string, index: number): object[] {
-  const digits = [...index.toString(6).padStart(3, '0')]
+  const digits = index.toString(6).padStart(3, '0').split('')
   const nodes = digits.flatMap((digit, at) => Array.from({ length: Number(digit) + 1 }, () => at + 1))
   const [service, slice] = buildLocalService(index, nodes)
   return [
