@@ -85,9 +85,9 @@ else
 endif
 
 ##@ Test matrix
-.PHONY: test-matrix test-kernels test-platforms test-demos test-quickstart test-arm64 test-doc-pages test-dmz test-lifecycle test-api-failover test-cli test-release test-reproducible
+.PHONY: test-matrix test-kernels test-platforms test-demos test-quickstart test-arm64 test-doc-pages test-dmz test-load-balancing test-lifecycle test-api-failover test-cli test-release test-reproducible
 
-test-matrix: test-kernels test-platforms test-demos test-quickstart test-arm64 test-doc-pages test-dmz test-lifecycle test-api-failover test-cli test-release test-reproducible
+test-matrix: test-kernels test-platforms test-demos test-quickstart test-arm64 test-doc-pages test-dmz test-load-balancing test-lifecycle test-api-failover test-cli test-release test-reproducible
 test-matrix: ## Run all targets of this group, and then other versions of Kubernetes, Helm and MetalLB, and all operator mistakes
 	@for minor in $(notdir $(wildcard tools/kubernetes/*)); do \
 	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/run-tests.ts apiserver apiserver-long || exit 1; done
@@ -134,6 +134,10 @@ test-doc-pages: packages-integration native ## Follow the tutorials and the guid
 
 test-dmz: packages-integration native ## Test the return path, ping and traffic metrics behind a stateful firewall, in all combinations, and follow the DMZ guide (needs root)
 	@METALLB_DMZ=all $(NODE_TEST) test/e2e/dmz.long.test.ts
+
+test-load-balancing: packages-integration native ## Test direct server return on six nodes, with both modes of kube-proxy (needs root; LOAD_BALANCING_SEED=1)
+	@for mode in nftables iptables; do echo "kube-proxy with $$mode"; METALLB_PROXY_MODE=$$mode $(NODE_TEST) --test-concurrency=1 \
+	  test/integration/apiserver/load-balancing.long.test.ts test/matrix/load-balancing.test.ts || exit 1; done
 
 test-lifecycle: packages-integration native ## Take ten clusters through 12 random, overlapping operations and faults each, while a client uses their Services (needs root; LIFECYCLE_SEEDS="3 7" runs only these)
 	@failed=; for seed in $(or $(LIFECYCLE_SEEDS),$$(seq 10)); do \

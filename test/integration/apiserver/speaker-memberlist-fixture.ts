@@ -190,7 +190,8 @@ function isBfdMeshUpLine(name: string): (line: LogLine) => boolean {
   return ({ event, node }) => event === 'speakerBfdUp' && node === name
 }
 
-function buildSpeakerPod(node: string): Manifest {
+/** Builds the Pod object of the speaker on a node. */
+export function buildSpeakerPod(node: string): Manifest {
   const labels = { app: 'metallb', component: 'speaker' }
   const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'DaemonSet', name: 'speaker', uid: 'speaker' }]
   const metadata = { name: `speaker-of-${node}`, namespace: 'metallb-system', labels, ownerReferences }

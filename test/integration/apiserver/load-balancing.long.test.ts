@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests the promises of `spec.loadBalancing: DirectServerReturn` on six nodes with kube-proxy, on Layer 2 and with BGP.
+ * test/matrix/load-balancing.test.ts has the rarer cases.
+ */
+import '../../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { before, test } from 'node:test'
+import { assertEvenLoad, assertFlowsSurvive } from './load-balancing/assertions.ts'
+import { type BalancingCluster, createBalancingCluster } from './load-balancing/cluster.ts'
+import { runIn } from './load-balancing/network.ts'
+import { Workload } from './load-balancing/workload.ts'
+
+/** Slow enough that the links limit the throughput even on a busy machine. */
+const LINK_SPEED = '10mbit'
+const DOWNLOADS = 36
+
+let cluster: BalancingCluster
+
+before(async () => {
+  cluster = await createBalancingCluster('load-balancing')
+})
+
+test("load balancing gives an even load and the client's address to 1, 2 and 5 Pods on three nodes", async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [1, 2, 5] })
+  await assertEvenLoad(t, workload.services, workload.listReadyPods(), ({ targets }) => targets)
+})
+
+test('load balancing on Layer 2 lets three nodes reply with 2.5 times the throughput of one', async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [1], pools: ['lan'] })
+  for (const { name } of cluster.nodes) {
+    await runIn(name, `tc qdisc add dev eth0 root tbf rate ${LINK_SPEED} burst 32k latency 100ms`)
+    t.after(() => runIn(name, 'tc qdisc del dev eth0 root'))
+  }
+  const { client, ips } = workload.services[0] ?? assert.fail()
+  const one = await client.call('download', ips[0], DOWNLOADS / 3)
+  await workload.changePods({ add: ['2.1', '3.1'] })
+  for (const ip of ips) {
+    const three = await client.call('download', ip, DOWNLOADS)
+    const summary = `${ip}: ${three.toFixed(1)} Mbit/s with three nodes, ${one.toFixed(1)} with one`
+    t.diagnostic(summary)
+    assert(one > 0 && three >= 2.5 * one, summary)
+  }
+})
+
+test('balanced flows survive scaling from three to six nodes and back, and no new flow fails', async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1] })
+  const pods = ['4.1', '5.1', '6.1']
+  await assertFlowsSurvive(t, workload, () => workload.changePods({ add: pods }))
+  await assertFlowsSurvive(t, workload, () => workload.changePods({ remove: pods }))
+})
+
+test('balanced connections survive a rolling update', async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [1, 2, 1] })
+  const successors = { '1.1': '4.1', '2.1': '1.2', '2.2': '5.1', '3.1': '4.2' }
+  const update = async () => {
+    for (const [old, next] of Object.entries(successors)) await workload.changePods({ add: [next], remove: [old] })
+  }
+  await assertFlowsSurvive(t, workload, update, { brokenUdp: 0.01 })
+})
+
+test('connections survive when load balancing is turned on and off', async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [1, 2, 5], isBalanced: false })
+  const announcer = await workload.findAnnouncer()
+  await assertFlowsSurvive(t, workload, async () => {
+    await workload.setBalanced(true)
+    await workload.settle()
+  })
+  const turnOff = async () => {
+    await workload.setBalanced(false)
+    await workload.settle(({ pool }) => (pool === 'lan' ? workload.listReadyPods([announcer]) : null))
+  }
+  // Connection forwarding alone does not cover UDP.
+  await assertFlowsSurvive(t, workload, turnOff, { brokenUdp: Infinity })
+})
+
+test('balanced connections survive a rollout of the speakers', async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [1, 2, 1, 1, 2, 1] })
+  await assertFlowsSurvive(t, workload, async () => {
+    for (const node of cluster.nodes) await node.replaceSpeakerPod()
+    await workload.settle()
+  })
+})
+
+for (const { name, restart } of [
+  { name: 'crash', restart: 'crashSpeaker' },
+  { name: 'are replaced', restart: 'replaceSpeakerPod' },
+] as const) {
+  test(`balanced connections survive when all speakers ${name} at once`, async (t) => {
+    const workload = await Workload.deploy(t, cluster, { podCounts: [1, 2, 1, 1, 2, 1] })
+    const restartAll = async () => {
+      await Promise.all(cluster.nodes.map((node) => node[restart]()))
+      await workload.settle()
+    }
+    // Meanwhile, nothing announces the addresses.
+    await assertFlowsSurvive(t, workload, restartAll, { brokenUdp: Infinity, failed: 1 })
+  })
+}
+
+test('balanced flows to other nodes survive when the announcer loses power', async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [2, 1, 2, 5] })
+  const announcer = await workload.findAnnouncer()
+  await assertFlowsSurvive(t, workload, () => workload.powerOff(announcer), { failed: 0.01 })
+})

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Starts an API server, six nodes, a BGP router and two clients for the tests of load balancing. */
+import assert from 'node:assert/strict'
+import { mkdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import type { ApiClient } from '../../../framework/apiserver/api-client.ts'
+import { startApiServer } from '../../../framework/apiserver/api-server.ts'
+import { applyCrds, applyManifests, readInstallManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import { NAMESPACE } from '../../../framework/apiserver/credentials.ts'
+import { buildMetallbObject, buildNamespace } from '../../../framework/apiserver/object-builders.ts'
+import { FlowClient } from './client.ts'
+import {
+  API_SERVER_ADDRESS,
+  AS_NUMBERS,
+  createNetwork,
+  formatAddresses,
+  GATEWAY,
+  NODE_NUMBERS,
+  SUBNETS,
+} from './network.ts'
+import { BalancingNode, PROXY_MODE } from './node.ts'
+
+/** `lan` and `dmz` are announced on Layer 2, and `routed` with BGP. */
+export type PoolName = 'lan' | 'dmz' | 'routed'
+
+export type BalancingCluster = Readonly<{
+  api: ApiClient
+  nodes: readonly BalancingNode[]
+  /** The client that uses each pool. That of `lan` is on the nodes' link, and the other one is behind the router. */
+  clients: Readonly<Record<PoolName, FlowClient>>
+  getNode(number: number): BalancingNode
+}>
+
+const labels = { component: 'speaker' }
+/** A speaker that stops leaves its rules in place only if its successor will have the agent's container. */
+const SPEAKER_DAEMON_SET = {
+  apiVersion: 'apps/v1',
+  kind: 'DaemonSet',
+  metadata: { name: 'speaker', namespace: NAMESPACE },
+  spec: {
+    selector: { matchLabels: labels },
+    template: { metadata: { labels }, spec: { containers: [{ name: 'connections', image: 'none' }] } },
+  },
+}
+
+/** Creates the cluster in the current sandbox. The logs of its nodes stay in `build/test/NAME-MODE/`. */
+export async function createBalancingCluster(name: string): Promise<BalancingCluster> {
+  const logDirectory = join(import.meta.dirname, `../../../../build/test/${name}-${PROXY_MODE}`)
+  rmSync(logDirectory, { recursive: true, force: true })
+  mkdirSync(logDirectory, { recursive: true })
+  await createNetwork()
+  const server = await startApiServer({ address: API_SERVER_ADDRESS, audit: false })
+  await applyCrds(server.client)
+  const session = { ...AS_NUMBERS, holdTime: '9s', connectTime: '1s' }
+  await applyManifests(server.client, [
+    buildNamespace(),
+    ...readInstallManifests('rbac'),
+    SPEAKER_DAEMON_SET,
+    buildMetallbObject('L2Advertisement', 'lan', { ipAddressPools: ['lan'] }),
+    buildMetallbObject('L2Advertisement', 'dmz', { ipAddressPools: ['dmz'], interfaces: ['eth1'] }),
+    buildMetallbObject('BGPAdvertisement', 'routed', { ipAddressPools: ['routed'] }),
+    ...formatAddresses(SUBNETS.lan, GATEWAY).map((peerAddress, at) =>
+      buildMetallbObject('BGPPeer', `router-${at}`, { ...session, peerAddress }, 'v1beta2'),
+    ),
+  ])
+  const nodes = NODE_NUMBERS.map((number) => new BalancingNode(number, server, logDirectory))
+  await Promise.all(nodes.map((node) => node.register()))
+  await Promise.all(nodes.map((node) => node.boot()))
+  const remote = new FlowClient('remote', SUBNETS.remote)
+  const clients = { lan: new FlowClient('client', SUBNETS.lan), dmz: remote, routed: remote }
+  return { api: server.client, nodes, clients, getNode: (number) => nodes[number - 1] ?? assert.fail() }
+}

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Runs the programs of one node without a kubelet: kube-proxy, the nftables agent, the speaker and the Pods. */
+import { join } from 'node:path'
+import { DRAIN_ANNOTATION } from '../../../../src/model/node/node.ts'
+import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
+import { NAMESPACE } from '../../../framework/apiserver/credentials.ts'
+import { ensureKubernetesBinaries } from '../../../framework/apiserver/kubernetes-binaries.ts'
+import { LAUNCHER } from '../../../framework/apiserver/metallb-process.ts'
+import { createNode } from '../../../framework/apiserver/object-builders.ts'
+import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { LoggedProcess } from '../../../framework/netns/logged-process.ts'
+import { runIp } from '../../../framework/netns/network-namespace.ts'
+import { waitUntil } from '../../../framework/netns/poll.ts'
+import { AGENT_BINARY, buildNetnsCommand } from '../../netns/conn-forwarding-fixture.ts'
+import { buildSpeakerPod, SPEAKER_LABEL_SELECTOR } from '../speaker-memberlist-fixture.ts'
+import { formatAddresses, formatNodeAddresses, POD_CIDRS, POD_NUMBERS, runIn } from './network.ts'
+
+export const PROXY_MODE = process.env['METALLB_PROXY_MODE'] ?? 'nftables'
+export const POLLING = { timeoutMs: 180_000, intervalMs: 500 }
+/** Saves most of the time that a speaker needs to start from the sources. */
+const COMPILE_CACHE = join(import.meta.dirname, '../../../../build/compile-cache')
+
+type Program = 'pods' | 'kube-proxy' | 'agent' | 'speaker'
+
+export class BalancingNode {
+  readonly number: number
+  readonly name: string
+  /** The names of all Pods that the node can have. `2.5` is the fifth Pod of node 2. */
+  readonly pods: readonly string[]
+  isOn = false
+  isDrained = false
+  readonly #server: ApiServer
+  readonly #kubeconfig: string
+  readonly #logDirectory: string
+  readonly #processes = new Map<Program, LoggedProcess>()
+  #runDirectory = ''
+  #processCount = 0
+
+  constructor(number: number, server: ApiServer, logDirectory: string) {
+    this.number = number
+    this.name = `node-${number}`
+    this.pods = POD_NUMBERS.map((pod) => `${number}.${pod}`)
+    this.#server = server
+    this.#kubeconfig = server.createKubeconfig('speaker')
+    this.#logDirectory = logDirectory
+  }
+
+  get speakerLog(): string {
+    return this.#processes.get('speaker')?.log ?? ''
+  }
+
+  /** Creates the Node and the Pod object of its speaker. */
+  async register(): Promise<void> {
+    const { client } = this.#server
+    const ips = formatNodeAddresses(this.number)
+    await createNode(client, this.name, { address: ips[0] })
+    const addresses = ips.map((address) => ({ type: 'InternalIP', address }))
+    await client.patchStatus({ apiVersion: 'v1', kind: 'Node', metadata: { name: this.name } }, { addresses })
+    const pod = await client.create(buildSpeakerPod(this.name))
+    await client.patchStatus(pod, { phase: 'Running', podIP: ips[0] })
+  }
+
+  /** Starts all programs, without the rules and conntrack entries of an earlier boot. */
+  async boot({ hasAgent = true } = {}): Promise<void> {
+    await runIn(this.name, 'nft flush ruleset', 'conntrack -F')
+    for (const name of ['lan', 'dmz']) runIp('link', 'set', `${name}-${this.name}`, 'master', name)
+    const pods = POD_NUMBERS.flatMap((pod) =>
+      formatAddresses(this.number, pod).map((ip) => `${this.number}.${pod}=${ip}`),
+    )
+    this.#start('pods', [process.execPath, join(import.meta.dirname, 'pods.ts'), ...pods], `pods-${this.number}`)
+    this.#start('kube-proxy', [
+      join(await ensureKubernetesBinaries('node'), 'kube-proxy'),
+      `--kubeconfig=${this.#server.kubeconfig}`,
+      `--hostname-override=${this.name}`,
+      `--proxy-mode=${PROXY_MODE}`,
+      `--cluster-cidr=${POD_CIDRS}`,
+      '--conntrack-max-per-core=0', // Only the host's network namespace can set this limit.
+      '--v=2',
+    ])
+    await this.#waitForLog('pods', /ready/)
+    await this.#waitForLog('kube-proxy', /SyncProxyRules complete.*IPv4/i)
+    await this.#waitForLog('kube-proxy', /SyncProxyRules complete.*IPv6/i)
+    await this.#startSpeakerPod(hasAgent)
+    this.isOn = true
+  }
+
+  /** Silences the node at once. Its endpoints stay ready, as they do until Kubernetes notices. */
+  async powerOff(): Promise<void> {
+    for (const name of ['lan', 'dmz']) runIp('link', 'set', `${name}-${this.name}`, 'nomaster')
+    this.isOn = false
+    await this.#stop(['speaker', 'agent', 'kube-proxy', 'pods'], 'SIGKILL')
+  }
+
+  /** Replaces the speaker and the agent, as a rollout of the DaemonSet does. */
+  async replaceSpeakerPod({ hasAgent = true } = {}): Promise<void> {
+    await this.#stop(['speaker', 'agent'], 'SIGTERM')
+    await this.#startSpeakerPod(hasAgent)
+  }
+
+  /** Kills the speaker and starts it again, with the files of its Pod. */
+  async crashSpeaker(): Promise<void> {
+    await this.#stop(['speaker'], 'SIGKILL')
+    await this.#startSpeaker()
+  }
+
+  async killAgent(): Promise<void> {
+    await this.#stop(['agent'], 'SIGKILL')
+  }
+
+  async setDrained(isDrained: boolean): Promise<void> {
+    this.isDrained = isDrained
+    const metadata = { name: this.name, annotations: { [DRAIN_ANNOTATION]: String(isDrained) } }
+    await this.#server.client.apply({ apiVersion: 'v1', kind: 'Node', metadata })
+  }
+
+  /** Reports whether the rules still drop unclaimed packets after a change. That would hide a failed search. */
+  async isOnHold(): Promise<boolean> {
+    if (!this.#processes.has('agent')) return false
+    return (await runIn(this.name, 'nft list set ip metallb hold', 'nft list set ip6 metallb hold')).includes(
+      'elements',
+    )
+  }
+
+  async #startSpeakerPod(hasAgent: boolean): Promise<void> {
+    this.#runDirectory = createScratchDirectory(this.name)
+    if (hasAgent) this.#start('agent', [AGENT_BINARY, `--socket=${this.#runDirectory}/agent`])
+    await this.#startSpeaker()
+  }
+
+  async #startSpeaker(): Promise<void> {
+    this.#start('speaker', [
+      'env',
+      `NODE_COMPILE_CACHE=${COMPILE_CACHE}`,
+      `METALLB_POD_NAME=${buildSpeakerPod(this.name).metadata.name}`,
+      `METALLB_NAMESPACE=${NAMESPACE}`,
+      LAUNCHER,
+      'speaker',
+      `--kubeconfig=${this.#kubeconfig}`,
+      `--node-name=${this.name}`,
+      `--run-dir=${this.#runDirectory}`,
+      `--nftables-agent-socket=${this.#runDirectory}/agent`,
+      `--ml-bindaddr=${formatNodeAddresses(this.number)[0]}`,
+      `--ml-labels=${SPEAKER_LABEL_SELECTOR}`,
+      '--l2-bfd-interval=1s', // With the default, a busy machine would move addresses by itself.
+      '--log-level=debug',
+      '--connection-forwarding',
+      '--return-path',
+      '--ping',
+      '--traffic-metrics',
+    ])
+    await this.#waitForLog('speaker', /"msg":"ready"/)
+  }
+
+  #start(program: Program, command: readonly string[], host = this.name): void {
+    const name = `${this.name}-${program}-${this.#processCount++}`
+    this.#processes.set(
+      program,
+      new LoggedProcess({ name, command: buildNetnsCommand(host, ...command) }, this.#logDirectory),
+    )
+  }
+
+  async #waitForLog(program: Program, pattern: RegExp): Promise<void> {
+    const child = this.#processes.get(program)
+    const hasLogged = () => {
+      if (child?.hasExited !== false) throw new Error(child?.describe())
+      return pattern.test(child.log)
+    }
+    await waitUntil(hasLogged, `${pattern} in ${this.#logDirectory}/${child?.name}.log`, POLLING)
+  }
+
+  async #stop(programs: readonly Program[], signal: NodeJS.Signals): Promise<void> {
+    const children = programs.flatMap((program) => this.#processes.get(program) ?? [])
+    for (const program of programs) this.#processes.delete(program)
+    for (const child of children) child.signal(signal)
+    await Promise.all(children.map((child) => child.waitForExit()))
+  }
+}
