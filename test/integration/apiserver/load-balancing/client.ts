@@ -17,7 +17,8 @@ export class FlowClient {
   constructor(host: string, subnet: Subnet) {
     this.host = host
     this.addresses = formatAddresses(subnet, 2)
-    const command = ['netns', 'exec', host, process.execPath, join(import.meta.dirname, 'client-process.ts')]
+    // On a busy machine, the load must not starve the speakers.
+    const command = ['netns', 'exec', host, 'nice', process.execPath, join(import.meta.dirname, 'client-process.ts')]
     this.#process = spawn('ip', command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   }
 

@@ -16,7 +16,7 @@ import { buildSpeakerPod, SPEAKER_LABEL_SELECTOR } from '../speaker-memberlist-f
 import { formatAddresses, formatNodeAddresses, POD_CIDRS, POD_NUMBERS, runIn } from './network.ts'
 
 export const PROXY_MODE = process.env['METALLB_PROXY_MODE'] ?? 'nftables'
-export const POLLING = { timeoutMs: 180_000, intervalMs: 500 }
+export const POLLING = { timeoutMs: 180_000, intervalMs: 1000 }
 /** Saves most of the time that a speaker needs to start from the sources. */
 const COMPILE_CACHE = join(import.meta.dirname, '../../../../build/compile-cache')
 
@@ -67,7 +67,7 @@ export class BalancingNode {
     const pods = POD_NUMBERS.flatMap((pod) =>
       formatAddresses(this.number, pod).map((ip) => `${this.number}.${pod}=${ip}`),
     )
-    this.#start('pods', [process.execPath, join(import.meta.dirname, 'pods.ts'), ...pods], `pods-${this.number}`)
+    this.#start('pods', ['nice', process.execPath, join(import.meta.dirname, 'pods.ts'), ...pods], `pods-${this.number}`)
     this.#start('kube-proxy', [
       join(await ensureKubernetesBinaries('node'), 'kube-proxy'),
       `--kubeconfig=${this.#server.kubeconfig}`,
@@ -142,7 +142,6 @@ export class BalancingNode {
       `--ml-bindaddr=${formatNodeAddresses(this.number)[0]}`,
       `--ml-labels=${SPEAKER_LABEL_SELECTOR}`,
       '--l2-bfd-interval=1s', // With the default, a busy machine would move addresses by itself.
-      '--log-level=debug',
       '--connection-forwarding',
       '--return-path',
       '--ping',

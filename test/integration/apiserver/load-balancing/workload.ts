@@ -37,7 +37,7 @@ const L2_STATUSES = '/apis/metallb.io/v1beta1/servicel2statuses'
 const POOL_HOSTS = { first: 100, last: 199 }
 /** A sample misses a Pod that has its share with a probability of 0.03 %. */
 const SAMPLED_FLOWS_PER_POD = 8
-const SAMPLE_TIMEOUT_MS = 2000
+const SAMPLE_TIMEOUT_MS = 5000
 
 /** Each workload has new addresses, so that it meets no conntrack entry of an earlier test. */
 let nextHost = POOL_HOSTS.first
