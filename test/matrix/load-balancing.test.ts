@@ -137,7 +137,7 @@ test('load balancing keeps each client of a Service with session affinity on one
 
 test('connection forwarding keeps the connections of a Cluster Service on six nodes through eight moves', async (t) => {
   const spec = { externalTrafficPolicy: 'Cluster' } as const
-  const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1, 1, 1, 1], spec })
+  const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1, 1, 1, 1], spec, isBalanced: false })
   const shuffle = createShuffler()
   const move = async () => {
     for (let i = 0; i < 8; i++)
