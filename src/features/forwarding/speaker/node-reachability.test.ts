@@ -11,8 +11,11 @@ const TARGET = { name: 'a', at: { address: '192.0.2.1', port: 7946 } }
 const FORWARDING = { announces: true, forwardsConnections: true }
 const STARTING = { announces: false }
 
-/** Simulated result of a TCP probe. `linkDown` means that probes time out while the local link is down. */
-type ProbeResult = 'refused' | 'timeout' | 'unreachable' | 'linkDown'
+/**
+ * Simulated result of a TCP probe. `linkDown` means that probes time out while the local link is down, and `paused` that
+ * they do because this process is paused for 4 s.
+ */
+type ProbeResult = 'refused' | 'timeout' | 'unreachable' | 'linkDown' | 'paused'
 
 /** A test step: the memberlist state of node `a`, or the result of its probes for the next `forMs` milliseconds. */
 type Step = ForwardTargetWithMetadata['metadata'] | 'gone' | 'expected' | readonly [answer: ProbeResult, forMs: number]
@@ -49,6 +52,16 @@ const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; expected:
     name: 'NodeReachability drops a powered-off node after 3 s of probe timeouts',
     steps: [FORWARDING, 'gone', ['timeout', 3001]],
     expected: undefined,
+  },
+  {
+    name: 'NodeReachability keeps a node whose probe timed out while the local speaker was paused',
+    steps: [FORWARDING, 'gone', ['paused', 3500], ['refused', 5000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability forwards through a node whose speaker restarts together with the local one',
+    steps: [STARTING],
+    expected: true,
   },
   {
     name: 'NodeReachability keeps a node through a link flap',
@@ -108,8 +121,8 @@ for (const { name, steps, expected } of CASES) {
     let notified: boolean | undefined
     const connectStream = async (_: unknown, { timeoutMs }: Readonly<{ timeoutMs: number }>) => {
       await sleep(clock, 0)
-      const errorCode = code === 'linkDown' ? 'timeout' : code
-      if (errorCode === 'timeout') await sleep(clock, timeoutMs)
+      const errorCode = code === 'linkDown' || code === 'paused' ? 'timeout' : code
+      if (errorCode === 'timeout') await sleep(clock, code === 'paused' ? 4000 : timeoutMs)
       throw new OperationalError({ code: errorCode }, errorCode)
     }
     const log = createLog('error', () => {})
