@@ -39,11 +39,11 @@ export type NodeReachabilityOptions = Readonly<{
 
 const PROBE_TIMEOUT_MS = 500
 /**
- * Time of continuous probe failures after which a node is treated as down. Until then the connections forwarded through
- * it stall; afterwards the connections that it held are reset. The value covers a link flap of 1 s and the subsequent
- * ARP retry.
+ * Consecutive probe failures after which a node is treated as down. Until then the connections forwarded through it
+ * stall; afterwards the connections that it held are reset. They take 3 s, which covers a link flap of 1 s and the
+ * subsequent ARP retry. A limit on the time would also count a pause of this process.
  */
-const MAX_UNREACHABLE_MS = 3000
+const MAX_FAILED_PROBES = 6
 /** Interval between successful TCP probes. It is shorter than any reboot, which clears the node's forwarding rules. */
 const PROBE_INTERVAL_MS = 2000
 
@@ -109,7 +109,7 @@ export class NodeReachability {
   async #probeUntilResolved(name: string, entry: Entry): Promise<void> {
     const { clock, log, isNode, isDetectionSuspended, onChange } = this.#options
     entry.isProbing = true
-    for (let failingSinceMs = clock.monotonicMs(); isNode(name); ) {
+    for (let failures = 0; failures < MAX_FAILED_PROBES && isNode(name); ) {
       const startMs = clock.monotonicMs()
       const isReachable = await this.#probe(entry.endpoint)
       // An ICMP error fails a probe immediately. Wait for the rest of the timeout so that it does not count faster than
@@ -117,8 +117,7 @@ export class NodeReachability {
       const waitMs = isReachable ? PROBE_INTERVAL_MS : startMs + PROBE_TIMEOUT_MS - clock.monotonicMs()
       if (waitMs > 0) await sleep(clock, waitMs, this.#closing.signal)
       if (this.#entries.get(name) !== entry) return
-      if (isReachable || isDetectionSuspended()) failingSinceMs = clock.monotonicMs()
-      else if (clock.monotonicMs() - failingSinceMs >= MAX_UNREACHABLE_MS) break
+      failures = isReachable || isDetectionSuspended() ? 0 : failures + 1
     }
     log.info(`node ${name} is unreachable, so connections are no longer forwarded to it`)
     this.#entries.delete(name)
