@@ -77,9 +77,10 @@ export class NodeReachability {
     let hasChanged = false
     for (const { name, at, metadata } of members) {
       const before = this.canForward(name)
-      // While a speaker starts, the rules of the previous speaker are still in effect.
+      // While a speaker starts, the rules of the previous speaker are still in effect, unless its node was down.
+      const hadRules = before ?? !this.#unreachable.has(name)
       const canForward =
-        metadata !== null && (metadata.forwardsConnections === true || (!metadata.announces && before === true))
+        metadata !== null && (metadata.forwardsConnections === true || (!metadata.announces && hadRules))
       this.#entries.set(name, { endpoint: at, canForward, isProbing: false })
       this.#unreachable.delete(name)
       hasChanged ||= canForward !== before
