@@ -43,6 +43,12 @@ test('load balancing on Layer 2 lets three nodes reply with 2.5 times the throug
   }
 })
 
+test('balanced flows to other nodes survive when the announcer loses power', async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [2, 1, 2, 5] })
+  const announcer = await workload.findAnnouncer()
+  await assertFlowsSurvive(t, workload, () => workload.powerOff(announcer), { failed: 0.01 })
+})
+
 test('balanced flows survive scaling from three to six nodes and back, and no new flow fails', async (t) => {
   const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1] })
   const pods = ['4.1', '5.1', '6.1']
@@ -96,9 +102,3 @@ for (const { name, restart } of [
     await assertFlowsSurvive(t, workload, restartAll, { brokenUdp: Infinity, failed: 1 })
   })
 }
-
-test('balanced flows to other nodes survive when the announcer loses power', async (t) => {
-  const workload = await Workload.deploy(t, cluster, { podCounts: [2, 1, 2, 5] })
-  const announcer = await workload.findAnnouncer()
-  await assertFlowsSurvive(t, workload, () => workload.powerOff(announcer), { failed: 0.01 })
-})

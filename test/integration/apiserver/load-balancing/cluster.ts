@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { buildBundle } from '../../../../tools/bundle.ts'
 import type { ApiClient } from '../../../framework/apiserver/api-client.ts'
 import { startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readInstallManifests } from '../../../framework/apiserver/apply-manifests.ts'
@@ -18,7 +19,7 @@ import {
   NODE_NUMBERS,
   SUBNETS,
 } from './network.ts'
-import { BalancingNode, PROXY_MODE } from './node.ts'
+import { BalancingNode, BUNDLE_DIRECTORY, PROXY_MODE } from './node.ts'
 
 /** `lan` and `dmz` are announced on Layer 2, and `routed` with BGP. */
 export type PoolName = 'lan' | 'dmz' | 'routed'
@@ -48,6 +49,7 @@ export async function createBalancingCluster(name: string): Promise<BalancingClu
   const logDirectory = join(import.meta.dirname, `../../../../build/test/${name}-${PROXY_MODE}`)
   rmSync(logDirectory, { recursive: true, force: true })
   mkdirSync(logDirectory, { recursive: true })
+  await buildBundle(BUNDLE_DIRECTORY)
   await createNetwork()
   const server = await startApiServer({ address: API_SERVER_ADDRESS, audit: false })
   await applyCrds(server.client)

@@ -5,7 +5,6 @@ import { DRAIN_ANNOTATION } from '../../../../src/model/node/node.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { NAMESPACE } from '../../../framework/apiserver/credentials.ts'
 import { ensureKubernetesBinaries } from '../../../framework/apiserver/kubernetes-binaries.ts'
-import { LAUNCHER } from '../../../framework/apiserver/metallb-process.ts'
 import { createNode } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { LoggedProcess } from '../../../framework/netns/logged-process.ts'
@@ -17,8 +16,8 @@ import { formatAddresses, formatNodeAddresses, POD_CIDRS, POD_NUMBERS, runIn } f
 
 export const PROXY_MODE = process.env['METALLB_PROXY_MODE'] ?? 'nftables'
 export const POLLING = { timeoutMs: 180_000, intervalMs: 1000 }
-/** Saves most of the time that a speaker needs to start from the sources. */
-const COMPILE_CACHE = join(import.meta.dirname, '../../../../build/compile-cache')
+/** The speakers run the bundle, which starts much faster than the sources. */
+export const BUNDLE_DIRECTORY = createScratchDirectory('bundle')
 
 type Program = 'pods' | 'kube-proxy' | 'agent' | 'speaker'
 
@@ -130,10 +129,10 @@ export class BalancingNode {
   async #startSpeaker(): Promise<void> {
     this.#start('speaker', [
       'env',
-      `NODE_COMPILE_CACHE=${COMPILE_CACHE}`,
+      `METALLB_NODE=${process.execPath}`,
       `METALLB_POD_NAME=${buildSpeakerPod(this.name).metadata.name}`,
       `METALLB_NAMESPACE=${NAMESPACE}`,
-      LAUNCHER,
+      join(BUNDLE_DIRECTORY, 'metallb'),
       'speaker',
       `--kubeconfig=${this.#kubeconfig}`,
       `--node-name=${this.name}`,
