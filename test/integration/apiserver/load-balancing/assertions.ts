@@ -12,9 +12,14 @@ const EVEN_LOAD_FLOWS = 4000
 const LONG_FLOWS_PER_TARGET = 50
 
 /** Asserts that `pods` get all new flows, each 0.8 to 1.2 times the mean, and that they see the client's address. */
-export async function assertEvenLoad(t: TestContext, services: readonly TestService[], pods: readonly string[], selectTargets = selectSampleTargets) {
+export async function assertEvenLoad(
+  t: TestContext,
+  services: readonly TestService[],
+  pods: readonly string[],
+  selectTargets = selectSampleTargets,
+) {
   for (const service of services) {
- const { client, pool } = service
+    const { client, pool } = service
     for (const target of selectTargets(service)) {
       const replies = await client.call('sample', target, EVEN_LOAD_FLOWS)
       const byPod = Map.groupBy(replies, ({ pod }) => pod)

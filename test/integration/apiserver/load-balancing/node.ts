@@ -66,7 +66,11 @@ export class BalancingNode {
     const pods = POD_NUMBERS.flatMap((pod) =>
       formatAddresses(this.number, pod).map((ip) => `${this.number}.${pod}=${ip}`),
     )
-    this.#start('pods', ['nice', process.execPath, join(import.meta.dirname, 'pods.ts'), ...pods], `pods-${this.number}`)
+    this.#start(
+      'pods',
+      ['nice', process.execPath, join(import.meta.dirname, 'pods.ts'), ...pods],
+      `pods-${this.number}`,
+    )
     this.#start('kube-proxy', [
       join(await ensureKubernetesBinaries('node'), 'kube-proxy'),
       `--kubeconfig=${this.#server.kubeconfig}`,

@@ -163,7 +163,8 @@ export class Workload {
     for (const service of this.services) {
       if (service.pool === 'routed') await this.#waitForNextHops(service)
       else await this.findAnnouncer()
-      for (const target of selectSampleTargets(service)) await this.#waitForPods(service.client, target, listPods(service))
+      for (const target of selectSampleTargets(service))
+        await this.#waitForPods(service.client, target, listPods(service))
     }
     for (const node of this.#cluster.nodes)
       await waitUntil(async () => !(await node.isOnHold()), `the end of the hold on ${node.name}`, POLLING)
