@@ -301,13 +301,14 @@ for (const { name, override, node } of ADMISSION_CASES) {
   })
 }
 
+const listElements = async (host: string) =>
+  (await listNftObjects(host, 'map', 'ip', 'metallb', 'to_owner'))
+    .match(/\d+ : [\d.]+/g)
+    ?.toSorted()
+    .join()
+
 test('the nftables agent restores flushed buckets, and `nft` can reload their listing', async () => {
   await balance([1, 2, 3, 4])
-  const listElements = async (host: string) =>
-    (await listNftObjects(host, 'map', 'ip', 'metallb', 'to_owner'))
-      .match(/\d+ : [\d.]+/g)
-      ?.toSorted()
-      .join()
   const before = (await listElements('node-1')) ?? assert.fail('the map is empty')
   for (const family of ['ip', 'ip6'])
     await applyNftScript('pod-1', await listNftObjects('node-1', 'table', family, 'metallb'))

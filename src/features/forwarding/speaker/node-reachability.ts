@@ -39,11 +39,11 @@ export type NodeReachabilityOptions = Readonly<{
 
 const PROBE_TIMEOUT_MS = 500
 /**
- * Time of continuous probe failures after which a node is treated as down. Until then the connections forwarded through
- * it stall; afterwards the connections that it held are reset. The value covers a link flap of 1 s and the subsequent
- * ARP retry.
+ * Consecutive probe failures after which a node is treated as down. Until then the connections forwarded through it
+ * stall; afterwards the connections that it held are reset. They take 3 s, which covers a link flap of 1 s and the
+ * subsequent ARP retry. A limit on the time would also count a pause of this process.
  */
-const MAX_UNREACHABLE_MS = 3000
+const MAX_FAILED_PROBES = 6
 /** Interval between successful TCP probes. It is shorter than any reboot, which clears the node's forwarding rules. */
 const PROBE_INTERVAL_MS = 2000
 
@@ -77,9 +77,10 @@ export class NodeReachability {
     let hasChanged = false
     for (const { name, at, metadata } of members) {
       const before = this.canForward(name)
-      // While a speaker starts, the rules of the previous speaker are still in effect.
+      // While a speaker starts, the rules of the previous speaker are still in effect, unless its node was down.
+      const hadRules = before ?? !this.#unreachable.has(name)
       const canForward =
-        metadata !== null && (metadata.forwardsConnections === true || (!metadata.announces && before === true))
+        metadata !== null && (metadata.forwardsConnections === true || (!metadata.announces && hadRules))
       this.#entries.set(name, { endpoint: at, canForward, isProbing: false })
       this.#unreachable.delete(name)
       hasChanged ||= canForward !== before
@@ -109,7 +110,7 @@ export class NodeReachability {
   async #probeUntilResolved(name: string, entry: Entry): Promise<void> {
     const { clock, log, isNode, isDetectionSuspended, onChange } = this.#options
     entry.isProbing = true
-    for (let failingSinceMs = clock.monotonicMs(); isNode(name); ) {
+    for (let failures = 0; failures < MAX_FAILED_PROBES && isNode(name); ) {
       const startMs = clock.monotonicMs()
       const isReachable = await this.#probe(entry.endpoint)
       // An ICMP error fails a probe immediately. Wait for the rest of the timeout so that it does not count faster than
@@ -117,8 +118,7 @@ export class NodeReachability {
       const waitMs = isReachable ? PROBE_INTERVAL_MS : startMs + PROBE_TIMEOUT_MS - clock.monotonicMs()
       if (waitMs > 0) await sleep(clock, waitMs, this.#closing.signal)
       if (this.#entries.get(name) !== entry) return
-      if (isReachable || isDetectionSuspended()) failingSinceMs = clock.monotonicMs()
-      else if (clock.monotonicMs() - failingSinceMs >= MAX_UNREACHABLE_MS) break
+      failures = isReachable || isDetectionSuspended() ? 0 : failures + 1
     }
     log.info(`node ${name} is unreachable, so connections are no longer forwarded to it`)
     this.#entries.delete(name)
