@@ -13,6 +13,7 @@ import {
   UPLINK,
 } from '../../../../test/framework/builders/speaker/connection-forwarding-fixture.ts'
 import { SimClock } from '../../../../test/framework/fake/clock.ts'
+import type { KubeObject } from '../../../lib/kube-object.ts'
 import { asRecord } from '../../../lib/unstructured.ts'
 import { type Ip, parseIp } from '../../../net/ip.ts'
 import type { ServiceForwardingRules } from '../../../nftables-agent/agent-protocol.ts'
@@ -27,7 +28,12 @@ const buildPool = (loadBalancing: string) => buildPoolObject('a', ['10.0.0.0/16'
 const toNode = (address: Ip | undefined) => (address ? Number(address.bits & 255n) : 1)
 const ip = (text: string) => parseIp(text) ?? assert.fail(text)
 
-async function startSpeaker(t: TestContext, pods: readonly number[], loadBalancing = 'DirectServerReturn') {
+async function startSpeaker(
+  t: TestContext,
+  pods: readonly number[],
+  loadBalancing = 'DirectServerReturn',
+  objects: readonly KubeObject[] = [],
+) {
   const [lists, clock] = [new Map<string, ServiceForwardingRules>(), new SimClock()]
   const set = (key: string, list: ServiceForwardingRules) => void lists.set(key, list)
   const fixture = createForwardingFixture(
@@ -36,7 +42,7 @@ async function startSpeaker(t: TestContext, pods: readonly number[], loadBalanci
     { clock },
   )
   t.after(() => fixture.speaker.stop())
-  fixture.objects.apply(buildPool(loadBalancing), ...buildLocalService(1, pods))
+  fixture.objects.apply(buildPool(loadBalancing), ...objects, ...buildLocalService(1, pods))
   await fixture.speaker.start()
   const settle = async () => {
     await new Promise(setImmediate)
@@ -123,6 +129,11 @@ test('Balancer searches the nodes of the old Pods for a minute after a new selec
   objects.apply(...buildLocalService(1, [1, 2]))
   assert.match(await describeAfter(59_000), /^1:128 2:128 3:0 4:0 udp/)
   assert.equal(await describeAfter(1000), '1:128 2:128 udp hold')
+})
+
+test('Balancer holds an address for a minute if a starting speaker cannot search a node with endpoints', async (t) => {
+  const { describeAfter } = await startSpeaker(t, [1, 4], 'DirectServerReturn', [buildNodeObject('node-4')])
+  assert.deepEqual([await describeAfter(56_000), await describeAfter(1000)], ['hold', ''])
 })
 
 test('Balancer gives no flows to a node that may not announce', async (t) => {
