@@ -176,16 +176,16 @@ test('Balancer omits the nodes that have no address or a blocking rp_filter on t
     [1, 2, 3, 4],
   )
   objects.apply(buildL2Advertisement('a', { interfaces: ['ext0'] }))
-  assert.deepEqual([await describeAfter(3000), listObstacles()], ['', ['NoAddress']])
+  assert.deepEqual([await describeAfter(60_000), listObstacles()], ['', ['NoAddress']])
   links.replace([UPLINK, { ...UPLINK, index: 3, name: 'ext0', addresses: [{ address: '172.16.0.1', prefixBits: 24 }] }])
   publish('node-2', { addresses: [ip('172.16.0.2')] })
   publish('node-3', { addresses: [ip('172.16.0.3')], filteredAddresses: [ip('172.16.0.3')] })
-  assert.deepEqual([await describeAfter(3000), listObstacles()], ['1:128 2:128 udp', []])
+  assert.deepEqual([await describeAfter(60_000), listObstacles()], ['1:128 2:128 udp', []])
   strictLinks.add('ext0')
   finder.refresh()
-  assert.deepEqual([await describeAfter(3000), listObstacles()], ['2:256 udp', ['ReversePathFilter']])
+  assert.deepEqual([await describeAfter(60_000), listObstacles()], ['2:256 udp', ['ReversePathFilter']])
   objects.apply(buildL2Advertisement('a', { interfaces: ['eth0', 'ext0'] }))
-  assert.deepEqual([await describeAfter(3000), listObstacles()], ['', ['SeveralInterfaces']])
+  assert.deepEqual([await describeAfter(60_000), listObstacles()], ['', ['SeveralInterfaces']])
 })
 
 test("Balancer leaves an address beyond its namespace's quota with one bucket until there is room", async (t) => {

@@ -30,8 +30,6 @@ const HOLD_MS = 3000
  * update its buckets, or may have lost its uplink, is searched for as long. So is a former announcer.
  */
 const GRACE_MS = 60_000
-/** Size at which the cache of buckets is cleared. It serves the Services whose Pods are spread alike. */
-const MAX_CACHED_TABLES = 32
 
 /** The network on which the packets for one address arrive. */
 export type IngressNetwork = Pick<ForwardingTargets, 'ingress' | 'egress' | 'hasIngressAddress'> &
@@ -68,6 +66,10 @@ type ServiceState = {
   /** Identifies the searched nodes of all addresses. */
   searchKey: string
   holdUntilMs: number
+  /** The nodes that have been searched at some time, as far as they still have endpoints. */
+  known: ReadonlySet<string>
+  /** Set while the search omits a node that is not known to have failed. */
+  incompleteUntilMs: number | null
   tableCount: number
   timer?: Timer
 }
@@ -85,6 +87,7 @@ export class Balancer {
   readonly tables = new Map<string, ReadonlyMap<IpFamily, BucketTable>>()
   readonly #options: BalancerOptions
   readonly #states = new Map<string, ServiceState>()
+  /** Lets Services whose Pods are spread alike share a table, and spares the others a new plan if nothing has changed. */
   readonly #cache = new Map<string, BucketTable>()
   readonly #quota = new TenantQuota(MAX_BALANCED_ADDRESSES.perNamespace)
   #tableCount = 0
@@ -119,7 +122,7 @@ export class Balancer {
     if (nextMs < Infinity) state.timer = clock.after(nextMs - nowMs, () => onStale(key))
     // One bucket and 256 are searched in different orders, so all nodes are on hold before the first one switches.
     const isSwitching = state.history.some((past) => !past.counts !== !counts)
-    return { tables, isOnHold: isSwitching || nowMs < state.holdUntilMs }
+    return { tables, isOnHold: isSwitching || nowMs < Math.max(state.holdUntilMs, state.incompleteUntilMs ?? 0) }
   }
 
   /** Drops the state of the Service `namespace/name`. */
@@ -155,6 +158,7 @@ export class Balancer {
     const members = [...counts.keys()].filter((name) => nowMs < (state.searchedUntilMs.get(name) ?? Infinity))
     const targets = findBalancingTargets(service, endpoints, input.cluster).difference(state.searchedUntilMs)
     const tables = new Map<IpFamily, BucketTable>()
+    const included = new Set([node])
     let searchKey = ''
     for (const [family, network] of input.networks) {
       const obstacle = this.#findObstacle(node, network)
@@ -164,6 +168,7 @@ export class Balancer {
       const searched = network.segment
         .resolve(members)
         .filter(({ name, canForward }) => canForward && hasCarrier(name) && !this.#findObstacle(name, network))
+      for (const { name } of searched) included.add(name)
       if (searched.every(({ name }) => name === node)) continue
       if (this.#tableCount >= MAX_BALANCED_ADDRESSES.perNode || !this.#quota.allows(getTenantOfKey(service.key))) {
         this.obstacles.set(service.key, 'Quota')
@@ -178,6 +183,11 @@ export class Balancer {
     }
     if (searchKey !== state.searchKey) state.holdUntilMs = nowMs + HOLD_MS
     state.searchKey = searchKey
+    // A speaker that has just started may not know a node yet, or may not have confirmed its own rules to the others.
+    state.known = state.known.union(included).intersection(counts)
+    const mayHaveFlows = (name: string) => !state.known.has(name) || input.cluster.speakers.has(name)
+    const isIncomplete = members.some((name) => !included.has(name) && mayHaveFlows(name))
+    state.incompleteUntilMs = isIncomplete ? (state.incompleteUntilMs ?? nowMs + GRACE_MS) : null
     return tables
   }
 
@@ -208,7 +218,10 @@ export class Balancer {
       buckets: planBuckets(this.#options.node, searched, weights).map(toBucketTargets),
       hasOwners: weights.size > 0,
     }
-    if (this.#cache.size >= MAX_CACHED_TABLES) this.#cache.clear()
+    if (this.#cache.size > 2 * this.#tableCount) {
+      const inUse = new Set(this.tables.values().flatMap((tables) => tables.values()))
+      for (const [oldKey, old] of this.#cache) if (!inUse.has(old)) this.#cache.delete(oldKey)
+    }
     this.#cache.set(key, table)
     return table
   }
@@ -217,15 +230,32 @@ export class Balancer {
 /** Without a history, the first counts apply at once: after a restart, the kernel already has their buckets. */
 function createState(isKnown: boolean): ServiceState {
   const history = isKnown ? [{ counts: null, endMs: Infinity }] : []
-  return { history, memberUntilMs: 0, searchedUntilMs: new Map(), searchKey: '', holdUntilMs: 0, tableCount: 0 }
+  return {
+    history,
+    memberUntilMs: 0,
+    searchedUntilMs: new Map(),
+    searchKey: '',
+    holdUntilMs: 0,
+    known: new Set(),
+    incompleteUntilMs: null,
+    tableCount: 0,
+  }
 }
 
-function listDeadlinesMs({ history, holdUntilMs, memberUntilMs, searchedUntilMs, former }: ServiceState): number[] {
+function listDeadlinesMs({
+  history,
+  holdUntilMs,
+  incompleteUntilMs,
+  memberUntilMs,
+  searchedUntilMs,
+  former,
+}: ServiceState): number[] {
   return [
     ...listCountDeadlinesMs(history),
     ...searchedUntilMs.values(),
     holdUntilMs,
     memberUntilMs,
+    incompleteUntilMs ?? 0,
     former?.untilMs ?? 0,
   ]
 }
