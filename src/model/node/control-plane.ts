@@ -116,7 +116,8 @@ function parsePorts(texts: readonly string[]): ControlPlaneSettings['ports'] | s
  * The health of an API server as one node observes it, from best to worst.
  *
  * - `Ready`: /readyz returns 200.
- * - `AssumedReady`: /readyz requires credentials (401 or 403), and has answered for 30 s or since the first probe.
+ * - `AssumedReady`: /readyz requires credentials (401 or 403), and has answered for 30 s or since the first probe,
+ *   or the server was `Ready` just before.
  * - `Alive`: /readyz does not pass, but /livez?exclude=etcd returns 200, 401 or 403.
  * - `Failing`: it answers, but neither check passes.
  * - `Down`: it refuses or closes connections.
