@@ -36,6 +36,24 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
     await other.waitForAnswer(other)
   })
 
+  test('wins back the clients of a lost node, which may have announced the VIP before it became passive', async (t) => {
+    const subnet = new Subnet(t, 'ipv4', 3)
+    const nodes = await Promise.all([1, 2, 3].map((number) => subnet.addNode(number)))
+    const client = await subnet.addClient()
+    for (const node of nodes) node.startPod()
+    const owner = await subnet.waitForOwner(nodes)
+    const lost = nodes.find((node) => node !== owner) ?? assert.fail()
+    const misdirect = () => client.run(`ip neighbor replace ${subnet.vip} lladdr ${lost.mac} nud stale dev eth0`)
+    const knowsOwner = async () => (await client.run(`ip neighbor show ${subnet.vip}`)).includes(owner.mac)
+    await subnet.waitFor('the first announcements have ended', async () => {
+      await misdirect()
+      await sleep(2000)
+      return !(await knowsOwner())
+    })
+    await lost.stopPod('SIGKILL')
+    await subnet.waitFor('the owner announces the VIP again', knowsOwner)
+  })
+
   test('hands the VIP over while its agent hangs', async (t) => {
     const subnet = new Subnet(t)
     const { owner, other, client } = await startPair(subnet)

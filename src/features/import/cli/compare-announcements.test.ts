@@ -60,6 +60,15 @@ const CASES: readonly ImportCase[] = [
       input: [kubeVip({ vip_arp: 'true' }), kubeVipOfClass('a', ARP)],
       where: 'on all interfaces',
     },
+    {
+      cause: 'an unnamed interface beside that of another Service',
+      input: [
+        RANGE,
+        kubeVip({ vip_arp: 'true' }),
+        service('dmz, annotations: {kube-vip.io/serviceInterface: eth1}', '10.1.0.11'),
+      ],
+      where: 'on all interfaces',
+    },
     { cause: 'svc_namespace', input: [RANGE, kubeVip({ ...ARP, svc_namespace: 'shop' })], where: 'on eth0' },
     {
       cause: 'an existing advertisement',
@@ -82,6 +91,11 @@ const CASES: readonly ImportCase[] = [
     report: [new RegExp(`more widely:.*default/web: 10.1.0.10: newly announced ${where} by n1\n`, 's')],
     status: 1,
   })),
+  {
+    name: 'names tainted nodes as not compared',
+    input: [kubeVip(ARP), WEB, object('v1', 'Node', 'edge', 'spec: {taints: [{key: edge, effect: NoSchedule}]}')],
+    report: [/taints of edge were not compared.*speaker.tolerations/],
+  },
   {
     name: 'names a node that stops announcing',
     input: [

@@ -24,6 +24,7 @@ import {
   NODES,
   PODS,
   SERVICE_BGP_STATUSES,
+  SERVICE_L2_STATUSES,
   SERVICES,
 } from '../../../kube/api-resources.ts'
 import { getNestedField } from '../../../lib/unstructured.ts'
@@ -398,4 +399,15 @@ test('runRevert first verifies a speaker that something else has replaced', asyn
   cluster.startMetallbSpeaker('n2')
   assert.deepEqual([await cluster.run({ upgrade: null }), cluster.log], [2, []])
   assert.match(cluster.context.stderr, /waiting for node n2: FRR/)
+})
+
+test('runRevert does not count a speaker as verified that something else has replaced, and that announces nothing', async () => {
+  const cluster = new FakeRevertCluster({ announcesLayer2: false })
+  cluster.applyMetallb('OnDelete')
+  cluster.api.delete(PODS, { namespace, name: 'old-n2' })
+  cluster.api.delete(SERVICE_L2_STATUSES, { namespace, name: 'n2' })
+  cluster.startMetallbSpeaker('n2')
+  cluster.behavior.announcesLayer2 = true
+  assert.equal(await cluster.run({ upgrade: null }), 2)
+  assert.match(cluster.context.stdout, /^n2: .*could not verify Layer 2/m)
 })
