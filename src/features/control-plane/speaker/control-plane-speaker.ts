@@ -8,7 +8,7 @@
  */
 
 import { runInBackground } from '../../../lib/background-task.ts'
-import { systemClock as clock } from '../../../lib/clock.ts'
+import { systemClock as clock, type Timer } from '../../../lib/clock.ts'
 import { formatIp, type Ip } from '../../../net/ip.ts'
 import { lookUpNeighborMac } from '../../../os/procfs.ts'
 import { isLiveMember } from '../../../speaker/membership/join-loop.ts'
@@ -31,6 +31,8 @@ import { StartupGate } from './startup-gate.ts'
 const AGENT_START_GRACE_MS = 5000
 /** How long a gratuitous ARP or NDP packet of another host for the VIP is reported. */
 const CONFLICT_REPORT_MS = 60_000
+/** Time after the loss of a member by which this node has noticed all others that it has lost. */
+const REANNOUNCE_DELAY_MS = 2000
 
 export class ControlPlaneSpeaker {
   readonly forwarder: Forwarder
@@ -48,6 +50,7 @@ export class ControlPlaneSpeaker {
   #stateError: string | null = null
   #isStopping = false
   #isPassive = false
+  #reannounceTimer: Timer | undefined
 
   constructor(host: ControlPlaneHost, resources: ControlPlaneResources) {
     const { flags, settings, node, responder, log } = host
@@ -119,6 +122,7 @@ export class ControlPlaneSpeaker {
     this.#isStopping = true
     this.#check?.close()
     this.#otherKeys.close()
+    this.#reannounceTimer?.cancel()
     await this.#speaker.stop()
     this.forwarder.close()
   }
@@ -205,14 +209,26 @@ export class ControlPlaneSpeaker {
     backends.setBackends([...settings.peers.map(formatIp), ...others.map(({ address }) => address)])
     const dead = new Set(others.flatMap(({ state, address }) => (state === 'dead' ? [address] : [])))
     for (const address of dead.difference(this.#deadMembers)) backends.markUnreachable(address)
+    if (!dead.isSubsetOf(this.#deadMembers)) this.#reannounceLater()
     this.#deadMembers = dead
+  }
+
+  /** A member that is cut off announces the VIP until its API server fails, so the majority wins the clients back. */
+  #reannounceLater(): void {
+    this.#reannounceTimer?.cancel()
+    this.#reannounceTimer = clock.after(REANNOUNCE_DELAY_MS, () => {
+      if (this.#liveMembers > this.forwarder.backends.listStates().size / 2) this.#host.responder.reannounce()
+    })
+  }
+
+  get #liveMembers(): number {
+    return this.#resources.membership.speakerList.listLivePeers().length + 1
   }
 
   /** A change of the members gets here too, through `setBackends`, before the responder can announce a new claim. */
   #updatePassiveMode(): void {
     const { responder, log } = this.#host
-    const liveMembers = this.#resources.membership.speakerList.listLivePeers().length + 1
-    const isPassive = isCutOff(this.forwarder.backends.listStates(), liveMembers)
+    const isPassive = isCutOff(this.forwarder.backends.listStates(), this.#liveMembers)
     if (this.#isStopping || isPassive === this.#isPassive) return
     this.#isPassive = isPassive
     responder.setPassive(isPassive)

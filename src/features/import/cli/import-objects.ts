@@ -2,6 +2,8 @@
 /** Translates the objects of Cilium, kube-vip and k3s ServiceLB, and reports what the switch would change. */
 
 import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
+import { getNestedList } from '../../../lib/unstructured.ts'
+import { formatList } from '../../../model/message-format.ts'
 import { COMPATIBILITY_MODES, KUBE_VIP_IGNORE_ANNOTATION } from '../../../model/service/compatibility.ts'
 import { translateCiliumBgp } from './cilium-bgp.ts'
 import { translateCiliumL2Policies } from './cilium-l2.ts'
@@ -118,6 +120,14 @@ function dropServiceSettings(translation: Translation): void {
 function noteMissingInput(translation: Translation, services: number): void {
   const { tools, pools, nodes, input } = translation
   if (tools.size === 0) return
+  const tainted = nodes
+    .filter(({ spec }) => getNestedList(spec, 'taints').length > 0)
+    .map(({ metadata }) => metadata.name)
+  if (tainted.length > 0)
+    translation.review(
+      null,
+      `the taints of ${formatList(tainted)} were not compared; speakers tolerate those of the control plane, and others only with speaker.tolerations`,
+    )
   if (pools.length === 0 && !input.objects.some(({ kind }) => kind === 'IPAddressPool')) {
     const advice = tools.has('k3s')
       ? 'write an IPAddressPool with free addresses and an L2Advertisement, and add them to the input to see the new addresses'

@@ -162,7 +162,10 @@ function recordAnnouncements(translation: Translation, setup: KubeVipSetup, work
   if (isArp) {
     const device = workload ? readDevice(workload) : ''
     // The interface that kube-vip chooses may be the only one, unless the input names another.
-    const hasOther = setup.workloads.some((one) => one.servesServices && one.isEnabled('vip_arp') && readDevice(one))
+    const hasOther =
+      setup.workloads.some((one) => one.servesServices && one.isEnabled('vip_arp') && readDevice(one)) ||
+      setup.interfaces.values().some(readInterface) ||
+      setup.services.some(({ service }) => findInterface(setup, service, ''))
     const unknown = hasOther ? "the interface of kube-vip's choice" : ALL_INTERFACES
     record('layer2', (service) => [findInterface(setup, service, device) || unknown])
   }

@@ -26,6 +26,8 @@ const NodeBaselineSchema = v.object({
   bgpPeers: PeerCount,
   /** Number of BGP sessions, with or without routes. Zero only if the node has no BGP peers. */
   bgpSessions: PeerCount,
+  /** Set if the previous speaker was gone before its Layer 2 Services could be recorded, and the new one has none. */
+  isLayer2Unknown: v.optional(v.boolean()),
   /** Keys (`namespace/name`) of the Services that the node announced on Layer 2. */
   layer2Services: parsedBy((value): readonly string[] | undefined => {
     const keys: unknown[] = Array.isArray(value) ? value.slice(0, MAX_RECORDED_SERVICES) : []

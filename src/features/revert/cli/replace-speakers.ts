@@ -192,7 +192,7 @@ export class SpeakerReplacer {
       if (bgp && 'error' in bgp && context.clock.monotonicMs() >= deadlineMs) bgp = { ...bgp, isPermanent: true }
       const verdict = evaluateNode(baseline, observation, { target, bgp })
       if (verdict.type === 'waiting') return verdict.reason
-      const isIdle = baseline.bgpPeers === 0 && baseline.layer2Services.length === 0
+      const isIdle = baseline.bgpPeers === 0 && baseline.layer2Services.length === 0 && !baseline.isLayer2Unknown
       const idle = isIdle ? ['its previous speaker reported no announcements'] : []
       result = {
         verified: ["MetalLB's speaker is ready", ...verdict.verified, ...idle],

@@ -112,7 +112,15 @@ export function buildBaseline(
   const elsewhere = new Set(layer2Statuses.filter((item) => !isOnNode(item, node)).map(getServiceKey))
   const own = new Set(layer2Statuses.filter((item) => isOnNode(item, node)).map(getServiceKey)).difference(elsewhere)
   const layer2Services = [...own].filter(isServiceKey).toSorted()
-  return { node, bgpPeers, bgpSessions: expected.size || bgpPeers, layer2Services }
+  const isReplaced = observation.speakers.some((pod) => pod.node === node && pod.isUpdated)
+  const isLayer2Unknown = isReplaced && own.size === 0 && elsewhere.size > 0
+  return {
+    node,
+    bgpPeers,
+    bgpSessions: expected.size || bgpPeers,
+    layer2Services,
+    ...(isLayer2Unknown && { isLayer2Unknown }),
+  }
 }
 
 /** Restricts a baseline to the Layer 2 Services that MetalLB is expected to announce, and to the recordable number. */
@@ -196,10 +204,12 @@ export function reportsLayer2(target: RevertTarget): boolean {
 }
 
 function checkLayer2(
-  { layer2Services }: NodeBaseline,
+  { layer2Services, isLayer2Unknown }: NodeBaseline,
   { layer2Statuses, speakers }: Observation,
   { pod, target }: Readonly<{ pod: PodSummary; target: RevertTarget }>,
 ): Check | null {
+  if (isLayer2Unknown)
+    return { type: 'unverified', text: 'Layer 2 announcements, because something else has replaced the speaker' }
   if (layer2Services.length === 0) return null
   if (!reportsLayer2(target))
     return { type: 'unverified', text: `Layer 2 announcements, which MetalLB ${target.version} does not report` }
