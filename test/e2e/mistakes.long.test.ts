@@ -12,8 +12,13 @@ import { INFRASTRUCTURE_MISTAKES } from './infrastructure-mistakes.ts'
 import { applyLanPool, type MistakeRounds, type OperatorMistake, STATUS_COMMAND } from './mistake-builders.ts'
 import { BGP_ROUND } from './mistake-scenarios/bgp.ts'
 import { CONFIGURATION_ROUND, WHOLE_SUBNET_ROUND } from './mistake-scenarios/configuration.ts'
-import { FIREWALL_ROUND, KUBE_PROXY_ROUND } from './mistake-scenarios/data-path.ts'
-import { MISSING_CRD_ROUND, MISSING_IMAGE_ROUND } from './mistake-scenarios/installation.ts'
+import {
+  FIREWALL_ROUND,
+  KUBE_PROXY_ROUND,
+  POD_ROUTE_ROUND,
+  ROUTER_OUTAGE_ROUNDS,
+} from './mistake-scenarios/data-path.ts'
+import { CLASS_ROUND, MISSING_CRD_ROUND, MISSING_IMAGE_ROUND, TAINT_ROUND } from './mistake-scenarios/installation.ts'
 import { INTENDED_SETUPS_ROUND } from './mistake-scenarios/intended-setups.ts'
 import { LAYER2_ROUND } from './mistake-scenarios/layer2.ts'
 import { MAX_DIAGNOSIS_MS, runRound } from './mistake-scenarios/run-round.ts'
@@ -30,7 +35,11 @@ const SCENARIO_ROUNDS = [
   FIREWALL_ROUND,
   WHOLE_SUBNET_ROUND,
   LAYER2_ROUND,
+  POD_ROUTE_ROUND,
+  ...ROUTER_OUTAGE_ROUNDS,
   BGP_ROUND,
+  TAINT_ROUND,
+  CLASS_ROUND,
   MISSING_IMAGE_ROUND,
   MISSING_CRD_ROUND,
   KUBE_PROXY_ROUND,

@@ -4,10 +4,11 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { waitForLeader, waitForReadyPods } from '../../framework/cluster/e2e-fixture.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { KUBECTL_METALLB_SYSTEM, STATUS_COMMAND } from '../mistake-builders.ts'
+import { buildService, KUBECTL_METALLB_SYSTEM, POOL_ANNOTATION, STATUS_COMMAND } from '../mistake-builders.ts'
 import type { AdminShellFixture } from '../mistakes-fixture.ts'
 import { waitForCommand } from './run-round.ts'
 import {
+  ALL_NODES,
   addDropRule,
   buildBgpService,
   buildL2Service,
@@ -127,6 +128,16 @@ export const IPV6_FIREWALL_SCENARIO = createDataPathScenario({
   ...dropForwardedPackets('dropped6', 'fd00:1::240', 'node-3'),
 })
 
+/** Starts router 4, which spreads the client's connections over all next hops. */
+async function startMultipathRouter(admin: AdminShellFixture) {
+  const router = await admin.startRouter(4, 64500)
+  // Hash policy 1 would use the hash of the client's socket, so a retransmitted SYN would reach another node.
+  const settings = ['net.ipv4.fib_multipath_hash_fields=0x37', 'net.ipv4.fib_multipath_hash_policy=3']
+  await router.host.run(['sysctl', '-qw', ...settings])
+  await routeClientViaRouter(admin, 4)
+  return router
+}
+
 const POLICY_RULE = { nodes: ['node-2'], table: 'inet isolated', hook: 'forward' }
 
 export const FIREWALL_ROUND: ScenarioRound = {
@@ -144,15 +155,7 @@ export const FIREWALL_ROUND: ScenarioRound = {
     createDataPathScenario({
       name: 'status reports the one of three BGP next hops whose firewall drops forwarded packets',
       async prepare(admin) {
-        const { host } = await admin.startRouter(4, 64500)
-        // Hash policy 1 would use the hash of the client's socket, so a retransmitted SYN would reach another node.
-        await host.run([
-          'sysctl',
-          '-qw',
-          'net.ipv4.fib_multipath_hash_fields=0x37',
-          'net.ipv4.fib_multipath_hash_policy=3',
-        ])
-        await routeClientViaRouter(admin, 4)
+        await startMultipathRouter(admin)
         await admin.apply(...buildBgpService('multipath', 4))
       },
       ...dropForwardedPackets('multipath', formatRoutedIp(4), 'node-2'),
@@ -184,6 +187,75 @@ export const FIREWALL_ROUND: ScenarioRound = {
         await removeDropRule(admin, POLICY_RULE)
       },
     }),
+  ],
+}
+
+/**
+ * Creates a round in which a Service is created or changed while its router is down, and a next hop fails afterwards.
+ * Only the return of the sessions may start the probes, so the round has no other scenario and no `doctor --probe`.
+ */
+function createRouterOutageRound(service: 'created' | 'changed'): ScenarioRound {
+  const { ip, inject, repair } = dropForwardedPackets(service, formatRoutedIp(4), 'node-2')
+  const scenario: MistakeScenario = {
+    name: `status reports a failing next hop of a Service that was ${service} while the router was down`,
+    async prepare(admin) {
+      const waitForSessions = (count: number) =>
+        admin.waitForOutput(STATUS_COMMAND, new RegExp(`${count} of 3 established`))
+      const router = await startMultipathRouter(admin)
+      await admin.apply(...buildBgpService(service, 4))
+      if (service === 'created') await admin.mustRun(`kubectl delete service ${service}`)
+      await waitForSessions(3)
+      await router.stop()
+      await waitForSessions(0)
+      await admin.apply(buildService(service, { [POOL_ANNOTATION]: service }, {}, { labels: { revision: '2' } }))
+      await waitForCommand(admin, expectExplain(`service ${service}`, /noSession/))
+      await startMultipathRouter(admin)
+      await waitForSessions(3)
+      await admin.waitForClient(ip, 'succeeds')
+      const contains = ALL_NODES.map((node) => new RegExp(`connects through ${node}`))
+      const line = `kubectl metallb explain service ${service}`
+      await waitForCommand(admin, { line, contains }, performance.now() + PROBE_REPORT_TIMEOUT_MS)
+    },
+    inject,
+    finding: { code: 'dataPathFailed', contains: [new RegExp(`default/${service}"`), /through node-2/] },
+    verify: (admin) => admin.waitForClient(ip, 'fails'),
+    repair,
+  }
+  return { name: `a Service that is ${service} during a router outage`, scenarios: [scenario] }
+}
+
+/** Speakers publish successful probes once a minute. */
+const PROBE_REPORT_TIMEOUT_MS = 90_000
+
+export const ROUTER_OUTAGE_ROUNDS = [createRouterOutageRound('changed'), createRouterOutageRound('created')]
+
+const POD_ROUTE_RULE = { nodes: ['node-1'], table: 'inet unrouted', hook: 'forward' }
+
+/** Runs apart from the firewall round, whose NetworkPolicy and failures on the same node would change the advice. */
+export const POD_ROUTE_ROUND: ScenarioRound = {
+  name: 'a broken path between nodes',
+  scenarios: [
+    {
+      ...createDataPathScenario({
+        name: "explain blames no NetworkPolicy if there is none and a node cannot reach another node's Pod",
+        service: 'unrouted',
+        ip: '192.168.1.173',
+        node: 'node-1',
+        cause: /firewall/,
+        async prepare(admin) {
+          await startWebPod(admin, 'unrouted', 'node-2')
+          const options = { advertisement: selectNode('node-1'), service: { selector: { app: 'unrouted' } } }
+          await admin.apply(...buildL2Service('unrouted', '192.168.1.173/32', options))
+        },
+        async inject(admin) {
+          const podIp = await admin.mustRun("kubectl get pod unrouted -o 'jsonpath={.status.podIP}'")
+          await addDropRule(admin, { ...POD_ROUTE_RULE, rule: `ip daddr ${podIp.trim()}` })
+        },
+        repair: (admin) => removeDropRule(admin, POD_ROUTE_RULE),
+      }),
+      // The ABOUT section quotes docs/errors.md, which lists every cause.
+      commands: [{ ...expectExplain('service unrouted', /through node-1/), lacks: /(?<!ABOUT .*)NetworkPolic/ }],
+    },
   ],
 }
 

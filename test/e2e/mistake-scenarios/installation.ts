@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Scenarios in which a part of the installation is missing. */
+/** Scenarios in which a part of the installation is missing or misconfigured. */
 import assert from 'node:assert/strict'
 import { waitForReadyPods } from '../../framework/cluster/e2e-fixture.ts'
 import { applyLanPool, KUBECTL_METALLB_SYSTEM, STATUS_COMMAND } from '../mistake-builders.ts'
+import type { AdminShellFixture } from '../mistakes-fixture.ts'
 import { waitForCommand } from './run-round.ts'
-import type { ScenarioRound } from './scenario.ts'
+import { buildL2Service, expectExplain, type ScenarioRound, startWebPod } from './scenario.ts'
 
-const RENDER_FORWARDING_SPEAKER =
+const RENDER_SPEAKER =
   'helm template metallb deploy/helm/metallb -n metallb-system -f deploy/manifests/values.yaml ' +
-  '--set speaker.connectionForwarding=true --show-only templates/speaker.yaml'
+  '--show-only templates/speaker.yaml'
 const LIST_SPEAKERS = `${KUBECTL_METALLB_SYSTEM} get pods -l component=speaker -o wide`
 /** Matches the line of a speaker Pod whose nftables agent does not run, and captures its node. */
 const INCOMPLETE_POD = / [01]\/2 .*? (node-\d) /
@@ -25,7 +26,8 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
         }
       },
       // The rollout stops at the first node.
-      inject: (admin) => admin.mustRun(`${RENDER_FORWARDING_SPEAKER} | kubectl apply -f -`),
+      inject: (admin) =>
+        admin.mustRun(`${RENDER_SPEAKER} --set speaker.connectionForwarding=true | kubectl apply -f -`),
       finding: {
         code: 'containerFailing',
         contains: [/container connections/, /ImagePullBackOff|ErrImagePull/, /load/],
@@ -47,6 +49,58 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
         await admin.mustRun('kubectl apply -k deploy/manifests')
         await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} rollout status daemonset/speaker --timeout=60s`)
       },
+    },
+  ],
+}
+
+const TOLERATION = /add \{key: dedicated, operator: Exists\} to the Helm value speaker\.tolerations/
+
+export const TAINT_ROUND: ScenarioRound = {
+  name: 'a taint that the speakers do not tolerate',
+  scenarios: [
+    {
+      name: 'explain advises a toleration, and not another traffic policy, if the only Pod is on a tainted node',
+      async prepare(admin) {
+        await startWebPod(admin, 'tainted', 'node-1')
+        const service = { selector: { app: 'tainted' }, externalTrafficPolicy: 'Local' }
+        await admin.apply(...buildL2Service('tainted', '192.168.1.174/32', { service }))
+        await admin.waitForClient('192.168.1.174', 'succeeds')
+      },
+      async inject(admin) {
+        await admin.mustRun('kubectl taint node node-1 dedicated=ingress:NoSchedule')
+        await admin.mustRun(
+          `${KUBECTL_METALLB_SYSTEM} delete pod -l component=speaker --field-selector spec.nodeName=node-1`,
+        )
+      },
+      finding: { code: 'speakerMissing', contains: [/default\/tainted"/, TOLERATION] },
+      commands: [{ ...expectExplain('service tainted', TOLERATION), lacks: /SUGGESTED FIX/ }],
+      repair: (admin) => admin.mustRun('kubectl taint node node-1 dedicated-'),
+    },
+  ],
+}
+
+/** Renders both workloads with the value `loadBalancerClass`, and waits until all their Pods are replaced. */
+async function setLoadBalancerClass(admin: AdminShellFixture, name: string): Promise<void> {
+  await admin.mustRun(
+    `${RENDER_SPEAKER} --show-only templates/controller.yaml --set loadBalancerClass=${name} | kubectl apply -f -`,
+  )
+  for (const workload of ['deployment/controller', 'daemonset/speaker'])
+    await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} rollout status ${workload}`)
+}
+
+const UNDO_CLASS = /undo the change of the Helm value loadBalancerClass/
+
+export const CLASS_ROUND: ScenarioRound = {
+  name: 'a loadBalancerClass that is set later',
+  scenarios: [
+    {
+      name: 'status reports an error, and advises undoing the value, if existing Services are no longer handled',
+      prepare: (admin) => admin.waitForAddresses('web'),
+      inject: (admin) => setLoadBalancerClass(admin, 'example.com/lan'),
+      finding: { code: 'otherClass', contains: [/default\/web"/, /"severity":"error"/, UNDO_CLASS] },
+      // The ABOUT section quotes docs/errors.md, which lists every cause.
+      commands: [{ ...expectExplain('service web', UNDO_CLASS), lacks: /(?<!ABOUT .*)announceClasses/ }],
+      repair: (admin) => setLoadBalancerClass(admin, ''),
     },
   ],
 }
