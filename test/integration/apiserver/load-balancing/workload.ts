@@ -140,7 +140,11 @@ export class Workload {
   /** Runs `action` while no request is on its way. */
   async whileIdle(action: () => Promise<unknown>): Promise<void> {
     await Promise.all(this.services.map(({ client }) => client.call('setPaused', true)))
-    await action().finally(() => Promise.all(this.services.map(({ client }) => client.call('setPaused', false))))
+    try {
+      await action()
+    } finally {
+      await Promise.all(this.services.map(({ client }) => client.call('setPaused', false)))
+    }
   }
 
   /** Returns the node that announces the first Service on Layer 2. */
@@ -159,7 +163,7 @@ export class Workload {
    * Waits until the last change has taken full effect, and each open flow has been used since. New flows must reach
    * exactly the Pods that `listPods` returns, or any Pod if it returns null.
    */
-  async settle(listPods = (_: TestService) => (this.#isBalanced ? this.listReadyPods() : null)): Promise<void> {
+  async settle(listPods = (_service: TestService) => (this.#isBalanced ? this.listReadyPods() : null)): Promise<void> {
     for (const service of this.services) {
       if (service.pool === 'routed') await this.#waitForNextHops(service)
       else await this.findAnnouncer()
