@@ -26,12 +26,13 @@ import { type TestService, Workload } from '../integration/apiserver/load-balanc
 import { applyNftScript } from '../integration/netns/conn-forwarding-fixture.ts'
 
 const SEED = Number(process.env['LOAD_BALANCING_SEED'] ?? 1)
-/** Data path probes are counted too, and packets that conntrack finds invalid are not. */
+/** Packets that conntrack finds invalid are not counted. */
 const MAX_COUNTER_ERROR = 0.01
 
 let cluster: BalancingCluster
 
 before(async () => {
+  process.env['METALLB_DATA_PATH_PROBES'] = 'false' // The traffic metrics would count their packets too.
   cluster = await createBalancingCluster('load-balancing-matrix')
 })
 
