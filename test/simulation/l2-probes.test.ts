@@ -301,10 +301,10 @@ for (const { name, count, reason } of [
     const fixture = await ProbeFixture.start([{}, {}], { services: 20, nodes: 3 })
     const { cluster } = fixture
     const legacy = await SimUpstreamSpeaker.join(cluster, 2)
-    const claimed = cluster.ips.filter((ip) => !legacy.repliesToArp(ip)).slice(0, count)
+    const claimed = new Set(cluster.ips.filter((ip) => !legacy.repliesToArp(ip)).slice(0, count))
     fixture.externalHosts.set(
       EXTERNAL_MAC,
-      (ip) => claimed.includes(ip) || (cluster.ips.includes(ip) && legacy.repliesToArp(ip)),
+      (ip) => claimed.has(ip) || (cluster.ips.includes(ip) && legacy.repliesToArp(ip)),
     )
     await cluster.advance(180_000)
     await cluster.runUntilSettled(legacy.gossip.leave(1000))

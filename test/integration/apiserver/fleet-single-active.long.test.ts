@@ -247,20 +247,20 @@ test('for a single-active GlobalService, the router never has routes from both c
   assert.deepEqual(announcerHistory, ['a', '', 'b', '', 'a'])
 })
 
+const readMessage = () => a.kubectl(['get', 'globalservice', 'site', '-o', 'jsonpath={.status.conditions[0].message}'])
+const waitForMessage = (text: string) =>
+  pollUntil(
+    async () => [await readMessage()].find((message) => message.includes(text)),
+    () => `a does not report "${text}"`,
+    SWITCH_MS,
+  )
+
 test('without BFD, the standby of a single-active GlobalService waits until the routers have dropped the routes of frozen speakers', async (t) => {
   // Routes stay for at least 50 s, whereas Leases of the minimum duration would pass to b within 30 s.
   const patch = JSON.stringify({ spec: { bfdProfile: null, holdTime: '51s', keepaliveTime: '1s' } })
   await b.kubectl(['metallb', 'fleet', 'undrain', 'b'])
   // One router keeps BFD, so the slowest session must decide.
   await a.kubectl(['-n', NAMESPACE, 'patch', 'bgppeer', ROUTERS[0]?.name ?? '', '--type=merge', '-p', patch])
-  const readMessage = () =>
-    a.kubectl(['get', 'globalservice', 'site', '-o', 'jsonpath={.status.conditions[0].message}'])
-  const waitForMessage = (text: string) =>
-    pollUntil(
-      async () => [await readMessage()].find((message) => message.includes(text)),
-      () => `a does not report "${text}"`,
-      SWITCH_MS,
-    )
   await waitForMessage('keeps its routes for 51 s')
   await waitForTrafficTarget(a)
   await pollUntil(
