@@ -26,10 +26,12 @@ import type { ForwardingTargets } from './forwarding-targets.ts'
 /** How long unclaimed TCP packets are dropped after the searched nodes have changed. Other nodes may not agree until then. */
 const HOLD_MS = 3000
 /**
- * How long a node keeps its buckets after its last endpoint has gone, for hosts that still send to it. A node that cannot
- * update its buckets, or may have lost its uplink, is searched for as long. So is a former announcer.
+ * How long a node keeps its buckets after its last endpoint has gone, for hosts that still send to it. A node that has
+ * lost its agent, or may have lost its uplink, is searched for as long. So is a former announcer.
  */
 const GRACE_MS = 60_000
+/** How long a node without a speaker is searched. Its buckets may become stale, but an upgrade may need to pull an image. */
+const SPEAKER_RESTART_MS = 300_000
 
 /** The network on which the packets for one address arrive. */
 export type IngressNetwork = Pick<ForwardingTargets, 'ingress' | 'egress' | 'hasIngressAddress'> &
@@ -154,7 +156,10 @@ export class Balancer {
     const { node } = this.#options
     const counts: EndpointCounts = getEffectiveCounts(state.history, nowMs) ?? new Map()
     const impaired = counts.keys().filter((name) => this.#isImpaired(name, input))
-    state.searchedUntilMs = new Map(impaired.map((name) => [name, state.searchedUntilMs.get(name) ?? nowMs + GRACE_MS]))
+    const getDeadlineMs = (name: string) => nowMs + (input.cluster.speakers.has(name) ? GRACE_MS : SPEAKER_RESTART_MS)
+    state.searchedUntilMs = new Map(
+      impaired.map((name) => [name, state.searchedUntilMs.get(name) ?? getDeadlineMs(name)]),
+    )
     const members = [...counts.keys()].filter((name) => nowMs < (state.searchedUntilMs.get(name) ?? Infinity))
     const targets = findBalancingTargets(service, endpoints, input.cluster).difference(state.searchedUntilMs)
     const tables = new Map<IpFamily, BucketTable>()
