@@ -63,10 +63,10 @@ test('revert-to-metallb stops after the first node if the log level hides its se
   await assert.rejects(revert({ logLevel: 'warn' }), stopped)
 })
 
-test('revert-to-metallb stops after the first node if a router enforces GTSM, which leaves two next hops', async () => {
+test('revert-to-metallb stops after the first node if a router refuses its session, which leaves two next hops', async () => {
   await configureNeighbor(1, (neighbor) => `no ${neighbor} shutdown`)
   await waitForNextHops(fixture, 3)
-  await configureNeighbor(0, (neighbor) => `${neighbor} ttl-security hops 1`)
+  await configureNeighbor(0, (neighbor) => `${neighbor} shutdown`)
   const stopped = /timed out .* node node-1: 1 of 2 BGP sessions.*still runs on node-2 and node-3/s
   await assert.rejects(revert({ timeout: '60s' }), stopped)
   assert.deepEqual(await Promise.all(fixture.routers.map(countNextHops)), [2, 3])
@@ -74,7 +74,7 @@ test('revert-to-metallb stops after the first node if a router enforces GTSM, wh
 
 test('revert-to-metallb verifies every session, even one with a stale BGPSessionState, and exits with 0', async () => {
   assert.equal(await countEstablishedStates('metallb.io/node=node-2'), 1)
-  await configureNeighbor(0, (neighbor) => `no ${neighbor} ttl-security hops 1`)
+  await configureNeighbor(0, (neighbor) => `no ${neighbor} shutdown`)
   const startMs = performance.now()
   const output = await revert()
   assert.equal(output.match(/^node-\d: .*2 of 2 BGP sessions/gm)?.length, 3, output)

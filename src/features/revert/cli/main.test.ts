@@ -411,3 +411,13 @@ test('runRevert does not count a speaker as verified that something else has rep
   assert.equal(await cluster.run({ upgrade: null }), 2)
   assert.match(cluster.context.stdout, /^n2: .*could not verify Layer 2/m)
 })
+
+test('runRevert in native mode does not trust sessionUp if a BGPPeer used GTSM, even after the field is dropped', async () => {
+  const cluster = new FakeRevertCluster({ bgpMode: 'native' })
+  for (const spec of [{ ...PEER.spec, ttlSecurityHops: 1 }, PEER.spec]) {
+    cluster.api.put(BGP_PEERS, { metadata: { namespace, name: 'a' }, spec })
+    assert.equal(await cluster.run({ isConfirmed: true }), 2)
+    assert.equal(cluster.log.includes('delete old-n2'), false)
+  }
+  assert.match(cluster.context.stdout, /could not verify BGP sessions: .*GTSM/)
+})
