@@ -9,6 +9,7 @@ import { describeError } from '../../../cli/cluster/describe-error.ts'
 import { hasOnDeleteStrategy } from '../../../cli/cluster/revert-state.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
 import { createUsageError, EXIT_CODE } from '../../../cli/exit-codes-and-output.ts'
+import { BGP_PEERS } from '../../../kube/api-resources.ts'
 import { getErrorMessage, OperationalError } from '../../../lib/errors.ts'
 import type { Json } from '../../../lib/kube-json.ts'
 import { formatList } from '../../../model/message-format.ts'
@@ -27,7 +28,13 @@ import {
 import { findLeftovers } from './leftovers.ts'
 import { findLosses, formatLoss } from './losses.ts'
 import { createPodExec, type PodExec } from './pod-exec.ts'
-import { type Installation, listDaemonPods, readPreflightObjects, readSpeakerDaemonSet } from './read-cluster.ts'
+import {
+  type Installation,
+  listDaemonPods,
+  listIfServed,
+  readPreflightObjects,
+  readSpeakerDaemonSet,
+} from './read-cluster.ts'
 import { SpeakerReplacer, stopIfInterrupted } from './replace-speakers.ts'
 import {
   describeLeftovers,
@@ -184,7 +191,8 @@ async function execute(revert: Revert): Promise<number> {
   const { context, options, installation, release, target, execInPod } = revert
   const { api, namespace } = installation
   const name = revert.daemonSet.metadata?.name ?? ''
-  const checkpoint = revert.checkpoint ?? { pending: null, unverifiedNodes: [], passedNodes: [] }
+  const usedGtsm = (await listIfServed(api, BGP_PEERS, namespace)).some(({ spec }) => spec?.ttlSecurityHops)
+  const checkpoint = revert.checkpoint ?? { pending: null, unverifiedNodes: [], passedNodes: [], usedGtsm }
   const signal = context.trapInterrupts()
   await writeCheckpoint(api, { namespace, name }, checkpoint)
   let replacer: SpeakerReplacer | undefined

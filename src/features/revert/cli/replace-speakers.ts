@@ -30,6 +30,7 @@ import {
   evaluateNode,
   findInvalidConfiguration,
   findReadySpeaker,
+  HALF_OPEN_SESSIONS,
   HIDDEN_SESSIONS,
   type Observation,
   type PodSummary,
@@ -72,6 +73,7 @@ export class SpeakerReplacer {
   /** The nodes for which something could not be verified. */
   unverifiedNodes: readonly string[] = []
   #passedNodes: readonly string[] = []
+  #usedGtsm = false
   readonly #options: SpeakerReplacerOptions
 
   constructor(options: SpeakerReplacerOptions) {
@@ -79,7 +81,8 @@ export class SpeakerReplacer {
   }
 
   /** Replaces all outdated speakers, starting with the node of an earlier run. Throws RevertStopped or KubeError. */
-  async run({ pending, unverifiedNodes, passedNodes }: Checkpoint): Promise<void> {
+  async run({ pending, unverifiedNodes, passedNodes, usedGtsm = false }: Checkpoint): Promise<void> {
+    this.#usedGtsm = usedGtsm
     this.#passedNodes = passedNodes
     this.unverifiedNodes = unverifiedNodes
     this.pendingNode = pending?.node ?? null
@@ -168,7 +171,12 @@ export class SpeakerReplacer {
   async #saveProgress(pending: NodeBaseline | null): Promise<void> {
     const { api, namespace } = this.#options.installation
     const name = this.#options.daemonSet.metadata?.name ?? ''
-    const checkpoint = { pending, unverifiedNodes: this.unverifiedNodes, passedNodes: this.#passedNodes }
+    const checkpoint = {
+      pending,
+      unverifiedNodes: this.unverifiedNodes,
+      passedNodes: this.#passedNodes,
+      usedGtsm: this.#usedGtsm,
+    }
     await writeCheckpoint(api, { namespace, name }, checkpoint)
     this.pendingNode = pending?.node ?? null
   }
@@ -214,6 +222,7 @@ export class SpeakerReplacer {
   async #readBgpReport({ name, node }: PodSummary, tracker: SessionAgeTracker): Promise<BgpReport> {
     const { bgpMode, hidesSessions } = this.#options.target
     if (hidesSessions) return HIDDEN_SESSIONS
+    if (bgpMode === 'native' && this.#usedGtsm) return HALF_OPEN_SESSIONS
     return await (bgpMode === 'native' ? tracker.countStableSessions(name) : this.#askFrr(node))
   }
 

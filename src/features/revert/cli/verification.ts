@@ -51,6 +51,13 @@ export const HIDDEN_SESSIONS: MissingEvidence = {
   isPermanent: true,
 }
 
+/** FRR sends its OPEN before it checks the TTL (RFC 5082), and that is all that native mode waits for. */
+export const HALF_OPEN_SESSIONS: MissingEvidence = {
+  error:
+    'a BGPPeer had spec.ttlSecurityHops, and MetalLB may log sessionUp although the router drops its packets; turn GTSM off on the routers',
+  isPermanent: true,
+}
+
 /** What is known about the BGP sessions of a node's previous speaker. */
 type PreviousSessions = Readonly<{
   /** These are stale, because MetalLB's RBAC rules no longer let our speakers write them. */
