@@ -3,6 +3,7 @@
  * Defines the JSON response of `/api/v1/explain?kind=service&name=default/web`, which explains the state of one
  * Service, address, pool, peer or node.
  */
+import { formatList } from '../model/message-format.ts'
 import type { Finding, Remediation } from './finding.ts'
 
 export const EXPLAINED_KINDS = ['service', 'address', 'pool', 'peer', 'node'] as const
@@ -77,3 +78,12 @@ export const WITHOUT_ENDPOINTS_FACT = buildFact(
   null,
   'it asks to be announced even without a ready endpoint; kube-proxy then rejects its connections',
 )
+
+/** Merges identical facts about several nodes into one fact that lists the nodes. */
+export function mergeEqualFacts(facts: readonly ExplainFact[]): readonly ExplainFact[] {
+  const groups = Map.groupBy(facts, ({ ok, text }) => `${ok} ${text}`)
+  return [...groups.values()].flatMap((group) => {
+    const [first] = group
+    return first ? { ...first, subject: formatList(group.map(({ subject }) => subject)) } : []
+  })
+}

@@ -75,8 +75,8 @@ export const BGP_RULES = [
     [
       'endpoint-needed',
       'a Service without a serving endpoint is not advertised',
-      'return serving.length > 0 ? null :',
-      'return serving.length >= 0 ? null :',
+      'return serving.length > 0 ||',
+      'return serving.length >= 0 ||',
     ],
     ['endpoint-has-address', 'an endpoint without an address is ignored', 'canServe && addresses > 0)', 'canServe)'],
     [

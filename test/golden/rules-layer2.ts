@@ -9,7 +9,7 @@ export const LAYER2_RULES = [
     [
       'endpoint-needed',
       'a Service without a serving endpoint is not announced',
-      'if (!endpoints.some(({ canServe }) => canServe)) {',
+      'if (!endpoints.some(({ canServe }) => canServe) && !isAnnouncedWithoutEndpoints(service)) {',
       'if (false) {',
     ],
     [

@@ -7,7 +7,7 @@
 import { explainBackendPods } from '../../diagnostics/backend-checks.ts'
 import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
-import { buildFact, WITHOUT_ENDPOINTS_FACT } from '../../diagnostics/explain-response.ts'
+import { buildFact, mergeEqualFacts, WITHOUT_ENDPOINTS_FACT } from '../../diagnostics/explain-response.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
 import { stripFixCommand } from '../../diagnostics/status-findings.ts'
@@ -458,13 +458,4 @@ function buildAnnouncingFact(node: string, what: string, isReported: boolean | n
   const suffix =
     isReported === null ? '' : isReported ? ', and its speaker confirms it' : ', but its speaker does not confirm it'
   return buildFact(isReported ?? null, `should ${what}${suffix}`, node)
-}
-
-/** Merges identical facts about several nodes into one fact that lists the nodes. */
-function mergeEqualFacts(facts: readonly ExplainFact[]): readonly ExplainFact[] {
-  const groups = Map.groupBy(facts, ({ ok, text }) => `${ok} ${text}`)
-  return [...groups.values()].flatMap((group) => {
-    const [first] = group
-    return first ? { ...first, subject: formatList(group.map(({ subject }) => subject)) } : []
-  })
 }
