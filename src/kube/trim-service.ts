@@ -56,7 +56,9 @@ export function trimService({ spec, status }: UnstructuredObject, limiter: Field
 
 function trimFields(section: unknown, trimmers: FieldTrimmers, limiter: FieldSizeLimiter): unknown {
   if (!isRecord(section)) return limiter.limitScalar(section)
-  const known = Object.keys(section).filter((key) => Object.hasOwn(trimmers, key))
+  // Nearly all Services have this default, which is not worth caching.
+  const isDefault = (key: string) => key === 'sessionAffinity' && section[key] === 'None'
+  const known = Object.keys(section).filter((key) => Object.hasOwn(trimmers, key) && !isDefault(key))
   return Object.fromEntries(known.map((key) => [key, trimmers[key]?.(section[key], limiter)]))
 }
 

@@ -152,7 +152,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'spec',
-        'this is missing, expected a map with the fields addresses, allowExternalIPs, announceClasses, autoAssign, avoidBuggyIPs, gateways, retainFor, serviceAllocation; add it',
+        'this is missing, expected a map with the fields addresses, allowExternalIPs, announceClasses, autoAssign, avoidBuggyIPs, gateways, loadBalancing, retainFor, serviceAllocation; add it',
       ],
     ],
   },
