@@ -57,11 +57,12 @@ export async function main(flags: ControllerFlags, warnings: readonly string[]):
       stop: async () => {
         await awaitWithTimeout(clock, HANDOVER_TIMEOUT_MS, Promise.all([replica.stop(), drainWebhooks(webhooks)]))
         await webhooks?.close()
-        environment.api?.close()
       },
     })
   }
   await daemon.close()
+  // The client closes last, or the live API would report its aborted lookups as failed checks.
+  environment?.api?.close()
 }
 
 async function createController(
