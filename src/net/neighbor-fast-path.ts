@@ -109,6 +109,7 @@ export interface NeighborFastPath {
   /**
    * Turns passive mode on or off, in which any other host that has the address wins. `send` refuses, and a request is
    * answered only if it is broadcast or multicast, and the same MAC address has sent such a request in the last 1.5 s.
+   * The first of them must be 150 ms old.
    */
   setPassive(isPassive: boolean): void
   /** Returns the counters, with IPv4 addresses before IPv6 addresses and each in ascending order. */

@@ -49,10 +49,10 @@ struct claims {
   uint64_t drops[NEIGHBOR_DROPS];
 };
 
-/* A host whose next request counts as a repetition until the given time. */
+/* A host whose next request counts as a repetition between the given times. */
 struct requester {
   uint8_t mac[6];
-  uint64_t until_ns;
+  uint64_t from_ns, until_ns;
 };
 
 struct fast_path {

@@ -19,6 +19,7 @@
 #define CONFLICTS_PER_SECOND 10 /* limits how often a flood can wake JavaScript */
 #define SECOND_NS 1000000000ull
 #define REPEAT_WITHIN_NS 1500000000ull /* hosts repeat an unanswered request after 1 s (RFC 4861 §10) */
+#define REPEAT_AFTER_NS 150000000ull    /* a host that asks sooner, as while it flushes its cache, has not waited for a reply */
 #define FRAME_BYTES 1514 /* longer frames are truncated: malformed for NDP, lost padding for ARP */
 
 const struct protocol_ops PROTOCOL_OPS[FAST_PATH_PROTOCOLS] = {
@@ -72,17 +73,18 @@ static bool is_repeated(struct fast_path *fast_path, const uint8_t *request) {
   const uint8_t *mac = request + ETH_ALEN;
   uint64_t now = fast_path_now_ns();
   struct requester *entry = NULL;
-  bool repeated = false;
-  for (size_t i = 0; i < FAST_PATH_REQUESTERS && !repeated; i++) {
+  bool known = false;
+  for (size_t i = 0; i < FAST_PATH_REQUESTERS && !known; i++) {
     struct requester *one = &fast_path->requesters[i];
     bool expired = one->until_ns < now;
-    repeated = !expired && memcmp(one->mac, mac, ETH_ALEN) == 0;
-    if (expired || repeated) entry = one;
+    known = !expired && memcmp(one->mac, mac, ETH_ALEN) == 0;
+    if (expired || known) entry = one;
   }
   if (!entry) return false;
   memcpy(entry->mac, mac, ETH_ALEN);
   entry->until_ns = now + REPEAT_WITHIN_NS;
-  return repeated;
+  if (!known) entry->from_ns = now + REPEAT_AFTER_NS;
+  return now >= entry->from_ns;
 }
 
 /* Reads one frame, and queues the reply for `send_replies`. Returns false if the socket is empty. */

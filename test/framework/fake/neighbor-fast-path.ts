@@ -48,8 +48,8 @@ export class SimNeighborFastPath implements NeighborFastPath {
   }
   readonly #watchdog: SimWatchdog
   readonly #clock: Pick<Clock, 'monotonicMs'>
-  /** When each MAC address last sent a request in passive mode. */
-  readonly #requestedMs = new Map<string, number>()
+  /** When each MAC address first and last sent a request in passive mode. */
+  readonly #requestedMs = new Map<string, Readonly<{ firstMs: number; lastMs: number }>>()
   #isPassive = false
   #listener: NeighborFastPathListener | undefined
   #suspended = false
@@ -227,9 +227,10 @@ export class SimNeighborFastPath implements NeighborFastPath {
 
   #isRepeated({ source, destination }: ArpFrame | NdpFrame): boolean {
     if (!isMulticastMac(destination)) return false
-    const [lastMs, nowMs] = [this.#requestedMs.get(source), this.#clock.monotonicMs()]
-    this.#requestedMs.set(source, nowMs)
-    return lastMs !== undefined && nowMs - lastMs <= 1500
+    const [before, nowMs] = [this.#requestedMs.get(source), this.#clock.monotonicMs()]
+    const firstMs = before && nowMs - before.lastMs <= 1500 ? before.firstMs : nowMs
+    this.#requestedMs.set(source, { firstMs, lastMs: nowMs })
+    return nowMs - firstMs >= 150
   }
 
   #isAnnouncedOn(ip: string, { index }: Link): boolean {
