@@ -37,7 +37,7 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
   })
 
   test('wins back the clients of a lost node, which may have announced the VIP before it became passive', async (t) => {
-    const subnet = new Subnet(t, 'ipv4', 3)
+    const subnet = new Subnet(t, 'IPv4', 3)
     const nodes = await Promise.all([1, 2, 3].map((number) => subnet.addNode(number)))
     const client = await subnet.addClient()
     for (const node of nodes) node.startPod()
