@@ -187,7 +187,7 @@ for (const { name, annotation } of [
     await waitForAlarm(false)
     // Cilium's leftover condition still sets the exit status.
     const explanation = await runAsAdmin(`kubectl metallb explain service default/${name} || true`)
-    assert.match(explanation, /announced by node-.*even without a ready endpoint/s)
+    assert.match(explanation, /announced\sby\snode-.*even without a ready endpoint/s)
     assert.doesNotMatch(explanation, /no Pod has/)
   })
 
