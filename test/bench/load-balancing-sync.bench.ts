@@ -46,7 +46,10 @@ function placePods(services: number, width: number, fixed: readonly number[] = [
 class BalancingNode {
   readonly agent = startIsolatedAgent(['forwarding'])
   readonly #clock = new SimClock()
-  readonly fixture = createForwardingFixture(NODES, this.agent.client, { clock: this.#clock })
+  readonly fixture = createForwardingFixture(NODES, this.agent.client, {
+    clock: this.#clock,
+    reachability: { canForward: () => true },
+  })
   readonly #placement: Placement
 
   constructor(placement: Placement) {

@@ -122,6 +122,12 @@ for (const { name, statuses, policy, expected, severity } of CASES) {
   })
 }
 
+test('status names the IP family that is not balanced if the other one is', async (context) => {
+  const statuses = [64, 192].map((ipv4) => report({ ipv4, obstacle: 'NoInternalIP' }))
+  const { findings } = await buildStatusResponse(await buildSources(context, statuses))
+  assert.match(findings.find(({ code }) => code === 'notBalanced')?.message ?? '', /^no load balancing of IPv6: /)
+})
+
 function buildProbes(node: string, outcome: string) {
   const time = new Date(NOW_MS).toISOString()
   const results = ['192.0.2.16', '2001:db8::10'].map((address) => ({

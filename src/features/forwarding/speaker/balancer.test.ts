@@ -10,6 +10,7 @@ import {
 import {
   buildLocalService,
   createForwardingFixture,
+  type ForwardingFixtureOptions,
   UPLINK,
 } from '../../../../test/framework/builders/speaker/connection-forwarding-fixture.ts'
 import { SimClock } from '../../../../test/framework/fake/clock.ts'
@@ -28,18 +29,24 @@ const buildPool = (loadBalancing: string) => buildPoolObject('a', ['10.0.0.0/16'
 const toNode = (address: Ip | undefined) => (address ? Number(address.bits & 255n) : 1)
 const ip = (text: string) => parseIp(text) ?? assert.fail(text)
 
+type SpeakerOptions = Pick<ForwardingFixtureOptions, 'reachability'> &
+  Readonly<{ loadBalancing?: string; objects?: readonly KubeObject[] }>
+
 async function startSpeaker(
   t: TestContext,
   pods: readonly number[],
-  loadBalancing = 'DirectServerReturn',
-  objects: readonly KubeObject[] = [],
+  {
+    loadBalancing = 'DirectServerReturn',
+    objects = [],
+    reachability = { canForward: () => true },
+  }: SpeakerOptions = {},
 ) {
   const [lists, clock] = [new Map<string, ServiceForwardingRules>(), new SimClock()]
   const set = (key: string, list: ServiceForwardingRules) => void lists.set(key, list)
   const fixture = createForwardingFixture(
     4,
     { set, retain() {}, start() {}, waitUntilWritten: () => Promise.resolve() },
-    { clock },
+    { clock, reachability },
   )
   t.after(() => fixture.speaker.stop())
   fixture.objects.apply(buildPool(loadBalancing), ...objects, ...buildLocalService(1, pods))
@@ -132,7 +139,7 @@ test('Balancer searches the nodes of the old Pods for a minute after a new selec
 })
 
 test('Balancer holds an address for a minute if a starting speaker cannot search a node with endpoints', async (t) => {
-  const { describeAfter } = await startSpeaker(t, [1, 4], 'DirectServerReturn', [buildNodeObject('node-4')])
+  const { describeAfter } = await startSpeaker(t, [1, 4], { objects: [buildNodeObject('node-4')] })
   assert.deepEqual([await describeAfter(56_000), await describeAfter(1000)], ['hold', ''])
 })
 
@@ -145,8 +152,38 @@ test('Balancer gives no flows to a node that may not announce', async (t) => {
   assert.equal(await describeAfter(0), '1:256 2:0 udp')
 })
 
+test('Balancer still searches a node that has got the exclude label, because it has open connections', async (t) => {
+  const { objects, describeAfter } = await startSpeaker(t, [1, 2, 3])
+  const labels = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
+  objects.apply(buildNodeObject('node-2', labels, { addresses: [{ type: 'InternalIP', address: '192.168.1.2' }] }))
+  assert.equal(await describeAfter(600_000), '1:128 2:0 3:128 udp')
+})
+
+test('Balancer omits a node without forwarding rules, such as one with IPVS', async (t) => {
+  const { describeAfter } = await startSpeaker(t, [1, 2, 3], {
+    reachability: { canForward: (name) => name !== 'node-3' },
+  })
+  assert.equal(await describeAfter(60_000), '1:128 2:128 udp')
+})
+
+test('Balancer writes no buckets without the memberlist, because a dead node would keep its share', async (t) => {
+  const { describeAfter, listObstacles } = await startSpeaker(t, [1, 2], { reachability: null })
+  assert.deepEqual([await describeAfter(60_000), listObstacles()], ['', ['NoMemberlist']])
+})
+
+test('Balancer takes the weight from a node without a speaker, and searches it for five minutes', async (t) => {
+  const { objects, finder, describeAfter } = await startSpeaker(t, [1, 2, 3])
+  const { mock } = t.mock.method(finder, 'onAllPlanned')
+  objects.apply(...buildLocalService(2, []))
+  await describeAfter(0)
+  const [cluster] = mock.calls[0]?.arguments ?? assert.fail()
+  finder.onAllPlanned({ ...cluster, speakers: new Set(['node-1', 'node-2']) })
+  assert.equal(await describeAfter(299_000), '1:128 2:128 3:0 udp')
+  assert.equal(await describeAfter(1000), '1:128 2:128 udp hold')
+})
+
 test("Balancer puts an address on hold before and after the pool's field takes effect", async (t) => {
-  const { objects, describeAfter } = await startSpeaker(t, [1, 2], 'None')
+  const { objects, describeAfter } = await startSpeaker(t, [1, 2], { loadBalancing: 'None' })
   const observe = async () => [await describeAfter(0), await describeAfter(2000), await describeAfter(3000)]
   objects.apply(buildPool('DirectServerReturn'))
   assert.deepEqual(await observe(), ['hold', '1:128 2:128 udp hold', '1:128 2:128 udp'])

@@ -292,7 +292,8 @@ for (const { changedLinks, expectedReason } of DISABLING_LINKS) {
 }
 
 test("buildBalancingStatus has the node's buckets only while the Service is balanced", async (t) => {
-  const { started, finishWrite, objects, speaker, finder } = await beginSpeakerStart(t, [1])
+  const reachability = { canForward: () => true }
+  const { started, finishWrite, objects, speaker, finder } = await beginSpeakerStart(t, [1], { reachability })
   finishWrite()
   await started
   objects.apply(buildPoolObject('a', ['10.0.0.0/16'], { loadBalancing: 'DirectServerReturn' }))

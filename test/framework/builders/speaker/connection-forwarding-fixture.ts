@@ -53,7 +53,7 @@ const IDLE_BGP_ANNOUNCER: BgpAnnouncer = {
 }
 
 export type ForwardingFixtureOptions = Partial<
-  Pick<ForwardingRuleSyncOptions, 'clock' | 'isForwardingEnabled' | 'rejectsUnusedPorts'> & {
+  Pick<ForwardingRuleSyncOptions, 'clock' | 'isForwardingEnabled' | 'rejectsUnusedPorts' | 'reachability'> & {
     /** Creates further features of the nftables agent. */
     createFeatures(node: Readonly<{ links: SimLinks; responder: L2Responder; log: Log }>): readonly NftablesFeature[]
   }
@@ -63,7 +63,7 @@ export type ForwardingFixtureOptions = Partial<
 export function createForwardingFixture(
   nodes: number,
   rules: ForwardingRuleSyncOptions['rules'] & Pick<NftablesAgentClient, 'start' | 'waitUntilWritten'>,
-  { clock = systemClock, createFeatures, ...enabled }: ForwardingFixtureOptions = {},
+  { clock = systemClock, createFeatures, ...overrides }: ForwardingFixtureOptions = {},
 ) {
   const objects = new MemoryApiServer()
   objects.apply(buildPoolObject('a', ['10.0.0.0/16']), buildL2Advertisement('a'))
@@ -80,12 +80,12 @@ export function createForwardingFixture(
     node: 'node-1',
     isForwardingEnabled: true,
     rejectsUnusedPorts: true,
-    ...enabled,
+    reachability: null,
+    ...overrides,
     rules,
     links,
     excludeInterfaces: [],
     kernel,
-    reachability: null,
     clock,
   })
   const settings = {
