@@ -1626,8 +1626,8 @@ spec:
                       type: integer
                     obstacle:
                       description: Why the node takes no part for an address. One
-                        of NoInternalIP, SeveralInterfaces, NoAddress, ReversePathFilter
-                        and Quota.
+                        of NoMemberlist, NoInternalIP, SeveralInterfaces, NoAddress,
+                        ReversePathFilter and Quota.
                       maxLength: 64
                       type: string
                     service:

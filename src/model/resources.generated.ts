@@ -377,7 +377,7 @@ export type ConfigurationStateStatus = Readonly<{
     ipv4?: number
     /** The same for the IPv6 address. */
     ipv6?: number
-    /** Why the node takes no part for an address. One of NoInternalIP, SeveralInterfaces, NoAddress, ReversePathFilter and Quota. */
+    /** Why the node takes no part for an address. One of NoMemberlist, NoInternalIP, SeveralInterfaces, NoAddress, ReversePathFilter and Quota. */
     obstacle?: string
     /** The Service, as namespace/name. */
     service?: string

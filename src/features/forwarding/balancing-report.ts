@@ -17,6 +17,7 @@ export const MAX_BALANCING_REPORTS = 512
 export const FORWARDING_OFF = 'connection forwarding is off; set the Helm value speaker.connectionForwarding=true'
 
 const OBSTACLES: Readonly<Record<BalancingObstacle, string>> = {
+  NoMemberlist: 'failed nodes cannot be detected; set the Helm value speaker.memberlist.enabled=true',
   NoInternalIP: 'the Node has no InternalIP in the IP family of the address; add one with --node-ip of the kubelet',
   SeveralInterfaces: 'packets may arrive on several interfaces; advertise the address on only one',
   NoAddress: 'the node has no address on the interface on which the packets arrive; add one',

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides which nodes take part in the load balancing of a Service (docs/concepts/load-balancing.md), and from when. */
 import { isDeepStrictEqual } from 'node:util'
-import { isNodeExcluded } from '../../model/node/node.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import type { SpeakerCachedService } from '../../model/service/service.ts'
 import { planBgp } from '../../plan/bgp.ts'
@@ -22,11 +21,17 @@ const WEIGHT_DELAY_MS = 2000
 export const MAX_BALANCED_ADDRESSES = { perNode: 256, perNamespace: 224 } as const
 
 /**
- * Why a node with working rules does not balance an address: it has no InternalIP of the IP family, packets may arrive
- * on several interfaces, it has no address on the interface, its rp_filter drops routed clients there, or it has reached
- * MAX_BALANCED_ADDRESSES.
+ * Why a node with working rules does not balance an address: the memberlist is off, it has no InternalIP of the IP family,
+ * packets may arrive on several interfaces, it has no address on the interface, its rp_filter drops routed clients there,
+ * or it has reached MAX_BALANCED_ADDRESSES.
  */
-export type BalancingObstacle = 'NoInternalIP' | 'SeveralInterfaces' | 'NoAddress' | 'ReversePathFilter' | 'Quota'
+export type BalancingObstacle =
+  | 'NoMemberlist'
+  | 'NoInternalIP'
+  | 'SeveralInterfaces'
+  | 'NoAddress'
+  | 'ReversePathFilter'
+  | 'Quota'
 
 /** Numbers of ready endpoints by node name. A dual-stack Pod has two. A node with only other endpoints has 0. */
 export type EndpointCounts = ReadonlyMap<string, number>
@@ -38,7 +43,7 @@ export type EndpointCounts = ReadonlyMap<string, number>
 export function countBalancedEndpoints(
   service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
-  { model, ignoreExcludeLabel }: ClusterState,
+  { model }: ClusterState,
 ): EndpointCounts | null {
   if (service.externalTrafficPolicy !== 'Local') return null
   const assigned = resolveAssignedAddresses(service, model)
@@ -48,7 +53,6 @@ export function countBalancedEndpoints(
   const counts = new Map<string, number>()
   for (const { nodeName, canServe, isTerminating } of endpoints) {
     if (nodeName === null || !ads.some(({ nodes }) => nodes.has(nodeName))) continue
-    if (isNodeExcluded(model.nodes.get(nodeName), ignoreExcludeLabel)) continue
     counts.set(nodeName, (counts.get(nodeName) ?? 0) + Number(canServe && !isTerminating))
   }
   return counts

@@ -68,15 +68,17 @@ function checkBalancing(snapshot: ClusterSnapshot): CheckOutcome {
     const isOff = obstacle === FORWARDING_OFF && !overview.connectionForwarding && !isRollingOut
     return isOff ? finding : { ...finding, severity: 'note' }
   })
-  const ofServices = parseBalancingReports(states).flatMap(({ node, service, obstacle }) => {
+  const ofServices = parseBalancingReports(states).flatMap(({ node, service, obstacle, ipv4, ipv6 }) => {
+    const family = ipv4 || ipv6 ? ` of ${ipv4 ? 'IPv6' : 'IPv4'}` : ''
     const concerns = [`Node ${node}`, `Service ${service}`] as const
     return obstacle && localServices?.has(service)
-      ? createFinding('notBalanced', `no load balancing: ${obstacle}`, { concerns })
+      ? createFinding('notBalanced', `no load balancing${family}: ${obstacle}`, { concerns })
       : []
   })
   const { length } = rows.filter(({ balancingTargets }) => balancingTargets)
+  const hint = length < rows.length ? '; balancing needs Pods on two nodes of one subnet' : ''
   return {
     findings: [...ofNodes, ...ofServices],
-    summary: `${length} of ${formatPluralizedCount(rows.length, 'Service')} balanced`,
+    summary: `${length} of ${formatPluralizedCount(rows.length, 'Service')} balanced${hint}`,
   }
 }

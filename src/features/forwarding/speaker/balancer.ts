@@ -52,6 +52,8 @@ export type BucketTable = Readonly<{ buckets: readonly BucketTargets[]; hasOwner
 export type BalancerOptions = Readonly<{
   node: string
   clock: Clock
+  /** Without the memberlist, a node that has died or has no rules would keep its share. */
+  hasMemberlist: boolean
   /** The metadata of all speakers, by node name. */
   published: ReadonlyMap<string, ForwardingMetadata>
   /** Called with the key of a Service when `update` must be called again. */
@@ -204,7 +206,8 @@ export class Balancer {
 
   /** Returns why a node cannot get flows from a network. They must not leave it, or they would bypass firewall rules. */
   #findObstacle(name: string, network: IngressNetwork): BalancingObstacle | null {
-    const { node, published } = this.#options
+    const { node, hasMemberlist, published } = this.#options
+    if (!hasMemberlist) return 'NoMemberlist'
     const { segment, ingress, egress, hasIngressAddress, hasReturnPath } = network
     const address = segment.get(name)?.address
     if (!address) return 'NoInternalIP'

@@ -112,7 +112,8 @@ export class ForwardingRuleSync {
       this.#stale.add(key)
       this.#staleLoop.trigger()
     }
-    this.balancer = new Balancer({ ...options, published: this.topology.published, onStale })
+    const hasMemberlist = options.reachability !== null
+    this.balancer = new Balancer({ ...options, hasMemberlist, published: this.topology.published, onStale })
     options.links.onChange(() => this.#onLinksChanged())
   }
 

@@ -315,7 +315,7 @@ spec:
                         format: int32
                         minimum: 0
                       obstacle:
-                        description: Why the node takes no part for an address. One of NoInternalIP, SeveralInterfaces, NoAddress, ReversePathFilter and Quota.
+                        description: Why the node takes no part for an address. One of NoMemberlist, NoInternalIP, SeveralInterfaces, NoAddress, ReversePathFilter and Quota.
                         type: string
                         maxLength: 64
                       service:
