@@ -131,12 +131,7 @@ export class ClusterNode {
 
   /** Reports whether kube-proxy translates connections to a load balancer address. It must have a ready endpoint. */
   async hasProxyRules(ip: string): Promise<boolean> {
-    const family = ip.includes(':') ? 'ip6' : 'ip'
-    const object =
-      this.#proxyMode === 'nftables' ? `map ${family} kube-proxy service-ips` : `chain ${family} nat KUBE-SERVICES`
-    // The object does not exist before kube-proxy's first sync.
-    const rules = await this.host.run(['sh', '-c', `nft list ${object} || true`])
-    return rules.split(/\s+/).includes(ip)
+    return await hasKubeProxyRules(this.host.name, this.#proxyMode, ip)
   }
 
   /** Sends a signal to kube-proxy, such as SIGSTOP to simulate that it hangs. */
@@ -247,4 +242,13 @@ function killQuietly(pid: number): void {
   } catch {
     // The process has already exited.
   }
+}
+
+/** Reports whether the kube-proxy in a network namespace has rules for an address. */
+export async function hasKubeProxyRules(namespace: string, proxyMode: string, ip: string): Promise<boolean> {
+  const family = ip.includes(':') ? 'ip6' : 'ip'
+  const object = proxyMode === 'nftables' ? `map ${family} kube-proxy service-ips` : `chain ${family} nat KUBE-SERVICES`
+  // The object does not exist before kube-proxy's first sync.
+  const rules = await run(['ip', 'netns', 'exec', namespace, 'sh', '-c', `nft list ${object} || true`])
+  return rules.split(/\s+/).includes(ip)
 }

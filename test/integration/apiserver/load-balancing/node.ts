@@ -7,6 +7,7 @@ import { NAMESPACE } from '../../../framework/apiserver/credentials.ts'
 import { ensureKubernetesBinaries } from '../../../framework/apiserver/kubernetes-binaries.ts'
 import { createNode } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { hasKubeProxyRules } from '../../../framework/cluster/cluster-node.ts'
 import { LoggedProcess } from '../../../framework/netns/logged-process.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
@@ -114,6 +115,12 @@ export class BalancingNode {
     this.isDrained = isDrained
     const metadata = { name: this.name, annotations: { [DRAIN_ANNOTATION]: String(isDrained) } }
     await this.#server.client.apply({ apiVersion: 'v1', kind: 'Node', metadata })
+  }
+
+  /** Waits until kube-proxy has rules for an address. */
+  async waitForKubeProxy(ip: string): Promise<void> {
+    const hasRules = () => hasKubeProxyRules(this.name, PROXY_MODE, ip)
+    await waitUntil(hasRules, `the rules of kube-proxy for ${ip} on ${this.name}`, POLLING)
   }
 
   /** Reports whether the rules still drop unclaimed packets after a change. That would hide a failed search. */

@@ -81,6 +81,9 @@ export class Workload {
       t.after(() => cluster.api.delete(service))
       await cluster.api.patchStatus(service, { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } })
     }
+    // An earlier SYN would leave a conntrack entry without NAT, which fails later connections from its port for 2 minutes.
+    for (const ip of workload.services.flatMap(({ ips }) => ips))
+      await Promise.all(cluster.nodes.map((node) => node.waitForKubeProxy(ip)))
     return workload
   }
 
