@@ -17,7 +17,7 @@ NODE_TEST := node --test --test-timeout=3600000
 .DEFAULT_GOAL := help
 
 # The tests and the cluster demo build the images with buildah, which needs no container registry (see tools/build-images).
-prepare test test-integration test-all test-matrix test-platforms test-demos test-dmz test-lifecycle cluster-demo: export CONTAINER_ENGINE ?= buildah
+prepare test test-integration test-all test-matrix test-platforms test-demos test-dmz test-load-balancing test-lifecycle cluster-demo: export CONTAINER_ENGINE ?= buildah
 
 ##@ Everyday
 .PHONY: demo check test test-integration generate help
@@ -133,14 +133,15 @@ test-arm64: native ## Test ARP, NDP, BFD and a failover on Debian's arm64 kernel
 test-doc-pages: packages-integration native ## Follow the tutorials and the guides to Services, IPv6 and packet captures on a cluster, and compare their output
 	@$(NODE_TEST) test/matrix/doc-pages.test.ts
 
-test-dmz: packages-integration native ## Test the return path, ping and traffic metrics behind a stateful firewall, in all combinations, and follow the DMZ guide (needs root)
+test-dmz: packages-integration native image ## Test the return path, ping and traffic metrics behind a stateful firewall, in all combinations, and follow the DMZ guide (needs root)
 	@METALLB_DMZ=all $(NODE_TEST) test/e2e/dmz.long.test.ts
 
-test-load-balancing: packages-integration native ## Test direct server return on six nodes, with both modes of kube-proxy (needs root; LOAD_BALANCING_SEED=1)
+test-load-balancing: packages-integration native image ## Test direct server return on six nodes, with both modes of kube-proxy, and follow its guide (needs root; LOAD_BALANCING_SEED=1)
 	@for mode in nftables iptables; do echo "kube-proxy with $$mode"; METALLB_PROXY_MODE=$$mode $(NODE_TEST) --test-concurrency=1 \
 	  test/integration/apiserver/load-balancing.long.test.ts test/matrix/load-balancing.test.ts || exit 1; done
+	@$(NODE_TEST) test/matrix/load-balancing-guide.test.ts
 
-test-lifecycle: packages-integration native ## Take 12 clusters through 12 random, overlapping operations and faults each, while a client uses their Services (needs root; LIFECYCLE_SEEDS="3 7" runs only these; LIFECYCLE_BALANCING=1 only with load balancing)
+test-lifecycle: packages-integration native image ## Take 12 clusters through 12 random, overlapping operations and faults each, while a client uses their Services (needs root; LIFECYCLE_SEEDS="3 7" runs only these; LIFECYCLE_BALANCING=1 only with load balancing)
 	@failed=; for seed in $(or $(LIFECYCLE_SEEDS),$(if $(filter 1,$(LIFECYCLE_BALANCING)),2 7,$$(seq 10))); do \
 	  LIFECYCLE_SEED=$$seed $(NODE_TEST) test/matrix/lifecycle.test.ts || failed="$$failed $$seed"; done; \
 	  [ -z "$$failed" ] || { echo "test-lifecycle: these seeds failed:$$failed" >&2; exit 1; }

@@ -166,6 +166,17 @@ test('load balancing gives no weight to a node that has booted without the agent
   await assertEvenLoad(t, workload.services.slice(0, 1), pods)
 })
 
+test('an announcer that has booted without the agent serves all flows itself', async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [2, 2, 2], pools: ['lan'] })
+  const announcer = await workload.findAnnouncer()
+  const pods = workload.listReadyPods([announcer])
+  t.after(() => announcer.replaceSpeakerPod())
+  await announcer.powerOff()
+  await announcer.boot({ hasAgent: false })
+  await workload.settle(() => pods)
+  await assertEvenLoad(t, workload.services, pods)
+})
+
 test('load balancing gives no weight to a node whose agent has died, and its flows continue', async (t) => {
   const workload = await Workload.deploy(t, cluster, { podCounts: [1, 2, 2, 3] })
   const backend = await findBackend(workload)

@@ -137,6 +137,11 @@ async function countFrames(filter: string, action: () => Promise<unknown>): Prom
   return frames
 }
 
+async function countSyns(sources: readonly string[]): Promise<number> {
+  const syns = sources.map((source) => buildSegment({ source, sourcePort: 997, flags: TCP_FLAGS.syn }))
+  return await countFrames('tcp flags syn', () => sendRawPackets('router', syns))
+}
+
 const listDistinct = (nodes: readonly number[]) => [...new Set(nodes)].toSorted((a, b) => a - b)
 
 test('the balancing rules send new flows only to nodes with a weight, and leave no conntrack entry on the way', async () => {
@@ -186,6 +191,20 @@ test('the balancing rules send a DNS query straight to its owner, and leave a SY
   assert.equal(await countFrames(`udp dport ${DNS_PORT}`, openUdpFlows(5, DNS_PORT)), 2 * 10)
   const probes = CLIENT_IPS.map((source) => buildSegment({ source, sourcePort: 998, ttl: 3, flags: TCP_FLAGS.syn }))
   assert.equal(await countFrames('tcp flags syn', () => sendRawPackets('router', probes)), probes.length)
+})
+
+test('the balancing rules forward no SYN that fails the reverse-path check', async () => {
+  await balance([0, 0, 1, 0])
+  assert.deepEqual([await countSyns(CLIENT_IPS), await countSyns(['10.244.1.9', 'fd02:1::9'])], [4, 2])
+})
+
+test('the balancing rules deliver all flows if a node with a weight has one bucket, as beyond its quota', async () => {
+  await balance([1, 1, 1, 1])
+  await agents[2].sendList()
+  destroySockets(await openConnections(20))
+  const ask = openUdpFlows(20)
+  const first = await ask()
+  assert.deepEqual(await ask(), first)
 })
 
 for (const hasAffinity of [false, true]) {
