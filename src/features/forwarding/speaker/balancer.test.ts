@@ -97,10 +97,11 @@ for (const { name, pods } of [
     assert.equal((await startSpeaker(t, pods)).initial, ''))
 }
 
-test('Balancer searches a new node after 1 s, and gives it flows after 2 s', async (t) => {
+test('Balancer holds at once for a new node, searches it after 1 s, and gives it flows after 2 s', async (t) => {
   const { objects, describeAfter } = await startSpeaker(t, [1, 2])
   objects.apply(...buildLocalService(1, [1, 2, 3, 3]))
-  assert.equal(await describeAfter(999), '1:128 2:128 udp')
+  assert.equal(await describeAfter(0), '1:128 2:128 udp hold')
+  assert.equal(await describeAfter(999), '1:128 2:128 udp hold')
   assert.equal(await describeAfter(1), '1:128 2:128 3:0 udp hold')
   assert.equal(await describeAfter(1000), '1:64 2:64 3:128 udp hold')
   assert.equal(await describeAfter(2000), '1:64 2:64 3:128 udp')
