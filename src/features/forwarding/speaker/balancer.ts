@@ -125,7 +125,8 @@ export class Balancer {
     const nextMs = Math.min(...[...listDeadlinesMs(state), ...retryMs].filter((atMs) => atMs > nowMs))
     if (nextMs < Infinity) state.timer = clock.after(nextMs - nowMs, () => onStale(key))
     // One bucket and 256 are searched in different orders, so all nodes are on hold before the first one switches.
-    const isSwitching = state.history.some((past) => !past.counts !== !counts)
+    // A node with its first endpoint switches too, and may announce the address before its agent has written the buckets.
+    const isSwitching = state.history.some((past) => past.counts?.size !== members?.size)
     return { tables, isOnHold: isSwitching || nowMs < Math.max(state.holdUntilMs, state.incompleteUntilMs ?? 0) }
   }
 
