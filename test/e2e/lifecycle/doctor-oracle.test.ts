@@ -47,11 +47,18 @@ const CASES = [
     failures: buildFailures(30, 99_000),
     expected: ['doctor reports dataPathFailed for web, which the client always reaches'],
   },
+  {
+    name: 'accepts an alarm about a balanced Service whose requests miss a Pod',
+    verdict: UNREACHABLE,
+    failures: [],
+    unbalancedIps: ['192.0.2.1'],
+    expected: [],
+  },
 ]
 
-for (const { name, verdict, failures, expected } of CASES) {
+for (const { name, verdict, failures, unbalancedIps = [], expected } of CASES) {
   test(`findDisagreements ${name}`, () => {
-    const client = { fromMs: 100_000, toMs: 130_000, addresses: ADDRESSES, failures }
+    const client = { fromMs: 100_000, toMs: 130_000, addresses: ADDRESSES, failures, unbalancedIps }
     assert.deepEqual(findDisagreements(verdict, client), expected)
   })
 }

@@ -17,6 +17,11 @@ export type ClientRecord = TimeSpan &
     /** The addresses of each Service of the default namespace, by its name. */
     addresses: ReadonlyMap<string, readonly string[]>
     failures: readonly FailedRequest[]
+    /**
+     * The balanced addresses whose requests miss a Pod. A node without kube-proxy's rules routes its share of an on-link
+     * address back to the announcer, so the path through it is broken although no request fails.
+     */
+    unbalancedIps: readonly string[]
   }>
 
 /** Time for which nothing has changed when `doctor` runs. */
@@ -33,6 +38,7 @@ export function findDisagreements(verdict: DoctorVerdict, client: ClientRecord):
   const missed = verdict.exitStatus === 0 ? listFailingServices(client).filter((name) => !isListed(name)) : []
   const falseAlarms = [...client.addresses].flatMap(([name, ips]) => {
     if (client.failures.some(({ ip, atMs }) => ips.includes(ip) && atMs >= client.fromMs)) return []
+    if (client.unbalancedIps.some((ip) => ips.includes(ip))) return []
     const finding = verdict.findings.find(
       ({ code, severity, concerns }) =>
         UNREACHABLE_CODES.has(code) && severity === 'error' && concerns?.includes(`Service default/${name}`),

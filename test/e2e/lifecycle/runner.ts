@@ -59,7 +59,7 @@ export async function runLifecycle(seed: number, roundCount: number, { isBalance
     const faults = [undefined, ...drawFaults(seed)]
     for (const [index, round] of rounds.entries()) {
       await runRound(fixture, round, log, report)
-      if (isBalanced) reportUnbalancedAddresses(fixture, report)
+      for (const ip of listUnbalancedAddresses(fixture)) report(`requests to ${ip} do not reach all Pods`)
       await compareDoctorWithClient(fixture, log, report)
       const fault = faults[index]
       if (fault) await runFault(fixture, fault, log, report)
@@ -95,11 +95,9 @@ async function runRound(fixture: LifecycleFixture, round: Round, log: Log, repor
 }
 
 /** Balancing fails safe, so the client's failures would not show that it has stopped. */
-function reportUnbalancedAddresses({ observer }: LifecycleFixture, report: Log): void {
-  for (const ip of observer.listAddresses()) {
-    const count = observer.countPods(ip, performance.now() - SPREAD_MS)
-    if (count < WEB_REPLICAS) report(`requests to ${ip} reach only ${count} of ${WEB_REPLICAS} Pods`)
-  }
+function listUnbalancedAddresses({ observer, pools }: LifecycleFixture): string[] {
+  const missesPod = (ip: string) => observer.countPods(ip, performance.now() - SPREAD_MS) < WEB_REPLICAS
+  return pools.isBalanced ? observer.listAddresses().filter(missesPod) : []
 }
 
 /** Breaks the owner of an address, asks `doctor` when the fault has lasted `SETTLED_MS`, and repairs the node. */
@@ -128,7 +126,13 @@ async function compareDoctorWithClient(fixture: LifecycleFixture, log: Log, repo
   const fromMs = performance.now() - SETTLED_MS
   const verdict = await runDoctor(fixture)
   const { observer } = fixture
-  const client = { fromMs, toMs: performance.now(), addresses: observer.mapAddresses(), failures: observer.failures }
+  const client = {
+    fromMs,
+    toMs: performance.now(),
+    addresses: observer.mapAddresses(),
+    failures: observer.failures,
+    unbalancedIps: listUnbalancedAddresses(fixture),
+  }
   const failing = listFailingServices(client)
   log(`doctor exits with ${verdict.exitStatus}, and the client fails for ${failing.join(', ') || 'no Service'}`)
   for (const message of verdict.messages) log(`  ${message}`)
