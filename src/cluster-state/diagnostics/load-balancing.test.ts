@@ -122,11 +122,16 @@ for (const { name, statuses, policy, expected, severity } of CASES) {
   })
 }
 
-test('status names the IP family that is not balanced if the other one is', async (context) => {
-  const statuses = [64, 192].map((ipv4) => report({ ipv4, obstacle: 'NoInternalIP' }))
-  const { findings } = await buildStatusResponse(await buildSources(context, statuses))
-  assert.match(findings.find(({ code }) => code === 'notBalanced')?.message ?? '', /^no load balancing of IPv6: /)
-})
+for (const [balanced, other] of Object.entries({ ipv4: 'IPv6', ipv6: 'IPv4' })) {
+  test(`status names ${other} if only the other IP family is balanced`, async (context) => {
+    const statuses = [64, 192].map((buckets) => report({ [balanced]: buckets, obstacle: 'NoInternalIP' }))
+    const { findings } = await buildStatusResponse(await buildSources(context, statuses))
+    assert.match(
+      findings.find(({ code }) => code === 'notBalanced')?.message ?? '',
+      RegExp(`^no load balancing of ${other}: `),
+    )
+  })
+}
 
 function buildProbes(node: string, outcome: string) {
   const time = new Date(NOW_MS).toISOString()

@@ -107,6 +107,22 @@ test('Balancer holds at once for a new node, searches it after 1 s, and gives it
   assert.equal(await describeAfter(2000), '1:64 2:64 3:128 udp')
 })
 
+test('Balancer holds at once for a new node that replaces one outside the search', async (t) => {
+  const { objects, publish, describeAfter } = await startSpeaker(t, [1, 2, 3])
+  publish('node-3', { isAgentMissing: true })
+  await describeAfter(60_000)
+  assert.equal(await describeAfter(3000), '1:128 2:128 udp')
+  objects.apply(...buildLocalService(1, [1, 2, 4]))
+  assert.equal(await describeAfter(0), '1:128 2:128 udp hold')
+})
+
+test('Balancer still searches a drained node', async (t) => {
+  const { objects, describeAfter } = await startSpeaker(t, [1, 2, 3])
+  const node = buildNodeObject('node-2', {}, { addresses: [{ type: 'InternalIP', address: '192.168.1.2' }] })
+  objects.apply({ ...node, metadata: { ...node.metadata, annotations: { 'metallb.io/drain': 'true' } } })
+  assert.equal(await describeAfter(600_000), '1:128 2:0 3:128 udp')
+})
+
 test('Balancer has buckets from the first local endpoint until a minute after the last', async (t) => {
   const { objects, describeAfter } = await startSpeaker(t, [2, 3])
   objects.apply(...buildLocalService(1, [1, 2, 3]))
