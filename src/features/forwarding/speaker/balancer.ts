@@ -126,7 +126,9 @@ export class Balancer {
     if (nextMs < Infinity) state.timer = clock.after(nextMs - nowMs, () => onStale(key))
     // One bucket and 256 are searched in different orders, so all nodes are on hold before the first one switches.
     // A node with its first endpoint switches too, and may announce the address before its agent has written the buckets.
-    const isSwitching = state.history.some((past) => past.counts?.size !== members?.size)
+    const isSwitching = state.history.some((past) =>
+      members ? members.keys().some((name) => !past.counts?.has(name)) : past.counts,
+    )
     return { tables, isOnHold: isSwitching || nowMs < Math.max(state.holdUntilMs, state.incompleteUntilMs ?? 0) }
   }
 
