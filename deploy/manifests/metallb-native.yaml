@@ -1617,11 +1617,13 @@ spec:
                       description: How many of the 256 buckets of the IPv4 address
                         the node owns. Absent if it does not balance that address.
                       format: int32
+                      maximum: 256
                       minimum: 0
                       type: integer
                     ipv6:
                       description: The same for the IPv6 address.
                       format: int32
+                      maximum: 256
                       minimum: 0
                       type: integer
                     obstacle:

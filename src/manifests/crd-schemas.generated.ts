@@ -933,12 +933,14 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
              "ipv4": {
               "type": "integer",
               "format": "int32",
-              "minimum": 0
+              "minimum": 0,
+              "maximum": 256
              },
              "ipv6": {
               "type": "integer",
               "format": "int32",
-              "minimum": 0
+              "minimum": 0,
+              "maximum": 256
              },
              "obstacle": {
               "type": "string",

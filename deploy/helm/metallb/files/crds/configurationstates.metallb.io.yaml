@@ -309,11 +309,13 @@ spec:
                         type: integer
                         format: int32
                         minimum: 0
+                        maximum: 256
                       ipv6:
                         description: The same for the IPv6 address.
                         type: integer
                         format: int32
                         minimum: 0
+                        maximum: 256
                       obstacle:
                         description: Why the node takes no part for an address. One of NoMemberlist, NoInternalIP, SeveralInterfaces, NoAddress, ReversePathFilter and Quota.
                         type: string
