@@ -33,7 +33,7 @@ test('with the gossip port blocked between two speakers, the ARP/NDP probe repor
     .waitForLog('node-1 answers, too: its speaker is in a separate memberlist; open port 7946', LOG_TIMEOUT_MS)
 })
 
-test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and an IPv6 address conflict', async () => {
+test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and only note an unknown host beside it', async () => {
   const all = ['node-1', 'node-2', 'node-3']
   const findOwner = (ip: string) => rankL2Candidates({ candidates: all, ads: [], ip })[0]
   const [agreed = '', unresponsive = ''] = generateServiceAddresses(60).filter((ip) => findOwner(ip) === 'node-3')
@@ -56,9 +56,18 @@ test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and a
   await fixture
     .speaker('node-2')
     .waitForLog(`${duplicated}: node-1 answers, and node-3 answers, too: MetalLB's speaker`, LOG_TIMEOUT_MS)
-  await fixture.speaker('node-2').waitForLog(`${ipv6}: host ${fixture.getMac('visitor')} answers`, LOG_TIMEOUT_MS)
+  await fixture.speaker('node-2').waitForLog(`${fixture.getMac('visitor')} answered for ${ipv6}`, LOG_TIMEOUT_MS)
   const others = nodes
     .flatMap((node) => listProbeWarnings(fixture, node))
-    .filter((line) => line.includes(` ${agreed}:`))
+    .filter((line) => line.includes(` ${agreed}:`) || line.includes(ipv6))
   assert.deepEqual(others, [])
+})
+
+test('NDP probes report an IPv6 address conflict', async () => {
+  const ip = '2001:db8:1::10'
+  const fixture = await createL2ProbeFixture({ nodes, addresses: [ip] })
+  await addHostAddresses(fixture, 'visitor', [ip])
+  await fixture.startAll()
+  const [, prober = ''] = rankL2Candidates({ candidates: nodes, ads: [], ip })
+  await fixture.speaker(prober).waitForLog(`${ip}: host ${fixture.getMac('visitor')} answers`, LOG_TIMEOUT_MS)
 })
