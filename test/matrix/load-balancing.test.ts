@@ -149,8 +149,10 @@ test('connection forwarding keeps the connections of a Cluster Service on six no
 
 test('connection forwarding lets the connections of an unbalanced Service resume after a conntrack flush', async (t) => {
   const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1], isBalanced: false })
-  // A Pod that sends first is reset by the client, because nothing translates its address.
   const flush = () => Promise.all(workload.activeNodes.map(({ name }) => runIn(name, 'conntrack -F')))
+  // NAT changes the source port of a flow that clashes with one of an earlier test, and such a flow cannot resume.
+  await flush()
+  // A Pod that sends first is reset by the client, because nothing translates its address.
   await assertFlowsSurvive(t, workload, () => workload.whileIdle(flush))
 })
 
