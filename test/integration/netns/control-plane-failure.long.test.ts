@@ -54,6 +54,19 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
     await subnet.waitFor('the owner announces the VIP again', knowsOwner)
   })
 
+  test('becomes passive in a partition before the memberlist declares the other nodes dead', async (t) => {
+    const subnet = new Subnet(t, 'IPv4', 3)
+    const nodes = await Promise.all([1, 2, 3].map((number) => subnet.addNode(number)))
+    for (const node of nodes) node.startPod()
+    const owner = await subnet.waitForOwner(nodes)
+    const speaker = owner.getProcess('speaker')
+    await owner.stop('SIGKILL', ['server'])
+    const { length } = speaker.log
+    await owner.run(`nft 'table ip cut { chain in { type filter hook input priority 0; iifname eth0 drop; }; }'`)
+    await subnet.waitFor('the owner is passive', () => speaker.log.includes('sees neither', length))
+    assert.doesNotMatch(speaker.log.slice(length), /is dead.*sees neither/s)
+  })
+
   test('hands the VIP over while its agent hangs', async (t) => {
     const subnet = new Subnet(t)
     const { owner, other, client } = await startPair(subnet)
