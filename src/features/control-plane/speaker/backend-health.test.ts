@@ -134,6 +134,9 @@ for (const { name, states, current, expected } of [
 
 for (const { states, liveMembers, expected } of [
   { states: ['Alive', 'Unresponsive', 'Unresponsive'], liveMembers: 1, expected: true },
+  { states: ['Alive', 'Unresponsive', 'Unresponsive'], liveMembers: 3, expected: true },
+  { states: ['Alive', 'Alive', 'Unresponsive', 'Unresponsive', 'Unresponsive'], liveMembers: 5, expected: true },
+  { states: ['Unresponsive', 'Down', 'Unresponsive'], liveMembers: 3, expected: false },
   { states: ['Unknown', 'Unknown', 'Unknown'], liveMembers: 1, expected: true },
   { states: ['Alive', 'Alive', 'Down', 'Down'], liveMembers: 2, expected: true },
   { states: ['Alive', 'Alive', 'Unresponsive'], liveMembers: 2, expected: false },
@@ -142,6 +145,7 @@ for (const { states, liveMembers, expected } of [
   { states: ['Down'], liveMembers: 1, expected: false },
 ] as const) {
   test(`isCutOff is ${expected} with ${liveMembers} live members and the servers ${states.join(', ')}`, () => {
-    assert.equal(isCutOff(new Map(states.map((state, index) => [String(index), state])), liveMembers), expected)
+    const byAddress = new Map(states.map((state, index) => [String(index), state]))
+    assert.equal(isCutOff(byAddress, [...byAddress.keys()].slice(1, liveMembers)), expected)
   })
 }

@@ -113,11 +113,17 @@ export function isAnswering(state: BackendState): boolean {
 }
 
 /**
- * Returns whether this node sees no majority of the nodes, and reaches no ready API server. `states` has an entry for
- * each node. Both arguments include this one.
+ * Returns whether this node sees a majority of the nodes. `states` has an entry for each node, including this one, and
+ * `livePeers` has the addresses of the other members. A member whose API server is silent does not count, because the
+ * memberlist of an isolated node needs many seconds to declare the others dead.
  */
-export function isCutOff(states: ReadonlyMap<string, BackendState>, liveMembers: number): boolean {
-  return liveMembers <= states.size / 2 && !states.values().some(isBackendReady)
+export function hasMajority(states: ReadonlyMap<string, BackendState>, livePeers: readonly string[]): boolean {
+  return livePeers.filter((address) => states.get(address) !== 'Unresponsive').length + 1 > states.size / 2
+}
+
+/** Returns whether this node sees no majority of the nodes, and reaches no ready API server. */
+export function isCutOff(states: ReadonlyMap<string, BackendState>, livePeers: readonly string[]): boolean {
+  return !hasMajority(states, livePeers) && !states.values().some(isBackendReady)
 }
 
 /**

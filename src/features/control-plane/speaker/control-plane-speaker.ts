@@ -17,7 +17,7 @@ import { Speaker } from '../../../speaker/reconciler.ts'
 import type { ControlPlaneStatus } from '../status.ts'
 import { AddressCheck } from './address-check.ts'
 import { FIRST_START_TIMING, MIGRATION_TIMING } from './address-usage.ts'
-import { isCutOff } from './backend-health.ts'
+import { hasMajority, isCutOff } from './backend-health.ts'
 import { Forwarder } from './forwarder.ts'
 import { recordJoined } from './host-files.ts'
 import { findInterfaceWithVip } from './local-network.ts'
@@ -184,11 +184,8 @@ export class ControlPlaneSpeaker {
 
   /** Unlike `SpeakerList.listMissing`, it does not wait for the first join, which an absent peer delays. */
   #listMissingPeers(): readonly string[] {
-    const { membership, local } = this.#resources
-    const present = membership.speakerList.listLivePeers().map(({ address }) => address)
-    return [
-      ...new Set(this.#host.settings.peers.map(formatIp)).difference(new Set([formatIp(local.localIp), ...present])),
-    ]
+    const present = new Set([formatIp(this.localIp), ...this.#livePeers])
+    return [...new Set(this.#host.settings.peers.map(formatIp)).difference(present)]
   }
 
   async #recordJoined(): Promise<void> {
@@ -217,18 +214,18 @@ export class ControlPlaneSpeaker {
   #reannounceLater(): void {
     this.#reannounceTimer?.cancel()
     this.#reannounceTimer = clock.after(REANNOUNCE_DELAY_MS, () => {
-      if (this.#liveMembers > this.forwarder.backends.listStates().size / 2) this.#host.responder.reannounce()
+      if (hasMajority(this.forwarder.backends.listStates(), this.#livePeers)) this.#host.responder.reannounce()
     })
   }
 
-  get #liveMembers(): number {
-    return this.#resources.membership.speakerList.listLivePeers().length + 1
+  get #livePeers(): readonly string[] {
+    return this.#resources.membership.speakerList.listLivePeers().map(({ address }) => address)
   }
 
   /** A change of the members gets here too, through `setBackends`, before the responder can announce a new claim. */
   #updatePassiveMode(): void {
     const { responder, log } = this.#host
-    const isPassive = isCutOff(this.forwarder.backends.listStates(), this.#liveMembers)
+    const isPassive = isCutOff(this.forwarder.backends.listStates(), this.#livePeers)
     if (this.#isStopping || isPassive === this.#isPassive) return
     this.#isPassive = isPassive
     responder.setPassive(isPassive)
