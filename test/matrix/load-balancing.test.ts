@@ -26,7 +26,7 @@ import { type TestService, Workload } from '../integration/apiserver/load-balanc
 import { applyNftScript } from '../integration/netns/conn-forwarding-fixture.ts'
 
 const SEED = Number(process.env['LOAD_BALANCING_SEED'] ?? 1)
-/** Packets that conntrack finds invalid are not counted. */
+/** The Pods also count invalid packets, and late ones of earlier tests. */
 const MAX_COUNTER_ERROR = 0.01
 
 let cluster: BalancingCluster
@@ -74,16 +74,17 @@ async function setDmzRpFilter(t: TestContext, nodes: readonly BalancingNode[], m
   }
 }
 
-/** Returns the packets of a Service in one direction, as counted by all speakers and by the client's host. */
-async function countPackets({ name, client }: TestService, direction: string) {
+/** Returns the packets of a Service in one direction, as counted by all speakers and by the Pods. */
+async function countPackets({ name, pool }: TestService, direction: string) {
   const urls = cluster.nodes.map(({ number }) => `http://${formatNodeAddresses(number)[0]}:7472/metrics`)
   const pages = await Promise.all(urls.map(async (url) => await (await fetch(url)).text()))
   const series = ['metallb_service_packets_total{', `service="default/${name}"`, `direction="${direction}"`]
   const lines = pages.flatMap((page) => page.split('\n')).filter((line) => series.every((part) => line.includes(part)))
-  const counter = await runIn(client.host, `nft list counter inet test packets_${direction}`)
+  const command = `nft list counter inet test ${pool}_${direction}`
+  const counters = await Promise.all(cluster.nodes.map(({ number }) => runIn(`pods-${number}`, command)))
   return {
     speakers: lines.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0),
-    client: Number(/packets (\d+)/.exec(counter)?.[1]),
+    pods: counters.reduce((sum, counter) => sum + Number(/packets (\d+)/.exec(counter)?.[1]), 0),
   }
 }
 
@@ -233,15 +234,17 @@ test('a balanced address answers each ping once', async (t) => {
 
 test('traffic metrics count each packet of a balanced Service once, also if it is searched for', async (t) => {
   const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1] })
-  for (const { client } of workload.services) {
-    await addTable(
-      t,
-      client.host,
-      `counter packets_in {}; counter packets_out {}
-      chain requests { type filter hook output priority 0; meta l4proto { tcp, udp } th dport 80 counter name packets_in; }
-      chain replies { type filter hook input priority 0; meta l4proto { tcp, udp } th sport 80 counter name packets_out; }`,
-    )
-  }
+  // The clients send more packets than arrive, because a search that fails during the hold drops its packet.
+  const rules = workload.services.flatMap(({ pool, client }) => {
+    const count = (name: string, hook: string, address: string, port: string) => `counter ${name} {}
+      chain ${name} {
+        type filter hook ${hook} priority 0
+        ip ${address} ${client.addresses[0]} meta l4proto { tcp, udp } th ${port} 8080 counter name ${name}
+        ip6 ${address} ${client.addresses[1]} meta l4proto { tcp, udp } th ${port} 8080 counter name ${name}
+      }`
+    return [count(`${pool}_in`, 'input', 'saddr', 'dport'), count(`${pool}_out`, 'output', 'daddr', 'sport')]
+  })
+  for (const { number } of cluster.nodes) await addTable(t, `pods-${number}`, rules.join('\n'))
   const series = workload.services.flatMap((service) => ['in', 'out'].map((direction) => ({ service, direction })))
   const countAll = async () => {
     await sleep(2 * POLL_INTERVAL_MS)
@@ -251,10 +254,10 @@ test('traffic metrics count each packet of a balanced Service once, also if it i
   await assertFlowsSurvive(t, workload, () => workload.changePods({ add: ['4.1', '5.1', '6.1'] }))
   const end = await countAll()
   for (const [at, { service, direction }] of series.entries()) {
-    const getIncrease = (by: 'speakers' | 'client') => Number(end[at]?.[by]) - Number(start[at]?.[by])
-    const summary = `${service.pool}, ${direction}: ${getIncrease('speakers')} of ${getIncrease('client')} packets`
+    const getIncrease = (by: 'speakers' | 'pods') => Number(end[at]?.[by]) - Number(start[at]?.[by])
+    const summary = `${service.pool}, ${direction}: ${getIncrease('speakers')} of ${getIncrease('pods')} packets`
     t.diagnostic(summary)
-    assert(Math.abs(getIncrease('speakers') / getIncrease('client') - 1) <= MAX_COUNTER_ERROR, summary)
+    assert(Math.abs(getIncrease('speakers') / getIncrease('pods') - 1) <= MAX_COUNTER_ERROR, summary)
   }
 })
 
