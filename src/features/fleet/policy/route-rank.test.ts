@@ -235,6 +235,35 @@ test("with manual failback, traffic stays with the new cluster even if the old c
   assert.equal(fleet.serving, 'b')
 })
 
+/** Returns a fleet in which b, c and d have all begun to override a, because they noticed its failure at once. */
+function createOverridingFleet(service: Policy): FleetModel {
+  const fleet = new FleetModel({ names: ['a', 'b', 'c', 'd'], service, delay: () => 1 })
+  fleet.settle()
+  for (const step of ['fa', '-a']) applyFleetEvent(fleet, step)
+  fleet.runRound()
+  assert.equal(fleet.serving, 'bcd')
+  return fleet
+}
+
+for (const service of [ORDERED, MANUAL]) {
+  test(`with failback ${service.failbackMs}, clusters that override a stuck cluster at once do not all yield to each other`, () => {
+    const fleet = createOverridingFleet(service)
+    for (let round = 0; round < 10; round++) {
+      fleet.runRound()
+      assert.notEqual(fleet.serving, 'a', `round ${round}`)
+    }
+    assert.equal(fleet.serving, 'b')
+  })
+
+  test(`with failback ${service.failbackMs}, a cluster does not rely on the override of a cluster that it can no longer read`, () => {
+    const fleet = createOverridingFleet(service)
+    while (fleet.serving.includes('c')) fleet.runRound()
+    for (const step of ['fc', 'xb']) applyFleetEvent(fleet, step)
+    fleet.settle()
+    assert.equal(fleet.serving, 'd')
+  })
+}
+
 for (const service of [ANYCAST, ORDERED, MANUAL]) {
   test(`with policy ${service.policy} and failback ${service.failbackMs}, a GlobalService stays reachable when all clusters are drained at once`, () => {
     const fleet = new FleetModel({ names: ['a', 'b'], service })
