@@ -208,7 +208,7 @@ function isHandingOver(context: RankContext): boolean {
  * observed to serve again.
  */
 function shouldOverrideStuckRoute(rank: number, context: RankContext): boolean {
-  const { service, self, reports, otherMembers, lastReports, previous } = context
+  const { service, self, members, reports, otherMembers, lastReports, previous } = context
   const wasOverriding = previous?.route.announces === true && previous.route.rank === 0
   const observesDown = (observer: string, name: string) =>
     reports.get(observer)?.observedHealth.get(name)?.health === 'down'
@@ -224,7 +224,12 @@ function shouldOverrideStuckRoute(rank: number, context: RankContext): boolean {
     isRankPending(name) ||
     (!reports.has(name) &&
       (observesDown(self, name) || (wasOverriding && (impairment !== null || service.failbackMs !== 0))))
-  const healthy = better.filter((other) => other.impairment === null && !isStuck(other))
+  // An unreadable cluster may have ended its override. Of two that override, only the less preferred one yields.
+  const keepsOverride = (name: string) =>
+    reports.has(name) && (!wasOverriding || members.indexOf(name) < members.indexOf(self))
+  const healthy = better.filter(
+    (other) => other.impairment === null && !isStuck(other) && (other.last !== 0 || keepsOverride(other.name)),
+  )
   return better.some((stuck) => {
     return isStuck(stuck) && !healthy.some(({ name, last }) => observesDown(name, stuck.name) || last < stuck.last)
   })
