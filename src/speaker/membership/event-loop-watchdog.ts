@@ -7,23 +7,26 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
 const HEARTBEAT_INTERVAL_MS = 500
-/** Long work yields every 20 ms, so a healthy process stays far below this timeout, even with a tenth of a CPU. */
-const WATCHDOG_TIMEOUT_MS = 2500
+const MIN_TIMEOUT_MS = 2500
+/** CPU time that the timeout must allow. Long work yields every 20 ms, but garbage collections add up to 250 ms. */
+const MIN_CPU_TIME_MS = 500
 
 /**
  * Calls `sendHeartbeat` to feed the speaker's watchdog: now, periodically, and after each memberlist change, until the
  * returned timer is cancelled. While no peer speaker is alive that could take over, the timeout is 0, which disables
- * the watchdog.
+ * the watchdog. A CPU limit below 200m extends the timeout in proportion.
  */
 export function startEventLoopWatchdog(
   speakerList: Pick<SpeakerList, 'isAlone' | 'onChange'>,
-  clock: Clock,
+  { clock, cpuLimitMillicores }: Readonly<{ clock: Clock; cpuLimitMillicores?: number | null }>,
   sendHeartbeat: (timeoutMs: number) => void,
 ): Timer {
+  const cores = (cpuLimitMillicores ?? Infinity) / 1000
+  const timeoutMs = Math.max(MIN_TIMEOUT_MS, Math.round(MIN_CPU_TIME_MS / cores))
   let timer: Timer | undefined
   const tick = (): void => {
     timer?.cancel()
-    sendHeartbeat(speakerList.isAlone ? 0 : WATCHDOG_TIMEOUT_MS)
+    sendHeartbeat(speakerList.isAlone ? 0 : timeoutMs)
     timer = clock.after(HEARTBEAT_INTERVAL_MS, tick)
   }
   tick()

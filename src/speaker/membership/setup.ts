@@ -21,6 +21,7 @@ import { formatIp, parseIp } from '../../net/ip.ts'
 import type { Link, LinkMonitor as Links } from '../../net/links.ts'
 import type { SocketFactory } from '../../net/socket-interfaces.ts'
 import { startBfdFastPath } from '../../os/bfd-fast-path.ts'
+import { readCpuLimitMillicores } from '../../os/cpu-limit.ts'
 import { createLinuxSocketFactory } from '../../os/memberlist-sockets.ts'
 import { openArpNdpProbeSocket } from '../../os/packet-sockets.ts'
 import { findGatewayByMac, lookUpNeighborMac } from '../../os/procfs.ts'
@@ -87,6 +88,8 @@ export type SpeakerMembershipDeps = Readonly<{
   random(): number
   openBfdFastPath(): BfdFastPath
   openReplySocket: SplitBrainGuardOptions['openSocket']
+  /** The CPU limit of this process, if it has one. */
+  cpuLimitMillicores?: number | null
   /** Creates the health check probe. Defaults to an HTTP probe. */
   createProbe?: HealthCheckRunnerOptions['createProbe']
 }>
@@ -120,7 +123,7 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
   const { speakerList } = detection
   log.info('memberlist is configured', { event: 'memberlistConfig', details: formatMemberlistSettings(config) })
   const { claims, standby } = createProbers(options, speakerList, deps)
-  const watchdog = startEventLoopWatchdog(speakerList, clock, (timeoutMs) => {
+  const watchdog = startEventLoopWatchdog(speakerList, deps, (timeoutMs) => {
     responder.heartbeat(timeoutMs)
     fastPath?.heartbeat(timeoutMs)
   })
@@ -346,6 +349,7 @@ function createSystemDeps(): SpeakerMembershipDeps {
     random: generateSecureRandom,
     openBfdFastPath: startBfdFastPath,
     openReplySocket: openArpNdpProbeSocket,
+    cpuLimitMillicores: readCpuLimitMillicores(),
   }
 }
 

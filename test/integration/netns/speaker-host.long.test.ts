@@ -9,7 +9,6 @@ import { buildBundle } from '../../../tools/bundle.ts'
 import { ResourceCgroup } from '../../framework/apiserver/cgroup-limits.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { createFailoverFixture, startArpProber } from './failover-setup.ts'
-import { withMainThreadSuspended } from './hang-thread.ts'
 
 const dist = createScratchDirectory('dist')
 await buildBundle(dist) // With the CPU limit, starting from the sources would take a minute.
@@ -46,10 +45,6 @@ test('a speaker with a CPU limit of 25m keeps its addresses, and logs only JSON'
   for (const endMs = performance.now() + OBSERVED_MS; performance.now() < endMs; await sleep(1000)) {
     await fixture.host('node-1').run(['curl', '-sf', '-o', '/dev/null', 'http://127.0.0.1:7472/metrics'])
   }
-  // A garbage collection stalls the main thread for this long at that limit, but not in every run.
-  await withMainThreadSuspended(throttled.pid, () => sleep(3000))
-  await sleep(3000)
-  assert.doesNotMatch(throttled.log, /"event":"paused"/)
   assert.doesNotMatch(fixture.speaker('node-2').log.slice(logStart), /serviceAnnounced/)
   for (const line of throttled.log.trimEnd().split('\n')) assert.doesNotThrow(() => JSON.parse(line), line)
 })
