@@ -7,6 +7,7 @@
 import type { MemberClusterReport } from '../../../src/features/fleet/policy/global-service-status-codec.ts'
 import { createHealthProbeHistory, observeMemberHealth } from '../../../src/features/fleet/policy/member-health.ts'
 import {
+  computeWorstRouteRank,
   decideRouteRank,
   type RouteRankDecision,
   type RouteRankInput,
@@ -166,10 +167,17 @@ export class FleetModel {
   /**
    * Whether a failing cluster keeps its routes and no other cluster can override them. This happens if the healthy
    * clusters are partitioned from it or cannot change their routes either, or if it holds the first rank after taking
-   * over from another failing cluster.
+   * over from another failing cluster. It is also true if no healthy cluster can leave the rank of a failing one.
    */
   get isUnrecoverable(): boolean {
     const healthy = this.healthy.split('')
+    const { names } = this.#options
+    const isStuckDemoted = (name: string) => {
+      const route = this.#routes.get(name)
+      const isDemoted = route?.announces === true && (route.rank ?? 0) >= computeWorstRouteRank(names) - names.length
+      return isDemoted && this.members.get(name)?.isApiServerDown === true
+    }
+    if (healthy.every(isStuckDemoted)) return true
     return this.#listAlive().some((name) => {
       const isStuck = this.members.get(name)?.isApiServerDown === true && !this.#isHealthy(name)
       const route = this.#routes.get(name)
