@@ -158,6 +158,7 @@ test-cli: cli ## Install and run both packages of the CLI (also on macOS and Win
 
 test-release: packages-integration native cli ## Publish a release to a local registry, verify its signatures, and install its chart and its CLI (needs root)
 	@sh tools/setup registry
+	@$(NODE_TEST) test/matrix/release-artifacts.test.ts
 	@$(NODE_TEST) test/matrix/release.test.ts
 
 test-reproducible: packages-release native ## Build the release twice, the second time in a new directory and without any cached image layer, and compare the checksums
