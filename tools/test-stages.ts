@@ -25,6 +25,7 @@ const SMOKE_TESTS = 'demo|speaker|responder-arp|responder-ndp|bfd-sessions-bird'
 const SERIAL_TESTS = {
   contract: 'arp-ndp-kernel|bfd-fast-path|bfd-mesh|bfd-router-kernel|unauthenticated-flood',
   netns: 'multi-cluster-bgp',
+  long: 'attacks-gossip-*|conn-forwarding-attack|*-stress|*-kill|demo|speaker-host',
 }
 
 /** The unit tests that need neither Linux nor the native addon, relative to the repository's root. */
@@ -71,7 +72,8 @@ export const TEST_STAGES: readonly TestStage[] = [
   ...assignTier('test-all', [
     defineCheckStage('workflows', 'tools/lint-workflows'),
     defineTestStage('offline-long', 2, 'test/{golden,simulation}/**/*.long.test.ts'),
-    defineTestStage('netns-long', 1, 'test/integration/{contract,netns,interop}/*.long.test.ts'),
+    defineTestStage('serial-long', 1, `test/integration/{contract,netns}/@(${SERIAL_TESTS.long}).long.test.ts`),
+    defineTestStage('netns-long', 3, `test/integration/{contract,netns,interop}/!(${SERIAL_TESTS.long}).long.test.ts`),
     defineTestStage('apiserver-long', 2, 'test/integration/apiserver/*.long.test.ts'),
     defineTestStage('packaging-long', 1, 'test/packaging/*.long.test.ts'),
     defineTestStage('e2e-long', 1, 'test/e2e/*.long.test.ts'),
