@@ -57,7 +57,7 @@ async function assertNoReplyGap(prober: ArpProber, fromMs: number): Promise<void
   for (const ip of prober.ips) assert.ok(prober.record.measureMaxReplyGapMs(ip, span) < 500)
 }
 
-suite("the effect of two Services' health checks on which node announces their addresses", { concurrency: 2 }, () => {
+suite("the effect of two Services' health checks on which node announces their addresses", () => {
   test('a Service whose health check never passed is still announced, and only its owner logs a warning', async () => {
     const [owner, ...others] = fixture.rankNodes(example)
     assert(owner)
