@@ -73,7 +73,7 @@ export const TEST_STAGES: readonly TestStage[] = [
     defineCheckStage('workflows', 'tools/lint-workflows'),
     defineTestStage('offline-long', 2, 'test/{golden,simulation}/**/*.long.test.ts'),
     defineTestStage('serial-long', 1, `test/integration/{contract,netns}/@(${SERIAL_TESTS.long}).long.test.ts`),
-    defineTestStage('netns-long', 3, `test/integration/{contract,netns,interop}/!(${SERIAL_TESTS.long}).long.test.ts`),
+    defineTestStage('netns-long', 2, `test/integration/{contract,netns,interop}/!(${SERIAL_TESTS.long}).long.test.ts`),
     defineTestStage('apiserver-long', 2, 'test/integration/apiserver/*.long.test.ts'),
     defineTestStage('packaging-long', 1, 'test/packaging/*.long.test.ts'),
     defineTestStage('e2e-long', 1, 'test/e2e/*.long.test.ts'),
