@@ -48,17 +48,20 @@ const POOLS: readonly (readonly KubeObject[])[] = [
 class History {
   readonly api = new MemoryApiServer({ versioned: true })
   readonly #roll: RandomInt
+  /** Separate from `#roll`, because the number of delays depends on timers, and a seed must give the same changes. */
+  readonly #rollDelay: RandomInt
   #uids = 0
 
   constructor(seed: number) {
     this.#roll = createRandomInt(seed)
+    this.#rollDelay = createRandomInt(seed)
     this.api.apply(...POOLS.slice(0, 1 + this.#roll(POOLS.length)).flat())
   }
 
   async startLeader(): Promise<SimControllerReplica> {
     const replica = new SimControllerReplica(this.api, {
       create: (options) => new Controller(options),
-      delay: () => this.#roll(4),
+      delay: () => this.#rollDelay(4),
     })
     await replica.controller.start()
     await replica.lead()
@@ -102,6 +105,19 @@ class History {
     )
   }
 
+  /**
+   * Maps the conflicts of Services with a sharing key to poolExhausted, because in a full pool their reason depends on
+   * the current users of its addresses.
+   */
+  normalizeReasons(assignments: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+    return new Map(
+      [...assignments].map(([name, text]) => {
+        const key = this.api.objects.get(`Service/default/${name}`)?.metadata.annotations['metallb.io/allow-shared-ip']
+        return [name, key && CONFLICT_REASONS.has(text) ? ' poolExhausted' : text]
+      }),
+    )
+  }
+
   #buildService(name: string): KubeObject {
     const known = this.api.objects.get(`Service/default/${name}`)
     const uid = known?.metadata.uid ?? `uid-${this.#uids++}`
@@ -122,14 +138,6 @@ class History {
  * Services.
  */
 const CONFLICT_REASONS: ReadonlySet<string> = new Set([' addressInUse', ' portInUse'])
-
-/**
- * Maps portInUse to poolExhausted, because in a full pool the reported reason depends on the current users of its
- * addresses.
- */
-function normalizeReasons(assignments: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
-  return new Map([...assignments].map(([name, text]) => [name, text === ' portInUse' ? ' poolExhausted' : text]))
-}
 
 async function waitTicks(count: number): Promise<void> {
   for (let left = count; left > 0; left--) await new Promise(setImmediate)
@@ -162,14 +170,14 @@ test(`Controller converges so that a new leader has nothing to write (${RUNS} ra
     history.api.delete('IPAddressPool', 'metallb-system', 'z')
     await waitUntilIdle(leader)
     const before = history.readAssignments()
-    const known = normalizeReasons(before)
+    const known = history.normalizeReasons(before)
     assignedCount += [...before.values()].filter((text) => !text.startsWith(' ')).length
     const writes = history.api.statusWrites.length
     leader.kill()
     const next = await history.startLeader()
     await waitUntilIdle(next)
     const after = history.readAssignments()
-    assert.deepEqual(normalizeReasons(after), known, `seed ${seed}`)
+    assert.deepEqual(history.normalizeReasons(after), known, `seed ${seed}`)
     const hasConflictReason = (name: string) => [before, after].some((one) => CONFLICT_REASONS.has(one.get(name) ?? ''))
     const newWrites = history.api.statusWrites.slice(writes).filter(({ object: { kind, name } }) => {
       return kind === 'Service' && !hasConflictReason(name)
