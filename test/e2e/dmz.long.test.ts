@@ -179,8 +179,9 @@ async function assertCountersMatchCapture(t: TestContext, count: typeof countWit
   await waitUntilReachable('outside', DMZ_IPS)
   await fixture.disableServerGso()
   await fixture.endHalfOpenConnections()
-  // A UDP client that happens to reuse a port of an earlier test would otherwise continue that test's connection.
-  for (const { host } of fixture.cluster.nodes) await host.run(['sh', '-c', 'conntrack -D -p udp --dport 80 || true'])
+  // A client that reuses the port of an earlier UDP flow or half-open TCP connection would continue its conntrack entry.
+  for (const { host } of fixture.cluster.nodes)
+    await host.run(['sh', '-c', 'for protocol in tcp udp; do conntrack -D -p $protocol --dport 80 || true; done'])
   await sleep(METRICS_CACHE_MS)
   let counted: readonly Traffic[] = []
   const sumCaptured = await captureTraffic(fixture, async () => {
