@@ -73,6 +73,7 @@ test('drain gives the share of the announcer to the other nodes, and doctor find
 })
 
 test('doctor --probe reports a node that drops its share without announcing, and the shares stay', async (t) => {
+  await waitForOutput('kubectl get servicel2statuses -A -o jsonpath={..status.node}', /^node-[23]$/)
   const rules = 'table ip fault { chain c { type filter hook forward priority 0; tcp dport 80 drop; }; }'
   await shell.runOrFail(`nft '${rules}'`, 'node-1')
   t.after(() => shell.runOrFail('nft delete table ip fault', 'node-1'))

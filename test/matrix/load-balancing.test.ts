@@ -15,6 +15,7 @@ import { assertEvenLoad, assertFlowsSurvive } from '../integration/apiserver/loa
 import { type BalancingCluster, createBalancingCluster } from '../integration/apiserver/load-balancing/cluster.ts'
 import {
   addAddresses,
+  addTable,
   formatAddresses,
   formatNodeAddresses,
   runIn,
@@ -23,7 +24,6 @@ import {
 } from '../integration/apiserver/load-balancing/network.ts'
 import type { BalancingNode } from '../integration/apiserver/load-balancing/node.ts'
 import { type TestService, Workload } from '../integration/apiserver/load-balancing/workload.ts'
-import { applyNftScript } from '../integration/netns/conn-forwarding-fixture.ts'
 
 const SEED = Number(process.env['LOAD_BALANCING_SEED'] ?? 1)
 /** The Pods also count invalid packets, and late ones of earlier tests. */
@@ -59,11 +59,6 @@ async function drainOnly(workload: Workload, drained: readonly BalancingNode[]):
   for (const node of cluster.nodes) if (!drained.includes(node)) await node.setDrained(false)
   for (const node of drained) await node.setDrained(true)
   await workload.settle()
-}
-
-async function addTable(t: TestContext, host: string, contents: string): Promise<void> {
-  await applyNftScript(host, `table inet test {\n${contents}\n}`)
-  t.after(() => runIn(host, 'nft delete table inet test'))
 }
 
 /** Sets the rp_filter of the DMZ's link for one test. The default route uses the other link. */
@@ -191,6 +186,21 @@ test('load balancing gives no weight to a node whose agent has died, and its flo
   })
   await assertEvenLoad(t, workload.services.slice(0, 1), pods)
 })
+
+for (const { dataPlane, link } of [
+  { dataPlane: 'IPVS', link: 'kube-ipvs0' },
+  { dataPlane: 'eBPF', link: 'cilium_host' },
+]) {
+  test(`load balancing gives no weight to a node that has the interface of ${dataPlane}`, async (t) => {
+    const workload = await Workload.deploy(t, cluster, { podCounts: [1, 2, 2, 3], pools: ['lan'] })
+    const backend = await findBackend(workload)
+    const pods = listPodsWithout(workload, backend)
+    await runIn(backend.name, `ip link add ${link} type bridge`)
+    t.after(() => runIn(backend.name, `ip link delete ${link}`))
+    await workload.settle(() => pods)
+    await assertEvenLoad(t, workload.services, pods)
+  })
+}
 
 test('load balancing gives no weight to a node whose rp_filter drops the clients', async (t) => {
   await setDmzRpFilter(t, cluster.nodes, 2)

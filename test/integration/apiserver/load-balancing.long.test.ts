@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests the promises of `spec.loadBalancing: DirectServerReturn` on six nodes with kube-proxy, on Layer 2 and with BGP.
- * test/matrix/load-balancing.test.ts has the rarer cases.
+ * test/matrix/load-balancing*.test.ts have the rarer cases.
  */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

@@ -32,7 +32,7 @@ let udpFlowCount = 0
 class Flow {
   isWaiting = false
   readonly close: () => void
-  readonly #send: () => void
+  readonly #send: (text: string) => void
   readonly #isUdp: boolean
   #port: number | undefined
   #error: string | undefined
@@ -51,12 +51,12 @@ class Flow {
       // A port that was used recently would continue an old flow.
       this.#port = 2000 + (udpFlowCount++ % 60_000)
       const connected = new Promise<void>((resolve) => socket.bind(this.#port, source).connect(PORT, ip, resolve))
-      this.#send = () => void connected.then(() => socket.send('?')).catch(onError)
+      this.#send = (text) => void connected.then(() => socket.send(text)).catch(onError)
       this.close = () => socket.close()
     } else {
       const socket = connect({ host: ip, port: PORT, localAddress: source }, () => (this.#port = socket.localPort))
       socket.on('data', onData).on('error', onError)
-      this.#send = () => socket.write('?')
+      this.#send = (text) => socket.write(text)
       this.close = () => socket.destroy()
     }
   }
@@ -68,11 +68,11 @@ class Flow {
   }
 
   /** Returns the reply, or a description of the error. */
-  async request(timeoutMs: number): Promise<Reply | string> {
+  async request(timeoutMs: number, text = '?'): Promise<Reply | string> {
     if (this.#error !== undefined) return this.#error
     const timeout = setTimeout(() => this.abort('no reply'), timeoutMs)
-    const retry = this.#isUdp ? setInterval(this.#send, UDP_RETRY_MS) : undefined
-    this.#send()
+    const retry = this.#isUdp ? setInterval(this.#send, UDP_RETRY_MS, text) : undefined
+    this.#send(text)
     this.isWaiting = true
     const result = await new Promise<Reply | string>((resolve) => (this.#onResult = resolve))
     this.isWaiting = false
@@ -87,6 +87,8 @@ const openFlows = new Set<{ flow: Flow; record: FlowRecord; confirmedMs: number;
 const records: FlowRecord[] = []
 let pause: PromiseWithResolvers<void> | undefined
 let newFlowTimer: NodeJS.Timeout | undefined
+/** The flows of `open`, which are not part of the traffic. */
+let manualFlows: readonly Flow[] = []
 
 /** Sends one request, or for a long flow, requests until the traffic stops. A long flow that ends earlier is replaced. */
 async function runFlow(target: FlowTarget, isLong: boolean): Promise<void> {
@@ -140,6 +142,23 @@ const COMMANDS = {
     }
     await Promise.all(Array.from({ length: SAMPLE_CONCURRENCY }, work))
     return replies
+  },
+
+  /** Closes the flows of the previous call, and opens one to each target. They send only what `ask` commands. */
+  open(targets: readonly FlowTarget[]): void {
+    for (const flow of manualFlows) flow.close()
+    manualFlows = targets.map((target) => new Flow(target))
+  },
+
+  /** Sends a request on each flow of `open` in turn, and returns the Pods that reply. Ends with the first error. */
+  async ask(text: string): Promise<{ pods: string[]; error?: string }> {
+    const pods: string[] = []
+    for (const flow of manualFlows) {
+      const reply = await flow.request(FIRST_REPLY_TIMEOUT_MS, text)
+      if (typeof reply === 'string') return { pods, error: reply }
+      pods.push(reply.pod)
+    }
+    return { pods }
   },
 
   /** Returns the total throughput of `count` downloads in Mbit/s, after slow start. */

@@ -5,10 +5,12 @@
  *   remote ── router ─┬─ lan (eth0, default route) ── nodes, client, API server
  *                     └─ dmz (eth1) ───────────────── nodes
  */
+import type { TestContext } from 'node:test'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { NetnsHost } from '../../../framework/netns/netns-host.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import { BirdRouter } from '../../../framework/routers/bird.ts'
+import { applyNftScript } from '../../netns/conn-forwarding-fixture.ts'
 
 /** Subnet N is 10.0.N.0/24 and fd00:0:N::/64. The Pods of node N are in subnet N. */
 export type Subnet = number
@@ -35,6 +37,12 @@ export function formatNodeAddresses(node: number): readonly [string, string] {
 /** Runs shell commands in a network namespace, and returns their output. */
 export async function runIn(host: string, ...commands: readonly string[]): Promise<string> {
   return await run(['ip', 'netns', 'exec', host, 'sh', '-ec', commands.join('\n')])
+}
+
+/** Adds the nftables table `inet test` to a host for the duration of a test. */
+export async function addTable(t: TestContext, host: string, contents: string): Promise<void> {
+  await applyNftScript(host, `table inet test {\n${contents}\n}`)
+  t.after(() => runIn(host, 'nft delete table inet test'))
 }
 
 /** Adds the addresses of the host numbers to a link, and brings it up. */
