@@ -36,10 +36,11 @@ export async function assertEvenLoad(
 /** Keeps flows open and starts new ones during `event`, and asserts that no TCP connection to a surviving Pod breaks. */
 export async function assertFlowsSurvive(
   t: TestContext,
-  { services }: Workload,
+  workload: Workload,
   event: () => Promise<unknown>,
   { brokenUdp = 0, failed = 0 }: Tolerances = {},
 ): Promise<void> {
+  const { services } = workload
   let flows: readonly FlowRecord[]
   try {
     for (const { client, targets } of services) await client.call('start', targets, LONG_FLOWS_PER_TARGET)
@@ -51,7 +52,9 @@ export async function assertFlowsSurvive(
   const openCount = LONG_FLOWS_PER_TARGET * services.flatMap(({ ips }) => ips).length
   const excess = PROTOCOLS.flatMap((protocol) => {
     const all = flows.filter((flow) => flow.protocol === protocol)
-    const broken = all.filter(({ pod, error }) => pod && error)
+    const early = all.filter(({ move }) => protocol === 'UDP' && move && workload.isEarlyMove(move))
+    if (early.length > 0) t.diagnostic(`UDP: ${early.length} moved to a new announcer that had no buckets yet`)
+    const broken = all.filter((flow) => flow.pod && flow.error && !early.includes(flow))
     const failures = all.filter(({ pod }) => !pod)
     const waitS = all.reduce((max, { waitMs }) => Math.max(max, waitMs), 0) / 1000
     t.diagnostic(

@@ -6,7 +6,7 @@ import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { buildEndpointSlice, buildMetallbObject, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { pollUntil, waitUntil } from '../../../framework/netns/poll.ts'
 import type { FlowClient } from './client.ts'
-import type { FlowTarget } from './client-process.ts'
+import type { FlowMove, FlowTarget } from './client-process.ts'
 import type { BalancingCluster, PoolName } from './cluster.ts'
 import { formatAddresses, GATEWAY, runIn, SUBNETS } from './network.ts'
 import { type BalancingNode, POLLING } from './node.ts'
@@ -38,6 +38,8 @@ const POOL_HOSTS = { first: 100, last: 199 }
 /** A sample misses a Pod that has its share with a probability of 0.03 %. */
 const SAMPLED_FLOWS_PER_POD = 8
 const SAMPLE_TIMEOUT_MS = 5000
+/** No bucket moves to a new Pod earlier (docs/concepts/load-balancing.md#shares). */
+const WEIGHT_DELAY_MS = 2000
 
 /** Each workload has new addresses, so that it meets no conntrack entry of an earlier test. */
 let nextHost = POOL_HOSTS.first
@@ -46,6 +48,8 @@ export class Workload {
   readonly services: readonly TestService[]
   readonly readyPods: Set<string>
   readonly #terminatingPods = new Set<string>()
+  /** When the Pods became ready whose node had none before, in Unix time. */
+  readonly #firstPods: Readonly<{ pod: string; atMs: number }>[] = []
   readonly #cluster: BalancingCluster
   readonly #options: WorkloadOptions
   #isBalanced = false
@@ -119,7 +123,11 @@ export class Workload {
 
   /** Makes the Pods in `add` ready, and lets those in `remove` terminate. These serve their flows until they are deleted. */
   async changePods({ add = [], remove = [] }: Readonly<{ add?: readonly string[]; remove?: readonly string[] }>) {
-    for (const pod of add) this.readyPods.add(pod)
+    const idleNodes = this.#cluster.nodes.filter((node) => this.listReadyPods([node]).length === 0)
+    for (const pod of add) {
+      if (idleNodes.some(({ pods }) => pods.includes(pod))) this.#firstPods.push({ pod, atMs: Date.now() })
+      this.readyPods.add(pod)
+    }
     for (const pod of remove) {
       this.readyPods.delete(pod)
       this.#terminatingPods.add(pod)
@@ -131,6 +139,16 @@ export class Workload {
     this.#terminatingPods.clear()
     await this.#writeEndpoints()
     await this.settle()
+  }
+
+  /**
+   * Reports whether a flow has moved to a node's first Pod before any bucket did. That node has then announced the address
+   * before it had its buckets (docs/concepts/load-balancing.md#limits).
+   */
+  isEarlyMove({ pod, atMs }: FlowMove): boolean {
+    return this.#firstPods.some(
+      (first) => first.pod === pod && first.atMs <= atMs && atMs < first.atMs + WEIGHT_DELAY_MS,
+    )
   }
 
   /** Cuts the power of a node, and gives up the flows of its Pods. */
