@@ -307,3 +307,21 @@ for (const { pattern, expected } of [
     assert.equal((await response).results[0]?.outcome, expected)
   })
 }
+
+for (const service of [null, 'default/s0']) {
+  for (const { pattern, expected } of [
+    { pattern: '.', expected: 'ok' },
+    { pattern: '.......x', expected: 'intermittent' },
+  ]) {
+    test(`DataPathProber returns ${expected} on demand for ${service ?? 'all Services'} if an intermittent failure turns into the pattern ${pattern}`, async () => {
+      const { clock, prober, network, listFailed } = await startProber(4)
+      network.respond = createPattern('x..')
+      await clock.advance(120_000)
+      assert.equal(listFailed().length, 4)
+      network.respond = createPattern(pattern)
+      const response = prober.probeOnDemand({ service })
+      await clock.advance(13_000)
+      assert.deepEqual(new Set((await response).results.map(({ outcome }) => outcome)), new Set([expected]))
+    })
+  }
+}
