@@ -112,7 +112,8 @@ export class DataPathProber {
    * Probes the named Services, or the targets with failed and then with the oldest results, ahead of all others but within the
    * rate limit. Resolves when each has a new confirmed result, or after `timeoutMs` with those that have one. A
    * target whose failure is not confirmed by then is returned as `pending`. For named Services, the results include the
-   * targets that are skipped, and a series of probes looks for intermittent failures.
+   * targets that are skipped, and a series of probes looks for intermittent failures. A known intermittent failure is
+   * probed outside the rate limit until it recurs or is cleared, which would otherwise take minutes.
    */
   async probeOnDemand(
     { service }: OnDemandDataPathRequest,
@@ -131,9 +132,12 @@ export class DataPathProber {
     const isFresh = ({ port, outcome, probedAtMs }: DataPathTarget) =>
       port === 0 || outcome === 'noPeerOnLink' || probedAtMs >= startWallMs
     const isInSeries = (target: DataPathTarget) => target.outcome === 'ok' && flaps.isObserved(target)
-    const isDone = (target: DataPathTarget) => isFresh(target) && !isInSeries(target)
+    const mayBeRepaired = (target: DataPathTarget) => flaps.isFlapping(target) && !this.#table.isFailing(target)
+    const isDone = (target: DataPathTarget) => isFresh(target) && !isInSeries(target) && !mayBeRepaired(target)
     while (this.#isRunning && !chosen.filter(isCurrent).every(isDone) && clock.monotonicMs() - startMs < timeoutMs) {
       this.#addOnDemand(chosen.filter(isInSeries))
+      for (const target of chosen.filter(mayBeRepaired))
+        if (!this.#inFlight.has(target)) runInBackground('probing the data path', this.#probe(target))
       await sleep(clock, ON_DEMAND_POLL_INTERVAL_MS)
     }
     const results = chosen.filter(isCurrent).flatMap((target): readonly DataPathResult[] => {
@@ -186,25 +190,29 @@ export class DataPathProber {
   }
 
   async #probeInNextSlot(): Promise<void> {
-    const { clock, waitForSlot, transport } = this.#options
+    const { clock, waitForSlot } = this.#options
     this.#isWaitingForSlot = true
     await waitForSlot()
     this.#isWaitingForSlot = false
     const target = this.#isRunning ? this.#table.schedule.take(clock.monotonicMs()) : undefined
     // The Service may have opted out, or its address may have been released, since its targets were last updated.
     if (target && this.#planned.has(target.service)) this.#syncService(target.service)
-    if (target && this.#table.get(target.service).includes(target)) {
-      this.#inFlight.add(target)
-      this.#probeNext()
-      const outcome = await transport.probe(target, this.#table.isFailing(target))
-      this.#inFlight.delete(target)
-      if (!this.#isRunning) return
-      if (outcome !== 'pending') this.#progressMs = clock.monotonicMs()
-      // In a large cluster, an address can move between two other nodes without a new plan on this node.
-      if (outcome !== 'ok') this.#syncService(target.service)
-      if (transport.hasSeenDirectServerReturn) this.#table.flaps.delete(target)
-      this.#table.record(target, outcome, { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() })
-    }
+    if (target && this.#table.get(target.service).includes(target)) await this.#probe(target)
+    else this.#probeNext()
+  }
+
+  async #probe(target: DataPathTarget): Promise<void> {
+    const { clock, transport } = this.#options
+    this.#inFlight.add(target)
+    this.#probeNext()
+    const outcome = await transport.probe(target, this.#table.isFailing(target))
+    this.#inFlight.delete(target)
+    if (!this.#isRunning) return
+    if (outcome !== 'pending') this.#progressMs = clock.monotonicMs()
+    // In a large cluster, an address can move between two other nodes without a new plan on this node.
+    if (outcome !== 'ok') this.#syncService(target.service)
+    if (transport.hasSeenDirectServerReturn) this.#table.flaps.delete(target)
+    this.#table.record(target, outcome, { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() })
     this.#probeNext()
   }
 
