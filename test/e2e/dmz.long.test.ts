@@ -179,6 +179,10 @@ async function assertCountersMatchCapture(t: TestContext, count: typeof countWit
   await waitUntilReachable('outside', DMZ_IPS)
   await fixture.disableServerGso()
   await fixture.endHalfOpenConnections()
+  // Data path probes count as connections, but the client's capture lacks them.
+  const annotate = `kubectl annotate service ${COUNTED_SERVICES.join(' ')} metallb.io/data-path-probes`
+  await fixture.shell.runOrFail(`${annotate}=false`)
+  t.after(() => fixture.shell.runOrFail(`${annotate}-`))
   // A client that reuses the port of an earlier UDP flow or half-open TCP connection would continue its conntrack entry.
   for (const { host } of fixture.cluster.nodes)
     await host.run(['sh', '-c', 'for protocol in tcp udp; do conntrack -D -p $protocol --dport 80 || true; done'])
