@@ -325,3 +325,12 @@ for (const service of [null, 'default/s0']) {
     })
   }
 }
+
+test('DataPathProber returns ok on demand after a fault that has ended before it was confirmed as intermittent', async () => {
+  const { clock, prober, network, probes } = await startProber(4)
+  network.respond = createPattern('x.x.x'.padEnd(1000, '.'))
+  while (probes.length < 4 * 7) await clock.advance(100)
+  const response = prober.probeOnDemand({ service: null })
+  await clock.advance(13_000)
+  assert.deepEqual(new Set((await response).results.map(({ outcome }) => outcome)), new Set(['ok']))
+})
