@@ -112,8 +112,8 @@ export class DataPathProber {
    * Probes the named Services, or the targets with failed and then with the oldest results, ahead of all others but within the
    * rate limit. Resolves when each has a new confirmed result, or after `timeoutMs` with those that have one. A
    * target whose failure is not confirmed by then is returned as `pending`. For named Services, the results include the
-   * targets that are skipped, and a series of probes looks for intermittent failures. A known intermittent failure is
-   * probed outside the rate limit until it recurs or is cleared, which would otherwise take minutes.
+   * targets that are skipped, and a series of probes looks for intermittent failures. A target that has failed repeatedly
+   * is probed outside the rate limit until it fails again or is cleared, which would otherwise take minutes.
    */
   async probeOnDemand(
     { service }: OnDemandDataPathRequest,
@@ -132,7 +132,8 @@ export class DataPathProber {
     const isFresh = ({ port, outcome, probedAtMs }: DataPathTarget) =>
       port === 0 || outcome === 'noPeerOnLink' || probedAtMs >= startWallMs
     const isInSeries = (target: DataPathTarget) => target.outcome === 'ok' && flaps.isObserved(target)
-    const mayBeRepaired = (target: DataPathTarget) => flaps.isFlapping(target) && !this.#table.isFailing(target)
+    const mayBeRepaired = (target: DataPathTarget) =>
+      (flaps.isFlapping(target) || flaps.isSuspected(target)) && !this.#table.isFailing(target)
     const isDone = (target: DataPathTarget) => isFresh(target) && !isInSeries(target) && !mayBeRepaired(target)
     while (this.#isRunning && !chosen.filter(isCurrent).every(isDone) && clock.monotonicMs() - startMs < timeoutMs) {
       this.#addOnDemand(chosen.filter(isInSeries))

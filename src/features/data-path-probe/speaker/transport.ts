@@ -68,7 +68,7 @@ export class DataPathTransport {
   }
 
   /**
-   * Sends one probe, for which the caller has obtained a rate-limit slot. With `verifiesLink`, the node must have
+   * Sends one probe. The caller applies the rate limit to its first SYN. With `verifiesLink`, the node must have
    * replied to ARP or NDP in the last seconds, so that a fault of this node's own link is not reported as the other's.
    */
   async probe(
