@@ -5,7 +5,7 @@
  */
 
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from '../../diagnostics/catalogue.ts'
-import type { ExplainFact } from '../../diagnostics/explain-response.ts'
+import { buildFact, type ExplainFact } from '../../diagnostics/explain-response.ts'
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import { hasOutdatedCrd } from '../../diagnostics/speaker-findings.ts'
 import type { ConnectionForwardingSummary, NodeStatusRow } from '../../diagnostics/status-response.ts'
@@ -93,7 +93,8 @@ export function explainConnectionForwarding(
   if (l2.length + bgp.length === 0) return []
   if (!summary)
     return [
-      buildInfoFact(
+      buildFact(
+        null,
         'they break when they reach another node; speaker.connectionForwarding=true in the chart keeps them',
       ),
     ]
@@ -127,16 +128,22 @@ export function explainConnectionForwarding(
   return [
     ...(isForwarded ? [description] : []),
     ...(disabledNodes.length > 0
-      ? [buildInfoFact(`not preserved if they reach ${formatList(disabledNodes)}, where connection forwarding is off`)]
+      ? [
+          buildFact(
+            null,
+            `not preserved if they reach ${formatList(disabledNodes)}, where connection forwarding is off`,
+          ),
+        ]
       : []),
     ...addresses.flatMap(({ text, family, nodesWithoutFamily }) => {
       const where = `if they reach ${formatList(nodesWithoutFamily)}, where the Node has no InternalIP of ${family}`
-      return nodesWithoutFamily.length > 0 ? buildInfoFact(`not preserved for ${text} ${where}`) : []
+      return nodesWithoutFamily.length > 0 ? buildFact(null, `not preserved for ${text} ${where}`) : []
     }),
-    ...(others.length > 0 ? [buildInfoFact(`not preserved on ${formatPorts(others)}`)] : []),
+    ...(others.length > 0 ? [buildFact(null, `not preserved on ${formatPorts(others)}`)] : []),
     ...(excessPorts.length > 0
       ? [
-          buildInfoFact(
+          buildFact(
+            null,
             `not preserved on ${formatPorts(excessPorts)}: only the first ${MAX_CONNECTION_FORWARDING_PORTS} ports of a protocol are forwarded`,
           ),
         ]
@@ -154,7 +161,8 @@ function formatPorts(ports: readonly ServicePort[]): string {
  */
 function describeForwarding(routes: number | null): ExplainFact {
   if (routes !== null && routes > MAX_NODES_PER_FORWARDED_PACKET) {
-    return buildInfoFact(
+    return buildFact(
+      null,
       `preserved only in part: ${routes} nodes announce, and a packet is tried on ${MAX_NODES_PER_FORWARDED_PACKET}`,
     )
   }
@@ -168,7 +176,8 @@ function describeForwarding(routes: number | null): ExplainFact {
 
 function describeBalancedSearch(nodes: number): ExplainFact {
   return nodes > MAX_NODES_PER_FORWARDED_PACKET
-    ? buildInfoFact(
+    ? buildFact(
+        null,
         `preserved only in part: ${nodes} nodes have Pods, and a packet is tried on ${MAX_NODES_PER_FORWARDED_PACKET}`,
       )
     : {
@@ -176,8 +185,4 @@ function describeBalancedSearch(nodes: number): ExplainFact {
         subject: '',
         text: 'preserved for TCP and UDP: a node forwards unknown flows to the other nodes with Pods, within its own network',
       }
-}
-
-function buildInfoFact(text: string): ExplainFact {
-  return { ok: null, subject: '', text }
 }
