@@ -18,7 +18,7 @@ export async function continueDownload({ client }: DemoFixture, address: string,
   const response = await client.download(`http://${address}/download/${name}`, PROGRESS_BYTES)
   if (response.ok) return `${(Number(response.body) / 1e6).toFixed(1)} MB`
   throw createExpectationError(
-    `The download from ${address} failed: ${response.reason}. See the logs connections-node-*.log.`,
+    `The download from ${address} failed: ${response.reason}. See the logs nftables-agent-node-*.log.`,
   )
 }
 

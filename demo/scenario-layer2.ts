@@ -97,7 +97,7 @@ async function sendPing({ client }: DemoFixture, log: DemoLogger): Promise<strin
         failure = String(error)
         return undefined
       }),
-    () => `${ADDRESS} does not answer ping. See the logs connections-node-*.log. ${failure}`,
+    () => `${ADDRESS} does not answer ping. See the logs nftables-agent-node-*.log. ${failure}`,
   )
   log(`client: ping ${ADDRESS}: ${output.split('\n')[1]}`)
   return `echo reply from ${ADDRESS}`

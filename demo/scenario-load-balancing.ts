@@ -57,7 +57,7 @@ async function sendRequests({ client }: DemoFixture, endpoint: string, sourcePor
     const response = await client.fetch(`http://${endpoint}/`, DEFAULT_TIMEOUT_MS, port)
     if (!response.ok)
       throw createExpectationError(
-        `GET http://${endpoint}/ failed: ${response.reason}. See the logs connections-node-*.log.`,
+        `GET http://${endpoint}/ failed: ${response.reason}. See the logs nftables-agent-node-*.log.`,
       )
     responses.push(JSON.parse(response.body))
   }

@@ -95,7 +95,7 @@ export function emitHelmValuesReference(valuesYaml: string, schema: ValuesSchema
 const SECTION_TITLES: Readonly<Record<string, string>> = {
   controller: 'Controller',
   speaker: 'Speaker',
-  connections: 'The nftables agent',
+  nftablesAgent: 'The nftables agent',
   prometheus: 'Monitoring',
   fleet: 'Multiple clusters',
 }

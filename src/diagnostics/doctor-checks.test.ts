@@ -367,7 +367,7 @@ for (const { probed, expected } of [
 
 for (const { containers, expected } of [
   { containers: ['speaker'], expected: 'notApplicable' },
-  { containers: ['speaker', 'connections'], expected: 'passed' },
+  { containers: ['speaker', 'nftables-agent'], expected: 'passed' },
 ]) {
   test(`the check of the nftables agents is ${expected} without forwarding, for Pods with ${containers.join(' and ')}`, () => {
     const pod = parseComponentPod({

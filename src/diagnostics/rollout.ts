@@ -105,7 +105,7 @@ export function parseComponentPod(pod: Json<V1Pod>): ComponentPod | null {
     changedMs: isTerminating ? Math.max(deletedMs, startedMs) : startedMs,
     failures: isTerminating ? [] : containers.flatMap((container) => parseFailure(container, pod) ?? []),
     schedulingError: isUnschedulable ? sanitizeText(scheduled.message) || 'no node fits' : '',
-    ...(containers.some((one) => one.name === 'connections') && { hasNftablesAgent: true }),
+    ...(containers.some((one) => one.name === 'nftables-agent') && { hasNftablesAgent: true }),
   }
 }
 

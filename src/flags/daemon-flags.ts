@@ -205,7 +205,7 @@ export const SPEAKER_FLAGS = {
   }),
   'nftables-agent-socket': defineStringFlag({
     help: 'path of the Unix socket of the nftables agent',
-    defaultValue: '/run/metallb-connections/socket',
+    defaultValue: '/run/metallb-nftables-agent/socket',
   }),
   host: defineStringFlag({
     help: 'address of this host',

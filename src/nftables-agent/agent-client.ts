@@ -52,7 +52,7 @@ export type NftablesAgentClientOptions = Readonly<{
 }>
 
 const REMEDIATIONS: Readonly<Record<string, string>> = {
-  EPERM: 'give the container "connections" the capability NET_ADMIN, outside of a user namespace',
+  EPERM: 'give the container "nftables-agent" the capability NET_ADMIN, outside of a user namespace',
   ENOENT: 'load the kernel modules of nftables for ct, fib, hash, limit, nat and reject',
   ENOTSUP: 'use Linux 5.10 or newer, with nftables',
   EPROTONOSUPPORT: 'load the kernel module nf_tables',
@@ -289,7 +289,7 @@ export class NftablesAgentClient {
       reason = error.code ?? error.message
     })
     socket.on('close', () => {
-      const absence = `the nftables agent (container "connections") is unreachable at ${socketPath} (${reason})`
+      const absence = `the nftables agent (container "nftables-agent") is unreachable at ${socketPath} (${reason})`
       this.#resolveCount(0, null)
       this.#finishTrafficRead({ ok: false, reason: absence })
       if (this.#phase === 'closed') return
@@ -372,6 +372,6 @@ export class NftablesAgentClient {
 
 function formatWriteError(table: AgentTable, errno: number): string {
   const name = getSystemErrorName(-errno)
-  const remediation = REMEDIATIONS[name] ?? 'read the log of the container "connections"'
-  return `the nftables agent (container "connections") cannot write its ${table} rules (${name}): ${remediation}`
+  const remediation = REMEDIATIONS[name] ?? 'read the log of the container "nftables-agent"'
+  return `the nftables agent (container "nftables-agent") cannot write its ${table} rules (${name}): ${remediation}`
 }

@@ -88,7 +88,7 @@ export class TrafficReadingDecoder {
     }
     const errno = bytes.readUInt16BE(ERRNO_OFFSET)
     if (errno !== 0) {
-      const reason = `the nftables agent (container "connections") cannot read the traffic counters (${getSystemErrorName(-errno)}); read its log`
+      const reason = `the nftables agent (container "nftables-agent") cannot read the traffic counters (${getSystemErrorName(-errno)}); read its log`
       return { ok: false, reason }
     }
     const tableHandles = { ipv4: readValue(bytes, 0), ipv6: readValue(bytes, 1) }

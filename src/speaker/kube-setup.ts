@@ -188,7 +188,8 @@ export async function createKubeEnvironment(
       ),
     loadLastGoodConfig: () => readLastGoodConfigMap(kubeOptions, RESTORE_TIMEOUT_MS),
     isDaemonSetDeleted: () => isDaemonSetDeleted({ ...kubeOptions, podName }),
-    isLastAgent: (timeoutMs) => willReplacementPodLackContainer('connections', { ...kubeOptions, podName, timeoutMs }),
+    isLastAgent: (timeoutMs) =>
+      willReplacementPodLackContainer('nftables-agent', { ...kubeOptions, podName, timeoutMs }),
     acceptedOpenWithoutCapabilities: (peer) => hasAcceptedOpenWithoutCapabilities(peer, kubeOptions),
     createReporter,
   }

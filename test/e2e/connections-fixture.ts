@@ -35,7 +35,7 @@ export type ConnectionForwardingFixture = E2eFixture &
     sendCommand(sendCommand: LoadClientCommand): Promise<LoadClientStats>
   }>
 
-const IMAGE = join(import.meta.dirname, '../../build/image/connections.tar')
+const IMAGE = join(import.meta.dirname, '../../build/image/nftables-agent.tar')
 const POOLS = ['lan', 'routed'] as const
 const POLICIES = ['Local', 'Cluster'] as const
 

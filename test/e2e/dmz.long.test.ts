@@ -251,7 +251,7 @@ test('the agent runs with NET_ADMIN only, and cannot write sysctls', async () =>
     true,
   )
   const pids = (await run(['ip', 'netns', 'pids', OWNER])).split('\n')
-  const agent = pids.find((pid) => readFileIfExists(`/proc/${pid}/cmdline`)?.startsWith('/connections\0'))
+  const agent = pids.find((pid) => readFileIfExists(`/proc/${pid}/cmdline`)?.startsWith('/nftables-agent\0'))
   // CAP_NET_ADMIN is capability 12.
   assert.match(readFileIfExists(`/proc/${agent}/status`) ?? '', /^CapBnd:\s+0+1000$/m)
   assert.match(readFileIfExists(`/proc/${agent}/mounts`) ?? '', /^proc \/proc\/sys proc ro,/m)

@@ -310,7 +310,7 @@ test('kubectl metallb status and doctor show the owner and the backends, and fin
 
 test('the nftables agents of the VIP have no warning about the changes of kube-proxy and the other agent', async () => {
   for (const { name } of machines.nodes) {
-    const log = await runOnClient(`kubectl -n kube-system logs metallb-control-plane-${name} -c connections`)
+    const log = await runOnClient(`kubectl -n kube-system logs metallb-control-plane-${name} -c nftables-agent`)
     assert.match(log, /^(?:.*"level":"info".*\n)+$/)
   }
 })

@@ -40,7 +40,7 @@ export class RandomDisruptionRunner {
   constructor(
     fixture: ConnectionForwardingFixture,
     seed: number,
-    containers: readonly string[] = ['speaker', 'connections'],
+    containers: readonly string[] = ['speaker', 'nftables-agent'],
   ) {
     this.#containers = containers
     this.#fixture = fixture

@@ -151,11 +151,11 @@ const RENDER_CASES: Readonly<{ values: string; template: string; rendered: strin
   },
   {
     values:
-      '{speaker: {image: {repository: a.example/lb, tag: v9}}, connections: {image: {repository: a.example/agent, tag: v9}}}',
+      '{speaker: {image: {repository: a.example/lb, tag: v9}}, nftablesAgent: {image: {repository: a.example/agent, tag: v9}}}',
     template: 'controller',
     rendered: [
       '# speaker.image is a.example/lb:v9, which is assumed',
-      '# connections.image is a.example/agent:v9, which is assumed',
+      '# nftablesAgent.image is a.example/agent:v9, which is assumed',
     ],
   },
   {

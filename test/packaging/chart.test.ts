@@ -277,13 +277,13 @@ const REJECTED: Readonly<{ name: string; values: string; error: RegExp }>[] = [
   },
   {
     name: 'a mark mask with too few bits',
-    values: '{speaker: {returnPath: true}, connections: {markMask: "0x100"}}',
-    error: /connections.markMask is 0x100; expected exactly six bits/,
+    values: '{speaker: {returnPath: true}, nftablesAgent: {markMask: "0x100"}}',
+    error: /nftablesAgent.markMask is 0x100; expected exactly six bits/,
   },
   {
     name: "a mark mask with kube-proxy's masquerade bit",
-    values: '{speaker: {returnPath: true}, connections: {markMask: 0x401f}}',
-    error: /connections.markMask is 0x401f; .*kube-proxy/,
+    values: '{speaker: {returnPath: true}, nftablesAgent: {markMask: 0x401f}}',
+    error: /nftablesAgent.markMask is 0x401f; .*kube-proxy/,
   },
   {
     name: 'an image digest without its algorithm',
@@ -337,12 +337,12 @@ const AGENT_FEATURE_CASES = [
   { values: 'speaker: {rejectUnusedPorts: true}', flags: ['--reject-unused-ports'] },
   { values: 'speaker: {connectionForwarding: true}', flags: ['--connection-forwarding'] },
   {
-    values: '{speaker: {returnPath: true}, connections: {markMask: "0x03F00000"}}',
+    values: '{speaker: {returnPath: true}, nftablesAgent: {markMask: "0x03F00000"}}',
     flags: ['--return-path'],
     agentFlags: ['--mark-mask=0x3f00000'],
   },
   {
-    values: '{speaker: {ping: true, returnPath: true}, connections: {pingsPerSecond: 2000000, markMask: 0xfc000000}}',
+    values: '{speaker: {ping: true, returnPath: true}, nftablesAgent: {pingsPerSecond: 2000000, markMask: 0xfc000000}}',
     flags: ['--ping', '--return-path'],
     agentFlags: ['--pings-per-second=2000000', '--mark-mask=0xfc000000'],
   },
@@ -367,7 +367,7 @@ for (const { values, flags, agentFlags = [] } of AGENT_FEATURE_CASES) {
         capabilities: { drop: ['ALL'], add: [capability] },
       })),
     )
-    assert.equal(getNestedField(containers[1], 'image'), 'localhost/metallb-ts/connections:v0.1.0')
+    assert.equal(getNestedField(containers[1], 'image'), 'localhost/metallb-ts/nftables-agent:v0.1.0')
     assert.deepEqual(getNestedField(constraints, 'allowedCapabilities'), ['NET_RAW', 'NET_ADMIN'])
     assert.equal(getNestedField(constraints, 'allowPrivilegedContainer'), false)
   })
@@ -376,7 +376,7 @@ for (const { values, flags, agentFlags = [] } of AGENT_FEATURE_CASES) {
 test('the chart adds neither the nftables agent nor NET_ADMIN while all features of the agent are off', () => {
   const { text, containers } = renderSpeakerPod(`
     speaker: {ping: false, returnPath: null, trafficMetrics: false, rejectUnusedPorts: false}
-    connections: {pingsPerSecond: 50, markMask: "0x3f00"}`)
+    nftablesAgent: {pingsPerSecond: 50, markMask: "0x3f00"}`)
   assert.equal(containers.length, 1)
   assert.doesNotMatch(text, /NET_ADMIN/)
   assert.ok(text === renderSpeakerPod('').text)

@@ -337,7 +337,7 @@ speaker:
   connectionForwarding: false
   extraContainers: []
 
-connections:
+nftablesAgent:
   # Rate limit of `speaker.connectionForwarding`: packets of unknown connections that a node forwards per second. The byte
   # limit is 1,500 times this. One client gets at most a quarter.
   packetsPerSecond: 100000
@@ -347,7 +347,7 @@ connections:
   # Set it only if another program on the nodes uses one of these bits.
   markMask: ""
   image:
-    repository: metallb-ts/connections
+    repository: metallb-ts/nftables-agent
     tag: ""
     digest: ""
     pullPolicy: ""
@@ -356,7 +356,7 @@ connections:
 
 # Alpha. A virtual IP (VIP) for the Kubernetes API server (docs/concepts/control-plane-vip.md).
 controlPlane:
-  # Provides the VIP with a DaemonSet, for k3s and RKE2. It uses `speaker.image` and `connections.image`. With kubeadm,
+  # Provides the VIP with a DaemonSet, for k3s and RKE2. It uses `speaker.image` and `nftablesAgent.image`. With kubeadm,
   # whose kubelets need the VIP before they can start a DaemonSet, use `metallb control-plane manifest` instead.
   enabled: false
   # The VIP: an unused IPv4 or IPv6 address in the network of the control-plane nodes. Required with `enabled`.

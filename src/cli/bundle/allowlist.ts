@@ -178,4 +178,4 @@ export const ALLOWED_FLAGS: ReadonlyMap<string, Readonly<{ isBoolean: boolean }>
 export const ALLOWED_VARIABLES: ReadonlySet<string> = new Set(DAEMON_FLAGS.flatMap(([, { env }]) => env ?? []))
 
 /** The containers that run our programs. PowerDNS, HAProxy, FRR and sidecars may log anything. */
-export const DAEMON_CONTAINERS: ReadonlySet<string> = new Set(['controller', 'speaker', 'connections', 'fleet'])
+export const DAEMON_CONTAINERS: ReadonlySet<string> = new Set(['controller', 'speaker', 'nftables-agent', 'fleet'])

@@ -32,7 +32,7 @@ const WEB = { namespace: 'default', name: 'web' }
 
 type PodOptions = Readonly<{
   age?: number
-  /** The status of the main container, and of the sidecar `connections`. */
+  /** The status of the main container, and of the sidecar `nftables-agent`. */
   main?: object
   sidecar?: object
   isReady?: boolean
@@ -65,7 +65,7 @@ class Fixture {
     const [component, number] = name.split('-')
     const running = { state: { running: { startedAt: this.ago(age) } } }
     const labels = { app: 'metallb', component, 'app.kubernetes.io/component': component }
-    const containers = [component, 'connections'].map((one) => ({ name: one, image: `example.com/${one}:2` }))
+    const containers = [component, 'nftables-agent'].map((one) => ({ name: one, image: `example.com/${one}:2` }))
     const isRunning = !main && !sidecar
     this.api.put(PODS, {
       metadata: { namespace: NAMESPACE, name, labels, creationTimestamp: this.ago(age), ...metadata },
@@ -75,7 +75,7 @@ class Fixture {
         conditions: [{ type: 'Ready', status: (isReady ?? isRunning) ? 'True' : 'False' }],
         containerStatuses: [
           { name: component, ...(main ?? running) },
-          { name: 'connections', ...(sidecar ?? running) },
+          { name: 'nftables-agent', ...(sidecar ?? running) },
         ],
         ...status,
       },
@@ -240,7 +240,7 @@ const CASES: readonly Readonly<{
     name: 'a new speaker whose sidecar has no image',
     arrange: (fixture) => fixture.putPod('speaker-2', { age: 2, sidecar: waitFor('ImagePullBackOff') }),
     expected: ['warning containerFailing'],
-    message: /^container connections is in ImagePullBackOff: load the image example\.com\/connections:2 /,
+    message: /^container nftables-agent is in ImagePullBackOff: load the image example\.com\/nftables-agent:2 /,
   },
   {
     name: 'a new speaker in a crash loop',

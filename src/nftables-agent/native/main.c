@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * The nftables agent, `connections`. It receives the desired entries from the speaker on a Unix socket and
+ * The nftables agent. It receives the desired entries from the speaker on a Unix socket and
  * reconciles the nftables rules with them.
  */
 #define _GNU_SOURCE
@@ -44,9 +44,9 @@
 #define DEFAULT_CONTROL_PLANE_LIFETIME_S 60
 
 static const char USAGE[] =
-    "Usage: connections [FLAG...]\n"
+    "Usage: nftables-agent [FLAG...]\n"
     "Writes the nftables rules on behalf of the speaker. Requires NET_ADMIN.\n\n"
-    "  --socket=PATH           where the speaker connects (default: /run/metallb-connections/socket)\n"
+    "  --socket=PATH           where the speaker connects (default: /run/metallb-nftables-agent/socket)\n"
     "  --packets-per-second=N  how many packets this node passes on, from 100 to 10000000 (default: 100000);\n"
     "                          it also passes on at most 1500 times as many bytes\n"
     "  --pings-per-second=N    how many echo requests this node answers in each IP family, from 1 to 10000000\n"
@@ -414,7 +414,7 @@ static void ignore_output_errors(void) {
 
 int main(int count, char **arguments) {
   ignore_output_errors();
-  const char *path = "/run/metallb-connections/socket";
+  const char *path = "/run/metallb-nftables-agent/socket";
   bool removing = false, is_control_plane = false;
   for (int i = 1; i < count; i++) {
     const char *argument = arguments[i], *socket_path = get_flag_value(argument, "--socket=");
@@ -426,7 +426,7 @@ int main(int count, char **arguments) {
              !read_number(get_flag_value(argument, "--pings-per-second="), 1, &settings.pings_per_second) &&
              !parse_mark_mask(get_flag_value(argument, "--mark-mask="), &settings.mark_mask) &&
              !read_number(get_flag_value(argument, "--lifetime="), 2, &settings.lifetime_s)) {
-      fprintf(stderr, "connections: %s: unknown flag or value out of range\n\n%s", argument, USAGE);
+      fprintf(stderr, "nftables-agent: %s: unknown flag or value out of range\n\n%s", argument, USAGE);
       return 2;
     }
   }

@@ -96,7 +96,7 @@ const SUCCESSORS: readonly Readonly<{
 }>[] = [
   {
     name: 'is false if the Pod template still has the container',
-    responses: [SPEAKER_POD, withContainers('speaker', 'connections')],
+    responses: [SPEAKER_POD, withContainers('speaker', 'nftables-agent')],
     expected: false,
   },
   {
@@ -118,7 +118,10 @@ for (const { name, responses, expected } of SUCCESSORS) {
     const api = new ScriptedKubeApi()
     api.responses.push(...responses)
     const options = { api, namespace: 'metallb-system', clock: new SimClock(), log: createLog('info', () => {}) }
-    assert.equal(await willReplacementPodLackContainer('connections', { ...options, podName: 'speaker-x' }), expected)
+    assert.equal(
+      await willReplacementPodLackContainer('nftables-agent', { ...options, podName: 'speaker-x' }),
+      expected,
+    )
   })
 }
 

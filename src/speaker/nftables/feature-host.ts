@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Connects the features that write nftables rules to the nftables agent (the `connections` container) and to the speaker. */
+/** Connects the features that write nftables rules to the nftables agent and to the speaker. */
 
 import { createFinding } from '../../diagnostics/finding.ts'
 import { type Clock, type Timer } from '../../lib/clock.ts'
@@ -33,7 +33,7 @@ export class NftablesFeatureHost {
     this.#agent = new NftablesAgentClient({
       ...options,
       onChange: ({ code }) => {
-        if (code === 'writing') log.info('the nftables agent (container "connections") has written its rules')
+        if (code === 'writing') log.info('the nftables agent (container "nftables-agent") has written its rules')
         // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
         else if (code !== 'starting') log[this.hooks.isOpen() ? 'warn' : 'info'](this.#agentError ?? '')
         for (const feature of this.#features) feature.onAgentChange?.()
@@ -61,7 +61,7 @@ export class NftablesFeatureHost {
       const own = error !== null && errorBefore !== null ? [createFinding('nftablesAgentMissing', error)] : []
       const statuses = this.#features.map((feature) => feature.pollStatus())
       const fields = statuses.reduce<StatusFields>((all, status) => Object.assign(all, status.fields), {})
-      state.setFindings([...own, ...statuses.flatMap(({ findings }) => findings)], 'connections', fields)
+      state.setFindings([...own, ...statuses.flatMap(({ findings }) => findings)], 'nftables-agent', fields)
       timer = this.#options.clock.after(POLL_INTERVAL_MS, () => poll(error))
     }
     poll(this.#agentError)

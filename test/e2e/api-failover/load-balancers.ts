@@ -51,7 +51,7 @@ export class ControlPlaneSpeakers implements LoadBalancer {
       resolveFile: (name) => node.resolveFile(name),
       flags: [`--ports=${this.port}:${API_PORT}`, ...flags],
     })
-    node.start('connections', commands.connections)
+    node.start('nftables-agent', commands['nftables-agent'])
     node.start('speaker', [
       'unshare',
       '--mount',
@@ -65,7 +65,7 @@ export class ControlPlaneSpeakers implements LoadBalancer {
 
   /** Stops both programs at once, as the kubelet does. */
   async stop(node: ControlPlaneNode): Promise<void> {
-    await Promise.all([node.stop('speaker'), node.stop('connections')])
+    await Promise.all([node.stop('speaker'), node.stop('nftables-agent')])
   }
 
   /** Deletes the record that the node has held the VIP. */
@@ -86,7 +86,7 @@ export class ControlPlaneSpeakers implements LoadBalancer {
     nodes = this.#nodes,
   ): Promise<void> {
     const describeNode = async (node: ControlPlaneNode) =>
-      `${await this.readStatus(node).then(JSON.stringify, String)}\n${node.describe('speaker')}\n${node.describe('connections')}`
+      `${await this.readStatus(node).then(JSON.stringify, String)}\n${node.describe('speaker')}\n${node.describe('nftables-agent')}`
     await waitFor(
       async () => (await Promise.all(nodes.map((node) => this.readStatus(node)))).every(condition),
       async () => `expected ${expectation}:\n${(await Promise.all(nodes.map(describeNode))).join('\n')}`,

@@ -22,7 +22,7 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
       async prepare({ cluster }) {
         for (const node of cluster.nodes) {
           const images = (await node.runCtr('images', 'list', '--quiet')).split('\n')
-          await node.runCtr('images', 'remove', ...images.filter((image) => image.includes('/connections:')))
+          await node.runCtr('images', 'remove', ...images.filter((image) => image.includes('/nftables-agent:')))
         }
       },
       // The rollout stops at the first node.
@@ -30,12 +30,12 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
         admin.mustRun(`${RENDER_SPEAKER} --set speaker.connectionForwarding=true | kubectl apply -f -`),
       finding: {
         code: 'containerFailing',
-        contains: [/container connections/, /ImagePullBackOff|ErrImagePull/, /load/],
+        contains: [/container nftables-agent/, /ImagePullBackOff|ErrImagePull/, /load/],
       },
       async verify(admin) {
         const [, node] = INCOMPLETE_POD.exec(await admin.mustRun(LIST_SPEAKERS)) ?? []
         assert.ok(node, 'no speaker Pod has two containers')
-        const contains = [/container connections/, new RegExp(node)]
+        const contains = [/container nftables-agent/, new RegExp(node)]
         const lacks = /no speaker runs|has no live speaker/
         for (const line of [STATUS_COMMAND, `kubectl metallb explain node ${node}`])
           await waitForCommand(admin, { line, status: 1, contains, lacks }, 0)

@@ -17,11 +17,15 @@ const ROOT = join(import.meta.dirname, '../../..')
 
 export function buildControlPlaneCommands(
   options: ControlPlaneCommandOptions,
-): Readonly<Record<'speaker' | 'connections', readonly string[]>> {
+): Readonly<Record<'speaker' | 'nftables-agent', readonly string[]>> {
   const socket = options.resolveFile('agent.socket')
-  const agent = [options.agentBinary ?? join(ROOT, 'build/native/connections'), '--control-plane', `--socket=${socket}`]
+  const agent = [
+    options.agentBinary ?? join(ROOT, 'build/native/nftables-agent'),
+    '--control-plane',
+    `--socket=${socket}`,
+  ]
   return {
-    connections: ['setpriv', '--bounding-set=-all,+net_admin', ...agent],
+    'nftables-agent': ['setpriv', '--bounding-set=-all,+net_admin', ...agent],
     speaker: [
       'setpriv',
       '--bounding-set=-all,+net_raw',

@@ -148,14 +148,14 @@ function startNftablesAgent(host: NetnsHost, directory: string): LoggedProcess {
   const capabilities = ['setpriv', '--bounding-set', '-all,+net_admin', '--inh-caps', '-all,+net_admin']
   const command = [
     ...capabilities,
-    join(ROOT, 'build/native/connections'),
+    join(ROOT, 'build/native/nftables-agent'),
     `--socket=${getAgentSocketPath(host, directory)}`,
   ]
-  return new LoggedProcess({ name: `connections-${host.name}`, host, command }, directory)
+  return new LoggedProcess({ name: `nftables-agent-${host.name}`, host, command }, directory)
 }
 
 function getAgentSocketPath({ name }: NetnsHost, directory: string): string {
-  return join(directory, `connections-${name}.socket`)
+  return join(directory, `nftables-agent-${name}.socket`)
 }
 
 /** Returns the name of the node with this MAC address, or a placeholder if there is none. */

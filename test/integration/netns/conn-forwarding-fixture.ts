@@ -22,7 +22,7 @@ import { waitUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
 
-export const AGENT_BINARY = join(import.meta.dirname, '../../../build/native/connections')
+export const AGENT_BINARY = join(import.meta.dirname, '../../../build/native/nftables-agent')
 export const PEER_TOOL = buildNativeTestTool('test/integration/netns/connections-peer.c')
 export const SERVICE_IPS = ['192.0.2.80', '2001:db8:80::80'] as const
 export const NODES = [1, 2, 3, 4] as const
@@ -46,7 +46,7 @@ export const listNftObjects = (host: string, ...args: readonly string[]) =>
 export async function buildSanitizedAgent(): Promise<string> {
   const root = join(import.meta.dirname, '../../..')
   await run([join(root, 'tools/build-test-programs'), 'sanitized'])
-  return join(root, 'build/test/connections')
+  return join(root, 'build/test/nftables-agent')
 }
 
 const cleanups: (() => void)[] = []

@@ -117,7 +117,7 @@ export class Host {
   }
 
   async stopPod(signal: NodeJS.Signals = 'SIGTERM'): Promise<(number | null)[]> {
-    return await this.stop(signal, ['speaker', 'connections'])
+    return await this.stop(signal, ['speaker', 'nftables-agent'])
   }
 
   /** Returns null if the speaker does not answer. */
@@ -186,7 +186,7 @@ export class Host {
 
   async describe(): Promise<string> {
     if (!this.#processes.has('speaker')) return ''
-    const logs = ['speaker', 'connections'].map((program) => this.getProcess(program).log.slice(-2500))
+    const logs = ['speaker', 'nftables-agent'].map((program) => this.getProcess(program).log.slice(-2500))
     return `${this.name}: ${JSON.stringify(await this.readStatus())}\n${logs.join('')}`
   }
 }

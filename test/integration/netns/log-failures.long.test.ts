@@ -42,7 +42,7 @@ const DAEMONS: Readonly<Record<string, (directory: string) => readonly string[]>
   controller: (directory) => buildMetallbCommand(directory, 'controller', '--webhook-mode=disabled'),
   speaker: (directory) => buildMetallbCommand(directory, 'speaker', '--node-name=a'),
   'fleet-controller': (directory) => buildMetallbCommand(directory, 'fleet-controller', '--cluster=a'),
-  connections: (directory) => [join(ROOT, 'build/native/connections'), `--socket=${directory}/socket`],
+  'nftables-agent': (directory) => [join(ROOT, 'build/native/nftables-agent'), `--socket=${directory}/socket`],
 }
 
 /** Shell commands that run `"$@"` with broken output. The test closes the reading end of the inherited pipes. */

@@ -60,7 +60,7 @@ export async function startCluster(): Promise<void> {
   )
   const speakers = fixture.nodes.map((node) => {
     const socket = join(directory, `${node}.socket`)
-    fixture.startProcess(node, `agent-${node}`, [join(ROOT, 'build/native/connections'), `--socket=${socket}`])
+    fixture.startProcess(node, `agent-${node}`, [join(ROOT, 'build/native/nftables-agent'), `--socket=${socket}`])
     const features = ['--data-path-probes=true', '--return-path', `--nftables-agent-socket=${socket}`]
     // The emulator stalls a speaker for longer than the default timers tolerate.
     const timers = ['--ml-wan-config', '--l2-bfd-interval=0']

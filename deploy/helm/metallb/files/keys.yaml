@@ -309,7 +309,7 @@ controlPlane:
   podAnnotations:
   labels:
   monitorStaticPods:
-connections:
+nftablesAgent:
   packetsPerSecond:
   pingsPerSecond:
   markMask:

@@ -163,11 +163,11 @@ have any name. So a repository is ours only if it has metallb-ts in its name, or
 {{- with $flags }}{{ toYaml . }}{{ end }}
 {{- end }}
 
-{{/* Formats connections.markMask, a string or a number. Fails for a mask with which the nftables agent would not start. */}}
+{{/* Formats nftablesAgent.markMask, a string or a number. Fails for a mask with which the nftables agent would not start. */}}
 {{- define "metallb.markMask" -}}
 {{- $bits := int64 . | printf "%032b" }}
 {{- if or (ne (replace "0" "" $bits) "111111") (ne (substr 16 18 $bits) "00") }}
-{{- fail (printf "connections.markMask is 0x%x; expected exactly six bits and none of kube-proxy's 0xc000, such as 0x3f00" (int64 .)) }}
+{{- fail (printf "nftablesAgent.markMask is 0x%x; expected exactly six bits and none of kube-proxy's 0xc000, such as 0x3f00" (int64 .)) }}
 {{- end }}
 {{- int64 . | printf "0x%x" }}
 {{- end }}

@@ -111,24 +111,24 @@ spec:
           volumeMounts:
             - {name: key, mountPath: /etc/metallb-control-plane, readOnly: true}
             - {name: state, mountPath: /var/lib/metallb-control-plane}
-            - {name: connections, mountPath: /run/metallb-connections, readOnly: true}
+            - {name: nftables-agent, mountPath: /run/metallb-nftables-agent, readOnly: true}
             - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
-        - name: connections
-          image: {{ include "metallb.image" (list $ "connections") }}
-          imagePullPolicy: {{ $.Values.connections.image.pullPolicy | default $.Values.image.pullPolicy }}
+        - name: nftables-agent
+          image: {{ include "metallb.image" (list $ "nftablesAgent") }}
+          imagePullPolicy: {{ $.Values.nftablesAgent.image.pullPolicy | default $.Values.image.pullPolicy }}
           args: [--control-plane]
           resources:
-            {{- $.Values.connections.resources | default (dict "requests" (dict "cpu" "5m" "memory" "8Mi")) | toYaml | nindent 12 }}
+            {{- $.Values.nftablesAgent.resources | default (dict "requests" (dict "cpu" "5m" "memory" "8Mi")) | toYaml | nindent 12 }}
           securityContext:
             {{- include "metallb.rootSecurityContext" "NET_ADMIN" | nindent 12 }}
           volumeMounts:
-            - {name: connections, mountPath: /run/metallb-connections}
+            - {name: nftables-agent, mountPath: /run/metallb-nftables-agent}
       volumes:
         - name: key
           secret: {secretName: {{ include "metallb.controlPlaneSecret" $ }}, defaultMode: 256}
         - name: state # records that the node has joined the VIP, and must survive a reboot
           hostPath: {path: /var/lib/metallb-control-plane, type: DirectoryOrCreate}
-        - name: connections
+        - name: nftables-agent
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
         - name: token
           projected:

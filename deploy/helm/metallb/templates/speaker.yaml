@@ -141,21 +141,21 @@ spec:
             {{- end }}
             - {name: run, mountPath: /run/metallb}
         {{- if $nftablesFeatureFlags }}
-            - {name: connections, mountPath: /run/metallb-connections, readOnly: true}
+            - {name: nftables-agent, mountPath: /run/metallb-nftables-agent, readOnly: true}
         # The nftables agent writes nftables rules on behalf of the speaker, which has no NET_ADMIN capability.
-        - name: connections
-          image: {{ include "metallb.image" (list $ "connections") }}
-          imagePullPolicy: {{ $.Values.connections.image.pullPolicy | default $.Values.image.pullPolicy }}
+        - name: nftables-agent
+          image: {{ include "metallb.image" (list $ "nftablesAgent") }}
+          imagePullPolicy: {{ $.Values.nftablesAgent.image.pullPolicy | default $.Values.image.pullPolicy }}
           args:
-            - --packets-per-second={{ int $.Values.connections.packetsPerSecond }}
+            - --packets-per-second={{ int $.Values.nftablesAgent.packetsPerSecond }}
             {{- if .ping }}
-            - --pings-per-second={{ int $.Values.connections.pingsPerSecond }}
+            - --pings-per-second={{ int $.Values.nftablesAgent.pingsPerSecond }}
             {{- end }}
-            {{- with $.Values.connections.markMask }}
+            {{- with $.Values.nftablesAgent.markMask }}
             - --mark-mask={{ include "metallb.markMask" . }}
             {{- end }}
           resources:
-            {{- $.Values.connections.resources | default (dict "requests" (dict "cpu" "5m" "memory" "8Mi")) | toYaml | nindent 12 }}
+            {{- $.Values.nftablesAgent.resources | default (dict "requests" (dict "cpu" "5m" "memory" "8Mi")) | toYaml | nindent 12 }}
           securityContext:
             runAsUser: 0 # an ordinary user would not get NET_ADMIN
             runAsNonRoot: false
@@ -163,9 +163,9 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL], add: [NET_ADMIN]}
           volumeMounts:
-            - {name: connections, mountPath: /run/metallb-connections}
+            - {name: nftables-agent, mountPath: /run/metallb-nftables-agent}
             # Hides the token of the speaker's account: Kubernetes mounts none where a container has a volume already.
-            - {name: connections, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+            - {name: nftables-agent, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
         {{- end }}
         {{- with .extraContainers }}
         {{- toYaml . | nindent 8 }}
@@ -190,7 +190,7 @@ spec:
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 32Mi}
         {{- if $nftablesFeatureFlags }}
-        - name: connections # holds only the socket between the two containers
+        - name: nftables-agent # holds only the socket between the two containers
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
         {{- end }}
 {{- if .excludeInterfaces.enabled }}

@@ -18,7 +18,7 @@ export type ManifestOptions = Readonly<{
   registry: string
   tag: string
   image?: string
-  connectionsImage?: string
+  nftablesAgentImage?: string
   memberlistPort: number
   bfdPort: number
   proxyPort: number
@@ -60,14 +60,14 @@ export function formatManifest(options: ManifestOptions): string {
   }
   requireDistinctPorts(hostPorts, settings)
   const image = selectImage(options, 'speaker')
-  const connectionsImage = selectImage(options, 'connections')
-  const pod = buildStaticPod({ settings, migrate, hostPorts, logLevel, image, connectionsImage })
+  const nftablesAgentImage = selectImage(options, 'nftables-agent')
+  const pod = buildStaticPod({ settings, migrate, hostPorts, logLevel, image, nftablesAgentImage })
   return HEADER + stringify(pod, { lineWidth: 0, version: '1.1' })
 }
 
-function selectImage(options: ManifestOptions, name: 'speaker' | 'connections'): string {
+function selectImage(options: ManifestOptions, name: 'speaker' | 'nftables-agent'): string {
   const [flag, given] =
-    name === 'speaker' ? ['--image', options.image] : ['--connections-image', options.connectionsImage]
+    name === 'speaker' ? ['--image', options.image] : ['--nftables-agent-image', options.nftablesAgentImage]
   const image = given ?? `${options.registry.replace(/\/$/, '')}/metallb-ts/${name}:${options.tag}`
   if (IMAGE_REFERENCE.test(image)) return image
   throw createUsageError(

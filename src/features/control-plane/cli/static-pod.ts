@@ -22,7 +22,7 @@ export type StaticPodOptions = Readonly<{
   hostPorts: HostPorts
   logLevel: string
   image: string
-  connectionsImage: string
+  nftablesAgentImage: string
 }>
 
 /** The daemon's flag for each host port. */
@@ -33,7 +33,7 @@ const HOST_PORT_FLAGS = [
   { name: 'metrics', flag: '--port' },
   { name: 'health', flag: '--health-probe-port' },
 ] as const
-const AGENT_SOCKET_DIRECTORY = '/run/metallb-connections'
+const AGENT_SOCKET_DIRECTORY = '/run/metallb-nftables-agent'
 /** The value of system-node-critical. The kubelet cannot look up a PriorityClass for a static Pod. */
 const NODE_CRITICAL_PRIORITY = 2_000_001_000
 
@@ -60,11 +60,11 @@ export function buildStaticPod(options: StaticPodOptions): object {
       enableServiceLinks: false,
       terminationGracePeriodSeconds: 10,
       securityContext: { seccompProfile: { type: 'RuntimeDefault' } },
-      containers: [buildSpeakerContainer(options), buildAgentContainer(options.connectionsImage)],
+      containers: [buildSpeakerContainer(options), buildAgentContainer(options.nftablesAgentImage)],
       volumes: [
         { name: 'key', hostPath: { path: CONTROL_PLANE_KEY_DIRECTORY, type: 'DirectoryOrCreate' } },
         { name: 'state', hostPath: { path: CONTROL_PLANE_STATE_DIRECTORY, type: 'DirectoryOrCreate' } },
-        { name: 'connections', emptyDir: { medium: 'Memory', sizeLimit: '1Mi' } },
+        { name: 'nftables-agent', emptyDir: { medium: 'Memory', sizeLimit: '1Mi' } },
       ],
     },
   }
@@ -94,7 +94,7 @@ function buildSpeakerContainer(options: StaticPodOptions): object {
     volumeMounts: [
       { name: 'key', mountPath: CONTROL_PLANE_KEY_DIRECTORY, readOnly: true },
       { name: 'state', mountPath: CONTROL_PLANE_STATE_DIRECTORY },
-      { name: 'connections', mountPath: AGENT_SOCKET_DIRECTORY, readOnly: true },
+      { name: 'nftables-agent', mountPath: AGENT_SOCKET_DIRECTORY, readOnly: true },
     ],
   }
 }
@@ -113,13 +113,13 @@ function formatSpeakerArguments({ settings, migrate, hostPorts, logLevel }: Stat
 
 function buildAgentContainer(image: string): object {
   return {
-    name: 'connections',
+    name: 'nftables-agent',
     image,
     imagePullPolicy: 'IfNotPresent',
     args: ['--control-plane'],
     resources: { requests: { cpu: '5m', memory: '8Mi' } },
     securityContext: buildSecurityContext('NET_ADMIN'),
-    volumeMounts: [{ name: 'connections', mountPath: AGENT_SOCKET_DIRECTORY }],
+    volumeMounts: [{ name: 'nftables-agent', mountPath: AGENT_SOCKET_DIRECTORY }],
   }
 }
 

@@ -77,7 +77,7 @@ export class Forwarder {
 
   get agentError(): string | null {
     if (this.#isAgentHung)
-      return 'the nftables agent (container "connections") has not answered for several seconds; restart that container'
+      return 'the nftables agent (container "nftables-agent") has not answered for several seconds; restart that container'
     return 'reason' in this.#agent.state ? this.#agent.state.reason : null
   }
 

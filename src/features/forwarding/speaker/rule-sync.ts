@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Translates the speaker's announcement plans into rules for the nftables agent (the `connections` container): the
+ * Translates the speaker's announcement plans into rules for the nftables agent: the
  * nodes to which packets of unknown connections are forwarded, and the addresses whose packets are rejected.
  */
 import { isDeepStrictEqual } from 'node:util'

@@ -14,7 +14,7 @@ export type PollResult = Readonly<{ ok: true; readAtMs: number } | { ok: false; 
 
 const STALLED: PollResult = {
   ok: false,
-  reason: 'the nftables agent (container "connections") does not respond; read its log, or restart the Pod',
+  reason: 'the nftables agent (container "nftables-agent") does not respond; read its log, or restart the Pod',
 }
 
 /** Runs one read at a time: periodically, and on request. */

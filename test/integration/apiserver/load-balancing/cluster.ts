@@ -40,7 +40,7 @@ const SPEAKER_DAEMON_SET = {
   metadata: { name: 'speaker', namespace: NAMESPACE },
   spec: {
     selector: { matchLabels: labels },
-    template: { metadata: { labels }, spec: { containers: [{ name: 'connections', image: 'none' }] } },
+    template: { metadata: { labels }, spec: { containers: [{ name: 'nftables-agent', image: 'none' }] } },
   },
 }
 
