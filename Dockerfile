@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Defines the container images for linux/amd64 and linux/arm64. The targets are controller, speaker, nftables-agent,
+# Defines the container images for linux/amd64 and linux/arm64. The targets are controller, speaker,
 # controller-debug and speaker-debug. tools/container-build builds them all; see docs/guides/build-images.md.
 #
 # Every RUN instruction runs on the build platform and cross-compiles, so the host needs no binfmt_misc handler. The
@@ -43,11 +43,6 @@ RUN build-step metallb-layer
 
 # The stages below begin with COPY, because buildah 1.28 would share any other first instruction between architectures.
 # tools/container-build adds the OCI labels from package.json.
-
-# The agent has NET_ADMIN, so its image contains nothing but the C library, and has no debug variant.
-FROM scratch AS nftables-agent
-COPY --from=native /layers/nftables-agent /
-ENTRYPOINT ["/nftables-agent"]
 
 # Node and its libraries are a layer of their own, so most upgrades download only the second, small layer.
 FROM scratch AS runtime

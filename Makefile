@@ -175,7 +175,7 @@ prepare: packages-integration native ## Install and build what make test-all nee
 build: native ## Build dist/: the bundle, its native addon and a launcher
 	@node tools/bundle.ts
 
-image: packages-image ## Build the container images controller, speaker and nftables-agent in build/image/, with docker, podman or buildah
+image: packages-image ## Build the container images controller and speaker in build/image/, with docker, podman or buildah
 	@tools/build-images
 
 image-debug: packages-image ## Build the same images, and also variants with the tag -debug that contain sh, ping, nc, ip and tcpdump

@@ -5,7 +5,7 @@ import manifest from '../package.json' with { type: 'json' }
 export const VERSION = `v${manifest.version}`
 /** Default image repository, for images that are loaded locally instead of pulled from a registry. */
 export const LOCAL_REPOSITORY = 'localhost/metallb-ts'
-export const IMAGE_NAMES = ['controller', 'speaker', 'nftables-agent'] as const
+export const IMAGE_NAMES = ['controller', 'speaker'] as const
 /** The images' architectures, by their names in OCI. */
 export const ARCHITECTURES = ['amd64', 'arm64'] as const
 export type Architecture = (typeof ARCHITECTURES)[number]

@@ -20,7 +20,7 @@ run_on_kind() {
   check_existing_installation
   confirm
   build_images --load
-  for name in controller speaker nftables-agent; do
+  for name in controller speaker; do
     "$engine" save -o "$work/$name.tar" "$registry/metallb-ts/$name:$tag"
     kind load image-archive "$work/$name.tar" --name "$TEST"
   done

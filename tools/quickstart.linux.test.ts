@@ -259,7 +259,7 @@ test('tools/quickstart creates a kind cluster, takes the pool from its network, 
   assert.match(output, /is untested[^]*failed over from worker to worker2[^]*kind delete cluster/)
   assert.match(calls, /addresses=\{172.18.255.240-172.18.255.250\}/)
   assert.match(calls, /^kind create[^]*--load$[^]*^kind load[^]*^docker run .*--network kind[^]*^docker kill worker$/m)
-  assert.match(calls, /^kind load .*nftables-agent\.tar[^]*^\{"speaker":\{"ping":true\}\}$/m)
+  assert.match(calls, /^kind load .*speaker\.tar[^]*^\{"speaker":\{"ping":true\}\}$/m)
   assert.match(calls, /^docker kill worker\ndocker stop[^]*^docker start worker$/m)
 })
 

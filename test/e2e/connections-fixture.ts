@@ -35,7 +35,6 @@ export type ConnectionForwardingFixture = E2eFixture &
     sendCommand(sendCommand: LoadClientCommand): Promise<LoadClientStats>
   }>
 
-const IMAGE = join(import.meta.dirname, '../../build/image/nftables-agent.tar')
 const POOLS = ['lan', 'routed'] as const
 const POLICIES = ['Local', 'Cluster'] as const
 
@@ -100,7 +99,7 @@ spec: { type: LoadBalancer, externalTrafficPolicy: ${policy}, selector: { app: e
 export async function createConnectionForwardingFixture(): Promise<ConnectionForwardingFixture> {
   const directory = getSandboxDirectory()
   assert(directory, 'this file must run in a sandbox')
-  const cluster = await buildE2eCluster(directory, () => {}, { archives: [await buildEchoImage(directory), IMAGE] })
+  const cluster = await buildE2eCluster(directory, () => {}, { archives: [await buildEchoImage(directory)] })
   const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
   await fixture.client.run(['sh', '-c', 'echo 1 >/proc/sys/net/ipv4/fib_multipath_hash_policy'])
   const router = await startClientRouter(

@@ -83,13 +83,8 @@ test('the controller and speaker images are at most 125 MB', () => {
   }
 })
 
-test("the connection forwarding image is at most 5 MB and contains only the agent's executable", () => {
-  const image = unpackImage('nftables-agent')
-  assert.ok(statSync(join(IMAGES, 'nftables-agent.tar')).size <= 5e6)
-  assert.deepEqual(image.config.Entrypoint, ['/nftables-agent'])
-  assert.match(runInImage(image, '/nftables-agent', '--help').stdout, /^Usage: nftables-agent /)
-  const find = [join(image.folder, 'root'), '-type', 'f', '-executable', '!', '-name', '*.so*', '-printf', '%P']
-  assert.equal(execFileSync('find', find, { encoding: 'utf8' }), 'nftables-agent')
+test('the speaker image contains the nftables agent', () => {
+  assert.match(runInImage(speaker, '/nftables-agent', '--help').stdout, /^Usage: nftables-agent /)
 })
 
 test('the controller and speaker images contain the vtysh shim', () => {

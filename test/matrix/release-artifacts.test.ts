@@ -15,7 +15,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const RELEASE = join(ROOT, 'build/release')
 const REGISTRY = 'registry.example.org/team'
 const { version }: { version: string } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
-const NAMES = ['controller', 'speaker', 'nftables-agent']
+const NAMES = ['controller', 'speaker']
 const IMAGES = NAMES.map((name) => `${REGISTRY}/metallb-ts/${name}:v${version}`)
 const ALL_IMAGES = [...IMAGES, ...IMAGES.map((name) => `${name}-debug`)]
 const ARCHITECTURES = ['amd64', 'arm64']
@@ -117,10 +117,7 @@ for (const architecture of ARCHITECTURES) {
       const image = images.find(({ platform }) => platform?.architecture === architecture)
       assert.ok(image)
       const root = unpack(image)
-      assert.ok(
-        Number.parseInt(run('du', '--summarize', '--bytes', root), 10) <
-          (name === 'nftables-agent' ? 5e6 : MAX_IMAGE_BYTES),
-      )
+      assert.ok(Number.parseInt(run('du', '--summarize', '--bytes', root), 10) < MAX_IMAGE_BYTES)
       const sbom: Sbom = JSON.parse(read(`${name}-v${version}-${architecture}.cdx.json`))
       assert.equal(sbom.bomFormat, 'CycloneDX')
       assert.equal(sbom.metadata.component.version, image.digest)
@@ -155,7 +152,7 @@ test('the CLI and the native addon of the arm64 image run under QEMU', () => {
 })
 
 test('the nftables agent of the arm64 image runs under QEMU', () => {
-  const root = unpack(listPlatformImages(IMAGES[2] ?? '')[1] ?? assert.fail())
+  const root = unpack(listPlatformImages(IMAGES[1] ?? '')[1] ?? assert.fail())
   assert.match(run('qemu-aarch64', '-L', root, join(root, 'nftables-agent'), '--help'), /^Usage: nftables-agent /)
 })
 

@@ -150,13 +150,9 @@ const RENDER_CASES: Readonly<{ values: string; template: string; rendered: strin
     rendered: [' a.example/metallb-ts/metallb-speaker:v2.3.0\n'],
   },
   {
-    values:
-      '{speaker: {image: {repository: a.example/lb, tag: v9}}, nftablesAgent: {image: {repository: a.example/agent, tag: v9}}}',
+    values: '{speaker: {image: {repository: a.example/lb, tag: v9}}}',
     template: 'controller',
-    rendered: [
-      '# speaker.image is a.example/lb:v9, which is assumed',
-      '# nftablesAgent.image is a.example/agent:v9, which is assumed',
-    ],
+    rendered: ['# speaker.image is a.example/lb:v9, which is assumed'],
   },
   {
     values: 'speaker: {image: {tag: v0.14.9}}',

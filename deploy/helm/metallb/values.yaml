@@ -346,17 +346,12 @@ nftablesAgent:
   # The six bits of the packet mark and the conntrack mark that `speaker.returnPath` may use, in hexadecimal. Default: 0x101f.
   # Set it only if another program on the nodes uses one of these bits.
   markMask: ""
-  image:
-    repository: metallb-ts/nftables-agent
-    tag: ""
-    digest: ""
-    pullPolicy: ""
   # Default: requests of 5m CPU and 8Mi of memory.
   resources: {}
 
 # Alpha. A virtual IP (VIP) for the Kubernetes API server (docs/concepts/control-plane-vip.md).
 controlPlane:
-  # Provides the VIP with a DaemonSet, for k3s and RKE2. It uses `speaker.image` and `nftablesAgent.image`. With kubeadm,
+  # Provides the VIP with a DaemonSet, for k3s and RKE2. It uses `speaker.image`. With kubeadm,
   # whose kubelets need the VIP before they can start a DaemonSet, use `metallb control-plane manifest` instead.
   enabled: false
   # The VIP: an unused IPv4 or IPv6 address in the network of the control-plane nodes. Required with `enabled`.

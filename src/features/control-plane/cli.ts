@@ -84,13 +84,9 @@ function defineManifestCommand(): Command {
     )
     .option('--migrate', 'wait while keepalived or kube-vip has the VIP, and take it over when they release it')
     .option('--file <path>', 'replace this file in one step, instead of printing the manifest')
-    .option('--registry <host>', 'registry of the images; a release has its own as the default', DEFAULT_REGISTRY)
-    .option('--tag <tag>', 'tag of the images', `v${VERSION}`)
+    .option('--registry <host>', 'registry of the image; a release has its own as the default', DEFAULT_REGISTRY)
+    .option('--tag <tag>', 'tag of the image', `v${VERSION}`)
     .option('--image <image>', 'full name of the speaker image, instead of --registry and --tag')
-    .option(
-      '--nftables-agent-image <image>',
-      "full name of the nftables agent's image, instead of --registry and --tag",
-    )
     .addOption(createPortOption('--memberlist-port', 'TCP and UDP port of memberlist on each node', memberlist))
     .addOption(createPortOption('--bfd-port', 'UDP port for BFD between the nodes', bfd))
     .option('--proxy-port <port>', 'first TCP port of the proxy, which has one per VIP port', parseProxyPort, proxy)

@@ -46,7 +46,10 @@ async function removeRules({ agent, clock, log }: ShutdownContext): Promise<void
     return
   }
   const error = 'reason' in agent.state ? agent.state.reason : `no answer within ${REMOVE_TIMEOUT_MS} ms`
-  log.warn('the nftables agent did not remove its rules; run the image "nftables-agent" with --remove on this node', {
-    error,
-  })
+  log.warn(
+    'the nftables agent did not remove its rules; run "/nftables-agent --remove" from the speaker image on this node',
+    {
+      error,
+    },
+  )
 }

@@ -10,32 +10,27 @@ import { buildL2Service, expectExplain, type ScenarioRound, startWebPod } from '
 const RENDER_SPEAKER =
   'helm template metallb deploy/helm/metallb -n metallb-system -f deploy/manifests/values.yaml ' +
   '--show-only templates/speaker.yaml'
+const SIDECAR = JSON.stringify({ name: 'sidecar', image: 'localhost/missing:1' })
 const LIST_SPEAKERS = `${KUBECTL_METALLB_SYSTEM} get pods -l component=speaker -o wide`
-/** Matches the line of a speaker Pod whose nftables agent does not run, and captures its node. */
+/** Matches the line of a speaker Pod whose sidecar does not run, and captures its node. */
 const INCOMPLETE_POD = / [01]\/2 .*? (node-\d) /
 
 export const MISSING_IMAGE_ROUND: ScenarioRound = {
-  name: 'a missing image of the nftables agent',
+  name: 'a missing image of a sidecar',
   scenarios: [
     {
       name: 'status names the container whose image is missing while the speaker beside it runs',
-      async prepare({ cluster }) {
-        for (const node of cluster.nodes) {
-          const images = (await node.runCtr('images', 'list', '--quiet')).split('\n')
-          await node.runCtr('images', 'remove', ...images.filter((image) => image.includes('/nftables-agent:')))
-        }
-      },
       // The rollout stops at the first node.
       inject: (admin) =>
-        admin.mustRun(`${RENDER_SPEAKER} --set speaker.connectionForwarding=true | kubectl apply -f -`),
+        admin.mustRun(`${RENDER_SPEAKER} --set-json 'speaker.extraContainers=[${SIDECAR}]' | kubectl apply -f -`),
       finding: {
         code: 'containerFailing',
-        contains: [/container nftables-agent/, /ImagePullBackOff|ErrImagePull/, /load/],
+        contains: [/container sidecar/, /ImagePullBackOff|ErrImagePull/, /load/],
       },
       async verify(admin) {
         const [, node] = INCOMPLETE_POD.exec(await admin.mustRun(LIST_SPEAKERS)) ?? []
         assert.ok(node, 'no speaker Pod has two containers')
-        const contains = [/container nftables-agent/, new RegExp(node)]
+        const contains = [/container sidecar/, new RegExp(node)]
         const lacks = /no speaker runs|has no live speaker/
         for (const line of [STATUS_COMMAND, `kubectl metallb explain node ${node}`])
           await waitForCommand(admin, { line, status: 1, contains, lacks }, 0)

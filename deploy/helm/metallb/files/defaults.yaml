@@ -277,10 +277,6 @@ speaker.extraContainers: []
 nftablesAgent.packetsPerSecond: 100000
 nftablesAgent.pingsPerSecond: 1000
 nftablesAgent.markMask: ""
-nftablesAgent.image.repository: metallb-ts/nftables-agent
-nftablesAgent.image.tag: ""
-nftablesAgent.image.digest: ""
-nftablesAgent.image.pullPolicy: ""
 nftablesAgent.resources: {}
 controlPlane.enabled: false
 controlPlane.address: ""

@@ -313,11 +313,6 @@ nftablesAgent:
   packetsPerSecond:
   pingsPerSecond:
   markMask:
-  image:
-    repository:
-    tag:
-    digest:
-    pullPolicy:
   resources:
 speaker:
   enabled:

@@ -45,7 +45,7 @@ image.tag has no effect: it names a version of MetalLB.
 {{- else }}
 {{- $_ := set $tags "image.tag" .Values.image.tag }}
 {{- end }}
-{{- range list "controller" "speaker" "nftablesAgent" }}
+{{- range list "controller" "speaker" }}
 {{- $image := include "metallb.image" (list $ .) }}
 {{- if include "metallb.isForeignImage" (list $ .) }}
 {{ . }}.image has no effect: it names MetalLB's image or a mirror of it. Name your copy of metallb-ts with image.registry, or with a repository that has metallb-ts in its name.

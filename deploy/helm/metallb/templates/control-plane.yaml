@@ -114,8 +114,9 @@ spec:
             - {name: nftables-agent, mountPath: /run/metallb-nftables-agent, readOnly: true}
             - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
         - name: nftables-agent
-          image: {{ include "metallb.image" (list $ "nftablesAgent") }}
-          imagePullPolicy: {{ $.Values.nftablesAgent.image.pullPolicy | default $.Values.image.pullPolicy }}
+          image: {{ include "metallb.image" (list $ "speaker") }}
+          imagePullPolicy: {{ $.Values.speaker.image.pullPolicy | default $.Values.image.pullPolicy }}
+          command: [/nftables-agent]
           args: [--control-plane]
           resources:
             {{- $.Values.nftablesAgent.resources | default (dict "requests" (dict "cpu" "5m" "memory" "8Mi")) | toYaml | nindent 12 }}

@@ -144,8 +144,9 @@ spec:
             - {name: nftables-agent, mountPath: /run/metallb-nftables-agent, readOnly: true}
         # The nftables agent writes nftables rules on behalf of the speaker, which has no NET_ADMIN capability.
         - name: nftables-agent
-          image: {{ include "metallb.image" (list $ "nftablesAgent") }}
-          imagePullPolicy: {{ $.Values.nftablesAgent.image.pullPolicy | default $.Values.image.pullPolicy }}
+          image: {{ include "metallb.image" $speaker }}
+          imagePullPolicy: {{ .image.pullPolicy | default $.Values.image.pullPolicy }}
+          command: [/nftables-agent]
           args:
             - --packets-per-second={{ int $.Values.nftablesAgent.packetsPerSecond }}
             {{- if .ping }}

@@ -18,7 +18,6 @@ export type ManifestOptions = Readonly<{
   registry: string
   tag: string
   image?: string
-  nftablesAgentImage?: string
   memberlistPort: number
   bfdPort: number
   proxyPort: number
@@ -59,20 +58,16 @@ export function formatManifest(options: ManifestOptions): string {
     health: options.healthPort,
   }
   requireDistinctPorts(hostPorts, settings)
-  const image = selectImage(options, 'speaker')
-  const nftablesAgentImage = selectImage(options, 'nftables-agent')
-  const pod = buildStaticPod({ settings, migrate, hostPorts, logLevel, image, nftablesAgentImage })
+  const pod = buildStaticPod({ settings, migrate, hostPorts, logLevel, image: selectImage(options) })
   return HEADER + stringify(pod, { lineWidth: 0, version: '1.1' })
 }
 
-function selectImage(options: ManifestOptions, name: 'speaker' | 'nftables-agent'): string {
-  const [flag, given] =
-    name === 'speaker' ? ['--image', options.image] : ['--nftables-agent-image', options.nftablesAgentImage]
-  const image = given ?? `${options.registry.replace(/\/$/, '')}/metallb-ts/${name}:${options.tag}`
+function selectImage(options: ManifestOptions): string {
+  const image = options.image ?? `${options.registry.replace(/\/$/, '')}/metallb-ts/speaker:${options.tag}`
   if (IMAGE_REFERENCE.test(image)) return image
   throw createUsageError(
-    `${given === undefined ? '--registry and --tag' : flag}: ${JSON.stringify(image.slice(0, 200))} is not an image; ` +
-      `expected a name such as registry.example.org/metallb-ts/${name}:v1.0.0`,
+    `${options.image === undefined ? '--registry and --tag' : '--image'}: ${JSON.stringify(image.slice(0, 200))} is not an image; ` +
+      'expected a name such as registry.example.org/metallb-ts/speaker:v1.0.0',
   )
 }
 

@@ -22,7 +22,6 @@ export type StaticPodOptions = Readonly<{
   hostPorts: HostPorts
   logLevel: string
   image: string
-  nftablesAgentImage: string
 }>
 
 /** The daemon's flag for each host port. */
@@ -60,7 +59,7 @@ export function buildStaticPod(options: StaticPodOptions): object {
       enableServiceLinks: false,
       terminationGracePeriodSeconds: 10,
       securityContext: { seccompProfile: { type: 'RuntimeDefault' } },
-      containers: [buildSpeakerContainer(options), buildAgentContainer(options.nftablesAgentImage)],
+      containers: [buildSpeakerContainer(options), buildAgentContainer(options.image)],
       volumes: [
         { name: 'key', hostPath: { path: CONTROL_PLANE_KEY_DIRECTORY, type: 'DirectoryOrCreate' } },
         { name: 'state', hostPath: { path: CONTROL_PLANE_STATE_DIRECTORY, type: 'DirectoryOrCreate' } },
@@ -116,6 +115,7 @@ function buildAgentContainer(image: string): object {
     name: 'nftables-agent',
     image,
     imagePullPolicy: 'IfNotPresent',
+    command: ['/nftables-agent'],
     args: ['--control-plane'],
     resources: { requests: { cpu: '5m', memory: '8Mi' } },
     securityContext: buildSecurityContext('NET_ADMIN'),
