@@ -194,6 +194,13 @@ export function defineBooleanFlag(options: FlagOptions<boolean>): Flag<boolean> 
   return { ...options, parse: parseBoolean, expected: 'true or false', isBoolean: true }
 }
 
+const parseAutoBoolean = (value: string) => (value === 'auto' ? value : parseBoolean(value))
+
+/** Defines a boolean flag that also accepts `auto`. */
+export function defineAutoBooleanFlag(options: FlagOptions<boolean | 'auto'>): Flag<boolean | 'auto'> {
+  return { ...options, parse: parseAutoBoolean, expected: 'true, false or auto', isBoolean: true }
+}
+
 /** Defines a boolean flag whose default depends on other settings, so its value is null if it is not given. */
 export function defineOptionalBooleanFlag(options: Readonly<{ help: string; env?: string }>): Flag<boolean | null> {
   return { ...options, defaultValue: null, parse: parseBoolean, expected: 'true or false', isBoolean: true }

@@ -24,6 +24,7 @@ import type { ProbeSenderAddressPolicy } from './layer2/probe-sender-policy.ts'
 import type { LiveEndpoints } from './live-api.ts'
 import type { MembershipComponents } from './membership/setup.ts'
 import type { NftablesFeatureHost } from './nftables/feature-host.ts'
+import type { KubeProxyDetector } from './nftables/kube-proxy-detector.ts'
 import type { GatewayStatus } from './node-checks/checks.ts'
 import type { Speaker } from './reconciler.ts'
 import type { SpeakerStatusReporter } from './status/status-reporter.ts'
@@ -58,6 +59,7 @@ export type SpeakerComponents = Readonly<{
   conflicts: AddressConflictReporter
   /** Null if no feature requires a table. */
   nftables: NftablesFeatureHost | null
+  kubeProxy: KubeProxyDetector
   /** The rate limit that all probes share. */
   probeQueue: ProbeQueue
   probeSources: ProbeSenderAddressPolicy

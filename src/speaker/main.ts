@@ -42,6 +42,7 @@ import { buildMembersResponse } from './membership/members-response.ts'
 import { createSpeakerMembership, getProcessPauseThresholdMs } from './membership/setup.ts'
 import { registerMemberlistMetrics, registerSpeakerMetrics } from './metrics.ts'
 import { NftablesFeatureHost } from './nftables/feature-host.ts'
+import { KubeProxyDetector } from './nftables/kube-proxy-detector.ts'
 import { Speaker } from './reconciler.ts'
 
 /**
@@ -322,6 +323,7 @@ async function createComponents(
     bgpAnnouncer,
     conflicts,
     nftables,
+    kubeProxy: new KubeProxyDetector({ links, clock }),
     probeQueue,
     macResolver,
     clock,

@@ -7,10 +7,12 @@ import { FORWARDING_FLAGS } from './flags.ts'
 export const FORWARDING: SpeakerFeature<typeof FORWARDING_FLAGS> = {
   flags: FORWARDING_FLAGS,
   getRequirements: ({ 'connection-forwarding': forwards, 'reject-unused-ports': rejects }) =>
-    forwards || rejects ? { table: 'forwarding', keepsPorts: forwards, countsEndpoints: forwards } : {},
+    forwards || rejects
+      ? { table: 'forwarding', keepsPorts: forwards !== false, countsEndpoints: forwards !== false }
+      : {},
   async setUp(context, { 'connection-forwarding': connectionForwarding, 'reject-unused-ports': rejectUnusedPorts }) {
     if (!connectionForwarding && !rejectUnusedPorts) return
     const { setUpConnectionForwarding } = await import('./speaker/setup.ts')
-    setUpConnectionForwarding(context, { connectionForwarding, rejectUnusedPorts })
+    setUpConnectionForwarding(context, { connectionForwarding: connectionForwarding !== false, rejectUnusedPorts })
   },
 }

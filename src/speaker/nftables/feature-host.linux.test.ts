@@ -30,3 +30,32 @@ test('NftablesFeatureHost reports a missing agent only after two polls, with the
     [['nftablesAgentMissing'], fields],
   ])
 })
+
+const OPTIONAL_TABLE_CASES = [
+  { name: 'does not report a missing agent if all tables are optional', tables: ['forwarding'], expected: [] },
+  {
+    name: 'reports a missing agent if another table is required',
+    tables: ['forwarding', 'ping'],
+    expected: ['nftablesAgentMissing'],
+  },
+] as const
+for (const { name, tables, expected } of OPTIONAL_TABLE_CASES) {
+  test(`NftablesFeatureHost ${name}`, async (t) => {
+    const failed = Promise.withResolvers<void>()
+    const options = { socketPath: `\0metallb-${randomUUID()}`, metrics: new MetricRegistry(), isLastAgent: undefined }
+    const host = new NftablesFeatureHost({ ...options, tables, clock: new SimClock(), log: createLog('none') })
+    t.after(() => host.stop(() => Promise.resolve()))
+    host.add(() => ({
+      onServicePlanned() {},
+      onServiceDeleted() {},
+      getOptionalTable: () => 'forwarding' as const,
+      onAgentChange: () => failed.resolve(),
+      pollStatus: () => ({ findings: [] }),
+      close() {},
+    }))
+    await failed.promise
+    const reports: unknown[] = []
+    host.report({ setFindings: (findings) => reports.push(findings.map(({ code }) => code)) })
+    assert.deepEqual(reports, [expected])
+  })
+}

@@ -35,7 +35,8 @@ export class NftablesFeatureHost {
       onChange: ({ code }) => {
         if (code === 'writing') log.info('the nftables agent (container "nftables-agent") has written its rules')
         // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
-        else if (code !== 'starting') log[this.hooks.isOpen() ? 'warn' : 'info'](this.#agentError ?? '')
+        else if (code !== 'starting')
+          log[this.hooks.isOpen() && this.#findReportedError() ? 'warn' : 'info'](this.#agentError ?? '')
         for (const feature of this.#features) feature.onAgentChange?.()
       },
     })
@@ -56,7 +57,7 @@ export class NftablesFeatureHost {
   report(state: Pick<ConfigurationStateReporter, 'setFindings'>): Timer {
     let timer: Timer
     const poll = (errorBefore: string | null) => {
-      const error = this.#agentError
+      const error = this.#findReportedError()
       // An agent that merely restarts between two polls is not reported.
       const own = error !== null && errorBefore !== null ? [createFinding('nftablesAgentMissing', error)] : []
       const statuses = this.#features.map((feature) => feature.pollStatus())
@@ -64,7 +65,7 @@ export class NftablesFeatureHost {
       state.setFindings([...own, ...statuses.flatMap(({ findings }) => findings)], 'nftables-agent', fields)
       timer = this.#options.clock.after(POLL_INTERVAL_MS, () => poll(error))
     }
-    poll(this.#agentError)
+    poll(this.#findReportedError())
     return { cancel: () => timer.cancel() }
   }
 
@@ -74,6 +75,14 @@ export class NftablesFeatureHost {
    */
   stop(withdraw: () => Promise<void>): Promise<void> {
     return stopFeatures(this.#features, withdraw, { ...this.#options, agent: this.#agent })
+  }
+
+  /** Returns the agent's error unless it concerns only optional tables. */
+  #findReportedError(): string | null {
+    const optional = new Set(this.#features.flatMap((feature) => feature.getOptionalTable?.() ?? []))
+    if (optional.size === 0) return this.#agentError
+    const required = this.#options.tables.filter((table) => !optional.has(table))
+    return required.map((table) => this.#agent.getTableState(table)).find((state) => 'reason' in state)?.reason ?? null
   }
 
   get #agentError(): string | null {

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Detects kube-proxy in iptables or nftables mode, the only data plane on which rules are written by default. */
+import { runInBackground } from '../../lib/background-task.ts'
+import { type Clock, sleep } from '../../lib/clock.ts'
+import { findUnsupportedDataPlane } from '../../net/data-plane.ts'
+import type { LinkMonitor } from '../../net/links.ts'
+import { fetchText } from '../../server/http-client.ts'
+
+export type KubeProxyDetectorOptions = Readonly<{
+  links: Pick<LinkMonitor, 'list' | 'onChange'>
+  clock: Clock
+  /** Returns kube-proxy's mode, or null without an answer. Defaults to `fetchProxyMode`. */
+  fetchMode?: () => Promise<string | null>
+}>
+
+/** The port of kube-proxy's default `metricsBindAddress`, which is on the loopback address of its primary IP family. */
+const METRICS_PORT = 10249
+const REQUEST_LIMITS = { timeoutMs: 1000, maxBytes: 32 }
+const RETRY_INTERVAL_MS = 2000
+const RECHECK_INTERVAL_MS = 30_000
+
+/** Polls kube-proxy's mode. The last answer is kept, because kube-proxy's rules keep working while it restarts. */
+export class KubeProxyDetector {
+  readonly #options: KubeProxyDetectorOptions
+  readonly #listeners: (() => void)[] = []
+  readonly #firstPoll = Promise.withResolvers<void>()
+  #mode: string | null = null
+  #otherDataPlane: string | null = null
+
+  constructor(options: KubeProxyDetectorOptions) {
+    this.#options = options
+  }
+
+  /** A message fragment that says why the data plane is not known to be supported, or null if it is. */
+  get unsupportedReason(): string | null {
+    if (this.#otherDataPlane !== null) return this.#otherDataPlane
+    if (this.#mode === null) return `kube-proxy has not answered at localhost:${METRICS_PORT}/proxyMode`
+    return ['iptables', 'nftables'].includes(this.#mode) ? null : `kube-proxy is in ${this.#mode} mode`
+  }
+
+  /** Whether neither kube-proxy nor another data plane has been seen. */
+  get isUnknown(): boolean {
+    return this.#mode === null && this.#otherDataPlane === null
+  }
+
+  /**
+   * Calls `onChange` whenever `unsupportedReason` changes. The first call starts the polling, which lasts until its
+   * `signal` aborts. Resolves after the first poll, within a second.
+   */
+  watch(onChange: () => void, signal: AbortSignal): Promise<void> {
+    this.#listeners.push(onChange)
+    if (this.#listeners.length === 1) runInBackground('detecting kube-proxy', this.#poll(signal))
+    return this.#firstPoll.promise
+  }
+
+  async #poll(signal: AbortSignal): Promise<void> {
+    const { links, clock, fetchMode = fetchProxyMode } = this.#options
+    links.onChange(() => this.#update(null))
+    do {
+      this.#update(this.#otherDataPlane === null ? await fetchMode() : null)
+      this.#firstPoll.resolve()
+      await sleep(clock, this.#mode === null ? RETRY_INTERVAL_MS : RECHECK_INTERVAL_MS, signal)
+    } while (!signal.aborted)
+  }
+
+  #update(mode: string | null): void {
+    const before = this.unsupportedReason
+    this.#mode = mode ?? this.#mode
+    this.#otherDataPlane = findUnsupportedDataPlane(this.#options.links.list())
+    if (this.unsupportedReason !== before) for (const listener of this.#listeners) listener()
+  }
+}
+
+/** Returns the mode that this node's kube-proxy serves at /proxyMode, such as `nftables`, or null. Never rejects. */
+export async function fetchProxyMode(port = METRICS_PORT): Promise<string | null> {
+  const requests = ['127.0.0.1', '::1'].map(async (host) => {
+    const response = await fetchText({ host, port, path: '/proxyMode', ...REQUEST_LIMITS }).catch(() => null)
+    return response?.status === 200 ? response.text?.trim() : null
+  })
+  return (await Promise.all(requests)).find((text) => text && /^[a-z]+$/.test(text)) ?? null
+}
