@@ -49,13 +49,13 @@ const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; expected:
     expected: false,
   },
   {
-    name: 'NodeReachability drops a powered-off node after 3 s of probe timeouts',
-    steps: [FORWARDING, 'gone', ['timeout', 3001]],
+    name: 'NodeReachability drops a powered-off node after 5 s of probe timeouts',
+    steps: [FORWARDING, 'gone', ['timeout', 5001]],
     expected: undefined,
   },
   {
     name: 'NodeReachability keeps a node whose probe timed out while the local speaker was paused',
-    steps: [FORWARDING, 'gone', ['paused', 3500], ['refused', 5000]],
+    steps: [FORWARDING, 'gone', ['paused', 5500], ['refused', 5000]],
     expected: true,
   },
   {
@@ -65,27 +65,27 @@ const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; expected:
   },
   {
     name: 'NodeReachability keeps a node through a link flap',
-    steps: [FORWARDING, 'gone', ['timeout', 2400], ['refused', 5000]],
+    steps: [FORWARDING, 'gone', ['timeout', 4400], ['refused', 5000]],
     expected: true,
   },
   {
     name: 'NodeReachability keeps a node through a link flap with ICMP errors',
-    steps: [FORWARDING, 'gone', ['unreachable', 2400], ['refused', 5000]],
+    steps: [FORWARDING, 'gone', ['unreachable', 4400], ['refused', 5000]],
     expected: true,
   },
   {
-    name: 'NodeReachability drops a node after 3 s of ICMP errors',
-    steps: [FORWARDING, 'gone', ['unreachable', 3001]],
+    name: 'NodeReachability drops a node after 5 s of ICMP errors',
+    steps: [FORWARDING, 'gone', ['unreachable', 5001]],
     expected: undefined,
   },
   {
     name: 'NodeReachability ignores failed probes while the local link is down',
-    steps: [FORWARDING, 'gone', ['linkDown', 60_000], ['timeout', 2400]],
+    steps: [FORWARDING, 'gone', ['linkDown', 60_000], ['timeout', 4400]],
     expected: true,
   },
   {
     name: 'NodeReachability counts failed probes again when the local link is back up',
-    steps: [FORWARDING, 'gone', ['linkDown', 60_000], ['timeout', 3001]],
+    steps: [FORWARDING, 'gone', ['linkDown', 60_000], ['timeout', 5001]],
     expected: undefined,
   },
   {
@@ -95,12 +95,12 @@ const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; expected:
   },
   {
     name: 'NodeReachability assumes that a rebooted node has no forwarding rules',
-    steps: [FORWARDING, 'gone', ['timeout', 3001], 'expected', STARTING],
+    steps: [FORWARDING, 'gone', ['timeout', 5001], 'expected', STARTING],
     expected: false,
   },
   {
     name: 'NodeReachability stops probing a node when its speaker rejoins',
-    steps: [FORWARDING, 'gone', FORWARDING, ['timeout', 5000]],
+    steps: [FORWARDING, 'gone', FORWARDING, ['timeout', 8000]],
     expected: true,
   },
   {
@@ -110,7 +110,7 @@ const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; expected:
   },
   {
     name: 'NodeReachability drops an unreachable node whose speaker exited before the local speaker started',
-    steps: ['expected', ['timeout', 3001], 'expected'],
+    steps: ['expected', ['timeout', 5001], 'expected'],
     expected: undefined,
   },
 ]
@@ -122,7 +122,7 @@ for (const { name, steps, expected } of CASES) {
     const connectStream = async (_: unknown, { timeoutMs }: Readonly<{ timeoutMs: number }>) => {
       await sleep(clock, 0)
       const errorCode = code === 'linkDown' || code === 'paused' ? 'timeout' : code
-      if (errorCode === 'timeout') await sleep(clock, code === 'paused' ? 4000 : timeoutMs)
+      if (errorCode === 'timeout') await sleep(clock, code === 'paused' ? 6000 : timeoutMs)
       throw new OperationalError({ code: errorCode }, errorCode)
     }
     const log = createLog('error', () => {})

@@ -40,10 +40,10 @@ export type NodeReachabilityOptions = Readonly<{
 const PROBE_TIMEOUT_MS = 500
 /**
  * Consecutive probe failures after which a node is treated as down. Until then the connections forwarded through it
- * stall; afterwards the connections that it held are reset. They take 3 s, which covers a link flap of 1 s and the
- * subsequent ARP retry. A limit on the time would also count a pause of this process.
+ * stall; afterwards the connections that it held are reset. They take 5 s, about as long as the memberlist alone needs
+ * to notice a failure. A limit on the time would also count a pause of this process.
  */
-const MAX_FAILED_PROBES = 6
+const MAX_FAILED_PROBES = 10
 /** Interval between successful TCP probes. It is shorter than any reboot, which clears the node's forwarding rules. */
 const PROBE_INTERVAL_MS = 2000
 
