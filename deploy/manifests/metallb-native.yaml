@@ -1262,6 +1262,22 @@ spec:
                   type: object
                 maxItems: 128
                 type: array
+              autoForwarding:
+                description: Present if the speaker runs with --connection-forwarding=auto.
+                properties:
+                  limitation:
+                    description: Why some connections of a Service are not forwarded.
+                    maxLength: 1000
+                    type: string
+                  offReason:
+                    description: Why this node forwards no connections.
+                    maxLength: 1000
+                    type: string
+                  skipsBgp:
+                    description: True if a Service is left out because it is announced
+                      by BGP.
+                    type: boolean
+                type: object
               conditions:
                 description: The conditions of the component.
                 items:

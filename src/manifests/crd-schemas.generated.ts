@@ -919,6 +919,22 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
           "pingEnabled": {
            "type": "boolean"
           },
+          "autoForwarding": {
+           "type": "object",
+           "properties": {
+            "limitation": {
+             "type": "string",
+             "maxLength": 1000
+            },
+            "offReason": {
+             "type": "string",
+             "maxLength": 1000
+            },
+            "skipsBgp": {
+             "type": "boolean"
+            }
+           }
+          },
           "forwardedConnections": {
            "type": "integer",
            "format": "int64",

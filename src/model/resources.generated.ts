@@ -369,6 +369,15 @@ export type ConfigurationStateStatus = Readonly<{
   }>[]
   /** True if the speaker runs with --ping, and otherwise absent. */
   pingEnabled?: boolean
+  /** Present if the speaker runs with --connection-forwarding=auto. */
+  autoForwarding?: Readonly<{
+    /** Why some connections of a Service are not forwarded. */
+    limitation?: string
+    /** Why this node forwards no connections. */
+    offReason?: string
+    /** True if a Service is left out because it is announced by BGP. */
+    skipsBgp?: boolean
+  }>
   /** The number of connections that this node has forwarded to another node. Absent unless it forwards connections. */
   forwardedConnections?: number
   /** The Services that this node balances with other nodes, followed by those that it cannot balance. */

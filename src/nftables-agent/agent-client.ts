@@ -35,12 +35,15 @@ const MAX_EXCESS_CHANGES = 1000
  * - `starting`: the agent has not yet written a list received on this connection.
  * - `writing`: the kernel accepted the last list.
  * - `absent`: the agent is unreachable. The rules that it wrote remain in place.
- * - `failing`: the kernel rejects the rules of a table. The agent retries every second.
+ * - `failing`: the kernel rejects the rules of a table. The agent retries every second, or every minute if a module is missing.
  */
 export type NftablesAgentState = Readonly<
   | { code: 'starting' | 'writing' }
   | { code: 'absent' | 'failing'; reason: string; failedTables?: readonly AgentTable[] }
 >
+
+/** What the agent does with a table. `keep` leaves it in the kernel as it is. */
+export type TableAction = 'write' | 'keep' | 'delete'
 
 export type NftablesAgentClientOptions = Readonly<{
   socketPath: string
@@ -78,6 +81,7 @@ export class NftablesAgentClient {
   familiesWithoutDup: NftablesAgentReport['familiesWithoutDup'] = []
   readonly #options: NftablesAgentClientOptions
   readonly #entries = new Map<AgentTable, EntryTable>()
+  readonly #actions = new Map<AgentTable, TableAction>()
   /** The errno of the last write of each of `AGENT_TABLES`. */
   #errnos: readonly number[] = []
   #socket: Socket | undefined
@@ -139,6 +143,13 @@ export class NftablesAgentClient {
     const entries = this.#getEntries(table)
     const puts = list.map((entry) => encodeTableEntryRecord(table, entry))
     if (entries.setRecords(owner, puts, () => [])) this.#scheduleSend(entries)
+  }
+
+  /** Changes what the agent does with an enabled table. The default is `write`. The table's entries are not lost. */
+  setTableAction(table: AgentTable, action: TableAction): void {
+    this.#actions.set(table, action)
+    this.#scheduleSend(this.#getEntries(table))
+    this.#pending = 'everything'
   }
 
   /** Returns the Services whose entries were left out of a table, because their namespace has too many. */
@@ -246,6 +257,10 @@ export class NftablesAgentClient {
     return entries
   }
 
+  #listTables(action: TableAction): readonly AgentTable[] {
+    return this.#options.tables.filter((table) => (this.#actions.get(table) ?? 'write') === action)
+  }
+
   #scheduleSend(entries: EntryTable): void {
     if (this.#pending === 'nothing') {
       this.#pending = 'changes'
@@ -311,11 +326,12 @@ export class NftablesAgentClient {
     if (this.#phase === 'collecting' || this.#phase === 'closed' || this.#pending === 'nothing') return
     if (!this.#socket || this.#done < this.#sent) return
     if (this.#canRestoreDroppedEntries()) this.#pending = 'everything'
-    const tables = [...this.#entries.values()]
+    const written = this.#listTables('write')
+    const tables = written.map((table) => this.#getEntries(table))
     const changes = tables.flatMap((entries) => entries.drainChanges())
     const list =
       this.#pending === 'everything'
-        ? [encodeWholeRecord(this.#options.tables), ...tables.flatMap((entries) => entries.all())]
+        ? [encodeWholeRecord(written, this.#listTables('keep')), ...tables.flatMap((entries) => entries.all())]
         : changes
     const records =
       this.#phase === 'removing'

@@ -24,7 +24,7 @@
  *      0x70  the address is balanced; 0x80 it has affinity, 0x90 it is on hold (see `ForwardingEntry`). The port is 0.
  *
  *    1 whole   clears all entries; the first record of each connection, unless that is `remove`. Byte 1 has
- *              one bit for each enabled table. The next commit deletes the other tables.
+ *              one bit for each enabled table. The next commit deletes the other tables, except those in byte 2.
  *    2 put     adds or replaces the entry of an address and port; TCP port 0 is the reject rule
  *    3 delete  deletes that entry
  *    4 commit  writes the changes to the kernel; no packet sees a partially written entry
@@ -232,10 +232,10 @@ export function encodeAgentCommand(kind: 'commit' | 'remove' | 'count' | 'readTr
   return record
 }
 
-/** Encodes the `whole` record, which starts a full list of the entries of `tables` and disables all other tables. */
-export function encodeWholeRecord(tables: readonly AgentTable[]): Buffer {
-  const mask = tables.reduce((bits, table) => bits | (1 << AGENT_TABLES.indexOf(table)), 0)
-  return Buffer.concat([Buffer.of(KINDS.whole, mask)], AGENT_RECORD_BYTES)
+/** Encodes the `whole` record, which starts a full list of the entries of `tables` and deletes all others but `kept`. */
+export function encodeWholeRecord(tables: readonly AgentTable[], kept: readonly AgentTable[] = []): Buffer {
+  const masks = [tables, kept].map((list) => list.reduce((bits, table) => bits | (1 << AGENT_TABLES.indexOf(table)), 0))
+  return Buffer.concat([Buffer.of(KINDS.whole, ...masks)], AGENT_RECORD_BYTES)
 }
 
 /** Encodes the `put` record of an entry. The agent disconnects if the entry is not valid for the table. */

@@ -102,6 +102,12 @@ const CASES = [
     severity: 'note',
   },
   {
+    name: 'the mode auto declines on a node',
+    statuses: [{ ...ALONE, autoForwarding: {} }, { autoForwarding: { offReason: 'IPVS' } }],
+    expected: /n2 3 ready Pods; connection forwarding is off: IPVS$/,
+    severity: 'warning',
+  },
+  {
     name: 'a node has no agent',
     statuses: [ALONE, fail('nftablesAgentMissing', 'no agent')],
     expected: /n2 3 ready Pods; no agent$/,
@@ -172,5 +178,33 @@ for (const { name, buckets, outcome, expected } of PROBE_CASES) {
     const { dataPath, findings } = await buildStatusResponse(await buildSources(context, statuses))
     const blamed = findings.filter(({ code }) => code === 'dataPathFailed').map(({ concerns }) => concerns?.[0])
     assert.deepEqual({ ok: dataPath?.ok, pending: dataPath?.pending, blamed }, expected)
+  })
+}
+
+const DECLINED = { autoForwarding: { offReason: 'IPVS' } }
+const AUTO_CASES = [
+  { name: 'declines on all nodes', statuses: [DECLINED, DECLINED], expected: /^on n1.*n2, .* is off: IPVS$/ },
+  {
+    name: 'declines on one node',
+    statuses: [{ ...ALONE, autoForwarding: {} }, DECLINED],
+    expected: /;on n2, .* is off: IPVS/,
+  },
+  {
+    name: 'has not reached one node',
+    statuses: [{ ...ALONE, autoForwarding: {} }, {}],
+    expected: /not preserved if they reach n2/,
+  },
+]
+for (const { name, statuses, expected } of AUTO_CASES) {
+  test(`explain says so, and status has no finding, if the forwarding mode auto ${name}`, async (context) => {
+    const sources = await buildSources(context, statuses, 'Cluster')
+    const { steps } = await explain(sources, { kind: 'service', name: SERVICE, nowMs: NOW_MS })
+    const facts = steps.find(({ title }) => title === 'Open connections')?.facts ?? []
+    assert.match(facts.map(({ text }) => text).join(';'), expected)
+    const { findings } = await buildStatusResponse(sources)
+    assert.deepEqual(
+      findings.filter(({ code }) => /forwarding|Balanced|nftables/.test(code)),
+      [],
+    )
   })
 }

@@ -8,6 +8,7 @@ import { hasOutdatedCrd, parseSpeakerFinding } from '../../diagnostics/speaker-f
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import type { ConfigurationState, StatusField } from '../../model/configuration-state.ts'
 import { boundedList, Count, type EntriesOf, Name, parsedBy } from '../../model/schema.ts'
+import { parseAutoReport } from './auto-scope.ts'
 import { type BalancingObstacle, MAX_BALANCED_ADDRESSES } from './balancing.ts'
 import { BUCKET_COUNT } from './buckets.ts'
 
@@ -48,8 +49,10 @@ export type BalancingReport = ReturnType<typeof parseBalancingReports>[number]
 /** Returns why a node takes no part in any load balancing, or null if it reports no reason. */
 export function findNodeObstacle(state: ConfigurationState): string | null {
   if (state.status.forwardedConnections !== undefined) return null
+  const auto = parseAutoReport(state)
+  if (auto?.offReason) return `connection forwarding is off: ${auto.offReason}`
   const finding = parseSpeakerFinding(state, 'forwardingDisabled') ?? parseSpeakerFinding(state, 'nftablesAgentMissing')
-  return finding?.message ?? (hasOutdatedCrd(state) ? null : FORWARDING_OFF)
+  return finding?.message ?? (auto || hasOutdatedCrd(state) ? null : FORWARDING_OFF)
 }
 
 /** Returns the IP families in which an announcing node balances a Service. The buckets of others get no flows. */

@@ -10,6 +10,7 @@ import {
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import { buildTransitionNote } from '../../diagnostics/rollout.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { parseAutoReport } from './auto-scope.ts'
 import { FORWARDING_OFF, findNodeObstacle, parseBalancingReports } from './balancing-report.ts'
 import { findSpeakersWithoutForwarding } from './status.ts'
 
@@ -65,8 +66,11 @@ function checkBalancing(snapshot: ClusterSnapshot): CheckOutcome {
     if (obstacle === null) return []
     const finding = createFinding('notBalanced', `no load balancing: ${obstacle}`, { concerns: [`Node ${state.node}`] })
     // In every other case, another check warns about the cause.
-    const isOff = obstacle === FORWARDING_OFF && !overview.connectionForwarding && !isRollingOut
-    return isOff ? finding : { ...finding, severity: 'note' }
+    const isOff =
+      obstacle === FORWARDING_OFF
+        ? !overview.connectionForwarding?.unconfiguredNodes.length
+        : parseAutoReport(state)?.offReason
+    return isOff && !isRollingOut ? finding : { ...finding, severity: 'note' }
   })
   const ofServices = parseBalancingReports(states).flatMap(({ node, service, obstacle, ipv4, ipv6 }) => {
     const family = ipv4 || ipv6 ? ` of ${ipv4 ? 'IPv6' : 'IPv4'}` : ''

@@ -21,10 +21,10 @@ export const FORWARDING_DIAGNOSTICS: DiagnosticsFeature = {
     const facts = explainBalancing(explained)
     return facts.length > 0 ? [{ title: 'Load balancing', facts }] : []
   },
-  explainAnnounced({ service, row, endpoints, clusterState, status: { connectionForwarding: summary } }) {
+  explainAnnounced({ service, row, endpoints, clusterState, states, status: { connectionForwarding: summary } }) {
     const isBalanced = row.balancingTargets !== undefined
     const facts = clusterState
-      ? explainConnectionForwarding(service, { endpoints, clusterState, summary, isBalanced })
+      ? explainConnectionForwarding(service, { endpoints, clusterState, summary, isBalanced, states })
       : []
     return facts.length > 0 ? [{ title: 'Open connections', facts }] : []
   },

@@ -13,6 +13,6 @@ export const FORWARDING: SpeakerFeature<typeof FORWARDING_FLAGS> = {
   async setUp(context, { 'connection-forwarding': connectionForwarding, 'reject-unused-ports': rejectUnusedPorts }) {
     if (!connectionForwarding && !rejectUnusedPorts) return
     const { setUpConnectionForwarding } = await import('./speaker/setup.ts')
-    setUpConnectionForwarding(context, { connectionForwarding: connectionForwarding !== false, rejectUnusedPorts })
+    setUpConnectionForwarding(context, { connectionForwarding, rejectUnusedPorts })
   },
 }

@@ -19,10 +19,13 @@ import {
 } from '../../model/service/service.ts'
 import { findServiceAdvertisements, resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
+import { isInAutoScope, parseAutoReport } from './auto-scope.ts'
 import { MAX_NODES_PER_FORWARDED_PACKET } from './plan.ts'
 
 const DISABLED_CODE = 'forwardingDisabled' satisfies FixedSeverityCode
 const AGENT_MISSING_CODE = 'nftablesAgentMissing' satisfies FixedSeverityCode
+const BGP_NOT_COVERED =
+  'they break when they reach another node, because the forwarding mode auto leaves out addresses that BGP announces; speaker.connectionForwarding=true in the chart keeps them'
 
 /**
  * Aggregates the status of forwarding established connections between nodes from the ConfigurationStates of running
@@ -42,20 +45,23 @@ export function summarizeConnectionForwarding(
       ? {
           name,
           forwarded,
+          isAuto: parseAutoReport(state) !== null,
           isOff: has(DISABLED_CODE),
           isAgentMissing: has(AGENT_MISSING_CODE),
           isPruned: state !== undefined && hasOutdatedCrd(state),
         }
       : []
   })
-  if (reports.every(({ forwarded, isOff }) => forwarded === undefined && !isOff)) return null
+  const configured = reports.filter(({ forwarded, isOff }) => forwarded !== undefined || isOff)
+  if (configured.length === 0) return null
+  const isOptional = configured.every(({ isAuto }) => isAuto)
   const disabledNodes = reports.filter(({ forwarded, isOff }) => forwarded === undefined || isOff)
   return {
     forwarded: reports.reduce((sum, { forwarded = 0 }) => sum + forwarded, 0),
     enabledNodes: reports.length - disabledNodes.length,
     disabledNodes: disabledNodes.map(({ name }) => name),
-    unconfiguredNodes: disabledNodes.flatMap(({ name, isOff, isAgentMissing, isPruned }) =>
-      isOff || isAgentMissing || isPruned ? [] : name,
+    unconfiguredNodes: disabledNodes.flatMap(({ name, isAuto, isOff, isAgentMissing, isPruned }) =>
+      isOptional || isAuto || isOff || isAgentMissing || isPruned ? [] : name,
     ),
   }
 }
@@ -77,6 +83,7 @@ type ForwardingContext = Readonly<{
   clusterState: ClusterState
   summary: ConnectionForwardingSummary | undefined
   isBalanced?: boolean
+  states?: readonly ConfigurationState[] | null
 }>
 
 /**
@@ -85,12 +92,15 @@ type ForwardingContext = Readonly<{
  */
 export function explainConnectionForwarding(
   service: SpeakerCachedService,
-  { endpoints, clusterState, summary, isBalanced = false }: ForwardingContext,
+  { endpoints, clusterState, summary, isBalanced = false, states }: ForwardingContext,
 ): readonly ExplainFact[] {
   const assigned = resolveAssignedAddresses(service, clusterState.model)
   if (!assigned.ok) return []
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)
   if (l2.length + bgp.length === 0) return []
+  const autoStates = (states ?? []).filter((state) => clusterState.speakers.has(state.node) && parseAutoReport(state))
+  if (autoStates.length > 0 && !isInAutoScope(service, clusterState)) return [buildFact(null, BGP_NOT_COVERED)]
+  if (autoStates.length > 0 && !summary) return explainAutoReports(autoStates)
   if (!summary)
     return [
       buildFact(
@@ -135,6 +145,7 @@ export function explainConnectionForwarding(
           ),
         ]
       : []),
+    ...explainAutoReports(autoStates.filter(({ node }) => eligibleNodes.includes(node))),
     ...addresses.flatMap(({ text, family, nodesWithoutFamily }) => {
       const where = `if they reach ${formatList(nodesWithoutFamily)}, where the Node has no InternalIP of ${family}`
       return nodesWithoutFamily.length > 0 ? buildFact(null, `not preserved for ${text} ${where}`) : []
@@ -149,6 +160,17 @@ export function explainConnectionForwarding(
         ]
       : []),
   ]
+}
+
+/** Returns one fact for each reason that speakers in the mode `auto` give for not forwarding. */
+function explainAutoReports(states: readonly ConfigurationState[]): readonly ExplainFact[] {
+  const byMessage = Map.groupBy(states, (state) => {
+    const { offReason, limitation } = parseAutoReport(state) ?? {}
+    return offReason ? `connection forwarding is off: ${offReason}` : limitation
+  })
+  return [...byMessage].flatMap(([message, group]) =>
+    message ? buildFact(null, `on ${formatList(group.map(({ node }) => node))}, ${message}`) : [],
+  )
 }
 
 function formatPorts(ports: readonly ServicePort[]): string {

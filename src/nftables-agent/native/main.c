@@ -168,7 +168,7 @@ static void write_tables(void) {
     if (is_table_enabled(&lists, id)) {
       int first = write_table(id, IPV4, now), second = write_table(id, IPV6, now);
       record_result(id, first ? first : second);
-    } else if (needs_removal[id]) {
+    } else if (needs_removal[id] && !(lists.kept_tables >> id & 1)) {
       needs_removal[id] = !remove_feature(id);
     }
   }

@@ -10,7 +10,7 @@ enum { WHOLE = 1, PUT, DELETE, COMMIT, REMOVE, COUNT, READ_TRAFFIC, RESET };
 enum { KIND_MASK = 0x0f, TABLE_SHIFT = 4 };
 enum { FAMILY_MASK = 0x07, RESTRICTED_FLAG = 0x08, TYPE_SHIFT = 4 };
 enum { AT_TABLES = 1, AT_FAMILY = 1, AT_PORT = 2, AT_ADDRESS = 4, AT_TARGETS = 20, AT_MATCH = 20, AT_PREFIX_BITS = 36 };
-enum { AT_VALUES = 52 };
+enum { AT_KEPT_TABLES = 2, AT_VALUES = 52 };
 
 bool is_interface_type(int type) { return type >= ENTRY_INGRESS && type <= ENTRY_ASYMMETRIC; }
 
@@ -180,7 +180,7 @@ static void reset_lists(struct lists *lists, uint8_t enabled_tables) {
 enum command lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES]) {
   if (read_kind(record) == PUT || read_kind(record) == DELETE)
     return read_entry(lists, record) ? COMMAND_NONE : COMMAND_MALFORMED;
-  if (!is_zero_from(record, record[0] == WHOLE ? AT_TABLES + 1 : 1)) return COMMAND_MALFORMED;
+  if (!is_zero_from(record, record[0] == WHOLE ? AT_KEPT_TABLES + 1 : 1)) return COMMAND_MALFORMED;
   if (record[0] == COMMIT) return lists->begun ? COMMAND_COMMIT : COMMAND_MALFORMED;
   if (record[0] == COUNT) return COMMAND_COUNT;
   if (record[0] == READ_TRAFFIC) return lists->begun ? COMMAND_READ_TRAFFIC : COMMAND_MALFORMED;
@@ -188,6 +188,7 @@ enum command lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES])
   if (record[AT_TABLES] & lists->foreign_tables) return COMMAND_MALFORMED;
   if ((record[0] != WHOLE && record[0] != REMOVE) || record[AT_TABLES] >> TABLE_IDS) return COMMAND_MALFORMED;
   lists->begun = record[0] == WHOLE;
+  lists->kept_tables = record[AT_KEPT_TABLES];
   reset_lists(lists, record[AT_TABLES]);
   return record[0] == WHOLE ? COMMAND_WHOLE : COMMAND_REMOVE;
 }

@@ -57,6 +57,7 @@ enum control_plane_type { CONTROL_PLANE_ADDRESS, CONTROL_PLANE_PORT, CONTROL_PLA
 struct lists {
   struct list of[TABLE_IDS][FAMILIES];
   uint8_t enabled_tables; /* one bit for each enum table_id */
+  uint8_t kept_tables;    /* the same for the disabled tables that stay in the kernel */
   uint8_t foreign_tables; /* the same for the tables that belong to the node's other agent, which cannot be enabled */
   bool begun;             /* this connection has sent `whole`, so incremental updates are valid */
 };

@@ -42,6 +42,8 @@ export type ForwardingRuleSyncOptions = Readonly<{
   node: string
   /** Whether this node forwards established connections to other nodes. */
   isForwardingEnabled: boolean
+  /** Returns whether a Service is forwarded. Defaults to true. */
+  admit?(service: SpeakerCachedService, cluster: ClusterState): boolean
   /** Whether this node rejects packets for ports that no Service has. */
   rejectsUnusedPorts: boolean
   rules: Pick<NftablesAgentClient, 'set' | 'retain'>
@@ -220,6 +222,10 @@ export class ForwardingRuleSync {
     const isForwarded = service.ports.some(({ protocol }) => protocol === 'TCP')
     this.#history.assign(key, isForwarded ? ingress.map(({ ip }) => ip) : [])
     this.#clear(key)
+    if (this.#options.admit?.(service, cluster) === false) {
+      this.balancer.forget(key)
+      return rules.set(key, { forwards: [], rejects })
+    }
     const { segments, paths } = this.#chooseSegments(service, cluster)
     const before = this.#history.get(key)
     const context = { clusterState: cluster, node, dependsOn, segments, isL2Owner }

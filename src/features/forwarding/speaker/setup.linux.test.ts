@@ -10,6 +10,7 @@ import { systemClock as clock } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
 import { NftablesAgentClient } from '../../../nftables-agent/agent-client.ts'
 import { AGENT_STATUS_REPORT_BYTES } from '../../../nftables-agent/agent-protocol.ts'
+import { KubeProxyDetector } from '../../../speaker/nftables/kube-proxy-detector.ts'
 import { createConnectionForwarding } from './setup.ts'
 
 const CASES = [
@@ -35,11 +36,14 @@ for (const { name, noDup, connectionForwarding, expected } of CASES) {
       clock,
       onChange: () => reported.resolve(),
     })
+    const links = new SimLinks([buildNodeLink(0, '10.0.0.1/24')])
     const forwarding = createConnectionForwarding({
       node: 'a',
       agent,
       log: createLog('none'),
-      links: new SimLinks([buildNodeLink(0, '10.0.0.1/24')]),
+      links,
+      kubeProxy: new KubeProxyDetector({ links, clock }),
+      signal: t.signal,
       excludeInterfaces: [],
       enabled: { connectionForwarding, rejectUnusedPorts: true },
       membership: null,

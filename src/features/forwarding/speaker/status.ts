@@ -2,10 +2,12 @@
 /** Computes the connection forwarding status that the speaker reports in its ConfigurationState. */
 
 import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
+import type { StatusFields } from '../../../model/configuration-state.ts'
 import type { IpFamily } from '../../../net/ip.ts'
 import type { ForwardingCounters } from '../../../nftables-agent/agent-protocol.ts'
 import { MAX_BALANCING_REPORTS } from '../balancing-report.ts'
 import { type ConnectionResetRisk, MAX_NODES_PER_FORWARDED_PACKET } from '../plan.ts'
+import type { AutoModeGate } from './auto-mode.ts'
 import type { Balancer } from './balancer.ts'
 
 /** A snapshot of the connection forwarding state on this node. */
@@ -23,6 +25,10 @@ export type ForwardingStatus = Readonly<{
   counters: ForwardingCounters
 }>
 
+/** `maxLength` of the messages of `status.autoForwarding` in the CRD. */
+const MAX_MESSAGE_LENGTH = 1000
+const BLOCKED_REASON =
+  'forwarded packets cannot leave this node; configure its firewall to accept `ct state untracked` in OUTPUT'
 const RESET_CAUSES: Readonly<Record<ConnectionResetRisk, string>> = {
   targetWithoutRules: 'a forwarding target lacks the rules; turn on connection forwarding on all nodes',
   tooManyNodes: `one of its nodes is drained, has only terminating Pods or announces it on Layer 2 as well; let at most ${MAX_NODES_PER_FORWARDED_PACKET} nodes announce it by BGP`,
@@ -34,10 +40,8 @@ export function listForwardingFindings(before: ForwardingStatus, now: Forwarding
   if (disabledReason !== null)
     return [createFinding('forwardingDisabled', `connection forwarding is disabled: ${disabledReason}`)]
   if (!isForwardingEnabled || (agentError !== null && before.agentError !== null)) return []
-  const blocked =
-    'forwarded packets cannot leave this node; configure its firewall to accept `ct state untracked` in OUTPUT'
   // The addresses of starting speakers are not known yet, so a limitation is reported only if both snapshots have it.
-  const cause = isBlocked(before, now) ? blocked : before.limitation && limitation
+  const cause = isBlocked(before, now) ? BLOCKED_REASON : before.limitation && limitation
   const findings = cause ? [createFinding('forwardingDisabled', cause)] : []
   if (!before.resetRisk || !now.resetRisk) return findings
   const message = `a connection to ${now.resetRisk.service} that loses its conntrack entry is reset instead of resumed, because ${RESET_CAUSES[now.resetRisk.cause]}`
@@ -55,6 +59,20 @@ export function countForwardedConnections(
   return isForwardingEnabled && disabledReason === null && (agentError === null || before.agentError === null)
     ? counters.found
     : null
+}
+
+/** Returns the status fields that take the place of findings with `--connection-forwarding=auto`. */
+export function buildAutoStatus(
+  before: ForwardingStatus,
+  now: ForwardingStatus,
+  { skipped, isNeeded }: Pick<AutoModeGate, 'skipped' | 'isNeeded'>,
+): StatusFields {
+  const offReason = now.disabledReason ?? (isBlocked(before, now) ? BLOCKED_REASON : null)
+  const limitation = before.limitation && now.limitation?.slice(0, MAX_MESSAGE_LENGTH)
+  return {
+    autoForwarding: { ...(offReason && { offReason }), ...(limitation && { limitation }), skipsBgp: skipped.size > 0 },
+    forwardedConnections: isNeeded && offReason === null ? countForwardedConnections(before, now) : null,
+  }
 }
 
 /** Reports whether two consecutive snapshots show that a firewall keeps forwarded packets from leaving the node. */

@@ -291,6 +291,21 @@ spec:
                 pingEnabled:
                   description: True if the speaker runs with --ping, and otherwise absent.
                   type: boolean
+                autoForwarding:
+                  description: Present if the speaker runs with --connection-forwarding=auto.
+                  type: object
+                  properties:
+                    limitation:
+                      description: Why some connections of a Service are not forwarded.
+                      type: string
+                      maxLength: 1000
+                    offReason:
+                      description: Why this node forwards no connections.
+                      type: string
+                      maxLength: 1000
+                    skipsBgp:
+                      description: True if a Service is left out because it is announced by BGP.
+                      type: boolean
                 forwardedConnections:
                   description: The number of connections that this node has forwarded to another node. Absent unless it forwards connections.
                   type: integer

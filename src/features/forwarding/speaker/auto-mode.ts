@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Decides whether a node with `--connection-forwarding=auto` has the forwarding table. */
+import { runInBackground } from '../../../lib/background-task.ts'
+import type { SpeakerCachedService } from '../../../model/service/service.ts'
+import type { NftablesAgentClient, TableAction } from '../../../nftables-agent/agent-client.ts'
+import type { ClusterState } from '../../../plan/planner-input.ts'
+import type { SpeakerContext } from '../../../speaker/feature.ts'
+import { isInAutoScope } from '../auto-scope.ts'
+
+export type AutoModeOptions = Pick<SpeakerContext, 'kubeProxy' | 'signal' | 'clock'> &
+  Readonly<{
+    agent: Pick<NftablesAgentClient, 'setTableAction' | 'waitUntilWritten'>
+    /** The reject rules share the table, which is then always written. */
+    rejectsUnusedPorts: boolean
+    /** Returns why this node cannot forward even behind kube-proxy, or null. */
+    explainUnsupportedNode(): string | null
+    /** Called when `isWritten` may have changed. */
+    onChange(): void
+    /** Called when the results of `admit` may have changed. */
+    requestReplan(): void
+  }>
+
+/** How long a new speaker leaves the rules of its predecessor alone, because kube-proxy may be restarting too. */
+const KUBE_PROXY_GRACE_MS = 60_000
+
+/** Turns connection forwarding on where it is known to work. */
+export class AutoModeGate {
+  /** Resolves when kube-proxy has been asked once. */
+  readonly ready: Promise<void>
+  /** The keys of the Services that are left out because of BGP. */
+  readonly skipped = new Set<string>()
+  /** Whether any Service has been in scope. Until then, the node needs no table. */
+  isNeeded = false
+  /** Whether forwarding is on, and the agent has acknowledged its entries. */
+  isWritten = false
+  readonly #options: AutoModeOptions
+  #action: TableAction | null = null
+  #isInGracePeriod: boolean
+
+  constructor(options: AutoModeOptions) {
+    const { kubeProxy, clock, signal, rejectsUnusedPorts } = options
+    this.#options = options
+    this.#isInGracePeriod = !rejectsUnusedPorts
+    this.ready = kubeProxy.watch(() => this.update(), signal)
+    const timer = clock.after(KUBE_PROXY_GRACE_MS, () => {
+      this.#isInGracePeriod = false
+      this.update()
+    })
+    signal.addEventListener('abort', () => timer.cancel())
+  }
+
+  /** A message fragment that says why this node does not forward, or null. */
+  get offReason(): string | null {
+    return this.#options.explainUnsupportedNode() ?? this.#options.kubeProxy.unsupportedReason
+  }
+
+  /** Records a Service, and returns whether to plan its entries. A kept table has them ready for its first write. */
+  admit(service: SpeakerCachedService, cluster: ClusterState): boolean {
+    const isInScope = isInAutoScope(service, cluster)
+    if (isInScope === false) this.skipped.add(service.key)
+    else this.skipped.delete(service.key)
+    if (isInScope && !this.isNeeded) {
+      this.isNeeded = true
+      this.#applyAction()
+    }
+    return isInScope !== false && this.#action !== 'delete'
+  }
+
+  /** Decides again. It must be called when the result of `explainUnsupportedNode` may have changed. */
+  update(): void {
+    const before = this.#action
+    this.#applyAction()
+    if (this.isNeeded && this.#action !== before) this.#options.requestReplan()
+  }
+
+  #applyAction(): void {
+    const { agent, rejectsUnusedPorts, onChange } = this.#options
+    const action = this.#chooseAction()
+    if (action === this.#action) return
+    this.#action = action
+    this.isWritten = false
+    if (!rejectsUnusedPorts) agent.setTableAction('forwarding', action)
+    onChange()
+    if (action === 'write') runInBackground('turning on connection forwarding', this.#confirmWrite())
+  }
+
+  #chooseAction(): TableAction {
+    const { kubeProxy, explainUnsupportedNode } = this.#options
+    if (!this.isNeeded || explainUnsupportedNode() !== null) return 'delete'
+    if (kubeProxy.unsupportedReason === null) return 'write'
+    return kubeProxy.isUnknown && this.#isInGracePeriod ? 'keep' : 'delete'
+  }
+
+  async #confirmWrite(): Promise<void> {
+    await this.#options.agent.waitUntilWritten()
+    this.isWritten = this.#action === 'write'
+    this.#options.onChange()
+  }
+}
