@@ -109,6 +109,7 @@ test-kernels: packages-integration build ## Test the nftables rules on Linux 5.1
 	@tools/build-test-programs # The emulator cannot write to the checkout.
 	@for suite in bullseye bookworm sid; do \
 	  tools/other-kernel $$suite env METALLB_LINK_KINDS=vlan,bond node test/integration/netns/conn-forwarding.test.ts && \
+	  tools/other-kernel $$suite node test/integration/netns/retry-rules.test.ts && \
 	  tools/other-kernel $$suite node test/integration/netns/load-balancing-rules.test.ts || exit 1; done
 	@kubernetes=$$(tools/build-kubernetes node) && tools/other-kernel bookworm env KUBE_PROXY=$$kubernetes/kube-proxy test/matrix/kernels/run
 	@tools/other-kernel bullseye node test/integration/netns/ping.test.ts

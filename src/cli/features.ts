@@ -7,6 +7,7 @@ import { FORWARDING_CLI } from '../features/forwarding/cli.ts'
 import { IMPORT_CLI } from '../features/import/cli.ts'
 import { L2_PROBE_CLI } from '../features/l2-probe/cli.ts'
 import { PING_CLI } from '../features/ping/cli.ts'
+import { RETRY_CLI } from '../features/retry/cli.ts'
 import { RETURN_PATH_CLI } from '../features/return-path/cli.ts'
 import { REVERT_CLI } from '../features/revert/cli.ts'
 import { TRAFFIC_CLI } from '../features/traffic/cli.ts'
@@ -22,5 +23,6 @@ export const CLI_FEATURES: readonly CliFeature[] = [
   PING_CLI,
   RETURN_PATH_CLI,
   FORWARDING_CLI,
+  RETRY_CLI,
   DATA_PATH_PROBE_CLI,
 ]

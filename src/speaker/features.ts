@@ -3,6 +3,7 @@ import { DATA_PATH_PROBE } from '../features/data-path-probe/speaker.ts'
 import { FORWARDING } from '../features/forwarding/speaker.ts'
 import { L2_PROBE } from '../features/l2-probe/speaker.ts'
 import { PING } from '../features/ping/speaker.ts'
+import { RETRY } from '../features/retry/speaker.ts'
 import { RETURN_PATH } from '../features/return-path/speaker.ts'
 import { TRAFFIC } from '../features/traffic/speaker.ts'
 import type { SpeakerFeature } from './feature.ts'
@@ -14,5 +15,6 @@ export const SPEAKER_FEATURES: readonly SpeakerFeature[] = [
   PING,
   RETURN_PATH,
   FORWARDING,
+  RETRY,
   TRAFFIC,
 ]

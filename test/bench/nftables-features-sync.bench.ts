@@ -72,7 +72,8 @@ async function startNode(count: number, cleanups: (() => Promise<void>)[]) {
     async assertAllTablesHave(address: string): Promise<void> {
       assert.deepEqual(agent.state, { code: 'writing' })
       const tables = (await runNft('list ruleset')).split(/^table /m)
-      assert.equal(tables.filter((table) => table.includes(address)).length, SERVICE_TABLES.length)
+      const expected = SERVICE_TABLES.filter((table) => table !== 'retry') // No node has died.
+      assert.equal(tables.filter((table) => table.includes(address)).length, expected.length)
     },
   }
 }

@@ -2,6 +2,7 @@
 /** Fuzzes the input parsers of the nftables agent with libFuzzer and AddressSanitizer. */
 
 import { listPingEntries } from '../../src/features/ping/speaker/nftables-entries.ts'
+import { toRetryEntry } from '../../src/features/retry/speaker/nftables-entries.ts'
 import { listAddressEntries, listGatewayEntries } from '../../src/features/return-path/speaker/nftables-entries.ts'
 import {
   encodeAddressRecords,
@@ -99,6 +100,14 @@ defineParserFuzzTests(
         encodeAgentCommand('readTraffic'),
       ]).toString('hex') +
         '30000380 2c000180 14000180 10000100 00000050 00350000 11000000 14000780 10000280 0c000200 00000000 00000001',
+    ],
+    [
+      'a retry entry',
+      Buffer.concat([
+        encodeWholeRecord(['retry']),
+        encodeTableEntryRecord('retry', toRetryEntry({ ip: { family: 'ipv6', bits: 80n }, port: 80, untilMs: 90_000 })),
+        COMMIT,
+      ]).toString('hex'),
     ],
     ['a conntrack entry', '08000300 00000022 10000480 0c000180 05000100 03000000 10000180 0c000180 08000200 c0000201'],
     ['nested attributes', '0c000180 08000100 c0000201'],

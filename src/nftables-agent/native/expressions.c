@@ -217,12 +217,14 @@ void update_set(const char *set) {
   end();
 }
 
-void increment_counter(const char *counter) {
+void apply_object(uint32_t type, const char *name) {
   begin("objref");
-  nft_u32(NFTA_OBJREF_IMM_TYPE, NFT_OBJECT_COUNTER);
-  nft_name(NFTA_OBJREF_IMM_NAME, counter);
+  nft_u32(NFTA_OBJREF_IMM_TYPE, type);
+  nft_name(NFTA_OBJREF_IMM_NAME, name);
   end();
 }
+
+void increment_counter(const char *counter) { apply_object(NFT_OBJECT_COUNTER, counter); }
 
 static void change_loaded_bits(uint32_t clear, uint32_t set) {
   apply_mask_and_xor(0, &(uint32_t){~(clear | set)}, &set, sizeof set);

@@ -74,6 +74,8 @@ void if_over_rate_per_key(const char *set, struct rate rate);
 
 /* Adds the loaded key to a set or refreshes its timeout. The rule does not match if the set is full. */
 void update_set(const char *set);
+/* Applies a stateful object (NFT_OBJECT_*) to the packet. */
+void apply_object(uint32_t type, const char *name);
 void increment_counter(const char *counter);
 /* Clear and then set bits of a mark. All other bits keep their values. */
 void change_packet_mark(uint32_t clear, uint32_t set);

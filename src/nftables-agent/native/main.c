@@ -29,6 +29,7 @@
 #include "policy-routing.h"
 #include "records.h"
 #include "reset.h"
+#include "retry.h"
 #include "return-path.h"
 #include "traffic.h"
 
@@ -78,6 +79,7 @@ static const struct ruleset *const RULESETS[TABLE_IDS] = {
     [TABLE_PING] = &PING_RULESET,
     [TABLE_RETURN_PATH] = &RETURN_PATH_RULESET,
     [TABLE_TRAFFIC] = &TRAFFIC_RULESET,
+    [TABLE_RETRY] = &RETRY_RULESET,
     [TABLE_CONTROL_PLANE] = &CONTROL_PLANE_RULESET,
 };
 static struct table tables[TABLE_IDS][FAMILIES];

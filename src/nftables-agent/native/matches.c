@@ -48,6 +48,11 @@ void if_alive(void) {
   if_in(ALIVE);
 }
 
+void load_original_destination(const struct family *family) {
+  load_original_tuple_at(family->number == NFPROTO_IPV4 ? NFT_CT_DST_IP : NFT_CT_DST_IP6, 0);
+  load_original_tuple_at(NFT_CT_PROTO_DST, family->destination.length);
+}
+
 void load_service(const struct family *family, uint8_t protocol) {
   if_protocol(protocol);
   load_fields((struct field[]){family->destination, PORT}, 2);

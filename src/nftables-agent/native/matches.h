@@ -19,6 +19,8 @@ void if_flags(uint32_t comparison, uint8_t flags);
 void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl);
 /* Matches until the lifetime of the rules expires. */
 void if_alive(void);
+/* Loads the address and port to which the client has connected, before any translation. */
+void load_original_destination(const struct family *family);
 /* Loads the destination address and port of a packet, if it has this protocol (IPPROTO_*). */
 void load_service(const struct family *family, uint8_t protocol);
 

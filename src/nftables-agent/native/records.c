@@ -125,6 +125,13 @@ static bool parse_traffic_entry(const uint8_t *record, struct key *key, struct v
   return record[AT_FAMILY] == read_family(record) && !is_zero(key->port, 2) && is_zero_from(record, AT_MATCH + 1);
 }
 
+/* A retry entry is a TCP port. Its value is its deadline. */
+static bool parse_retry_entry(const uint8_t *record, struct key *key, struct value *value) {
+  memcpy(value->targets[0], record + AT_VALUES, sizeof(uint64_t));
+  return record[AT_FAMILY] == read_family(record) && !is_zero(key->port, sizeof key->port) &&
+         is_zero(record + AT_MATCH, AT_VALUES - AT_MATCH) && is_zero_from(record, AT_VALUES + sizeof(uint64_t));
+}
+
 static bool parse_control_plane_entry(const uint8_t *record, struct key *key, struct value *value) {
   if (record[AT_FAMILY] & RESTRICTED_FLAG || key->type > CONTROL_PLANE_PROXY_PORT) return false;
   if (is_zero(key->port, sizeof key->port) != (key->type == CONTROL_PLANE_ADDRESS)) return false;
@@ -143,6 +150,7 @@ static bool (*const PARSERS[TABLE_IDS])(const uint8_t *record, struct key *key, 
     [TABLE_PING] = parse_ping_entry,
     [TABLE_RETURN_PATH] = parse_return_path_entry,
     [TABLE_TRAFFIC] = parse_traffic_entry,
+    [TABLE_RETRY] = parse_retry_entry,
     [TABLE_CONTROL_PLANE] = parse_control_plane_entry,
 };
 

@@ -11,7 +11,7 @@
 #define RECORD_BYTES 84
 
 /* The high four bits of the first byte of a `put` or `delete` record. Each feature has its own nftables table. */
-enum table_id { TABLE_FORWARDING, TABLE_PING, TABLE_RETURN_PATH, TABLE_TRAFFIC, TABLE_CONTROL_PLANE, TABLE_IDS };
+enum table_id { TABLE_FORWARDING, TABLE_PING, TABLE_RETURN_PATH, TABLE_TRAFFIC, TABLE_RETRY, TABLE_CONTROL_PLANE, TABLE_IDS };
 
 /* The types of the forwarding table's entries. An ENTRY_PORT with port 0 is the reject rule. */
 enum entry_type {

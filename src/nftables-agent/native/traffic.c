@@ -42,8 +42,7 @@ static void count_in_set(const struct family *family, const char *chain, int set
       load_meta(NFT_META_L4PROTO);
       if_byte(NFT_CMP_EQ, PROTOCOLS[i]);
     }
-    load_original_tuple_at(family->number == NFPROTO_IPV4 ? NFT_CT_DST_IP : NFT_CT_DST_IP6, 0);
-    load_original_tuple_at(NFT_CT_PROTO_DST, length);
+    load_original_destination(family);
     load_meta_at(NFT_META_L4PROTO, length + 4);
     if_in(SETS[set]);
     set_verdict(set == TRAFFIC_CONNECTIONS ? NFT_RETURN : NF_ACCEPT, NULL);

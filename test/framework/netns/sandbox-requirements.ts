@@ -25,7 +25,10 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     files: 'integration/apiserver/gateways.*',
     prepare: () => (process.env['GATEWAY_API_DEFINITIONS'] = build('tools/build-gateway-api')),
   },
-  { files: 'integration/apiserver/load-balancing.*', prepare: () => build('tools/build-kubernetes node') },
+  {
+    files: 'integration/apiserver/{load-balancing.*,connection-retry*}',
+    prepare: () => build('tools/build-kubernetes node'),
+  },
   { files: 'integration/interop/fleet-dns.*', prepare: () => build('tools/build-coredns') },
   { files: '{e2e,matrix}/*', prepare: () => build('tools/build-kubernetes node') },
   {

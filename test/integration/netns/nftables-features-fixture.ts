@@ -2,6 +2,8 @@
 /** Gives a node's nftables agent the entries of several features at once, on the network of conn-forwarding-fixture.ts. */
 import assert from 'node:assert/strict'
 import { listPingEntries } from '../../../src/features/ping/speaker/nftables-entries.ts'
+import { RETRY_PERIOD_MS } from '../../../src/features/retry/plan.ts'
+import { toRetryEntry } from '../../../src/features/retry/speaker/nftables-entries.ts'
 import {
   type GatewayRoute,
   listAddressEntries,
@@ -65,11 +67,13 @@ export async function writeFeatures(
     const key = `team-${index % 100}/web-${index}`
     const forwards = ports.map((port) => ({ ip, port, targets: [OTHER_NODE[ip.family]], links: INGRESS_LINKS }))
     const counted = ports.map((port) => toTrafficEntry(encodeTrafficKey(ip, 'TCP', port)))
+    const retried = ports.map((port) => toRetryEntry({ ip, port, untilMs: Date.now() + RETRY_PERIOD_MS }))
     const anySource = { family: ip.family, first: 0n, prefixBits: 0 }
     if (tables.includes('forwarding')) client.set(key, { forwards, rejects: [ip] })
     setEntries('ping', key, listPingEntries(ip, ownAddresses[ip.family], [anySource]))
     setEntries('returnPath', key, listAddressEntries(ip, getRoute(ip)))
     setEntries('traffic', key, counted)
+    setEntries('retry', key, retried)
   }
   client.start()
   const written = client.waitUntilWritten().then(() => true)

@@ -24,6 +24,7 @@ const TABLE_NAMES: Readonly<Record<ServiceTable, string>> = {
   ping: 'metallb_ping',
   returnPath: 'metallb_return_path',
   traffic: 'metallb_traffic',
+  retry: 'metallb_retry',
 }
 
 const [agent] = await buildForwardingNetwork()

@@ -5,7 +5,7 @@ import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildBundle } from '../../../../tools/bundle.ts'
 import type { ApiClient } from '../../../framework/apiserver/api-client.ts'
-import { startApiServer } from '../../../framework/apiserver/api-server.ts'
+import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readInstallManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { NAMESPACE } from '../../../framework/apiserver/credentials.ts'
 import { buildMetallbObject, buildNamespace } from '../../../framework/apiserver/object-builders.ts'
@@ -25,12 +25,16 @@ import { BalancingNode, BUNDLE_DIRECTORY, PROXY_MODE } from './node.ts'
 export type PoolName = 'lan' | 'dmz' | 'routed'
 
 export type BalancingCluster = Readonly<{
+  server: ApiServer
   api: ApiClient
   nodes: readonly BalancingNode[]
   /** The client that uses each pool. That of `lan` is on the nodes' link, and the other one is behind the router. */
   clients: Readonly<Record<PoolName, FlowClient>>
   getNode(number: number): BalancingNode
 }>
+
+/** By default, there are six nodes with the features that load balancing is tested with. */
+type ClusterOptions = Readonly<{ nodeCount?: number; featureFlags?: readonly string[] }>
 
 const labels = { component: 'speaker' }
 /** A speaker that stops leaves its rules in place only if its successor will have the agent's container. */
@@ -45,7 +49,10 @@ const SPEAKER_DAEMON_SET = {
 }
 
 /** Creates the cluster in the current sandbox. The logs of its nodes stay in `build/test/NAME-MODE/`. */
-export async function createBalancingCluster(name: string): Promise<BalancingCluster> {
+export async function createBalancingCluster(
+  name: string,
+  { nodeCount, featureFlags }: ClusterOptions = {},
+): Promise<BalancingCluster> {
   const logDirectory = join(import.meta.dirname, `../../../../build/test/${name}-${PROXY_MODE}`)
   rmSync(logDirectory, { recursive: true, force: true })
   mkdirSync(logDirectory, { recursive: true })
@@ -65,10 +72,11 @@ export async function createBalancingCluster(name: string): Promise<BalancingClu
       buildMetallbObject('BGPPeer', `router-${at}`, { ...session, peerAddress }, 'v1beta2'),
     ),
   ])
-  const nodes = NODE_NUMBERS.map((number) => new BalancingNode(number, server, logDirectory))
+  const nodes = NODE_NUMBERS.slice(0, nodeCount).map((number) => new BalancingNode(number, server, logDirectory))
+  if (featureFlags) for (const node of nodes) node.featureFlags = featureFlags
   await Promise.all(nodes.map((node) => node.register()))
   await Promise.all(nodes.map((node) => node.boot()))
   const remote = new FlowClient('remote', SUBNETS.remote)
   const clients = { lan: new FlowClient('client', SUBNETS.lan), dmz: remote, routed: remote }
-  return { api: server.client, nodes, clients, getNode: (number) => nodes[number - 1] ?? assert.fail() }
+  return { server, api: server.client, nodes, clients, getNode: (number) => nodes[number - 1] ?? assert.fail() }
 }

@@ -29,6 +29,7 @@ export class BalancingNode {
   readonly pods: readonly string[]
   isOn = false
   isDrained = false
+  featureFlags: readonly string[] = ['--connection-forwarding', '--return-path', '--ping', '--traffic-metrics']
   readonly #server: ApiServer
   readonly #kubeconfig: string
   readonly #logDirectory: string
@@ -152,10 +153,7 @@ export class BalancingNode {
       `--ml-bindaddr=${formatNodeAddresses(this.number)[0]}`,
       `--ml-labels=${SPEAKER_LABEL_SELECTOR}`,
       '--l2-bfd-interval=1s', // With the default, a busy machine would move addresses by itself.
-      '--connection-forwarding',
-      '--return-path',
-      '--ping',
-      '--traffic-metrics',
+      ...this.featureFlags,
     ])
     await this.#waitForLog('speaker', /"msg":"ready"/)
   }

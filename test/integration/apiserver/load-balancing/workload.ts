@@ -186,7 +186,7 @@ export class Workload {
    */
   async settle(listPods = (_service: TestService) => (this.#isBalanced ? this.listReadyPods() : null)): Promise<void> {
     for (const service of this.services) {
-      if (service.pool === 'routed') await this.#waitForNextHops(service)
+      if (service.pool === 'routed') await this.waitForNextHops(service)
       else await this.findAnnouncer()
       for (const target of selectSampleTargets(service))
         await this.#waitForPods(service.client, target, listPods(service))
@@ -196,7 +196,8 @@ export class Workload {
     await Promise.all(this.services.map(({ client }) => client.call('confirm')))
   }
 
-  async #waitForNextHops({ ips }: TestService): Promise<void> {
+  /** Waits until the router has a path through each active node. */
+  async waitForNextHops({ ips }: TestService): Promise<void> {
     const { length } = this.activeNodes
     const hasAll = async () => {
       const routes = await runIn('router', `ip route show ${ips[0]}`, `ip -6 route show ${ips[1]}`)

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/*
+ * The rules of connection retry. `nft list table ip metallb_retry` on a node that has seen another one die shows them.
+ *
+ * Conntrack sends each retransmission of a SYN to the endpoint that kube-proxy chose for the first. For a listed address
+ * and port, it forgets an unanswered SYN in time for the retransmission.
+ */
+#include "retry.h"
+
+#include <linux/in.h>
+#include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter/nfnetlink_cttimeout.h>
+
+#include "matches.h"
+#include "sets.h"
+
+#define CHAIN "postrouting"
+#define PORTS "ports"
+#define POLICY "unanswered"
+#define TCP_SYN 2
+/* A client's initial retransmission timeout (RFC 6298 §2.1), and the shortest timeout that a policy can have. */
+#define SYN_SENT_TIMEOUT_S 1
+/* The type and code of the errors for a failed address resolution (RFC 792, RFC 4443 §3.1). */
+#define ICMP_HOST_UNREACHABLE 0x0301
+#define ICMPV6_ADDRESS_UNREACHABLE 0x0103
+
+/*
+ * The kernel copies the other TCP timeouts from its sysctls, which kube-proxy has set before the table gets its first
+ * entry. An existing policy is kept, because deleting one that is in use can be a use-after-free (CVE-2026-31665).
+ */
+static void add_timeout_policy(const struct family *family) {
+  nft_message(NFT_MSG_NEWOBJ);
+  nft_name(NFTA_OBJ_NAME, POLICY);
+  nft_u32(NFTA_OBJ_TYPE, NFT_OBJECT_CT_TIMEOUT);
+  nft_nest(NFTA_OBJ_DATA);
+  nft_bytes(NFTA_CT_TIMEOUT_L3PROTO, (uint8_t[]){0, family->number}, sizeof(uint16_t));
+  nft_bytes(NFTA_CT_TIMEOUT_L4PROTO, &(uint8_t){IPPROTO_TCP}, 1);
+  nft_nest(NFTA_CT_TIMEOUT_DATA);
+  nft_u32(CTA_TIMEOUT_TCP_SYN_SENT, SYN_SENT_TIMEOUT_S);
+}
+
+/* Matches a translated TCP connection to a listed address and port that has seen no reply, and the ICMP errors for it. */
+static void if_unanswered(const struct family *family) {
+  if_conntrack(NFT_CT_STATUS, IPS_DST_NAT);
+  load_conntrack(NFT_CT_STATUS);
+  if_bits(NFT_CMP_EQ, &(uint32_t){IPS_SEEN_REPLY}, sizeof(uint32_t));
+  load_conntrack(NFT_CT_PROTOCOL);
+  if_byte(NFT_CMP_EQ, IPPROTO_TCP);
+  load_original_destination(family);
+  if_in(PORTS);
+}
+
+static void write_rules(const struct family *family, const struct settings *settings) {
+  (void)settings;
+  add_timeout_policy(family);
+  add_set(PORTS, family->address_type << 6 | TYPE_PORT, family->destination.length + PADDED_PORT_BYTES, NFT_SET_TIMEOUT);
+  add_hook(CHAIN, "filter", NF_INET_POST_ROUTING, 0);
+
+  begin_rule(CHAIN);
+  if_flags(NFT_CMP_NEQ, TCP_SYN);
+  if_unanswered(family);
+  apply_object(NFT_OBJECT_CT_TIMEOUT, POLICY);
+
+  /* Once ARP or NDP for the dead node has failed, this error would end the attempt before its retransmission. */
+  begin_rule(CHAIN);
+  if_icmp(family);
+  load_fields(&(struct field){NFT_PAYLOAD_TRANSPORT_HEADER, 0, 2}, 1);
+  if_u16(NFT_CMP_EQ, family->number == NFPROTO_IPV4 ? ICMP_HOST_UNREACHABLE : ICMPV6_ADDRESS_UNREACHABLE);
+  if_unanswered(family);
+  set_verdict(NF_DROP, NULL);
+}
+
+static size_t list_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
+  (void)family;
+  sets[0] = name_entry_set((struct entry_set){.has_port = true, .expires = true}, PORTS, FIELD_LISTED);
+  return 1;
+}
+
+const struct ruleset RETRY_RULESET = {.table_name = "metallb_retry", .write_rules = write_rules, .list_sets = list_sets};
