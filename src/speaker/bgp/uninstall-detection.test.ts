@@ -33,14 +33,15 @@ async function runLookup(responses: readonly (KubeError | object)[], podName = '
 }
 
 const POD_PATH = 'GET /api/v1/namespaces/metallb-system/pods/speaker-x'
+const NAMESPACE_PATH = 'GET /api/v1/namespaces/metallb-system'
 const SET_PATH = 'GET /apis/apps/v1/namespaces/metallb-system/daemonsets/speaker'
 
-test('isDaemonSetDeleted requests only the Pod and its owning DaemonSet', async () => {
+test('isDaemonSetDeleted requests only the Pod, its DaemonSet and its namespace', async () => {
   const { deleted, paths, lines } = await runLookup([
     makePod(makeOwner('Other', 'x'), makeOwner('DaemonSet')),
     makeDaemonSet(),
   ])
-  assert.deepEqual([deleted, paths, lines], [false, [POD_PATH, SET_PATH], []])
+  assert.deepEqual([deleted, paths, lines], [false, [POD_PATH, SET_PATH, NAMESPACE_PATH], []])
 })
 
 const DELETION_CASES: readonly Readonly<{
@@ -108,6 +109,16 @@ const SUCCESSORS: readonly Readonly<{
     name: 'is true if the DaemonSet is not found',
     responses: [SPEAKER_POD, createApiError('notFound')],
     expected: true,
+  },
+  {
+    name: 'is true if the namespace is being deleted while the DaemonSet still exists',
+    responses: [SPEAKER_POD, withContainers('speaker', 'nftables-agent'), { metadata: TERMINATING }],
+    expected: true,
+  },
+  {
+    name: 'is false if only the request for the namespace is forbidden',
+    responses: [SPEAKER_POD, withContainers('speaker', 'nftables-agent'), createApiError('forbidden')],
+    expected: false,
   },
   { name: 'is true if the request is forbidden', responses: [createApiError('forbidden')], expected: true },
   { name: 'is true if the request is unauthorized', responses: [createApiError('unauthorized')], expected: true },

@@ -329,6 +329,7 @@ const SPEAKER_FLAG_CASES = [
   { flag: '--traffic-metrics=true', expected: /--traffic-metrics is dropped, so .* counted$/ },
   { flag: '--reject-unused-ports', expected: /--reject-unused-ports is dropped, so packets .* loop/ },
   { flag: '--connection-forwarding', expected: /--connection-forwarding is dropped, so established .* moves$/ },
+  { flag: '--connection-retry', expected: /--connection-retry is dropped, so new connections/ },
 ]
 for (const { flag, expected } of SPEAKER_FLAG_CASES) {
   test(`findLosses reports ${flag}, but no speaker flag that is turned off`, () => {
@@ -338,6 +339,12 @@ for (const { flag, expected } of SPEAKER_FLAG_CASES) {
     assertResults(findLosses({ objects: [], namespace, target: TARGET }, speakers).map(formatLoss), expected)
   })
 }
+
+test('findLosses does not report the speaker flags that the chart sets by default', () => {
+  const containers = [{ name: 'speaker', args: ['--connection-forwarding=auto', '--connection-retry'] }]
+  const speakers = { metadata: { name: 'speaker' }, spec: { template: { spec: { containers } } } }
+  assert.deepEqual(findLosses({ objects: [], namespace, target: TARGET }, speakers), [])
+})
 
 test('findLosses reports the Services that depend on --compatibility', () => {
   const containers = [{ name: 'speaker', args: ['--compatibility=kube-vip'] }]
