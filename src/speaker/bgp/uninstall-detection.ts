@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type KubeApi, KubeError } from '../../kube/api.ts'
-import { DAEMON_SETS, PODS } from '../../kube/api-resources.ts'
+import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
+import { DAEMON_SETS, NAMESPACES, PODS } from '../../kube/api-resources.ts'
 import { getObject, getRequiredObject } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
@@ -16,11 +16,11 @@ export type DaemonSetLookupOptions = Readonly<{
   timeoutMs?: number | undefined
 }>
 
-/** Combined timeout for the Pod and DaemonSet requests. It is short because the speaker is shutting down. */
+/** Combined timeout of the requests. It is short because the speaker is shutting down. */
 const LOOKUP_TIMEOUT_MS = 500
 
 /**
- * Returns whether the DaemonSet of the speaker's Pod is deleted or being deleted, so that no Pod will replace it.
+ * Returns whether the speaker's DaemonSet is being deleted, alone or with its namespace, so that no Pod will follow.
  * Returns false if that cannot be determined, because a restart is far more common. Never throws.
  */
 export async function isDaemonSetDeleted(options: DaemonSetLookupOptions): Promise<boolean> {
@@ -68,8 +68,16 @@ async function fetchSuccessor(
   const pod = await getRequiredObject(api, PODS, { namespace, name: podName, signal })
   const owner = pod.metadata?.ownerReferences?.find(({ kind }) => kind === 'DaemonSet')
   if (!owner?.name) return 'unknown'
-  const found = await getObject(api, DAEMON_SETS, { namespace, name: owner.name, signal })
-  if (!found) return 'none'
+  const [found, ownNamespace] = await Promise.all([
+    getObject(api, DAEMON_SETS, { namespace, name: owner.name, signal }),
+    getObject(api, NAMESPACES, { name: namespace, signal }).catch((thrown: unknown) => {
+      // A user's own Role may lack this permission, which must not make each restart look like an uninstall.
+      if (hasKubeErrorCode(thrown, 'forbidden')) return null
+      throw thrown
+    }),
+  ])
+  // Kubernetes deletes the Pods of a namespace before its other objects (KEP-5080).
+  if (!found || ownNamespace?.metadata?.deletionTimestamp) return 'none'
   // A new DaemonSet of the same name may already have replaced it and will create its own Pods.
   const isReplaced = owner.uid && found.metadata?.uid !== owner.uid
   if (!isReplaced && found.metadata?.deletionTimestamp) return 'none'
