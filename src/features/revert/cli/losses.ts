@@ -43,11 +43,15 @@ const SPEAKER_FEATURES = [
     off: 'false',
     effect: 'packets for ports without a Service loop between node and router',
   },
-  { flag: 'connection-forwarding', off: 'false', effect: 'established connections break when their address moves' },
   { flag: 'l2-failback', off: 'immediate', effect: 'a recovered node takes its addresses back at once' },
   { flag: 'drain-on-cordon', off: 'false', effect: 'cordoned nodes announce' },
   { flag: 'bgp-listen', off: '', effect: 'routers cannot open BGP sessions to the nodes' },
   { flag: 'gratuitous-arp-interval', off: '0', effect: 'gratuitous ARP is not repeated' },
+]
+/** The chart turns these on by default, with --connection-forwarding=auto. A default needs no confirmation. */
+const DEFAULT_SPEAKER_FEATURES = [
+  { flag: 'connection-forwarding', off: 'false', effect: 'established connections break when their address moves' },
+  { flag: 'connection-retry', off: 'false', effect: "new connections fail when they are sent to a dead node's Pods" },
 ]
 
 /** Returns the losses that affect at least one object. `speakers` is the live speaker DaemonSet. */
@@ -232,6 +236,8 @@ function findPeerLosses({ peers, nodes }: ConfigModel, { bgpMode }: RevertTarget
 function findSpeakerLosses(speakers: unknown): readonly Loss[] {
   const container = findContainer(speakers, 'speaker')
   const names = [getNestedString(speakers, 'metadata', 'name')]
-  const used = SPEAKER_FEATURES.filter(({ flag, off }) => (getContainerFlag(container, flag) ?? off) !== off)
+  const hasDefaults = getContainerFlag(container, 'connection-forwarding') === 'auto'
+  const features = hasDefaults ? SPEAKER_FEATURES : [...SPEAKER_FEATURES, ...DEFAULT_SPEAKER_FEATURES]
+  const used = features.filter(({ flag, off }) => (getContainerFlag(container, flag) ?? off) !== off)
   return used.map(({ flag, effect }) => ({ kind: 'DaemonSet', names, effect: `--${flag} is dropped, so ${effect}` }))
 }
