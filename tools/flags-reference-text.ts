@@ -128,7 +128,10 @@ export const SECTIONS: readonly FlagSection[] = [
         helm: ['speaker.connectionForwarding'],
         note: 'See [open connections](guides/connections.md).',
       },
-      'connection-retry': { helm: [], note: 'See [connection retry](concepts/nftables-agent.md#connection-retry).' },
+      'connection-retry': {
+        helm: ['speaker.connectionRetry'],
+        note: 'See [connection retry](concepts/nftables-agent.md#connection-retry).',
+      },
       'traffic-metrics': { helm: ['speaker.trafficMetrics'], note: 'See [the metrics](metrics.md#traffic).' },
       'nftables-agent-socket': { helm: [] },
       'drain-on-cordon': { note: 'See [maintenance](guides/maintenance.md).' },

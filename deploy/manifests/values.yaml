@@ -6,3 +6,5 @@ prometheus:
   metricsPort: 7472
 speaker:
   secretName: memberlist
+  # MetalLB's manifests have no NET_ADMIN, and users' patches of resources name only the container speaker.
+  connectionForwarding: false

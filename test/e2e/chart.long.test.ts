@@ -201,8 +201,8 @@ test("4.17: a third-party guide's diagnostics script finds each object by name, 
   assert.deepEqual(output, refused, 'the script must print no other errors')
   const sections = stdout.split(/^=== .* ===\n/m).slice(1)
   const [pods = '', objects = '', services = '', summary = '', speakers = '', controllers = ''] = sections
-  for (const name of ['controller', 'speaker'])
-    assert.match(pods, new RegExp(`^metallb-${name}-\\S+ +1/1 +Running`, 'm'))
+  assert.match(pods, /^metallb-controller-\S+ +1\/1 +Running/m)
+  assert.match(pods, /^metallb-speaker-\S+ +2\/2 +Running/m)
   for (const kind of ['IPAddressPool', 'BGPPeer', 'L2Advertisement', 'BGPAdvertisement'])
     assert.match(objects, new RegExp(`^ +kind: ${kind}$`, 'm'))
   assert.match(services, /^default +shop +LoadBalancer +\S+ +192\.168\.1\.240 /m)
@@ -231,6 +231,45 @@ test('one helm install with the value addresses gives a Service an address that 
   const objects = await runKubectl(fixture, 'get', 'ipaddresspools,l2advertisements', ...METALLB_NAMESPACE_ARGS)
   process.stderr.write(objects)
   assert.match(objects, /^ipaddresspool\S+\/default [^]*^l2advertisement\S+\/default /m)
+})
+
+/** Waits until `count` nodes have a table of the nftables agent. */
+async function waitForNodesWithTables(count: number): Promise<void> {
+  await pollUntil(
+    async () => {
+      const tables = await Promise.all(fixture.nodes.map(({ host }) => host.run(['nft', 'list', 'tables'])))
+      return tables.filter((text) => text.includes('metallb')).length === count ? true : undefined
+    },
+    () => `expected ${count} nodes with our nftables tables`,
+    E2E_TIMEOUT_MS,
+  )
+}
+
+/** Upgrades the release, waits until every node has a new and ready speaker, and returns Helm's output. */
+async function upgradeSpeakers(values: string): Promise<string> {
+  const output = await runHelm('upgrade', 'metallb', CHART_DIRECTORY, '--reuse-values', '--set', values)
+  await runKubectl(fixture, 'rollout', 'status', 'daemonset/metallb-speaker', '--timeout=3m', ...METALLB_NAMESPACE_ARGS)
+  return output
+}
+
+test('an upgrade under a ResourceQuota without room for the nftables agent ends with all speakers', async () => {
+  await waitForNodesWithTables(3)
+  await upgradeSpeakers('speaker.connectionForwarding=false')
+  await waitForNodesWithTables(0)
+  // Three speakers and two controllers request 96Mi each.
+  await runKubectl(fixture, 'create', 'quota', 'full', '--hard=requests.memory=480Mi', ...METALLB_NAMESPACE_ARGS)
+  const isFull = '--for=jsonpath={.status.used.requests\\.memory}=480Mi'
+  await runKubectl(fixture, 'wait', 'quota/full', isFull, ...METALLB_NAMESPACE_ARGS)
+  const notes = await upgradeSpeakers('speaker.connectionForwarding=auto,speaker.logLevel=debug')
+  assert.match(notes, /without the nftables agent[^]*ResourceQuota full/)
+  await runKubectl(fixture, 'delete', 'quota', 'full', ...METALLB_NAMESPACE_ARGS)
+})
+
+test('deleting the namespace removes the nftables tables from all nodes', async () => {
+  await upgradeSpeakers('speaker.connectionForwarding=auto')
+  await waitForNodesWithTables(3)
+  await runKubectl(fixture, 'delete', 'namespace', 'metallb-system', '--wait=false')
+  await waitForNodesWithTables(0)
 })
 
 async function assertPoolAndAddressKept(): Promise<void> {

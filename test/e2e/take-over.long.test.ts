@@ -198,6 +198,8 @@ for (const [at, old] of VERSIONS.entries()) {
     assert.ok(minNextHops >= 2, 'at most one node at a time may be without routes')
     assert.equal(output.match(/^node-\d: .*FRR has sent routes to 2 of 2 BGP peers$/gm)?.length, 3, output)
     assert.match(output, /^node-\d: .*it announces 1 Service on Layer 2/m)
+    assert.doesNotMatch(output, /--connection-\w+ is dropped/)
+    for (const { host } of fixture.nodes) assert.doesNotMatch(await host.run(['nft', 'list', 'tables']), /metallb/)
     assert.match(output, /kubectl delete crd addressreservations\.ipam\.metallb\.io/)
     assert.partialDeepStrictEqual(await readPreservedState(), initialState)
   })

@@ -6,7 +6,7 @@ import { parseAllDocuments } from 'yaml'
 import { getNestedField, getNestedList, getNestedString } from '../../src/lib/unstructured.ts'
 import { renderChart } from '../../tools/render-chart.ts'
 
-/** Returns the speaker's flags without --log-level, its declared ports, and all notices about the values. */
+/** Returns the speaker's flags without --log-level and --connection-*, its declared ports, and all notices about the values. */
 function renderSpeaker(values: string) {
   const text = renderChart(
     values,
@@ -16,7 +16,7 @@ function renderSpeaker(values: string) {
   const [container] = getNestedList(daemonSet?.toJS(), 'spec', 'template', 'spec', 'containers')
   return {
     args: getNestedList(container, 'args')
-      .filter((arg) => arg !== '--log-level=info')
+      .filter((arg) => !/^--(?:log-level|connection-)/.test(String(arg)))
       .join(' '),
     ports: getNestedList(container, 'ports').map(
       (port) => `${getNestedString(port, 'name')}=${Number(getNestedField(port, 'containerPort'))}`,

@@ -321,9 +321,13 @@ test("the chart prints a notice for each value that MetalLB ignores, except Helm
   assert.ok(text.replaceAll(notice, '') === renderChart(''))
 })
 
-/** Renders the chart with its SecurityContextConstraints, and returns what determines the privileges of a speaker Pod. */
+/** Renders the chart with SecurityContextConstraints and without forwarding. Returns what sets a speaker Pod's privileges. */
 function renderSpeakerPod(values: string) {
-  const text = renderChart(values, '--set', 'securityContextConstraints.enabled=true')
+  const text = renderChart(
+    values,
+    '--set',
+    'securityContextConstraints.enabled=true,speaker.connectionForwarding=false',
+  )
   const documents = parseAllDocuments(text)
   const findObject = (kind: string): unknown => documents.find((item) => item.get('kind') === kind)?.toJS()
   const containers = getNestedList(findObject('DaemonSet'), 'spec', 'template', 'spec', 'containers')
@@ -335,7 +339,7 @@ const AGENT_FEATURE_CASES = [
   { values: 'speaker: {returnPath: true}', flags: ['--return-path'] },
   { values: 'speaker: {trafficMetrics: true}', flags: ['--traffic-metrics'] },
   { values: 'speaker: {rejectUnusedPorts: true}', flags: ['--reject-unused-ports'] },
-  { values: 'speaker: {connectionForwarding: true}', flags: ['--connection-forwarding'] },
+  { values: 'speaker: {connectionRetry: true}', flags: ['--connection-retry'] },
   {
     values: '{speaker: {returnPath: true}, nftablesAgent: {markMask: "0x03F00000"}}',
     flags: ['--return-path'],

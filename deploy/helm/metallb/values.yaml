@@ -244,7 +244,7 @@ speaker:
     type: RollingUpdate
     rollingUpdate: {maxUnavailable: 1}
   serviceAccount: {create: true, name: "", annotations: {}}
-  # The container runs as root, with NET_RAW as its only capability.
+  # The containers run as root, each with one capability.
   securityContext:
     seccompProfile: {type: RuntimeDefault}
   # Default: requests of 20m CPU and 96Mi of memory. A CPU limit below 100m slows down the failover.
@@ -333,8 +333,12 @@ speaker:
   # Reject packets for ports of an announced address that no Service has. Alpha. Adds the nftables agent.
   rejectUnusedPorts: false
   # Keep TCP connections open when their address moves to another node (docs/guides/connections.md).
-  # Alpha. Adds the nftables agent.
-  connectionForwarding: false
+  # `auto` forwards where that is known to work. `true` (alpha) also covers BGP, and warns where it cannot forward. Both add the
+  # nftables agent, a container with NET_ADMIN, but `auto` omits it if Helm finds a ResourceQuota or LimitRange on CPU or memory.
+  connectionForwarding: auto
+  # After a node has died, let kube-proxy choose another Pod for a new connection that gets no answer. Unless set, it follows
+  # `connectionForwarding`. `true` always adds the nftables agent.
+  connectionRetry: null
   extraContainers: []
 
 nftablesAgent:
@@ -346,7 +350,8 @@ nftablesAgent:
   # The six bits of the packet mark and the conntrack mark that `speaker.returnPath` may use, in hexadecimal. Default: 0x101f.
   # Set it only if another program on the nodes uses one of these bits.
   markMask: ""
-  # Default: requests of 5m CPU and 8Mi of memory.
+  # Default: the speaker's limits for CPU and memory, and requests of 5m and 32Mi, at most those limits. In the Pods of
+  # `controlPlane`: requests of 5m and 8Mi.
   resources: {}
 
 # Alpha. A virtual IP (VIP) for the Kubernetes API server (docs/concepts/control-plane-vip.md).

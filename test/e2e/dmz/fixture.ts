@@ -179,7 +179,10 @@ export class DmzFixture {
   /** Installs or upgrades the chart with exactly these features, and waits until all speakers have them. */
   async install(features: readonly Feature[]): Promise<void> {
     if (isDeepStrictEqual(features, this.#applied.features)) return
-    const values = [`prometheus.metricsPort=${METRICS_PORT}`, ...features.map((feature) => `speaker.${feature}=true`)]
+    const values = [
+      `prometheus.metricsPort=${METRICS_PORT}`,
+      ...FEATURES.map((feature) => `speaker.${feature}=${features.includes(feature)}`),
+    ]
     const flags = ['--install', '--create-namespace', '--reset-values', '--wait', '--set', values.join(',')]
     await runHelm(this.cluster, 'upgrade', 'metallb', CHART_DIRECTORY, ...flags)
     await this.#waitForRollout('metallb-speaker', METALLB_NAMESPACE_ARGS)

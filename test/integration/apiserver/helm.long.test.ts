@@ -83,6 +83,37 @@ function runHelmForNotes(...args: readonly string[]): string {
   return output.split(/^NOTES:$/m)[1]?.trim() ?? ''
 }
 
+const buildQuota = (hard: object) => ({ kind: 'ResourceQuota', spec: { hard } })
+const buildLimitRange = (limit: object) => ({ kind: 'LimitRange', spec: { limits: [limit] } })
+const CPU_QUOTA = buildQuota({ cpu: '1' })
+const RESOURCE_POLICY_CASES = [
+  { policy: CPU_QUOTA, hasAgent: false },
+  { policy: buildQuota({ 'limits.memory': '1Gi' }), hasAgent: false },
+  { policy: buildQuota({ pods: '9', 'requests.example.org/gpu-memory': '1' }), hasAgent: true },
+  { policy: buildQuota({}), hasAgent: true },
+  { policy: buildLimitRange({ type: 'Container', min: { memory: '64Mi' } }), hasAgent: false },
+  { policy: buildLimitRange({ type: 'Pod', maxLimitRequestRatio: { cpu: '2' } }), hasAgent: false },
+  { policy: buildLimitRange({ type: 'PersistentVolumeClaim', max: { storage: '1Gi' } }), hasAgent: true },
+  { policy: CPU_QUOTA, value: 'rbac.create=false', hasAgent: true },
+  { policy: CPU_QUOTA, value: 'speaker.ping=true', hasAgent: true },
+  { policy: CPU_QUOTA, value: 'speaker.connectionRetry=true', hasAgent: true },
+  { policy: CPU_QUOTA, value: 'speaker.connectionForwarding=true', hasAgent: true },
+]
+for (const { policy, value = 'speaker.connectionForwarding=auto', hasAgent } of RESOURCE_POLICY_CASES) {
+  test(`Helm ${hasAgent ? 'adds' : 'omits'} the nftables agent with ${value} and ${JSON.stringify(policy)}`, (t) => {
+    const scope = ['--namespace', 'metallb-system']
+    apply([{ apiVersion: 'v1', metadata: { name: 'budget' }, ...policy }], ...scope)
+    t.after(() => kubectl(['delete', policy.kind, 'budget', ...scope]))
+    const install = ['install', 'metallb', CHART_DIRECTORY, '--dry-run=server', '--set', value]
+    const [manifest = '', notes = ''] = runHelm(['--kubeconfig', server.kubeconfig, ...scope, ...install]).split(
+      /^NOTES:$/m,
+    )
+    for (const text of ['- name: nftables-agent', '- --connection-forwarding', '- --connection-retry'])
+      assert.equal(manifest.includes(text), hasAgent, text)
+    assert.equal(notes.includes(`(${policy.kind} budget)`), !hasAgent)
+  })
+}
+
 const INSTALLED = /^metallb \S+ is installed in the namespace metallb-system\.$/
 
 test('the Helm notes suggest a pool only if none exists, and warn when metrics switch to HTTPS', () => {

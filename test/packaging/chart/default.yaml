@@ -1024,6 +1024,8 @@ spec:
             - --port=9120
             - --secure-port=7472
             - --log-level=info
+            - --connection-forwarding=auto
+            - --connection-retry
           env:
             - name: METALLB_NODE_NAME
               valueFrom: {fieldRef: {apiVersion: v1, fieldPath: spec.nodeName}}
@@ -1077,6 +1079,28 @@ spec:
             - {name: memberlist, mountPath: /etc/ml_secret_key, readOnly: true}
             - {name: metallb-memberlist-config, mountPath: /etc/metallb/memberlist, readOnly: true}
             - {name: run, mountPath: /run/metallb}
+            - {name: nftables-agent, mountPath: /run/metallb-nftables-agent, readOnly: true}
+        # The nftables agent writes nftables rules on behalf of the speaker, which has no NET_ADMIN capability.
+        - name: nftables-agent
+          image: localhost/metallb-ts/speaker:v0.1.0
+          imagePullPolicy: IfNotPresent
+          command: [/nftables-agent]
+          args:
+            - --packets-per-second=100000
+          resources:
+            requests:
+              cpu: 5m
+              memory: 32Mi
+          securityContext:
+            runAsUser: 0 # an ordinary user would not get NET_ADMIN
+            runAsNonRoot: false
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL], add: [NET_ADMIN]}
+          volumeMounts:
+            - {name: nftables-agent, mountPath: /run/metallb-nftables-agent}
+            # Hides the token of the speaker's account: Kubernetes mounts none where a container has a volume already.
+            - {name: nftables-agent, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
         - name: memberlist # created by the controller; the Pod waits for it
           secret: {secretName: metallb-memberlist, defaultMode: 256} # 0400 in octal, which not every YAML parser supports
@@ -1088,6 +1112,8 @@ spec:
         # because it contains passwords, and belongs to the Pod, because it would be outdated for a later Pod.
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 32Mi}
+        - name: nftables-agent # holds only the socket between the two containers
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
 ---
 # Source: metallb/templates/speaker.yaml
 # Interfaces on which speakers never announce: those of Pods and bridges, which do not lead out of the node.

@@ -272,7 +272,8 @@ speaker.ping: false
 speaker.returnPath: false
 speaker.trafficMetrics: false
 speaker.rejectUnusedPorts: false
-speaker.connectionForwarding: false
+speaker.connectionForwarding: auto
+speaker.connectionRetry: null
 speaker.extraContainers: []
 nftablesAgent.packetsPerSecond: 100000
 nftablesAgent.pingsPerSecond: 1000

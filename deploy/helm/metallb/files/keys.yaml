@@ -321,6 +321,7 @@ speaker:
   trafficMetrics:
   rejectUnusedPorts:
   connectionForwarding:
+  connectionRetry:
   logLevel:
   command:
   extraArgs:

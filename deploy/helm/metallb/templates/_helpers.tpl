@@ -154,13 +154,15 @@ have any name. So a repository is ours only if it has metallb-ts in its name, or
 {{- with $image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
-{{/* The speaker's flags for the enabled features of the nftables agent, as a list in YAML. The agent runs unless it is empty. */}}
-{{- define "metallb.nftablesFeatureFlags" -}}
-{{- $flags := list }}
-{{- range $value := list "ping" "returnPath" "trafficMetrics" "rejectUnusedPorts" "connectionForwarding" }}
-{{- if get $.Values.speaker $value }}{{ $flags = append $flags (print "--" (kebabcase $value)) }}{{ end }}
-{{- end }}
-{{- with $flags }}{{ toYaml . }}{{ end }}
+{{/* The number that a Kubernetes quantity stands for, such as 0.005 for 5m, 1024 for 1Ki or 1000 for 1e3. */}}
+{{- define "metallb.quantity" -}}
+{{- $factors := dict
+  "n" 1e-9 "u" 1e-6 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18
+  "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 "Ei" 0x1p60
+}}
+{{- $text := toString . | trim }}
+{{- $suffix := regexFind "[A-Za-z]*$" $text }}
+{{- mulf (trimSuffix $suffix $text | float64) (get $factors $suffix | default 1) }}
 {{- end }}
 
 {{/* Formats nftablesAgent.markMask, a string or a number. Fails for a mask with which the nftables agent would not start. */}}

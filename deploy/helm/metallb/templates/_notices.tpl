@@ -23,7 +23,7 @@ Notices about values that the chart accepts but ignores, or that have a side eff
 {{- define "metallb.cpuLimitNotice" -}}
 {{- with (.Values.speaker.resources.limits).cpu }}
 {{- $limit := toString . }}
-{{- $millicores := hasSuffix "m" $limit | ternary (trimSuffix "m" $limit | float64) (mulf (float64 $limit) 1000) }}
+{{- $millicores := mulf (include "metallb.quantity" .) 1000 }}
 {{- if and $.Values.speaker.enabled (gt $millicores 0.0) (lt $millicores 100.0) }}
 {{- $interval := toString $.Values.speaker.failureDetector.interval | default (include "metallb.speakerFlag" (list $ "l2-bfd-interval")) }}
 speaker.resources.limits.cpu is {{ $limit }}, below the 100m with which the failover is tested. {{ if has $interval (list "0" "0s") -}}

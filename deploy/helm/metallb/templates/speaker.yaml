@@ -156,7 +156,7 @@ spec:
             - --mark-mask={{ include "metallb.markMask" . }}
             {{- end }}
           resources:
-            {{- $.Values.nftablesAgent.resources | default (dict "requests" (dict "cpu" "5m" "memory" "8Mi")) | toYaml | nindent 12 }}
+            {{- include "metallb.nftablesAgentResources" $ | nindent 12 }}
           securityContext:
             runAsUser: 0 # an ordinary user would not get NET_ADMIN
             runAsNonRoot: false

@@ -69,7 +69,7 @@ export function importObjects(input: ImportInput): ImportResult {
   if (answersPing)
     translation.review(
       null,
-      'the addresses stop answering ping without speaker.ping=true, which adds a container with NET_ADMIN',
+      'the addresses stop answering ping without speaker.ping=true, which needs a container with NET_ADMIN',
     )
   if (kubeVip.workloads.some((one) => one.servesServices && one.isEnabled('vip_arp')))
     translation.review(
