@@ -68,10 +68,8 @@ async function createFixture(
   const listeners: (() => void)[] = []
   const responder = new L2Responder({ fastPath, links: LINKS, clock: systemClock, log, excludeInterfaces: [] })
   const membership: SpeakerMembership = {
-    claims: responder,
     onChange: (listener) => listeners.push(listener),
     onPlanned: ({ key }) => planned.push(key),
-    waitForClaims: () => Promise.resolve(),
     view: () => members && buildMembershipView(members, healthResults),
     takeAffectedServices: () => healthResults.takeChanged().flatMap((gate) => (gate === '8080/' ? 'default/web' : [])),
     join: async () => {

@@ -6,7 +6,6 @@
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
-import { suspendProcess } from '../framework/netns/network-namespace.ts'
 import { withCpuLoad } from './cpu-load.ts'
 import { FailoverTestbed, OWNER_NODE, sleepAndGetSpan, type TakeoverTimes } from './failover-testbed.ts'
 
@@ -14,7 +13,7 @@ export type FailoverRoundsOptions = Readonly<{
   /** Path of the `metallb` launcher. */
   launcher: string
   crashes?: number
-  hangs?: number
+  linkLosses?: number
   sigterms?: number
   /** How long to check for spurious takeovers, first while idle and then under CPU load. */
   idleMs?: number
@@ -26,7 +25,7 @@ export type FailoverRoundsOptions = Readonly<{
 export type FailoverRoundsResult = Readonly<{
   /** Milliseconds until another node replied, per round and per probed address. */
   crashes: readonly (readonly number[])[]
-  hangs: readonly (readonly number[])[]
+  linkLosses: readonly (readonly number[])[]
   /** Milliseconds from the first announcement by another node until all addresses were announced, per crash. */
   moves: readonly number[]
   /** Longest time in milliseconds without an ARP reply around each SIGTERM. */
@@ -47,11 +46,11 @@ async function measureCrash(testbed: FailoverTestbed): Promise<TakeoverTimes> {
   return takeover
 }
 
-async function measureHang(testbed: FailoverTestbed): Promise<readonly number[]> {
+async function measureLinkLoss(testbed: FailoverTestbed): Promise<readonly number[]> {
   const startedMs = monotonicMs()
-  await suspendProcess(testbed.fixture.speaker(OWNER_NODE).pid)
+  await testbed.fixture.setLinkState(OWNER_NODE, 'down')
   const { replyMs } = await testbed.measureTakeover(startedMs)
-  testbed.fixture.speaker(OWNER_NODE).signal('SIGCONT')
+  await testbed.fixture.setLinkState(OWNER_NODE, 'up')
   await testbed.waitUntilStable()
   return replyMs
 }
@@ -76,7 +75,7 @@ async function repeat<T>(count: number, round: () => Promise<T>): Promise<readon
 async function runRounds({
   launcher,
   crashes = 0,
-  hangs = 0,
+  linkLosses = 0,
   sigterms = 0,
   idleMs = 0,
   busyMs = 0,
@@ -95,7 +94,7 @@ async function runRounds({
   const rounds: FailoverRoundsResult = {
     crashes: crashed.map(({ replyMs }) => replyMs),
     moves: crashed.map(({ movedMs }) => movedMs),
-    hangs: await repeat(hangs, () => measureHang(testbed)),
+    linkLosses: await repeat(linkLosses, () => measureLinkLoss(testbed)),
     sigterms: await repeat(sigterms, () => measureSigterm(testbed)),
     takeoversWhileIdle,
     takeoversUnderLoad,

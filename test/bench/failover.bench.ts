@@ -13,19 +13,19 @@ import { buildRatio, type Measurement, median } from './measurement.ts'
 const WORKER_TIMEOUT_MS = 600_000
 /** Number of rounds per failure kind. Each round takes about four seconds. */
 const ROUNDS = selectByScale({
-  test: { crashes: 4, hangs: 2, sigterms: 2 },
-  bench: { crashes: 6, hangs: 3, sigterms: 4 },
-  record: { crashes: 20, hangs: 20, sigterms: 20 },
+  test: { crashes: 4, linkLosses: 2, sigterms: 2 },
+  bench: { crashes: 6, linkLosses: 3, sigterms: 4 },
+  record: { crashes: 20, linkLosses: 20, sigterms: 20 },
 })
 
 export async function bench(): Promise<readonly Measurement[]> {
-  const { crashes, hangs, moves, sigterms } = await runFailoverRounds(
+  const { crashes, linkLosses, moves, sigterms } = await runFailoverRounds(
     { launcher: await buildTemporaryBundle(), ...ROUNDS },
     WORKER_TIMEOUT_MS,
   )
   return [
     ...buildFailoverMeasurements('crash', crashes),
-    ...buildFailoverMeasurements('hang', hangs),
+    ...buildFailoverMeasurements('link loss', linkLosses),
     {
       name: 'failover: crash, from the first address that others announce to the last of 2,000',
       value: Math.max(...moves),

@@ -44,7 +44,7 @@ export class LargeClusterFixture {
     const links = new SimLinks([linkOf(0, 'eth0', 0)])
     const responder = new L2Responder({ fastPath: new SimNeighborFastPath(), links, clock, log, excludeInterfaces: [] })
     const flags = { namespace: 'metallb-system', classes: [], ignoreExcludeLabel: false, drainOnCordon: false }
-    const membership = this.#createMembership(responder)
+    const membership = this.#createMembership()
     this.speaker = new Speaker({
       ...flags,
       node: formatSimNodeName(0),
@@ -67,11 +67,10 @@ export class LargeClusterFixture {
     await this.speaker.waitUntilIdle()
   }
 
-  #createMembership(claims: L2Responder): SpeakerMembership {
+  #createMembership(): SpeakerMembership {
     const tally = new HealthCheckAggregator()
     const [noop, resolveImmediately] = [() => {}, () => Promise.resolve()]
     return {
-      claims,
       onChange: (listener) => void this.#listeners.push(listener),
       view: () => this.#memberIndex.buildView(tally),
       takeAffectedServices: () => [],
@@ -80,7 +79,6 @@ export class LargeClusterFixture {
       configure: noop,
       close: noop,
       join: resolveImmediately,
-      waitForClaims: resolveImmediately,
       resync: resolveImmediately,
       leave: resolveImmediately,
     }

@@ -71,7 +71,7 @@ test('each speaker has an authenticated BFD session with both other speakers', a
     await waitForValue(() => listLoggedNodes(node, 'speakerBfdUp'), listOtherNodes(node))
 })
 
-test('when a speaker hangs, BFD detects it, and its addresses and routes fail over', async () => {
+test('when a speaker hangs, its addresses fail over, and BFD removes its route', async () => {
   for (const ip of [IPV4, IPV6])
     await runOnClient(`ip neighbor replace ${ip} lladdr ${fixture.getMac(OWNER)} dev eth0 nud stale`)
   const survivors = listOtherNodes(OWNER)
@@ -83,7 +83,6 @@ test('when a speaker hangs, BFD detects it, and its addresses and routes fail ov
     fixture.getMac(rankL2Candidates({ candidates: survivors, ads: [], ip })[0] ?? '')
   // The client sends nothing meanwhile, so only gratuitous ARP and unsolicited advertisements can update its cache.
   for (const ip of [IPV4, IPV6]) await waitForValue(() => readNeighborCache(ip), [getSuccessorMac(ip)])
-  assert.deepEqual(listLostNodes(), [OWNER])
   await waitForValue(listArpResponders, [getSuccessorMac(IPV4)])
   await waitForValue(listNdpResponders, [getSuccessorMac(IPV6)])
   await waitForValue(listBfdNeighbors, survivors.map(getAddress))

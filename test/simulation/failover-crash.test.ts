@@ -7,9 +7,13 @@ import { test } from 'node:test'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
 // Detection takes four BFD intervals without a packet, and the last packet arrived up to one interval before the crash.
-// One broadcast and one planning pass follow.
-for (const nodes of [2, 3, 10]) {
-  test(`when one of ${nodes} nodes crashes, its addresses fail over in 300 to 410 ms without duplicate owners`, async (context) => {
+// The check of the peer adds a round of 50 ms, or two without a majority. One broadcast and one planning pass follow.
+for (const { nodes, maxMs } of [
+  { nodes: 2, maxMs: 510 },
+  { nodes: 3, maxMs: 460 },
+  { nodes: 10, maxMs: 460 },
+]) {
+  test(`when one of ${nodes} nodes crashes, its addresses fail over in 300 to ${maxMs} ms without duplicate owners`, async (context) => {
     const cluster = await SimSpeakerCluster.startAll({ nodes, seed: nodes })
     const victim = cluster.getOwner(cluster.ips[0] ?? '')
     const others = cluster.ips.filter((ip) => !victim.repliesToArp(ip))
@@ -20,20 +24,20 @@ for (const nodes of [2, 3, 10]) {
     cluster.crash(victim)
     await cluster.advance(5_000)
     context.diagnostic(`addresses were unannounced for ${lost.stop().maxUnansweredMs} ms`)
-    assert.ok(lost.maxUnansweredMs >= 300 && lost.maxUnansweredMs <= 410)
+    assert.ok(lost.maxUnansweredMs >= 300 && lost.maxUnansweredMs <= maxMs)
     assert.deepEqual([lost.maxDuplicateMs, unaffected.stop().changeCount], [0, 0])
     assert.ok(cluster.hasUniqueOwners())
   })
 }
 
-test('when two of five nodes crash simultaneously, their addresses fail over within 410 ms', async () => {
+test('when two of five nodes crash simultaneously, their addresses fail over within 460 ms', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 5, services: 20 })
   const [first, second] = [cluster.getNode(1), cluster.getNode(3)]
   const record = cluster.startRecording()
   cluster.crash(first)
   cluster.crash(second)
   await cluster.advance(5_000)
-  assert.ok(record.stop().maxUnansweredMs <= 410, `${record.maxUnansweredMs} ms`)
+  assert.ok(record.stop().maxUnansweredMs <= 460, `${record.maxUnansweredMs} ms`)
   assert.equal(record.maxDuplicateMs, 0)
   assert.ok(cluster.hasUniqueOwners())
 })
@@ -55,7 +59,7 @@ test('a node that restarts within the detection time reclaims its addresses with
 
 for (const downtimeMs of [200, 1_000, 40_000]) {
   test(`a node with a new name joins normally at the IP address of a node that crashed ${downtimeMs} ms earlier`, async () => {
-    const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, { forwardsConnections: true })
     cluster.crash(cluster.getNode(2))
     await cluster.advance(downtimeMs)
     await cluster.restart(2, { name: 'another' })

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
 
-/** Cuts a node off for `cutMs`. The simulated clients still reach it, so the tests turn its probes off. */
+/** Cuts a node off for `cutMs`. */
 async function cutOff(cluster: SimSpeakerCluster, node: SimSpeakerNode, cutMs: number): Promise<void> {
   cluster.isolate(node)
   await cluster.advance(cutMs)
@@ -21,7 +21,7 @@ const CUTS = [
 ]
 for (const { nodes, cutsMs } of CUTS) {
   test(`one of ${nodes} nodes that is cut off for ${cutsMs.join(', ')} ms claims no address of another node`, async () => {
-    const cluster = await SimSpeakerCluster.startAll({ nodes, services: 12 }, { probes: false })
+    const cluster = await SimSpeakerCluster.startAll({ nodes, services: 12 })
     const node = cluster.getOwner(cluster.ips[0] ?? '')
     const own = cluster.listOwnedAddresses(node)
     const foreign = cluster.startRecording(cluster.ips.filter((ip) => !own.includes(ip)))
@@ -34,7 +34,7 @@ for (const { nodes, cutsMs } of CUTS) {
 }
 
 test('a node that was cut off sends gratuitous ARP for its own addresses, which its peers have announced meanwhile', async () => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, { probes: false })
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
   const [ip = ''] = cluster.ips
   const node = cluster.getOwner(ip)
   await cluster.advance(3000)
@@ -44,7 +44,7 @@ test('a node that was cut off sends gratuitous ARP for its own addresses, which 
 })
 
 test("one of two nodes that was cut off for 700 ms sends no gratuitous ARP for its peer's addresses afterwards", async () => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 2 }, { probes: false })
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 2 })
   const node = cluster.getNode(0)
   const [ip = ''] = cluster.listOwnedAddresses(cluster.getNode(1))
   cluster.isolate(node)
@@ -62,12 +62,12 @@ test('with --l2-failback=manual, a node that was cut off leaves its addresses to
   assert.deepEqual([cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()], [[], []])
 })
 
-test('a node whose two peers crash together keeps its addresses, and gets theirs from the memberlist', async (context) => {
+test('a node whose two peers crash together keeps its addresses, and gets theirs within 3.7 s', async (context) => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
   const own = cluster.startRecording(cluster.listOwnedAddresses(cluster.getNode(0)), 50)
   for (const peer of cluster.nodes.slice(1)) cluster.crash(peer)
   const crashedMs = cluster.clock.monotonicMs()
-  assert.ok(await cluster.waitForUniqueOwners(20_000))
+  assert.ok(await cluster.waitForUniqueOwners(3700))
   context.diagnostic(`all addresses were answered after ${cluster.clock.monotonicMs() - crashedMs} ms`)
   assert.equal(own.stop().changeCount, 0)
 })

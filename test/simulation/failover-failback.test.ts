@@ -27,6 +27,7 @@ const OUTAGES: Record<string, (cluster: SimSpeakerCluster, node: SimSpeakerNode)
   },
   async 'is frozen'(cluster, node) {
     cluster.stop(node)
+    await cluster.advance(4_000) // Its kernel still answers, so the memberlist decides.
     return () => cluster.resume(node)
   },
   async 'is cut off'(cluster, node) {

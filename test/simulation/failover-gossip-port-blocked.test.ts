@@ -90,20 +90,19 @@ test('with the gossip port blocked, a crash still fails over within 450 ms', asy
   assert.ok(await cluster.waitForUniqueOwners(FAILOVER_MS))
 })
 
-test('with the gossip port blocked, an event-loop stall fails over within 3 s', async () => {
+test('with the gossip port blocked, an event-loop stall fails over within 6 s', async () => {
   const { cluster, ends } = await blockGossipPortWithoutRelay()
   cluster.hang(ends[0])
-  await cluster.advance(3000)
+  await cluster.advance(6000)
   assert.deepEqual(cluster.listOwnedAddresses(ends[1]), cluster.ips)
 })
 
-test('with the gossip port blocked, a graceful shutdown fails over within 2 s', async () => {
+test('with the gossip port blocked, a graceful shutdown leaves no address unannounced', async () => {
   const { cluster, ends } = await blockGossipPortWithoutRelay()
   const record = cluster.startRecording()
   await cluster.terminate(ends[0])
   await cluster.advance(5000)
-  // The peer did not receive the leave message, so its split-brain guard first probes until no host replies.
-  assert.ok(record.stop().maxUnansweredMs <= 2000)
+  assert.equal(record.stop().maxUnansweredMs, 0)
   assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 

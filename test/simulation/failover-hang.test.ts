@@ -9,9 +9,13 @@ import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
 /** Time in milliseconds until the watchdog heartbeat is overdue and BFD has detected the failure. */
 const TAKEOVER_MS = 2500 + 410
+/** The same where the memberlist decides, as it does between two nodes. */
+const MEMBERLIST_TAKEOVER_MS = 7000
+/** Without connection forwarding, a stalled speaker is left to the memberlist (failover-peer-check.test.ts). */
+const FORWARDING = { forwardsConnections: true }
 
 test("a 2 s stall of a speaker's event loop moves no address to another node", async () => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, FORWARDING)
   const owner = cluster.getOwner(cluster.ips[0] ?? '')
   const record = cluster.startRecording()
   cluster.hang(owner)
@@ -24,7 +28,7 @@ test("a 2 s stall of a speaker's event loop moves no address to another node", a
 
 for (const hungMs of [2_550, 2_900, 3_200, 60_000]) {
   test(`peers take over during an event-loop stall of ${hungMs / 1000} s and hand the addresses back when it ends`, async () => {
-    const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: hungMs })
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: hungMs }, FORWARDING)
     const owner = cluster.getOwner(cluster.ips[0] ?? '')
     const owned = cluster.listOwnedAddresses(owner)
     const before = cluster.startRecording(cluster.ips, 2)
@@ -63,13 +67,13 @@ for (const togetherMs of [50, 200, 400]) {
     const second = await cluster.restart(1)
     await cluster.advance(togetherMs)
     cluster.hang(first)
-    await cluster.advance(TAKEOVER_MS)
+    await cluster.advance(MEMBERLIST_TAKEOVER_MS)
     assert.deepEqual([cluster.listOwnedAddresses(first), cluster.listOwnedAddresses(second)], [[], cluster.ips])
   })
 }
 
 test("Services created during a speaker's event-loop stall are announced once its watchdog expires", async () => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, FORWARDING)
   const owner = cluster.getOwner(cluster.ips[0] ?? '')
   cluster.hang(owner)
   const added = cluster.addServices(8)
@@ -88,7 +92,7 @@ test("Services created during a speaker's event-loop stall are announced once it
 for (const how of ['terminate', 'crash'] as const) {
   const action = how === 'crash' ? 'crashes' : 'terminates'
   test(`a speaker that resumes after a stall moves no address of a peer that ${action} and restarts during the stall`, async () => {
-    const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, FORWARDING)
     const [hung, other] = [cluster.getNode(0), cluster.getNode(1)]
     const hungNodeIps = cluster.listOwnedAddresses(hung)
     cluster.hang(hung)

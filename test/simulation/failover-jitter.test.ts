@@ -5,16 +5,16 @@ import { test } from 'node:test'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
 /**
- * Runs ten spikes of 600 to 900 ms, and returns the cluster and how often a speaker was declared dead. It has two nodes,
- * because a speaker that loses several peers at once declares none of them dead.
+ * Runs ten spikes of 600 to 900 ms, and returns the cluster and how often a speaker was declared dead. They delay the
+ * packets of one node, so that the others have a majority.
  */
 async function runDelaySpikes(heartbeatIntervalMs: number) {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 2, services: 12 }, { heartbeatIntervalMs })
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 12 }, { heartbeatIntervalMs })
   await cluster.advance(5000)
   for (let spike = 0; spike < 10; spike++) {
-    cluster.network.setDelayMs('*', '*', [600, 900])
+    cluster.network.setDelayMs(cluster.getNode(0).address, '*', [600, 900])
     await cluster.advance(1000)
-    cluster.network.setDelayMs('*', '*', [20, 60])
+    cluster.network.setDelayMs(cluster.getNode(0).address, '*', [20, 60])
     await cluster.advance(5000)
   }
   const lost = cluster.nodes.flatMap(({ log }) => log.filter(({ event }) => event === 'speakerLost'))

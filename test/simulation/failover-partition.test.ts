@@ -11,7 +11,9 @@ for (const cutMs of [2_000, 10_000, 40_000, 100_000]) {
   test(`every address has one owner within 2 s after a partition of ${cutMs / 1000} s into halves heals`, async (context) => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 6, services: 6, seed: cutMs })
     const record = cluster.startRecording(cluster.ips, 50)
-    cluster.isolate(cluster.getNode(0), cluster.getNode(1), cluster.getNode(2))
+    // Both halves still reach the gateway.
+    const addresses = cluster.nodes.map(({ address }) => address)
+    cluster.network.partition(addresses.slice(0, 3), addresses.slice(3))
     await cluster.advance(cutMs)
     assert.ok(
       cluster.ips.every((ip) => cluster.listResponders(ip).length === 2),
@@ -28,20 +30,20 @@ for (const cutMs of [2_000, 10_000, 40_000, 100_000]) {
 }
 
 for (const cutMs of [300, 1_000, 20_000]) {
-  test(`a ${cutMs} ms link outage on one of four nodes fails over only after 410 ms, and converges within 2 s of recovery`, async () => {
+  test(`a ${cutMs} ms link outage on one of four nodes fails over only after 460 ms, and converges within 2 s of recovery`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 4, seed: cutMs })
     const node = cluster.getOwner(cluster.ips[0] ?? '')
     const others = cluster.nodes.filter((each) => each !== node)
     const owned = cluster.listOwnedAddresses(node)
     cluster.isolate(node)
-    await cluster.advance(Math.min(cutMs, 410))
+    await cluster.advance(Math.min(cutMs, 460))
     const isServed = (ip: string): boolean => others.some((each) => each.repliesToArp(ip))
     assert.equal(
       owned.every(isServed),
-      cutMs >= 410,
+      cutMs >= 460,
       'the peers must take over only if the outage exceeds the detection time',
     )
-    await cluster.advance(cutMs - Math.min(cutMs, 410))
+    await cluster.advance(cutMs - Math.min(cutMs, 460))
     cluster.network.heal()
     assert.ok(await cluster.waitForUniqueOwners(2_000))
     await cluster.advance(3_000)
@@ -49,7 +51,7 @@ for (const cutMs of [300, 1_000, 20_000]) {
   })
 }
 
-test('33 speakers with a partial BFD mesh converge within 2 s after a partition and then detect a crash in 410 ms', async () => {
+test('33 speakers with a partial BFD mesh converge within 2 s after a partition and then detect a crash in 460 ms', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 33 })
   cluster.isolate(...cluster.nodes.slice(0, 16))
   await cluster.advance(1_000)
@@ -58,7 +60,7 @@ test('33 speakers with a partial BFD mesh converge within 2 s after a partition 
   assert.deepEqual(cluster.findOwnershipViolations(), [])
   const victim = cluster.getOwner(cluster.ips[0] ?? '')
   cluster.crash(victim)
-  await cluster.advance(410)
+  await cluster.advance(460)
   assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 

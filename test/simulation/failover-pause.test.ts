@@ -7,6 +7,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
+/** Without connection forwarding, a stalled speaker is left to the memberlist (failover-peer-check.test.ts). */
+const FORWARDING = { forwardsConnections: true }
+
 const PAUSES: Readonly<{ pauseKind: 'stop' | 'sleep'; pausedMs: number }>[] = [
   { pauseKind: 'stop', pausedMs: 290 },
   { pauseKind: 'stop', pausedMs: 310 },
@@ -22,7 +25,7 @@ for (const { pauseKind, pausedMs } of PAUSES) {
   const description =
     pauseKind === 'stop' ? `a process is suspended for ${pausedMs} ms` : `a machine sleeps for ${pausedMs / 1000} s`
   test(`when ${description}, failover takes at most 410 ms and two nodes announce for at most 5 ms during failback`, async () => {
-    const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: pausedMs })
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: pausedMs }, FORWARDING)
     const owner = cluster.getOwner(cluster.ips[0] ?? '')
     const owned = cluster.listOwnedAddresses(owner)
     const before = cluster.startRecording(cluster.ips, 2)
@@ -43,7 +46,7 @@ for (const { pauseKind, pausedMs } of PAUSES) {
 }
 
 test('speakers that are suspended and resumed together declare no peer dead', async () => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, FORWARDING)
   const announcedBefore = cluster.countLogEvents('serviceAnnounced')
   for (const node of cluster.nodes) cluster.stop(node)
   await cluster.advance(10_000)
@@ -58,7 +61,7 @@ test('speakers that are suspended and resumed together declare no peer dead', as
 
 for (const nodes of [1, 2, 3]) {
   test(`in a cluster of ${nodes}, speakers that stall together again and again reply whenever they run`, async () => {
-    const cluster = await SimSpeakerCluster.startAll({ nodes })
+    const cluster = await SimSpeakerCluster.startAll({ nodes }, FORWARDING)
     for (const stalledMs of [400, 400, 400, 2000, 6000, 400]) {
       for (const node of cluster.nodes) cluster.stop(node)
       await cluster.advance(stalledMs)
@@ -72,7 +75,10 @@ for (const nodes of [1, 2, 3]) {
 }
 
 test('with --l2-failback=manual, a speaker that was replaced while it was suspended never replies again', async () => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, { electionOptions: { failback: 'manual' } })
+  const cluster = await SimSpeakerCluster.startAll(
+    { nodes: 3 },
+    { ...FORWARDING, electionOptions: { failback: 'manual' } },
+  )
   const owner = cluster.getOwner(cluster.ips[0] ?? '')
   cluster.stop(owner)
   await cluster.advance(2_000)
@@ -82,9 +88,9 @@ test('with --l2-failback=manual, a speaker that was replaced while it was suspen
 })
 
 // The pause closed the node's BFD sessions without a failure, so only memberlist's slower failure detector declares the
-// peers dead. The last peer still replies to ARP, so the split-brain guard defers to it for another 10 s.
-test('a node that resumes while partitioned waits 2 s, announces its previous addresses, and all addresses 22 s later', async () => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: 4 }) // With the opposite probe order, this takes 27 s.
+// peers dead.
+test('a node that resumes while partitioned waits 2 s, announces its previous addresses, and all addresses 12 s later', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: 4 }, FORWARDING)
   const owner = cluster.getOwner(cluster.ips[0] ?? '')
   const owned = cluster.listOwnedAddresses(owner)
   cluster.stop(owner)
@@ -96,7 +102,7 @@ test('a node that resumes while partitioned waits 2 s, announces its previous ad
   assert.ok(cluster.hasUniqueOwners())
   await cluster.advance(200)
   assert.deepEqual(cluster.listOwnedAddresses(owner), owned)
-  await cluster.advance(12_000)
+  await cluster.advance(2_000)
   assert.ok(cluster.listOwnedAddresses(owner).length < cluster.ips.length)
   await cluster.advance(10_000)
   assert.deepEqual(cluster.listOwnedAddresses(owner), cluster.ips)
@@ -107,7 +113,7 @@ test('a node that resumes while partitioned waits 2 s, announces its previous ad
 test('a node that resumes under 30 % packet loss announces an address together with another owner for at most 300 ms', async () => {
   let longestMs = 0
   for (let seed = 1; seed <= 10; seed++) {
-    const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed })
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed }, FORWARDING)
     const owner = cluster.getOwner(cluster.ips[0] ?? '')
     cluster.stop(owner)
     await cluster.advance(2_000)
@@ -121,7 +127,7 @@ test('a node that resumes under 30 % packet loss announces an address together w
 })
 
 test('wall clock steps of an hour in either direction move no Layer 2 address to another node', async () => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, FORWARDING)
   const record = cluster.startRecording(cluster.ips, 10)
   for (const byMs of [3_600_000, -7_200_000, 3_600_000]) {
     cluster.clock.stepWallClock(byMs)

@@ -110,12 +110,6 @@ const ASSIGNMENT_CASES: readonly AssignmentCase[] = [
     state: { networks: buildNetworks({ a: ['192.168.1.0/31'], b: ['192.168.1.2/31'], c: ['192.168.1.2/31'] }) },
     expected: ['a > a bgp null', 'c > b bgp 192.168.1.2'],
   },
-  {
-    name: 'a speaker whose own link has an outage probes nothing',
-    bgp: NODES,
-    state: { linkOutage: { link: 'eth0', peers: 'listed', intactLinks: [], lostNetworks: [], withholdsRoutes: false } },
-    expected: [],
-  },
 ]
 
 function listAssignments({ l2, bgp, state, service }: Omit<AssignmentCase, 'name' | 'expected'>, hasMemberlist = true) {

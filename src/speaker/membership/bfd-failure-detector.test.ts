@@ -41,6 +41,8 @@ function createFixture(meta: Uint8Array, { answers = false } = {}) {
       pingOverTcp: async () => answers,
       declareDead: (name) => void dead.push(name),
     }),
+    link: { state: 'up', probe: () => () => ({ hasPeerReplied: false, hasGatewayReplied: false }) },
+    network: { connectStream: () => new Promise(() => {}) },
     onLost() {},
     onReconnected() {},
     clock,
@@ -56,10 +58,11 @@ function createFixture(meta: Uint8Array, { answers = false } = {}) {
   }
   update()
   bringSessionsUp()
-  const lose = (count: number): void => {
+  const lose = async (count: number): Promise<void> => {
     const lost = state.meshPeers.slice(0, count)
     for (const name of lost) state.up.delete(name)
     for (const name of lost) state.hooks[0]?.onLost(name)
+    await clock.advance(60) // One round of the checks.
     update()
   }
   return { clock, dead, state, lose, bringSessionsUp }
@@ -103,7 +106,7 @@ for (const {
   test(name, async () => {
     const fixture = createFixture(METADATA, { answers })
     const { clock, dead, lose } = fixture
-    lose(lost)
+    await lose(lost)
     await clock.advance(1000)
     assert.equal(dead.length, lost)
     if (bringSessionsUp) fixture.bringSessionsUp()
@@ -114,7 +117,7 @@ for (const {
 
 test('BfdFailureDetector declares no member dead after losing all six neighbors at once, since it may be cut off', async () => {
   const { clock, dead, lose } = createFixture(METADATA)
-  lose(6)
+  await lose(6)
   await clock.advance(2000)
   assert.deepEqual(dead, [])
 })

@@ -42,7 +42,7 @@ for (const { name, states, expected } of CASES) {
 test('MembershipEventLog logs a locally detected failure once, although gossip reports it too', () => {
   const { lines, eventLog } = createFixture()
   eventLog.logMemberUpdate(buildMember('alive'))
-  eventLog.logLost('b')
+  eventLog.logLost('b', 'connectionRefused')
   eventLog.logMemberUpdate(buildMember('dead'))
   assert.deepEqual(
     lines.map((line) => JSON.parse(line).event),

@@ -3,6 +3,7 @@
 import type { MemberView } from '../../gossip/memberlist.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
+import type { SpeakerLossReason } from './bfd-failure-detector.ts'
 import { decodeSpeakerMetadata } from './node-meta.ts'
 
 const REFUTATION_LOG_INTERVAL_MS = 60_000
@@ -47,10 +48,10 @@ export class MembershipEventLog {
   }
 
   /** Logs that the local failure detector has declared a speaker dead. This node gossips that to the other members. */
-  logLost(node: string): void {
+  logLost(node: string, reason: SpeakerLossReason): void {
     this.#present.delete(node)
     const message = `the speaker of node ${node} is unresponsive; its addresses fail over to other nodes`
-    this.#log.warn(message, { event: 'speakerLost', node })
+    this.#log.warn(message, { event: 'speakerLost', node, details: { reason } })
   }
 
   /**

@@ -80,7 +80,6 @@ async function createFixture({ watched = true } = {}) {
     },
     setMeta: (meta) => record(`meta ${decodeSpeakerMetadata(meta)?.bfdPort}`),
     declareDead: (name) => record(`dead ${name}`),
-    revokeRecentDeaths() {},
     resync: () => state.resyncing,
     reclaimName: () => record('replace'),
     probeNameConflict: async () => state.hasNameConflict,
@@ -107,6 +106,8 @@ async function createFixture({ watched = true } = {}) {
       return watched ? sessions : null
     },
     discovery: { listPeers: async () => state.peers },
+    link: { state: 'up', probe: () => () => ({ hasPeerReplied: false, hasGatewayReplied: true }) },
+    network: { connectStream: () => new Promise(() => {}) },
     lookUpMac: (address) => (address === buildMember('d', 4).address ? '02:00:00:00:00:04' : null),
     clock,
     log: createLog('info', (line) => lines.push(line)),
@@ -301,10 +302,12 @@ test('SpeakerList.hasMac recognizes a MetalLB speaker through the neighbor table
   assert.deepEqual([speakerList.hasMac('02:00:00:00:00:04'), speakerList.hasMac('02:00:00:00:00:05')], [true, false])
 })
 
-test('SpeakerList declares a member dead when its BFD session is lost', async () => {
-  const { hooks, takeCalls, lines } = await createFixture()
+test('SpeakerList declares a member dead when its BFD session is lost and only the gateway answers', async () => {
+  const { hooks, takeCalls, lines, setMembers, clock } = await createFixture()
+  setMembers(buildMember('b', 2))
   hooks.bfd?.onLost('b')
-  assert.deepEqual(takeCalls(), ['0 dead b'])
+  await clock.advance(200)
+  assert.equal(takeCalls().at(-1), '102 dead b')
   assert.match(lines.at(-1) ?? '', /node b is unresponsive/)
 })
 

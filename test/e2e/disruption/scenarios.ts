@@ -20,7 +20,6 @@ import {
 import {
   crashSpeaker,
   crashTwoSpeakers,
-  MEMBERLIST_FAILOVER_MS,
   restartSpeaker,
   suspendSpeaker,
   throttleSpeaker,
@@ -54,6 +53,10 @@ export type FailureScenario = Readonly<{
 
 const limitBothModes = (guide: string, maxMs: number | null) => ({ 'Layer 2': { guide, maxMs }, BGP: { guide, maxMs } })
 const L2_FAILOVER_MS = 2000
+/** A speaker that has lost both of its peers at once waits another 3 s. */
+const SOLE_SURVIVOR_FAILOVER_MS = L2_FAILOVER_MS + 3000
+/** Without connection forwarding, a stalled speaker is left to the memberlist. */
+const MEMBERLIST_FAILOVER_MS = 9000
 const BGP_FAILOVER_MS = 1000
 const buildFailoverLimits = (l2Claim: string, bgpClaim: string) => ({
   'Layer 2': { guide: l2Claim, maxMs: L2_FAILOVER_MS },
@@ -79,7 +82,7 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   {
     title: 'Two of three speakers crash',
     help: formatRunbookLink('MetalLBSpeakerDown'),
-    limits: { ...QUORUM, 'Layer 2': { ...QUORUM['Layer 2'], maxArpMs: MEMBERLIST_FAILOVER_MS } },
+    limits: { ...QUORUM, 'Layer 2': { ...QUORUM['Layer 2'], maxArpMs: SOLE_SURVIVOR_FAILOVER_MS } },
     run: crashTwoSpeakers,
   },
   {
@@ -97,7 +100,10 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   {
     title: 'A speaker is suspended',
     help: formatRunbookLink('MetalLBSpeakerDown'),
-    limits: buildFailoverLimits('', ''),
+    limits: {
+      ...buildFailoverLimits('', ''),
+      'Layer 2': { guide: '', maxMs: L2_FAILOVER_MS, maxArpMs: MEMBERLIST_FAILOVER_MS },
+    },
     run: suspendSpeaker,
   },
   {

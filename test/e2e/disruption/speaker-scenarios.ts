@@ -8,9 +8,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { type FailureFixture, NODES } from './failure-fixture.ts'
 
-/** Bound on the memberlist's timeout, which a speaker waits for if it has lost both of its peers at once. */
-export const MEMBERLIST_FAILOVER_MS = 20_000
-
 export async function restartSpeaker(fixture: FailureFixture): Promise<void> {
   assert.equal(await fixture.getProcess('node-1').stop(), 0)
   await sleep(1000)
@@ -27,7 +24,7 @@ export async function crashSpeaker(fixture: FailureFixture): Promise<void> {
 export async function crashTwoSpeakers(fixture: FailureFixture): Promise<void> {
   const sinceMs = monotonicMs()
   await Promise.all([fixture.getProcess('node-1').kill(), fixture.getProcess('node-2').kill()])
-  await fixture.prober.waitForTakeoverTimes(fixture.getHost('node-1').config.mac, sinceMs, 2 * MEMBERLIST_FAILOVER_MS)
+  await waitForFailover(fixture, sinceMs)
   await Promise.all([fixture.start('node-1'), fixture.start('node-2')])
 }
 

@@ -148,6 +148,5 @@ test('when only BFD connects two speakers, the blocked gossip port is reported a
 
 test('the last speaker takes over all addresses when its peer dies while the gossip port is blocked', async () => {
   await fixture.speaker('node-2').kill()
-  await fixture.speaker('node-1').waitForLog(({ event, node }) => event === 'speakerLost' && node === 'node-2')
   await waitForElectedOwners(['node-1'])
 })

@@ -270,6 +270,8 @@ export class Subnet {
 /** Starts two nodes and a client. `owner` has the VIP. */
 export async function startPair(subnet: Subnet, options: SpeakerOptions = {}) {
   const [first, second, client] = await Promise.all([subnet.addNode(1), subnet.addNode(2), subnet.addClient()])
+  // Two nodes have no majority, so they need a gateway as the witness of a failure.
+  for (const node of [first, second]) await node.run(`ip route add default via ${subnet.formatAddress(1, 'IPv4')}`)
   for (const node of [first, second]) node.startPod(options)
   const owner = await subnet.waitForOwner([first, second])
   await client.waitForAnswer(owner)

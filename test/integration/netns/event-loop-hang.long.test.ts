@@ -12,8 +12,8 @@ import { withMainThreadSuspended } from './hang-thread.ts'
 
 /** Watchdog timeout, after which the native threads stop sending for the hung speaker. */
 const WATCHDOG_MS = 3000
-/** Same limit as for a crash. */
-const MAX_FAILOVER_MS = 2000
+/** The node's kernel still answers and forwards no connections to other nodes, so the memberlist decides. */
+const MAX_FAILOVER_MS = 7000
 const MAX_DUAL_OWNER_MS = 2000
 
 test("other nodes announce existing and new Services while a speaker's main thread hangs, until it resumes", async () => {

@@ -152,7 +152,7 @@ export class ControlPlaneSpeaker {
   #findOwner(): string | null {
     const { node, settings, responder } = this.#host
     if (responder.has(formatIp(settings.address))) return node
-    // The election also counts this node while it is starting or deferring to an unreachable one.
+    // The election also counts this node while it is starting.
     const [elected] = this.#speaker.view.leaders()
     return elected?.leader === node ? null : (elected?.leader ?? null)
   }

@@ -11,6 +11,7 @@ import {
   buildService,
 } from '../../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { SimClock } from '../../../../test/framework/fake/clock.ts'
+import { buildLink } from '../../../../test/framework/fake/link-builder.ts'
 import { SimLinks } from '../../../../test/framework/fake/network-links.ts'
 import { createLog } from '../../../lib/log.ts'
 import { parseIp } from '../../../net/ip.ts'
@@ -19,6 +20,7 @@ import { NodeSubnetIndex } from '../../../plan/node-subnet-index.ts'
 import type { ClusterState } from '../../../plan/planner-input.ts'
 import { ProbeQueue } from '../../../speaker/address-probe/probe-queue.ts'
 import type { AnnounceDecisionObserver } from '../../../speaker/announce-decision-observer.ts'
+import { MemberlistLink } from '../../../speaker/membership/memberlist-link.ts'
 import { createDataPathProber } from './setup.ts'
 
 const NODES = ['a', 'b', 'c']
@@ -48,8 +50,17 @@ async function startProber(count: number, initial: Partial<ClusterState>) {
     excludeInterfaces: [],
     openPort: () => assert.fail(),
   }
+  const link = new MemberlistLink({
+    ...common,
+    address: '192.168.1.2',
+    excludeInterfaces: [],
+    selectSource: probeSources.select,
+    openSocket: () => assert.fail(),
+    readGateways: () => [],
+  })
   const prober = createDataPathProber({
     ...common,
+    membership: { link },
     isEnabled: true,
     speaker: {
       view: {
@@ -74,7 +85,13 @@ async function startProber(count: number, initial: Partial<ClusterState>) {
     clusterState = buildState(fields)
     for (const observer of observers) observer.onClusterStateChanged?.()
   }
-  return { clock, queried, setState, listNodes: () => Array.from(prober.results(), ({ node }) => node) }
+  return {
+    clock,
+    links: common.links,
+    queried,
+    setState,
+    listNodes: () => Array.from(prober.results(), ({ node }) => node),
+  }
 }
 
 const CHANGES = [
@@ -96,6 +113,17 @@ for (const { name, before, after, expected } of CHANGES) {
     assert.deepEqual([initial, listNodes()], expected)
   })
 }
+
+test("createDataPathProber has no targets while the memberlist's link has no carrier", async () => {
+  const { clock, links, listNodes } = await startProber(1, {})
+  for (const carrier of [false, true]) {
+    links.replace([
+      buildLink({ name: 'eth0', index: 2, carrier, addresses: [{ address: '192.168.1.2', prefixBits: 24 }] }),
+    ])
+    await clock.advance(3000)
+    assert.deepEqual(listNodes(), carrier ? ['a'] : [])
+  }
+})
 
 test('createDataPathProber updates the targets of 1,000 Services twice in 15 s while a BGP session flaps', async () => {
   const { clock, queried, setState } = await startProber(1000, {})

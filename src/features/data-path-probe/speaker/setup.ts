@@ -16,6 +16,7 @@ import type { ProbeQueue } from '../../../speaker/address-probe/probe-queue.ts'
 import type { ProbeReplySenderIdentifier } from '../../../speaker/address-probe/reply-sender-identifier.ts'
 import type { SpeakerContext } from '../../../speaker/feature.ts'
 import type { ProbeSenderAddressPolicy } from '../../../speaker/layer2/probe-sender-policy.ts'
+import type { MembershipComponents } from '../../../speaker/membership/setup.ts'
 import type { Speaker } from '../../../speaker/reconciler.ts'
 import type { CachedService } from '../../../speaker/service-cache.ts'
 import {
@@ -48,6 +49,7 @@ export type DataPathProberDeps = Readonly<{
     observe: Speaker['observe']
   }>
   extensions?: Pick<SpeakerContext['extensions'], 'isBalancingTarget'>
+  membership?: Pick<MembershipComponents, 'link'> | null
   probeQueue: ProbeQueue
   probeSources: Pick<ProbeSenderAddressPolicy, 'select'>
   macResolver: Pick<ProbeReplySenderIdentifier, 'findNode'>
@@ -125,6 +127,7 @@ export function createDataPathProber(deps: DataPathProberDeps): DataPathProber {
     onMembersChanged: () => transport.clearMacCache(),
     onClusterStateChanged: scheduleFullSync,
   })
+  deps.membership?.link.onChange(scheduleFullSync)
   let knownLinks = probeQueue.links
   links.onChange(() => {
     // The source address decides whether loadBalancerSourceRanges admit a probe.
@@ -173,13 +176,14 @@ function createTransport(
 }
 
 function createTargetLister(
-  { isEnabled, speaker: { view, services }, probeQueue }: DataPathProberDeps,
+  { isEnabled, speaker: { view, services }, membership, probeQueue }: DataPathProberDeps,
   transport: DataPathTransport,
   assign: typeof assignDataPathProbes,
 ): (key: string) => readonly DataPathTargetSpec[] {
   return (key) => {
     const cached = services.get(key)
-    if (!cached) return []
+    // Without the memberlist's link, this node does not know which nodes announce.
+    if (!cached || (membership && membership.link.state !== 'up')) return []
     const { service, endpoints } = cached
     return (view.query(key, assign) ?? []).flatMap((assignment): readonly DataPathTargetSpec[] => {
       const skip = (outcome: DataPathTargetSpec['outcome']) => [{ ...assignment, port: 0, revision: 0, outcome }]

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides whether a peer whose BFD session has expired is dead. Such a *check* can only bring a verdict forward: the
+ * memberlist runs beside it, and is its time limit. docs/dev/decisions/0012-memberlist.md#checking-a-peer has the table
+ * of rules, whose rows are numbered here.
+ *
+ * A *witness* shows that this node's own link works. It is a majority of the BFD neighbors, or else the default gateway.
+ * All times are milliseconds since the session expired.
+ */
+
+const MIN_ROUND_MS = 50
+const MAX_ROUND_MS = 250
+/** If all peers vanish together, a short fault of the network is likelier than their death. */
+const ALL_LOST_DELAY_MS = 3000
+/** After this node was cut off, its peers get as long again to answer, but at most this long. It covers one ARP retry. */
+const MAX_RECOVERY_MS = 1500
+/** The memberlist is suspended while this node is unplugged, so this long afterwards a verdict needs no witness. */
+const REPLUGGED_TIMEOUT_MS = 5000
+/** Ends the check of a peer that keeps answering, as it does if only the BFD port is closed. */
+const MAX_ANSWERED_ROUNDS = 40
+
+/** How many of the neighbors whose BFD session has been up this node still hears, and how many it has lost. */
+export type NeighborCounts = Readonly<{ heard: number; lost: number }>
+
+/** What this node has observed in one round of probes. */
+export type PeerCheckRound = Readonly<{
+  startMs: number
+  endMs: number
+  /** Whether the peer's memberlist port refused a TCP connection. */
+  isRefused: boolean
+  /** Whether that port accepted one, or a MAC address that the peer has published replied to ARP or NDP. */
+  isAnswered: boolean
+  hasWitness: boolean
+  /** See `MemberlistLink.state`. */
+  isUnplugged: boolean
+}>
+
+/** What a check remembers between rounds. */
+export type PeerCheckState = Readonly<{
+  /** Rows 2 and 5 do not apply before this time. */
+  earliestVerdictMs: number
+  /** Time from which a second witness proves the peer dead, or null before the first. */
+  witnessDeadlineMs: number | null
+  /** End of the last round in which this node was unplugged, or null if there was none since the peer's last answer. */
+  unpluggedMs: number | null
+  answeredRounds: number
+}>
+
+/** The rows that declare a peer dead: 1, 2, 4 and 5. */
+export type PeerDeathReason = 'connectionsForwarded' | 'connectionRefused' | 'silentAfterCarrier' | 'silentWithWitness'
+
+/** `ended` leaves the peer to the memberlist. `cutOff` is like `pending`, but this node's own link may be at fault. */
+export type PeerCheckResult =
+  | Readonly<{ type: 'dead'; reason: PeerDeathReason }>
+  | Readonly<{ type: 'pending' | 'cutOff'; state: PeerCheckState }>
+  | Readonly<{ type: 'ended' }>
+
+/** Returns whether this node hears at least as many neighbors as it has lost. */
+export function hasMajority({ heard, lost }: NeighborCounts): boolean {
+  return heard > 0 && heard >= lost
+}
+
+/** Returns the length of the round that starts at `startMs`: half of the check's age, within limits. */
+export function computeRoundMs(startMs: number): number {
+  return Math.min(Math.max(startMs / 2, MIN_ROUND_MS), MAX_ROUND_MS)
+}
+
+/** Returns the result at the moment when the BFD session expires. `peer` is the peer's memberlist metadata. */
+export function startPeerCheck(
+  neighbors: NeighborCounts,
+  peer: Readonly<{ forwardsConnections?: boolean }>,
+): PeerCheckResult {
+  // Row 1. A wrong verdict resets no connection.
+  if (hasMajority(neighbors) && peer.forwardsConnections) return { type: 'dead', reason: 'connectionsForwarded' }
+  const state = {
+    earliestVerdictMs: neighbors.heard === 0 && neighbors.lost > 1 ? ALL_LOST_DELAY_MS : 0,
+    witnessDeadlineMs: hasMajority(neighbors) ? 0 : null,
+    unpluggedMs: null,
+    answeredRounds: 0,
+  }
+  return { type: 'pending', state }
+}
+
+/** Returns the result after one more round. The first matching row applies. */
+export function advancePeerCheck(before: PeerCheckState, round: PeerCheckRound): PeerCheckResult {
+  const { startMs, endMs } = round
+  const state = round.isUnplugged ? { ...before, unpluggedMs: endMs } : before
+
+  // Row 2. The node is up, but its speaker is gone.
+  if (round.isRefused && endMs >= state.earliestVerdictMs) return { type: 'dead', reason: 'connectionRefused' }
+
+  // Row 3. The node still forwards, so its clients would gain nothing from a move.
+  if (round.isAnswered) {
+    const answeredRounds = state.answeredRounds + 1
+    if (answeredRounds >= MAX_ANSWERED_ROUNDS) return { type: 'ended' }
+    return { type: 'pending', state: { ...state, answeredRounds, witnessDeadlineMs: null, unpluggedMs: null } }
+  }
+
+  // Row 4.
+  if (state.unpluggedMs !== null && endMs - state.unpluggedMs >= REPLUGGED_TIMEOUT_MS)
+    return { type: 'dead', reason: 'silentAfterCarrier' }
+
+  // Row 5. One witness is not enough, because the link may have returned just after the probe of the peer was lost.
+  if (round.hasWitness) {
+    if (state.witnessDeadlineMs !== null)
+      return endMs >= state.witnessDeadlineMs
+        ? { type: 'dead', reason: 'silentWithWitness' }
+        : { type: 'pending', state }
+    const witnessDeadlineMs = Math.max(state.earliestVerdictMs, endMs + Math.min(startMs, MAX_RECOVERY_MS))
+    return { type: 'pending', state: { ...state, witnessDeadlineMs } }
+  }
+
+  // Row 6.
+  return { type: 'cutOff', state }
+}
