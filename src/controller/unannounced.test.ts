@@ -169,7 +169,7 @@ const buildReport = (reason: string, message: string) => ({
   notAnnounced: [{ reason, message, services: ['default/web'] }],
 })
 
-test("Controller copies a speaker's reason for not announcing to the Service, but reports a failed ARP/NDP probe only in metrics", async () => {
+test("Controller copies a speaker's reason for not announcing to the Service, and does not count a failed ARP/NDP probe", async () => {
   const api = new MemoryApiServer()
   const metadata = { labels: {}, annotations: {} }
   const buildState = (node: string, status: object): KubeObject => {
@@ -184,9 +184,8 @@ test("Controller copies a speaker's reason for not announcing to the Service, bu
       l2Probe: { failures: [{ code: 'addressUnresponsive', message: 'nobody answers', addresses: ['192.0.2.0'] }] },
     }),
   )
-  await until(
-    async () => (await readSeries())?.includes('metallb_services_unannounced{reason="addressUnresponsive"} 1') === true,
-  )
+  await controller.idle()
+  assert.doesNotMatch(String(await readSeries()), /addressUnresponsive/)
   assert.equal(
     getAnnouncedCondition(api),
     null,

@@ -154,15 +154,16 @@ test('MetalLBDataPathFailed fires as a warning when a probe fails for five minut
   await controller.assertAlerts('chart', moments, [{ series, values }])
 })
 
-test('MetalLBServiceNotAnnounced fires as critical when nobody answers ARP for an address for five minutes', async () => {
+test('MetalLBAddressUnresponsive fires as a warning when the ARP probes of an address fail for five minutes', async () => {
   const controller = new SimulatedController('192.0.2.0/27', 'minute')
   const last = await controller.advance(15)
   const values = formatSeriesValues(Array.from({ length: last + 1 }, (_, at) => Number(at >= 2 && at <= 8)))
   const moments = [
     ...[6, 9].map((at) => ({ at, alerts: [] })),
-    { at: 7, severity: 'critical', alerts: ['MetalLBServiceNotAnnounced'] },
+    { at: 7, severity: 'warning', alerts: ['MetalLBAddressUnresponsive'] },
+    { at: 7, severity: 'critical', alerts: [] },
   ]
-  const series = 'metallb_services_unannounced{reason="addressUnresponsive",instance="leader"}'
+  const series = 'metallb_layer2_probe_failed{ip="192.0.2.1",code="addressUnresponsive"}'
   await controller.assertAlerts('chart', moments, [{ series, values }])
 })
 
