@@ -44,8 +44,6 @@ export type ClusterView = Readonly<{
    * same array as long as nothing changes.
    */
   readControlPlane?(maxAgeMs?: number): Promise<readonly VipReport[]>
-  /** Returns the addresses that do not respond to the speakers' ARP or NDP probes. */
-  getUnresponsiveAddresses?(): ReadonlyMap<string, string>
   /** Returns the access problems of the controller that owns this view. The array is replaced when they change. */
   getAccessProblems?(): readonly AccessProblem[]
   /** The inputs that are missing from this view. A controller has read all of them before it starts. */

@@ -39,7 +39,7 @@ test('ConfigurationStateListIndex returns the latest status report of a live spe
     'old',
   )
   lost.add('b')
-  assert.deepEqual([index.get('x'), [...index.all().keys()]], ['old', ['x', 'z']])
+  assert.deepEqual([index.get('x'), index.get('z')], ['old', 'old'])
 })
 
 test('ConfigurationStateListIndex bounds the total size of reports from a compromised speaker', () => {
@@ -47,5 +47,5 @@ test('ConfigurationStateListIndex bounds the total size of reports from a compro
   const overhead = JSON.stringify([{ names: ['100'], message: '' }]).length
   for (let at = 100; at < 200; at++)
     report(`made-up-${at}`, [`${at}`], 'x'.repeat(MAX_CACHED_SPEAKER_REPORT_CHARS / 80 - overhead))
-  assert.equal(index.all().size, 80)
+  assert.equal(Array.from({ length: 100 }, (_, at) => index.get(`${100 + at}`)).filter(Boolean).length, 80)
 })

@@ -70,9 +70,4 @@ export class ConfigurationStateListIndex<Value> {
     }
     return found
   }
-
-  /** Returns the most recent report from a live speaker for every name. */
-  all(): ReadonlyMap<string, Value> {
-    return new Map([...this.#reports].flatMap(([node, { values }]) => (this.#options.isLive(node) ? [...values] : [])))
-  }
 }

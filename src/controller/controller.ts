@@ -72,8 +72,6 @@ export class Controller {
   readonly #announcedReconciler: AnnouncedConditionReconciler | null
   /** The speakers' reasons for not announcing a Service, keyed by Service. */
   readonly #notAnnouncedReports: ConfigurationStateListIndex<NotAnnouncedEntry>
-  /** The speakers' reports of addresses that do not respond to ARP or NDP probes, keyed by address. */
-  readonly #unresponsiveAddresses: ConfigurationStateListIndex<string> | undefined
   #sourceProblems: readonly Problem[] = []
   #accessProblems: readonly AccessProblem[] = []
   #findings: readonly TopicFindings[] = []
@@ -119,9 +117,6 @@ export class Controller {
       parse: parseNotAnnouncedStatus,
       onChange,
     })
-    const [unresponsive] = features.flatMap((hooks) => hooks.unresponsiveAddresses ?? [])
-    this.#unresponsiveAddresses =
-      unresponsive && new ConfigurationStateListIndex({ namespace, isLive, ...unresponsive })
   }
 
   /**
@@ -226,7 +221,6 @@ export class Controller {
       allocations: this.#allocations,
       getAccessProblems: () => this.#accessProblems,
       getFindings: () => this.#findings,
-      getUnresponsiveAddresses: () => this.#unresponsiveAddresses?.all() ?? new Map(),
       getExcludedAddresses: () => this.#getExcludedAddresses(),
       ...(this.#readControlPlane && { readControlPlane: this.#readControlPlane }),
     }
@@ -307,7 +301,6 @@ export class Controller {
     this.#networks.onEvent(event)
     this.#controlPlane.onEvent(event)
     this.#notAnnouncedReports.onEvent(event)
-    this.#unresponsiveAddresses?.onEvent(event)
     this.#options.approver?.apply(event)
     const reservationChange = this.#reservationStore.onEvent(event)
     if (reservationChange) return this.#reconciler?.onReservationChange(reservationChange)

@@ -16,16 +16,11 @@ export type ControllerFeature<Flags extends FlagSet = FlagSet> = Readonly<{
   load(flags: FlagValues<Flags>): Promise<ControllerHooks>
 }>
 
-/** Only one feature may provide `createControlPlaneReader`, and only one `unresponsiveAddresses`. */
+/** Only one feature may provide `createControlPlaneReader`. */
 export type ControllerHooks = Readonly<{
   secret?: BootstrapSecret
   liveEndpoint?: LiveEndpoint
   createControlPlaneReader?: (options: ControlPlaneReaderOptions) => NonNullable<ClusterView['readControlPlane']>
-  /** The list below `status` in a speaker's ConfigurationState, and its parser, which returns messages by address. */
-  unresponsiveAddresses?: Readonly<{
-    path: readonly string[]
-    parse(list: readonly unknown[]): ReadonlyMap<string, string>
-  }>
 }>
 
 export type ControlPlaneReaderOptions = Readonly<{

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { CONTROL_PLANE } from '../features/control-plane/controller.ts'
 import { FLEET } from '../features/fleet/controller.ts'
-import { L2_PROBE } from '../features/l2-probe/controller.ts'
 import { TRAFFIC } from '../features/traffic/controller.ts'
 import type { ControllerFeature } from './feature.ts'
 
-export const CONTROLLER_FEATURES: readonly ControllerFeature[] = [CONTROL_PLANE, FLEET, L2_PROBE, TRAFFIC]
+export const CONTROLLER_FEATURES: readonly ControllerFeature[] = [CONTROL_PLANE, FLEET, TRAFFIC]

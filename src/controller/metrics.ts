@@ -44,17 +44,12 @@ const GAUGES: readonly (readonly [string, string, PoolStat])[] = [
   ['metallb_ip_addresses_total', TOTAL_HELP, TOTAL],
 ]
 
-const ADDRESS_UNRESPONSIVE = 'addressUnresponsive'
-/**
- * Values of the `reason` label: the metallb.io/Announced reasons that indicate a problem, plus the one for a failed L2
- * probe.
- */
-const UNHEALTHY_REASONS = [...SKIP_REASONS, ...NOT_ANNOUNCED_REASONS, ADDRESS_UNRESPONSIVE].filter(
+/** Values of the `reason` label: the metallb.io/Announced reasons that indicate a problem. */
+const UNHEALTHY_REASONS = [...SKIP_REASONS, ...NOT_ANNOUNCED_REASONS].filter(
   (reason) => !isIntentionallyNotAnnounced(reason),
 )
 
-type ServiceHealthView = Pick<ControllerView, 'getUnresponsiveAddresses'> &
-  Readonly<{ services: Pick<ControllerView['services'], 'values' | 'get'> }>
+type ServiceHealthView = Readonly<{ services: Pick<ControllerView['services'], 'values' | 'get'> }>
 
 /** Registers the metrics for unhealthy and unannounced Services. Only the leader exports these series. */
 export function registerServiceMetrics(
@@ -84,15 +79,8 @@ export function registerServiceMetrics(
 
 type UnhealthyServiceLabels = Readonly<Record<'service' | 'condition' | 'reason', string>>
 
-/**
- * Yields the metric labels of each unexpectedly False Service condition. A Service whose address fails the L2 probe is
- * reported as unannounced regardless of its condition.
- */
-function* listUnhealthyServices({
-  services,
-  getUnresponsiveAddresses,
-}: ServiceHealthView): Generator<UnhealthyServiceLabels> {
-  const unresponsive = getUnresponsiveAddresses?.()
+/** Yields the metric labels of each unexpectedly False Service condition. */
+function* listUnhealthyServices({ services }: ServiceHealthView): Generator<UnhealthyServiceLabels> {
   for (const { service, current } of services.values()) {
     const { condition, announced } = current
     if (condition?.status === 'False') {
@@ -100,8 +88,6 @@ function* listUnhealthyServices({
     }
     if (announced?.status === 'False' && !isIntentionallyNotAnnounced(announced.reason)) {
       yield { service: service.key, condition: 'Announced', reason: announced.reason }
-    } else if (current.ips.some((ip) => unresponsive?.has(ip))) {
-      yield { service: service.key, condition: 'Announced', reason: ADDRESS_UNRESPONSIVE }
     }
   }
 }

@@ -5,7 +5,6 @@ import { after, test } from 'node:test'
 import { buildL2Advertisement, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import type { AnnouncementIndexHooks } from '../cluster-state/announcement-index.ts'
-import { L2_PROBE } from '../features/l2-probe/controller.ts'
 import { parseServiceStatus } from '../ipam/service-status.ts'
 import { type Clock, systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
@@ -60,7 +59,6 @@ async function startLeader(
     namespace: 'metallb-system',
     classes: [],
     fillDefaults: true,
-    features: [await L2_PROBE.load({})],
     announcements: {
       startWatch: (hooks) => {
         speakerState.hooks = hooks

@@ -127,6 +127,7 @@ prometheus:
     allocationFailure: {enabled: true, labels: {severity: warning}}
     serviceNotAnnounced: {enabled: true, labels: {severity: critical}}
     addressConflict: {enabled: true, labels: {severity: critical}}
+    addressUnresponsive: {enabled: true, labels: {severity: warning}}
     dataPathFailed: {enabled: true, labels: {severity: warning}}
     gatewayUnreachable: {enabled: true, labels: {severity: critical}}
     bgpSessionDown: {enabled: true, labels: {severity: critical}}

@@ -287,6 +287,18 @@ spec:
           for: 5m
           labels:
             severity: critical
+        - alert: MetalLBAddressUnresponsive
+          annotations:
+            description: 'Another node gets no reply for these addresses, and clients may
+              get none either. Run: kubectl metallb status --metallb-namespace metallb-system'
+            runbook_url: docs/runbooks/MetalLBServiceNotAnnounced.md
+            summary: 'Announced addresses that do not answer ARP or NDP probes: {{ $value
+              }}'
+          expr: count by (cluster, namespace) (metallb_layer2_probe_failed{code="addressUnresponsive"}
+            == 1)
+          for: 5m
+          labels:
+            severity: warning
         - alert: MetalLBAddressConflict
           annotations:
             description: 'Some clients reach that machine instead of the Service. Run: kubectl

@@ -128,18 +128,6 @@ export function parseL2ProbeReport(state: ConfigurationState): L2ProbeReport {
   }
 }
 
-/**
- * Returns, keyed by IP address, the failure message for each address in `status.l2Probe.failures` whose announcing node
- * does not reply to ARP/NDP probes.
- */
-export function parseUnresponsiveAddresses(failures: readonly unknown[]): ReadonlyMap<string, string> {
-  return new Map(
-    [...parseFailures(failures)].flatMap(([ip, { code, message }]) =>
-      code === 'addressUnresponsive' ? [[ip, message]] : [],
-    ),
-  )
-}
-
 function parseFailures(failures: readonly unknown[]): ReadonlyMap<string, L2ProbeFailure> {
   return parseNameGroups(failures.slice(0, MAX_FAILURE_GROUPS * PROBE_FAILURE_CODES.length), NAMES_FIELD, (group) =>
     parseOrNull(Failure, group),

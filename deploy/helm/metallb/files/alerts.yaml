@@ -156,6 +156,18 @@
     These addresses are unreachable.
     Run: kubectl metallb status --metallb-namespace $NAMESPACE
 
+# Only a warning, because a switch that isolates the nodes' ports from each other blocks the probes and admits the clients.
+- alert: MetalLBAddressUnresponsive
+  value: addressUnresponsive
+  of: speaker
+  runbook: MetalLBServiceNotAnnounced
+  expr: count by (cluster, namespace) (metallb_layer2_probe_failed{code="addressUnresponsive"} == 1)
+  for: 5m
+  summary: "Announced addresses that do not answer ARP or NDP probes: {{ $value }}"
+  description: >-
+    Another node gets no reply for these addresses, and clients may get none either.
+    Run: kubectl metallb status --metallb-namespace $NAMESPACE
+
 - alert: MetalLBAddressConflict
   value: addressConflict
   expr: increase(metallb_layer2_conflicts_total[15m]) > 0

@@ -78,6 +78,9 @@ prometheus.prometheusRule.serviceNotAnnounced.labels:
 prometheus.prometheusRule.addressConflict.enabled: true
 prometheus.prometheusRule.addressConflict.labels:
   severity: critical
+prometheus.prometheusRule.addressUnresponsive.enabled: true
+prometheus.prometheusRule.addressUnresponsive.labels:
+  severity: warning
 prometheus.prometheusRule.dataPathFailed.enabled: true
 prometheus.prometheusRule.dataPathFailed.labels:
   severity: warning

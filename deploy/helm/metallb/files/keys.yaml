@@ -106,6 +106,9 @@ prometheus:
     addressConflict:
       enabled:
       labels:
+    addressUnresponsive:
+      enabled:
+      labels:
     dataPathFailed:
       enabled:
       labels:
