@@ -458,6 +458,9 @@ export type BgpSessionStatusRow = Readonly<{
   bfd: string
   /** Time at which the speaker reported that BFD is down while BGP is established, if that is so and known. */
   bfdDownSince?: string
+  /** The negotiated timers of an established session, such as `90s`. */
+  holdTime?: string
+  gracefulRestartTime?: string
   /**
    * Why the session is down, as far as the speaker knows. For an established session, it describes anything omitted or
    * missing, or is ''.

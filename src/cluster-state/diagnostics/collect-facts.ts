@@ -144,6 +144,8 @@ export function parseSessionRow(object: CustomResource<object, BGPSessionStateSt
     state,
     bfd,
     message,
+    ...(status?.holdTime && { holdTime: status.holdTime }),
+    ...(status?.gracefulRestartTime && { gracefulRestartTime: status.gracefulRestartTime }),
     ...(status?.peerLocation === 'Local' && { isLocal: true as const }),
   }
   return [{ ...row, ...(bfdDownMs > 0 && { bfdDownSince: new Date(bfdDownMs).toISOString() }) }]

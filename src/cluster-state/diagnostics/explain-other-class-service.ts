@@ -16,7 +16,8 @@ import {
   selectOtherClassAddressesToAnnounce,
 } from '../../model/service/service.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
-import { assumeEndpointsOnAllNodes, buildPerNodeExplanationSteps } from './explain-service.ts'
+import { buildPerNodeExplanationSteps } from './explain-nodes.ts'
+import { assumeEndpointsOnAllNodes } from './explain-service.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
 import { buildAnnouncementPlannerInput, ServiceDryRunner } from './service-dry-run.ts'
 

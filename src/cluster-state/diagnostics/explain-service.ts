@@ -5,20 +5,17 @@
  */
 
 import { explainBackendPods } from '../../diagnostics/backend-checks.ts'
-import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
-import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
-import { buildFact, mergeEqualFacts, WITHOUT_ENDPOINTS_FACT } from '../../diagnostics/explain-response.ts'
+import type { ExplainStep } from '../../diagnostics/explain-response.ts'
+import { buildFact, WITHOUT_ENDPOINTS_FACT } from '../../diagnostics/explain-response.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
 import { stripFixCommand } from '../../diagnostics/status-findings.ts'
 import {
-  type BgpSessionStatusRow,
   findUnreadableReason,
   type GlobalServiceStatusRow,
   PROBE_RESULT_LABELS,
   type ReservationStatusRow,
   type ServiceStatusRow,
-  type UnreadableInputs,
 } from '../../diagnostics/status-response.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
@@ -41,14 +38,11 @@ import { checkForeignAnnotations } from '../../model/service/foreign-address-ann
 import type { Service } from '../../model/service/service.ts'
 import { ANNOTATION_PREFIX, findUnknownAnnotations, getAnnotation } from '../../model/service/service-annotations.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
-import { convertIpToRange, doRangesOverlap, formatCidr } from '../../net/prefix.ts'
-import { planBgp } from '../../plan/bgp.ts'
+import { convertIpToRange, doRangesOverlap } from '../../net/prefix.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { resolveFleetRoute } from '../../plan/fleet-routes.ts'
-import { planL2, runL2Election } from '../../plan/l2.ts'
-import { findLastResortReason } from '../../plan/last-resort.ts'
-import type { ClusterState } from '../../plan/planner-input.ts'
 import type { CachedService } from '../service-cache.ts'
+import { buildPerNodeExplanationSteps } from './explain-nodes.ts'
 import { IMPORT_POLICY_STEP } from './explain-objects.ts'
 import { listPoolSteps } from './explain-pool-choice.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
@@ -59,8 +53,6 @@ import { buildServiceRow } from './status-and-doctor-responses.ts'
 import { findFix, formatFix } from './suggest-fix.ts'
 
 export const PODS_STEP_TITLE = 'Pods'
-/** Maximum number of nodes whose plan is computed for an explanation; a cluster may have thousands. */
-const MAX_EXPLAINED_NODES = 50
 /** Maximum number of recent log entries included in an explanation. */
 const MAX_HISTORY_ENTRIES = 8
 /** Faults that an edit of the Service or the configuration would only work around. Their findings say how to undo them. */
@@ -342,120 +334,4 @@ function listReservationSteps(
       .map(({ description }) => buildFact(null, description, address)),
   )
   return facts.length === 0 ? [] : [{ title: 'Reservations', facts }]
-}
-
-type NodeStepContext = Readonly<{
-  endpoints: readonly Endpoint[]
-  clusterState: ClusterState
-  row: Pick<ServiceStatusRow, 'pool' | 'announcers'> & Partial<Pick<ServiceStatusRow, 'state' | 'code'>>
-  speakers: RunningSpeakers | null
-  sessions: readonly BgpSessionStatusRow[]
-  unreadable: UnreadableInputs
-}>
-
-/**
- * Returns a fact for each node that outranks the actual Layer 2 announcer. Only speakers know about carriers, networks
- * and health checks, so the controller infers that these nodes were skipped.
- */
-function explainSkippedNodes(
-  service: Service,
-  { endpoints, clusterState, row, speakers }: NodeStepContext,
-): ReadonlyMap<string, ExplainFact> {
-  const announcingNodes = new Set(
-    row.announcers?.flatMap(({ node, protocol }) => (protocol === 'layer2' ? [node] : [])),
-  )
-  const { order: preferred } = runL2Election(service, endpoints, clusterState)
-  // A last resort is not in the order. If it announces, all nodes that are were skipped.
-  const standby = [...announcingNodes].filter((node) => findLastResortReason(node, clusterState))
-  const order = [...preferred, ...standby]
-  const rank = order.findIndex((node) => announcingNodes.has(node))
-  return new Map(
-    order.slice(0, Math.max(rank, 0)).map((node) => {
-      const rule = speakers?.get(node)?.failbackFlag
-      if (rule && formatSpeakerFindings(node, speakers) === '')
-        return [node, buildFact(null, `comes first by the hash, but ${order[rank]} answers, as ${rule} allows`, node)]
-      const reason =
-        formatSpeakerFindings(node, speakers) ||
-        '; its speaker may be down, or lack a carrier, a network or a health check'
-      return [node, buildFact(false, `comes first in the election, but ${order[rank]} answers${reason}`, node)]
-    }),
-  )
-}
-
-/**
- * Formats the interface problems that a node's speaker reports as a message suffix, or returns '' if there are none.
- */
-function formatSpeakerFindings(node: string, speakers: RunningSpeakers | null): string {
-  const findings = Object.values(speakers?.get(node)?.links ?? {})
-  return findings.length === 0 ? '' : `; its speaker reports: ${findings.join('; ')}`
-}
-
-/** Builds the Layer 2 and BGP steps of `metallb explain`, which state what each node does for the Service. */
-export function buildPerNodeExplanationSteps(service: Service, context: NodeStepContext): readonly ExplainStep[] {
-  const { endpoints, clusterState, row, speakers, sessions } = context
-  const reason = findUnreadableReason(context, 'Node', 'BGPPeer', 'EndpointSlice')
-  if (reason !== undefined) return [{ title: 'Nodes', facts: [buildFact(null, `unknown: ${reason}`)] }]
-  const { model } = clusterState
-  const nodes = [...model.nodes.keys()].toSorted().slice(0, MAX_EXPLAINED_NODES)
-  const isReported = (protocol: 'layer2' | 'bgp', node: string) => {
-    return row.announcers?.some((one) => one.node === node && one.protocol === protocol) ?? null
-  }
-  const [forLayer2, forBgp] = [model.l2ByPool, model.bgpByPool].map((ads) => (ads.get(row.pool ?? '') ?? []).length > 0)
-  const skipped = explainSkippedNodes(service, context)
-  const remaining = { ...clusterState, speakers: clusterState.speakers.difference(skipped) }
-  const layer2 = nodes.map((node): ExplainFact => {
-    const plan = planL2(service, endpoints, { clusterState: remaining, node })
-    if (!plan.announce) {
-      const hasNoOwner = plan.reason === 'notOwner' && plan.outrankedBy === undefined
-      return (
-        skipped.get(node) ?? buildSkipFact(node, hasNoOwner ? { ...plan, reason: row.code ?? plan.reason } : plan, row)
-      )
-    }
-    if (row.state === 'Conflict' && isReported('layer2', node))
-      return buildFact(false, 'announces the address, but its ARP/NDP probe fails', node)
-    const planned = buildAnnouncingFact(node, 'answer ARP and NDP requests', isReported('layer2', node))
-    return planned.ok === false ? { ...planned, text: planned.text + formatSpeakerFindings(node, speakers) } : planned
-  })
-  const bgp = nodes.map((node): ExplainFact => {
-    const plan = planBgp(service, endpoints, { clusterState, node })
-    if (!plan.announce && plan.reason === 'notOwner' && !forBgp)
-      return buildFact(null, `no BGPAdvertisement selects pool ${row.pool}`, node)
-    if (!plan.announce) return buildSkipFact(node, plan, row)
-    const formatSessionState = (peer: string) => {
-      const own = sessions.filter((one) => one.node === node && one.peer === peer)
-      const down = own.find(({ state }) => state !== 'Established')
-      if (!down) return own.some(({ isLocal }) => isLocal) ? ' (a daemon on the node; its uplink is not checked)' : ''
-      const detail = row.code === 'noSession' ? '' : down.message
-      return ` (${[down.state, detail].filter(Boolean).join(': ')})`
-    }
-    const routes = new Set(
-      plan.routes.map(({ peer, route }) => `${formatCidr(route.prefix)} to ${peer}${formatSessionState(peer)}`),
-    )
-    return buildAnnouncingFact(node, `send ${formatList([...routes])}`, isReported('bgp', node))
-  })
-  // Omit a protocol that no advertisement selects for this pool, unless the same is true of the other protocol.
-  return [
-    ...(forLayer2 || !forBgp ? [{ title: 'Layer 2', facts: mergeEqualFacts(layer2) }] : []),
-    ...(forBgp || (!forLayer2 && model.peers.length > 0) ? [{ title: 'BGP', facts: mergeEqualFacts(bgp) }] : []),
-  ]
-}
-
-/** Builds the line for a node that does not announce a Service. That is a fault only if it is why no node does. */
-function buildSkipFact(
-  node: string,
-  { reason, message }: Readonly<{ reason: string; message: string }>,
-  { state, code }: NodeStepContext['row'],
-): ExplainFact {
-  const isCause = state === 'NotAnnounced' && reason === code
-  return isCause ? { ...buildFact(false, message, node), restates: reason } : buildFact(null, message, node)
-}
-
-/**
- * Builds the fact that compares a node's planned announcement with its speaker's report. `isReported` is null if that
- * is unknown.
- */
-function buildAnnouncingFact(node: string, what: string, isReported: boolean | null): ExplainFact {
-  const suffix =
-    isReported === null ? '' : isReported ? ', and its speaker confirms it' : ', but its speaker does not confirm it'
-  return buildFact(isReported ?? null, `should ${what}${suffix}`, node)
 }

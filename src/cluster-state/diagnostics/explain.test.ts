@@ -17,6 +17,7 @@ import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
+import { parseSessionRow } from './collect-facts.ts'
 import { explain } from './explain.ts'
 
 const buildService = (name: string, annotations: Record<string, string> = {}) =>
@@ -140,6 +141,26 @@ test('explain shows the capability fallback message of an established BGP sessio
   const cluster = { ...FACTS_WITHOUT_KUBERNETES, sessions: [row] }
   const [sessions] = listFacts(await runExplain('peer', 'tor', { objects, cluster }))
   assert.deepEqual(sessions, ['Sessions', [`null node-1: Established: ${message}`]])
+})
+
+test('explain service states how long a peer without BFD keeps a dead node, from its BGPSessionState', async () => {
+  const peer = buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })
+  const status = {
+    node: 'node-1',
+    bgpPeer: 'tor',
+    bgpStatus: 'Established',
+    holdTime: '9s',
+    gracefulRestartTime: '60s',
+  }
+  const cluster = {
+    ...FACTS_WITHOUT_KUBERNETES,
+    sessions: parseSessionRow({ metadata: { name: 'node-1-tor' }, status }),
+  }
+  const response = await runExplain('service', 'shop/a', {
+    objects: [...OBJECTS, peer, buildBgpAdvertisement('wan')],
+    cluster,
+  })
+  assert.match(String(listFacts(response)), /null : without BFD, peer tor .* for up to 69 s/)
 })
 
 test('explain shows which clusters receive the traffic of a multi-cluster Service and why the local cluster does not announce it', async () => {

@@ -3,6 +3,9 @@ import type { Ip } from '../../net/ip.ts'
 import type { Selector } from '../label-selector.ts'
 import type { BfdProfile } from './bfd-profile.ts'
 
+/** Default BGP hold time, as in MetalLB's native mode. */
+export const DEFAULT_HOLD_TIME_MS = 90_000
+
 /**
  * A validated BGPPeer of either API version, with its Secret, BFDProfile and nodes resolved. A null field uses the BGP
  * engine's default.

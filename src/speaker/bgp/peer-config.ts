@@ -8,7 +8,7 @@ import type { BgpSessionConfig } from '../../bgp/capability-negotiation.ts'
 import type { AddressFamily } from '../../bgp/codec/message-types.ts'
 import type { BgpNotDialingReason, BgpPeerConfig, BgpPeerTransport } from '../../bgp/peer-config.ts'
 import { PASSIVE_PEER_NO_LISTENER_MESSAGE } from '../../model/peer/parse-peer.ts'
-import type { Peer } from '../../model/peer/peer.ts'
+import { DEFAULT_HOLD_TIME_MS, type Peer } from '../../model/peer/peer.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import type { NodeDrainReason } from './graceful-shutdown.ts'
@@ -31,8 +31,6 @@ export type BgpPeerContext = Readonly<{
   leaving: NodeDrainReason | null
 }>
 
-/** Default BGP hold time, as in MetalLB's native mode. */
-const DEFAULT_HOLD_TIME_MS = 90_000
 /**
  * Base for the minimum TTL of GTSM (RFC 5082 §3): a packet sent with TTL 255 arrives over n hops with a TTL of at least
  * 256 - n.

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+import { parseDuration } from '../model/config/duration.ts'
+import { DEFAULT_HOLD_TIME_MS, type Peer } from '../model/peer/peer.ts'
+import { buildFact, type ExplainFact } from './explain-response.ts'
+import type { BgpSessionStatusRow } from './status-response.ts'
+
+type Session = Pick<BgpSessionStatusRow, 'bfd' | 'isLocal' | 'holdTime' | 'gracefulRestartTime'>
+
+/**
+ * States how long a router without BFD may keep the routes of a dead node: for the hold time (RFC 4271 §6.5) and then
+ * the restart time (RFC 4724 §4.2). It uses the timers that the peer's `sessions` have negotiated, or else the configured
+ * ones. Returns no fact with BFD, or for a daemon on the node, which dies with it.
+ */
+export function explainBgpFailoverTime(peer: Peer, sessions: readonly Session[]): readonly ExplainFact[] {
+  if (sessions.some(({ isLocal }) => isLocal)) return []
+  const texts = sessions.flatMap(({ bfd, holdTime = '', gracefulRestartTime = '' }) => {
+    const holdMs = parseDuration(holdTime)
+    return holdMs === undefined || bfd === 'up' ? [] : formatTime(holdMs, parseDuration(gracefulRestartTime))
+  })
+  if (texts.length === 0 && peer.bfdProfile === null)
+    texts.push(formatTime(peer.holdMs ?? DEFAULT_HOLD_TIME_MS, peer.gracefulRestart?.restartMs))
+  return [...new Set(texts)].map((text) =>
+    buildFact(null, `without BFD, peer ${peer.name} may keep sending traffic to a dead node ${text}`),
+  )
+}
+
+function formatTime(holdMs: number, restartMs = 0): string {
+  if (holdMs === 0) return 'indefinitely (the hold time is 0)'
+  const restart = restartMs > 0 ? ` plus ${restartMs / 1000} s of graceful restart` : ''
+  return `for up to ${(holdMs + restartMs) / 1000} s (the hold time${restart})`
+}
