@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Counts how often the nftables agent makes the kernel run modprobe. It must run before anything loads nf_tables. */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { systemClock as clock } from '../../../src/lib/clock.ts'
+import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
+
+const AGENT_BINARY = join(import.meta.dirname, '../../../build/native/nftables-agent')
+const MODPROBE_SYSCTL = '/proc/sys/kernel/modprobe'
+const MAX_RUNS_PER_MINUTE = 19
+
+/** Makes modprobe fail for the aliases that match a shell pattern, and returns a function that counts these runs. */
+function hideModules(pattern: string): () => number {
+  // The kernel runs it in the initramfs of tools/other-kernel, where this file system is /host.
+  const script = `#!/busybox sh\ncase $3 in ${pattern}) echo >>/host/run/failures; exit 1 ;; esac\nexec /modprobe "$@"\n`
+  writeFileSync('/run/modprobe', script, { mode: 0o755 })
+  writeFileSync('/run/failures', '')
+  writeFileSync(MODPROBE_SYSCTL, '/host/run/modprobe')
+  return () => readFileSync('/run/failures').length
+}
+
+const CASES = [
+  { module: 'nf_tables', pattern: 'nfnetlink-subsys-10', remediation: /load the kernel module nf_tables/ },
+  { module: 'nft_fib', pattern: 'nft-expr*fib', remediation: /load the kernel modules of nftables/ },
+]
+for (const { module, pattern, remediation } of CASES) {
+  test(`without ${module}, the nftables agent backs off although its entries keep changing`, async (t) => {
+    const countRuns = hideModules(pattern)
+    const socketPath = `/run/${module}.sock`
+    const agent = spawn(AGENT_BINARY, [`--socket=${socketPath}`], { stdio: 'ignore' })
+    const client = new NftablesAgentClient({ socketPath, tables: ['forwarding'], clock, onChange() {} })
+    t.after(() => {
+      client.close()
+      agent.kill('SIGKILL')
+      writeFileSync(MODPROBE_SYSCTL, '/modprobe')
+    })
+    client.start()
+    for (let bits = 1n; bits <= 15n; bits++) {
+      client.set('default/web', {
+        forwards: [],
+        rejects: (['ipv4', 'ipv6'] as const).map((family) => ({ family, bits })),
+      })
+      await client.waitUntilWritten()
+      await sleep(1000)
+    }
+    t.diagnostic(`${countRuns()} runs of modprobe`)
+    assert.ok(countRuns() > 0 && countRuns() <= MAX_RUNS_PER_MINUTE)
+    assert.match(JSON.stringify(client.state), remediation)
+  })
+}
