@@ -15,19 +15,19 @@
 static void check_forwarding_entry(const struct list_entry *entry, size_t address_bytes) {
   const struct key *key = &entry->key;
   bool has_port = !is_zero(key->port, 2), is_service = has_port && key->type != ENTRY_SOURCE;
-  bool is_bucket_zero = key->type == ENTRY_BUCKET && is_zero(key->match, 16);
+  bool is_bucket_zero = key->type == ENTRY_BUCKET_ZERO;
   uint32_t bucket;
   memcpy(&bucket, key->match, sizeof bucket);
-  assert(key->type <= ENTRY_HOLD);
+  assert(key->type <= ENTRY_HOLD || (is_bucket_zero && is_zero(key->match, 16)));
   assert(key->type == ENTRY_PORT || has_port == (key->type == ENTRY_SOURCE || key->type == ENTRY_UDP_PORT));
-  assert(!entry->desired.in_extra_set[EXTRA_ANY_SOURCE] || ((is_service || is_bucket_zero) && entry->desired.listed));
-  if (key->type == ENTRY_BUCKET) assert(bucket <= BUCKETS && is_zero(key->match + 4, 12));
+  assert(!entry->desired.in_extra_set[EXTRA_ANY_SOURCE] || (is_service && entry->desired.listed));
+  if (key->type == ENTRY_BUCKET) assert(bucket > 0 && bucket <= BUCKETS && is_zero(key->match + 4, 12));
   for (int i = 0; i < MAX_TARGETS; i++) assert(is_zero(entry->desired.targets[i] + address_bytes, 16 - address_bytes));
   assert((key->prefix_bits > 0) == (key->type == ENTRY_SOURCE));
   assert(key->prefix_bits % PREFIX_STEP_BITS == 0 && key->prefix_bits <= 8 * address_bytes);
   if (key->type == ENTRY_SOURCE) assert(is_zero(key->match + address_bytes, 16 - address_bytes));
   if (is_interface_type(key->type)) assert(key->match[15] == 0 && !strpbrk((const char *)key->match, "\"\\*\n "));
-  if (!entry->desired.listed || key->type != ENTRY_BUCKET)
+  if (!entry->desired.listed || (key->type != ENTRY_BUCKET && !is_bucket_zero))
     assert(is_zero((const uint8_t *)entry->desired.targets, sizeof entry->desired.targets));
 }
 

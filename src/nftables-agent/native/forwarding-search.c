@@ -51,8 +51,8 @@ static void send_to(const struct family *family, const struct hash_key *key, int
   uint32_t offset = family->destination.length;
   load_fields(&family->destination, 1);
   uint32_t length = load_fields_at(key->fields, key->field_count, offset);
-  load_hash_at(offset, length, key->addresses ? (struct hash){1, BUCKETS, BUCKET_SEED} : (struct hash){0, 1, BUCKET_SEED});
-  load_from_map(TARGETS[target]);
+  if (key->addresses) load_hash_at(offset, length, (struct hash){1, BUCKETS, BUCKET_SEED});
+  load_from_map(key->addresses ? TARGETS[target] : ADDRESS_TARGETS[target]);
   send_copy();
   set_verdict(NFT_GOTO, "copied");
 }
@@ -87,7 +87,7 @@ static void forward_by_key(const struct family *family, const struct hash_key *k
   add_chain(key->chain);
   add_chain(start);
 
-  begin_rule("search");
+  begin_rule(key->addresses ? "by_hash" : "search");
   if (key->is_icmp) if_icmp(family);
   if (key->addresses) if_destination_in(family, key->addresses);
   set_verdict(NFT_GOTO, key->chain);
@@ -210,7 +210,7 @@ static void drop_copied(const struct family *family) {
 }
 
 void write_search_rules(const struct family *family, const struct settings *settings) {
-  static const char *const chains[] = {"admit", "over_limit", "returned", "mismatch", "unclaimed", "copied"};
+  static const char *const chains[] = {"admit", "over_limit", "returned", "mismatch", "unclaimed", "copied", "by_hash"};
   for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
   admit_to_search(family, settings);
   if (settings->loose) mark_mismatched(family);
@@ -222,6 +222,11 @@ void write_search_rules(const struct family *family, const struct settings *sett
   if_conntrack(NFT_CT_STATUS, IPS_CONFIRMED);
   set_verdict(NF_ACCEPT, NULL);
 
+  jump("search", "by_hash");
+  forward_by_key(family, &(struct hash_key){.chain = "by_address"});
+}
+
+void write_hash_rules(const struct family *family) {
   /* An ICMP error quotes a reply, so the client is the destination, which ends the quoted IP header. */
   const struct field client = {NFT_PAYLOAD_TRANSPORT_HEADER, ICMP_HEADER_BYTES + family->destination.offset, family->destination.length};
   const struct field client_port = {client.header, client.offset + client.length + PORT.offset, PORT.length};
@@ -230,7 +235,6 @@ void write_search_rules(const struct family *family, const struct settings *sett
       {"by_quoted_flow", BALANCED, true, 2, {client, client_port}},
       {"by_client", AFFINITY, false, 1, {family->source}},
       {"by_flow", BALANCED, false, 2, {family->source, SOURCE_PORT}},
-      {"by_address", NULL, false, 1, {family->destination}},
   };
   for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) forward_by_key(family, &keys[i]);
 }

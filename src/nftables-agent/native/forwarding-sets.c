@@ -8,11 +8,12 @@
 const struct port_sets PORT_SETS[PORT_PROTOCOLS] = {{IPPROTO_TCP, ENTRY_PORT, "services", "any_source"},
                                                     {IPPROTO_UDP, ENTRY_UDP_PORT, "udp_services", "udp_any_source"}};
 const char *const TARGETS[MAX_TARGETS] = {"to_first", "to_next", "to_owner"};
+const char *const ADDRESS_TARGETS[MAX_TARGETS] = {"address_to_first", "address_to_next", "address_to_owner"};
 const char *const INTERFACES[ENTRY_ASYMMETRIC + 1] = {
     [ENTRY_INGRESS] = "ingress_links", [ENTRY_TRANSIT] = "transit_links", [ENTRY_ASYMMETRIC] = "asymmetric_links"};
 
 static const struct entry_set ADDRESS_SETS[] = {
-    {.name = ADDRESSES, .type = ENTRY_BUCKET, .field = FIELD_EXTRA_SET(EXTRA_BUCKET_ZERO)},
+    {.name = ADDRESSES, .type = ENTRY_BUCKET_ZERO, .field = FIELD_LISTED},
     {.name = BALANCED, .type = ENTRY_BALANCED, .field = FIELD_LISTED},
     {.name = AFFINITY, .type = ENTRY_AFFINITY, .field = FIELD_LISTED},
     {.name = HOLD, .type = ENTRY_HOLD, .field = FIELD_LISTED},
@@ -44,6 +45,18 @@ static void add_bucket_map(const struct family *family, const char *name) {
   nft_bytes(NFTA_SET_USERDATA, user_data, sizeof user_data);
 }
 
+void add_bucket_maps(const struct family *family) {
+  for (int target = 0; target < MAX_TARGETS; target++) add_bucket_map(family, TARGETS[target]);
+}
+
+void delete_bucket_maps(const struct family *family) {
+  add_bucket_maps(family); /* deleting a missing map would fail the transaction */
+  for (int target = 0; target < MAX_TARGETS; target++) {
+    nft_message(NFT_MSG_DELSET);
+    nft_name(NFTA_SET_NAME, TARGETS[target]);
+  }
+}
+
 void add_forwarding_sets(const struct family *family) {
   uint32_t length = family->destination.length;
   uint32_t with_port = family->address_type << 6 | TYPE_PORT;
@@ -51,7 +64,7 @@ void add_forwarding_sets(const struct family *family) {
     add_set(PORT_SETS[i].services, with_port, length + 4, 0);
     add_set(PORT_SETS[i].any_source, with_port, length + 4, 0);
   }
-  for (int target = 0; target < MAX_TARGETS; target++) add_bucket_map(family, TARGETS[target]);
+  for (int target = 0; target < MAX_TARGETS; target++) add_address_map(family, ADDRESS_TARGETS[target], family->address_type, length);
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) add_set(ADDRESS_SETS[i].name, family->address_type, length, 0);
   for (int type = ENTRY_INGRESS; is_interface_type(type); type++)
     add_set(INTERFACES[type], family->address_type << 6 | TYPE_INTERFACE_NAME, length + INTERFACE_NAME_BYTES, 0);
@@ -63,7 +76,7 @@ void add_forwarding_sets(const struct family *family) {
 }
 
 size_t list_forwarding_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
-  const struct entry_set bucket = {.type = ENTRY_BUCKET, .match_bytes = 4};
+  const struct entry_set bucket = {.type = ENTRY_BUCKET_ZERO};
   uint8_t length = (uint8_t)family->source.length;
   size_t count = 0;
   for (int i = 0; i < PORT_PROTOCOLS; i++) {
@@ -71,7 +84,7 @@ size_t list_forwarding_sets(const struct family *family, struct entry_set sets[M
     sets[count++] = name_entry_set(port, PORT_SETS[i].services, FIELD_LISTED);
     sets[count++] = name_entry_set(port, PORT_SETS[i].any_source, FIELD_EXTRA_SET(EXTRA_ANY_SOURCE));
   }
-  for (int target = 0; target < MAX_TARGETS; target++) sets[count++] = name_entry_set(bucket, TARGETS[target], target);
+  for (int target = 0; target < MAX_TARGETS; target++) sets[count++] = name_entry_set(bucket, ADDRESS_TARGETS[target], target);
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) sets[count++] = ADDRESS_SETS[i];
   for (uint8_t type = ENTRY_INGRESS; is_interface_type(type); type++) {
     const struct entry_set link = {.type = type, .match_bytes = INTERFACE_NAME_BYTES};
@@ -81,5 +94,12 @@ size_t list_forwarding_sets(const struct family *family, struct entry_set sets[M
     const struct entry_set range = {.type = ENTRY_SOURCE, .prefix_bits = bits, .has_port = true, .match_bytes = length};
     sets[count++] = name_entry_set(range, format_source_set(bits), FIELD_LISTED);
   }
+  return count;
+}
+
+size_t list_balancing_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
+  const struct entry_set bucket = {.type = ENTRY_BUCKET, .match_bytes = 4};
+  size_t count = list_forwarding_sets(family, sets);
+  for (int target = 0; target < MAX_TARGETS; target++) sets[count++] = name_entry_set(bucket, TARGETS[target], target);
   return count;
 }

@@ -18,6 +18,8 @@ extern const struct port_sets PORT_SETS[PORT_PROTOCOLS];
 /* The maps from an address and a bucket to a node. forwarding-search.c explains them. */
 enum { TO_FIRST, TO_NEXT, TO_OWNER };
 extern const char *const TARGETS[MAX_TARGETS];
+/* The same for bucket 0, with the address alone as the key. */
+extern const char *const ADDRESS_TARGETS[MAX_TARGETS];
 
 /* Sets of addresses. ADDRESSES has all that have buckets, and ../agent-protocol.ts describes the others. */
 #define ADDRESSES "addresses"
@@ -30,7 +32,12 @@ extern const char *const INTERFACES[ENTRY_ASYMMETRIC + 1];
 
 /* Adds the missing sets to the transaction. */
 void add_forwarding_sets(const struct family *family);
+/* Add or delete the TARGETS maps, whether they exist or not. */
+void add_bucket_maps(const struct family *family);
+void delete_bucket_maps(const struct family *family);
 
 size_t list_forwarding_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]);
+/* Also lists the TARGETS maps. */
+size_t list_balancing_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]);
 
 #endif

@@ -183,7 +183,7 @@ static void reject_unmatched(const struct family *family) {
   reject(NFT_REJECT_ICMP_UNREACH, family->port_unreachable);
 }
 
-static void write_rules(const struct family *family, const struct settings *settings) {
+static void write_common_rules(const struct family *family, const struct settings *settings) {
   add_forwarding_sets(family);
   add_counters(COUNTER, COUNTERS);
   add_hook("prerouting", "filter", NF_INET_PRE_ROUTING, -140); /* after conntrack (-200), before kube-proxy (-100) */
@@ -206,4 +206,16 @@ static void write_rules(const struct family *family, const struct settings *sett
   write_search_rules(family, settings);
 }
 
-const struct ruleset FORWARDING_RULESET = {"metallb", write_rules, list_forwarding_sets};
+static void write_forwarding_rules(const struct family *family, const struct settings *settings) {
+  write_common_rules(family, settings);
+  delete_bucket_maps(family);
+}
+
+static void write_balancing_rules(const struct family *family, const struct settings *settings) {
+  write_common_rules(family, settings);
+  add_bucket_maps(family);
+  if (!settings->lacks_dup[family - FAMILY]) write_hash_rules(family);
+}
+
+const struct ruleset FORWARDING_RULESET = {"metallb", write_forwarding_rules, list_forwarding_sets};
+const struct ruleset BALANCING_RULESET = {"metallb", write_balancing_rules, list_balancing_sets};

@@ -12,6 +12,7 @@
 enum { FOUND, PASSED, LIMITED, BLOCKED, COUNTERS };
 extern const char *const COUNTER[COUNTERS];
 
-extern const struct ruleset FORWARDING_RULESET;
+/* The second adds the maps and rules for balanced addresses. nft before 1.0.4 cannot load its own listing of those. */
+extern const struct ruleset FORWARDING_RULESET, BALANCING_RULESET;
 
 #endif

@@ -139,7 +139,19 @@ static void record_result(int id, int error) {
   last_errors[id] = error;
 }
 
+/* Returns 0 if the kernel has nf_tables and lets us use it. Until then, no other request may be repeated. */
+static int check_nftables(void) {
+  static int error = EAGAIN;
+  static int64_t retry_at_ms;
+  if (error && now_ms() >= retry_at_ms) {
+    error = nft_count_foreign_commits(&(uint32_t){0});
+    retry_at_ms = now_ms() + MISSING_MODULE_RETRY_MS;
+  }
+  return error == EINVAL ? EPROTONOSUPPORT : error; /* nfnetlink answers EINVAL for an unknown subsystem */
+}
+
 static int remove_table(int id, int family) {
+  if (check_nftables()) return check_nftables();
   int error = table_remove(&tables[id][family]);
   int routing_error = id == TABLE_RETURN_PATH ? policy_routing_remove(&FAMILY[family]) : 0;
   return error ? error : routing_error;
@@ -154,7 +166,9 @@ static bool remove_feature(int id) {
 }
 
 static int write_table(int id, int family, int64_t now) {
+  if (check_nftables()) return check_nftables();
   struct table *table = &tables[id][family];
+  if (id == TABLE_FORWARDING) table->ruleset = lists.bucket_entries[family] ? &BALANCING_RULESET : &FORWARDING_RULESET;
   if (id != TABLE_RETURN_PATH) return table_write(table, now, confirmed_ms);
   /* A route must exist before packets get its mark. */
   int routing_error = policy_routing_write(table, now), error = table_write(table, now, confirmed_ms);
@@ -214,6 +228,7 @@ static void disconnect_speaker(void) {
 
 /* Fills `sums` with the counters of a feature, summed over both IP families and in network byte order. */
 static void report_counters(int id, const char *const *names, size_t count, uint64_t *sums) {
+  if (check_nftables()) return;
   for (int family = 0; family < FAMILIES; family++) read_counters(&tables[id][family], names, count, sums);
   for (size_t i = 0; i < count; i++) sums[i] = htobe64(sums[i]);
 }
@@ -276,7 +291,7 @@ static void compare_elements(void) {
   static int64_t next_ms;
   uint32_t commits;
   int64_t start_ms = now_ms(), start_cpu = clock();
-  if (start_ms < next_ms || nft_count_foreign_commits(&commits) != 0 || commits == compared_commits) return;
+  if (start_ms < next_ms || check_nftables() || nft_count_foreign_commits(&commits) != 0 || commits == compared_commits) return;
   compared_commits = commits;
   for (int id = 0; id < TABLE_IDS; id++)
     for (int family = 0; family < FAMILIES; family++)

@@ -86,6 +86,7 @@ static uint16_t get_message_flags(int type) {
     case NFT_MSG_GETOBJ: return NLM_F_DUMP;
     case NFT_MSG_DELTABLE:
     case NFT_MSG_DELRULE:
+    case NFT_MSG_DELSET:
     case NFT_MSG_DELSETELEM: return 0;
     case NFT_MSG_NEWRULE: return NLM_F_CREATE | NLM_F_APPEND;
     default: return NLM_F_CREATE; /* no NLM_F_EXCL, so existing objects are kept */

@@ -51,7 +51,7 @@ static bool parse_bucket(const uint8_t *record, struct key *key, struct value *v
   memcpy(value->targets, record + AT_TARGETS, sizeof value->targets);
   for (int i = 0; i < MAX_TARGETS; i++)
     if (!is_zero(value->targets[i], 16) && !is_address(record, value->targets[i])) return false;
-  value->in_extra_set[EXTRA_BUCKET_ZERO] = bucket == 0;
+  if (bucket == 0) key->type = ENTRY_BUCKET_ZERO;
   value->listed = bucket == 0 || !is_zero_from(record, AT_TARGETS);
   return bucket <= BUCKETS && is_zero_from(record, AT_TARGETS + (read_kind(record) == PUT ? sizeof value->targets : 0));
 }
@@ -162,12 +162,17 @@ static bool read_entry(struct lists *lists, const uint8_t *record) {
   memcpy(key.address, record + AT_ADDRESS, sizeof key.address);
   memcpy(key.port, record + AT_PORT, sizeof key.port);
   if (!PARSERS[table](record, &key, &value)) return false;
-  struct list *list = &lists->of[table][read_family(record) == 4 ? IPV4 : IPV6];
+  int family = read_family(record) == 4 ? IPV4 : IPV6;
+  struct list *list = &lists->of[table][family];
   struct list_entry *entry = list_mark_dirty(list, &key);
   bool put = read_kind(record) == PUT;
   list->used |= put;
   list->overflowed |= put && !entry;
-  if (entry) entry->desired = put ? value : (struct value){0};
+  if (!entry) return true;
+  bool needs_buckets = table == TABLE_FORWARDING && (key.type == ENTRY_BUCKET || key.type == ENTRY_BALANCED);
+  lists->bucket_entries[family] -= needs_buckets && entry->desired.listed;
+  entry->desired = put ? value : (struct value){0};
+  lists->bucket_entries[family] += needs_buckets && entry->desired.listed;
   return true;
 }
 
@@ -176,6 +181,7 @@ bool is_table_enabled(const struct lists *lists, int table) { return lists->enab
 /* Starts a full list for the tables in the bit mask `enabled_tables`, and frees the entries of all other tables. */
 static void reset_lists(struct lists *lists, uint8_t enabled_tables) {
   lists->enabled_tables = enabled_tables;
+  memset(lists->bucket_entries, 0, sizeof lists->bucket_entries);
   for (int table = 0; table < TABLE_IDS; table++) {
     for (struct list *list = lists->of[table]; list < lists->of[table] + FAMILIES; list++) {
       if (is_table_enabled(lists, table)) list_reset_desired(list);

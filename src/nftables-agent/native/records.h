@@ -25,11 +25,10 @@ enum entry_type {
   ENTRY_BALANCED,
   ENTRY_AFFINITY,
   ENTRY_HOLD,
+  ENTRY_BUCKET_ZERO, /* arrives as an ENTRY_BUCKET, and also stands for its address */
 };
 /* The number of buckets that a balanced address has besides bucket 0. */
 #define BUCKETS 256
-/* The index in `in_extra_set` of bucket 0, which also stands for its address. */
-#define EXTRA_BUCKET_ZERO 0
 /* The index in `in_extra_set` of a policy-routed address whose slot is not 1. The indexes below it are the slot's bits. */
 #define EXTRA_LATER_SLOT 4
 /* The index in `in_extra_set` of a forwarded port whose Service has no source ranges. */
@@ -56,6 +55,7 @@ enum control_plane_type { CONTROL_PLANE_ADDRESS, CONTROL_PLANE_PORT, CONTROL_PLA
 
 struct lists {
   struct list of[TABLE_IDS][FAMILIES];
+  size_t bucket_entries[FAMILIES]; /* the desired entries of the types ENTRY_BUCKET and ENTRY_BALANCED */
   uint8_t enabled_tables; /* one bit for each enum table_id */
   uint8_t kept_tables;    /* the same for the disabled tables that stay in the kernel */
   uint8_t foreign_tables; /* the same for the tables that belong to the node's other agent, which cannot be enabled */

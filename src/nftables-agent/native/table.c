@@ -216,17 +216,24 @@ static int write_rules(struct table *table, bool recreate) {
  * Writes the rules and reads the existing elements. An existing table is kept: while one table replaces another, a
  * packet could bypass both, which would end its connection.
  */
-static int resync(struct table *table) {
+static int resync(struct table *table, int64_t now_ms) {
+  if (now_ms < table->retry_at_ms) return table->missing_module_error;
+  table->written_ruleset = table->ruleset;
   table->set_count = table->ruleset->list_sets(table->family, table->sets);
   int error = write_rules(table, false);
+  if (error) table->in_sync = false;
   /* Recreates a table with incompatible sets of another version. */
-  if (error && write_rules(table, true) != 0) return error;
+  if (error && (read_fingerprint(table, &table->fingerprint) != 0 || write_rules(table, true) != 0)) {
+    if (error == ENOENT || error == EOPNOTSUPP) table->retry_at_ms = now_ms + MISSING_MODULE_RETRY_MS;
+    return table->missing_module_error = error;
+  }
   if ((error = read_fingerprint(table, &table->fingerprint))) return error;
-  return read_all_elements(table);
+  return table->in_sync ? 0 : read_all_elements(table);
 }
 
 static int write_once(struct table *table, int64_t now_ms, int64_t confirmed_ms) {
-  int error = table->in_sync ? 0 : resync(table);
+  if (table->written_ruleset != table->ruleset) table_was_changed(table); /* the new fingerprint would hide that */
+  int error = table->in_sync && table->written_ruleset == table->ruleset ? 0 : resync(table, now_ms);
   if (!error) error = write_entries(table);
   if (!error) error = write_lifetime(table, now_ms, confirmed_ms);
   table->in_sync = !error;

@@ -8,8 +8,14 @@
 
 #include "ruleset.h"
 
+/* The pause after a request for which the kernel lacks a module. Each such request makes it run modprobe. */
+#define MISSING_MODULE_RETRY_MS 60000
+
 struct table {
-  const struct ruleset *ruleset;
+  const struct ruleset *ruleset; /* may be replaced by one that only adds or deletes sets without entries */
+  const struct ruleset *written_ruleset;
+  int missing_module_error;
+  int64_t retry_at_ms; /* until then, a write fails with `missing_module_error` */
   const struct family *family;
   struct list *list;
   const struct settings *settings;

@@ -224,7 +224,7 @@ test('the kernel has the connection forwarding entries of 2,000 Services after r
     () => first.sendList({ forwards: [], rejects: [] }),
     () => first.restart([SANITIZED_AGENT]),
     () => applyNftScript('node-1', `flush ruleset\n${buildKubeProxyRules(1)}`),
-    () => applyNftScript('node-1', 'flush map ip metallb to_first'),
+    () => applyNftScript('node-1', 'flush map ip metallb address_to_first'),
     async () =>
       applyNftScript('node-1', `delete table ip metallb\n${await listNftObjects('node-1', 'table', 'ip', 'metallb')}`),
     async () => {
