@@ -17,7 +17,7 @@ const char *format_source_set(uint32_t prefix_bits) {
 }
 
 void add_rate_limit_sets(void) {
-  for (int i = 0; i < 2; i++) add_dynamic_set(CLIENT_SETS[i], TYPE_MARK, 4, 4096, 60);
+  for (int i = 0; i < 2; i++) add_dynamic_set(CLIENT_SETS[i], TYPE_MARK, 4, 4096, 60000);
 }
 
 void add_rate_limit_rules(const struct family *family, struct rate_limit limit) {

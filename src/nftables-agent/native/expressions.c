@@ -230,13 +230,17 @@ static void change_loaded_bits(uint32_t clear, uint32_t set) {
   apply_mask_and_xor(0, &(uint32_t){~(clear | set)}, &set, sizeof set);
 }
 
+void store_meta(uint32_t key) {
+  begin("meta");
+  nft_u32(NFTA_META_KEY, key);
+  nft_u32(NFTA_META_SREG, FIRST);
+  end();
+}
+
 void change_packet_mark(uint32_t clear, uint32_t set) {
   load_meta(NFT_META_MARK);
   change_loaded_bits(clear, set);
-  begin("meta");
-  nft_u32(NFTA_META_KEY, NFT_META_MARK);
-  nft_u32(NFTA_META_SREG, FIRST);
-  end();
+  store_meta(NFT_META_MARK);
 }
 
 void change_conntrack_mark(uint32_t clear, uint32_t set) {

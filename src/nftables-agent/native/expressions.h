@@ -77,6 +77,8 @@ void update_set(const char *set);
 /* Applies a stateful object (NFT_OBJECT_*) to the packet. */
 void apply_object(uint32_t type, const char *name);
 void increment_counter(const char *counter);
+/* Sets a meta key of the packet to the loaded value. */
+void store_meta(uint32_t key);
 /* Clear and then set bits of a mark. All other bits keep their values. */
 void change_packet_mark(uint32_t clear, uint32_t set);
 void change_conntrack_mark(uint32_t clear, uint32_t set);

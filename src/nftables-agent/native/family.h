@@ -16,6 +16,7 @@ struct family {
   uint8_t icmp_protocol;
   uint8_t icmp_errors[4];       /* ICMP error types that affect TCP, terminated by 0 */
   struct field quoted_protocol; /* protocol field of the IP header quoted in an ICMP error */
+  struct field length;          /* includes the IP header only in IPv4 */
 };
 
 extern const struct family FAMILY[FAMILIES];

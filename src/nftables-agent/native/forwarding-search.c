@@ -22,6 +22,7 @@
 
 #include "admission.h"
 #include "forwarding-sets.h"
+#include "forwarding-timeout.h"
 #include "forwarding.h"
 #include "matches.h"
 
@@ -147,6 +148,7 @@ static void admit_to_search(const struct family *family, const struct settings *
   set_verdict(NF_ACCEPT, NULL);
   end_chain("over_limit", NF_DROP);
 
+  write_timeout_rules(family, RETURNED_TTL);
   begin_rule("admit");
   if_ttl(family, NFT_CMP_EQ, RETURNED_TTL);
   set_verdict(NFT_GOTO, "returned");

@@ -71,8 +71,8 @@ void add_forwarding_sets(const struct family *family) {
   for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS)
     add_set(format_source_set(bits), with_port << 6 | family->address_type, 2 * length + 4, 0);
   add_rate_limit_sets();
-  add_dynamic_set("leaving", TYPE_PROTOCOL, 1, 1024, 1);
-  add_dynamic_set("connections", with_port << 12 | with_port, 2 * (length + 4), 65535, 900);
+  add_dynamic_set("leaving", TYPE_PROTOCOL, 1, 1024, 1000);
+  add_dynamic_set("connections", with_port << 12 | with_port, 2 * (length + 4), 65535, 900000);
 }
 
 size_t list_forwarding_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {

@@ -431,9 +431,9 @@ static void add_sets(const struct family *family) {
   add_set(TTL_CHECKED, type, length, 0);
   for (int bit = 0; bit < SLOT_BITS; bit++) add_set(SLOT_BIT_SETS[bit], type, length, 0);
   add_set(LATER_SLOTS, type, length, 0);
-  add_dynamic_set(NEIGHBORS, type, length, 16384, 60);
-  add_dynamic_set(LEAVING, type, length, 65535, 1);
-  add_dynamic_set(BLOCKED, type, length, 16, 10);
+  add_dynamic_set(NEIGHBORS, type, length, 16384, 60000);
+  add_dynamic_set(LEAVING, type, length, 65535, 1000);
+  add_dynamic_set(BLOCKED, type, length, 16, 10000);
 }
 
 static void write_rules(const struct family *family, const struct settings *settings) {

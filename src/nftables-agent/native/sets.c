@@ -12,9 +12,9 @@ void add_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t 
   nft_u32(NFTA_SET_FLAGS, flags);
 }
 
-void add_dynamic_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t size, uint32_t timeout_s) {
+void add_dynamic_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t size, uint32_t timeout_ms) {
   add_set(name, key_type, key_length, NFT_SET_EVAL | NFT_SET_TIMEOUT);
-  nft_u64(NFTA_SET_TIMEOUT, timeout_s * 1000);
+  nft_u64(NFTA_SET_TIMEOUT, timeout_ms);
   nft_u32(NFTA_SET_GC_INTERVAL, 10000);
   nft_nest(NFTA_SET_DESC);
   nft_u32(NFTA_SET_DESC_SIZE, size);

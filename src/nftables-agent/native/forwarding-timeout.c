@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+/*
+ * A switch may filter the forwarded packets, or stale rules may send them to a dead node. Replies bypass this node, so
+ * the only sign is that the client retransmits. A segment has timed out if it is in `seen`, but no longer in `recent`.
+ */
+#include "forwarding-timeout.h"
+
+#include "forwarding-search.h"
+#include "forwarding-sets.h"
+#include "forwarding.h"
+#include "matches.h"
+
+#define TIMEOUT_MS 5000
+/* Longer than the longest retransmission timeout of Linux. */
+#define SEEN_MS 130000
+/* Only a segment that follows such a pause is tracked, so a bulk transfer needs one element. */
+#define PAUSE_MS 900
+/* The kernel sizes a new hash table by the low 16 bits of this limit, so these sets start small. */
+#define MAX_ELEMENTS 65536
+/* Longer packets carry data, whatever their options. Keepalives and window probes are shorter, and have no PSH. */
+#define MAX_HEADER_BYTES 120
+/* kube-proxy's default. With another, the reset comes one retransmission later, from the chain `unclaimed`. */
+#define MASQUERADE_MARK 0x4000
+
+static const struct field SEQUENCE_NUMBER = {NFT_PAYLOAD_TRANSPORT_HEADER, 4, 4};
+
+static uint32_t load_client(const struct family *family) {
+  return load_fields_at((struct field[]){family->source, SOURCE_PORT}, 2, 0);
+}
+
+static void load_segment(const struct family *family) { load_meta_at(NFT_META_PRIORITY, load_client(family)); }
+
+static void select_data_segments(const struct family *family) {
+  /* Many healthy flows of a balanced address are forwarded, and must survive an outage of their replies. */
+  begin_rule("admit");
+  if_ttl(family, NFT_CMP_GTE, FIRST_TTL);
+  if_conntrack(NFT_CT_STATE, NEW);
+  load_fields(&family->destination, 1);
+  if_not_in(BALANCED);
+  if_tcp();
+  set_verdict(NFT_JUMP, "segment");
+
+  begin_rule("segment");
+  if_flags(NFT_CMP_EQ, PSH);
+  load_fields(&family->length, 1);
+  if_u16(NFT_CMP_LTE, MAX_HEADER_BYTES);
+  set_verdict(NFT_RETURN, NULL);
+
+  /* nft before 1.0.4 cannot load a key with a sequence number, so the priority holds it meanwhile. */
+  begin_rule("segment");
+  if_tcp();
+  load_client(family);
+  if_not_in("sending");
+  load_fields(&SEQUENCE_NUMBER, 1);
+  store_meta(NFT_META_PRIORITY);
+  set_verdict(NFT_JUMP, "after_pause");
+
+  begin_rule("segment");
+  if_tcp();
+  load_bytes((uint8_t[sizeof(uint32_t)]){0}, sizeof(uint32_t));
+  store_meta(NFT_META_PRIORITY);
+  load_client(family);
+  update_set("sending");
+}
+
+static void track_segments(const struct family *family, uint8_t returned_ttl) {
+  begin_rule("after_pause"); /* in this order, a full set makes no segment time out */
+  if_tcp();
+  load_segment(family);
+  if_not_in("seen");
+  load_segment(family);
+  update_set("recent");
+  load_segment(family);
+  update_set("seen");
+
+  begin_rule("after_pause");
+  if_tcp();
+  load_segment(family);
+  if_in("seen");
+  load_segment(family);
+  if_not_in("recent");
+  store_byte(family->time_to_live, returned_ttl, family->checksum_offset);
+}
+
+/* No Pod can resume a masqueraded connection, and kube-proxy may have chosen one on a dead node, which sends no reset. */
+static void reset_masqueraded(const struct family *family, uint8_t returned_ttl) {
+  begin_rule("forward");
+  if_ttl(family, NFT_CMP_EQ, returned_ttl - 1);
+  if_conntrack(NFT_CT_STATE, NEW);
+  load_meta(NFT_META_MARK);
+  if_bits(NFT_CMP_NEQ, &(uint32_t){MASQUERADE_MARK}, sizeof(uint32_t));
+  if_flags(NFT_CMP_EQ, SYN);
+  load_client(family);
+  if_in("sending");
+  reject(NFT_REJECT_TCP_RST, 0);
+}
+
+void write_timeout_rules(const struct family *family, uint8_t returned_ttl) {
+  uint32_t client_type = family->address_type << 6 | TYPE_PORT, client_bytes = family->source.length + PADDED_PORT_BYTES;
+  uint32_t segment_type = client_type << 6 | TYPE_PRIORITY, segment_bytes = client_bytes + SEQUENCE_NUMBER.length;
+  add_dynamic_set("sending", client_type, client_bytes, MAX_ELEMENTS, PAUSE_MS);
+  add_dynamic_set("recent", segment_type, segment_bytes, MAX_ELEMENTS, TIMEOUT_MS);
+  add_dynamic_set("seen", segment_type, segment_bytes, MAX_ELEMENTS, SEEN_MS);
+  add_chain("segment");
+  add_chain("after_pause");
+  select_data_segments(family);
+  track_segments(family, returned_ttl);
+  reset_masqueraded(family, returned_ttl);
+}
