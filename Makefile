@@ -112,6 +112,7 @@ test-kernels: packages-integration build ## Test the nftables rules on Linux 5.1
 	  tools/other-kernel $$suite node test/integration/netns/retry-rules.test.ts && \
 	  tools/other-kernel $$suite node test/integration/netns/load-balancing-rules.test.ts || exit 1; done
 	@kubernetes=$$(tools/build-kubernetes node) && tools/other-kernel bookworm env KUBE_PROXY=$$kubernetes/kube-proxy test/matrix/kernels/run
+	@tools/other-kernel bullseye node test/integration/netns/conn-forwarding-retransmission.long.test.ts
 	@tools/other-kernel bullseye node test/integration/netns/ping.test.ts
 	@tools/other-kernel bullseye node test/integration/netns/return-path-rules.test.ts
 
@@ -139,7 +140,8 @@ test-dmz: packages-integration native image ## Test the return path, ping and tr
 
 test-load-balancing: packages-integration native image ## Test direct server return on six nodes, with both modes of kube-proxy, and follow its guide (needs root; LOAD_BALANCING_SEED=1)
 	@for mode in nftables iptables; do echo "kube-proxy with $$mode"; METALLB_PROXY_MODE=$$mode $(NODE_TEST) --test-concurrency=1 \
-	  test/integration/apiserver/load-balancing.long.test.ts test/matrix/load-balancing.test.ts test/matrix/load-balancing-packets.test.ts || exit 1; done
+	  test/integration/apiserver/load-balancing.long.test.ts test/matrix/load-balancing.test.ts test/matrix/load-balancing-packets.test.ts \
+	  test/integration/apiserver/auto-forwarding.long.test.ts || exit 1; done
 	@$(NODE_TEST) test/matrix/load-balancing-guide.test.ts
 
 test-lifecycle: packages-integration native image ## Take 12 clusters through 12 random, overlapping operations and faults each, while a client uses their Services (needs root; LIFECYCLE_SEEDS="3 7" runs only these; LIFECYCLE_BALANCING=1 only with load balancing)

@@ -26,7 +26,7 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     prepare: () => (process.env['GATEWAY_API_DEFINITIONS'] = build('tools/build-gateway-api')),
   },
   {
-    files: 'integration/apiserver/{load-balancing.*,connection-retry*}',
+    files: 'integration/apiserver/{auto-forwarding.*,load-balancing.*,connection-retry*}',
     prepare: () => build('tools/build-kubernetes node'),
   },
   { files: 'integration/interop/fleet-dns.*', prepare: () => build('tools/build-coredns') },

@@ -73,6 +73,13 @@ export class BalancingNode {
       ['nice', process.execPath, join(import.meta.dirname, 'pods.ts'), ...pods],
       `pods-${this.number}`,
     )
+    await this.startKubeProxy()
+    await this.#waitForLog('pods', /ready/)
+    await this.#startSpeakerPod(hasAgent)
+    this.isOn = true
+  }
+
+  async startKubeProxy(): Promise<void> {
     this.#start('kube-proxy', [
       join(await ensureKubernetesBinaries('node'), 'kube-proxy'),
       `--kubeconfig=${this.#server.kubeconfig}`,
@@ -82,11 +89,12 @@ export class BalancingNode {
       '--conntrack-max-per-core=0', // Only the host's network namespace can set this limit.
       '--v=2',
     ])
-    await this.#waitForLog('pods', /ready/)
     await this.#waitForLog('kube-proxy', /SyncProxyRules complete.*IPv4/i)
     await this.#waitForLog('kube-proxy', /SyncProxyRules complete.*IPv6/i)
-    await this.#startSpeakerPod(hasAgent)
-    this.isOn = true
+  }
+
+  async killKubeProxy(): Promise<void> {
+    await this.#stop(['kube-proxy'], 'SIGKILL')
   }
 
   /** Silences the node at once. Its endpoints stay ready, as they do until Kubernetes notices. */
@@ -127,9 +135,9 @@ export class BalancingNode {
   /** Reports whether the rules still drop unclaimed packets after a change. That would hide a failed search. */
   async isOnHold(): Promise<boolean> {
     if (!this.#processes.has('agent')) return false
-    return (await runIn(this.name, 'nft list set ip metallb hold', 'nft list set ip6 metallb hold')).includes(
-      'elements',
-    )
+    // With --connection-forwarding=auto, the node may have no table.
+    const tables = (await runIn(this.name, 'nft list tables')).match(/ip6? metallb$/gm) ?? []
+    return (await runIn(this.name, ...tables.map((table) => `nft list set ${table} hold`))).includes('elements')
   }
 
   async #startSpeakerPod(hasAgent: boolean): Promise<void> {
