@@ -178,7 +178,7 @@ async function listKernelElements(): Promise<string[]> {
   for (const family of await first.listTableFamilies()) {
     const table = await listNftObjects('node-1', 'table', family, 'metallb')
     for (const [, set, list = ''] of table.matchAll(
-      / (services|to_\w+|rejected|addresses) \{[^{}]*elements = \{([^}]*)/g,
+      / (services|address_to_\w+|rejected|addresses) \{[^{}]*elements = \{([^}]*)/g,
     )) {
       found.push(...list.split(',').map((element) => `${set} ${element.trim().replaceAll(/ [.:] /g, ' ')}`))
     }
@@ -194,7 +194,7 @@ function listExpectedElements(lists: readonly ServiceForwardingRules[]): string[
         forwards.flatMap(({ ip: address, targets }) => [
           ...(targets.length > 0 ? [`addresses ${formatIp(address)}`] : []),
           ...targets.flatMap((node, at) =>
-            node ? `to_${['first', 'next', 'owner'][at]} ${formatIp(address)} 0 ${formatIp(node)}` : [],
+            node ? `address_to_${['first', 'next', 'owner'][at]} ${formatIp(address)} ${formatIp(node)}` : [],
           ),
         ]),
       ),
