@@ -131,10 +131,11 @@ static void init_tables(void) {
 
 static void record_result(int id, int error) {
   const char *failed = "failed to write the nftables rules; NET_ADMIN and Linux 5.10 or newer with nftables are required";
+  const char *level = speaker.socket >= 0 ? "info" : "error"; /* the speaker warns, unless the table is optional */
   if (error == last_errors[id]) return;
   if (error == E2BIG) log_table("error", "too many entries; some were dropped", RULESETS[id], 0);
   else if (error == ECANCELED) log_table("error", "a firewall drops redirected replies in OUTPUT", RULESETS[id], 0);
-  else if (error) log_table("error", failed, RULESETS[id], error);
+  else if (error) log_table(level, failed, RULESETS[id], error);
   else log_table("info", "writing the nftables rules succeeded again", RULESETS[id], 0);
   last_errors[id] = error;
 }
