@@ -16,20 +16,19 @@ const char *format_source_set(uint32_t prefix_bits) {
   return name;
 }
 
-void add_rate_limit_sets(void) {
-  for (int i = 0; i < 2; i++) add_dynamic_set(CLIENT_SETS[i], TYPE_MARK, 4, 4096, 60000);
-}
-
 void add_rate_limit_rules(const struct family *family, struct rate_limit limit) {
   int verdict = limit.excess_chain ? NFT_GOTO : NF_DROP;
   uint64_t packets = limit.packets_per_second;
   const struct rate rates[] = {{NFT_LIMIT_PKTS, packets}, {NFT_LIMIT_PKT_BYTES, packets * BYTES_PER_PACKET}};
   /* One client gets a quarter of the limit, so it cannot starve the others. Hash buckets bound the size of the sets. */
   for (int i = 0; i < 2; i++) {
+    const struct rate client_rate = {rates[i].unit, (rates[i].per_second + 3) / 4};
+    add_dynamic_set(CLIENT_SETS[i], TYPE_MARK, 4, 4096, 60000);
+    declare_set_rate(client_rate);
     begin_rule(limit.chain);
     load_fields(&(struct field){NFT_PAYLOAD_NETWORK_HEADER, family->source.offset, family->client_bytes}, 1);
     load_hash_at(0, family->client_bytes, (struct hash){0, 1024, limit.seed});
-    if_over_rate_per_key(CLIENT_SETS[i], (struct rate){rates[i].unit, (rates[i].per_second + 3) / 4});
+    if_over_rate_per_key(CLIENT_SETS[i], client_rate);
     increment_counter(limit.counter);
     set_verdict(verdict, limit.excess_chain);
   }

@@ -19,10 +19,7 @@ struct rate_limit {
   const char *excess_chain; /* gets the packets beyond the limit; if NULL, they are dropped */
 };
 
-/* Adds the sets that hold the state of each client's rate limit. */
-void add_rate_limit_sets(void);
-
-/* Appends rules that limit the rates of packets and bytes, for each client and in total. */
+/* Adds the sets and rules that limit the rates of packets and bytes, for each client and in total. */
 void add_rate_limit_rules(const struct family *family, struct rate_limit limit);
 
 #endif

@@ -196,6 +196,7 @@ static void limit(int type, struct rate rate) {
   end();
 }
 
+void declare_set_rate(struct rate rate) { limit(NFTA_SET_EXPR, rate); }
 void if_over_rate(struct rate rate) { limit(NFTA_LIST_ELEM, rate); }
 
 static void begin_dynset(const char *set, uint32_t operation) {

@@ -68,6 +68,8 @@ struct rate {
   uint64_t per_second;
 };
 
+/* Declares the limit of the elements of the set that was just added. Without it, nft 0.9.8 crashes when it loads them. */
+void declare_set_rate(struct rate rate);
 /* Match packets that exceed `rate`, either in total or per loaded key. `set` holds the state of each key. */
 void if_over_rate(struct rate rate);
 void if_over_rate_per_key(const char *set, struct rate rate);

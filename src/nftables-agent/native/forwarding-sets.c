@@ -70,7 +70,6 @@ void add_forwarding_sets(const struct family *family) {
     add_set(INTERFACES[type], family->address_type << 6 | TYPE_INTERFACE_NAME, length + INTERFACE_NAME_BYTES, 0);
   for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS)
     add_set(format_source_set(bits), with_port << 6 | family->address_type, 2 * length + 4, 0);
-  add_rate_limit_sets();
   add_dynamic_set("leaving", TYPE_PROTOCOL, 1, 1024, 1000);
   add_dynamic_set("connections", with_port << 12 | with_port, 2 * (length + 4), 65535, 900000);
 }

@@ -38,7 +38,6 @@ static void add_sets(const struct family *family) {
   add_set(ANY_SOURCE, type, length, 0);
   for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS)
     add_set(format_source_set(bits), type << 6 | type, 2 * length, 0);
-  add_rate_limit_sets();
 }
 
 /* Enforces loadBalancerSourceRanges. Other requests are dropped, as kube-proxy drops the connections of their sources. */

@@ -18,6 +18,7 @@ void add_dynamic_set(const char *name, uint32_t key_type, uint32_t key_length, u
   nft_u32(NFTA_SET_GC_INTERVAL, 10000);
   nft_nest(NFTA_SET_DESC);
   nft_u32(NFTA_SET_DESC_SIZE, size);
+  nft_close();
 }
 
 void add_address_map(const struct family *family, const char *name, uint32_t key_type, uint32_t key_length) {
