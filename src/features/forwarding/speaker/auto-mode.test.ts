@@ -13,6 +13,10 @@ import { SimLinks } from '../../../../test/framework/fake/network-links.ts'
 import { KubeProxyDetector } from '../../../speaker/nftables/kube-proxy-detector.ts'
 import { AutoModeGate } from './auto-mode.ts'
 
+const SPEC = { peers: [buildPeer('tor', ['a'])], l2: [buildL2Advertisement(['a'])] }
+const LAYER_2_ONLY = buildClusterState({ ...SPEC, bgp: [] })
+const WITH_BGP = buildClusterState({ ...SPEC, bgp: [buildBgpAdvertisement(['a'])] })
+
 const CASES = [
   { name: 'writes the table behind kube-proxy', answers: ['iptables'], actions: ['write'], isOn: true },
   {
@@ -31,9 +35,24 @@ const CASES = [
   { name: 'declines in IPVS mode', answers: ['ipvs'], actions: ['delete'] },
   { name: 'declines on an unsupported node', answers: ['nftables'], reason: 'no dup', actions: ['delete'] },
   { name: 'leaves out an address that BGP announces too', answers: ['nftables'], hasBgp: true, actions: ['delete'] },
+  {
+    name: 'deletes the table when BGP begins to announce the only address',
+    answers: ['nftables'],
+    gainsBgp: true,
+    actions: ['write', 'delete'],
+  },
   { name: 'leaves the table to the reject rules', answers: [], rejectsUnusedPorts: true, actions: [] },
 ]
-for (const { name, answers, actions, isOn = false, reason = null, hasBgp, rejectsUnusedPorts = false } of CASES) {
+for (const {
+  name,
+  answers,
+  actions,
+  isOn = false,
+  reason = null,
+  hasBgp,
+  gainsBgp,
+  rejectsUnusedPorts = false,
+} of CASES) {
   test(`AutoModeGate ${name}`, async (t) => {
     const clock = new SimClock()
     const seen: string[] = []
@@ -51,15 +70,11 @@ for (const { name, answers, actions, isOn = false, reason = null, hasBgp, reject
       onChange() {},
       requestReplan() {},
     })
-    const cluster = buildClusterState({
-      peers: [buildPeer('tor', ['a'])],
-      l2: [buildL2Advertisement(['a'])],
-      bgp: hasBgp ? [buildBgpAdvertisement(['a'])] : [],
-    })
     await gate.ready
-    gate.admit(buildService(), cluster)
+    gate.admit(buildService(), hasBgp ? WITH_BGP : LAYER_2_ONLY)
     seen.splice(0, seen.length - 1) // Nothing is sent before all Services are planned.
     await clock.advance(120_000)
-    assert.deepEqual([seen, gate.isWritten, gate.admit(buildService(), cluster)], [actions, isOn, isOn])
+    const isAdmitted = gate.admit(buildService(), hasBgp || gainsBgp ? WITH_BGP : LAYER_2_ONLY)
+    assert.deepEqual([seen, gate.isWritten, isAdmitted], [actions, isOn, isOn])
   })
 }
