@@ -99,7 +99,9 @@ export function explainConnectionForwarding(
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)
   if (l2.length + bgp.length === 0) return []
   const autoStates = (states ?? []).filter((state) => clusterState.speakers.has(state.node) && parseAutoReport(state))
-  if (autoStates.length > 0 && !isInAutoScope(service, clusterState)) return [buildFact(null, BGP_NOT_COVERED)]
+  // Where no node can forward, the advice to turn it on would not help.
+  const isOffEverywhere = autoStates.every((state) => parseAutoReport(state)?.offReason)
+  if (!isOffEverywhere && !isInAutoScope(service, clusterState)) return [buildFact(null, BGP_NOT_COVERED)]
   if (autoStates.length > 0 && !summary) return explainAutoReports(autoStates)
   if (!summary)
     return [

@@ -5,8 +5,8 @@ import type { ClusterState } from '../../plan/planner-input.ts'
 import type { PlanHooks, PlanObserver } from '../plan-hooks.ts'
 import type { NftablesFeature } from './feature.ts'
 
-type Feature = PlanObserver & Pick<NftablesFeature, 'waitUntilReady' | 'getOptionalTable'>
-type Agent = Pick<NftablesAgentClient, 'start' | 'waitUntilWritten'> & Partial<Pick<NftablesAgentClient, 'state'>>
+type Feature = PlanObserver & Pick<NftablesFeature, 'waitUntilReady'>
+type Agent = Pick<NftablesAgentClient, 'start' | 'waitUntilWritten'>
 
 /**
  * Maximum time that the speaker delays announcing until the first rules are written. A node without rules would reset
@@ -73,9 +73,7 @@ export class FeaturePlanHooks implements PlanHooks {
     // A feature that has just become ready may have requested a replan, without which its entries are incomplete.
     if (this.#isReplanPending) await new Promise<void>((resolve) => (this.#onPlanned = resolve))
     this.#agent.start()
-    const isOptional = this.#features.every((feature) => feature.getOptionalTable?.())
-    if (!isOptional || this.#agent.state?.code !== 'absent')
-      await awaitWithTimeout(this.#clock, FIRST_RULES_TIMEOUT_MS, this.#agent.waitUntilWritten())
+    await awaitWithTimeout(this.#clock, FIRST_RULES_TIMEOUT_MS, this.#agent.waitUntilWritten())
     this.#isOpen = true
     this.#replan?.()
   }

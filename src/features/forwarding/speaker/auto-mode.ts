@@ -29,10 +29,10 @@ export class AutoModeGate {
   readonly ready: Promise<void>
   /** The keys of the Services that are left out because of BGP. */
   readonly skipped = new Set<string>()
-  /** Whether any Service has been in scope. Until then, the node needs no table. */
-  isNeeded = false
   /** Whether forwarding is on, and the agent has acknowledged its entries. */
   isWritten = false
+  /** The keys of the Services that are in scope. */
+  readonly #covered = new Set<string>()
   readonly #options: AutoModeOptions
   #action: TableAction | null = null
   #isInGracePeriod: boolean
@@ -49,6 +49,11 @@ export class AutoModeGate {
     signal.addEventListener('abort', () => timer.cancel())
   }
 
+  /** Whether any Service is in scope. Otherwise, the node needs no table. */
+  get isNeeded(): boolean {
+    return this.#covered.size > 0
+  }
+
   /** A message fragment that says why this node does not forward, or null. */
   get offReason(): string | null {
     return this.#options.explainUnsupportedNode() ?? this.#options.kubeProxy.unsupportedReason
@@ -57,13 +62,12 @@ export class AutoModeGate {
   /** Records a Service, and returns whether to plan its entries. A kept table has them ready for its first write. */
   admit(service: SpeakerCachedService, cluster: ClusterState): boolean {
     const isInScope = isInAutoScope(service, cluster)
-    if (isInScope === false) this.skipped.add(service.key)
-    else this.skipped.delete(service.key)
-    if (isInScope && !this.isNeeded) {
-      this.isNeeded = true
-      this.#applyAction()
-    }
+    this.#setScope(service.key, isInScope)
     return isInScope !== false && this.#action !== 'delete'
+  }
+
+  onServiceDeleted(key: string): void {
+    this.#setScope(key, null)
   }
 
   /** Decides again. It must be called when the result of `explainUnsupportedNode` may have changed. */
@@ -71,6 +75,15 @@ export class AutoModeGate {
     const before = this.#action
     this.#applyAction()
     if (this.isNeeded && this.#action !== before) this.#options.requestReplan()
+  }
+
+  #setScope(key: string, isInScope: boolean | null): void {
+    const wasNeeded = this.isNeeded
+    this.#covered.delete(key)
+    this.skipped.delete(key)
+    if (isInScope) this.#covered.add(key)
+    else if (isInScope === false) this.skipped.add(key)
+    if (this.isNeeded !== wasNeeded) this.#applyAction()
   }
 
   #applyAction(): void {

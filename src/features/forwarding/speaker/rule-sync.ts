@@ -55,7 +55,7 @@ export type ForwardingRuleSyncOptions = Readonly<{
    * forwarding rules until Kubernetes considers it lost.
    */
   reachability: Pick<NodeReachability, 'canForward'> | null
-  /** Returns whether the memberlist's link is down or has just come back up. Defaults to false. */
+  /** Returns whether the memberlist's link is down. Defaults to false. */
   isLinkDown?: () => boolean
   /** Returns the interface through which the return path sends the replies of an address, or null if it does not. */
   findGatewayLink?: ((ip: Ip) => string | null) | undefined
