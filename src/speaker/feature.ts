@@ -22,7 +22,7 @@ import type { BgpSessionReconciler } from './bgp/session-reconciler.ts'
 import type { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
 import type { ProbeSenderAddressPolicy } from './layer2/probe-sender-policy.ts'
 import type { LiveEndpoints } from './live-api.ts'
-import type { MembershipComponents } from './membership/setup.ts'
+import type { MembershipCoordinator } from './membership/coordinator.ts'
 import type { NftablesFeatureHost } from './nftables/feature-host.ts'
 import type { KubeProxyDetector } from './nftables/kube-proxy-detector.ts'
 import type { GatewayStatus } from './node-checks/checks.ts'
@@ -54,7 +54,7 @@ export type SpeakerComponents = Readonly<{
   responder: L2Responder
   /** Whether this process is not permitted to answer ARP and NDP requests. */
   l2Disabled: boolean
-  membership: MembershipComponents | null
+  membership: MembershipCoordinator | null
   bgpAnnouncer: BgpSessionReconciler
   conflicts: AddressConflictReporter
   /** Null if no feature requires a table. */

@@ -2,16 +2,16 @@
 import { systemClock as clock } from '../../lib/clock.ts'
 import { openArpNdpProbeSocket } from '../../os/packet-sockets.ts'
 import { findGatewayByMac } from '../../os/procfs.ts'
+import type { MembershipCoordinator } from '../membership/coordinator.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
-import type { MembershipComponents } from '../membership/setup.ts'
 import type { SpeakerStateView } from '../read-only-state-view.ts'
 import { ProbeQueue, type ProbeQueueOptions } from './probe-queue.ts'
 import { ProbeReplySenderIdentifier } from './reply-sender-identifier.ts'
 
 type MacResolverDeps = Pick<ProbeQueueOptions, 'links' | 'excludeInterfaces' | 'probeSources' | 'log'> &
   Partial<Pick<ProbeQueueOptions, 'clock' | 'openPort'>> &
-  Readonly<{ view: SpeakerStateView; membership: MembershipComponents | null }>
+  Readonly<{ view: SpeakerStateView; membership: MembershipCoordinator | null }>
 
 /**
  * Creates the ARP/NDP probe queue and the MAC resolver. `clock` and `openPort` default to the system's implementations.

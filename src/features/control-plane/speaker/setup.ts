@@ -11,11 +11,8 @@ import type { Link } from '../../../net/links.ts'
 import { ProbeSenderAddressPolicy } from '../../../speaker/layer2/probe-sender-policy.ts'
 import { createLayer2Responder, type Layer2Components, watchLinks } from '../../../speaker/layer2/setup.ts'
 import { DETECT_MULT, DETECTOR_INTERVAL_MS, type MemberlistConfig } from '../../../speaker/membership/config.ts'
-import {
-  createSpeakerMembership,
-  getProcessPauseThresholdMs,
-  type MembershipComponents,
-} from '../../../speaker/membership/setup.ts'
+import type { MembershipCoordinator } from '../../../speaker/membership/coordinator.ts'
+import { createSpeakerMembership, getProcessPauseThresholdMs } from '../../../speaker/membership/setup.ts'
 import type { ControlPlaneFlags } from '../flags.ts'
 import type { ControlPlaneProblem } from '../status.ts'
 import { type GossipKey, hasJoinedBefore, readGossipKey } from './host-files.ts'
@@ -40,7 +37,7 @@ export type ControlPlaneResources = Readonly<{
   hasJoined: boolean
   local: LocalNetwork
   proxies: readonly TcpProxy[]
-  membership: MembershipComponents
+  membership: MembershipCoordinator
   probeSources: ProbeSenderAddressPolicy
 }>
 
@@ -116,7 +113,7 @@ function buildBfdConfig(flags: ControlPlaneFlags): MemberlistConfig['bfd'] {
 function createMembership(
   host: ControlPlaneHost,
   { key, local, probeSources }: Pick<ControlPlaneResources, 'key' | 'local' | 'probeSources'>,
-): Promise<MembershipComponents> {
+): Promise<MembershipCoordinator> {
   const { flags, settings } = host
   const bind = { address: formatIp(local.localIp), port: flags['ml-bindport'] }
   return createSpeakerMembership({

@@ -16,7 +16,7 @@ import type { ProbeQueue } from '../../../speaker/address-probe/probe-queue.ts'
 import type { ProbeReplySenderIdentifier } from '../../../speaker/address-probe/reply-sender-identifier.ts'
 import type { SpeakerContext } from '../../../speaker/feature.ts'
 import type { ProbeSenderAddressPolicy } from '../../../speaker/layer2/probe-sender-policy.ts'
-import type { MembershipComponents } from '../../../speaker/membership/setup.ts'
+import type { MembershipCoordinator } from '../../../speaker/membership/coordinator.ts'
 import type { Speaker } from '../../../speaker/reconciler.ts'
 import type { CachedService } from '../../../speaker/service-cache.ts'
 import {
@@ -49,7 +49,7 @@ export type DataPathProberDeps = Readonly<{
     observe: Speaker['observe']
   }>
   extensions?: Pick<SpeakerContext['extensions'], 'isBalancingTarget'>
-  membership?: Pick<MembershipComponents, 'link'> | null
+  membership?: Pick<MembershipCoordinator, 'link'> | null
   probeQueue: ProbeQueue
   probeSources: Pick<ProbeSenderAddressPolicy, 'select'>
   macResolver: Pick<ProbeReplySenderIdentifier, 'findNode'>

@@ -13,9 +13,9 @@ import type { ProbeQueue } from '../../../speaker/address-probe/probe-queue.ts'
 import type { ProbeReplySenderIdentifier } from '../../../speaker/address-probe/reply-sender-identifier.ts'
 import type { SpeakerContext } from '../../../speaker/feature.ts'
 import { BAD_ADDRESS_RESPONSE, type LiveEndpoints } from '../../../speaker/live-api.ts'
+import type { MembershipCoordinator } from '../../../speaker/membership/coordinator.ts'
 import { isLiveMember } from '../../../speaker/membership/join-loop.ts'
 import { decodeSpeakerMetadata } from '../../../speaker/membership/node-meta.ts'
-import type { MembershipComponents } from '../../../speaker/membership/setup.ts'
 import type { Speaker } from '../../../speaker/reconciler.ts'
 import { assignProbeTargets, type L2ProbeTarget } from '../plan.ts'
 import { buildL2ProbeFindings, buildL2ProbeStatus } from '../report.ts'
@@ -25,7 +25,7 @@ import { L2Prober } from './prober.ts'
 
 type L2ProberDeps = Readonly<{
   speaker: Speaker
-  membership: MembershipComponents | null
+  membership: MembershipCoordinator | null
   probeQueue: ProbeQueue
   macResolver: ProbeReplySenderIdentifier
   conflicts: Pick<SpeakerContext['conflicts'], 'noteClaim'>
