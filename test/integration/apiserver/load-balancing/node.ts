@@ -112,8 +112,12 @@ export class BalancingNode {
 
   /** Kills the speaker and starts it again, with the files of its Pod. */
   async crashSpeaker(): Promise<void> {
-    await this.#stop(['speaker'], 'SIGKILL')
+    await this.killSpeaker()
     await this.#startSpeaker()
+  }
+
+  async killSpeaker(): Promise<void> {
+    await this.#stop(['speaker'], 'SIGKILL')
   }
 
   async killAgent(): Promise<void> {
