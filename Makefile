@@ -17,7 +17,7 @@ NODE_TEST := node --test --test-timeout=3600000
 .DEFAULT_GOAL := help
 
 # The tests and the cluster demo build the images with buildah, which needs no container registry (see tools/build-images).
-prepare test test-integration test-all test-matrix test-platforms test-demos test-dmz test-load-balancing test-lifecycle cluster-demo: export CONTAINER_ENGINE ?= buildah
+prepare test test-integration test-all test-matrix test-platforms test-demos test-dmz test-load-balancing test-lifecycle cluster-demo bench-failover: export CONTAINER_ENGINE ?= buildah
 
 ##@ Everyday
 .PHONY: demo check test test-integration generate help
@@ -56,7 +56,7 @@ quickstart-kind: ## Create a kind cluster, install, and show a failover; needs o
 	@tools/quickstart
 
 ##@ Longer tests and benchmarks
-.PHONY: test-all test-hosted bench bench-cluster soak
+.PHONY: test-all test-hosted bench bench-cluster bench-failover soak
 
 test-all: packages-integration native ## Run make test, make test-integration, and the long stages: every guide, migrations, disruptions and benchmarks
 	@node tools/run-tests.ts $(or $(STAGES),test-all)
@@ -70,6 +70,11 @@ bench: packages-integration native ## Run the benchmarks of docs/dev/benchmarks.
 bench-cluster: packages-integration native ## Measure 2,000 and 10,000 Services, and a fleet of ten clusters, with real API servers (BENCH=--record adds the results to docs/dev/benchmarks.md)
 	@tools/build-kubernetes >/dev/null
 	@test/bench/cluster/run $(BENCH)
+
+bench-failover: packages-cluster native image ## Measure what a client sees during failures, on a cluster with kubelets and default timers (needs root; BENCH=--record updates docs/dev/client-failover.md)
+	@tools/build-kubernetes node >/dev/null
+	@tools/build-helm >/dev/null
+	@node test/bench/client-failover/run.ts $(BENCH)
 
 soak: packages-integration native ## Run each test file in TESTS 20 times, half of them under CPU load; without TESTS, run the soak tests, which take hours (SOAK_SECONDS=3600, SOAK_BUSY_SECONDS=600)
 ifdef TESTS

@@ -10,7 +10,7 @@ export type Measurement = Readonly<{ name: string; value: number; note?: string 
  * to a time or rate that the protocol timer named by `timer` sets.
  */
 type Bound =
-  | { unit: '' | '%' | 'bytes' | 'MB'; threshold: number | null }
+  | { unit: '' | '%' | 'bytes' | 'MB' | 'MiB'; threshold: number | null }
   | { unit: 'ms' | 's' | '/s' | 'kbit/s'; threshold: number; timer: string }
   | { unit: string; threshold: null }
 

@@ -104,11 +104,13 @@ function formatRunSection({ date, commit, machine, measurements }: BenchRun): st
   )
 }
 
-function formatThreshold({ threshold, unit }: Measurement): string {
+/** Formats the bound of a measurement, or a dash if it has none. */
+export function formatThreshold({ threshold, unit }: Measurement): string {
   return threshold === null ? '–' : `≤ ${formatAmount(threshold, unit)}`
 }
 
-function formatAmount(value: number, unit: string): string {
+/** Formats a value with about three significant digits and its unit. */
+export function formatAmount(value: number, unit: string): string {
   const text = value.toLocaleString('en-US', selectPrecision(value))
   return unit === '' ? text : `${text} ${unit}`
 }

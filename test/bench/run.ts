@@ -4,12 +4,13 @@
  * threshold. `--brief` shortens the measurements, and `--record` adds the run to docs/dev/benchmarks.md. Positional
  * arguments select benchmarks by name, and `--folder` selects another directory under test/.
  */
-import { execFileSync, fork } from 'node:child_process'
+import { fork } from 'node:child_process'
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
-import { cpus, loadavg, release } from 'node:os'
+import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildBenchEnv } from './bench-scale.ts'
+import { describeRun } from './describe-run.ts'
 import type { Measurement } from './measurement.ts'
 import { exceedsThreshold, formatReport, mergeRuns, prependRun, shouldRerun } from './report.ts'
 
@@ -41,13 +42,6 @@ async function measure(file: string): Promise<readonly Measurement[]> {
   })
 }
 
-/** Describes the machine type and its load, for comparing runs. The result does not identify the machine. */
-function describeMachine(load: number): string {
-  const model = cpus()[0]?.model.trim() ?? 'unknown processor'
-  const linux = `Linux ${release().split('.').slice(0, 2).join('.')}`
-  return `${cpus().length} × ${model}, ${linux}, Node ${process.versions.node}; load ${load.toFixed(1)} when it began.`
-}
-
 /**
  * Runs a benchmark, and repeats it up to two times while a measurement exceeds its threshold. Other load on the machine
  * can only increase a time, so each measurement is the best of its runs, as its note states. Measurements with a
@@ -64,19 +58,9 @@ async function measureWithRetries(file: string): Promise<readonly Measurement[]>
   return best
 }
 
-function runGit(...args: readonly string[]): string {
-  return execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }).trim()
-}
-
 function record(measurements: readonly Measurement[]): void {
-  const commit =
-    runGit('rev-parse', '--short', 'HEAD') + (runGit('status', '--porcelain', 'src') === '' ? '' : ' with changes')
   const document = existsSync(RESULTS_DOCUMENT) ? readFileSync(RESULTS_DOCUMENT, 'utf8') : ''
-  const date = new Date().toISOString().slice(0, 10)
-  writeFileSync(
-    RESULTS_DOCUMENT,
-    prependRun(document, { date, commit, machine: describeMachine(initialLoad), measurements }),
-  )
+  writeFileSync(RESULTS_DOCUMENT, prependRun(document, { ...describeRun(initialLoad), measurements }))
 }
 
 const initialLoad = loadavg()[0] ?? 0

@@ -64,10 +64,10 @@ const FIRST_ADDRESSES = {
   routed: ['198.51.100.1', '198.51.100.2'],
 }
 
-/** Returns an address for each node, in ascending order. */
-function findAddressesWonBy(candidates: readonly string[]): string[] {
+/** Returns an address of the LAN for each of `winners`, whose election it wins among `candidates`, in ascending order. */
+export function findAddressesWonBy(winners: readonly string[], candidates = winners): string[] {
   let host = 101
-  return candidates.map((node) => {
+  return winners.map((node) => {
     for (;;) {
       const ip = `192.168.1.${host++}`
       if (electL2OwnerNode({ candidates, ads: [], ip }) === node) return ip

@@ -18,12 +18,17 @@ export type ControlPlane = Readonly<{
   createKubeconfig(userName: string): string
 }>
 
+/** The timers by which Kubernetes notices a dead node. They are shortened unless a test asks otherwise. */
+export type NodeTimerOptions = Readonly<{
+  /** Leaves all timers of the kubelets and of kube-controller-manager at Kubernetes' defaults. */
+  hasDefaultTimers?: boolean
+  /** Time without a heartbeat after which a Node becomes NotReady, unless `hasDefaultTimers` is set. */
+  nodeGracePeriodSeconds?: number
+}>
+
 const SCHEDULER_USER = 'system:kube-scheduler'
 export const KUBE_PROXY_USER = 'system:kube-proxy'
-/**
- * Time without a heartbeat after which a Node becomes NotReady. The Kubernetes default of 50 s would only slow the demo
- * down.
- */
+/** Kubernetes' default is 50 s. */
 const NODE_GRACE_PERIOD_SECONDS = 12
 
 /** Starts the control plane on `address` and resolves once the API server is ready. */
@@ -31,7 +36,7 @@ export async function startControlPlane(
   directory: string,
   address: string,
   nodes: readonly string[],
-  nodeGracePeriodSeconds = NODE_GRACE_PERIOD_SECONDS,
+  { hasDefaultTimers, nodeGracePeriodSeconds = NODE_GRACE_PERIOD_SECONDS }: NodeTimerOptions,
 ): Promise<ControlPlane> {
   const components = await ensureKubernetesBinaries('node')
   const workDirectory = join(directory, 'control-plane')
@@ -59,8 +64,7 @@ export async function startControlPlane(
     `--kubeconfig=${server.kubeconfig}`,
     `--service-account-private-key-file=${server.serviceAccountKeyFile}`,
     `--root-ca-file=${server.caFile}`,
-    '--node-monitor-period=1s',
-    `--node-monitor-grace-period=${nodeGracePeriodSeconds}s`,
+    ...(hasDefaultTimers ? [] : ['--node-monitor-period=1s', `--node-monitor-grace-period=${nodeGracePeriodSeconds}s`]),
   ])
   start('kube-scheduler', [`--kubeconfig=${createKubeconfig(SCHEDULER_USER)}`])
   return { server, components, createKubeconfig }

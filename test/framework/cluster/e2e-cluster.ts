@@ -13,7 +13,7 @@ import { NeighborMonitor } from '../netns/neighbor-monitor.ts'
 import type { HostConfig, NetnsHost } from '../netns/netns-host.ts'
 import { run } from '../netns/run-command.ts'
 import { ClusterNode } from './cluster-node.ts'
-import { formatNodeUserName, KUBE_PROXY_USER, startControlPlane } from './control-plane.ts'
+import { formatNodeUserName, KUBE_PROXY_USER, type NodeTimerOptions, startControlPlane } from './control-plane.ts'
 import { createCgroup, isolateHostFiles } from './host-isolation.ts'
 import { buildTestImages, type ImageVariant, prepareImageArchives } from './images.ts'
 import type { ClusterNodeConfig } from './node-config.ts'
@@ -38,8 +38,6 @@ export type E2eImageOptions = Readonly<{
   /** If true, the hosts also get addresses in 2001:db8:1::/64, and the Pods in fd00:244::/32. */
   isDualStack?: boolean
   hasSpareNode?: boolean
-  /** Time without a heartbeat after which a Node becomes NotReady. The default is much shorter than Kubernetes'. */
-  nodeGracePeriodSeconds?: number
 }>
 
 /** Address of the control plane, and of the test process itself. */
@@ -55,7 +53,7 @@ const READY_TIMEOUT_MS = 90_000
 export async function buildE2eCluster(
   directory: string,
   log: (line: string) => void,
-  options: E2eImageOptions = {},
+  options: E2eImageOptions & NodeTimerOptions = {},
 ): Promise<E2eCluster> {
   const { kind = '', archives: extraArchives = [], pullsImages = false, isDualStack = false } = options
   const numbers = options.hasSpareNode ? [...NODE_NUMBERS, SPARE_NODE_NUMBER] : NODE_NUMBERS
@@ -66,7 +64,7 @@ export async function buildE2eCluster(
   const preloaded = pullsImages ? await buildTestImages(directory) : await prepareImageArchives(directory, kind)
   const archives = [...preloaded, ...extraArchives]
   const [controlPlane, snapshotter] = [
-    await startControlPlane(directory, CONTROL_PLANE, names, options.nodeGracePeriodSeconds),
+    await startControlPlane(directory, CONTROL_PLANE, names, options),
     await detectSnapshotter(directory),
   ]
   const { server, components, createKubeconfig } = controlPlane
@@ -76,6 +74,7 @@ export async function buildE2eCluster(
     const config = {
       ...prepareNode(directory, index + 1),
       snapshotter,
+      hasDefaultTimers: options.hasDefaultTimers ?? false,
       ...(isDualStack && { ipv6: buildNodeIpv6Config(index + 1) }),
     }
     return new ClusterNode(host, config, {

@@ -18,6 +18,8 @@ export type ClusterNodeConfig = Readonly<{
    * every container.
    */
   snapshotter: 'overlayfs' | 'native'
+  /** If true, the kubelet sends its heartbeats at Kubernetes' default intervals, instead of more often. */
+  hasDefaultTimers?: boolean
 }>
 
 /**
@@ -66,7 +68,7 @@ export function renderCniConfig({ directory, podSubnet, ipv6 }: ClusterNodeConfi
  * other cgroups are managed, because the machine may use cgroup v1 or v2 without systemd. Eviction is disabled, because
  * the machine's disk and memory are shared.
  */
-export function renderKubeletConfig({ directory, cgroup }: ClusterNodeConfig): string {
+export function renderKubeletConfig({ directory, cgroup, hasDefaultTimers }: ClusterNodeConfig): string {
   return JSON.stringify({
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
     kind: 'KubeletConfiguration',
@@ -82,8 +84,7 @@ export function renderKubeletConfig({ directory, cgroup }: ClusterNodeConfig): s
     failSwapOn: false,
     localStorageCapacityIsolation: false,
     makeIPTablesUtilChains: false,
-    nodeLeaseDurationSeconds: 10,
-    nodeStatusUpdateFrequency: '2s',
+    ...(!hasDefaultTimers && { nodeLeaseDurationSeconds: 10, nodeStatusUpdateFrequency: '2s' }),
     podLogsDir: `${directory}/logs`,
     resolvConf: '',
     volumePluginDir: `${directory}/volume-plugins`,

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The cluster of the benchmark: three nodes with Kubernetes' default timers, and a Pod on each. Their default gateway is
+ * the host of the control plane. The victim is the node that all faults hit.
+ */
+import assert from 'node:assert/strict'
+import { getNestedString } from '../../../src/lib/unstructured.ts'
+import { CHART_DIRECTORY } from '../../../tools/render-chart.ts'
+import { runHelm } from '../../e2e/connections-fixture.ts'
+import { applyObjects, findAddressesWonBy, retry, WORKLOADS, waitForRollout } from '../../e2e/lifecycle/fixture.ts'
+import type { Manifest } from '../../framework/apiserver/api-client.ts'
+import { readCgroupWorkingSetMb } from '../../framework/apiserver/cgroup-limits.ts'
+import { buildMetallbObject, buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
+import type { ClusterNode, KubeProxyMode } from '../../framework/cluster/cluster-node.ts'
+import { buildE2eCluster } from '../../framework/cluster/e2e-cluster.ts'
+import {
+  type E2eFixture,
+  isPodReady,
+  runKubectl,
+  waitForKubeProxy,
+  waitForRespondingNode,
+  waitForSpeakerPod,
+} from '../../framework/cluster/e2e-fixture.ts'
+import { findPodMemoryCgroup } from '../../framework/cluster/host-isolation.ts'
+import { buildEchoImage } from '../../framework/cluster/images.ts'
+import { PollingHttpClient } from '../../framework/cluster/polling-client.ts'
+import { readInterfaceMac, runIp } from '../../framework/netns/network-namespace.ts'
+
+export type BenchCluster = E2eFixture & Readonly<{ victim: ClusterNode }>
+
+const MIB_PER_MB = 1e6 / 2 ** 20
+const NODES = ['node-1', 'node-2', 'node-3']
+
+/** One fault of the victim, node-1, hits the announcer of the first two Services, and another node for the others. */
+const PLACEMENTS = [
+  { name: 'cluster-announcer', policy: 'Cluster', announcer: 'node-1' },
+  { name: 'local-announcer', policy: 'Local', announcer: 'node-1' },
+  { name: 'cluster-other', policy: 'Cluster', announcer: 'node-2' },
+  { name: 'local-other', policy: 'Local', announcer: 'node-2' },
+]
+const ADDRESSES = findAddressesWonBy(
+  PLACEMENTS.map(({ announcer }) => announcer),
+  NODES,
+)
+export const SERVICES = PLACEMENTS.map((placement, index) => ({ ...placement, ip: ADDRESSES[index] ?? '' }))
+
+const ECHO_PODS: Manifest = {
+  apiVersion: 'apps/v1',
+  kind: 'DaemonSet',
+  metadata: { name: 'echo', namespace: 'default' },
+  spec: {
+    selector: { matchLabels: { app: 'echo' } },
+    template: {
+      metadata: { labels: { app: 'echo' } },
+      spec: {
+        dnsPolicy: 'Default',
+        containers: [
+          {
+            name: 'echo',
+            image: 'localhost/metallb-lab/echo:1',
+            env: [{ name: 'NODE', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } }],
+            resources: { requests: { cpu: '100m' } },
+          },
+        ],
+      },
+    },
+  },
+}
+
+/** Creates the cluster with its Pods and Services, but without the chart. `directory` is that of the sandbox. */
+export async function createBenchCluster(directory: string, proxyMode: KubeProxyMode): Promise<BenchCluster> {
+  const archives = [await buildEchoImage(directory)]
+  const cluster = await buildE2eCluster(directory, () => {}, { archives, hasDefaultTimers: true })
+  // A bridge otherwise takes the lowest MAC address of its ports, so a new client could change that of the gateway.
+  runIp('link', 'set', 'switch', 'address', readInterfaceMac('switch'))
+  for (const node of cluster.nodes) await node.switchProxyMode(proxyMode)
+  const spec = {
+    selector: { app: 'echo' },
+    ports: [{ port: 80, targetPort: 8080 }],
+    allocateLoadBalancerNodePorts: true,
+  }
+  const services = SERVICES.map(({ name, policy, ip }) =>
+    buildService(name, { ...spec, externalTrafficPolicy: policy, loadBalancerIP: ip }),
+  )
+  await applyObjects(cluster, ECHO_PODS, ...services)
+  const [victim] = cluster.nodes
+  assert(victim)
+  return { ...cluster, traffic: new PollingHttpClient(cluster.client), victim }
+}
+
+/** Installs or upgrades the chart with its defaults and `values`, each of which is `KEY=VALUE`. */
+export async function installChart(cluster: BenchCluster, values: readonly string[]): Promise<void> {
+  const flags = ['--install', '--create-namespace', '--reset-values', ...values.map((value) => `--set=${value}`)]
+  await runHelm(cluster, 'upgrade', 'metallb', CHART_DIRECTORY, ...flags)
+  const pool = buildPool('lan', ...ADDRESSES.map((ip) => `${ip}/32`))
+  await applyObjects(cluster, pool, buildMetallbObject('L2Advertisement', 'lan', {}))
+  // The memory of speakers is comparable only if they have started in the same way.
+  await rollSpeakers(cluster)
+}
+
+/** Replaces all speakers in a rolling update, and waits for its end. */
+export async function rollSpeakers(cluster: BenchCluster): Promise<void> {
+  await runKubectl(cluster, 'rollout', 'restart', ...WORKLOADS.speaker)
+  await waitForRollout(cluster, WORKLOADS.speaker)
+}
+
+/** Waits until all Pods are ready, and each address is at its usual announcer. */
+export async function waitUntilHealthy(cluster: BenchCluster): Promise<void> {
+  for (const workload of [WORKLOADS.speaker, ['daemonset/echo']]) await waitForRollout(cluster, workload)
+  await waitForKubeProxy(cluster, ADDRESSES)
+  for (const { ip, announcer } of SERVICES)
+    await retry(async () => assert.equal(await waitForRespondingNode(cluster, ip), announcer))
+}
+
+/** Returns the mean working set of the speaker Pods, with all their containers, in MiB. */
+export async function readSpeakerMemoryMib(cluster: BenchCluster): Promise<number> {
+  let totalMb = 0
+  for (const { name, config } of cluster.nodes) {
+    const podName = await waitForSpeakerPod(cluster, name, isPodReady)
+    const pod = await cluster.server.client.get(`/api/v1/namespaces/metallb-system/pods/${podName}`)
+    const cgroup = findPodMemoryCgroup(config.cgroup, getNestedString(pod, 'metadata', 'uid'))
+    totalMb += readCgroupWorkingSetMb(cgroup ?? assert.fail(`${name} has no cgroup of the Pod ${podName}`))
+  }
+  return (totalMb / cluster.nodes.length) * MIB_PER_MB
+}

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Classifies and counts the connections of a client. */
+
+/** A new connection has failed if it has no answer after this time. */
+export const ANSWER_TIMEOUT_MS = 5000
+/** Just below the time after which TCP first retransmits a SYN (RFC 6298 §2.1). */
+export const SLOW_ANSWER_MS = 900
+
+export type ConnectionRecord = {
+  /** Name of the time series, which stands for one client and one Service. */
+  series: string
+  openedMs: number
+  /** Time from the first SYN to the first answer, or null if there was none. */
+  latencyMs: number | null
+  /** Set if the connection got an RST at any time, or stopped getting answers while it was held open. */
+  broken?: Readonly<{ kind: 'reset' | 'hung'; atMs: number }>
+}
+
+export type OutcomeCounts = Record<'fast' | 'slow' | 'failed', number>
+
+/** Counts new connections by the time until their first answer. */
+export function countOutcomes(connections: readonly Pick<ConnectionRecord, 'latencyMs'>[]): OutcomeCounts {
+  const counts = { fast: 0, slow: 0, failed: 0 }
+  for (const { latencyMs } of connections) {
+    if (latencyMs === null || latencyMs > ANSWER_TIMEOUT_MS) counts.failed++
+    else counts[latencyMs > SLOW_ANSWER_MS ? 'slow' : 'fast']++
+  }
+  return counts
+}
+
+/** Counts the connections that broke in this way. */
+export function countBroken(connections: readonly ConnectionRecord[], kind: 'reset' | 'hung'): number {
+  return connections.filter(({ broken }) => broken?.kind === kind).length
+}
+
+/**
+ * Formats CSV with a row for each variant, series and second. A new connection counts in the second in which it was
+ * opened, and a reset in the second in which it arrived.
+ */
+export function formatTimeSeries(
+  runs: readonly Readonly<{ variant: string; connections: readonly ConnectionRecord[] }>[],
+): string {
+  const rows = ['variant,series,second,fast,slow,failed,reset']
+  for (const { variant, connections } of runs) {
+    for (const [name, records] of Map.groupBy(connections, ({ series }) => series)) {
+      const opened = Map.groupBy(records, ({ openedMs }) => toSecond(openedMs))
+      const resets = records.flatMap(({ broken }) => (broken?.kind === 'reset' ? [toSecond(broken.atMs)] : []))
+      const lastSecond = Math.max(...opened.keys(), ...resets)
+      for (let second = Math.min(...opened.keys()); second <= lastSecond; second++) {
+        const { fast, slow, failed } = countOutcomes(opened.get(second) ?? [])
+        rows.push([variant, name, second, fast, slow, failed, resets.filter((at) => at === second).length].join())
+      }
+    }
+  }
+  return `${rows.join('\n')}\n`
+}
+
+function toSecond(ms: number): number {
+  return Math.floor(ms / 1000)
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { exceedsThreshold } from '../report.ts'
+import type { ConnectionRecord } from './connections.ts'
+import { buildFigures, formatComparison, type VariantResult } from './figures.ts'
+
+const ANSWERED: ConnectionRecord = { series: 'web', openedMs: 0, latencyMs: 1 }
+const FAILED: ConnectionRecord = { ...ANSWERED, latencyMs: null }
+const RESULT: VariantResult = {
+  variant: 'defaults',
+  event: 'power-loss',
+  connections: [ANSWERED],
+  moveMs: 600,
+  hasLinearSynTimeouts: true,
+}
+
+function buildConnections(failedPercent: number, series = 'web'): ConnectionRecord[] {
+  return Array.from({ length: 100 }, (_, index) => ({ ...(index < failedPercent ? FAILED : ANSWERED), series }))
+}
+
+const CASES: readonly { name: string; input: Partial<VariantResult>; exceeded?: string }[] = [
+  { name: 'accepts 2 % of failures after a power loss', input: { connections: buildConnections(2) } },
+  {
+    name: 'rejects 3 % of failures of one Service, although another has none',
+    input: { connections: [...buildConnections(3), ...buildConnections(0, 'other')] },
+    exceeded: 'power-loss: web, failed',
+  },
+  { name: 'accepts 5 % of failures of an old client', input: { connections: buildConnections(5, 'web-old-client') } },
+  {
+    name: 'accepts 5 % of failures on an old kernel',
+    input: { connections: buildConnections(5), hasLinearSynTimeouts: false },
+  },
+  {
+    name: 'rejects 6 % of failures of an old client',
+    input: { connections: buildConnections(6, 'web-old-client') },
+    exceeded: 'power-loss: web-old-client, failed',
+  },
+  {
+    name: 'counts only the 56 s after a power loss',
+    input: { connections: [{ ...FAILED, openedMs: -1 }, ANSWERED, { ...FAILED, openedMs: 56_000 }] },
+  },
+  { name: 'rejects an address that moves late', input: { moveMs: 601 }, exceeded: 'power-loss: the address moves' },
+  {
+    name: 'rejects an address that stays with a killed speaker',
+    input: { event: 'kill', moveMs: Number.NaN },
+    exceeded: 'kill: the address moves',
+  },
+  { name: 'accepts an address that stays with a stalled speaker', input: { event: 'stall', moveMs: Number.NaN } },
+  {
+    name: 'rejects one reset',
+    input: { event: 'gap-2s', connections: [{ ...ANSWERED, broken: { kind: 'reset', atMs: 1 } }] },
+    exceeded: 'gap-2s: reset or hung',
+  },
+  {
+    name: 'rejects one connection that hangs',
+    input: { event: 'rollout', connections: [{ ...ANSWERED, broken: { kind: 'hung', atMs: 1 } }] },
+    exceeded: 'rollout: reset or hung',
+  },
+  {
+    name: 'rejects a client that never connected',
+    input: { event: 'stall', connections: [FAILED] },
+    exceeded: 'stall: reset or hung',
+  },
+  { name: 'sets no bounds without the agent', input: { variant: 'no-agent', connections: [FAILED], moveMs: 5000 } },
+]
+
+for (const { name, input, exceeded } of CASES) {
+  test(`buildFigures ${name}`, () => {
+    const names = buildFigures({ ...RESULT, ...input })
+      .filter(exceedsThreshold)
+      .map((figure) => figure.name)
+    assert.deepEqual(names, exceeded === undefined ? [] : [exceeded])
+  })
+}
+
+test('formatComparison shows both variants, and marks an agent that needs too much memory', () => {
+  const table = formatComparison([
+    { ...RESULT, event: 'idle', variant: 'no-agent', memoryMib: 30 },
+    { ...RESULT, event: 'idle', memoryMib: 37 },
+  ])
+  assert.deepEqual(table.trimEnd().split('\n').slice(-2), [
+    '| idle: working set of a speaker Pod | – | 37 MiB | 30 MiB |',
+    '| idle: more than without the agent | ≤ 6 MiB | ✖ 7 MiB | – |',
+  ])
+})

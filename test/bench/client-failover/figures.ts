@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Derives the figures of the benchmark, and their bounds, from what the clients saw. */
+import type { Measurement } from '../measurement.ts'
+import { exceedsThreshold, formatAmount, formatThreshold } from '../report.ts'
+import { type ConnectionRecord, countBroken, countOutcomes } from './connections.ts'
+
+/** What the clients saw of one event. Times are relative to its start. */
+export type EventResult = Readonly<{
+  event: string
+  connections: readonly ConnectionRecord[]
+  /** When the client's ARP cache had another node for all addresses of the victim, or NaN if it never had. */
+  moveMs: number
+  /** False if the machine runs Linux before 6.5, so that every client is an old one. */
+  hasLinearSynTimeouts: boolean
+  /** Working set of a speaker Pod. */
+  memoryMib?: number
+}>
+
+export type Variant = 'no-agent' | 'defaults'
+export type VariantResult = EventResult & Readonly<{ variant: Variant }>
+
+/** Ends the name of a series whose client retransmits a SYN like Linux before 6.5. */
+export const OLD_CLIENT_SUFFIX = '-old-client'
+
+/** Kubernetes' grace period of 50 s, its monitor period of 5 s, and a second for kube-proxy. */
+const POWER_LOSS_WINDOW_MS = 56_000
+const MAX_FAILED_PERCENT = 2
+/** An old client sends three SYNs before the timeout instead of five. */
+const MAX_OLD_CLIENT_FAILED_PERCENT = 5
+const MAX_MOVE_MS = 600
+const MAX_AGENT_MEMORY_MIB = 6
+
+/** Returns the figures of one event. Only those of the variant `defaults` have bounds. */
+export function buildFigures(result: VariantResult): Measurement[] {
+  const { event, variant, moveMs, memoryMib } = result
+  const figures = event === 'power-loss' ? buildPowerLossFigures(result) : [buildResetFigure(result.connections)]
+  if (event === 'power-loss' || event === 'kill')
+    figures.push({
+      name: 'the address moves',
+      value: moveMs,
+      unit: 'ms',
+      threshold: MAX_MOVE_MS,
+      timer: 'BFD detection time',
+    })
+  if (memoryMib !== undefined)
+    figures.push({ name: 'working set of a speaker Pod', value: memoryMib, unit: 'MiB', threshold: null })
+  const named = figures.map((figure) => ({ ...figure, name: `${event}: ${figure.name}` }))
+  return variant === 'defaults' ? named : named.map((figure) => ({ ...figure, threshold: null }))
+}
+
+/** Returns all figures of a variant. Those of `defaults` include the agent's memory if both variants measured theirs. */
+export function buildVariantFigures(results: readonly VariantResult[], variant: Variant): Measurement[] {
+  const aloneMib = results.find((result) => result.variant === 'no-agent' && result.event === 'idle')?.memoryMib
+  return results
+    .filter((result) => result.variant === variant)
+    .flatMap((result) => {
+      const figures = buildFigures(result)
+      if (variant === 'defaults' && result.memoryMib !== undefined && aloneMib !== undefined) {
+        const value = result.memoryMib - aloneMib
+        figures.push({ name: 'idle: more than without the agent', value, unit: 'MiB', threshold: MAX_AGENT_MEMORY_MIB })
+      }
+      return figures
+    })
+}
+
+function buildPowerLossFigures({ connections, hasLinearSynTimeouts }: EventResult): Measurement[] {
+  return [...Map.groupBy(connections, ({ series }) => series)].map(([series, records]) => {
+    const inWindow = records.filter(({ openedMs }) => openedMs >= 0 && openedMs < POWER_LOSS_WINDOW_MS)
+    const { slow, failed } = countOutcomes(inWindow)
+    const isOldClient = !hasLinearSynTimeouts || series.endsWith(OLD_CLIENT_SUFFIX)
+    return {
+      name: `${series}, failed`,
+      value: (100 * failed) / inWindow.length,
+      unit: '%',
+      threshold: isOldClient ? MAX_OLD_CLIENT_FAILED_PERCENT : MAX_FAILED_PERCENT,
+      note: `${formatAmount((100 * slow) / inWindow.length, '%')} slow`,
+    }
+  })
+}
+
+/** A connection that hangs counts too, because dropping the RST would not help its client. */
+function buildResetFigure(connections: readonly ConnectionRecord[]): Measurement {
+  const { fast, slow, failed } = countOutcomes(connections)
+  const broken = countBroken(connections, 'reset') + countBroken(connections, 'hung')
+  return {
+    name: 'reset or hung',
+    value: fast === 0 ? Number.NaN : broken, // A client that never connects must not pass.
+    unit: '',
+    threshold: 0,
+    note: `of ${connections.length} new ones, ${failed} failed, ${slow} slow`,
+  }
+}
+
+/** Formats a Markdown table with a column for each variant. */
+export function formatComparison(results: readonly VariantResult[]): string {
+  const withoutAgent = buildVariantFigures(results, 'no-agent')
+  const rows = buildVariantFigures(results, 'defaults').map((figure) => {
+    const other = withoutAgent.find(({ name }) => name === figure.name)
+    return `| ${figure.name} | ${formatThreshold(figure)} | ${formatCell(figure)} | ${other ? formatCell(other) : '–'} |`
+  })
+  return ['| figure | bound | `defaults` | `no-agent` |', '|---|---|---|---|', ...rows, ''].join('\n')
+}
+
+function formatCell(figure: Measurement): string {
+  const { value, unit, note } = figure
+  return `${exceedsThreshold(figure) ? '✖ ' : ''}${formatAmount(value, unit)}${note === undefined ? '' : ` (${note})`}`
+}
