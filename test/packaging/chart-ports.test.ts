@@ -64,7 +64,7 @@ const ACCEPTED = [
     name: 'a CPU limit of 25m',
     values: 'speaker: {resources: {limits: {cpu: 25m}}}',
     args: '--port=9120 --secure-port=7472',
-    notice: /cpu is 25m, below the 100m .* detected after 4 s/,
+    notice: /cpu is 25m, below the 100m .* addresses move after 4 s/,
   },
   {
     name: 'a CPU limit of 0.05 with a short failure detector interval',

@@ -31,7 +31,7 @@ A throttled speaker starts and reacts slowly
 {{- else if $interval -}}
 A speaker that is throttled for four intervals of {{ $interval }} loses its addresses
 {{- else -}}
-A failed node is detected after 4 s instead of 0.4 s, so that throttling does not move addresses
+A failed node's addresses move after 4 s instead of 0.4 s, so that throttling does not move them
 {{- end }}. Raise or remove the limit (docs/guides/layer2.md).
 {{- end }}
 {{- end }}
