@@ -46,6 +46,7 @@ help: ## Show this list
 
 cluster-demo: packages-cluster native image ## Run the demo on a real cluster of three nodes, with our images and a client (needs root; DEMO=--keep leaves it running)
 	@tools/build-kubernetes node >/dev/null
+	@tools/build-helm >/dev/null
 	@node demo/cluster/demo.ts $(DEMO)
 
 fleet-demo: packages-fleet native ## Run the multi-cluster demo: one address, one DNS name and one load balancer for three API servers, with two routers and a client (DEMO=--keep leaves it running)
@@ -126,6 +127,7 @@ test-platforms: packages-integration native ## Test that doctor agrees with a cl
 
 test-demos: packages-integration packages-fleet packages-cluster native image ## Run each of the three demos 20 times in a row, and stop at the first failure (needs root; DEMO_RUNS=20)
 	@tools/build-kubernetes node >/dev/null
+	@tools/build-helm >/dev/null
 	@for demo in demo/demo.ts demo/cluster/demo.ts demo/fleet/demo.ts; do for run in $$(seq $(or $(DEMO_RUNS),20)); do \
 	  echo "$$demo, run $$run"; node $$demo || exit 1; done; done
 

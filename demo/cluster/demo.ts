@@ -26,7 +26,7 @@ function parseOptions(): Readonly<{ keep: boolean }> {
 async function runClusterDemo(directory: string, { keep }: Readonly<{ keep: boolean }>): Promise<number> {
   const log = createDemoLogger()
   log('creating a control plane, three nodes (containerd, kubelet, kube-proxy) and a client in separate namespaces')
-  const cluster = await buildE2eCluster(directory, log)
+  const cluster = await buildE2eCluster(directory, log, { hasDefaultTimers: true })
   log('all nodes are Ready')
   const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
   const rows = await runSteps(keep ? NON_DESTRUCTIVE_STEPS : CLUSTER_DEMO_STEPS, fixture, log)

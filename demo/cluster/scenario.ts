@@ -2,18 +2,16 @@
 /** Steps of `make cluster-demo`: administrator actions and failures on a real cluster, verified from a client. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { OperationalError } from '../../src/lib/errors.ts'
+import { runHelm } from '../../test/e2e/connections-fixture.ts'
 import { getNestedField } from '../../test/framework/apiserver/nested-field.ts'
-import { isNodeReady } from '../../test/framework/cluster/e2e-cluster.ts'
 import {
   applyDemoManifest,
   E2E_TIMEOUT_MS,
   type E2eFixture,
-  installMetallb,
   isPodReady,
   retryUntilAccepted,
   runKubectl,
   waitForAnnouncingNode,
-  waitForClusterObject,
   waitForKubeProxy,
   waitForLeader,
   waitForLoadBalancerIp,
@@ -21,13 +19,11 @@ import {
   waitForRespondingNode,
   waitForSpeakerPod,
 } from '../../test/framework/cluster/e2e-fixture.ts'
-import {
-  findUnexplainedFailures,
-  formatRequestStats,
-  type RequestStats,
-} from '../../test/framework/cluster/polling-client.ts'
+import { formatRequestStats } from '../../test/framework/cluster/polling-client.ts'
 import { createExpectationError, pollUntil } from '../../test/framework/netns/poll.ts'
+import { CHART_DIRECTORY } from '../../tools/render-chart.ts'
 import type { DemoLogger, DemoStep } from '../run-steps.ts'
+import { powerOffAnnouncer } from './scenario-power-loss.ts'
 
 /** Initial demo steps, which leave all nodes and Services in place. */
 export const NON_DESTRUCTIVE_STEPS: readonly DemoStep<E2eFixture>[] = [
@@ -41,8 +37,7 @@ export const NON_DESTRUCTIVE_STEPS: readonly DemoStep<E2eFixture>[] = [
 
 export const CLUSTER_DEMO_STEPS: readonly DemoStep<E2eFixture>[] = [
   ...NON_DESTRUCTIVE_STEPS,
-  { name: 'a non-announcing node fails', run: stopNode },
-  { name: 'the announcing node fails', run: loseOwner },
+  { name: 'the announcing node loses power', run: (fixture, log) => powerOffAnnouncer(fixture, ADDRESS, log) },
   { name: 'the Service is deleted', run: deleteService },
 ]
 
@@ -52,12 +47,12 @@ const LATE_ADDRESS = '192.168.1.241'
 const QUIET_PERIOD_MS = 2000
 
 async function installAll(fixture: E2eFixture, log: DemoLogger): Promise<string> {
-  await installMetallb(fixture)
-  log('kubectl apply -k deploy/manifests')
-  await waitForReadyPods(fixture, 'deployments', 'controller', 2)
+  await runHelm(fixture, 'install', 'metallb', CHART_DIRECTORY, '--create-namespace')
+  log("helm install, with the chart's defaults")
+  await waitForReadyPods(fixture, 'deployments', 'metallb-controller', 2)
   log(`2 controllers are ready; the leader is ${await waitForLeader(fixture)}`)
-  await waitForReadyPods(fixture, 'daemonsets', 'speaker', 3)
-  log('3 speakers are ready, one per node, each with only CAP_NET_RAW')
+  await waitForReadyPods(fixture, 'daemonsets', 'metallb-speaker', 3)
+  log('3 speakers are ready, one per node, each with its nftables agent')
   return '2 controllers and 3 speakers are ready'
 }
 
@@ -130,10 +125,7 @@ async function deleteLeader(fixture: E2eFixture, log: DemoLogger): Promise<strin
   return `new leader after ${tookMs} ms; no request failed`
 }
 
-/**
- * Deletes the announcing speaker, so that the address moves to another node and back. Connection forwarding is off, so
- * only new connections are guaranteed to succeed.
- */
+/** Deletes the announcing speaker, so that the address moves to another node and back. */
 async function deleteSpeaker(fixture: E2eFixture, log: DemoLogger): Promise<string> {
   const [mark, owner] = [fixture.traffic.mark(), await waitForRespondingNode(fixture, ADDRESS)]
   const first = await waitForSpeakerPod(fixture, owner, () => true)
@@ -144,64 +136,13 @@ async function deleteSpeaker(fixture: E2eFixture, log: DemoLogger): Promise<stri
   log(`its replacement ${next} is ready after ${Math.round(performance.now() - startMs)} ms`)
   await observeQuietPeriod(fixture)
   const moves = fixture.neighbors.listMacChangeTimes(ADDRESS, neighborMark)
-  const stats = fixture.traffic.getStatsSince(mark)
-  log(`client: ${ADDRESS} moved ${moves.length} times; ${formatRequestStats(stats)}`)
-  const [failure] = findUnexplainedFailures(fixture.traffic.listSince(mark), moves)
-  if (failure)
-    throw createExpectationError(
-      `a request failed although it was not in flight while the address moved: ${failure.reason}`,
-    )
+  log(`client: ${ADDRESS} moved ${moves.length} times; ${assertNoFailures(fixture, mark)}`)
   const responder = await waitForRespondingNode(fixture, ADDRESS)
   log(`client: ARP who-has ${ADDRESS}: reply from ${responder}`)
-  return `no new connection failed, ${stats.failed} open ones broke; ${responder} announces again`
-}
-
-async function stopNode(fixture: E2eFixture, log: DemoLogger): Promise<string> {
-  const [owner, owners] = [await waitForRespondingNode(fixture, ADDRESS), await findAnnouncingNodes(fixture)]
-  const victim = fixture.nodes.find(({ name }) => !owners.has(name)) ?? fixture.nodes.find(({ name }) => name !== owner)
-  if (!victim) throw createExpectationError('every node announces an address')
-  const [mark, startMs] = [fixture.traffic.mark(), performance.now()]
-  await victim.powerOff()
-  log(`powered off: ${victim.name}; ${owner} is the announcing node`)
-  const ref = { path: '/api/v1/nodes', name: victim.name }
-  await waitForClusterObject(fixture, ref, (node) => !isNodeReady(node), `${victim.name} is not Ready`)
-  log(
-    `Kubernetes marks the node NotReady after ${Math.round(performance.now() - startMs)} ms and stops routing to its Pods`,
-  )
-  log(`client: until then, with a third of the Pods down: ${formatRequestStats(fixture.traffic.getStatsSince(mark))}`)
-  const later = await waitForErrorFreePeriod(fixture)
-  const still = await waitForRespondingNode(fixture, ADDRESS)
-  if (still !== owner)
-    throw createExpectationError(`${still} replies to ARP for ${ADDRESS}, although ${owner} is still running`)
-  log(`client: ${owner} still replies to ARP; ${formatRequestStats(later)}`)
-  await runKubectl(fixture, 'delete', 'node', victim.name, '--wait=false')
-  log(`kubectl delete node ${victim.name}, as for a permanently lost machine`)
-  return `${owner} keeps announcing; no request fails once the node is NotReady`
-}
-
-async function loseOwner(fixture: E2eFixture, log: DemoLogger): Promise<string> {
-  const owner = await waitForRespondingNode(fixture, ADDRESS)
-  const ownerNode = fixture.nodes.find(({ name }) => name === owner)
-  const [failoverMark, startMs] = [fixture.neighbors.mark(), performance.now()]
-  await ownerNode?.powerOff()
-  log(`powered off: ${owner}, which announces ${ADDRESS}`)
-  let next = await waitForAnnouncingNode(fixture, ADDRESS, failoverMark)
-  while (next === owner) next = await waitForAnnouncingNode(fixture, ADDRESS, fixture.neighbors.mark())
-  const tookMs = Math.round(performance.now() - startMs)
-  log(`client: ${next} announces ${ADDRESS}, ${tookMs} ms after the power failure`)
-  const arpMark = fixture.neighbors.mark()
-  const responder = await waitForRespondingNode(fixture, ADDRESS)
-  if (responder !== next)
-    throw createExpectationError(`${responder} replies to ARP for ${ADDRESS}, but ${next} announced it`)
-  const claimants = fixture.neighbors.listClaimants(ADDRESS, arpMark)
-  if (claimants.size > 1)
-    throw createExpectationError(`more than one node replies to ARP for ${ADDRESS}: ${[...claimants].join(', ')}`)
-  log(`client: ARP who-has ${ADDRESS}: reply from ${responder} only`)
-  return `${next} took over after ${tookMs} ms`
+  return `no request failed; ${responder} announces again`
 }
 
 async function deleteService(fixture: E2eFixture, log: DemoLogger): Promise<string> {
-  fixture.traffic.stop()
   await runKubectl(fixture, '-n', 'default', 'delete', 'service', 'web', 'late')
   log('kubectl delete service web late')
   await pollUntil(
@@ -214,28 +155,6 @@ async function deleteService(fixture: E2eFixture, log: DemoLogger): Promise<stri
 
 function getPodName(pod: unknown): unknown {
   return getNestedField(pod, 'metadata', 'name')
-}
-
-/** Returns the nodes that reply to ARP for the two demo addresses. */
-async function findAnnouncingNodes(fixture: E2eFixture): Promise<Set<string>> {
-  return new Set([await waitForRespondingNode(fixture, ADDRESS), await waitForRespondingNode(fixture, LATE_ADDRESS)])
-}
-
-/**
- * Returns the statistics of the first period without failed requests. kube-proxy learns of a NotReady node with some
- * delay.
- */
-async function waitForErrorFreePeriod({ traffic }: E2eFixture): Promise<RequestStats> {
-  return await pollUntil(
-    async () => {
-      const mark = traffic.mark()
-      await sleep(QUIET_PERIOD_MS)
-      const stats = traffic.getStatsSince(mark)
-      return stats.failed === 0 && stats.succeeded > 0 ? stats : undefined
-    },
-    () => 'requests keep failing although the node is NotReady',
-    E2E_TIMEOUT_MS,
-  )
 }
 
 /** Lets the client keep sending requests for a short period, and throws if none succeeds. */

@@ -21,7 +21,7 @@ test('the cluster demo cleans up after a killed run, and with --keep its printed
   const [pods = '', response = '', services = ''] = hints.map((hint) =>
     execFileSync('sh', ['-c', hint], { cwd: ROOT, encoding: 'utf8' }),
   )
-  assert.equal(pods.match(/ speaker-\w+ +1\/1 +Running /g)?.length, 3, pods)
+  assert.equal(pods.match(/ metallb-speaker-\w+ +2\/2 +Running /g)?.length, 3, pods)
   assert.match(response, /"pod":"web-/)
   assert.match(services, /^web +192\.168\.1\.240 +first-pool /m)
   next.child.kill('SIGINT')

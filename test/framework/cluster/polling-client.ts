@@ -15,19 +15,14 @@ export type RequestStats = Readonly<{
   reason: string
 }>
 
-/** Record of one HTTP request. Times come from `performance.now()`, and `reason` is the error, or null on success. */
-export type RequestRecord = Readonly<{
-  startMs: number
+/** Record of one HTTP request. `endMs` comes from `performance.now()`, and `reason` is the error, or null on success. */
+type RequestRecord = Readonly<{
   endMs: number
   reason: string | null
-  /** Whether the connection was established and then reset or stalled. */
-  isInterrupted: boolean
 }>
 
 const REQUEST_INTERVAL_MS = 50
 const TIMEOUT_MS = 1000
-/** Requests and neighbor table changes are reported by different processes, with up to this delay on a busy machine. */
-const MAX_REPORT_DELAY_MS = 500
 
 export class PollingHttpClient {
   readonly #client: NetnsHost
@@ -53,11 +48,6 @@ export class PollingHttpClient {
     return this.#requests.length
   }
 
-  /** Returns the requests that ended after `mark`. */
-  listSince(mark: number): readonly RequestRecord[] {
-    return this.#requests.slice(mark)
-  }
-
   getStatsSince(mark: number): RequestStats {
     const requests = this.#requests.slice(mark)
     const successes = requests.filter(({ reason }) => reason === null)
@@ -74,35 +64,11 @@ export class PollingHttpClient {
 
   async #runLoop(url: string): Promise<void> {
     while (this.#isRunning) {
-      const startMs = performance.now()
       const response = await this.#client.fetch(url, TIMEOUT_MS)
-      const isInterrupted = !response.ok && response.interruption !== undefined
-      this.#requests.push({
-        startMs,
-        endMs: performance.now(),
-        reason: response.ok ? null : response.reason,
-        isInterrupted,
-      })
+      this.#requests.push({ endMs: performance.now(), reason: response.ok ? null : response.reason })
       await sleep(REQUEST_INTERVAL_MS)
     }
   }
-}
-
-/**
- * Returns the failed requests that are not explained by an address moving between nodes at the times `movesMs`. Without
- * connection forwarding, a move interrupts the connections that are open at that moment. The client has one connection
- * at a time, so each move explains at most one failure, and never a connection that was refused or not established.
- */
-export function findUnexplainedFailures(
-  requests: readonly RequestRecord[],
-  movesMs: readonly number[],
-): readonly RequestRecord[] {
-  const unusedMoves = new Set(movesMs)
-  return requests.filter(({ startMs, endMs, reason, isInterrupted }) => {
-    if (reason === null) return false
-    const move = [...unusedMoves].find((ms) => startMs - MAX_REPORT_DELAY_MS < ms && ms < endMs + MAX_REPORT_DELAY_MS)
-    return !(isInterrupted && move !== undefined && unusedMoves.delete(move))
-  })
 }
 
 /** Formats request statistics, for example `120 requests succeeded, none failed, longest wait 60 ms`. */
