@@ -79,3 +79,12 @@ test('RetryFeature writes nothing until kube-proxy is detected', async () => {
   fixture.onDataPlaneChange()
   assert.equal(await fixture.reconcile(), 1)
 })
+
+test('RetryFeature goes on when the dead Pod becomes not ready, because kube-proxy learns that later', async () => {
+  const fixture = new RetryFixture()
+  fixture.kill('b')
+  await fixture.reconcile()
+  const endpoints = [buildReadyEndpoint('a'), { ...buildReadyEndpoint('b'), canServe: false }]
+  fixture.feature.onServicePlanned({ ...WEB, endpoints })
+  assert.equal(fixture.entries.length, 1)
+})
