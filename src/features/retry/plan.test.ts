@@ -39,7 +39,11 @@ const CASES: readonly Readonly<{
   { name: 'skips a Service without a Pod on a dead node', endpoints: [live], expected: [] },
   { name: 'skips a Service whose only Pod is dead', endpoints: [dead], expected: [] },
   { name: 'skips a Service whose other Pod died long ago', endpoints: [dead, longDead], expected: [] },
-  { name: 'ends once the dead Pod is not ready', endpoints: [{ ...dead, canServe: false }, live], expected: [] },
+  {
+    name: 'does not start for a dead Pod that is not ready',
+    endpoints: [{ ...dead, canServe: false }, live],
+    expected: [],
+  },
   { name: 'does not count on a Pod that is not ready', endpoints: [dead, { ...live, canServe: false }], expected: [] },
   { name: 'does not count on a terminating Pod', endpoints: [dead, { ...live, isTerminating: true }], expected: [] },
   { name: 'does not count on an external endpoint', endpoints: [dead, { ...live, nodeName: null }], expected: [] },

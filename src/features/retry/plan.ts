@@ -13,7 +13,13 @@ export const RETRY_PERIOD_MS = 90_000
 export type RetryPort = Readonly<{ ip: Ip; port: number; untilMs: number }>
 
 /** `deaths` maps each dead node to the time of its death. All times are Unix times. */
-export type RetryPlanInput = Readonly<{ model: ConfigModel; deaths: ReadonlyMap<string, number>; nowMs: number }>
+export type RetryPlanInput = Readonly<{
+  model: ConfigModel
+  deaths: ReadonlyMap<string, number>
+  nowMs: number
+  /** Whether retry is on for the Service. It goes on when the dead Pod becomes not ready, which kube-proxy applies later. */
+  isActive?: boolean
+}>
 
 /**
  * Returns the ports of a Service that has ready endpoints both on a node that has just died and on a live one. Where
@@ -22,16 +28,17 @@ export type RetryPlanInput = Readonly<{ model: ConfigModel; deaths: ReadonlyMap<
 export function planRetry(
   service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
-  { model, deaths, nowMs }: RetryPlanInput,
+  { model, deaths, nowMs, isActive = false }: RetryPlanInput,
 ): readonly RetryPort[] {
   if (deaths.size === 0 || service.externalTrafficPolicy === 'Local' || service.hasAffinity) return []
   let untilMs = 0
   let hasLiveEndpoint = false
   for (const { nodeName, canServe, isTerminating } of endpoints) {
-    if (nodeName === null || !canServe || isTerminating) continue
+    if (nodeName === null) continue
+    const isReady = canServe && !isTerminating
     const diedMs = deaths.get(nodeName)
-    if (diedMs === undefined) hasLiveEndpoint = true
-    else untilMs = Math.max(untilMs, diedMs + RETRY_PERIOD_MS)
+    if (diedMs === undefined) hasLiveEndpoint ||= isReady
+    else if (isReady || isActive) untilMs = Math.max(untilMs, diedMs + RETRY_PERIOD_MS)
   }
   if (!hasLiveEndpoint || untilMs <= nowMs) return []
   const assigned = resolveAssignedAddresses(service, model)

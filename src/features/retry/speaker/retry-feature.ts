@@ -29,6 +29,8 @@ export class RetryFeature implements NftablesFeature {
   readonly #resync = new CoalescingTaskRunner(() => this.#writeAll())
   /** The input as of the last `onAllPlanned`, or null before the first. */
   #input: Omit<RetryPlanInput, 'nowMs'> | null = null
+  /** The keys of the Services that have entries. */
+  readonly #active = new Set<string>()
   #expiry: Timer | undefined
 
   constructor(options: RetryFeatureOptions) {
@@ -46,11 +48,14 @@ export class RetryFeature implements NftablesFeature {
   onServicePlanned({ service, endpoints }: CachedService): void {
     const { agent, kubeProxy, clock } = this.#options
     const input = kubeProxy.unsupportedReason === null ? this.#input : null
-    const ports = input ? planRetry(service, endpoints, { ...input, nowMs: clock.wallMs() }) : []
+    const isActive = this.#active.delete(service.key)
+    const ports = input ? planRetry(service, endpoints, { ...input, nowMs: clock.wallMs(), isActive }) : []
+    if (ports.length > 0) this.#active.add(service.key)
     agent.setEntries('retry', service.key, ports.map(toRetryEntry))
   }
 
   onServiceDeleted(key: string): void {
+    this.#active.delete(key)
     this.#options.agent.setEntries('retry', key, [])
   }
 
