@@ -11,7 +11,8 @@ import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts
 
 const AGENT_BINARY = join(import.meta.dirname, '../../../build/native/nftables-agent')
 const MODPROBE_SYSCTL = '/proc/sys/kernel/modprobe'
-const MAX_RUNS_PER_MINUTE = 19
+/** The kernel tries two aliases for each IP family. */
+const MAX_RUNS_PER_ATTEMPT = 4
 
 /** Makes modprobe fail for the aliases that match a shell pattern, and returns a function that counts these runs. */
 function hideModules(pattern: string): () => number {
@@ -39,16 +40,19 @@ for (const { module, pattern, remediation } of CASES) {
       writeFileSync(MODPROBE_SYSCTL, '/modprobe')
     })
     client.start()
+    let firstRuns: number | undefined
     for (let bits = 1n; bits <= 15n; bits++) {
       client.set('default/web', {
         forwards: [],
         rejects: (['ipv4', 'ipv6'] as const).map((family) => ({ family, bits })),
       })
       await client.waitUntilWritten()
+      firstRuns ??= countRuns()
       await sleep(1000)
     }
-    t.diagnostic(`${countRuns()} runs of modprobe`)
-    assert.ok(countRuns() > 0 && countRuns() <= MAX_RUNS_PER_MINUTE)
+    t.diagnostic(`${countRuns()} runs of modprobe, ${firstRuns} of them in the first attempt`)
+    // The first attempt asks again after each other module that it loads. In a slow emulator, a second one may be due.
+    assert.ok(firstRuns && countRuns() - firstRuns <= MAX_RUNS_PER_ATTEMPT)
     assert.match(JSON.stringify(client.state), remediation)
   })
 }
