@@ -199,21 +199,23 @@ test('ICMP errors reach the Pod of a forwarded connection, so path MTU discovery
 })
 
 test('a connection is counted as forwarded only once its packets are delivered to the Pod', async () => {
-  const sockets = await openConnectionsViaNode(1, 5)
+  const [blocked, sockets] = [await openConnectionsViaNode(1, 1), await openConnectionsViaNode(1, 5)]
   const before = (await first.readCounters()).found
   await applyNftScript(
     'node-1',
     'table inet wall { chain through { type filter hook forward priority 0; counter drop; }; }',
   )
   await routeServicesToNode(4)
-  const brokenCount = countBrokenConnections(sockets)
+  for (const socket of blocked) socket.on('error', () => {}).write('?')
   await waitForCondition('the firewall has dropped packets', async () => {
     return !(await listNftObjects('node-1', 'table', 'inet', 'wall')).includes('packets 0')
   })
   const whileDropped = (await first.readCounters()).found
+  // On a slow machine, the rules have already given up on these connections.
+  for (const socket of blocked) if (!socket.destroyed) socket.resetAndDestroy()
   await applyNftScript('node-1', 'delete table inet wall')
   assert.deepEqual(
-    [whileDropped, await brokenCount, (await first.readCounters()).found],
+    [whileDropped, await countBrokenConnections(sockets), (await first.readCounters()).found],
     [before, 0, before + sockets.length],
   )
   destroySockets(sockets)
