@@ -107,6 +107,7 @@ test('the image contains no shell and no file that the group or other users can 
     'lib',
     'lib64',
     'metallb',
+    'nftables-agent',
     'run',
     'speaker',
     'usr',

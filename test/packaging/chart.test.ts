@@ -61,7 +61,7 @@ test("promtool accepts the chart's alerting rules", () => {
   // promtool can open /dev/stdin only if it is a pipe.
   const check = 'cat | promtool check rules --lint-fatal /dev/stdin'
   const output = execFileSync('sh', ['-c', check], { input: stringify(rule?.get('spec')) })
-  assert.match(output.toString(), /SUCCESS: 30 rules found/)
+  assert.match(output.toString(), /SUCCESS: 31 rules found/)
 })
 
 /**
@@ -135,7 +135,14 @@ const ALERTS: Readonly<{ values: string; missing: readonly string[] }>[] = [
   },
   {
     values: '{prometheus: {prometheusRule: {enabled: true}}, speaker: {enabled: false}}',
-    missing: ['DataPathFailed', 'GatewayUnreachable', 'ServiceNotAnnounced', 'SpeakerDown', 'SpeakerNotInMemberlist'],
+    missing: [
+      'AddressUnresponsive',
+      'DataPathFailed',
+      'GatewayUnreachable',
+      'ServiceNotAnnounced',
+      'SpeakerDown',
+      'SpeakerNotInMemberlist',
+    ],
   },
 ]
 for (const { values, missing } of ALERTS) {
