@@ -9,7 +9,7 @@ import { CHART_DIRECTORY } from '../../../tools/render-chart.ts'
 import { runHelm } from '../../e2e/connections-fixture.ts'
 import { applyObjects, findAddressesWonBy, retry, WORKLOADS, waitForRollout } from '../../e2e/lifecycle/fixture.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
-import { readCgroupWorkingSetMb } from '../../framework/apiserver/cgroup-limits.ts'
+import { readCgroupMemoryStatMb, readCgroupWorkingSetMb } from '../../framework/apiserver/cgroup-limits.ts'
 import { buildMetallbObject, buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
 import type { ClusterNode, KubeProxyMode } from '../../framework/cluster/cluster-node.ts'
 import { buildE2eCluster } from '../../framework/cluster/e2e-cluster.ts'
@@ -112,14 +112,18 @@ export async function waitUntilHealthy(cluster: BenchCluster): Promise<void> {
     await retry(async () => assert.equal(await waitForRespondingNode(cluster, ip), announcer))
 }
 
-/** Returns the mean working set of the speaker Pods, with all their containers, in MiB. */
+/**
+ * Returns the mean memory of the speaker Pods, with all their containers, in MiB. It leaves out the page cache, which is
+ * charged to whichever Pod reads the image first.
+ */
 export async function readSpeakerMemoryMib(cluster: BenchCluster): Promise<number> {
   let totalMb = 0
   for (const { name, config } of cluster.nodes) {
     const podName = await waitForSpeakerPod(cluster, name, isPodReady)
     const pod = await cluster.server.client.get(`/api/v1/namespaces/metallb-system/pods/${podName}`)
     const cgroup = findPodMemoryCgroup(config.cgroup, getNestedString(pod, 'metadata', 'uid'))
-    totalMb += readCgroupWorkingSetMb(cgroup ?? assert.fail(`${name} has no cgroup of the Pod ${podName}`))
+    assert.ok(cgroup, `${name} has no cgroup of the Pod ${podName}`)
+    totalMb += readCgroupWorkingSetMb(cgroup) - readCgroupMemoryStatMb(cgroup, 'active_file')
   }
   return (totalMb / cluster.nodes.length) * MIB_PER_MB
 }

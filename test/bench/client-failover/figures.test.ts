@@ -80,7 +80,7 @@ test('formatComparison shows both variants, and marks an agent that needs too mu
     { ...RESULT, event: 'idle', memoryMib: 37 },
   ])
   assert.deepEqual(table.trimEnd().split('\n').slice(-2), [
-    '| idle: working set of a speaker Pod | – | 37 MiB | 30 MiB |',
+    '| idle: memory of a speaker Pod | – | 37 MiB | 30 MiB |',
     '| idle: more than without the agent | ≤ 6 MiB | ✖ 7 MiB | – |',
   ])
 })

@@ -12,7 +12,7 @@ export type EventResult = Readonly<{
   moveMs: number
   /** False if the machine runs Linux before 6.5, so that every client is an old one. */
   hasLinearSynTimeouts: boolean
-  /** Working set of a speaker Pod. */
+  /** Memory of a speaker Pod. */
   memoryMib?: number
 }>
 
@@ -43,7 +43,7 @@ export function buildFigures(result: VariantResult): Measurement[] {
       timer: 'BFD detection time',
     })
   if (memoryMib !== undefined)
-    figures.push({ name: 'working set of a speaker Pod', value: memoryMib, unit: 'MiB', threshold: null })
+    figures.push({ name: 'memory of a speaker Pod', value: memoryMib, unit: 'MiB', threshold: null })
   const named = figures.map((figure) => ({ ...figure, name: `${event}: ${figure.name}` }))
   return variant === 'defaults' ? named : named.map((figure) => ({ ...figure, threshold: null }))
 }

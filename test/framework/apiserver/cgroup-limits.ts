@@ -72,8 +72,13 @@ export class ResourceCgroup {
 export function readCgroupWorkingSetMb(directory: string): number {
   const usage =
     readFileIfExists(join(directory, 'memory.usage_in_bytes')) ?? readFileIfExists(join(directory, 'memory.current'))
+  return Number(usage ?? Number.NaN) / 1e6 - readCgroupMemoryStatMb(directory, 'inactive_file')
+}
+
+/** Returns a field of memory.stat for a cgroup and its descendants, in MB (10^6 bytes). */
+export function readCgroupMemoryStatMb(directory: string, field: string): number {
   const stat = readFileSync(join(directory, 'memory.stat'), 'utf8')
+  const find = (name: string) => new RegExp(`^${name} (\\d+)$`, 'm').exec(stat)?.[1]
   // In cgroup v1, only the `total_` fields include the descendants.
-  const inactive = (/^total_inactive_file (\d+)$/m.exec(stat) ?? /^inactive_file (\d+)$/m.exec(stat))?.[1]
-  return (Number(usage ?? Number.NaN) - Number(inactive)) / 1e6
+  return Number(find(`total_${field}`) ?? find(field)) / 1e6
 }
