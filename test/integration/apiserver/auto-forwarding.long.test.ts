@@ -9,7 +9,7 @@ import { runIp } from '../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
 import { assertFlowsSurvive } from './load-balancing/assertions.ts'
 import { type BalancingCluster, createBalancingCluster } from './load-balancing/cluster.ts'
-import { runIn } from './load-balancing/network.ts'
+import { occupyTable, runIn } from './load-balancing/network.ts'
 import { type BalancingNode, POLLING } from './load-balancing/node.ts'
 import { Workload } from './load-balancing/workload.ts'
 
@@ -101,6 +101,14 @@ test('auto keeps the rules of the previous speaker while kube-proxy is down, and
   await runIn(node.name, 'nft flush ruleset')
   await node.startKubeProxy()
   await waitUntil(() => hasTable(node), 'the forwarding table', POLLING)
+})
+
+test('auto announces without a warning if the kernel rejects its table', async (t) => {
+  const node = cluster.getNode(3)
+  await occupyTable(t, node.name, 'metallb')
+  await node.replaceSpeakerPod()
+  await Workload.deploy(t, cluster, { ...UNBALANCED, podCounts: [0, 0, 1] })
+  await assertDeclinesSilently(node, 'the nftables agent')
 })
 
 test('auto removes its table without a warning when an eBPF data plane appears', async (t) => {

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { waitUntil } from '../../framework/netns/poll.ts'
 import { createBalancingCluster } from './load-balancing/cluster.ts'
-import { formatNodeAddresses, runIn } from './load-balancing/network.ts'
+import { formatNodeAddresses, occupyTable, runIn } from './load-balancing/network.ts'
 import { type BalancingNode, POLLING, PROXY_MODE } from './load-balancing/node.ts'
 import { type TestService, Workload } from './load-balancing/workload.ts'
 
@@ -77,4 +77,19 @@ test(`connection retry with kube-proxy in ${PROXY_MODE} mode`, async (parent) =>
     }
     await waitForRetriedAddresses(survivors, routed.ips)
   })
+
+  await parent.test(
+    'stays off without a warning if the kernel rejects its table, and forwarding goes on',
+    async (t) => {
+      const [node, next] = [cluster.getNode(1), cluster.getNode(2)]
+      await occupyTable(t, node.name, 'metallb_retry')
+      await next.killSpeaker()
+      await waitUntil(() => /"info".*cannot write its retry rules/.test(node.speakerLog), 'the rejection', POLLING)
+      const { services } = await Workload.create(t, cluster, { ...ORDINARY, podCounts: [1, 0, 0], pools: ['lan'] })
+      const { ips } = services[0] ?? assert.fail()
+      const isForwarded = async () => (await runIn(node.name, 'nft list set ip metallb services')).includes(ips[0])
+      await waitUntil(isForwarded, 'the new Service in the forwarding table', POLLING)
+      assert.doesNotMatch(node.speakerLog, /"level":"(warn|error)".*nftables/)
+    },
+  )
 })

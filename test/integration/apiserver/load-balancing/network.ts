@@ -5,9 +5,11 @@
  *   remote ── router ─┬─ lan (eth0, default route) ── nodes, client, API server
  *                     └─ dmz (eth1) ───────────────── nodes
  */
+import { spawn } from 'node:child_process'
 import type { TestContext } from 'node:test'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { NetnsHost } from '../../../framework/netns/netns-host.ts'
+import { waitUntil } from '../../../framework/netns/poll.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import { BirdRouter } from '../../../framework/routers/bird.ts'
 import { applyNftScript } from '../../netns/conn-forwarding-fixture.ts'
@@ -43,6 +45,15 @@ export async function runIn(host: string, ...commands: readonly string[]): Promi
 export async function addTable(t: TestContext, host: string, contents: string): Promise<void> {
   await applyNftScript(host, `table inet test {\n${contents}\n}`)
   t.after(() => runIn(host, 'nft delete table inet test'))
+}
+
+/** Makes the kernel reject the agent's writes to an IPv4 table for the duration of a test, as another process owns it. */
+export async function occupyTable(t: TestContext, host: string, table: string): Promise<void> {
+  const owner = spawn('ip', ['netns', 'exec', host, 'nft', '--interactive'], { stdio: ['pipe', 'ignore', 'inherit'] })
+  t.after(() => owner.kill())
+  owner.stdin.write(`add table ip ${table}; delete table ip ${table}; add table ip ${table} { flags owner; }\n`)
+  const isOwned = async () => (await runIn(host, 'nft list ruleset')).includes('flags owner')
+  await waitUntil(isOwned, `an owner of the table ${table} on ${host}`, { timeoutMs: 30_000, intervalMs: 200 })
 }
 
 /** Adds the addresses of the host numbers to a link, and brings it up. */
