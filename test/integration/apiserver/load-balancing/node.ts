@@ -139,9 +139,9 @@ export class BalancingNode {
   /** Reports whether the rules still drop unclaimed packets after a change. That would hide a failed search. */
   async isOnHold(): Promise<boolean> {
     if (!this.#processes.has('agent')) return false
-    // With --connection-forwarding=auto, the node may have no table.
-    const tables = (await runIn(this.name, 'nft list tables')).match(/ip6? metallb$/gm) ?? []
-    return (await runIn(this.name, ...tables.map((table) => `nft list set ${table} hold`))).includes('elements')
+    // With --connection-forwarding=auto, the node may have no such set.
+    const listing = await runIn(this.name, 'for family in ip ip6; do nft list set $family metallb hold || true; done')
+    return listing.includes('elements')
   }
 
   async #startSpeakerPod(hasAgent: boolean): Promise<void> {
