@@ -151,19 +151,18 @@ test('findAssignedInfrastructureAddress flags Services on a gateway or name serv
 
 const REQUEST = withMetallbAnnotations({ loadBalancerIPs: '192.0.2.3' })
 const OWN_ADDRESS_CASES = [
-  { name: 'requests it on the only node', nodes: ['n'], request: REQUEST, isReported: false },
+  { name: 'requests it on the only node', nodes: ['n'], request: REQUEST },
   { name: 'has not requested it', nodes: ['n'], request: {}, isReported: true },
-  { name: 'requests it while another node may announce it', nodes: ['n', 'o'], request: REQUEST, isReported: true },
+  { name: 'requests it, and the advertisement selects all nodes', nodes: ['n', 'o'], request: REQUEST, isWarned: true },
   {
     name: 'requests it, and the advertisement selects only that node',
     nodes: ['n', 'o'],
     advertisement: { nodeSelectors: [{ matchLabels: { host: 'n' } }] },
     request: REQUEST,
-    isReported: false,
   },
 ]
 
-for (const { name, nodes, advertisement = {}, request, isReported } of OWN_ADDRESS_CASES) {
+for (const { name, nodes, advertisement = {}, request, isReported = false, isWarned = false } of OWN_ADDRESS_CASES) {
   test(`a node's address on a Service is ${isReported ? 'a' : 'no'} problem if the Service ${name}`, () => {
     const nodeObjects = nodes.map((host, at) =>
       buildNodeObject(host, { host }, { addresses: [{ type: 'InternalIP', address: `192.0.2.${3 + at}` }] }),
@@ -172,12 +171,11 @@ for (const { name, nodes, advertisement = {}, request, isReported } of OWN_ADDRE
     const excluded = buildExcludedAddresses(loadConfig(objects, { namespace: NAMESPACE }).model)
     const service = buildService('s', { ...request, ...withIngressIps('192.0.2.3') })
     assert.equal(findAssignedInfrastructureAddress(service, excluded) !== undefined, isReported)
-    assert.equal(listInfrastructureAddresses(excluded, [service]).length, nodes.length - Number(!isReported))
+    assert.equal(listInfrastructureAddresses(excluded, [service]).length, nodes.length - Number(!isReported && !isWarned))
 
     const { allocator, reconcile } = createFixture([buildPool('a', '192.0.2.2/31')], [buildService('s', REQUEST)])
     allocator.setExcludedAddresses(excluded)
-    const isShared = nodes.length > 1 && isReported
-    assert.deepEqual(reconcile(), [`192.0.2.3${isShared ? ' with a warning' : ''}`])
+    assert.deepEqual(reconcile(), [`192.0.2.3${isWarned ? ' with a warning' : ''}`])
   })
 }
 

@@ -15,6 +15,8 @@ import {
   withPorts,
   withServiceAllocation,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
+import { buildL2Advertisement, buildNodeObject, buildPoolObject, NAMESPACE } from '../../test/framework/builders/model/kube-objects.ts'
+import { loadConfig } from '../model/config/load-config.ts'
 import type { HostUsingPoolAddress } from '../model/node/node-network.ts'
 import type { Pool } from '../model/pool/pool.ts'
 import { PoolIndex } from '../model/pool/pool-index.ts'
@@ -177,4 +179,31 @@ test('findAssignedInfrastructureAddress accepts the address of the only node fro
   const findKind = (addresses: string) =>
     findAssignedInfrastructureAddress(service, exclude([buildPool('a', addresses)]))?.kind
   assert.deepEqual([findKind('192.0.2.11/32'), findKind('192.0.2.10/31')], [undefined, 'node'])
+})
+
+/** Returns the excluded addresses of nodes at 192.0.2.11 and up, all of which may announce a pool of `addresses`. */
+function excludeAdvertisedNodes(count: number, addresses: string) {
+  const nodes = Array.from({ length: count }, (_, at) =>
+    buildNodeObject(`n${at}`, {}, { addresses: [{ type: 'InternalIP', address: `192.0.2.${11 + at}` }] }),
+  )
+  const objects = [...nodes, buildPoolObject('a', [addresses]), buildL2Advertisement('a', {})]
+  return buildExcludedAddresses(loadConfig(objects, { namespace: NAMESPACE }).model)
+}
+
+test("Allocator assigns nothing from a pool of the nodes' addresses that all nodes may announce", () => {
+  const cluster = new AllocatorFixture([buildPool('a', '192.0.2.11-192.0.2.13')])
+  cluster.setExcludedAddresses(excludeAdvertisedNodes(3, '192.0.2.11-192.0.2.13'))
+  cluster.apply(buildService('s'))
+  assert.match(cluster.results.get('default/s')?.error?.message ?? '', /192.0.2.11 is the address of Node n0/)
+})
+
+test("Allocator leaves a single server's address to its Service, without an error, when a second node joins", () => {
+  const cluster = new AllocatorFixture([buildPool('a', '192.0.2.11/32')])
+  cluster.setExcludedAddresses(excludeAdvertisedNodes(1, '192.0.2.11/32'))
+  cluster.apply(buildService('s'))
+  const [service, excluded] = [buildService('s', withIngressIps('192.0.2.11')), excludeAdvertisedNodes(2, '192.0.2.11/32')]
+  cluster.setExcludedAddresses(excluded)
+  cluster.apply(service)
+  assert.equal(summarize(cluster, 'default/s'), '192.0.2.11')
+  assert.equal(findAssignedInfrastructureAddress(service, excluded), undefined)
 })

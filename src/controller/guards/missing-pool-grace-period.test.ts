@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests the grace periods for Services whose address is in no pool, at the start of a leadership term, during a
- * restore, or during a pool change.
+ * restore, or during a pool change, and for Services that share an address and are edited one by one.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -11,6 +11,7 @@ import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.
 import { parseServiceStatus } from '../../ipam/service-status.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
 import { Controller } from '../controller.ts'
 
 const buildMetadata = (name: string, namespace: string) => ({ name, namespace, labels: {}, annotations: {} })
@@ -199,4 +200,65 @@ test('PoolChangeGracePeriod releases an address after 3 s if no new pool appears
   api.apply(NARROWED)
   assert.equal(await after(0), 'web , next 192.0.2.7')
   assert.equal(await after(3000), 'web , next 192.0.2.1')
+})
+
+const SHARERS = ['a', 'b', 'c']
+
+/** Starts a controller with three Services that share 192.0.2.7, and returns a function that edits one of them. */
+async function createSharingFixture({ retainFor, requests }: Readonly<{ retainFor?: string; requests?: boolean }> = {}) {
+  const buildSharer = (name: string, { key = 'k', port = 80 + SHARERS.indexOf(name), policy = 'Cluster' } = {}) => ({
+    ...buildAssignedService(name, '192.0.2.7'),
+    metadata: { ...buildMetadata(name, 'default'), annotations: { 'metallb.io/allow-shared-ip': key } },
+    spec: {
+      type: 'LoadBalancer',
+      selector: { app: 'x' },
+      ports: [{ port }],
+      externalTrafficPolicy: policy,
+      ...(requests && { loadBalancerIP: '192.0.2.7' }),
+    },
+  })
+  const pool = { ...A, spec: { addresses: ['192.0.2.1-192.0.2.9'], ...(retainFor && { retainFor }) } }
+  const fixture = await createFixture(pool, ...SHARERS.map((name) => buildSharer(name)))
+  await fixture.after(60_000)
+  const edit = async (...args: Parameters<typeof buildSharer>) => {
+    fixture.api.apply(buildSharer(...args))
+    await fixture.after(0)
+  }
+  return { ...fixture, edit }
+}
+
+const ALL_SHARE = 'a 192.0.2.7, b 192.0.2.7, c 192.0.2.7'
+const SHARING_EDITS = [
+  { name: 'traffic policy', change: () => ({ policy: 'Local' }) },
+  { name: 'sharing key', change: () => ({ key: 'renamed' }) },
+  { name: 'ports', change: (at: number) => ({ port: 81 + at }) },
+  { name: 'sharing key in a pool with retention', change: () => ({ key: 'renamed' }), retainFor: '1h' },
+  { name: 'sharing key while they request it', change: () => ({ key: 'renamed' }), retainFor: '1h', requests: true },
+]
+for (const { name, change, ...options } of SHARING_EDITS) {
+  test(`Controller leaves a shared address to Services that change their ${name} within 3 s`, async () => {
+    const { api, after, edit } = await createSharingFixture(options)
+    for (const [at, sharer] of SHARERS.entries()) {
+      await edit(sharer, change(at))
+      assert.equal(await after(1400), ALL_SHARE, sharer)
+    }
+    assert.equal(await after(60_000), ALL_SHARE)
+    assert.deepEqual(api.eventWrites.filter(({ type }) => type === 'Warning'), [])
+    const states = [...api.objects.values()].map(({ status }) => getNestedString(status, 'state'))
+    assert.ok(!states.includes('Retained'))
+  })
+}
+
+test('Controller moves a Service 3 s after it alone has broken a condition for sharing', async () => {
+  const { after, edit } = await createSharingFixture()
+  await edit('b', { policy: 'Local' })
+  assert.equal(await after(2900), ALL_SHARE)
+  assert.equal(await after(100), 'a 192.0.2.7, b 192.0.2.1, c 192.0.2.7')
+})
+
+test('Controller moves a Service at once that gives up its sharing key, or never had the shared address', async () => {
+  const { after, edit } = await createSharingFixture()
+  await edit('b', { key: '' })
+  await edit('d', { key: 'other' })
+  assert.equal(await after(0), 'a 192.0.2.7, b 192.0.2.1, c 192.0.2.7, d 192.0.2.2')
 })

@@ -187,3 +187,37 @@ test('ServiceL2Status writes for flapping Services do not starve another namespa
   assert.ok(position >= 0 && position < 50, `${position}`)
   statuses.close()
 })
+
+test('ServiceL2Status of the owner that stayed is deleted after a short takeover, so that the owner writes last', async () => {
+  const objects = createL2Objects()
+  objects.put('l2-y', 'default/web', { node: 'you', answer: ALL })
+  const { statuses, flush, begun } = createFixture(objects)
+  objects.watch((event) => {
+    statuses.onEvent(event)
+    statuses.set('default/web', null)
+  })
+  statuses.set('default/web', ALL)
+  await flush()
+  assert.deepEqual(begun, ['default/web'], 'the Event of the takeover is not delayed')
+  assert.deepEqual(objects.calls.slice(-3), ['delete l2-1', 'list default/web', 'delete l2-y'])
+  statuses.close()
+})
+
+const SUCCESSOR_CASES = [
+  { name: 'is kept if it is newer than that of the node that steps down', writesLast: false, expected: ['web you'] },
+  { name: 'is deleted if the node that steps down has recreated its own since', writesLast: true, expected: [] },
+]
+for (const { name, writesLast, expected } of SUCCESSOR_CASES) {
+  test(`ServiceL2Status of the new owner ${name}`, async () => {
+    const objects = createL2Objects()
+    const { statuses, flush } = createFixture(objects, { wanted: ['default/web'] })
+    await flush()
+    objects.put('l2-y', 'default/web', { node: 'you', answer: ALL })
+    if (writesLast) objects.remove('l2-1')
+    await flush()
+    statuses.set('default/web', null)
+    await flush()
+    assert.deepEqual(objects.listServiceNodes(), expected)
+    statuses.close()
+  })
+}

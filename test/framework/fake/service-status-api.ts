@@ -18,6 +18,7 @@ export class FakeServiceStatusApi<Answer> {
   readonly #form: ServiceStatusKind<Answer>
   #onEvent: ((event: ObjectWatchEvent) => void) | null = null
   #createdCount = 0
+  #version = 0
 
   constructor(form: ServiceStatusKind<Answer>) {
     this.#form = form
@@ -39,7 +40,7 @@ export class FakeServiceStatusApi<Answer> {
     const object: KubeObject = {
       apiVersion: `${group}/${version}`,
       kind,
-      metadata: { name, namespace: 'metallb-system', labels, annotations: {} },
+      metadata: { name, namespace: 'metallb-system', labels, annotations: {}, resourceVersion: String(++this.#version) },
       ...(answer === null ? {} : { status: buildServiceStatusBody(this.#form, service, { node, content: answer }) }),
     }
     this.objects.set(name, object)
