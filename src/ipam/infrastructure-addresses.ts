@@ -14,10 +14,11 @@
  * address goes on in the next pool.
  *
  * A pool whose addresses of one IP family are all withheld is dedicated: it was made for these addresses, so they are
- * assigned like those of the last row. That does not apply to the VIP, a gateway, a BGPPeer, or an address for which a
- * host outside the cluster replies.
+ * assigned like those of the last row. That does not apply to the VIP, a gateway, a BGPPeer, an address for which a
+ * host outside the cluster replies, or the address of a node if the pool's advertisements select other nodes.
  *
  * A node's address is no error if the Service requests it or its pool is dedicated, and no other node may announce it.
+ * None announces an InternalIP (plan/node-addresses.ts).
  *
  * Any host on the link can forge a probe reply. The last row therefore never decides which pool a Service gets, and
  * never causes a retained address to be reassigned.
@@ -53,9 +54,9 @@ export type ExcludedAddress = Readonly<{
   isWeak?: boolean
   /** True if the address comes from `status.networks` of a speaker's ConfigurationState. */
   isReported?: boolean
-  /** True for the address of a node if no other node may announce it, so that a Service can share it with the node. */
+  /** True for the address of a node if its pool's advertisements select no other node. */
   isShareable?: boolean
-  /** True if the address is assigned automatically after all, because its pool is dedicated to it. */
+  /** True if the address is in a dedicated pool; see `isWithheld`. */
   isDedicated?: boolean
   /** See `ControlPlaneAddress`. */
   isServing?: boolean
@@ -181,8 +182,8 @@ function markShareable(ip: Ip, owner: string, model: NodesAndBgpPeers | null): P
 }
 
 /** Returns whether the address is never assigned automatically. */
-export function isWithheld({ kind, isDedicated }: ExcludedAddress): boolean {
-  return kind !== 'hint' && !isDedicated
+export function isWithheld({ kind, isDedicated, isShareable }: ExcludedAddress): boolean {
+  return kind !== 'hint' && (!isDedicated || (kind === 'node' && !isShareable))
 }
 
 /**
@@ -226,8 +227,11 @@ export function findAssignedInfrastructureAddress(
   excluded: ExcludedAddresses,
 ): ExcludedAddress | undefined {
   return getStatusAddresses(service)
-    .map((address) => excluded.get(address))
-    .find((item) => item && item.kind !== 'hint' && !isIntendedUse(item, service))
+    .flatMap((address) => excluded.get(address) ?? [])
+    .find((item) => {
+      const isInternalIp = item.kind === 'node' && !item.isReported
+      return item.kind !== 'hint' && !isIntendedUse(isInternalIp ? { ...item, isShareable: true } : item, service)
+    })
 }
 
 /**

@@ -15,7 +15,12 @@ import {
   withPorts,
   withServiceAllocation,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import { buildL2Advertisement, buildNodeObject, buildPoolObject, NAMESPACE } from '../../test/framework/builders/model/kube-objects.ts'
+import {
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+  NAMESPACE,
+} from '../../test/framework/builders/model/kube-objects.ts'
 import { loadConfig } from '../model/config/load-config.ts'
 import type { HostUsingPoolAddress } from '../model/node/node-network.ts'
 import type { Pool } from '../model/pool/pool.ts'
@@ -201,7 +206,10 @@ test("Allocator leaves a single server's address to its Service, without an erro
   const cluster = new AllocatorFixture([buildPool('a', '192.0.2.11/32')])
   cluster.setExcludedAddresses(excludeAdvertisedNodes(1, '192.0.2.11/32'))
   cluster.apply(buildService('s'))
-  const [service, excluded] = [buildService('s', withIngressIps('192.0.2.11')), excludeAdvertisedNodes(2, '192.0.2.11/32')]
+  const [service, excluded] = [
+    buildService('s', withIngressIps('192.0.2.11')),
+    excludeAdvertisedNodes(2, '192.0.2.11/32'),
+  ]
   cluster.setExcludedAddresses(excluded)
   cluster.apply(service)
   assert.equal(summarize(cluster, 'default/s'), '192.0.2.11')

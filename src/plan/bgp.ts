@@ -20,6 +20,7 @@ import { type AssignedAddresses, failsHealthCheck, resolveAssignedAddresses } fr
 import { buildServedByOtherClusterResult, resolveFleetRoute } from './fleet-routes.ts'
 import { parseServiceHealthCheck } from './health-check.ts'
 import { findLastResortReason, LAST_RESORT_PHRASES } from './last-resort.ts'
+import { checkNodeAddresses } from './node-addresses.ts'
 import { DEPENDS_ON_ALL_NODES } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext } from './planner-input.ts'
 import { buildSkippedPlan, formatService, type SkippedPlan } from './skip-reason.ts'
@@ -45,7 +46,7 @@ export function planBgp(service: SpeakerCachedService, endpoints: readonly Endpo
   if (ads.length === 0) return explainNoAdvertisement(service, assigned, { nodeAds, node: context.node })
   const forbidden =
     checkLocalPrefConflict(ads, service, assigned) ??
-    checkNodeEligible(context) ??
+    checkNodeEligible(context, assigned) ??
     checkBetterAnnouncer(service, endpoints, { ...context, poolAds, assigned }) ??
     checkServingEndpoints(service, endpoints, context)
   if (forbidden) return forbidden
@@ -109,8 +110,10 @@ function checkLocalPrefConflict(
   return null
 }
 
-/** Returns the reason why a node cannot announce any Service regardless of the other nodes, or null if it can. */
-function checkNodeEligible({ clusterState, node }: PlanContext): SkippedPlan | null {
+/** Returns the reason why a node cannot announce these addresses regardless of the other nodes, or null if it can. */
+function checkNodeEligible({ clusterState, node }: PlanContext, { ips }: AssignedAddresses): SkippedPlan | null {
+  const foreign = checkNodeAddresses(node, ips.keys(), clusterState.model)
+  if (foreign) return buildSkippedPlan('notOwner', `node ${node} ${foreign}`)
   const state = clusterState.model.nodes.get(node)
   if (state?.networkUnavailable) {
     return buildSkippedPlan('nodeNetworkUnavailable', `node ${node} has the condition NetworkUnavailable`)
@@ -166,7 +169,7 @@ function checkBetterAnnouncer(
   const routeInput = { ips: [...assigned.ips.values()] }
   const isBetter = (other: string) => {
     if (getPenalty(other) >= penalty || clusterState.noBgpSession?.has(other)) return false
-    if (checkNodeEligible({ clusterState: nonDraining, node: other })) return false
+    if (checkNodeEligible({ clusterState: nonDraining, node: other }, assigned)) return false
     if (checkServingEndpoints(service, endpoints, { clusterState, node: other })) return false
     const otherAds = ads.filter(({ nodes }) => nodes.has(other))
     if (checkLocalPrefConflict(otherAds, service, assigned)) return false

@@ -24,6 +24,7 @@ import { getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast
 import { formatHealthCheckKey, type NodeHealthCheck, parseServiceHealthCheck } from './health-check.ts'
 import { filterUnusableInterfaces, listPoolNeighborProtocols } from './l2-usable-interfaces.ts'
 import { findL2LastResortReason } from './last-resort.ts'
+import { checkNodeAddresses } from './node-addresses.ts'
 import type { ClusterState } from './planner-input.ts'
 import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
 import { findNodesWithOnlyTerminatingEndpoints } from './terminating-endpoints.ts'
@@ -106,6 +107,8 @@ function findUnknownField(
 export type EligibilityInput = Readonly<{
   clusterState: ClusterState
   pool: Pool
+  /** The Service's addresses in canonical form. */
+  ips: readonly string[]
   /** The pool's advertisements that select the Service, on any node. */
   ads: readonly L2Advertisement[]
   /** Nodes with an endpoint that can serve, or null if endpoint location does not matter (policy Cluster). */
@@ -142,13 +145,15 @@ export function buildEligibilityInput(
   const first = assigned.ips.get(assigned.ip)
   const isInNetwork =
     (first && !clusterState.hasLegacySpeaker && clusterState.networks?.createContainsPredicate(first)) || null
-  const protocols = [...assigned.ips.keys()].map(getNeighborProtocol)
+  const ips = [...assigned.ips.keys()]
+  const protocols = ips.map(getNeighborProtocol)
   // A single-stack and a dual-stack Service can share an address, so both use the families of their pool.
   const wanted = mayShareAddress(service) ? listPoolNeighborProtocols(assigned.pool) : protocols
   const terminating = findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState)
   const common = {
     clusterState,
     pool: assigned.pool,
+    ips,
     ads,
     terminating,
     isInNetwork,
@@ -261,6 +266,8 @@ export function explainUnusableInterfaces(
 export function getIneligibleReason(node: string, input: EligibilityInput): string | null {
   const { clusterState, ads, serving, healthCheck, protocols } = input
   const state = clusterState.model.nodes.get(node)
+  const foreign = checkNodeAddresses(node, input.ips, clusterState.model)
+  if (foreign) return foreign
   if (!clusterState.speakers.has(node)) return 'has no live speaker'
   if (clusterState.l2Disabled?.has(node)) return 'has a speaker without CAP_NET_RAW'
   if (state?.networkUnavailable) return 'has the condition NetworkUnavailable'

@@ -57,7 +57,10 @@ for (const { name, names = SMALL, service = buildService(), fields, expected } o
 
 test('checkAnyNodeAnnounces names the Node whose address a Service has', () => {
   const status = checkAnyNodeAnnounces(buildService({ externalTrafficPolicy: 'Local' }), ENDPOINTS, buildState(SMALL))
-  assert.match(status?.message ?? '', /node-a may not announce the address of Node node-c.*node-c has no ready endpoint/)
+  assert.match(
+    status?.message ?? '',
+    /node-a may not announce the address of Node node-c.*node-c has no ready endpoint/,
+  )
 })
 
 test('groupEquivalentBgpNodes sets a node apart whose address is in a pool', () => {
