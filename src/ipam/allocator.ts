@@ -324,6 +324,8 @@ export class Allocator<One extends AllocatorServiceEntry> {
     }
     this.#pending.onFreed(this.table.setUnmanagedAddresses(service.key, []))
     this.#conflictDirty.add(service.key)
+    // A frozen Service may have waited for this one to follow its change, so that they can share the address again.
+    for (const ip of allocation?.ips ?? []) for (const key of this.table.listUnmanagedUsers(ip)) this.#dirty.add(key)
     const events = [...result.events, ...this.retention.onServiceConverged(service, allocation)]
     this.reservations.onServiceConverged(service, allocation)
     this.table.externallyWritten.set(service.key, [])

@@ -205,7 +205,10 @@ test('PoolChangeGracePeriod releases an address after 3 s if no new pool appears
 const SHARERS = ['a', 'b', 'c']
 
 /** Starts a controller with three Services that share 192.0.2.7, and returns a function that edits one of them. */
-async function createSharingFixture({ retainFor, requests }: Readonly<{ retainFor?: string; requests?: boolean }> = {}) {
+async function createSharingFixture({
+  retainFor,
+  requests,
+}: Readonly<{ retainFor?: string; requests?: boolean }> = {}) {
   const buildSharer = (name: string, { key = 'k', port = 80 + SHARERS.indexOf(name), policy = 'Cluster' } = {}) => ({
     ...buildAssignedService(name, '192.0.2.7'),
     metadata: { ...buildMetadata(name, 'default'), annotations: { 'metallb.io/allow-shared-ip': key } },
@@ -243,7 +246,10 @@ for (const { name, change, ...options } of SHARING_EDITS) {
       assert.equal(await after(1400), ALL_SHARE, sharer)
     }
     assert.equal(await after(60_000), ALL_SHARE)
-    assert.deepEqual(api.eventWrites.filter(({ type }) => type === 'Warning'), [])
+    assert.deepEqual(
+      api.eventWrites.filter(({ type }) => type === 'Warning'),
+      [],
+    )
     const states = [...api.objects.values()].map(({ status }) => getNestedString(status, 'state'))
     assert.ok(!states.includes('Retained'))
   })

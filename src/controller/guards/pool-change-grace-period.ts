@@ -4,10 +4,14 @@
  * objects one at a time in arbitrary order: it may shrink the old pool or change a Service's annotation before it
  * creates the new pool. Affected Services therefore keep their addresses for a short time. Deleting a pool still
  * releases its addresses immediately.
+ *
+ * The same holds for Services that share an address: the first one to be edited conflicts with those that follow.
  */
 
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../ipam/converge-service.ts'
+import { getSharingParams, isSharing } from '../../ipam/ip-sharing.ts'
+import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Service } from '../../model/service/service.ts'
 import { getAnnotation } from '../../model/service/service-annotations.ts'
@@ -23,7 +27,7 @@ export type PoolChangeGracePeriodOptions = Readonly<{
 }>
 
 /**
- * Defers the release of a Service's addresses for a few seconds, while a change that spans several pool objects may be
+ * Defers the release of a Service's addresses for a few seconds, while a change that spans several objects may be
  * only partly applied.
  */
 export class PoolChangeGracePeriod {
@@ -40,7 +44,7 @@ export class PoolChangeGracePeriod {
     const { table, clock, requeue } = this.#options
     const { key } = service
     const timer = this.#timers.get(key)
-    if (timer === null || !isPoolMissing(service, table)) {
+    if (timer === null || !(isPoolMissing(service, table) || isSharingBroken(service, table))) {
       this.forget(key)
       return false
     }
@@ -73,4 +77,16 @@ function isPoolMissing(service: Service, table: AllocationTable): boolean {
     return table.pool(service.annotations[ALLOCATED_FROM_POOL_ANNOTATION] ?? '') !== undefined
   const requestedPool = getAnnotation(service, 'address-pool') ?? ''
   return requestedPool !== '' && !table.pool(requestedPool)
+}
+
+/** Returns whether the Service wants to share an address that it was assigned, but conflicts with another user of it. */
+function isSharingBroken(service: Service, table: AllocationTable): boolean {
+  const { key, type } = service
+  const sharing = getSharingParams(service)
+  if (type !== 'LoadBalancer' || !isSharing(sharing)) return false
+  return getStatusAddresses(service).some((address) => {
+    const ip = parseIp(address)
+    const pool = ip && !table.externallyWritten.has(key, address) && table.findPool(ip)
+    return pool && table.findConflict(key, { pool: pool.name, ips: [ip], sharing })
+  })
 }
