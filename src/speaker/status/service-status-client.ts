@@ -70,9 +70,9 @@ export function createServiceStatusClient<Content>(
   }
 }
 
-/** Reduces another node's status object to its name, namespace and labels. */
+/** Reduces another node's status object to its name, namespace, labels and version. */
 function toMetadataOnly(item: AnyObject, { group, version, kind }: ApiResource): KubeObject {
-  const { name = '', namespace = '', labels = {} } = item.metadata ?? {}
-  const metadata = { name, namespace, labels, annotations: {} }
+  const { name = '', namespace = '', labels = {}, resourceVersion = '' } = item.metadata ?? {}
+  const metadata = { name, namespace, labels, resourceVersion, annotations: {} }
   return { apiVersion: `${group}/${version}`, kind, metadata }
 }

@@ -6,10 +6,13 @@
  * A node watches only its own objects, because with a thousand nodes and ten thousand Services no speaker should cache
  * all of them. For a kind with only one object per Service, the node lists other nodes' objects when it starts
  * announcing: with one request for all Services taken over at that time, or one per Service if there are few.
+ *
+ * It lists them again when it stops announcing, and deletes those that are older than its own was. Their node may have
+ * announced all along, and then writes its object and its Event again, so that the newest ones name the real owner.
  */
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
+import { compareResourceVersions, type KubeObject, type ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'
@@ -65,6 +68,8 @@ export class ServiceStatusReconciler<Answer> {
   readonly #queue: WorkQueue
   /** Services for which the objects of other nodes still have to be listed. */
   readonly #pendingLookups = new Set<string>()
+  /** The resourceVersion of this node's last write by Service key, until the lookup after it has stopped announcing. */
+  readonly #writtenVersions = new Map<string, string>()
   readonly #lookupQueue: WorkQueue
   readonly #interner: LastValueInterner<Answer>
   #isStarted = false
@@ -107,7 +112,6 @@ export class ServiceStatusReconciler<Answer> {
   /** Sets the desired status content for a Service, or null if this node does not announce it. */
   set(service: string, content: Answer | null): void {
     if (content === null) {
-      this.#pendingLookups.delete(service)
       // This is the common case for most Services on most nodes.
       if (!this.#desired.delete(service) && !this.#known.has(service)) return
       for (const { name, node } of this.#known.get(service) ?? []) {
@@ -157,17 +161,29 @@ export class ServiceStatusReconciler<Answer> {
     const services = [...this.#pendingLookups]
     for (const service of services.length > MAX_INDIVIDUAL_LOOKUPS ? [null] : services) {
       await rateLimiter.waitForSlot()
-      for (const object of await api.listOtherNodes(service)) this.#recordRemoteObject(object)
+      for (const object of await api.listOtherNodes(service)) await this.#handleRemoteObject(object)
     }
-    for (const service of services) this.#pendingLookups.delete(service)
+    for (const service of services) {
+      this.#pendingLookups.delete(service)
+      if (!this.#desired.has(service) && !this.has(service)) this.#writtenVersions.delete(service)
+    }
   }
 
-  /** Records another node's object, which must be deleted if this node announces the Service. */
-  #recordRemoteObject(object: KubeObject): void {
-    const parsed = parseL2OrBgpStatusObject(this.#options.statusKind, object)
-    if (!parsed || parsed.status.node === this.#options.node || !this.#desired.has(parsed.service)) return
-    this.#upsert(parsed.service, parsed.status)
-    if (this.#isStarted) this.#queue.add(parsed.service)
+  /** Has another node's object deleted if this node announces the Service, or has stopped and was the last to write. */
+  async #handleRemoteObject(object: KubeObject): Promise<void> {
+    const { statusKind, node, api, rateLimiter } = this.#options
+    const parsed = parseL2OrBgpStatusObject(statusKind, object)
+    if (!parsed || parsed.status.node === node) return
+    const { service, status } = parsed
+    if (this.#desired.has(service)) {
+      this.#upsert(service, status)
+      if (this.#isStarted) this.#queue.add(service)
+    } else if (
+      compareResourceVersions(object.metadata.resourceVersion ?? '', this.#writtenVersions.get(service) ?? '') < 0
+    ) {
+      await rateLimiter.waitForSlot()
+      await api.delete(status.name)
+    }
   }
 
   async #sync(service: string): Promise<void> {
@@ -185,6 +201,7 @@ export class ServiceStatusReconciler<Answer> {
         return
       }
     }
+    if (!this.#desired.has(service) && this.#writtenVersions.has(service)) this.#scheduleLookup(service)
   }
 
   #getNextAction(service: string): ServiceStatusAction<Answer> | undefined {
@@ -213,6 +230,8 @@ export class ServiceStatusReconciler<Answer> {
     if (!parsed) return this.#recordUnlabeled(object.metadata.name, present)
     const { service, status } = parsed
     if (present && status.node !== this.#options.node) return
+    if (present && this.#options.statusKind.isOnePerService)
+      this.#writtenVersions.set(service, object.metadata.resourceVersion ?? '')
     const before = this.#known.get(service)?.find(({ name }) => name === status.name)
     // Ignore the creation event, which can arrive after the status was written.
     if (present && before?.status && !status.status) return

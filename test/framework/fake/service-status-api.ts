@@ -40,7 +40,13 @@ export class FakeServiceStatusApi<Answer> {
     const object: KubeObject = {
       apiVersion: `${group}/${version}`,
       kind,
-      metadata: { name, namespace: 'metallb-system', labels, annotations: {}, resourceVersion: String(++this.#version) },
+      metadata: {
+        name,
+        namespace: 'metallb-system',
+        labels,
+        annotations: {},
+        resourceVersion: String(++this.#version),
+      },
       ...(answer === null ? {} : { status: buildServiceStatusBody(this.#form, service, { node, content: answer }) }),
     }
     this.objects.set(name, object)

@@ -191,7 +191,7 @@ test('a restarted speaker rewrites no ServiceL2Status and does not repeat the no
   await waitForNoL2Status('marker')
 })
 
-test('the speaker deletes the ServiceL2Status of a dead node when it takes over, and recreates a deleted one', async () => {
+test('the speaker deletes the ServiceL2Status of a dead node when it takes over or steps down, and recreates a deleted one', async () => {
   await startSpeaker()
   const leftover = buildMetallbObject('ServiceL2Status', 'l2-dead', {})
   const labels = {
@@ -206,6 +206,14 @@ test('the speaker deletes the ServiceL2Status of a dead node when it takes over,
   await waitForObjects(server.client, buildStatusPath('taken'), {
     holds: (objects) => objects.size === 1 && !objects.has(first.metadata.name),
     what: 'the status is recreated',
+  })
+  // The recreated status is newer than this one, which the speaker therefore deletes when it steps down.
+  const second = await waitForL2Status('taken')
+  await server.client.create({ ...leftover, metadata: { ...leftover.metadata, labels } })
+  await server.client.delete({ ...second, apiVersion: 'metallb.io/v1beta1', kind: 'ServiceL2Status' })
+  await waitForObjects(server.client, buildStatusPath('taken'), {
+    holds: (objects) => objects.size === 2 && !objects.has(second.metadata.name),
+    what: 'the status is recreated beside that of the other node',
   })
   await server.client.delete(taken)
   await waitForNoL2Status('taken')
