@@ -126,6 +126,9 @@ export class Allocator<One extends AllocatorServiceEntry> {
     if (this.#foreign.has(key)) this.onServiceDeleted(key)
     const service = this.#hasInitialState && this.#entries.get(key)?.service
     if (service) this.table.observeStatus(key, getStatusAddresses(service))
+    // A frozen Service may have waited for this change, so that they can share the address again.
+    for (const ip of service ? getStatusAddresses(service) : [])
+      for (const user of this.table.listUnmanagedUsers(ip)) this.#dirty.add(user)
     this.#pending.remove(key)
     this.#dirty.add(key)
   }
@@ -324,8 +327,6 @@ export class Allocator<One extends AllocatorServiceEntry> {
     }
     this.#pending.onFreed(this.table.setUnmanagedAddresses(service.key, []))
     this.#conflictDirty.add(service.key)
-    // A frozen Service may have waited for this one to follow its change, so that they can share the address again.
-    for (const ip of allocation?.ips ?? []) for (const key of this.table.listUnmanagedUsers(ip)) this.#dirty.add(key)
     const events = [...result.events, ...this.retention.onServiceConverged(service, allocation)]
     this.reservations.onServiceConverged(service, allocation)
     this.table.externallyWritten.set(service.key, [])
