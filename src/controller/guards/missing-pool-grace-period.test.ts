@@ -234,7 +234,7 @@ const ALL_SHARE = 'a 192.0.2.7, b 192.0.2.7, c 192.0.2.7'
 const SHARING_EDITS = [
   { name: 'traffic policy', change: () => ({ policy: 'Local' }) },
   { name: 'sharing key', change: () => ({ key: 'renamed' }) },
-  { name: 'ports', change: (at: number) => ({ port: 81 + at }) },
+  { name: 'ports', change: (at: number) => ({ port: [81, 80, 82][at] ?? 0 }) },
   { name: 'sharing key in a pool with retention', change: () => ({ key: 'renamed' }), retainFor: '1h' },
   { name: 'sharing key while they request it', change: () => ({ key: 'renamed' }), retainFor: '1h', requests: true },
 ]
