@@ -127,7 +127,7 @@ const SCENARIOS: readonly Readonly<{ name: string; scenario: FailureScenario; ex
     name: "a Service uses a node's address",
     scenario: {
       objects: [
-        buildPoolObject('nodes', ['10.0.0.1-10.0.0.2'], { autoAssign: false }),
+        buildPoolObject('nodes', ['10.0.0.1/32', '10.0.0.99/32'], { autoAssign: false }),
         buildL2Advertisement('nodes', { ipAddressPools: ['nodes'] }),
         buildService('i', { ip: '10.0.0.1' }),
       ],
