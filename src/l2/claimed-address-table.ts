@@ -19,6 +19,7 @@ type ClaimRefCounts = { allInterfaces: number; interfaces: Map<string, number> }
 export class ClaimedAddressTable {
   readonly #services = new Map<string, readonly AddressClaim[]>()
   readonly #refCounts = new Map<string, ClaimRefCounts>()
+  #restrictions: ClaimedAddressTable | undefined
 
   /** Replaces the claims of a Service. Returns the addresses whose ownership or interfaces changed, in any order. */
   set(service: string, claims: readonly AddressClaim[]): AddressClaimChange[] {
@@ -34,10 +35,31 @@ export class ClaimedAddressTable {
   }
 
   /**
+   * Replaces the restrictions of a Service: while an address (in canonical form) is claimed, it is announced only on
+   * these interfaces, also for the Services that share it. Returns the changes like `set`.
+   */
+  restrict(service: string, restrictions: readonly AddressClaim[]): AddressClaimChange[] {
+    this.#restrictions ??= new ClaimedAddressTable()
+    return this.#restrictions.set(service, restrictions).flatMap(({ ip, before, after }) => {
+      const claim = this.#merge(ip)
+      return claim ? { ip, before: before ?? claim, after: after ?? claim } : []
+    })
+  }
+
+  isRestricted(ip: string): boolean {
+    return Boolean(this.#restrictions?.get(ip))
+  }
+
+  /**
    * Returns the merged claim of all Services for an address, with sorted interface names, or null if no Service claims
    * it.
    */
   get(ip: string): AddressClaim | null {
+    const claim = this.#merge(ip)
+    return claim && (this.#restrictions?.get(ip) ?? claim)
+  }
+
+  #merge(ip: string): AddressClaim | null {
     const refCounts = this.#refCounts.get(ip)
     if (!refCounts) return null
     return { ip, interfaces: refCounts.allInterfaces > 0 ? 'all' : [...refCounts.interfaces.keys()].toSorted() }

@@ -408,6 +408,18 @@ test('L2Responder announces nothing when interfaces change and a bond keeps its 
   assert.deepEqual(sent(), [])
 })
 
+test('L2Responder announces an address again on the interface to which it is restricted', async () => {
+  const { responder, sent, nextTick, clock } = setUp([link(1), link(2)])
+  responder.set('ns/s', [buildClaim()])
+  await nextTick()
+  clock.advance(9000)
+  sent()
+  responder.restrict('ns/s', [buildClaim(['eth1']), buildClaim(['eth1'], '192.0.2.9')])
+  await nextTick()
+  assert.deepEqual(sent().toSorted(), ['eth1 reply', 'eth1 request'])
+  assert.deepEqual([...responder.listClaims()], [buildClaim(['eth1'])])
+})
+
 test('L2Responder cancels the pending announcements of an interface that goes down', async () => {
   const { responder, links, sent, nextTick, clock } = setUp([link(1)])
   responder.set('ns/s', [buildClaim()])

@@ -147,7 +147,16 @@ export class L2Responder {
   /** Replaces the claims of a Service. All changes made in one tick take effect together, in a microtask. */
   set(service: string, claims: readonly AddressClaim[]): void {
     if (claims.length > 0) this.#hasClaimed = true
-    for (const change of this.#claims.set(service, claims.flatMap(canonicalizeClaim))) {
+    this.#enqueue(this.#claims.set(service, claims.flatMap(canonicalizeClaim)))
+  }
+
+  /** Replaces the restrictions of a Service; see `ClaimedAddressTable.restrict`. They take effect like `set`. */
+  restrict(service: string, restrictions: readonly AddressClaim[]): void {
+    this.#enqueue(this.#claims.restrict(service, restrictions))
+  }
+
+  #enqueue(changes: readonly AddressClaimChange[]): void {
+    for (const change of changes) {
       if (this.#changes.size === 0) queueMicrotask(() => this.#flush())
       const before = this.#changes.get(change.ip)?.before ?? change.before
       this.#changes.set(change.ip, { ...change, before })
@@ -281,10 +290,9 @@ export class L2Responder {
       const previous = new Set(before ? this.#listInterfaces(before) : [])
       const current = after ? [...this.#listInterfaces(after)] : []
       for (const iface of previous) if (!current.includes(iface)) iface.schedule.cancel(ip)
-      this.#announcer.announce(
-        ip,
-        current.filter((iface) => !previous.has(iface)),
-      )
+      // Neighbors may have learned the MAC address of an interface that a restriction has removed.
+      const fresh = current.filter((iface) => !previous.has(iface) || this.#claims.isRestricted(ip))
+      this.#announcer.announce(ip, fresh)
       if (!after) this.#announcer.resetCount(ip)
       else if (current.length === 0) this.#warnUnreachable(after)
     }

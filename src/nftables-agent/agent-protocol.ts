@@ -16,12 +16,13 @@
  *
  *    family: 4 or 6, plus the type of the entry. The forwarding table has these types; see `TableEntry` for the others.
  *
- *      0x00  a TCP port, with packets from any source; 0x08: only from its source ranges. 0x50 and 0x58: a UDP port
+ *      0x00  a TCP port, with packets from any source; 0x08: only from its source ranges
  *      0x10  an ingress interface of the address; 0x20 transit, 0x30 asymmetric (see `ForwardingInterface`).
  *            The port is 0, and arg[0] holds the name.
  *      0x40  a source range of a port. arg[0] holds its first address, and byte 36 its prefix length.
+ *      0x50  the address is on hold (see `ForwardingEntry`). The port is 0.
  *      0x60  a bucket of the address, whose number is in `port`. arg[0] to arg[2] hold its `BucketTargets`.
- *      0x70  the address is balanced; 0x80 it has affinity, 0x90 it is on hold (see `ForwardingEntry`). The port is 0.
+ *      0x70  the address is balanced; 0x80 it has affinity. The port is 0.
  *
  *    1 whole   clears all entries; the first record of each connection, unless that is `remove`. Byte 1 has
  *              one bit for each enabled table. The next commit deletes the other tables, except those in byte 2.
@@ -78,11 +79,10 @@ const TYPES = {
   transit: 0x20,
   asymmetric: 0x30,
   source: 0x40,
-  udpPort: 0x50,
+  hold: 0x50,
   bucket: 0x60,
   balanced: 0x70,
   affinity: 0x80,
-  hold: 0x90,
 } as const
 const MATCH_OFFSET = 20
 const PREFIX_BITS_OFFSET = 36
@@ -136,14 +136,12 @@ export type ForwardingInterface = Readonly<{ name: string; role: 'ingress' | 'as
 export type BucketTargets = readonly (Ip | undefined)[]
 
 /**
- * Specifies where this node forwards a packet for `ip` and `port` that belongs to no local flow. Only `port`, `isUdp`
+ * Specifies where this node forwards a TCP packet for `ip` and `port` that belongs to no local flow. Only `port`
  * and `sourceRanges` may differ between the entries of an address.
  */
 export type ForwardingEntry = Readonly<{
   ip: Ip
   port: number
-  /** UDP needs `buckets`. */
-  isUdp?: boolean
   /** Bucket 0, which is used without `buckets`. If it is empty, this node only counts the connections that reach it. */
   targets: BucketTargets
   /** The 256 buckets of a balanced address, which also distribute new flows. */
@@ -263,8 +261,8 @@ function encodeRecord(type: number, ip: Ip, port = 0): Buffer {
 }
 
 /** Encodes the `put` record of a forwarded port. Port 0 denotes the rule that rejects packets which match no Service. */
-export function encodePortRecord({ ip, port, isUdp, sourceRanges }: Omit<ForwardingEntry, 'targets'>): Buffer {
-  return encodeRecord((isUdp ? TYPES.udpPort : TYPES.port) | (sourceRanges ? RESTRICTED_FLAG : 0), ip, port)
+export function encodePortRecord({ ip, port, sourceRanges }: Omit<ForwardingEntry, 'targets'>): Buffer {
+  return encodeRecord(TYPES.port | (sourceRanges ? RESTRICTED_FLAG : 0), ip, port)
 }
 
 /**

@@ -157,12 +157,8 @@ test("the connection forwarding table replaces a port's entry when it gets sourc
 test('a connection forwarding entry is encoded in the documented 84-byte record layout', () => {
   const entry = { ip: ADDRESS, port: 443, targets: [undefined, ip('10.0.0.2')] }
   assert.deepEqual(
-    [encodePortRecord(entry), encodePortRecord({ ...entry, isUdp: true }), ...encodeAddressRecords(entry)].map(
-      (record) => record.toString('hex'),
-    ),
-    ['020401bbc0000201', '025401bbc0000201', `02640000${'c0000201'.padEnd(64, '0')}0a000002`].map((hex) =>
-      hex.padEnd(168, '0'),
-    ),
+    [encodePortRecord(entry), ...encodeAddressRecords(entry)].map((record) => record.toString('hex')),
+    ['020401bbc0000201', `02640000${'c0000201'.padEnd(64, '0')}0a000002`].map((hex) => hex.padEnd(168, '0')),
   )
 })
 

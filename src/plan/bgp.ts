@@ -19,7 +19,7 @@ import { buildPeerRoutes, doesAdvertisementTargetPeer } from './bgp-routes.ts'
 import { type AssignedAddresses, failsHealthCheck, resolveAssignedAddresses } from './eligibility.ts'
 import { buildServedByOtherClusterResult, resolveFleetRoute } from './fleet-routes.ts'
 import { parseServiceHealthCheck } from './health-check.ts'
-import { findLastResortReason, LAST_RESORT_PHRASES } from './last-resort.ts'
+import { findLastResortReason, LAST_RESORT_PHRASES, mayBeBalanced } from './last-resort.ts'
 import { checkNodeAddresses } from './node-addresses.ts'
 import { DEPENDS_ON_ALL_NODES } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext } from './planner-input.ts'
@@ -156,7 +156,9 @@ function checkBetterAnnouncer(
   const getLeavingReason = (name: string) =>
     draining && name === node ? null : describeNodeLeaving(name, clusterState)
   const terminating = findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState)
+  const isStale = (name: string) => mayBeBalanced(service, assigned.pool) && yieldsWithoutAgent(name, endpoints, clusterState)
   const getPenalty = (name: string) =>
+    (isStale(name) ? 2 : 0) +
     LAST_RESORT_PENALTIES[findLastResortReason(name, clusterState) ?? 'none'] +
     (terminating.has(name) ? 8 : 0) +
     (healthCheck && failsHealthCheck(name, healthCheck, clusterState) ? 4 : 0) +
@@ -190,6 +192,11 @@ function checkBetterAnnouncer(
       `node ${node} ${LAST_RESORT_PHRASES[lastResort]}, and others announce ${formatService(service)}`,
     )
   }
+  if (isStale(node))
+    return buildSkippedPlan(
+      'notOwner',
+      `node ${node} ${LAST_RESORT_PHRASES.agentMissing}, and others announce ${formatService(service)}`,
+    )
   if (terminating.has(node)) {
     return buildSkippedPlan(
       'noLocalEndpoints',
@@ -198,6 +205,14 @@ function checkBetterAnnouncer(
   }
   const message = `node ${node} fails the health check of ${formatService(service)} on port ${healthCheck?.port}, which others pass`
   return buildSkippedPlan('healthCheckFailing', message)
+}
+
+/** Reports whether a node has no working nftables agent, while one in its subnet can forward its connections to it. */
+function yieldsWithoutAgent(node: string, endpoints: readonly Endpoint[], { model, networks, lastResort }: ClusterState): boolean {
+  const [ip] = model.nodes.get(node)?.addresses ?? []
+  if (!ip || !lastResort?.get(node)?.isAgentMissing) return false
+  const isNeighbor = networks?.createContainsPredicate(ip)
+  return endpoints.some(({ nodeName }) => nodeName && isNeighbor?.(nodeName) && !lastResort.get(nodeName)?.isAgentMissing)
 }
 
 /** Returns why a node is leaving ("being deleted", "shutting down" or "drained"), or null if it is not. */

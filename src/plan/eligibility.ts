@@ -23,7 +23,7 @@ import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 import { getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import { formatHealthCheckKey, type NodeHealthCheck, parseServiceHealthCheck } from './health-check.ts'
 import { filterUnusableInterfaces, listPoolNeighborProtocols } from './l2-usable-interfaces.ts'
-import { findL2LastResortReason } from './last-resort.ts'
+import { findL2LastResortReason, mayBeBalanced } from './last-resort.ts'
 import { checkNodeAddresses } from './node-addresses.ts'
 import type { ClusterState } from './planner-input.ts'
 import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
@@ -125,6 +125,8 @@ export type EligibilityInput = Readonly<{
   protocols: readonly NeighborProtocol[]
   /** A node that can answer all of these protocols is preferred to one that cannot. */
   preferredProtocols: readonly NeighborProtocol[]
+  /** The result of `mayBeBalanced`. */
+  isBalanced: boolean
 }>
 
 /**
@@ -159,6 +161,7 @@ export function buildEligibilityInput(
     isInNetwork,
     protocols,
     preferredProtocols: clusterState.hasLegacySpeaker ? [] : wanted,
+    isBalanced: mayBeBalanced(service, assigned.pool),
   }
   if (service.externalTrafficPolicy === 'Cluster') return { ...common, serving: null, healthCheck }
   const serving = new Set<string>()
@@ -217,7 +220,14 @@ function applyFailbackHoldDown(nodes: string[], { failback, drained }: ClusterSt
  * Penalties for ranking last. A node that cannot forward is worse than any other. One that can is still better than a
  * node with one of the defects that `createL2ElectionPenaltyFunction` lists.
  */
-export const LAST_RESORT_PENALTIES = { notReady: 128, gateway: 64, flapping: 2, controlPlane: 1, none: 0 } as const
+export const LAST_RESORT_PENALTIES = {
+  notReady: 128,
+  gateway: 64,
+  flapping: 2,
+  agentMissing: 2,
+  controlPlane: 1,
+  none: 0,
+} as const
 
 /**
  * Returns a function that computes a node's penalty in the Layer 2 election. In descending weight, a node is penalized

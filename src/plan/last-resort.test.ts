@@ -13,10 +13,12 @@ import {
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { mustParseIp } from '../../test/framework/builders/plan/return-path-fixture.ts'
 import type { Node } from '../model/node/node.ts'
+import { parseCidr } from '../net/prefix.ts'
 import { planBgp } from './bgp.ts'
 import { PlanDependencyIndex } from './dependency-index.ts'
 import { groupEquivalentBgpNodes } from './equivalent-bgp-nodes.ts'
 import { planL2 } from './l2.ts'
+import { NodeSubnetIndex } from './node-subnet-index.ts'
 import { MAX_SPEAKERS_FOR_FULL_ELECTION } from './plan-node-dependencies.ts'
 import type { ClusterState, LastResortState } from './planner-input.ts'
 
@@ -183,3 +185,62 @@ test('PlanDependencyIndex replans all Services of a last resort when another nod
 test('groupEquivalentBgpNodes separates a node that is not ready', () => {
   assert.deepEqual(groupEquivalentBgpNodes(buildCluster({ a: NOT_READY })), [['a'], ['b']])
 })
+
+const UDP_ONLY = { ports: [{ protocol: 'UDP', port: 53 }] }
+const AGENT_CASES = [
+  { name: 'yields a balanced address', l2: 'b', bgp: 'b' },
+  { name: 'serves the only Pod', pods: ['a'], l2: 'a', bgp: 'a' },
+  { name: 'keeps an address of another pool', loadBalancing: false, l2: 'a', bgp: 'ab' },
+  { name: 'keeps a Cluster Service', service: { externalTrafficPolicy: 'Cluster' } as const, l2: 'a', bgp: 'ab' },
+  { name: 'keeps a Service without a TCP port', service: UDP_ONLY, l2: 'a', bgp: 'ab' },
+  {
+    name: 'yields a UDP Service that may share a balanced address',
+    service: { ...UDP_ONLY, annotations: { 'metallb.io/allow-shared-ip': 'k' } },
+    l2: 'b',
+    bgp: 'b',
+  },
+  { name: 'yields to a labelled control-plane node', b: LABELLED, l2: 'b', bgp: 'b' },
+  { name: 'keeps the only route of its subnet', subnetOfB: '10.9.0.0/24', l2: 'a', bgp: 'ab' },
+]
+for (const {
+  name,
+  pods = NODES,
+  loadBalancing = true,
+  service,
+  b,
+  subnetOfB = '10.0.0.0/24',
+  ...expected
+} of AGENT_CASES) {
+  test(`a node without a working nftables agent ${name}`, () => {
+    const subnets = Object.entries({ a: '10.0.0.0/24', b: subnetOfB })
+    const clusterState = buildClusterState(
+      {
+        nodes: [buildNode('a', { addresses: [mustParseIp('10.0.0.200')] }), buildNode('b', b)],
+        pools: [
+          {
+            ...buildPool('lan', '10.0.0.0/25'),
+            ...(loadBalancing && { loadBalancing: 'DirectServerReturn' as const }),
+          },
+        ],
+        l2: [buildL2Advertisement(NODES, { scores: new Map([['a', 1]]) })],
+        bgp: [buildBgpAdvertisement(NODES)],
+        peers: [buildPeer('tor', NODES)],
+      },
+      {
+        ...publishForA({ isAgentMissing: true }),
+        ignoreExcludeLabel: null,
+        networks: new NodeSubnetIndex(
+          new Map(subnets.map(([node, text]) => [node, [parseCidr(text) ?? assert.fail()]])),
+        ),
+      },
+    )
+    const [local, endpoints] = [
+      buildService({ externalTrafficPolicy: 'Local', ...service }),
+      pods.map((node) => buildReadyEndpoint(node)),
+    ]
+    const [l2, bgp] = [planL2, planBgp].map((plan) =>
+      NODES.filter((node) => plan(local, endpoints, { clusterState, node }).announce).join(''),
+    )
+    assert.deepEqual({ l2, bgp }, expected)
+  })
+}

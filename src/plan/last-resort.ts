@@ -5,6 +5,8 @@
  */
 import { getExcludeLabelEffect, type Node } from '../model/node/node.ts'
 import type { Pool } from '../model/pool/pool.ts'
+import { mayShareAddress } from '../model/service/compatibility.ts'
+import { hasTcpPort, type SpeakerCachedService } from '../model/service/service.ts'
 import { formatIp } from '../net/ip.ts'
 import { getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import type { ClusterState, LastResortState } from './planner-input.ts'
@@ -14,6 +16,7 @@ export const LAST_RESORT_PHRASES = {
   notReady: 'is not ready yet',
   gateway: "has lost the pool's gateway",
   flapping: 'has a bridge whose carrier flaps',
+  agentMissing: 'has no working nftables agent',
   controlPlane: 'is a control-plane node with the exclude label',
 } as const
 
@@ -31,21 +34,36 @@ export function findLastResortReason(node: string, clusterState: ClusterState): 
   return hasExcludeLabel ? 'controlPlane' : null
 }
 
-/** The pool of a Layer 2 election, and the protocols (ARP, NDP) whose gateways matter. */
-type L2Scope = Readonly<{ clusterState: ClusterState; pool: Pool; preferredProtocols: readonly NeighborProtocol[] }>
+/**
+ * Reports whether the address of a Service may be balanced (docs/concepts/load-balancing.md). A node without a working
+ * nftables agent then ranks last, because its rules may send new connections to Pods that are gone.
+ */
+export function mayBeBalanced(service: SpeakerCachedService, { loadBalancing }: Pool): boolean {
+  const isLocal = service.externalTrafficPolicy === 'Local'
+  return Boolean(loadBalancing) && isLocal && (hasTcpPort(service) || mayShareAddress(service))
+}
+
+/** The pool of a Layer 2 election, the protocols (ARP, NDP) whose gateways matter, and the result of `mayBeBalanced`. */
+type L2Scope = Readonly<{
+  clusterState: ClusterState
+  pool: Pool
+  preferredProtocols: readonly NeighborProtocol[]
+  isBalanced: boolean
+}>
 
 /** Returns the most serious reason why a node ranks last in a Layer 2 election, or null if there is none. */
 export function findL2LastResortReason(
   node: string,
-  { clusterState, pool, preferredProtocols }: L2Scope,
+  { clusterState, pool, preferredProtocols, isBalanced }: L2Scope,
 ): LastResortReason | null {
-  const { isNotReady, hasExcludeLabel, lostGateways, flappingPools } = getState(node, clusterState)
+  const { isNotReady, hasExcludeLabel, lostGateways, flappingPools, isAgentMissing } = getState(node, clusterState)
   // MetalLB's speakers know only the label. They never elect a node that has it, so they agree if it ranks last.
   if (!clusterState.hasLegacySpeaker) {
     if (isNotReady) return 'notReady'
     const isLost = (ip: string) => lostGateways?.has(ip) && preferredProtocols.includes(getNeighborProtocol(ip))
     if (lostGateways?.size && Object.values(pool.gateways).map(formatIp).some(isLost)) return 'gateway'
     if (flappingPools?.has(pool.name)) return 'flapping'
+    if (isBalanced && isAgentMissing) return 'agentMissing'
   }
   return hasExcludeLabel ? 'controlPlane' : null
 }

@@ -18,8 +18,8 @@ static void check_forwarding_entry(const struct list_entry *entry, size_t addres
   bool is_bucket_zero = key->type == ENTRY_BUCKET_ZERO;
   uint32_t bucket;
   memcpy(&bucket, key->match, sizeof bucket);
-  assert(key->type <= ENTRY_HOLD || (is_bucket_zero && is_zero(key->match, 16)));
-  assert(key->type == ENTRY_PORT || has_port == (key->type == ENTRY_SOURCE || key->type == ENTRY_UDP_PORT));
+  assert(key->type <= ENTRY_AFFINITY || (is_bucket_zero && is_zero(key->match, 16)));
+  assert(key->type == ENTRY_PORT || has_port == (key->type == ENTRY_SOURCE));
   assert(!entry->desired.in_extra_set[EXTRA_ANY_SOURCE] || (is_service && entry->desired.listed));
   if (key->type == ENTRY_BUCKET) assert(bucket > 0 && bucket <= BUCKETS && is_zero(key->match + 4, 12));
   for (int i = 0; i < MAX_TARGETS; i++) assert(is_zero(entry->desired.targets[i] + address_bytes, 16 - address_bytes));

@@ -20,7 +20,7 @@ import { pollUntil } from '../framework/netns/poll.ts'
 const SCREENSHOT_PATH = join(import.meta.dirname, '../../build/test/page/load-balancing.png')
 const EXPLAIN = 'kubectl metallb explain service default/web'
 const SHARES = /node-1\W+1 ready Pod, 25%\W+node-2\W+1 ready Pod, 25%\W+node-3\W+2 ready Pods, 50%/
-const REQUESTS = 'for i in $(seq 40); do curl -sSf --max-time 5 http://192.168.1.240/ || exit 1; done'
+const REQUESTS = 'for i in $(seq 40); do curl -sSf --max-time 5 http://192.168.1.220/ || exit 1; done'
 
 let shell: ReaderShell
 let guide: DocPageRunner

@@ -84,18 +84,6 @@ for (const { name, add } of [
   })
 }
 
-test('a fragmented datagram reaches the same Pod as the small ones of its balanced flow', async (t) => {
-  const workload = await Workload.deploy(t, cluster, { podCounts: [1, 2, 5] })
-  const large = '?'.repeat(5000)
-  for (const { client, targets } of workload.services) {
-    const udp = targets.filter(({ protocol }) => protocol === 'UDP')
-    const ask = await openFlows(t, client, Array.from({ length: 100 }, () => udp).flat())
-    const pods = await ask(large)
-    assert.deepEqual([...new Set(pods)].toSorted(), workload.listReadyPods())
-    assert.deepEqual([await ask(), await ask(large)], [pods, pods])
-  }
-})
-
 test('balanced connections survive forged SYNs that the new owners of their buckets answer', async (t) => {
   await assertMovedFlowsSurvive(t, async ({ client, ips }) => {
     const rule = `tcp flags & (syn | ack) == syn | ack tcp ackseq ${FORGED_SEQUENCE + 1} counter`

@@ -28,6 +28,8 @@ import { type TestService, Workload } from '../integration/apiserver/load-balanc
 const SEED = Number(process.env['LOAD_BALANCING_SEED'] ?? 1)
 /** The Pods also count invalid packets, and late ones of earlier tests. */
 const MAX_COUNTER_ERROR = 0.01
+/** Longer than the grace periods of the search for a node whose speaker runs. */
+const LONG_AGENT_OUTAGE_MS = 70_000
 
 let cluster: BalancingCluster
 
@@ -102,7 +104,7 @@ test('balanced connections survive a link flap that the other speakers detect', 
     }
     await workload.settle()
   }
-  await assertFlowsSurvive(t, workload, flap, { brokenUdp: Infinity, failed: 0.01 })
+  await assertFlowsSurvive(t, workload, flap, { failed: 0.01 })
 })
 
 test('load balancing keeps each client of a Service with session affinity on one Pod', async (t) => {
@@ -140,7 +142,7 @@ test('connection forwarding keeps the connections of a Cluster Service on six no
     for (let i = 0; i < 8; i++)
       await drainOnly(workload, [await workload.findAnnouncer(), ...shuffle(cluster.nodes).slice(0, i % 5)])
   }
-  await assertFlowsSurvive(t, workload, move, { brokenUdp: Infinity })
+  await assertFlowsSurvive(t, workload, move)
 })
 
 test('connection forwarding lets the connections of an unbalanced Service resume after a conntrack flush', async (t) => {
@@ -159,15 +161,14 @@ test('load balancing gives no weight to a node that has booted without the agent
   await workload.powerOff(backend)
   const pods = workload.listReadyPods()
   await backend.boot({ hasAgent: false })
-  // The node still serves the flows that the router sends to it.
-  await workload.settle(({ pool }) => (pool === 'lan' ? pods : workload.listReadyPods()))
-  await assertEvenLoad(t, workload.services.slice(0, 1), pods)
+  await workload.settle()
+  await assertEvenLoad(t, workload.services, pods)
 })
 
-test('an announcer that has booted without the agent serves all flows itself', async (t) => {
+test('an announcer that has booted without the agent leaves the address to the others', async (t) => {
   const workload = await Workload.deploy(t, cluster, { podCounts: [2, 2, 2], pools: ['lan'] })
   const announcer = await workload.findAnnouncer()
-  const pods = workload.listReadyPods([announcer])
+  const pods = listPodsWithout(workload, announcer)
   t.after(() => announcer.replaceSpeakerPod())
   await announcer.powerOff()
   await announcer.boot({ hasAgent: false })
@@ -182,9 +183,10 @@ test('load balancing gives no weight to a node whose agent has died, and its flo
   t.after(() => backend.replaceSpeakerPod())
   await assertFlowsSurvive(t, workload, async () => {
     await backend.killAgent()
-    await workload.settle(({ pool }) => (pool === 'lan' ? pods : null))
+    await workload.settle()
+    await sleep(LONG_AGENT_OUTAGE_MS)
   })
-  await assertEvenLoad(t, workload.services.slice(0, 1), pods)
+  await assertEvenLoad(t, workload.services, pods)
 })
 
 for (const { dataPlane, link } of [

@@ -2,7 +2,7 @@
 /** Decides which nodes take part in the load balancing of a Service (docs/concepts/load-balancing.md), and from when. */
 import { isDeepStrictEqual } from 'node:util'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
-import type { SpeakerCachedService } from '../../model/service/service.ts'
+import { hasTcpPort, type SpeakerCachedService } from '../../model/service/service.ts'
 import { planBgp } from '../../plan/bgp.ts'
 import {
   buildEligibilityInput,
@@ -38,14 +38,14 @@ export type EndpointCounts = ReadonlyMap<string, number>
 
 /**
  * Counts the endpoints on the nodes that an advertisement selects for a Service. Returns null unless the Service has
- * externalTrafficPolicy Local and its pool has spec.loadBalancing.
+ * externalTrafficPolicy Local and a TCP port, and its pool has spec.loadBalancing.
  */
 export function countBalancedEndpoints(
   service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   { model }: ClusterState,
 ): EndpointCounts | null {
-  if (service.externalTrafficPolicy !== 'Local') return null
+  if (service.externalTrafficPolicy !== 'Local' || !hasTcpPort(service)) return null
   const assigned = resolveAssignedAddresses(service, model)
   if (!assigned.ok || !assigned.pool.loadBalancing) return null
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, { model })

@@ -35,7 +35,8 @@ export function assignBucketOwners(weights: ReadonlyMap<string, number>): readon
 
 /**
  * Returns the buckets of the node named `self`. `searched` has the nodes that may hold flows, including all in `weights`.
- * Their order in a search ignores the weights, so that nodes which disagree about those still find every flow.
+ * Their order in a search ignores the weights, so that nodes which disagree about those still find every flow. A node that
+ * cannot forward comes last, so that its connections are found and no others depend on it.
  */
 export function planBuckets(
   self: string,
@@ -50,9 +51,10 @@ export function planBuckets(
       .map(({ node, scores }) => ({ node, score: scores[bucket] ?? 0 }))
       .toSorted((a, b) => a.score - b.score)
       .slice(0, MAX_NODES_PER_FORWARDED_PACKET)
+      .toSorted((a, b) => Number(b.node.canForward) - Number(a.node.canForward))
     return {
       first: omitSelf(order[0]?.node),
-      next: order.find(({ score }) => score > (ownScores[bucket] ?? 0))?.node,
+      next: order.find(({ node, score }) => !node.canForward || score > (ownScores[bucket] ?? 0))?.node,
       owner: omitSelf(searched.find(({ name }) => name === owner)),
     }
   })

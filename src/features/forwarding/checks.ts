@@ -80,7 +80,7 @@ function checkBalancing(snapshot: ClusterSnapshot): CheckOutcome {
       : []
   })
   const { length } = rows.filter(({ balancingTargets }) => balancingTargets)
-  const hint = length < rows.length ? '; balancing needs Pods on two nodes of one subnet' : ''
+  const hint = length < rows.length ? '; balancing needs a TCP port, and Pods on two nodes of one subnet' : ''
   return {
     findings: [...ofNodes, ...ofServices],
     summary: `${length} of ${formatPluralizedCount(rows.length, 'Service')} balanced${hint}`,

@@ -5,7 +5,7 @@ import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import type { ConfigurationState } from '../../model/configuration-state.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
-import type { Service } from '../../model/service/service.ts'
+import { hasTcpPort, type Service } from '../../model/service/service.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import { countBalancedEndpoints, findBalancingTargets } from './balancing.ts'
 import { findNodeObstacle, listBalancedFamilies, parseBalancingReports } from './balancing-report.ts'
@@ -47,7 +47,13 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
   const pool = clusterState?.model.pools.find(({ name }) => name === row.pool)
   if (!clusterState || !pool?.loadBalancing || !row.announcers?.length) return []
   const counts = countBalancedEndpoints(service, knownEndpoints ?? [], clusterState)
-  if (!counts) return [buildFact(null, 'left to kube-proxy, because externalTrafficPolicy is Cluster')]
+  if (!counts)
+    return [
+      buildFact(
+        null,
+        `left to kube-proxy, because ${hasTcpPort(service) ? 'externalTrafficPolicy is Cluster' : 'only TCP is balanced'}`,
+      ),
+    ]
   if (!knownEndpoints || !states) return [buildFact(null, 'unknown without EndpointSlices and ConfigurationStates')]
   const live = states.filter(({ node }) => clusterState.speakers.has(node))
   const reports = parseBalancingReports(live).filter((report) => report.service === service.key)
@@ -73,7 +79,7 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
   }
   const summary =
     families.length > 0
-      ? "direct server return; shares of the new flows that are balanced in each node's subnet, up to 10 s old"
+      ? "direct server return; shares of the new TCP connections that are balanced in each node's subnet, up to 10 s old"
       : 'not balanced, as far as the announcing nodes report'
   return [buildFact(null, summary), ...[...counts.keys()].toSorted().map(explainNode)]
 }

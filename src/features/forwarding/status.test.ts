@@ -67,10 +67,13 @@ const CASES: readonly Readonly<{
 }>[] = [
   {
     protocol: 'l2',
-    fields: { externalTrafficPolicy: 'Local', ports: [UDP, { protocol: 'SCTP', port: 9 }] },
+    fields: {
+      externalTrafficPolicy: 'Local',
+      ports: [{ protocol: 'TCP', port: 80 }, UDP, { protocol: 'SCTP', port: 9 }],
+    },
     summary: ALL,
     isBalanced: true,
-    expected: /^preserved for TCP and UDP.*;not preserved on 9\/SCTP$/,
+    expected: /^preserved for TCP: .* nodes with Pods.*;not preserved on 443\/UDP and 9\/SCTP$/,
   },
   {
     protocol: 'l2',

@@ -126,11 +126,8 @@ export function explainConnectionForwarding(
       nodesWithoutFamily: forwardingNodes.filter(isMissingFamily),
     }
   })
-  const protocols = isBalanced ? ['TCP', 'UDP'] : ['TCP']
-  const others = service.ports.filter(({ protocol }) => !protocols.includes(protocol))
-  const excessPorts = protocols.flatMap((one) =>
-    service.ports.filter(({ protocol }) => protocol === one).slice(MAX_CONNECTION_FORWARDING_PORTS),
-  )
+  const others = service.ports.filter(({ protocol }) => protocol !== 'TCP')
+  const excessPorts = service.ports.filter(({ protocol }) => protocol === 'TCP').slice(MAX_CONNECTION_FORWARDING_PORTS)
   const description = isBalanced
     ? describeBalancedSearch(forwardingNodes.length)
     : describeForwarding(bgp.length > 0 ? eligibleNodes.length : null)
@@ -157,7 +154,7 @@ export function explainConnectionForwarding(
       ? [
           buildFact(
             null,
-            `not preserved on ${formatPorts(excessPorts)}: only the first ${MAX_CONNECTION_FORWARDING_PORTS} ports of a protocol are forwarded`,
+            `not preserved on ${formatPorts(excessPorts)}: only the first ${MAX_CONNECTION_FORWARDING_PORTS} TCP ports are forwarded`,
           ),
         ]
       : []),
@@ -207,6 +204,6 @@ function describeBalancedSearch(nodes: number): ExplainFact {
     : {
         ok: true,
         subject: '',
-        text: 'preserved for TCP and UDP: a node forwards unknown flows to the other nodes with Pods, within its own network',
+        text: 'preserved for TCP: a node forwards unknown connections to the other nodes with Pods, within its own network',
       }
 }

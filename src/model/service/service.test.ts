@@ -238,10 +238,10 @@ test('trimServiceForSpeaker keeps 101 ports with their protocols for traffic met
   })
 })
 
-test('trimServiceForSpeaker keeps the first 100 TCP ports and the UDP ports for connection forwarding', () => {
+test('trimServiceForSpeaker keeps the first 100 TCP ports for connection forwarding', () => {
   const ports = Array.from({ length: 1000 }, (_, at) => ({ port: at + 1, ...(at < 5 && { protocol: 'UDP' }) }))
   assert.deepEqual(trimServiceForSpeaker(buildService({ ports }), { keepsPorts: true }).spec, {
-    ports: ports.slice(0, 105),
+    ports: ports.slice(5, 105),
   })
 })
 

@@ -89,7 +89,7 @@ const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
 
 /** Which ports of a Service a speaker caches in addition to those of its data path probes. */
 export type ServiceTrimOptions = Readonly<{
-  /** Keeps the TCP and UDP ports for connection forwarding and load balancing. */
+  /** Keeps the TCP ports for connection forwarding and load balancing. */
   keepsPorts?: boolean
   /** Keeps the ports of all protocols for traffic metrics. */
   keepsAllProtocols?: boolean
@@ -121,11 +121,7 @@ export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOp
 function selectPortFields(spec: unknown, { keepsPorts, keepsAllProtocols }: ServiceTrimOptions): object {
   const ranges = getNestedList(spec, 'loadBalancerSourceRanges')
   const all = getNestedList(spec, 'ports')
-  const needed = new Set(
-    keepsPorts
-      ? [...selectConnectionForwardingPorts(all), ...selectConnectionForwardingPorts(all, 'UDP')]
-      : selectDataPathProbePorts(all),
-  )
+  const needed = new Set(keepsPorts ? selectConnectionForwardingPorts(all) : selectDataPathProbePorts(all))
   // One port beyond the limit is kept, so that the speaker can report that some are not counted.
   const ports = all
     .filter((port, index) => needed.has(port) || (keepsAllProtocols && index <= MAX_TRAFFIC_METRICS_PORTS))
@@ -153,12 +149,17 @@ export const MAX_CONNECTION_FORWARDING_PORTS = 100
 
 /**
  * Returns the Service ports whose established connections are forwarded to their original node after the traffic has
- * moved: the first `MAX_CONNECTION_FORWARDING_PORTS` ports of a protocol. Accepts parsed or unstructured ports.
+ * moved: the first `MAX_CONNECTION_FORWARDING_PORTS` TCP ports. Accepts parsed or unstructured ports.
  */
-export function selectConnectionForwardingPorts<Port>(ports: readonly Port[], protocol = 'TCP'): readonly Port[] {
+export function selectConnectionForwardingPorts<Port>(ports: readonly Port[]): readonly Port[] {
   return ports
-    .filter((port) => (getNestedString(port, 'protocol') || 'TCP') === protocol)
+    .filter((port) => (getNestedString(port, 'protocol') || 'TCP') === 'TCP')
     .slice(0, MAX_CONNECTION_FORWARDING_PORTS)
+}
+
+/** Reports whether a Service has a TCP port. Only those are forwarded and balanced. */
+export function hasTcpPort({ ports }: Pick<Service, 'ports'>): boolean {
+  return ports.some(({ protocol }) => protocol === 'TCP')
 }
 
 const NO_ANNOTATIONS = Object.freeze({})

@@ -17,7 +17,6 @@ const char *format_source_set(uint32_t prefix_bits) {
 }
 
 void add_rate_limit_rules(const struct family *family, struct rate_limit limit) {
-  int verdict = limit.excess_chain ? NFT_GOTO : NF_DROP;
   uint64_t packets = limit.packets_per_second;
   const struct rate rates[] = {{NFT_LIMIT_PKTS, packets}, {NFT_LIMIT_PKT_BYTES, packets * BYTES_PER_PACKET}};
   /* One client gets a quarter of the limit, so it cannot starve the others. Hash buckets bound the size of the sets. */
@@ -30,12 +29,12 @@ void add_rate_limit_rules(const struct family *family, struct rate_limit limit) 
     load_hash_at(0, family->client_bytes, (struct hash){0, 1024, limit.seed});
     if_over_rate_per_key(CLIENT_SETS[i], client_rate);
     increment_counter(limit.counter);
-    set_verdict(verdict, limit.excess_chain);
+    set_verdict(NF_DROP, NULL);
   }
   for (int i = 0; i < 2; i++) {
     begin_rule(limit.chain);
     if_over_rate(rates[i]);
     increment_counter(limit.counter);
-    set_verdict(verdict, limit.excess_chain);
+    set_verdict(NF_DROP, NULL);
   }
 }

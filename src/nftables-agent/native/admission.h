@@ -13,10 +13,9 @@ const char *format_source_set(uint32_t prefix_bits);
 
 struct rate_limit {
   const char *chain;
-  const char *counter; /* counts the packets beyond the limit */
+  const char *counter; /* counts the packets beyond the limit, which are dropped */
   uint32_t packets_per_second;
   uint32_t seed; /* see struct settings */
-  const char *excess_chain; /* gets the packets beyond the limit; if NULL, they are dropped */
 };
 
 /* Adds the sets and rules that limit the rates of packets and bytes, for each client and in total. */

@@ -40,7 +40,7 @@ static void add_sets(const struct family *family) {
 
 static void translate(const struct family *family) {
   begin_rule(TRANSLATE);
-  load_service(family, IPPROTO_TCP);
+  load_service(family);
   load_from_map(TARGETS);
   translate_destination_and_port(family->number, family->destination.length);
 
@@ -68,7 +68,7 @@ static void add_entry_chain(const struct family *family, const char *chain, uint
 
   /* Only connections to the VIP may use the proxy. A direct one would bypass a policy that restricts the API's port. */
   begin_rule(chain);
-  load_service(family, IPPROTO_TCP);
+  load_service(family);
   if_in(PROXY_PORTS);
   if_alive();
   set_verdict(NF_DROP, NULL);
@@ -83,7 +83,7 @@ static void add_entry_chain(const struct family *family, const char *chain, uint
 static void reset_untranslated(const struct family *family) {
   add_hook(UNTRANSLATED, "filter", NF_INET_LOCAL_OUT, AFTER_NAT_PRIORITY);
   begin_rule(UNTRANSLATED);
-  load_service(family, IPPROTO_TCP);
+  load_service(family);
   if_in(PORTS);
   if_conntrack(NFT_CT_STATE, NF_CT_STATE_BIT(IP_CT_NEW) | NF_CT_STATE_BIT(IP_CT_ESTABLISHED));
   if_alive();

@@ -17,7 +17,6 @@
  */
 #include "forwarding-search.h"
 
-#include <linux/in.h>
 #include <stdio.h>
 
 #include "admission.h"
@@ -117,7 +116,7 @@ static void forward_by_key(const struct family *family, const struct hash_key *k
   drop_mismatched(family, key->chain);
   drop_held(family, key->chain);
 
-  /* The owner starts a new UDP flow. It may also have lost a conntrack entry whose Pod still has the socket. */
+  /* The owner may have lost a conntrack entry whose Pod still has the socket. */
   begin_rule(key->chain);
   set_ttl(family, LAST_HOP_TTL);
   send_to(family, key, TO_OWNER);
@@ -130,23 +129,8 @@ static void admit_to_search(const struct family *family, const struct settings *
   if_flags(NFT_CMP_NEQ, SYN);
   set_verdict(NF_ACCEPT, NULL);
 
-  begin_rule("admit"); /* a DNS query is a flow of its own */
-  if_protocol(IPPROTO_UDP);
-  load_fields(&PORT, 1);
-  if_u16(NFT_CMP_EQ, 53);
-  set_verdict(NF_ACCEPT, NULL);
-
-  begin_rule("admit");
-  if_protocol(IPPROTO_UDP);
-  if_ttl(family, NFT_CMP_LTE, RETURNED_TTL);
-  set_verdict(NF_ACCEPT, NULL);
-
-  /* TCP retransmits a dropped packet, whereas a Pod would reset its connection. UDP has neither. */
-  add_rate_limit_rules(family, (struct rate_limit){"admit", COUNTER[LIMITED], settings->packets_per_second, settings->seed, "over_limit"});
-  begin_rule("over_limit");
-  if_protocol(IPPROTO_UDP);
-  set_verdict(NF_ACCEPT, NULL);
-  end_chain("over_limit", NF_DROP);
+  /* TCP retransmits a dropped packet, whereas a Pod would reset its connection. */
+  add_rate_limit_rules(family, (struct rate_limit){"admit", COUNTER[LIMITED], settings->packets_per_second, settings->seed});
 
   write_timeout_rules(family, RETURNED_TTL);
   begin_rule("admit");
@@ -212,17 +196,12 @@ static void drop_copied(const struct family *family) {
 }
 
 void write_search_rules(const struct family *family, const struct settings *settings) {
-  static const char *const chains[] = {"admit", "over_limit", "returned", "mismatch", "unclaimed", "copied", "by_hash"};
+  static const char *const chains[] = {"admit", "returned", "mismatch", "unclaimed", "copied", "by_hash"};
   for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
   admit_to_search(family, settings);
   if (settings->loose) mark_mismatched(family);
   reset_unanswered();
   drop_copied(family);
-
-  begin_rule("search"); /* a UDP flow of this node that has had no reply */
-  if_protocol(IPPROTO_UDP);
-  if_conntrack(NFT_CT_STATUS, IPS_CONFIRMED);
-  set_verdict(NF_ACCEPT, NULL);
 
   jump("search", "by_hash");
   forward_by_key(family, &(struct hash_key){.chain = "by_address"});

@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "forwarding-sets.h"
 
-#include <linux/in.h>
-
 #include "admission.h"
 
-const struct port_sets PORT_SETS[PORT_PROTOCOLS] = {{IPPROTO_TCP, ENTRY_PORT, "services", "any_source"},
-                                                    {IPPROTO_UDP, ENTRY_UDP_PORT, "udp_services", "udp_any_source"}};
 const char *const TARGETS[MAX_TARGETS] = {"to_first", "to_next", "to_owner"};
 const char *const ADDRESS_TARGETS[MAX_TARGETS] = {"address_to_first", "address_to_next", "address_to_owner"};
 const char *const INTERFACES[ENTRY_ASYMMETRIC + 1] = {
@@ -60,10 +56,8 @@ void delete_bucket_maps(const struct family *family) {
 void add_forwarding_sets(const struct family *family) {
   uint32_t length = family->destination.length;
   uint32_t with_port = family->address_type << 6 | TYPE_PORT;
-  for (int i = 0; i < PORT_PROTOCOLS; i++) {
-    add_set(PORT_SETS[i].services, with_port, length + 4, 0);
-    add_set(PORT_SETS[i].any_source, with_port, length + 4, 0);
-  }
+  add_set(SERVICES, with_port, length + 4, 0);
+  add_set(ANY_SOURCE, with_port, length + 4, 0);
   for (int target = 0; target < MAX_TARGETS; target++) add_address_map(family, ADDRESS_TARGETS[target], family->address_type, length);
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) add_set(ADDRESS_SETS[i].name, family->address_type, length, 0);
   for (int type = ENTRY_INGRESS; is_interface_type(type); type++)
@@ -75,14 +69,11 @@ void add_forwarding_sets(const struct family *family) {
 }
 
 size_t list_forwarding_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
-  const struct entry_set bucket = {.type = ENTRY_BUCKET_ZERO};
+  const struct entry_set bucket = {.type = ENTRY_BUCKET_ZERO}, port = {.type = ENTRY_PORT, .has_port = true};
   uint8_t length = (uint8_t)family->source.length;
   size_t count = 0;
-  for (int i = 0; i < PORT_PROTOCOLS; i++) {
-    const struct entry_set port = {.type = PORT_SETS[i].entry_type, .has_port = true};
-    sets[count++] = name_entry_set(port, PORT_SETS[i].services, FIELD_LISTED);
-    sets[count++] = name_entry_set(port, PORT_SETS[i].any_source, FIELD_EXTRA_SET(EXTRA_ANY_SOURCE));
-  }
+  sets[count++] = name_entry_set(port, SERVICES, FIELD_LISTED);
+  sets[count++] = name_entry_set(port, ANY_SOURCE, FIELD_EXTRA_SET(EXTRA_ANY_SOURCE));
   for (int target = 0; target < MAX_TARGETS; target++) sets[count++] = name_entry_set(bucket, ADDRESS_TARGETS[target], target);
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) sets[count++] = ADDRESS_SETS[i];
   for (uint8_t type = ENTRY_INGRESS; is_interface_type(type); type++) {

@@ -6,14 +6,9 @@
 #include "records.h"
 #include "sets.h"
 
-/* The sets of one protocol's Service ports, keyed by address and port. */
-struct port_sets {
-  uint8_t protocol, entry_type;
-  const char *services;
-  const char *any_source; /* those without source ranges; a missing element fails closed: less is forwarded */
-};
-#define PORT_PROTOCOLS 2
-extern const struct port_sets PORT_SETS[PORT_PROTOCOLS];
+/* The sets of the Services' TCP ports, keyed by address and port. */
+#define SERVICES "services"
+#define ANY_SOURCE "any_source" /* those without source ranges; a missing element fails closed: less is forwarded */
 
 /* The maps from an address and a bucket to a node. forwarding-search.c explains them. */
 enum { TO_FIRST, TO_NEXT, TO_OWNER };

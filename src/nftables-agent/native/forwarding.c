@@ -50,13 +50,11 @@ static void classify_packets(const struct family *family) {
   if_not_in(BALANCED);
   set_verdict(NF_ACCEPT, NULL);
 
-  for (const struct port_sets *sets = PORT_SETS; sets < PORT_SETS + PORT_PROTOCOLS; sets++) {
-    begin_rule("unknown");
-    load_service(family, sets->protocol);
-    if_in(sets->services);
-    if_alive();
-    set_verdict(NFT_GOTO, "check_source");
-  }
+  begin_rule("unknown");
+  load_service(family);
+  if_in(SERVICES);
+  if_alive();
+  set_verdict(NFT_GOTO, "check_source");
 }
 
 /*
@@ -64,15 +62,15 @@ static void classify_packets(const struct family *family) {
  * Without it, path MTU discovery would fail for the Pod (RFC 1191, RFC 8201). Source ranges do not apply: the sender is
  * a router, and conntrack delivers the error only to a flow that kube-proxy admitted.
  */
-static void classify_icmp_errors(const struct family *family, uint8_t quoted_protocol, const char *addresses) {
+static void classify_icmp_errors(const struct family *family) {
   for (size_t i = 0; i < sizeof family->icmp_errors && family->icmp_errors[i]; i++) {
     begin_rule("unknown");
     if_icmp(family);
     load_fields(&ICMP_TYPE, 1);
     if_byte(NFT_CMP_EQ, family->icmp_errors[i]);
     load_fields(&family->quoted_protocol, 1);
-    if_byte(NFT_CMP_EQ, quoted_protocol);
-    if_destination_in(family, addresses);
+    if_byte(NFT_CMP_EQ, IPPROTO_TCP);
+    if_destination_in(family, ADDRESSES);
     if_alive();
     set_verdict(NFT_GOTO, "check_link");
   }
@@ -81,12 +79,10 @@ static void classify_icmp_errors(const struct family *family, uint8_t quoted_pro
 /* Enforces the Service's loadBalancerSourceRanges. Packets from other sources are left to the host. */
 static void check_source(const struct family *family) {
   uint32_t length = family->source.length;
-  for (const struct port_sets *sets = PORT_SETS; sets < PORT_SETS + PORT_PROTOCOLS; sets++) {
-    begin_rule("check_source");
-    load_service(family, sets->protocol);
-    if_in(sets->any_source);
-    set_verdict(NFT_GOTO, "check_link");
-  }
+  begin_rule("check_source");
+  load_service(family);
+  if_in(ANY_SOURCE);
+  set_verdict(NFT_GOTO, "check_link");
 
   for (uint32_t bits = 8 * length; bits > 0; bits -= PREFIX_STEP_BITS) {
     begin_rule("check_source");
@@ -197,8 +193,7 @@ static void write_common_rules(const struct family *family, const struct setting
   reject_unmatched(family);
   if (settings->lacks_dup[family - FAMILY]) return;
   classify_packets(family);
-  classify_icmp_errors(family, IPPROTO_TCP, ADDRESSES);
-  classify_icmp_errors(family, IPPROTO_UDP, BALANCED);
+  classify_icmp_errors(family);
   check_source(family);
   check_link(family);
   count_found(family);

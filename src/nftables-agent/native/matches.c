@@ -13,7 +13,7 @@ void if_conntrack(uint32_t key, uint32_t bits) {
   if_bits(NFT_CMP_NEQ, &bits, sizeof bits);
 }
 
-void if_protocol(uint8_t protocol) {
+static void if_protocol(uint8_t protocol) {
   load_meta(NFT_META_L4PROTO);
   if_byte(NFT_CMP_EQ, protocol);
 }
@@ -53,7 +53,7 @@ void load_original_destination(const struct family *family) {
   load_original_tuple_at(NFT_CT_PROTO_DST, family->destination.length);
 }
 
-void load_service(const struct family *family, uint8_t protocol) {
-  if_protocol(protocol);
+void load_service(const struct family *family) {
+  if_tcp();
   load_fields((struct field[]){family->destination, PORT}, 2);
 }

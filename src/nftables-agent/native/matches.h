@@ -10,7 +10,6 @@ extern const struct field SOURCE_PORT, PORT;
 /* Matches if any of `bits` is set in the conntrack state or status. */
 void if_conntrack(uint32_t key, uint32_t bits);
 void if_destination_in(const struct family *family, const char *set);
-void if_protocol(uint8_t protocol);
 void if_tcp(void);
 void if_icmp(const struct family *family);
 void if_echo_request(const struct family *family);
@@ -21,7 +20,7 @@ void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl);
 void if_alive(void);
 /* Loads the address and port to which the client has connected, before any translation. */
 void load_original_destination(const struct family *family);
-/* Loads the destination address and port of a packet, if it has this protocol (IPPROTO_*). */
-void load_service(const struct family *family, uint8_t protocol);
+/* Loads the destination address and port of a TCP packet. */
+void load_service(const struct family *family);
 
 #endif

@@ -63,7 +63,7 @@ static void check_source(const struct family *family) {
 
 static void admit(const struct family *family, const struct settings *settings) {
   add_rate_limit_rules(
-      family, (struct rate_limit){"admit", PING_COUNTER[PING_LIMITED], settings->pings_per_second, settings->seed, NULL});
+      family, (struct rate_limit){"admit", PING_COUNTER[PING_LIMITED], settings->pings_per_second, settings->seed});
 
   begin_rule("admit");
   set_original_zone(ZONE);

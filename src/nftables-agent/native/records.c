@@ -58,15 +58,15 @@ static bool parse_bucket(const uint8_t *record, struct key *key, struct value *v
 
 static bool parse_forwarding_entry(const uint8_t *record, struct key *key, struct value *value) {
   bool has_port = !is_zero(key->port, sizeof key->port), is_restricted = record[AT_FAMILY] & RESTRICTED_FLAG;
-  bool is_service = has_port && (key->type == ENTRY_PORT || key->type == ENTRY_UDP_PORT);
-  if (key->type > ENTRY_HOLD || (is_restricted && !is_service)) return false;
+  bool is_service = has_port && key->type == ENTRY_PORT;
+  if (key->type > ENTRY_AFFINITY || (is_restricted && !is_service)) return false;
   if (key->type == ENTRY_BUCKET) return parse_bucket(record, key, value);
   memcpy(key->match, record + AT_MATCH, sizeof key->match);
   key->prefix_bits = record[AT_PREFIX_BITS];
   value->in_extra_set[EXTRA_ANY_SOURCE] = is_service && !is_restricted;
   if (is_interface_type(key->type)) return !has_port && has_interface_name(record, AT_MATCH);
   if (key->type == ENTRY_SOURCE) return has_port && has_source_range(record);
-  return (key->type == ENTRY_PORT || has_port == (key->type == ENTRY_UDP_PORT)) && is_zero_from(record, AT_MATCH);
+  return (key->type == ENTRY_PORT || !has_port) && is_zero_from(record, AT_MATCH);
 }
 
 static bool parse_ping_entry(const uint8_t *record, struct key *key, struct value *value) {

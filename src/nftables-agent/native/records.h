@@ -20,11 +20,10 @@ enum entry_type {
   ENTRY_TRANSIT,
   ENTRY_ASYMMETRIC,
   ENTRY_SOURCE,
-  ENTRY_UDP_PORT,
+  ENTRY_HOLD,
   ENTRY_BUCKET,
   ENTRY_BALANCED,
   ENTRY_AFFINITY,
-  ENTRY_HOLD,
   ENTRY_BUCKET_ZERO, /* arrives as an ENTRY_BUCKET, and also stands for its address */
 };
 /* The number of buckets that a balanced address has besides bucket 0. */

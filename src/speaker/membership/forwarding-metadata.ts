@@ -14,7 +14,7 @@ export type ForwardingMetadata = Readonly<{
   isStrict: boolean
   /** The node's addresses on interfaces that have a strict filter but not the default route. Absent if there are none. */
   filteredAddresses?: readonly Ip[]
-  /** Set if the node has rules, but no nftables agent that could update them. */
+  /** Set if no nftables agent writes the node's rules. It may still have earlier ones. */
   isAgentMissing?: boolean
 }>
 

@@ -43,6 +43,15 @@ const buildLegacyMember = (name: string): LiveMember => ({ name, metadata: null 
 
 const buildView = (members: readonly LiveMember[]) => buildMembershipView(members, new HealthCheckAggregator())
 
+test('the membership view ranks a member last whose nftables agent is missing, and changes its fingerprint', () => {
+  const lastResort = { isNotReady: false, hasExcludeLabel: false }
+  const [before, now] = [false, true].map((isAgentMissing) =>
+    buildView([buildMember('a', { lastResort, forwarding: { addresses: [], isStrict: false, isAgentMissing } })]),
+  )
+  assert.equal(now?.lastResort?.get('a')?.isAgentMissing, true)
+  assert.notDeepEqual(now?.fingerprints, before?.fingerprints)
+})
+
 test('the membership view excludes a starting member and includes a member without metadata', () => {
   const { speakers } = buildView([buildMember('a'), buildMember('b', { announces: false }), buildLegacyMember('c')])
   assert.deepEqual([...speakers], ['a', 'c'])

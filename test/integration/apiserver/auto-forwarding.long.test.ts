@@ -14,8 +14,8 @@ import { type BalancingNode, POLLING } from './load-balancing/node.ts'
 import { Workload } from './load-balancing/workload.ts'
 
 const UNBALANCED = { podCounts: [1, 1, 1], pools: ['lan'], isBalanced: false } as const
-/** UDP is not forwarded, and these cases concern open connections. */
-const OPEN_TCP_ONLY = { brokenUdp: Infinity, failed: 1 }
+/** These cases concern open connections. */
+const OPEN_ONLY = { failed: 1 }
 const STATES = `/apis/metallb.io/v1beta1/namespaces/${NAMESPACE}/configurationstates`
 
 let cluster: BalancingCluster
@@ -68,7 +68,7 @@ test("auto keeps connections open while the announcer's link passes nothing for 
     runIp('link', 'set', `lan-${name}`, 'master', 'lan')
     await workload.settle()
   }
-  await assertFlowsSurvive(t, workload, interruptLink, OPEN_TCP_ONLY)
+  await assertFlowsSurvive(t, workload, interruptLink, OPEN_ONLY)
 })
 
 test('auto keeps connections open while a speaker crashes, and all speaker Pods are replaced', async (t) => {
@@ -78,7 +78,7 @@ test('auto keeps connections open while a speaker crashes, and all speaker Pods 
     for (const node of cluster.nodes) await node.replaceSpeakerPod()
     await workload.settle()
   }
-  await assertFlowsSurvive(t, workload, restartSpeakers, OPEN_TCP_ONLY)
+  await assertFlowsSurvive(t, workload, restartSpeakers, OPEN_ONLY)
 })
 
 test('auto keeps publishing its rules after the agent has died', async (t) => {

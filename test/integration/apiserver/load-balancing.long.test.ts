@@ -6,6 +6,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { before, test } from 'node:test'
+import { run } from '../../framework/netns/run-command.ts'
 import { assertEvenLoad, assertFlowsSurvive } from './load-balancing/assertions.ts'
 import { type BalancingCluster, createBalancingCluster } from './load-balancing/cluster.ts'
 import { runIn } from './load-balancing/network.ts'
@@ -23,7 +24,7 @@ before(async () => {
 
 test("load balancing gives an even load and the client's address to 1, 2 and 5 Pods on three nodes", async (t) => {
   const workload = await Workload.deploy(t, cluster, { podCounts: [1, 2, 5] })
-  await assertEvenLoad(t, workload.services, workload.listReadyPods(), ({ targets }) => targets)
+  await assertEvenLoad(t, workload.services, workload.listReadyPods())
 })
 
 test('load balancing on Layer 2 lets three nodes reply with 2.5 times the throughput of one', async (t) => {
@@ -49,6 +50,45 @@ test('balanced flows to other nodes survive when the announcer loses power', asy
   await assertFlowsSurvive(t, workload, () => workload.powerOff(announcer), { failed: 0.01 })
 })
 
+test("UDP to a balanced address goes to the announcer's own Pods, whatever its size", async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1], pools: ['lan'] })
+  const { client, targets } = workload.services[0] ?? assert.fail()
+  const udp = targets.map(({ ip, source }) => ({ ip, source, protocol: 'UDP' as const }))
+  await client.call('open', Array.from({ length: 20 }, () => udp).flat())
+  t.after(() => client.call('open', []))
+  const [pod] = workload.listReadyPods([await workload.findAnnouncer()])
+  for (const bytes of [1, 5000])
+    assert.deepEqual(await client.call('ask', '?'.repeat(bytes)), { pods: Array.from({ length: 40 }, () => pod) })
+})
+
+test('balanced connections survive a second link of the announcer on the same LAN', async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1], pools: ['lan'] })
+  const { name } = await workload.findAnnouncer()
+  const { client, ips } = workload.services[0] ?? assert.fail()
+  await assertFlowsSurvive(t, workload, async () => {
+    await run(`ip link add spare up master lan type veth peer name spare netns ${name}`.split(' '))
+    t.after(() => run('ip link delete spare'.split(' ')))
+    await runIn(name, 'ip link set spare up')
+    await workload.settle()
+    const mac = /ether (\S+)/.exec(await runIn(name, 'ip link show eth0'))?.[1]
+    for (const ip of ips)
+      assert.equal(/lladdr (\S+)/.exec(await runIn(client.host, `ip neighbor show ${ip}`))?.[1], mac)
+  })
+})
+
+test('an announcer whose agent dies yields the address, and keeps its connections while Pods move', async (t) => {
+  const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1] })
+  const announcer = await workload.findAnnouncer()
+  t.after(() => announcer.replaceSpeakerPod())
+  await assertFlowsSurvive(t, workload, async () => {
+    await announcer.killAgent()
+    await workload.settle()
+    await workload.changePods({ remove: workload.listReadyPods().slice(0, 1) })
+    await announcer.replaceSpeakerPod({ hasAgent: false })
+    await workload.settle()
+  })
+})
+
 test('balanced flows survive scaling from three to six nodes and back, and no new flow fails', async (t) => {
   const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1] })
   const pods = ['4.1', '5.1', '6.1']
@@ -62,7 +102,7 @@ test('balanced connections survive a rolling update', async (t) => {
   const update = async () => {
     for (const [old, next] of Object.entries(successors)) await workload.changePods({ add: [next], remove: [old] })
   }
-  await assertFlowsSurvive(t, workload, update, { brokenUdp: 0.01 })
+  await assertFlowsSurvive(t, workload, update)
 })
 
 test('connections survive when load balancing is turned on and off', async (t) => {
@@ -76,8 +116,7 @@ test('connections survive when load balancing is turned on and off', async (t) =
     await workload.setBalanced(false)
     await workload.settle(({ pool }) => (pool === 'lan' ? workload.listReadyPods([announcer]) : null))
   }
-  // Connection forwarding alone does not cover UDP.
-  await assertFlowsSurvive(t, workload, turnOff, { brokenUdp: Infinity })
+  await assertFlowsSurvive(t, workload, turnOff)
 })
 
 test('balanced connections survive a rollout of the speakers', async (t) => {
@@ -99,6 +138,6 @@ for (const { name, restart } of [
       await workload.settle()
     }
     // Meanwhile, nothing announces the addresses.
-    await assertFlowsSurvive(t, workload, restartAll, { brokenUdp: Infinity, failed: 1 })
+    await assertFlowsSurvive(t, workload, restartAll, { failed: 1 })
   })
 }

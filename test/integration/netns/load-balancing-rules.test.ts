@@ -38,14 +38,13 @@ import {
 import { buildSegment, sendRawPackets, TCP_FLAGS } from './conn-forwarding-forged-packets.ts'
 
 const UDP_PORT = 443
-const DNS_PORT = 53
 const CLIENT_IPS = ['198.51.100.7', 'fd01::7']
 
 const agents = await buildForwardingNetwork(process.env['METALLB_LINK_KINDS']?.split(','))
 after(stopForwardingFixture)
 for (const [at, agent] of agents.entries()) {
   const node = at + 1
-  const match = `udp dport { ${DNS_PORT}, ${UDP_PORT} } dnat`
+  const match = `udp dport ${UDP_PORT} dnat`
   await applyNftScript(
     agent.host,
     `add rule inet proxy services ip daddr ${SERVICE_IPS[0]} ${match} ip to 10.244.${node}.2:${UDP_PORT}
@@ -63,25 +62,28 @@ type Overrides = (node: number, family: IpFamily) => Partial<ForwardingEntry>
 const getNodeAddress = (node: number, family: IpFamily) =>
   mustParseIp(family === 'ipv4' ? `10.0.0.${node}` : `fd00::${node}`)
 
-function planNodeBuckets(node: number, family: IpFamily, weights: readonly number[]) {
-  const searched = NODES.map((at) => ({ name: `node-${at}`, address: getNodeAddress(at, family), canForward: true }))
+function planNodeBuckets(node: number, family: IpFamily, weights: readonly number[], withoutAgent = 0) {
+  const searched = NODES.map((at) => ({
+    name: `node-${at}`,
+    address: getNodeAddress(at, family),
+    canForward: at !== withoutAgent,
+  }))
   const byName = new Map(weights.flatMap((weight, at) => (weight > 0 ? [[`node-${at + 1}`, weight]] : [])))
   return planBuckets(`node-${node}`, searched, byName).map(toBucketTargets)
 }
 
-/** Balances TCP port 80 and both UDP ports with one weight for each node. */
+/** Balances TCP port 80 with one weight for each node. */
 async function balance(weights: readonly number[], override: Overrides = () => ({})): Promise<void> {
   for (const [at, agent] of agents.entries()) {
     const forwards = buildForwardingList(at + 1)
       .forwards.filter(({ port }) => port === 80)
-      .flatMap((base) => {
-        const entry = {
-          ...base,
-          buckets: planNodeBuckets(at + 1, base.ip.family, weights),
-          ...override(at + 1, base.ip.family),
-        }
-        return [entry, ...[DNS_PORT, UDP_PORT].map((port) => ({ ...entry, port, isUdp: true }))]
-      })
+      .map((base) =>
+        Object.assign(
+          base,
+          { buckets: planNodeBuckets(at + 1, base.ip.family, weights) },
+          override(at + 1, base.ip.family),
+        ),
+      )
     agent.rules.set('default/echo', { forwards, rejects: [] })
     await agent.waitForCommit()
     assert.deepEqual(agent.rules.state, { code: 'writing' })
@@ -103,7 +105,7 @@ async function openConnections(perFamily: number): Promise<Socket[]> {
 }
 
 /** Opens UDP flows. The returned function sends a datagram on each, and lists the nodes whose Pods reply. */
-function openUdpFlows(perFamily: number, port = UDP_PORT) {
+function openUdpFlows(perFamily: number) {
   const flows = listHosts(perFamily).map((host) => ({
     host,
     socket: createSocket(host.includes(':') ? 'udp6' : 'udp4')
@@ -113,7 +115,7 @@ function openUdpFlows(perFamily: number, port = UDP_PORT) {
   return async (bytes = 1): Promise<number[]> => {
     const nodes = []
     for (const { host, socket } of flows) {
-      socket.send(Buffer.alloc(bytes), port, host)
+      socket.send(Buffer.alloc(bytes), UDP_PORT, host)
       nodes.push(
         Number(
           await once(socket, 'message', { signal: AbortSignal.timeout(TIMEOUT_MS) }).then(([reply]) => String(reply)),
@@ -142,22 +144,18 @@ async function countSyns(sources: readonly string[]): Promise<number> {
   return await countFrames('tcp flags syn', () => sendRawPackets('router', syns))
 }
 
-const listDistinct = (nodes: readonly number[]) => [...new Set(nodes)].toSorted((a, b) => a - b)
-
 test('the balancing rules send new flows only to nodes with a weight, and leave no conntrack entry on the way', async () => {
   await balance([0, 1, 0, 1])
   const sockets = await openConnections(20)
   const counts = await Promise.all(agents.map(({ rules }) => rules.countOpenConnections()))
   assert.deepEqual(counts.map(Boolean), [false, true, false, true])
-  assert.deepEqual(listDistinct(await openUdpFlows(20)()), [2, 4])
   assert.doesNotMatch(await run(buildNetnsCommand('node-1', 'conntrack', '--dump')), /dport=/)
   destroySockets(sockets)
 })
 
-test('the balancing rules keep all TCP and UDP flows while each node has other weights', async () => {
+test('the balancing rules keep all connections while each node has other weights', async () => {
   await balance([1, 2, 5, 1])
-  const [sockets, ask, random] = [await openConnections(100), openUdpFlows(100), createSeededRandom(1)]
-  const before = await ask()
+  const [sockets, random] = [await openConnections(100), createSeededRandom(1)]
   for (const ingress of [2, 3, 4, 1]) {
     await balance([], (node, family) => ({
       buckets: planNodeBuckets(
@@ -167,9 +165,19 @@ test('the balancing rules keep all TCP and UDP flows while each node has other w
       ),
     }))
     await routeServicesToNode(ingress)
-    assert.deepEqual([await countBrokenConnections(sockets), await ask()], [0, before])
+    assert.equal(await countBrokenConnections(sockets), 0)
   }
   destroySockets(sockets)
+})
+
+test('the balancing rules find all connections although one node has no rules', async () => {
+  await balance([1, 1, 1, 1])
+  const sockets = await openConnections(50)
+  await balance([], (node, family) => ({ buckets: planNodeBuckets(node, family, [1, 0, 0, 0], 3) }))
+  await agents[2].sendList({ forwards: [], rejects: [] })
+  assert.equal(await countBrokenConnections(sockets), 0)
+  destroySockets(sockets)
+  await agents[2].sendList(buildForwardingList(3))
 })
 
 test('the balancing rules send at most 20 frames for a packet, and clients connect, if two nodes point at each other', async () => {
@@ -186,9 +194,8 @@ test('the balancing rules send at most 20 frames for a packet, and clients conne
   }
 })
 
-test('the balancing rules send a DNS query straight to its owner, and leave a SYN with TTL 3 where it arrives', async () => {
+test('the balancing rules leave a SYN with TTL 3 where it arrives', async () => {
   await balance([0, 0, 1, 0])
-  assert.equal(await countFrames(`udp dport ${DNS_PORT}`, openUdpFlows(5, DNS_PORT)), 2 * 10)
   const probes = CLIENT_IPS.map((source) => buildSegment({ source, sourcePort: 998, ttl: 3, flags: TCP_FLAGS.syn }))
   assert.equal(await countFrames('tcp flags syn', () => sendRawPackets('router', probes)), probes.length)
 })
@@ -202,9 +209,6 @@ test('the balancing rules deliver all flows if a node with a weight has one buck
   await balance([1, 1, 1, 1])
   await agents[2].sendList()
   destroySockets(await openConnections(20))
-  const ask = openUdpFlows(20)
-  const first = await ask()
-  assert.deepEqual(await ask(), first)
 })
 
 for (const hasAffinity of [false, true]) {
@@ -249,16 +253,18 @@ for (const hasAffinity of [false, true]) {
 }
 
 test('the balancing rules send all flows of a client to one node with affinity', async () => {
+  await run(['ip', '-all', 'netns', 'exec', 'conntrack', '--flush'])
   await balance([1, 1, 1, 1], () => ({ hasAffinity: true }))
-  const nodes = await openUdpFlows(20)()
-  assert.deepEqual([new Set(nodes.slice(0, 20)).size, new Set(nodes.slice(20)).size], [1, 1])
+  const sockets = await openConnections(20)
+  const counts = await Promise.all(agents.map(({ rules }) => rules.countOpenConnections()))
+  assert.match(counts.filter(Boolean).join(), /^(40|20,20)$/)
+  destroySockets(sockets)
 })
 
-test('the balancing rules deliver a fragmented datagram to the Pod of its flow', async () => {
-  await balance([1, 1, 1, 1])
-  const ask = openUdpFlows(50)
-  const small = await ask()
-  assert.deepEqual([listDistinct(small), await ask(5000)], [NODES, small])
+test('the balancing rules leave small and fragmented UDP datagrams to the node at which they arrive', async () => {
+  await balance([0, 1, 1, 1])
+  const ask = openUdpFlows(10)
+  assert.deepEqual(new Set([...(await ask()), ...(await ask(5000))]), new Set([1]))
 })
 
 test('balanced connections survive forged SYNs, stray ACKs and flushed conntrack tables', async () => {
@@ -312,10 +318,7 @@ for (const { name, override, node } of ADMISSION_CASES) {
     await run(['ip', '-all', 'netns', 'exec', 'conntrack', '--flush'])
     await balance([0, 1, 0, 0], override)
     const sockets = await openConnections(2)
-    assert.deepEqual(
-      [listDistinct(await openUdpFlows(2)()), await agents[node - 1]?.rules.countOpenConnections()],
-      [[node], 4],
-    )
+    assert.equal(await agents[node - 1]?.rules.countOpenConnections(), 4)
     destroySockets(sockets)
   })
 }
@@ -338,14 +341,18 @@ test('the nftables agent restores flushed buckets, and `nft` can reload their li
   assert.doesNotMatch(agents[1].process.log, /writing them again/)
 })
 
-test('the rate limit of the search delays no new flow, and delivers the UDP datagrams beyond it', async () => {
+test('the rate limit of the search delays no new flow', async () => {
   for (const agent of agents) {
     await agent.rules.remove()
     await agent.restart([AGENT_BINARY, '--packets-per-second=100'])
     await agent.sendList()
   }
   await balance([0, 1, 0, 0])
-  destroySockets(await openConnections(100))
-  await Promise.all(Array.from({ length: 50 }, () => openUdpFlows(1)()))
-  assert.ok((await agents[1].readCounters()).limited > 0)
+  const sockets = await openConnections(100)
+  const counters = await Promise.all(agents.map((agent) => agent.readCounters()))
+  assert.deepEqual(
+    counters.map(({ limited }) => limited),
+    [0, 0, 0, 0],
+  )
+  destroySockets(sockets)
 })

@@ -26,8 +26,8 @@ import type { ForwardingTargets } from './forwarding-targets.ts'
 /** How long unclaimed TCP packets are dropped after the searched nodes have changed. Other nodes may not agree until then. */
 const HOLD_MS = 3000
 /**
- * How long a node keeps its buckets after its last endpoint has gone, for hosts that still send to it. A node that has
- * lost its agent, or may have lost its uplink, is searched for as long. So is a former announcer.
+ * How long a node keeps its buckets after its last endpoint has gone, for hosts that still send to it. A node that may
+ * have lost its uplink is searched for as long. So is a former announcer.
  */
 const GRACE_MS = 60_000
 /** How long a node without a speaker is searched. Its buckets may become stale, but an upgrade may need to pull an image. */
@@ -35,7 +35,13 @@ const SPEAKER_RESTART_MS = 300_000
 
 /** The network on which the packets for one address arrive. */
 export type IngressNetwork = Pick<ForwardingTargets, 'ingress' | 'egress' | 'hasIngressAddress'> &
-  Readonly<{ segment: OnLinkNodeSet; hasReturnPath: boolean; isBgpOnly: boolean }>
+  Readonly<{
+    segment: OnLinkNodeSet
+    hasReturnPath: boolean
+    isBgpOnly: boolean
+    /** Whether `ingress` is only a guess, and Layer 2 clients may also use another link. */
+    mayUseOtherLinks: boolean
+  }>
 
 export type BalancerInput = Readonly<{
   cluster: ClusterState
@@ -46,7 +52,7 @@ export type BalancerInput = Readonly<{
   replaced: readonly string[]
 }>
 
-/** The buckets of one address. Without owners, new flows stay where they arrive, which for UDP rules out the search. */
+/** The buckets of one address. Without owners, new flows stay where they arrive. */
 export type BucketTable = Readonly<{ buckets: readonly BucketTargets[]; hasOwners: boolean }>
 
 export type BalancerOptions = Readonly<{
@@ -67,6 +73,8 @@ type ServiceState = {
   /** When each impaired node leaves the search. */
   searchedUntilMs: ReadonlyMap<string, number>
   former?: Readonly<{ nodes: readonly string[]; untilMs: number }>
+  /** A node without a working agent, which is searched last. */
+  lastNode?: string | undefined
   /** Identifies the searched nodes of all addresses. */
   searchKey: string
   holdUntilMs: number
@@ -158,7 +166,7 @@ export class Balancer {
     input: BalancerInput,
     { state, nowMs }: Readonly<{ state: ServiceState; nowMs: number }>,
   ): ReadonlyMap<IpFamily, BucketTable> {
-    const { node } = this.#options
+    const { node, published } = this.#options
     const counts: EndpointCounts = getEffectiveCounts(state.history, nowMs) ?? new Map()
     const impaired = counts.keys().filter((name) => this.#isImpaired(name, input))
     const getDeadlineMs = (name: string) => nowMs + (input.cluster.speakers.has(name) ? GRACE_MS : SPEAKER_RESTART_MS)
@@ -167,6 +175,10 @@ export class Balancer {
     )
     const members = [...counts.keys()].filter((name) => nowMs < (state.searchedUntilMs.get(name) ?? Infinity))
     const targets = findBalancingTargets(service, endpoints, input.cluster).difference(state.searchedUntilMs)
+    const lacksAgent = (name: string) => published.get(name)?.isAgentMissing
+    // Nodes that cannot update their rules keep the previous order, so it may change only while there is just one.
+    const stale = members.filter((name) => lacksAgent(name) || !input.cluster.speakers.has(name))
+    if (!state.lastNode || !lacksAgent(state.lastNode)) state.lastNode = stale.length === 1 ? stale.find(lacksAgent) : undefined
     const tables = new Map<IpFamily, BucketTable>()
     const included = new Set([node])
     let searchKey = ''
@@ -177,9 +189,15 @@ export class Balancer {
         !network.ingress.some((link) => input.cluster.noCarrier?.get(name)?.has(link))
       const searched = network.segment
         .resolve(members)
-        .filter(({ name, canForward }) => canForward && hasCarrier(name) && !this.#findObstacle(name, network))
+        .filter(
+          ({ name, canForward }) =>
+            (canForward || lacksAgent(name)) && hasCarrier(name) && !this.#findObstacle(name, network),
+        )
+        .map((one) => (one.name === state.lastNode ? { ...one, canForward: false } : one))
       for (const { name } of searched) included.add(name)
-      if (searched.every(({ name }) => name === node)) continue
+      // Where no node has an agent, nothing is balanced.
+      const hasAgent = !input.cluster.lastResort?.get(node)?.isAgentMissing
+      if (searched.every(({ name }) => name === node || (!hasAgent && lacksAgent(name)))) continue
       if (this.#tableCount >= MAX_BALANCED_ADDRESSES.perNode || !this.#quota.allows(getTenantOfKey(service.key))) {
         this.obstacles.set(service.key, 'Quota')
         continue
@@ -187,9 +205,9 @@ export class Balancer {
       this.#charge(service.key, state, 1)
       tables.set(
         family,
-        this.#getTable(searched, (name) => (targets.has(name) ? (counts.get(name) ?? 0) : 0)),
+        this.#getTable(searched, (name) => (targets.has(name) && !lacksAgent(name) ? (counts.get(name) ?? 0) : 0)),
       )
-      searchKey += `${searched.map(({ name }) => name).join()} `
+      searchKey += `${searched.map(({ name, canForward }) => name + canForward).join()} `
     }
     if (searchKey !== state.searchKey) state.holdUntilMs = nowMs + HOLD_MS
     state.searchKey = searchKey
@@ -201,9 +219,9 @@ export class Balancer {
     return tables
   }
 
-  /** Reports whether a node's buckets may become stale, or its link to the router may be down. */
+  /** Reports whether a node has no speaker, or its link to the router may be down. */
   #isImpaired(name: string, { cluster, networks }: BalancerInput): boolean {
-    if (!cluster.speakers.has(name) || this.#options.published.get(name)?.isAgentMissing) return true
+    if (!cluster.speakers.has(name)) return true
     return cluster.noBgpSession?.has(name) === true && networks.values().some(({ isBgpOnly }) => isBgpOnly)
   }
 
@@ -214,14 +232,16 @@ export class Balancer {
     const { segment, ingress, egress, hasIngressAddress, hasReturnPath } = network
     const address = segment.get(name)?.address
     if (!address) return 'NoInternalIP'
-    if (ingress.length > 1) return 'SeveralInterfaces'
+    if (ingress.length > 1 || network.mayUseOtherLinks) return 'SeveralInterfaces'
     if (!hasIngressAddress || (name !== node && egress.get(name) !== ingress[0])) return 'NoAddress'
     const isFiltered = published.get(name)?.filteredAddresses?.some((ip) => isSameIp(ip, address))
     return isFiltered && !hasReturnPath ? 'ReversePathFilter' : null
   }
 
   #getTable(searched: readonly OnLinkNode[], getWeight: (name: string) => number): BucketTable {
-    const key = searched.map(({ name, address }) => `${name} ${address.bits} ${getWeight(name)}`).join()
+    const key = searched
+      .map(({ name, address, canForward }) => `${name} ${address.bits} ${canForward} ${getWeight(name)}`)
+      .join()
     const cached = this.#cache.get(key)
     if (cached) return cached
     const weights = new Map(searched.flatMap(({ name }) => (getWeight(name) > 0 ? [[name, getWeight(name)]] : [])))

@@ -40,6 +40,8 @@ export type ForwardingTargets = Readonly<{
   filtered: readonly string[]
   /** The interfaces on which the packets may arrive. */
   ingress: readonly string[]
+  /** Whether the configuration does not determine `ingress`. */
+  isGuessed: boolean
   /**
    * The local interface that leads to each node's address in `nodes`, by node name. For this node, the interface of its
    * InternalIP.
@@ -111,6 +113,7 @@ export function chooseForwardingTargets(
     nodes: reachable.toSorted((a, b) => Number(a.address.bits - b.address.bits)),
     filtered,
     ingress,
+    isGuessed: configuredIngress === null,
     egress: new Map(
       [...reachable, ...nodes.filter(({ name }) => name === node)].map(({ name, address }) => [
         name,

@@ -4,11 +4,16 @@
  * nodes to which packets of unknown connections are forwarded, and the addresses whose packets are rejected.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { InterfaceNamePattern } from '../../../l2/interface-filter.ts'
+import type { AddressClaim } from '../../../l2/claimed-address-table.ts'
+import { filterExcludedLinks, type InterfaceNamePattern, supportsArp } from '../../../l2/interface-filter.ts'
 import { type Clock } from '../../../lib/clock.ts'
 import { CoalescingTaskRunner } from '../../../lib/coalescing-task-runner.ts'
 import type { ConfigModel } from '../../../model/config/config-model.ts'
-import { type SpeakerCachedService, selectConnectionForwardingPorts } from '../../../model/service/service.ts'
+import {
+  hasTcpPort,
+  type SpeakerCachedService,
+  selectConnectionForwardingPorts,
+} from '../../../model/service/service.ts'
 import { formatIp, type Ip, type IpFamily, parseIp } from '../../../net/ip.ts'
 import { type Link, type LinkMonitor, listAttachedNetworks } from '../../../net/links.ts'
 import type { NftablesAgentClient } from '../../../nftables-agent/agent-client.ts'
@@ -47,6 +52,8 @@ export type ForwardingRuleSyncOptions = Readonly<{
   /** Whether this node rejects packets for ports that no Service has. */
   rejectsUnusedPorts: boolean
   rules: Pick<NftablesAgentClient, 'set' | 'retain'>
+  /** Limits ARP and NDP for the balanced addresses of a Service to their ingress interface; see `L2Responder.restrict`. */
+  restrictLinks(key: string, restrictions: readonly AddressClaim[]): void
   links: Pick<LinkMonitor, 'list' | 'onChange'>
   excludeInterfaces: readonly InterfaceNamePattern[]
   kernel: ForwardingTopologyTrackerOptions['kernel']
@@ -98,6 +105,8 @@ export class ForwardingRuleSync {
   #cluster: ClusterState | null = null
   #isPlanning = false
   #forwardingLinks: readonly Link[] = []
+  /** Whether ARP can be answered on more than one link. */
+  #hasSeveralLinks = false
   #linkCheck: Readonly<{ nodes: ConfigModel['nodes']; links: readonly Link[]; result: ForwardingLinkCheck }> | null =
     null
   #segments: Readonly<{ cluster: ClusterState; result: Map<ForwardingTargets, OnLinkNodeSet> }> | null = null
@@ -186,7 +195,7 @@ export class ForwardingRuleSync {
     this.#history.assign(key, [])
     this.balancer.forget(key)
     this.#clear(key)
-    this.#options.rules.set(key, NO_RULES)
+    this.#setRules(key, NO_RULES)
   }
 
   /** Starts updating the buckets, and checks the node's links, so that `disabledReason` is set even without a Service. */
@@ -219,12 +228,12 @@ export class ForwardingRuleSync {
     const { key, ingress } = service
     const rejects = rejectsUnusedPorts && isRouted ? ingress.flatMap(({ ip }) => parseIp(ip) ?? []) : []
     if (!isForwardingEnabled) return rules.set(key, { forwards: [], rejects })
-    const isForwarded = service.ports.some(({ protocol }) => protocol === 'TCP')
+    const isForwarded = hasTcpPort(service)
     this.#history.assign(key, isForwarded ? ingress.map(({ ip }) => ip) : [])
     this.#clear(key)
     if (this.#options.admit?.(service, cluster) === false) {
       this.balancer.forget(key)
-      return rules.set(key, { forwards: [], rejects })
+      return this.#setRules(key, { forwards: [], rejects })
     }
     const { segments, paths } = this.#chooseSegments(service, cluster)
     const before = this.#history.get(key)
@@ -243,25 +252,30 @@ export class ForwardingRuleSync {
       if (search.resetRisk && !table) this.#resetRisks.set(key, search.resetRisk)
       const entry = this.#buildAddressEntry(key, search, { path: paths.get(family), table })
       const flags = balancing && { isOnHold: balancing.isOnHold, hasAffinity: service.hasAffinity === true }
-      return this.#listPorts(service, family, table).map((port) => ({ ...entry, ...flags, ...port }))
+      return this.#listPorts(service, family).map((port) => ({ ...entry, ...flags, ...port }))
     })
     if (!isForwarded && forwards.length === 0) this.#clear(key)
     if (balancing) this.#balanced.set(key, planned)
-    rules.set(key, { forwards, rejects })
+    this.#setRules(key, { forwards, rejects }, paths)
+  }
+
+  #setRules(key: string, rules: ServiceForwardingRules, paths?: ReadonlyMap<IpFamily, PacketPath>): void {
+    this.#options.rules.set(key, rules)
+    // Packets that arrived on another link would not be forwarded, and would miss the Pods of other nodes.
+    const balanced = new Set(rules.forwards.flatMap(({ ip, buckets }) => (buckets ? ip : [])))
+    const restrictions = [...balanced].map((ip) => ({
+      ip: formatIp(ip),
+      interfaces: paths?.get(ip.family)?.ingress ?? [],
+    }))
+    this.#options.restrictLinks(key, restrictions)
   }
 
   /** Returns the forwarded ports of one address of a Service, with their source ranges. */
-  #listPorts(
-    { key, ports, sourceRanges = [] }: SpeakerCachedService,
-    family: IpFamily,
-    table: BucketTable | undefined,
-  ) {
-    return (table?.hasOwners ? ['TCP', 'UDP'] : ['TCP']).flatMap((protocol) => {
-      const selected = selectConnectionForwardingPorts(ports, protocol)
-      const { ranges, isTruncated } = listAllowedSourceRanges(sourceRanges, family, selected.length)
-      if (isTruncated) this.#limitations.set(key, explainTruncatedSourceRanges(key))
-      return selected.map(({ port }) => ({ port, isUdp: protocol === 'UDP', sourceRanges: ranges }))
-    })
+  #listPorts({ key, ports, sourceRanges = [] }: SpeakerCachedService, family: IpFamily) {
+    const selected = selectConnectionForwardingPorts(ports)
+    const { ranges, isTruncated } = listAllowedSourceRanges(sourceRanges, family, selected.length)
+    if (isTruncated) this.#limitations.set(key, explainTruncatedSourceRanges(key))
+    return selected.map(({ port }) => ({ port, sourceRanges: ranges }))
   }
 
   /** Returns what all ports of an address share: the buckets, and the interfaces on which packets are forwarded. */
@@ -294,9 +308,9 @@ export class ForwardingRuleSync {
     if (!before) return
     const listNetworks = () =>
       this.#forwardingLinks.flatMap((link) => listAttachedNetworks([link]).map((one) => [link.name, one]))
-    const networks = listNetworks()
+    const previous = [before.result, listNetworks(), this.#hasSeveralLinks]
     const result = this.#checkLinks(before.nodes)
-    if (!isDeepStrictEqual([before.result, networks], [result, listNetworks()])) this.requestReplan()
+    if (!isDeepStrictEqual(previous, [result, listNetworks(), this.#hasSeveralLinks])) this.requestReplan()
   }
 
   #checkLinks(nodes: ConfigModel['nodes']): ForwardingLinkCheck {
@@ -306,6 +320,7 @@ export class ForwardingRuleSync {
     if (this.#linkCheck?.nodes !== nodes || this.#linkCheck.links !== links) {
       this.#linkCheck = { nodes, links, result: checkForwardingLinks(this.#options.node, nodes, links) }
       this.#forwardingLinks = listForwardingLinks(links)
+      this.#hasSeveralLinks = filterExcludedLinks(links.filter(supportsArp), this.#options.excludeInterfaces).size > 1
       this.#targets.clear()
       this.#segments = null
       this.refresh()
@@ -344,6 +359,7 @@ export class ForwardingRuleSync {
         ingress: targets.ingress.filter(isAnnounced),
         segment: segments[ip.family],
         isBgpOnly: l2.length === 0,
+        mayUseOtherLinks: targets.isGuessed && l2.length > 0 && this.#hasSeveralLinks,
         hasReturnPath: Boolean(this.#options.findGatewayLink?.(ip)),
         hasTransitSenders,
       })

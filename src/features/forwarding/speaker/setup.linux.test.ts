@@ -40,6 +40,7 @@ for (const { name, noDup, connectionForwarding, expected } of CASES) {
     const forwarding = createConnectionForwarding({
       node: 'a',
       agent,
+      responder: { restrict() {} },
       log: createLog('none'),
       links,
       kubeProxy: new KubeProxyDetector({ links, clock }),

@@ -83,6 +83,7 @@ export function createForwardingFixture(
     reachability: null,
     ...overrides,
     rules,
+    restrictLinks: (key, restrictions) => responder.restrict(key, restrictions),
     links,
     excludeInterfaces: [],
     kernel,
@@ -107,5 +108,5 @@ export function createForwardingFixture(
     log,
     planHooks,
   })
-  return { objects, links, strictLinks, finder, otherFeatures, speaker }
+  return { objects, links, strictLinks, finder, otherFeatures, responder, speaker }
 }

@@ -3,24 +3,18 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import type { FlowRecord } from './client-process.ts'
-import { PROTOCOLS, selectSampleTargets, type TestService, type Workload } from './workload.ts'
+import type { TestService, Workload } from './workload.ts'
 
-/** The tolerated fractions of long UDP flows that break, and of all flows that fail. Both are 0 by default. */
-export type Tolerances = Readonly<{ brokenUdp?: number; failed?: number }>
+/** The tolerated fraction of new connections that fail. It is 0 by default. */
+export type Tolerances = Readonly<{ failed?: number }>
 
 const EVEN_LOAD_FLOWS = 4000
 const LONG_FLOWS_PER_TARGET = 50
 
 /** Asserts that `pods` get all new flows, each 0.8 to 1.2 times the mean, and that they see the client's address. */
-export async function assertEvenLoad(
-  t: TestContext,
-  services: readonly TestService[],
-  pods: readonly string[],
-  selectTargets = selectSampleTargets,
-) {
-  for (const service of services) {
-    const { client, pool } = service
-    for (const target of selectTargets(service)) {
+export async function assertEvenLoad(t: TestContext, services: readonly TestService[], pods: readonly string[]) {
+  for (const { client, pool, targets } of services) {
+    for (const target of targets) {
       const replies = await client.call('sample', target, EVEN_LOAD_FLOWS)
       const byPod = Map.groupBy(replies, ({ pod }) => pod)
       const loads = pods.map((pod) => ((byPod.get(pod)?.length ?? 0) * pods.length) / EVEN_LOAD_FLOWS)
@@ -38,7 +32,7 @@ export async function assertFlowsSurvive(
   t: TestContext,
   workload: Workload,
   event: () => Promise<unknown>,
-  { brokenUdp = 0, failed = 0 }: Tolerances = {},
+  { failed = 0 }: Tolerances = {},
 ): Promise<void> {
   const { services } = workload
   let flows: readonly FlowRecord[]
@@ -50,22 +44,14 @@ export async function assertFlowsSurvive(
     flows = (await Promise.all(services.map(({ client }) => client.call('stop')))).flat()
   }
   const openCount = LONG_FLOWS_PER_TARGET * services.flatMap(({ ips }) => ips).length
-  const excess = PROTOCOLS.flatMap((protocol) => {
-    const all = flows.filter((flow) => flow.protocol === protocol)
-    const early = all.filter(({ move }) => protocol === 'UDP' && move && workload.isEarlyMove(move))
-    if (early.length > 0) t.diagnostic(`UDP: ${early.length} moved to a new announcer that had no buckets yet`)
-    const broken = all.filter((flow) => flow.pod && flow.error && !early.includes(flow))
-    const failures = all.filter(({ pod }) => !pod)
-    const waitS = all.reduce((max, { waitMs }) => Math.max(max, waitMs), 0) / 1000
-    t.diagnostic(
-      `${protocol}: ${openCount} open, ${broken.length} broken, longest wait ${waitS.toFixed(1)} s; ${failures.length} of ${all.length} new failed`,
-    )
-    assert(all.filter(({ isLong, pod }) => isLong && pod).length >= openCount, 'too few flows were open')
-    return [
-      ...(broken.length > (protocol === 'UDP' ? brokenUdp * openCount : 0) ? broken.slice(0, 10) : []),
-      ...(failures.length > failed * all.length ? failures.slice(0, 10) : []),
-    ]
-  })
+  const broken = flows.filter(({ pod, error }) => pod && error)
+  const failures = flows.filter(({ pod }) => !pod)
+  const waitS = flows.reduce((max, { waitMs }) => Math.max(max, waitMs), 0) / 1000
+  t.diagnostic(
+    `${openCount} open, ${broken.length} broken, longest wait ${waitS.toFixed(1)} s; ${failures.length} of ${flows.length} new failed`,
+  )
+  assert(flows.filter(({ isLong, pod }) => isLong && pod).length >= openCount, 'too few flows were open')
+  const excess = [...broken.slice(0, 10), ...(failures.length > failed * flows.length ? failures.slice(0, 10) : [])]
   const examples = excess.map(({ protocol, ip, pod, error }) => `${protocol} to ${ip}, ${pod ?? 'new'}: ${error}`)
   assert(examples.length === 0, `too many flows broke or failed, such as:\n${examples.join('\n')}`)
 }

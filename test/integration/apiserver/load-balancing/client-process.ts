@@ -12,10 +12,8 @@ export type Protocol = 'TCP' | 'UDP'
 export type FlowTarget = Readonly<{ ip: string; protocol: Protocol; source: string }>
 /** `client` is the source address that the Pod saw. */
 export type Reply = Readonly<{ pod: string; client: string }>
-/** The first reply from another Pod. `atMs` is its Unix time. */
-export type FlowMove = Readonly<{ pod: string; atMs: number }>
 /** A flow that has ended. `pod` is unset if it failed. `waitMs` is its longest wait for a reply after the first. */
-export type FlowRecord = FlowTarget & { isLong: boolean; waitMs: number; pod?: string; error?: string; move?: FlowMove }
+export type FlowRecord = FlowTarget & { isLong: boolean; waitMs: number; pod?: string; error?: string }
 export type ClientCommands = typeof COMMANDS
 
 const PORT = 80
@@ -111,10 +109,7 @@ async function runFlow(target: FlowTarget, isLong: boolean): Promise<void> {
       if (record.pod) record.waitMs = Math.max(record.waitMs, performance.now() - startMs)
       record.pod ??= reply.pod
       if (record.pod === reply.pod) state.confirmedMs = startMs
-      else {
-        record.move = { pod: reply.pod, atMs: Date.now() }
-        flow.abort(`moved to ${reply.pod}`)
-      }
+      else flow.abort(`moved to ${reply.pod}`)
     }
     if (isLong) await sleep(REQUEST_INTERVAL_MS - ((performance.now() + phaseMs) % REQUEST_INTERVAL_MS))
   } while (record.isLong && record.error === undefined)

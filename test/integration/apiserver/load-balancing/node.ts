@@ -46,6 +46,10 @@ export class BalancingNode {
     this.#logDirectory = logDirectory
   }
 
+  get hasAgent(): boolean {
+    return this.#processes.has('agent')
+  }
+
   get speakerLog(): string {
     return this.#processes.get('speaker')?.log ?? ''
   }
@@ -138,7 +142,7 @@ export class BalancingNode {
 
   /** Reports whether the rules still drop unclaimed packets after a change. That would hide a failed search. */
   async isOnHold(): Promise<boolean> {
-    if (!this.#processes.has('agent')) return false
+    if (!this.hasAgent) return false
     // With --connection-forwarding=auto, the node may have no such set.
     const listing = await runIn(this.name, 'for family in ip ip6; do nft list set $family metallb hold || true; done')
     return listing.includes('elements')

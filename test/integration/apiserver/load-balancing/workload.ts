@@ -6,7 +6,7 @@ import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { buildEndpointSlice, buildMetallbObject, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { pollUntil, waitUntil } from '../../../framework/netns/poll.ts'
 import type { FlowClient } from './client.ts'
-import type { FlowMove, FlowTarget } from './client-process.ts'
+import type { FlowTarget } from './client-process.ts'
 import type { BalancingCluster, PoolName } from './cluster.ts'
 import { formatAddresses, GATEWAY, runIn, SUBNETS } from './network.ts'
 import { type BalancingNode, POLLING } from './node.ts'
@@ -23,7 +23,7 @@ export type WorkloadOptions = Readonly<{
   spec?: Readonly<{ externalTrafficPolicy?: 'Cluster'; sessionAffinity?: 'ClientIP' }>
 }>
 
-/** A dual-stack Service. It has a target for each IP family and protocol. */
+/** A dual-stack Service. It has a TCP target for each IP family, and also serves UDP. */
 export type TestService = Readonly<{
   name: string
   pool: PoolName
@@ -32,14 +32,12 @@ export type TestService = Readonly<{
   targets: readonly FlowTarget[]
 }>
 
-export const PROTOCOLS = ['TCP', 'UDP'] as const
+const PROTOCOLS = ['TCP', 'UDP'] as const
 const L2_STATUSES = '/apis/metallb.io/v1beta1/servicel2statuses'
 const POOL_HOSTS = { first: 100, last: 199 }
 /** A sample misses a Pod that has its share with a probability of 0.03 %. */
 const SAMPLED_FLOWS_PER_POD = 8
 const SAMPLE_TIMEOUT_MS = 5000
-/** No bucket moves to a new Pod earlier (docs/concepts/load-balancing.md#shares). */
-const WEIGHT_DELAY_MS = 2000
 
 /** Each workload has new addresses, so that it meets no conntrack entry of an earlier test. */
 let nextHost = POOL_HOSTS.first
@@ -48,8 +46,6 @@ export class Workload {
   readonly services: readonly TestService[]
   readonly readyPods: Set<string>
   readonly #terminatingPods = new Set<string>()
-  /** When the Pods became ready whose node had none before, in Unix time. */
-  readonly #firstPods: Readonly<{ pod: string; atMs: number }>[] = []
   readonly #cluster: BalancingCluster
   readonly #options: WorkloadOptions
   #isBalanced = false
@@ -63,9 +59,7 @@ export class Workload {
     const host = nextHost++
     this.services = pools.map((pool) => {
       const [client, ips] = [cluster.clients[pool], formatAddresses(SUBNETS[pool], host)]
-      const targets = PROTOCOLS.flatMap((protocol) =>
-        ips.map((ip, at) => ({ ip, protocol, source: client.addresses[at] ?? '' })),
-      )
+      const targets = ips.map((ip, at) => ({ ip, protocol: 'TCP' as const, source: client.addresses[at] ?? '' }))
       return { name: `${pool}-${host}`, pool, ips, client, targets }
     })
   }
@@ -100,7 +94,10 @@ export class Workload {
 
   /** The nodes that have a ready Pod and may announce. */
   get activeNodes(): readonly BalancingNode[] {
-    return this.#cluster.nodes.filter((node) => node.isOn && !node.isDrained && this.listReadyPods([node]).length > 0)
+    const nodes = this.#cluster.nodes.filter(
+      (node) => node.isOn && !node.isDrained && (node.hasAgent || !this.#isBalanced),
+    )
+    return nodes.filter((node) => this.listReadyPods([node]).length > 0)
   }
 
   listReadyPods(nodes: readonly BalancingNode[] = this.activeNodes): readonly string[] {
@@ -123,11 +120,7 @@ export class Workload {
 
   /** Makes the Pods in `add` ready, and lets those in `remove` terminate. These serve their flows until they are deleted. */
   async changePods({ add = [], remove = [] }: Readonly<{ add?: readonly string[]; remove?: readonly string[] }>) {
-    const idleNodes = this.#cluster.nodes.filter((node) => this.listReadyPods([node]).length === 0)
-    for (const pod of add) {
-      if (idleNodes.some(({ pods }) => pods.includes(pod))) this.#firstPods.push({ pod, atMs: Date.now() })
-      this.readyPods.add(pod)
-    }
+    for (const pod of add) this.readyPods.add(pod)
     for (const pod of remove) {
       this.readyPods.delete(pod)
       this.#terminatingPods.add(pod)
@@ -139,16 +132,6 @@ export class Workload {
     this.#terminatingPods.clear()
     await this.#writeEndpoints()
     await this.settle()
-  }
-
-  /**
-   * Reports whether a flow has moved to a node's first Pod before any bucket did. That node has then announced the address
-   * before it had its buckets (docs/concepts/load-balancing.md#limits).
-   */
-  isEarlyMove({ pod, atMs }: FlowMove): boolean {
-    return this.#firstPods.some(
-      (first) => first.pod === pod && first.atMs <= atMs && atMs < first.atMs + WEIGHT_DELAY_MS,
-    )
   }
 
   /** Cuts the power of a node, and gives up the flows of its Pods. */
@@ -188,8 +171,7 @@ export class Workload {
     for (const service of this.services) {
       if (service.pool === 'routed') await this.waitForNextHops(service)
       else await this.findAnnouncer()
-      for (const target of selectSampleTargets(service))
-        await this.#waitForPods(service.client, target, listPods(service))
+      for (const target of service.targets) await this.#waitForPods(service.client, target, listPods(service))
     }
     for (const node of this.#cluster.nodes)
       await waitUntil(async () => !(await node.isOnHold()), `the end of the hold on ${node.name}`, POLLING)
@@ -237,11 +219,6 @@ export class Workload {
       }
     }
   }
-}
-
-/** Returns TCP over IPv4 and UDP over IPv6, which cover both protocols and families at half the cost of all targets. */
-export function selectSampleTargets({ ips, targets }: TestService): readonly FlowTarget[] {
-  return targets.filter(({ ip, protocol }) => (ip === ips[0]) === (protocol === 'TCP'))
 }
 
 function listPorts(port: number): readonly object[] {
