@@ -156,7 +156,8 @@ function checkBetterAnnouncer(
   const getLeavingReason = (name: string) =>
     draining && name === node ? null : describeNodeLeaving(name, clusterState)
   const terminating = findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState)
-  const isStale = (name: string) => mayBeBalanced(service, assigned.pool) && yieldsWithoutAgent(name, endpoints, clusterState)
+  const isStale = (name: string) =>
+    mayBeBalanced(service, assigned.pool) && yieldsWithoutAgent(name, endpoints, clusterState)
   const getPenalty = (name: string) =>
     (isStale(name) ? 2 : 0) +
     LAST_RESORT_PENALTIES[findLastResortReason(name, clusterState) ?? 'none'] +
@@ -208,11 +209,17 @@ function checkBetterAnnouncer(
 }
 
 /** Reports whether a node has no working nftables agent, while one in its subnet can forward its connections to it. */
-function yieldsWithoutAgent(node: string, endpoints: readonly Endpoint[], { model, networks, lastResort }: ClusterState): boolean {
+function yieldsWithoutAgent(
+  node: string,
+  endpoints: readonly Endpoint[],
+  { model, networks, lastResort }: ClusterState,
+): boolean {
   const [ip] = model.nodes.get(node)?.addresses ?? []
   if (!ip || !lastResort?.get(node)?.isAgentMissing) return false
   const isNeighbor = networks?.createContainsPredicate(ip)
-  return endpoints.some(({ nodeName }) => nodeName && isNeighbor?.(nodeName) && !lastResort.get(nodeName)?.isAgentMissing)
+  return endpoints.some(
+    ({ nodeName }) => nodeName && isNeighbor?.(nodeName) && !lastResort.get(nodeName)?.isAgentMissing,
+  )
 }
 
 /** Returns why a node is leaving ("being deleted", "shutting down" or "drained"), or null if it is not. */

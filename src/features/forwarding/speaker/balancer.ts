@@ -178,7 +178,8 @@ export class Balancer {
     const lacksAgent = (name: string) => published.get(name)?.isAgentMissing
     // Nodes that cannot update their rules keep the previous order, so it may change only while there is just one.
     const stale = members.filter((name) => lacksAgent(name) || !input.cluster.speakers.has(name))
-    if (!state.lastNode || !lacksAgent(state.lastNode)) state.lastNode = stale.length === 1 ? stale.find(lacksAgent) : undefined
+    if (!state.lastNode || !lacksAgent(state.lastNode))
+      state.lastNode = stale.length === 1 ? stale.find(lacksAgent) : undefined
     const tables = new Map<IpFamily, BucketTable>()
     const included = new Set([node])
     let searchKey = ''
