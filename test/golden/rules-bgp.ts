@@ -27,8 +27,8 @@ export const BGP_RULES = [
     [
       'conflicting',
       'a Service that matches two BGPAdvertisements with different localPref is not advertised',
-      'checkLocalPrefConflict(ads, service, assigned) ??\n    checkNodeEligible(context)',
-      'checkNodeEligible(context)',
+      'checkLocalPrefConflict(ads, service, assigned) ??\n    checkNodeEligible(context, assigned)',
+      'checkNodeEligible(context, assigned)',
     ],
     [
       'network-unavailable',
