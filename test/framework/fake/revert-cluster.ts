@@ -53,6 +53,8 @@ type Behavior = {
   honorsStrategy: boolean
   /** Helm fails when `log` has this length. */
   helmFailsAt: number | null
+  /** The status of the release's last revision. */
+  releaseStatus?: string
 }
 
 export class FakeRevertCluster {
@@ -72,7 +74,7 @@ export class FakeRevertCluster {
     this.api.put(DAEMON_SETS, { metadata: { ...SPEAKERS, uid: 'speakers' }, spec })
     for (const node of NODE_NAMES) this.#addNode(node)
     this.api.onWrite(({ verb, name }) => {
-      if (verb !== 'delete') return
+      if (verb !== 'delete' || !name.startsWith('old-')) return
       this.log.push(`delete ${name}`)
       const node = name.replace('old-', '')
       for (const resource of [SERVICE_L2_STATUSES, SERVICE_BGP_STATUSES])
@@ -172,7 +174,7 @@ export class FakeRevertCluster {
   }
 
   #runHelm(args: readonly string[]): string {
-    if (args[0] === 'get') return '{"applyMethod": "csa"}'
+    if (args[0] === 'get') return JSON.stringify({ applyMethod: 'csa', status: this.behavior.releaseStatus })
     const isOnDelete = this.behavior.honorsStrategy && args.some((arg) => arg.endsWith('=OnDelete'))
     const strategy = isOnDelete ? 'OnDelete' : 'RollingUpdate'
     if (args.includes('--dry-run=server')) return JSON.stringify({ manifest: stringify(this.#buildSpeakers(strategy)) })

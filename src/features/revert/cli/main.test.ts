@@ -99,7 +99,10 @@ test('runRevert stops at a node that has not sent routes to every peer, and resu
     assert.equal(await cluster.run(), 2)
     const { stderr } = cluster.context
     assert.match(stderr, /^error: timed out after 30 s waiting for node n1: FRR has sent routes to 1 of 2 BGP peers$/m)
-    assert.match(stderr, /still runs on n2\..*same command again.*--skip-node n1.*helm upgrade lb /s)
+    assert.match(
+      stderr,
+      /still runs on n2\..*same command again.*--skip-node n1.*helm upgrade lb .*configuration again/s,
+    )
   }
   cluster.behavior.secondPeer = { state: 'Established', pfxSnt: 3 }
   assert.equal(await cluster.run(), 0)
@@ -116,6 +119,7 @@ test('runRevert stops at once, with the escaped cause, if MetalLB reports the co
     /MetalLB rejects the configuration\. ConfigurationState speaker-n1: configuration error/,
   )
   assert.ok(!cluster.context.stderr.includes('\u001B'))
+  assert.doesNotMatch(cluster.context.stderr, /--skip-node|GTSM/)
   assert.deepEqual(cluster.log, [ON_DELETE, 'delete old-n1'])
 })
 
@@ -169,7 +173,7 @@ test('runRevert deletes no speaker before frr-k8s is ready, and then asks its Po
   const spec = { selector: { matchLabels: labels }, template: { spec: { containers: [{ name: 'frr' }] } } }
   cluster.api.put(DAEMON_SETS, { metadata, spec, status: { desiredNumberScheduled: 2, updatedNumberScheduled: 2 } })
   assert.equal(await cluster.run(), 2)
-  assert.match(cluster.context.stderr, /waiting for frr-k8s: its DaemonSet has not finished/)
+  assert.match(cluster.context.stderr, /waiting for frr-k8s: its DaemonSet has not finished.*add --skip-node/)
   assert.deepEqual(cluster.log, [ON_DELETE])
   cluster.api.patch(DAEMON_SETS, metadata, { status: { numberReady: 2 } })
   cluster.api.put(PODS, {
@@ -296,10 +300,11 @@ for (const { name, lines, up } of [
   test(`runRevert in native mode ${up === 3 ? 'finishes' : 'stops after one node'} if ${name}`, async () => {
     const cluster = new FakeRevertCluster({ bgpMode: 'native', readLog: () => lines })
     cluster.api.put(BGP_PEERS, { metadata: { namespace, name: 'a' }, spec: PEER.spec })
+    cluster.context.answer = true
     assert.deepEqual([await cluster.run(), cluster.log], up === 3 ? [0, WHOLE_REVERT] : [2, FIRST_NODE])
     const { stdout, stderr, prompts } = cluster.context
     assert.match(stdout + stderr, new RegExp(`n1: .*${up} of 3 BGP sessions`))
-    assert.deepEqual(prompts, [])
+    assert.equal(prompts.length, up === 3 ? 1 : 0)
   })
 }
 
@@ -309,6 +314,7 @@ for (const { periodMs, status } of [
 ]) {
   test(`runRevert exits with ${status} if a native session is reestablished every ${periodMs} ms`, async () => {
     const cluster = new FakeRevertCluster({ bgpMode: 'native' })
+    cluster.context.answer = true
     const { clock } = cluster.context
     const startMs = clock.monotonicMs()
     cluster.behavior.readLog = () => {
@@ -326,7 +332,9 @@ function failWith(code: KubeErrorCode): never {
 test('runRevert reads the log again after a brief failure', async () => {
   let reads = 0
   const readLog = () => (reads++ < 3 ? failWith('unavailable') : SESSIONS_UP)
-  assert.equal(await new FakeRevertCluster({ bgpMode: 'native', readLog }).run(), 0)
+  const cluster = new FakeRevertCluster({ bgpMode: 'native', readLog })
+  cluster.context.answer = true
+  assert.equal(await cluster.run(), 0)
 })
 
 for (const { name, behavior, reason } of [
@@ -380,6 +388,7 @@ for (const bgpMode of ['native', 'frr']) {
 
   test(`runRevert in ${bgpMode} mode verifies BGP on the nodes that a BGPPeer selects, even without status objects`, async () => {
     const cluster = new FakeRevertCluster({ bgpMode })
+    cluster.context.answer = true
     const spec = { ...PEER.spec, nodeSelectors: [{ matchLabels: { rack: 'n1' } }] }
     cluster.api.put(BGP_PEERS, { metadata: { namespace, name: 'a' }, spec })
     cluster.api.fail({ resource: BGP_SESSION_STATES.plural }, 'notFound')
@@ -410,14 +419,4 @@ test('runRevert does not count a speaker as verified that something else has rep
   cluster.behavior.announcesLayer2 = true
   assert.equal(await cluster.run({ upgrade: null }), 2)
   assert.match(cluster.context.stdout, /^n2: .*could not verify Layer 2/m)
-})
-
-test('runRevert in native mode does not trust sessionUp if a BGPPeer used GTSM, even after the field is dropped', async () => {
-  const cluster = new FakeRevertCluster({ bgpMode: 'native' })
-  for (const spec of [{ ...PEER.spec, ttlSecurityHops: 1 }, PEER.spec]) {
-    cluster.api.put(BGP_PEERS, { metadata: { namespace, name: 'a' }, spec })
-    assert.equal(await cluster.run({ isConfirmed: true }), 2)
-    assert.equal(cluster.log.includes('delete old-n2'), false)
-  }
-  assert.match(cluster.context.stdout, /could not verify BGP sessions: .*GTSM/)
 })

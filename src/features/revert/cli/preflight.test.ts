@@ -166,7 +166,7 @@ const BLOCKER_CASES: readonly Case[] = [
   {
     name: 'two ASNs in frr mode',
     objects: [peer('a'), peer('b', { ...OTHER_ROUTER, myASN: 1 })],
-    expected: /spec\.myASN/,
+    expected: /spec\.myASN.*; change one of them$/,
   },
   { name: 'two ASNs in two VRFs', objects: [peer('a'), peer('b', { myASN: 1, vrf: 'red' })] },
   {
