@@ -31,7 +31,7 @@ const HELP: CommandHelp = {
       'mode that the values select. It lists the features in use that will stop working and the announcements that ' +
       'it cannot verify, and asks for confirmation if there are any.',
     "Before each further node, it verifies that MetalLB's speaker on the last one announces again, and asks you if it " +
-      'cannot tell. If it stops, run it again to resume. At the end, it names what metallb-ts has left behind.',
+      'cannot tell. In native BGP mode, it always asks about the first node. If it stops, run it again to resume. At the end, it names what metallb-ts has left behind.',
     "Without a release, it only replaces the speakers, after you have applied MetalLB's manifests with the update " +
       'strategy OnDelete. It needs the permissions of a cluster administrator, and Helm 3.13 or later in PATH.',
   ].join('\n\n'),

@@ -55,6 +55,7 @@ export function findBlockers({ objects, namespace, target }: PreflightInput): re
   const input = { target, config, list: (kind: string) => pruned.filter((object) => object.kind === kind) }
   return [
     ...errors.map(formatProblem),
+    ...checkGtsm(objects),
     ...checkPasswordSecrets(input),
     ...(target.bgpMode === 'native' ? checkNativeMode(input) : checkFrrPeers(input)),
     ...checkLargeCommunities(input),
@@ -67,6 +68,15 @@ export function findBlockers({ objects, namespace, target }: PreflightInput): re
 function isAcceptedByTarget(code: string, { bgpMode, passesSecretsThrough }: RevertTarget): boolean {
   if (code === 'bgpExtrasUnsupported') return bgpMode === 'frr'
   return passesSecretsThrough && (code === 'unknownSecret' || code === 'invalidSecret')
+}
+
+/** In the other order, our speakers drop the router's packets, and all its sessions end. */
+function* checkGtsm(objects: readonly KubeObject[]): Generator<string> {
+  for (const { kind, metadata, spec } of objects) {
+    if (kind !== 'BGPPeer' || !getNestedField(spec, 'ttlSecurityHops')) continue
+    yield `BGPPeer ${metadata.name} spec.ttlSecurityHops: MetalLB lacks GTSM; first remove this field, then turn GTSM ` +
+      'off on the router. Each step restarts the sessions, so change one router at a time'
+  }
 }
 
 function* checkPasswordSecrets({ list, target }: RuleInput): Generator<string> {
@@ -116,7 +126,8 @@ function* checkFrrPeers({ config, target }: RuleInput): Generator<string> {
       .flatMap((earlier) => describeFrrConflict(earlier, later))
       .at(0)
     const scope = isPerNode ? 'on the same node' : 'even on different nodes'
-    if (conflict !== undefined) yield `BGPPeer ${later.name} ${conflict}, which ${target.bgpMode} mode rejects ${scope}`
+    if (conflict !== undefined)
+      yield `BGPPeer ${later.name} ${conflict}, which ${target.bgpMode} mode rejects ${scope}; change one of them`
   }
 }
 

@@ -42,8 +42,8 @@ const CheckpointSchema = v.object({
   unverifiedNodes: boundedList(NodeName, Infinity),
   /** The nodes that a rerun need not visit again, whether they were verified or not. */
   passedNodes: boundedList(NodeName, Infinity),
-  /** Whether a BGPPeer had spec.ttlSecurityHops, which MetalLB's CRD drops. */
-  usedGtsm: v.optional(v.boolean()),
+  /** The node whose BGP routes the operator was asked to confirm in native mode. They have, once it is passed. */
+  canaryNode: v.optional(NodeName),
 })
 
 /** What a node announced before its speaker was deleted, and so has to announce again. */

@@ -11,6 +11,7 @@ import { tryParseJson } from '../../../lib/unstructured.ts'
 import { quoteUserString } from '../../../model/message-format.ts'
 import { WorkloadFields } from '../../../model/object-schemas.ts'
 import { lenientObject, RawText } from '../../../model/schema.ts'
+import { formatKubectl } from './report.ts'
 import { findContainer } from './target.ts'
 
 const MAX_OUTPUT_BYTES = 64 * 2 ** 20
@@ -76,14 +77,17 @@ export function createHelmRunner(options: ConnectionOptions): HelmRunner {
         if (!error) return resolve(stdout)
         // The error's own message repeats the command line, which may contain a repository password.
         const cause = stderr.trim().slice(-MAX_ERROR_LENGTH) || `it ended with ${error.signal ?? error.code}`
-        const message = getErrorCode(error) === 'ENOENT' ? 'there is no program helm in PATH' : `Helm failed: ${cause}`
+        const message =
+          getErrorCode(error) === 'ENOENT'
+            ? 'there is no program helm in PATH; install Helm 3.13 or later'
+            : `Helm failed: ${cause}`
         return reject(new OperationalError({ code: 'helmFailed' }, message))
       })
     })
 }
 
-/** `helm get metadata` prints `applyMethod`, and `helm upgrade` prints `manifest`. */
-const HelmOutput = lenientObject({ applyMethod: RawText, manifest: RawText })
+/** `helm get metadata` prints `applyMethod` and `status`, and `helm upgrade` prints `manifest`. */
+const HelmOutput = lenientObject({ applyMethod: RawText, status: RawText, manifest: RawText })
 
 /** Returns the speaker DaemonSet of a YAML stream. Throws an OperationalError with code `unknownTarget`. */
 export function findSpeakerManifest(text: string, source: string): unknown {
@@ -94,7 +98,10 @@ export function findSpeakerManifest(text: string, source: string): unknown {
     (item) => v.parse(WorkloadFields, item).kind === 'DaemonSet' && findContainer(item, 'speaker'),
   )
   if (found !== undefined) return found
-  throw new OperationalError({ code: 'unknownTarget' }, `${source} has no speaker DaemonSet`)
+  throw new OperationalError(
+    { code: 'unknownTarget' },
+    `${source} has no speaker DaemonSet; check that it is MetalLB's, with speakers enabled`,
+  )
 }
 
 /** The upgrade of one release to MetalLB's chart. Every method throws an OperationalError if Helm fails. */
@@ -110,16 +117,26 @@ export class HelmRelease {
     this.#args = args
   }
 
-  /** Looks up an existing release. */
+  /** Looks up an existing release. Throws if an operation on it is pending, as after Helm was killed. */
   static async open(
     runHelm: HelmRunner,
     namespace: string,
     { release, chart, flags }: HelmUpgrade,
+    connection: ConnectionOptions = {},
   ): Promise<HelmRelease> {
     const scope = `--namespace=${namespace}`
     const metadata = tryParseJson(await runHelm(['get', 'metadata', release, scope, '--output=json']))
+    const { applyMethod, status } = v.parse(HelmOutput, metadata)
+    if (status === 'pending-upgrade' || status === 'pending-rollback') {
+      const selector = `owner=helm,name=${release},status=${status}`
+      throw new OperationalError(
+        { code: 'helmFailed' },
+        `the Helm release ${release} has the status ${status}. If no Helm is running, do not use helm rollback, but delete ` +
+          `that revision and run this command again: ${formatKubectl(['-n', namespace, 'delete', 'secret', '-l', selector], connection)}`,
+      )
+    }
     // MetalLB's charts up to 0.14 set a caBundle that controllers own. Helm refuses the flag with client-side apply.
-    const force = v.parse(HelmOutput, metadata).applyMethod === 'ssa' ? ['--force-conflicts'] : []
+    const force = applyMethod === 'ssa' ? ['--force-conflicts'] : []
     return new HelmRelease(release, runHelm, ['upgrade', release, chart, scope, ...flags, ...force, '--reset-values'])
   }
 

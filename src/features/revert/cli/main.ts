@@ -9,7 +9,6 @@ import { describeError } from '../../../cli/cluster/describe-error.ts'
 import { hasOnDeleteStrategy } from '../../../cli/cluster/revert-state.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
 import { createUsageError, EXIT_CODE } from '../../../cli/exit-codes-and-output.ts'
-import { BGP_PEERS } from '../../../kube/api-resources.ts'
 import { getErrorMessage, OperationalError } from '../../../lib/errors.ts'
 import type { Json } from '../../../lib/kube-json.ts'
 import { formatList } from '../../../model/message-format.ts'
@@ -28,13 +27,7 @@ import {
 import { findLeftovers } from './leftovers.ts'
 import { findLosses, formatLoss } from './losses.ts'
 import { createPodExec, type PodExec } from './pod-exec.ts'
-import {
-  type Installation,
-  listDaemonPods,
-  listIfServed,
-  readPreflightObjects,
-  readSpeakerDaemonSet,
-} from './read-cluster.ts'
+import { type Installation, listDaemonPods, readPreflightObjects, readSpeakerDaemonSet } from './read-cluster.ts'
 import { SpeakerReplacer, stopIfInterrupted } from './replace-speakers.ts'
 import {
   describeLeftovers,
@@ -106,7 +99,8 @@ async function prepare(context: CommandContext, options: RevertOptions, tools: R
   const installation = { api: cluster.api, namespace: await findNamespace(cluster) }
   const daemonSet = await readSpeakerDaemonSet(installation)
   if (!upgrade && checkManifests === undefined) requireOnDeleteStrategy(daemonSet)
-  const release = upgrade && (await HelmRelease.open(tools.runHelm, installation.namespace, upgrade))
+  const release =
+    upgrade && (await HelmRelease.open(tools.runHelm, installation.namespace, upgrade, options.connection))
   const rendered = checkManifests === undefined ? await release?.renderSpeakers() : await readManifests(checkManifests)
   const [name, newName] = [daemonSet, rendered ?? daemonSet].map((item) => v.parse(WorkloadFields, item).metadata.name)
   if (name !== newName) {
@@ -191,8 +185,7 @@ async function execute(revert: Revert): Promise<number> {
   const { context, options, installation, release, target, execInPod } = revert
   const { api, namespace } = installation
   const name = revert.daemonSet.metadata?.name ?? ''
-  const usedGtsm = (await listIfServed(api, BGP_PEERS, namespace)).some(({ spec }) => spec?.ttlSecurityHops)
-  const checkpoint = revert.checkpoint ?? { pending: null, unverifiedNodes: [], passedNodes: [], usedGtsm }
+  const checkpoint = revert.checkpoint ?? { pending: null, unverifiedNodes: [], passedNodes: [] }
   const signal = context.trapInterrupts()
   await writeCheckpoint(api, { namespace, name }, checkpoint)
   let replacer: SpeakerReplacer | undefined
@@ -211,8 +204,9 @@ async function execute(revert: Revert): Promise<number> {
       timeoutMs,
       skippedNodes,
       signal,
+      checkpoint,
     })
-    await replacer.run(checkpoint)
+    await replacer.run()
     stopIfInterrupted(signal)
     if (release) context.io.showProgress(`Upgrading the Helm release ${release.name} with only your values`)
     await release?.upgrade()
@@ -220,20 +214,14 @@ async function execute(revert: Revert): Promise<number> {
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown
     context.io.warn(`error: ${describeError(thrown)}`)
-    await reportStop(revert, replacer)
-    return thrown.kind.code === 'invalidConfiguration' ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
+    const isRejected = thrown.kind.code === 'invalidConfiguration'
+    const speakers = (await replacer?.listSpeakers().catch(() => null)) ?? null
+    const { pending } = replacer?.checkpoint ?? checkpoint
+    const state = { release: release?.name ?? null, namespace, speakers, pending, isRejected }
+    for (const line of describeStoppedRevert(state, options.connection)) context.io.warn(line)
+    return isRejected ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
   }
-  return await reportCompletion(revert, replacer.unverifiedNodes)
-}
-
-async function reportStop(
-  { context, release, checkpoint }: Revert,
-  replacer: SpeakerReplacer | undefined,
-): Promise<void> {
-  const outdatedNodes = (await replacer?.listOutdatedNodes().catch(() => null)) ?? null
-  const pendingNode = replacer ? replacer.pendingNode : (checkpoint?.pending?.node ?? null)
-  for (const line of describeStoppedRevert({ release: release?.name ?? null, outdatedNodes, pendingNode }))
-    context.io.warn(line)
+  return await reportCompletion(revert, replacer.checkpoint.unverifiedNodes)
 }
 
 async function reportCompletion(revert: Revert, unverifiedNodes: readonly string[]): Promise<number> {

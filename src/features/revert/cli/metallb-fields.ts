@@ -39,7 +39,7 @@ export const NEWER_FIELDS: readonly NewerField[] = [
   ]),
   ...defineFields('BGPPeer', [
     { field: 'passive', since: null, effect: 'the router must accept connections from the nodes' },
-    { field: 'ttlSecurityHops', since: null, effect: 'a router that enforces GTSM drops the session' },
+    { field: 'ttlSecurityHops', since: null, effect: 'GTSM must be off on the router' },
     { field: 'gracefulRestart', since: null, effect: 'graceful restart is off without enableGracefulRestart' },
     { field: 'passwordSecret.key', since: null, effect: 'the password is read from the key "password"' },
     { field: 'vrf', since: '0.13.9', effect: 'the session uses the default VRF' },

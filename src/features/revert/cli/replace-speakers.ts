@@ -3,10 +3,10 @@
 import type { V1DaemonSet } from '@kubernetes/client-node'
 import type { CommandContext } from '../../../cli/command-context.ts'
 import { pollUntil } from '../../../cli/poll.ts'
+import { CONDITION_TYPE_PREFIX } from '../../../diagnostics/catalogue.ts'
 import { hasKubeErrorCode, ignoreNotFound } from '../../../kube/api.ts'
-import { BGP_SESSION_STATES, PODS } from '../../../kube/api-resources.ts'
+import { BGP_SESSION_STATES, CONFIGURATION_STATES, PODS } from '../../../kube/api-resources.ts'
 import { deleteObject } from '../../../kube/objects.ts'
-import { compareStrings } from '../../../lib/compare.ts'
 import { OperationalError } from '../../../lib/errors.ts'
 import type { Json } from '../../../lib/kube-json.ts'
 import { type Checkpoint, type NodeBaseline, writeCheckpoint } from './checkpoint.ts'
@@ -28,16 +28,17 @@ import {
   buildBaseline,
   checkController,
   evaluateNode,
-  findInvalidConfiguration,
+  findInvalidState,
   findReadySpeaker,
-  HALF_OPEN_SESSIONS,
   HIDDEN_SESSIONS,
+  listOutdatedNodes,
   type Observation,
   type PodSummary,
   parseFrrSummary,
   restrictBaseline,
 } from './verification.ts'
 
+const MAX_ERROR_SUMMARY_LENGTH = 1000
 const POLL_INTERVAL_MS = 1000
 /** How often a wait lists all Services, to stop expecting those that have been deleted. */
 const SERVICE_REFRESH_MS = 15_000
@@ -55,6 +56,8 @@ export type SpeakerReplacerOptions = Readonly<{
   /** Nodes whose speakers are replaced without verification. */
   skippedNodes: readonly string[]
   signal: AbortSignal
+  /** The progress of earlier runs. */
+  checkpoint: Checkpoint
 }>
 
 /** Why the replacement stopped. Only `invalidConfiguration` is a finding; the others leave the outcome unknown. */
@@ -68,24 +71,18 @@ export function stopIfInterrupted(signal: AbortSignal): void {
 }
 
 export class SpeakerReplacer {
-  /** The node whose speaker may have been deleted, and is not verified yet. */
-  pendingNode: string | null = null
-  /** The nodes for which something could not be verified. */
-  unverifiedNodes: readonly string[] = []
-  #passedNodes: readonly string[] = []
-  #usedGtsm = false
+  /** The progress that was last stored. */
+  checkpoint: Checkpoint
   readonly #options: SpeakerReplacerOptions
 
   constructor(options: SpeakerReplacerOptions) {
     this.#options = options
+    this.checkpoint = options.checkpoint
   }
 
   /** Replaces all outdated speakers, starting with the node of an earlier run. Throws RevertStopped or KubeError. */
-  async run({ pending, unverifiedNodes, passedNodes, usedGtsm = false }: Checkpoint): Promise<void> {
-    this.#usedGtsm = usedGtsm
-    this.#passedNodes = passedNodes
-    this.unverifiedNodes = unverifiedNodes
-    this.pendingNode = pending?.node ?? null
+  async run(): Promise<void> {
+    const { pending } = this.checkpoint
     if (!pending && (await this.#listRemainingNodes()).length === 0) return
     await this.#waitForPrerequisites()
     if (pending) await this.#replace(pending)
@@ -96,16 +93,14 @@ export class SpeakerReplacer {
 
   /** Lists the nodes to visit, starting with those whose speaker was replaced by something else, such as an eviction. */
   async #listRemainingNodes(): Promise<readonly string[]> {
-    const outdated = await this.listOutdatedNodes()
-    const pods = await listDaemonPods(this.#options.installation.api, this.#options.daemonSet)
-    const unchecked = pods.filter(({ node, isUpdated }) => isUpdated && !this.#passedNodes.includes(node))
-    return [...new Set([...unchecked.map(({ node }) => node), ...outdated])]
+    const pods = await this.listSpeakers()
+    const unchecked = pods.filter(({ node, isUpdated }) => isUpdated && !this.checkpoint.passedNodes.includes(node))
+    return [...new Set([...unchecked.map(({ node }) => node), ...listOutdatedNodes(pods)])]
   }
 
-  /** Returns the sorted names of the nodes whose speaker does not have MetalLB's current Pod template. */
-  async listOutdatedNodes(): Promise<readonly string[]> {
-    const pods = await listDaemonPods(this.#options.installation.api, this.#options.daemonSet)
-    return [...new Set(pods.filter(({ isUpdated }) => !isUpdated).map(({ node }) => node))].toSorted(compareStrings)
+  /** Lists the speaker Pods. Throws KubeError. */
+  listSpeakers(): Promise<readonly PodSummary[]> {
+    return listDaemonPods(this.#options.installation.api, this.#options.daemonSet)
   }
 
   async #waitForPrerequisites(): Promise<void> {
@@ -119,7 +114,7 @@ export class SpeakerReplacer {
       const pods = await listDaemonPods(installation.api, daemonSet)
       const late = pods.filter(({ isUpdated, isReady }) => !isUpdated || !isReady)
       const isExcused = late.length > 0 && late.every(({ node }) => skippedNodes.includes(node))
-      return isExcused ? null : 'its DaemonSet has not finished the rollout'
+      return isExcused ? null : 'its DaemonSet has not finished the rollout; for a node that is down, add --skip-node'
     })
   }
 
@@ -139,14 +134,14 @@ export class SpeakerReplacer {
   }
 
   async #replace(baseline: NodeBaseline): Promise<void> {
-    const { context, installation, daemonSet, skippedNodes, signal } = this.#options
+    const { context, installation, target, skippedNodes, signal } = this.#options
     const { api, namespace } = installation
     const { node } = baseline
     const isSkipped = skippedNodes.includes(node)
     stopIfInterrupted(signal)
     // The status objects disappear with the Pod, so a rerun needs the recorded baseline.
-    await this.#saveProgress(baseline)
-    for (const pod of await listDaemonPods(api, daemonSet)) {
+    await this.#saveProgress({ pending: baseline })
+    for (const pod of await this.listSpeakers()) {
       if (pod.node !== node || pod.isUpdated || pod.isTerminating) continue
       await ignoreNotFound(deleteObject(api, PODS, { namespace, name: pod.name }))
     }
@@ -155,30 +150,28 @@ export class SpeakerReplacer {
       : await this.#verify(baseline)
     const findings = [...verified, ...unverified.map((text) => `could not verify ${text}`)]
     context.io.print(`${node}: ${findings.join('; ')}`)
-    if (unverified.length > 0) {
+    const { canaryNode = '', passedNodes, unverifiedNodes } = this.checkpoint
+    // Native mode logs sessionUp even if the router drops its packets, so the operator checks one node.
+    const isCanary = target.bgpMode === 'native' && baseline.bgpSessions > 0 && !passedNodes.includes(canaryNode)
+    if (!isSkipped && (isCanary || unverified.length > 0)) {
+      if (isCanary) await this.#saveProgress({ canaryNode: node })
       // The node stays pending until the answer is yes, so a rerun asks again.
-      if (
-        !isSkipped &&
-        !(await context.io.confirm(`Check ${node} on your routers or from a client. Does it announce?`))
-      )
-        throw new OperationalError({ code: 'unverified' }, `there is no evidence that node ${node} announces`)
-      this.unverifiedNodes = [...new Set([...this.unverifiedNodes, node])]
+      if (!(await context.io.confirm(`Check ${node} on each router, or for Layer 2 from a client. Does it announce?`)))
+        throw new OperationalError({ code: 'unverified' }, `nobody has confirmed that node ${node} announces`)
     }
-    this.#passedNodes = [...this.#passedNodes, node]
-    await this.#saveProgress(null)
+    await this.#saveProgress({
+      pending: null,
+      passedNodes: [...passedNodes, node],
+      unverifiedNodes: unverified.length > 0 ? [...new Set([...unverifiedNodes, node])] : unverifiedNodes,
+    })
   }
 
-  async #saveProgress(pending: NodeBaseline | null): Promise<void> {
+  async #saveProgress(change: Partial<Checkpoint>): Promise<void> {
     const { api, namespace } = this.#options.installation
     const name = this.#options.daemonSet.metadata?.name ?? ''
-    const checkpoint = {
-      pending,
-      unverifiedNodes: this.unverifiedNodes,
-      passedNodes: this.#passedNodes,
-      usedGtsm: this.#usedGtsm,
-    }
+    const checkpoint = { ...this.checkpoint, ...change }
     await writeCheckpoint(api, { namespace, name }, checkpoint)
-    this.pendingNode = pending?.node ?? null
+    this.checkpoint = checkpoint
   }
 
   async #verify(
@@ -213,16 +206,24 @@ export class SpeakerReplacer {
 
   /** Reads the Pods and status objects, and stops the revert as soon as MetalLB rejects the configuration. */
   async #observe(): Promise<Observation> {
-    const observation = await observe(this.#options.installation, this.#options.daemonSet)
-    const reason = findInvalidConfiguration(observation)
-    if (reason === null) return observation
+    const { installation, daemonSet } = this.#options
+    const observation = await observe(installation, daemonSet)
+    const { metadata, status } = findInvalidState(observation) ?? {}
+    if (!status) return observation
+    const name = metadata?.name ?? ''
+    if (status.conditions?.some(({ type }) => type.startsWith(CONDITION_TYPE_PREFIX))) {
+      // Our daemon wrote this when it lost its roles. MetalLB reports again only if the object is deleted.
+      const { api, namespace } = installation
+      await ignoreNotFound(deleteObject(api, CONFIGURATION_STATES, { namespace, name }))
+      return observation
+    }
+    const reason = `ConfigurationState ${name}: ${(status.errorSummary ?? '').slice(0, MAX_ERROR_SUMMARY_LENGTH)}`
     throw new OperationalError({ code: 'invalidConfiguration' }, `MetalLB rejects the configuration. ${reason}`)
   }
 
   async #readBgpReport({ name, node }: PodSummary, tracker: SessionAgeTracker): Promise<BgpReport> {
     const { bgpMode, hidesSessions } = this.#options.target
     if (hidesSessions) return HIDDEN_SESSIONS
-    if (bgpMode === 'native' && this.#usedGtsm) return HALF_OPEN_SESSIONS
     return await (bgpMode === 'native' ? tracker.countStableSessions(name) : this.#askFrr(node))
   }
 

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Words the plan of a revert, the state in which it stopped, and its leftovers. Each function returns lines. */
+/** Words the plan of a revert, the state in which it stopped, and its leftovers. */
 
 import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
 import { quoteForShell } from '../../../cli/process-context.ts'
 import { formatList } from '../../../model/message-format.ts'
+import type { NodeBaseline } from './checkpoint.ts'
 import type { Leftover } from './leftovers.ts'
 import { isAtLeast, type RevertTarget } from './target.ts'
-import { HIDDEN_SESSIONS, reportsLayer2 } from './verification.ts'
+import { HIDDEN_SESSIONS, listOutdatedNodes, type PodSummary, reportsLayer2 } from './verification.ts'
 
 /** Formats a heading and a list, or nothing if the list is empty. */
 export function formatSection(heading: string, items: readonly string[]): readonly string[] {
@@ -33,6 +34,11 @@ export function listVerificationGaps(target: RevertTarget, kinds: ReadonlySet<st
       hidesOutage: true,
     },
     {
+      applies: kinds.has('BGPPeer') && target.bgpMode === 'native',
+      text: 'Whether the routers get the routes in native mode: you are asked after the first node',
+      hidesOutage: false,
+    },
+    {
       applies: !isAtLeast(target, '0.15.3'),
       text: 'Whether MetalLB accepts the configuration: this version writes no ConfigurationStates',
       hidesOutage: false,
@@ -57,37 +63,63 @@ export function listPlanSteps(release: string | null, nodes: readonly string[]):
 
 export type StoppedState = Readonly<{
   release: string | null
-  /** The nodes that still run their previous speaker, or null if that could not be read. */
-  outdatedNodes: readonly string[] | null
-  pendingNode: string | null
+  namespace: string
+  /** The speaker Pods, or null if they could not be read. */
+  speakers: readonly PodSummary[] | null
+  pending: NodeBaseline | null
+  /** Whether MetalLB rejects the configuration, which no flag gets past. */
+  isRejected: boolean
 }>
 
 /** Says where an unfinished revert stands, and how to finish or undo it. */
-export function describeStoppedRevert({ release, outdatedNodes, pendingNode }: StoppedState): readonly string[] {
+export function describeStoppedRevert(
+  { release, namespace, speakers, pending, isRejected }: StoppedState,
+  connection: ConnectionOptions,
+): readonly string[] {
   const lines = ['The revert is not finished.']
-  if (pendingNode !== null) lines.push(`Node ${pendingNode} is not verified, and its addresses may be unreachable.`)
+  const outdatedNodes = speakers && listOutdatedNodes(speakers)
+  if (pending) lines.push(`Node ${pending.node} is not verified, and its addresses may be unreachable.`)
   if (outdatedNodes?.length) lines.push(`The previous speaker still runs on ${formatList(outdatedNodes)}.`)
   if (outdatedNodes?.length === 0 && release !== null)
     lines.push(`No previous speaker is left, but the release ${release} still needs its final upgrade.`)
   lines.push('To continue, fix the cause and run the same command again.')
-  if (pendingNode !== null) lines.push(`To continue without verifying ${pendingNode}, add --skip-node ${pendingNode}.`)
-  lines.push(
+  if (pending && !isRejected) {
+    const { node, bgpSessions } = pending
+    const pod = speakers?.find((speaker) => speaker.node === node && speaker.isUpdated)
+    if (pod && bgpSessions > 0) {
+      lines.push(
+        'If a router requires GTSM, which MetalLB lacks, turn it off there for every node in turn, and restart the speaker:',
+        `  ${formatKubectl(['-n', namespace, 'delete', 'pod', pod.name], connection)}`,
+      )
+    }
+    lines.push(`To continue without verifying ${node}, add --skip-node ${node}.`)
+  }
+  const undo =
     release === null
-      ? 'To return to metallb-ts, switch to its manifests again, as you did the first time.'
-      : `To return to metallb-ts, run helm upgrade ${release} with its chart, your values for it, and --reset-values.`,
-  )
-  return lines
+      ? 'switch to its manifests again, as you did the first time'
+      : `run helm upgrade ${release} with its chart, your values for it, and --reset-values`
+  return [
+    ...lines,
+    `To return to metallb-ts, ${undo}. Then apply your configuration again, which may have lost fields.`,
+  ]
 }
 
-/** Lists leftovers with their kubectl commands, which select the same cluster and user as this command. */
-export function describeLeftovers(leftovers: readonly Leftover[], connection: ConnectionOptions): readonly string[] {
-  if (leftovers.length === 0) return []
-  const { kubeconfig, context, as, asGroup = [] } = connection
+/** Formats a kubectl command that selects the same cluster and user as this command. */
+export function formatKubectl(
+  args: readonly string[],
+  { kubeconfig, context, as, asGroup = [] }: ConnectionOptions,
+): string {
   const flags = [
     ...Object.entries({ kubeconfig, context, as }).flatMap(([name, value]) => (value ? `--${name}=${value}` : [])),
     ...asGroup.map((group) => `--as-group=${group}`),
   ]
-  const formatCommand = (args: readonly string[]) => `      kubectl ${[...flags, ...args].map(quoteForShell).join(' ')}`
+  return ['kubectl', ...flags, ...args].map(quoteForShell).join(' ')
+}
+
+/** Lists leftovers with their kubectl commands. */
+export function describeLeftovers(leftovers: readonly Leftover[], connection: ConnectionOptions): readonly string[] {
+  if (leftovers.length === 0) return []
+  const formatCommand = (args: readonly string[]) => `      ${formatKubectl(args, connection)}`
   return [
     '',
     'metallb-ts has left the following behind. MetalLB works with or without it.',

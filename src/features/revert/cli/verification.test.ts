@@ -5,7 +5,7 @@ import { parseTarget } from './target.ts'
 import {
   buildBaseline,
   evaluateNode,
-  findInvalidConfiguration,
+  findInvalidState,
   type Observation,
   type PodSummary,
   parseFrrSummary,
@@ -108,10 +108,10 @@ for (const { name, stateName, owner, changed = '', isReported } of [
   },
   { name: 'a speaker of metallb-ts', stateName: 'speaker-n2', owner: 'neighbor', isReported: false },
 ]) {
-  test(`findInvalidConfiguration ${isReported ? 'reports' : 'ignores'} the verdict of ${name}`, () => {
+  test(`findInvalidState ${isReported ? 'reports' : 'ignores'} the verdict of ${name}`, () => {
     const status = { result: 'Invalid', errorSummary: 'overlap', conditions: [{ lastTransitionTime: changed }] }
-    const reason = findInvalidConfiguration({ ...HEALTHY, configurationStates: [buildState(stateName, owner, status)] })
-    assert.equal(reason, isReported ? `ConfigurationState ${stateName}: overlap` : null)
+    const state = findInvalidState({ ...HEALTHY, configurationStates: [buildState(stateName, owner, status)] })
+    assert.equal(state?.metadata?.name, isReported ? stateName : undefined)
   })
 }
 

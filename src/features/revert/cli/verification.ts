@@ -15,9 +15,8 @@ import { lenientObject, Numeric, parseOrNull, RawObject } from '../../../model/s
 import { isServiceKey, MAX_RECORDED_SERVICES, type NodeBaseline } from './checkpoint.ts'
 import { isAtLeast, type RevertTarget } from './target.ts'
 
-const MAX_ERROR_SUMMARY_LENGTH = 1000
-
 type StatusObject<Status> = CustomResource<object, Status>
+type ConfigurationState = StatusObject<crd.ConfigurationStateStatus>
 type ServiceStatus = StatusObject<crd.ServiceL2StatusStatus | crd.ServiceBGPStatusStatus>
 
 export type PodSummary = Readonly<{
@@ -35,7 +34,7 @@ export type PodSummary = Readonly<{
 export type Observation = Readonly<{
   speakers: readonly PodSummary[]
   controllers: readonly PodSummary[]
-  configurationStates: readonly StatusObject<crd.ConfigurationStateStatus>[]
+  configurationStates: readonly ConfigurationState[]
   layer2Statuses: readonly StatusObject<crd.ServiceL2StatusStatus>[]
   bgpStatuses: readonly StatusObject<crd.ServiceBGPStatusStatus>[]
 }>
@@ -48,13 +47,6 @@ export type BgpReport = Readonly<{ sessions: number; peersWithRoutes?: number }>
 
 export const HIDDEN_SESSIONS: MissingEvidence = {
   error: "the speaker's --log-level hides them; set it to info (Helm value speaker.logLevel)",
-  isPermanent: true,
-}
-
-/** FRR sends its OPEN before it checks the TTL (RFC 5082), and that is all that native mode waits for. */
-export const HALF_OPEN_SESSIONS: MissingEvidence = {
-  error:
-    'a BGPPeer had spec.ttlSecurityHops, and MetalLB may log sessionUp although the router drops its packets; turn GTSM off on the routers',
   isPermanent: true,
 }
 
@@ -85,6 +77,11 @@ export function summarizePod(pod: Json<V1Pod>, isUpdated: boolean): PodSummary {
     isReady: isPodReady(pod),
     isTerminating: Boolean(pod.metadata?.deletionTimestamp),
   }
+}
+
+/** Returns the sorted names of the nodes whose speaker does not have MetalLB's current Pod template. */
+export function listOutdatedNodes(speakers: readonly PodSummary[]): readonly string[] {
+  return [...new Set(speakers.filter(({ isUpdated }) => !isUpdated).map(({ node }) => node))].toSorted()
 }
 
 /** Returns whether one of the ownerReferences of an object has this UID. */
@@ -136,40 +133,42 @@ export function restrictBaseline(baseline: NodeBaseline, handledServices: Readon
   return { ...baseline, layer2Services: layer2Services.slice(0, MAX_RECORDED_SERVICES) }
 }
 
-/** Returns the status of the named ConfigurationState if one of the Pods has written it, and otherwise undefined. */
-function findConfigurationStatus(
+/** Returns the named ConfigurationState if one of the Pods owns it or may have written it. */
+function findConfigurationState(
   { configurationStates }: Observation,
   name: string,
   pods: readonly PodSummary[],
-): crd.ConfigurationStateStatus | undefined {
+): ConfigurationState | undefined {
   const state = configurationStates.find((item) => item.metadata?.name === name)
   if (!state) return undefined
   // MetalLB 0.15.3 sets no owner, and a new Pod may update the object of its predecessor before that is collected.
   const changesMs = (state.status?.conditions ?? []).map((condition) => Date.parse(condition.lastTransitionTime))
   const isFresh = pods.some(({ uid, createdMs }) => isOwnedBy(state, uid) || changesMs.some((ms) => ms > createdMs))
-  return isFresh ? state.status : undefined
+  return isFresh ? state : undefined
 }
 
-/** Returns MetalLB's reason if its controller or one of its speakers reports the configuration as invalid. */
-export function findInvalidConfiguration(observation: Observation): string | null {
+/** Returns a ConfigurationState of MetalLB's controller or speakers whose result is `Invalid`. */
+export function findInvalidState(observation: Observation): ConfigurationState | undefined {
   const reporters = [
     { name: 'controller', pods: observation.controllers },
     ...observation.speakers.map((pod) => ({ name: `speaker-${pod.node}`, pods: [pod] })),
   ]
-  for (const { name, pods } of reporters) {
-    const updated = pods.filter(({ isUpdated }) => isUpdated)
-    const status = findConfigurationStatus(observation, name, updated)
-    if (status?.result === 'Invalid')
-      return `ConfigurationState ${name}: ${(status?.errorSummary ?? '').slice(0, MAX_ERROR_SUMMARY_LENGTH)}`
-  }
-  return null
+  return reporters
+    .map(({ name, pods }) =>
+      findConfigurationState(
+        observation,
+        name,
+        pods.filter(({ isUpdated }) => isUpdated),
+      ),
+    )
+    .find((state) => state?.status?.result === 'Invalid')
 }
 
 /** Returns what MetalLB's controller still lacks, or null if it has taken over. */
 export function checkController(observation: Observation, target: RevertTarget): string | null {
   const pods = observation.controllers.filter(({ isUpdated }) => isUpdated)
   if (pods.length === 0) return 'its Deployment has not finished the rollout'
-  const check = checkConfiguration(findConfigurationStatus(observation, 'controller', pods), target)
+  const check = checkConfiguration(findConfigurationState(observation, 'controller', pods), target)
   return check?.type === 'waiting' ? check.text : null
 }
 
@@ -187,7 +186,7 @@ export function evaluateNode(
   const pod = findReadySpeaker(observation, baseline.node)
   if (!pod) return { type: 'waiting', reason: "MetalLB's speaker is not ready" }
   const checks = [
-    checkConfiguration(findConfigurationStatus(observation, `speaker-${pod.node}`, [pod]), target),
+    checkConfiguration(findConfigurationState(observation, `speaker-${pod.node}`, [pod]), target),
     checkLayer2(baseline, observation, { pod, target }),
     baseline.bgpPeers === 0 ? null : checkBgpStatus(observation, pod, target),
     bgp && checkBgpSessions(baseline, bgp),
@@ -198,8 +197,8 @@ export function evaluateNode(
   return { type: 'done', verified: select('verified'), unverified: select('unverified') }
 }
 
-function checkConfiguration(status: crd.ConfigurationStateStatus | undefined, target: RevertTarget): Check | null {
-  if (status?.result === 'Valid') return { type: 'verified', text: 'the configuration is valid' }
+function checkConfiguration(state: ConfigurationState | undefined, target: RevertTarget): Check | null {
+  if (state?.status?.result === 'Valid') return { type: 'verified', text: 'the configuration is valid' }
   // MetalLB 0.15.3 does not create the object again after that of our Pod has been collected. Older versions have none.
   if (!isAtLeast(target, '0.16.0')) return null
   return { type: 'waiting', text: 'MetalLB has not reported a valid configuration in its ConfigurationState' }
