@@ -1,20 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests `revert-to-metallb` to native BGP mode, with kubelets and two routers. The tests build on each other. */
+/**
+ * Tests `revert-to-metallb` to native BGP mode, with kubelets and two routers, and follows each way out that it prints,
+ * under traffic. The tests build on each other.
+ */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { before, test } from 'node:test'
+import { before, type TestContext, test } from 'node:test'
+import { quoteForShell } from '../../src/cli/process-context.ts'
 import { CHART_DIRECTORY, ensureHelmBinary } from '../../tools/render-chart.ts'
-import { runKubectl } from '../framework/cluster/e2e-fixture.ts'
-import { pollUntil } from '../framework/netns/poll.ts'
+import { runKubectl, waitForKubeProxy, waitForRespondingNode } from '../framework/cluster/e2e-fixture.ts'
+import { pollUntil, waitUntil } from '../framework/netns/poll.ts'
+import { HttpLoadGenerator } from './http-load-generator.ts'
 import {
   applyObjects,
   applyUpstreamSpeakerObjects,
   BGP_SERVICE,
+  BGP_SERVICE_IP,
+  buildAdminCommand,
   countNextHops,
   createMigrationFixture,
   createUpstreamChart,
+  L2_SERVICE_IP,
   MIGRATION_CONFIG,
   type MigrationFixture,
   runAsAdmin,
@@ -23,62 +33,209 @@ import {
 } from './take-over-fixture.ts'
 
 const HELM = ensureHelmBinary()
+const NAMESPACE = ['-n', 'metallb-system']
+const POLL_TIMING = { timeoutMs: 90_000, intervalMs: 2000 }
+const REQUEST_INTERVAL_MS = 100
+const GTSM = 'ttl-security hops 1'
+/** Helm waits for this hook forever, so that it can be killed while its revision is pending. */
+const ENDLESS_HOOK = {
+  apiVersion: 'batch/v1',
+  kind: 'Job',
+  metadata: { name: 'endless', annotations: { 'helm.sh/hook': 'post-upgrade' } },
+  spec: {
+    suspend: true,
+    template: { spec: { restartPolicy: 'Never', containers: [{ name: 'none', image: 'none' }] } },
+  },
+}
 
 let fixture: MigrationFixture
+let chart: string
 before(async () => {
   fixture = await createMigrationFixture()
+  chart = createUpstreamChart(fixture, '0.16.1')
   await applyUpstreamSpeakerObjects(fixture)
   await runHelm(fixture, HELM, 'install', 'metallb', CHART_DIRECTORY, '--wait', '--timeout', '180s')
-  await configureNeighbor(1, (neighbor) => `${neighbor} shutdown`)
+  for (const index of fixture.nodes.keys()) await configureNeighbor(index, GTSM)
   await applyObjects(fixture, [...MIGRATION_CONFIG, BGP_SERVICE])
-  await pollUntil(
-    async () => (await countEstablishedStates()) === 5 || undefined,
-    () => 'expected all sessions to be established, except one of node-2',
-    60_000,
-  )
+  await setTtlSecurityHops(1)
+  await waitForRespondingNode(fixture, L2_SERVICE_IP)
+  await waitForKubeProxy(fixture, [L2_SERVICE_IP, BGP_SERVICE_IP])
+  await waitForNextHops(fixture, 3)
 })
 
-/** Changes the FRR router's settings for the node with this index. */
-async function configureNeighbor(index: number, format: (neighbor: string) => string): Promise<void> {
-  const line = format(`neighbor ${fixture.nodes[index]?.host.config.address}`)
-  await fixture.routers[0]?.runCommand(`configure terminal\nrouter bgp 64501\n${line}`)
+/** Adds a setting to the FRR router for the node with this index, or removes it with the prefix `no`. */
+async function configureNeighbor(index: number, setting: string, prefix = ''): Promise<void> {
+  const line = `${prefix} neighbor ${fixture.nodes[index]?.host.config.address} ${setting}`
+  await fixture.routers[0]?.runCommand(`configure terminal\nrouter bgp 64501\n${line.trim()}`)
 }
 
-async function countEstablishedStates(selector = 'metallb.io/node'): Promise<number> {
-  const query = ['bgpsessionstates.metallb.io', '-A', '-l', selector, '-o', 'jsonpath={.items[*].status.bgpStatus}']
-  return (await runKubectl(fixture, 'get', ...query)).match(/Established/g)?.length ?? 0
+async function setTtlSecurityHops(ttlSecurityHops: number | null): Promise<void> {
+  const patch = JSON.stringify({ spec: { ttlSecurityHops } })
+  await runKubectl(fixture, ...NAMESPACE, 'patch', 'bgppeer', 'router-1', '--type=merge', '-p', patch)
 }
 
-/** Runs the command without a terminal. Rejects with its stderr unless it exits with 0. */
-async function revert({ logLevel = 'info', timeout = '150s' } = {}): Promise<string> {
-  const args = ['metallb', createUpstreamChart(fixture, '0.16.1'), '--yes', '--timeout', timeout]
+/** Makes a change that restarts sessions of the FRR router, and waits until it has `count` next hops again. */
+async function restartSessions(count: number, change: () => Promise<void>): Promise<void> {
+  const changes = fixture.routeMonitors[0]?.changes ?? []
+  const start = changes.length
+  await change()
+  const hasRecovered = () => changes.length > start && changes.at(-1)?.count === count
+  await waitUntil(hasRecovered, `the router has ${count} next hops again`, POLL_TIMING)
+}
+
+async function countEstablishedStates(node: string): Promise<number> {
+  const query = ['-l', `metallb.io/node=${node}`, '-o', 'jsonpath={.items[*].status.bgpStatus}']
+  const states = await runKubectl(fixture, ...NAMESPACE, 'get', 'bgpsessionstates.metallb.io', ...query)
+  return states.match(/Established/g)?.length ?? 0
+}
+
+type RevertRun = Readonly<{ logLevel?: string; flags?: readonly string[]; answer?: string }>
+
+/** Starts the command in a process group of its own. With an `answer`, it gets a terminal. */
+function startRevert({ logLevel = 'info', flags = [], answer }: RevertRun = {}) {
   const values = join(fixture.directory, 'old-values.yaml')
   writeFileSync(values, JSON.stringify({ native: true, speaker: { logLevel } }))
-  return await runAsAdmin(fixture, HELM, ['kubectl', 'metallb', 'revert-to-metallb', ...args, '-f', values])
+  const plain = [
+    'kubectl',
+    'metallb',
+    'revert-to-metallb',
+    'metallb',
+    chart,
+    '-f',
+    values,
+    '--yes',
+    '--timeout=150s',
+    ...flags,
+  ]
+  const command = answer ? ['script', '-qec', plain.map(quoteForShell).join(' '), '/dev/null'] : plain
+  const [program = '', ...args] = buildAdminCommand(fixture, HELM, command)
+  const child = spawn(program, args, { detached: true })
+  let output = ''
+  for (const stream of [child.stdout, child.stderr])
+    stream.setEncoding('utf8').on('data', (text: string) => (output += text))
+  child.stdout.on('data', (text: string) => answer && text.includes('[y/N]') && child.stdin.write(`${answer}\n`))
+  return { pid: child.pid, result: once(child, 'close').then(() => ({ status: child.exitCode, output })) }
 }
 
-test('revert-to-metallb stops after the first node if the log level hides its sessions, and again on a rerun', async () => {
-  const stopped = /no evidence that node node-1 announces.*still runs on node-2 and node-3/s
-  await assert.rejects(revert({ logLevel: 'warn' }), stopped)
-  await assert.rejects(revert({ logLevel: 'warn' }), stopped)
+/** Runs the command, checks its exit status and its output, and returns that. */
+async function revert(status: number, expected: RegExp, options: RevertRun = {}): Promise<string> {
+  const result = await startRevert(options).result
+  assert.match(result.output, expected)
+  assert.equal(result.status, status, result.output)
+  return result.output
+}
+
+async function runPrintedKubectl(output: string): Promise<void> {
+  const [command] = /kubectl -n .*/.exec(output) ?? []
+  assert(command, output)
+  await runAsAdmin(fixture, HELM, ['sh', '-c', command])
+}
+
+/** Runs `work` while a client uses both addresses. Returns the lost requests, and each router's lowest number of next hops. */
+async function runUnderTraffic(context: TestContext, work: () => Promise<unknown>) {
+  const loads = [L2_SERVICE_IP, BGP_SERVICE_IP].map(
+    (ip) => new HttpLoadGenerator(fixture.client, `http://${ip}/`, REQUEST_INTERVAL_MS),
+  )
+  const [startMs, initial] = [performance.now(), await Promise.all(fixture.routers.map(countNextHops))]
+  try {
+    await work()
+  } finally {
+    await Promise.all(loads.map((load) => load.stop()))
+    context.diagnostic(`Layer 2, then BGP: ${loads.map((load) => load.describe()).join('; ')}`)
+  }
+  const minNextHops = fixture.routeMonitors.map(({ changes }, index) =>
+    Math.min(initial[index] ?? 0, ...changes.filter(({ atMs }) => atMs >= startMs).map(({ count }) => count)),
+  )
+  return { lost: loads.flatMap(({ lost }) => lost), minNextHops }
+}
+
+/** Asserts that `work` loses no request, and takes at most one next hop from each router. */
+async function assertHarmless(context: TestContext, work: () => Promise<unknown>): Promise<void> {
+  const { lost, minNextHops } = await runUnderTraffic(context, work)
+  assert.deepEqual(lost, [])
+  assert.ok(Math.min(...minNextHops) >= 2, `next hops: ${minNextHops.join(' and ')}`)
+}
+
+test("revert-to-metallb refuses GTSM, and removing the field restarts only that router's sessions", async (context) => {
+  const { minNextHops } = await runUnderTraffic(context, async () => {
+    await revert(1, /router-1 spec\.ttlSecurityHops: .*first remove this field/)
+    await restartSessions(3, () => setTtlSecurityHops(null))
+  })
+  assert.equal(minNextHops[1], 3)
 })
 
-test('revert-to-metallb stops after the first node if a router refuses its session, which leaves two next hops', async () => {
-  await configureNeighbor(1, (neighbor) => `no ${neighbor} shutdown`)
-  await waitForNextHops(fixture, 3)
-  await configureNeighbor(0, (neighbor) => `${neighbor} shutdown`)
-  const stopped = /timed out .* node node-1: 1 of 2 BGP sessions.*still runs on node-2 and node-3/s
-  await assert.rejects(revert({ timeout: '60s' }), stopped)
+test('revert-to-metallb stops after one node if only a router has GTSM, and its advice restores the route', async (context) => {
+  // Kubernetes then removes our standby first, so the leader lives to report the loss of its roles.
+  const holder = ['get', 'lease', 'metallb-controller', '-o', 'jsonpath={.spec.holderIdentity}']
+  const [leader = ''] = (await runKubectl(fixture, ...NAMESPACE, ...holder)).split('_')
+  await runKubectl(fixture, ...NAMESPACE, 'annotate', 'pod', leader, 'controller.kubernetes.io/pod-deletion-cost=1')
+  let output = ''
+  await assertHarmless(context, async () => {
+    output = await revert(2, /nobody has confirmed that node node-1 announces.*still runs on node-2 and node-3.*GTSM/s)
+  })
   assert.deepEqual(await Promise.all(fixture.routers.map(countNextHops)), [2, 3])
+  const { lost } = await runUnderTraffic(context, async () => {
+    for (const index of [1, 2]) await restartSessions(2, () => configureNeighbor(index, GTSM, 'no'))
+    await configureNeighbor(0, GTSM, 'no')
+    await runPrintedKubectl(output)
+    await waitForNextHops(fixture, 3)
+  })
+  assert.deepEqual(lost, [])
 })
 
-test('revert-to-metallb verifies every session, even one with a stale BGPSessionState, and exits with 0', async () => {
-  assert.equal(await countEstablishedStates('metallb.io/node=node-2'), 1)
-  await configureNeighbor(0, (neighbor) => `no ${neighbor} shutdown`)
-  const startMs = performance.now()
-  const output = await revert()
-  assert.equal(output.match(/^node-\d: .*2 of 2 BGP sessions/gm)?.length, 3, output)
-  await waitForNextHops(fixture, 3)
-  const changes = fixture.routeMonitors.flatMap((monitor) => monitor.changes).filter(({ atMs }) => atMs >= startMs)
-  assert.equal(Math.min(...changes.map(({ count }) => count)), 2)
+test('revert-to-metallb continues with --skip-node, and stops at a node whose session a router refuses', async (context) => {
+  await assertHarmless(context, async () => {
+    await configureNeighbor(1, 'shutdown')
+    const flags = ['--skip-node', 'node-1', '--timeout=45s']
+    await revert(2, /timed out .* node node-2: 1 of 2 BGP sessions.*still runs on node-3.*--reset-values/s, { flags })
+    await configureNeighbor(1, 'shutdown', 'no')
+    await waitForNextHops(fixture, 3)
+  })
+})
+
+test('the printed Helm command returns from a stopped revert to metallb-ts', async (context) => {
+  await assertHarmless(context, async () => {
+    await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART_DIRECTORY, '--reset-values')
+    await runKubectl(fixture, ...NAMESPACE, 'rollout', 'status', 'daemonset/metallb-speaker', '--timeout=150s')
+    await runKubectl(fixture, ...NAMESPACE, 'rollout', 'status', 'deployment/metallb-controller', '--timeout=150s')
+    await applyObjects(fixture, MIGRATION_CONFIG)
+    await waitForNextHops(fixture, 3)
+    // This waits for the Lease that the last leader could not release.
+    const runStatus = () => runAsAdmin(fixture, HELM, ['kubectl', 'metallb', 'status'])
+    await pollUntil(
+      () => runStatus().catch(() => undefined),
+      () => runStatus().catch(String),
+      POLL_TIMING,
+    )
+  })
+})
+
+test('revert-to-metallb resumes with the printed command after Helm was killed, and stops at a hidden log', async (context) => {
+  await assertHarmless(context, async () => {
+    // From the next upgrade on, the BGPSessionState of this session is stale.
+    await configureNeighbor(2, 'shutdown')
+    await waitUntil(async () => (await countEstablishedStates('node-3')) === 1, 'a session is down', POLL_TIMING)
+    const hook = join(chart, 'templates/hook.yaml')
+    writeFileSync(hook, JSON.stringify(ENDLESS_HOOK))
+    const { pid, result } = startRevert()
+    assert(pid)
+    await runKubectl(fixture, ...NAMESPACE, 'wait', '--for=create', 'job/endless', '--timeout=90s')
+    process.kill(-pid, 'SIGKILL')
+    await result
+    rmSync(hook)
+    await configureNeighbor(2, 'shutdown', 'no')
+    await waitForNextHops(fixture, 3)
+    await runPrintedKubectl(await revert(2, /has the status pending-upgrade/))
+    await revert(2, /set it to info.*nobody has confirmed that node node-1 announces/s, { logLevel: 'warn' })
+  })
+})
+
+test('revert-to-metallb asks once, verifies every session despite a stale BGPSessionState, and exits with 0', async (context) => {
+  assert.equal(await countEstablishedStates('node-3'), 1)
+  await assertHarmless(context, async () => {
+    const output = await revert(0, /is finished/, { answer: 'y' })
+    assert.equal(output.match(/node-\d: MetalLB's speaker is ready.*2 of 2 BGP sessions/g)?.length, 3, output)
+    assert.deepEqual([...new Set(output.match(/Check node-\d/g))], ['Check node-1'])
+    await waitForNextHops(fixture, 3)
+  })
 })

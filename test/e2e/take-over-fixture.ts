@@ -192,15 +192,24 @@ export async function applyUpstreamSpeakerObjects(fixture: E2eFixture): Promise<
 /** The API server for Helm and kubectl, and a directory for their files. */
 export type AdminEnvironment = Readonly<{ server: ApiServer; directory: string }>
 
-/** Runs a command in the environment of an administrator who has Helm, kubectl and the kubectl-metallb plugin. */
-export async function runAsAdmin(
+/** Returns a command line with the environment of an administrator who has Helm, kubectl and the kubectl-metallb plugin. */
+export function buildAdminCommand(
   { server, directory }: AdminEnvironment,
   helmPath: string,
   command: readonly string[],
-): Promise<string> {
+): readonly string[] {
   const homes = ['CACHE', 'CONFIG', 'DATA'].map((name) => `HELM_${name}_HOME=${join(directory, 'helm')}`)
   const path = [dirname(helmPath), dirname(server.kubectl), join(ROOT, 'bin'), process.env['PATH']].join(':')
-  return await run(['env', ...homes, `KUBECONFIG=${server.kubeconfig}`, `PATH=${path}`, ...command])
+  return ['env', ...homes, `KUBECONFIG=${server.kubeconfig}`, `PATH=${path}`, ...command]
+}
+
+/** Runs a command as that administrator, and returns its stdout. */
+export async function runAsAdmin(
+  admin: AdminEnvironment,
+  helmPath: string,
+  command: readonly string[],
+): Promise<string> {
+  return await run(buildAdminCommand(admin, helmPath, command))
 }
 
 /** Runs Helm in the namespace of the release. */

@@ -125,6 +125,15 @@ test("revert-to-metallb keeps the speakers until MetalLB's controller is ready, 
   assert.equal(report.status, 2)
 })
 
+test("the stand-in for MetalLB's chart takes the Lease from our controller, but lets it write its ConfigurationState", () => {
+  const account = `--as=system:serviceaccount:${NAMESPACE}:metallb-controller`
+  assert.throws(() => kubectl('auth', 'can-i', account, 'update', 'leases/metallb-controller'), { stdout: 'no\n' })
+  assert.equal(
+    kubectl('auth', 'can-i', account, 'patch', 'configurationstates.metallb.io', '--subresource=status'),
+    'yes\n',
+  )
+})
+
 test('revert-to-metallb resumes, and stops at a node whose speaker does not return', () => {
   const observedGeneration = getJson('deployment', 'metallb-controller').metadata.generation
   setStatus('deployment', 'metallb-controller', {

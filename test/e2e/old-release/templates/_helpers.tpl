@@ -79,12 +79,12 @@ and FRR has no router to connect to without it (GET). Takes the method, what to 
 {{- end }}
 
 {{/*
-A container that writes the status objects of MetalLB's speaker, as far as this version has them. They are owned by its Pod.
-It takes the Layer 2 Services from the metrics of the speaker next to it, which reads files and writes no objects.
+The start of a container whose script follows. It defines `send` for requests to the API server, and `apply` for an object
+with its status, which the Pod owns. Takes the container's name, the field manager and the context.
 */}}
-{{- define "statusWriter" -}}
-- name: status-writer
-  image: localhost/metallb-ts/speaker:{{ .Values.tag }}
+{{- define "script" -}}
+- name: {{ first . }}
+  image: localhost/metallb-ts/speaker:{{ (last .).Values.tag }}
   env:
     - name: NODE
       valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
@@ -103,23 +103,54 @@ It takes the Layer 2 Services from the metrics of the speaker next to it, which 
       process.on('SIGTERM', () => process.exit())
       const { NODE: node, POD, POD_UID, KUBERNETES_SERVICE_HOST: host } = process.env
       const authorization = `Bearer ${readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/token')}`
-      const headers = { authorization, 'content-type': 'application/apply-patch+yaml' }
       const ownerReferences = [{ apiVersion: 'v1', kind: 'Pod', name: POD, uid: POD_UID }]
-      const send = async (path, options) => {
-        const url = `https://${host}/apis/metallb.io/v1beta1/namespaces/metallb-system/${path}`
-        await (await fetch(url, { headers, ...options })).text()
+      const METALLB = 'apis/metallb.io/v1beta1/namespaces/metallb-system'
+      const send = async (method, path, object) => {
+        const headers = { authorization, 'content-type': `application/${method === 'PATCH' ? 'apply-patch+yaml' : 'json'}` }
+        return await (await fetch(`https://${host}/${path}`, { method, headers, body: JSON.stringify(object) })).json()
       }
       const apply = async (plural, kind, name, status) => {
-        const body = JSON.stringify({ apiVersion: 'metallb.io/v1beta1', kind, metadata: { name, ownerReferences }, status })
+        const object = { apiVersion: 'metallb.io/v1beta1', kind, metadata: { name, ownerReferences }, status }
         for (const subresource of ['', '/status'])
-          await send(`${plural}/${name}${subresource}?fieldManager=speaker&force=true`, { method: 'PATCH', body })
+          await send('PATCH', `${METALLB}/${plural}/${name}${subresource}?fieldManager={{ index . 1 }}&force=true`, object)
       }
+{{- end }}
+
+{{/*
+A container that gives each Service the address that it requests, or else the first of the Layer 2 pool. Like MetalLB's
+controller, it writes its ConfigurationState when it starts and when the object is gone, but not after a change.
+*/}}
+{{- define "allocator" -}}
+{{ include "script" (list "allocator" "poolReconciler" .) }}
+      let hasReported = false
+      const reconcile = async () => {
+        for (const service of (await send('GET', 'api/v1/namespaces/default/services')).items) {
+          const { metadata, spec, status } = service
+          if (spec.type !== 'LoadBalancer' || status.loadBalancer.ingress) continue
+          status.loadBalancer.ingress = [{ ip: metadata.annotations?.['metallb.io/loadBalancerIPs'] ?? '192.168.1.240' }]
+          await send('PUT', `api/v1/namespaces/default/services/${metadata.name}/status`, service)
+        }
+        {{- if semverCompare ">=0.16.0" .Values.version }}
+        if (hasReported && (await send('GET', `${METALLB}/configurationstates/controller`)).code !== 404) return
+        await apply('configurationstates', 'ConfigurationState', 'controller', { result: 'Valid' })
+        hasReported = true
+        {{- end }}
+      }
+      for (;;) await reconcile().catch(console.error).then(() => setTimeout(1000))
+{{- end }}
+
+{{/*
+A container that writes the status objects of MetalLB's speaker, as far as this version has them. It takes the Layer 2
+Services from the metrics of the speaker next to it, which reads files and writes no objects.
+*/}}
+{{- define "statusWriter" -}}
+{{ include "script" (list "status-writer" "speaker" .) }}
       const report = async () => {
         const metrics = await (await fetch('http://127.0.0.1:7472/metrics')).text()
         const service = { node, serviceNamespace: 'default' }
         if (/^metallb_speaker_announced[{].*protocol="layer2"/m.test(metrics))
           await apply('servicel2statuses', 'ServiceL2Status', `l2-${node}`, { ...service, serviceName: 'web' })
-        else await send(`servicel2statuses/l2-${node}`, { method: 'DELETE' })
+        else await send('DELETE', `${METALLB}/servicel2statuses/l2-${node}`)
         {{- if semverCompare ">=0.15.0" .Values.version }}
         const advertised = { ...service, serviceName: 'far', peers: ['router-1', 'router-2'] }
         await apply('servicebgpstatuses', 'ServiceBGPStatus', `bgp-${node}`, advertised)

@@ -18,13 +18,15 @@ spec:
       serviceAccountName: metallb-controller
       terminationGracePeriodSeconds: 0
       containers:
+        # With MetalLB's permissions, our controller can only serve the webhooks and create the memberlist Secret.
         - name: controller
           image: localhost/metallb-ts/controller:{{ .Values.tag }}
-          args: [--webhook-secret={{ $cert }}]
+          args: [--webhook-secret={{ $cert }}, --webhook-mode=onlywebhook, --access-check-interval=0]
           env:
             - {name: METALLB_ML_SECRET_NAME, value: metallb-memberlist}
             - {name: METALLB_DEPLOYMENT, value: metallb-controller}
           readinessProbe: {httpGet: {path: /readyz, port: 17472}, initialDelaySeconds: 10}
+        {{- include "allocator" . | nindent 8 }}
 ---
 apiVersion: apps/v1
 kind: DaemonSet
@@ -120,43 +122,3 @@ webhooks:
     rules:
       - {apiGroups: [metallb.io], apiVersions: [{{ $version }}], operations: [CREATE, UPDATE], resources: [{{ eq $name "community" | ternary "communities" (printf "%ss" $name) }}]}
   {{- end }}
-{{- range list "controller" "speaker" }}
----
-apiVersion: v1
-kind: ServiceAccount
-metadata: {name: metallb-{{ . }}}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata: {name: "metallb:{{ . }}"}
-rules:
-  {{- if and $.Values.native (eq . "speaker") }}
-  # As with MetalLB's role, the remaining speakers of metallb-ts cannot update their BGPSessionStates.
-  - {apiGroups: ["*"], resources: ["*"], verbs: [get, list, watch]}
-  {{- range list "servicel2statuses" "servicebgpstatuses" "configurationstates" }}
-  - {apiGroups: [metallb.io], resources: [{{ . }}, {{ . }}/status], verbs: ["*"]}
-  {{- end }}
-  {{- else }}
-  - {apiGroups: ["*"], resources: ["*"], verbs: ["*"]}
-  {{- end }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata: {name: "metallb:{{ . }}"}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "metallb:{{ . }}"}
-subjects: [{kind: ServiceAccount, name: metallb-{{ . }}, namespace: metallb-system}]
-{{- end }}
-{{- range list "metallb-controller" "metallb-pod-lister" }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata: {name: {{ . }}}
-rules:
-  - {apiGroups: [""], resources: [pods, secrets], verbs: [get, list, watch]}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata: {name: {{ . }}}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ . }}}
-subjects: [{kind: ServiceAccount, name: {{ eq . "metallb-controller" | ternary . "metallb-speaker" }}}]
-{{- end }}
