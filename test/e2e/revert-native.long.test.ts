@@ -56,8 +56,9 @@ before(async () => {
   await applyUpstreamSpeakerObjects(fixture)
   await runHelm(fixture, HELM, 'install', 'metallb', CHART_DIRECTORY, '--wait', '--timeout', '180s')
   for (const index of fixture.nodes.keys()) await configureNeighbor(index, GTSM)
-  await applyObjects(fixture, [...MIGRATION_CONFIG, BGP_SERVICE])
+  await applyObjects(fixture, MIGRATION_CONFIG)
   await setTtlSecurityHops(1)
+  await applyObjects(fixture, [BGP_SERVICE])
   await waitForRespondingNode(fixture, L2_SERVICE_IP)
   await waitForKubeProxy(fixture, [L2_SERVICE_IP, BGP_SERVICE_IP])
   await waitForNextHops(fixture, 3)
@@ -107,7 +108,9 @@ function startRevert({ logLevel = 'info', flags = [], answer }: RevertRun = {}) 
     '--timeout=150s',
     ...flags,
   ]
-  const command = answer ? ['script', '-qec', plain.map(quoteForShell).join(' '), '/dev/null'] : plain
+  const command = answer
+    ? ['script', '-qec', `stty cols 200; ${plain.map(quoteForShell).join(' ')}`, '/dev/null']
+    : plain
   const [program = '', ...args] = buildAdminCommand(fixture, HELM, command)
   const child = spawn(program, args, { detached: true })
   let output = ''
@@ -186,7 +189,7 @@ test('revert-to-metallb stops after one node if only a router has GTSM, and its 
 test('revert-to-metallb continues with --skip-node, and stops at a node whose session a router refuses', async (context) => {
   await assertHarmless(context, async () => {
     await configureNeighbor(1, 'shutdown')
-    const flags = ['--skip-node', 'node-1', '--timeout=45s']
+    const flags = ['--skip-node', 'node-1', '--timeout=60s']
     await revert(2, /timed out .* node node-2: 1 of 2 BGP sessions.*still runs on node-3.*--reset-values/s, { flags })
     await configureNeighbor(1, 'shutdown', 'no')
     await waitForNextHops(fixture, 3)

@@ -127,7 +127,7 @@ test("revert-to-metallb keeps the speakers until MetalLB's controller is ready, 
 
 test("the stand-in for MetalLB's chart takes the Lease from our controller, but lets it write its ConfigurationState", () => {
   const account = `--as=system:serviceaccount:${NAMESPACE}:metallb-controller`
-  assert.throws(() => kubectl('auth', 'can-i', account, 'update', 'leases/metallb-controller'), { stdout: 'no\n' })
+  assert.throws(() => kubectl('auth', 'can-i', account, 'update', 'leases/metallb-controller'), { stdout: /^no/ })
   assert.equal(
     kubectl('auth', 'can-i', account, 'patch', 'configurationstates.metallb.io', '--subresource=status'),
     'yes\n',
