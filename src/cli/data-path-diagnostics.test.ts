@@ -31,6 +31,8 @@ const NOW_MS = Date.parse('2027-03-01T09:00:00Z')
 const NODES = ['node-1', 'node-2', 'node-3']
 const LAYOUT = { width: 80, paint: (_: unknown, text: string) => text }
 const ADDRESSES = { web: '192.0.2.1', api: '192.0.2.2', local: '192.0.2.3', routed: '192.0.2.4' }
+/** The second address of shop/web, in the scenarios that have a result for it. */
+const WEB_IPV6 = '2001:db8::1'
 type Name = keyof typeof ADDRESSES
 const NAMES = ['web', 'api', 'local', 'routed'] as const
 
@@ -66,6 +68,8 @@ type Scenario = Readonly<{
   status?: object
   /** Another node whose speaker reports packet loss. */
   lossyNode?: string
+  /** Whether shop/local is balanced over node-2 and node-3. */
+  isBalanced?: true
 }>
 
 const formatTimeAgo = (ageMs: number) => new Date(NOW_MS - ageMs).toISOString()
@@ -76,6 +80,22 @@ function buildService(name: Name, settledMs = 0) {
   const announced = { type: ANNOUNCED_CONDITION, status: 'True', lastTransitionTime: formatTimeAgo(settledMs) }
   const status = { loadBalancer: { ingress: [{ ip: ADDRESSES[name] }] }, conditions: [announced] }
   return buildCoreObject('Service', name, { spec, status }, { namespace: 'shop' })
+}
+
+function buildDualStackService() {
+  const spec = {
+    type: 'LoadBalancer',
+    ports: [{ port: 80, targetPort: 8080 }],
+    ipFamilyPolicy: 'RequireDualStack',
+    clusterIPs: ['10.96.0.9', 'fd00::9'],
+  }
+  const status = { loadBalancer: { ingress: [{ ip: ADDRESSES.web }, { ip: WEB_IPV6 }] } }
+  return buildCoreObject('Service', 'web', { spec, status }, { namespace: 'shop' })
+}
+
+function buildBalancingState(node: string) {
+  const status = { forwardedConnections: 0, loadBalancing: [{ service: 'shop/local', ipv4: 128 }] }
+  return parseConfigurationState({ metadata: { name: `speaker-${node}` }, status })
 }
 
 function buildNode(name: string, at: number) {
@@ -104,6 +124,7 @@ function buildFacts(scenario: Scenario): ClusterFacts {
     states: [
       parseConfigurationState({ metadata, status: { dataPath, ...scenario.status } }),
       ...(scenario.lossyNode ? [buildLossyState(scenario.lossyNode)] : []),
+      ...(scenario.isBalanced ? NODES.slice(1).map(buildBalancingState) : []),
     ],
     rollout: speakerAgeMs === undefined ? null : { pods },
     backends: new Map(probed ? [[`shop/${probed}`, backends]] : []),
@@ -113,10 +134,11 @@ function buildFacts(scenario: Scenario): ClusterFacts {
 
 async function diagnose(scenario: Scenario) {
   const api = new MemoryApiServer()
-  const pool = buildPoolObject('lan', ['192.0.2.1-192.0.2.30'])
+  const pool = buildPoolObject('lan', ['192.0.2.1-192.0.2.30', `${WEB_IPV6}/128`])
   const annotations = { 'metallb.io/acknowledged-warnings': scenario.acknowledged ?? '' }
   const config = [{ ...pool, metadata: { ...pool.metadata, annotations } }, buildL2Advertisement('lan', {})]
   api.apply(...NODES.map(buildNode), ...config, ...NAMES.map((name) => buildService(name, scenario.settledMs)))
+  if (scenario.results.some(({ address }) => address === WEB_IPV6)) api.apply(buildDualStackService())
   const client = api.createClient()
   const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
   const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
@@ -254,7 +276,24 @@ const CASES: readonly Readonly<
     admitted: OFFICE,
     result: 'failed',
     findings: ['warning Service shop/web'],
-    message: /NetworkPolicy office admits only outside clients.*set externalTrafficPolicy: Local/,
+    message: /NetworkPolicy office admits only outside clients.*set externalTrafficPolicy: Local$/,
+  },
+  {
+    name: "a NetworkPolicy admits the nodes' subnet, but the Pods may see the address of a tunnel",
+    results: [buildResult('web', 'intermittent')],
+    admitted: [{ ipBlock: { cidr: '192.168.1.0/24' } }],
+    result: 'failed',
+    findings: ['error Service shop/web'],
+    message: /^(?!.*data-path-probes).*NetworkPolicy office .*set externalTrafficPolicy: Local/,
+  },
+  {
+    name: 'a balanced Service times out through a node that does not announce it',
+    results: [buildResult('local', 'ok'), buildResult('local', 'timeout', { node: 'node-2' })],
+    isBalanced: true,
+    hasNoPolicy: true,
+    result: 'failed',
+    findings: ['error Node node-2, Service shop/local'],
+    message: /\); check first that the switch lets node-2 .*IP source guard.*otherwise .*kube-proxy/,
   },
   {
     name: 'a NetworkPolicy blocks several Services of a node',
@@ -359,6 +398,14 @@ for (const { name, result, findings = [], message, ...scenario } of CASES) {
     if (message) assert.match(found[0]?.message ?? '', message)
   })
 }
+
+test('explain blames the Pods, and not the node, for a port that refuses connections in only one IP family', async () => {
+  const results = [buildResult('web', 'ok'), buildResult('web', 'reset', { address: WEB_IPV6 })]
+  const { explanation } = await diagnose({ results, hasNoPolicy: true, podPorts: [{ target: 8080, result: 'open' }] })
+  assert.match(explanation.findings[0]?.message ?? '', /\); it connects in the other IP family, .* Pods listen on both/)
+  assert.doesNotMatch(JSON.stringify(explanation), /kube-proxy|firewall/)
+  assert.match(JSON.stringify(explanation.steps), /a Pod answers on port 8080 \(only its primary IP family is checked/)
+})
 
 test('doctor reports a closed targetPort once, and not again as a failed probe', async () => {
   const { doctor } = await diagnose({ results: [buildResult('web', 'reset')], closedTargetPort: 'web' })

@@ -18,9 +18,10 @@ const CASES: readonly Readonly<{ name: string; events: readonly unknown[]; messa
   { name: 'no Events', events: [], message: null },
   { name: 'ignores an event of another DaemonSet', events: [buildEvent('metallb-frr-k8s', SECURITY)], message: null },
   {
-    name: 'suggests the namespace label for a Pod Security violation',
+    name: 'suggests the namespace label for a Pod Security violation, and a restart that ends the backoff',
     events: [buildEvent('speaker', SECURITY)],
-    message: /run kubectl label namespace here pod-security\.kubernetes\.io\/enforce=privileged --overwrite$/,
+    message:
+      /run kubectl label namespace here pod-security\.kubernetes\.io\/enforce=privileged --overwrite && kubectl -n here rollout restart daemonset\/speaker$/,
   },
   {
     name: 'recognizes the DaemonSet name of the Helm chart',

@@ -16,7 +16,7 @@ import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
 const EXCLUDED = 'node.kubernetes.io/exclude-from-external-load-balancers-'
 
 const COMMANDS = [
-  { entry: { reason: 'nodeLeaving', node: 'a' }, command: 'kubectl metallb undrain a' },
+  { entry: { reason: 'nodeLeaving', node: 'a' }, command: '' },
   { entry: { reason: 'nodeLabeledExcludeBalancers', node: 'a' }, command: `kubectl label node a ${EXCLUDED}` },
   { entry: { reason: 'speakersForbidden' }, command: null },
   { entry: { reason: 'nodeLabeledExcludeBalancers', node: '--all' }, command: `kubectl label node NODE ${EXCLUDED}` },

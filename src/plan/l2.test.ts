@@ -250,7 +250,8 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'with policy Local whose endpoint is on a node that is not selected',
     testCase: { service: buildService(local), spec: { l2: [buildL2Advertisement(['node-b'])] } },
     reason: 'notOwner',
-    message: /node-b has no ready endpoint.*; its Pods run on node-c, which no L2Advertisement selects for it$/,
+    message:
+      /node-b has no ready endpoint.*; its Pods run on node-c, which no L2Advertisement selects for it: move them, or extend the nodeSelectors of L2Advertisement \S+$/,
   },
   {
     name: 'with policy Local whose endpoint has no node',

@@ -12,20 +12,27 @@ import {
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import { Controller } from '../../controller/controller.ts'
 import { FACTS_WITHOUT_KUBERNETES } from '../../diagnostics/cluster-facts.ts'
+import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
 import { systemClock } from '../../lib/clock.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
+import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { explain } from './explain.ts'
+import { buildStatusResponse } from './status-and-doctor-responses.ts'
 
-const NOT_ANNOUNCED = { type: 'metallb.io/Announced', status: 'False', reason: 'NoMatchingAdvertisement', message: 'x' }
-const SERVICE = buildCoreObject(
-  'Service',
-  'web',
-  {
+const POOL = buildPoolObject('two', ['192.0.2.1/32'], {}, { tier: 'gold' })
+
+/** Builds a Service whose condition says, with `message`, that no advertisement matches. */
+function buildService(message: string) {
+  const conditions = [{ type: 'metallb.io/Announced', status: 'False', reason: 'NoMatchingAdvertisement', message }]
+  const sections = {
     spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
-    status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] }, conditions: [NOT_ANNOUNCED] },
-  },
-  { namespace: 'shop', annotations: { 'metallb.io/ip-allocated-from-pool': 'two' } },
-)
+    status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] }, conditions },
+  }
+  const annotations = { 'metallb.io/ip-allocated-from-pool': 'two' }
+  return buildCoreObject('Service', 'web', sections, { namespace: 'shop', annotations })
+}
+
 const CASES = [
   { name: 'pool name', spec: { ipAddressPools: ['tow'] }, code: 'unknownPool', fix: /"ipAddressPools":\["two"\]/ },
   {
@@ -41,23 +48,56 @@ const CASES = [
     fix: /hostname":"node-1"/,
   },
 ]
+
+async function explainService(objects: readonly KubeObject[], cluster = FACTS_WITHOUT_KUBERNETES) {
+  const api = new MemoryApiServer()
+  api.apply(buildNodeObject('node-1', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.9' }] }), ...objects)
+  const client = api.createClient()
+  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
+  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
+  await controller.start()
+  const sources = { view: controller.view, cluster, history: { findEntries: () => [] }, leader: () => null, nowMs: 0 }
+  const explanation = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
+  const status = await buildStatusResponse(sources)
+  await controller.stop()
+  return { ...explanation, status }
+}
+
 for (const { name, spec, code, fix } of CASES) {
   test(`explain reports a misspelled ${name} as the only error, and corrects it`, async () => {
-    const api = new MemoryApiServer()
-    const pool = buildPoolObject('two', ['192.0.2.1/32'], {}, { tier: 'gold' })
-    api.apply(pool, buildNodeObject('node-1'), buildL2Advertisement('two', spec), SERVICE)
-    const client = api.createClient()
-    const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
-    const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
-    await controller.start()
-    const sources = { view: controller.view, cluster: FACTS_WITHOUT_KUBERNETES, history: { findEntries: () => [] } }
-    const { findings, remediation } = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
-    await controller.stop()
+    const { findings, remediation } = await explainService([POOL, buildL2Advertisement('two', spec), buildService('x')])
     assert.deepEqual(
       findings.map((finding) => `${finding.severity} ${finding.code}`),
       [`error ${code}`],
     )
     assert.match(findings[0]?.fix ?? '', fix)
     assert.match(remediation?.fix ?? '', fix)
+  })
+}
+
+test('explain names the labels that the serviceSelectors of an advertisement require', async () => {
+  const entry = { reason: 'noMatchingAdvertisement', message: 'no match' } as const
+  const status = { notAnnounced: [{ ...entry, services: ['shop/web'] }] }
+  const states = [parseConfigurationState({ metadata: { name: 'speaker-node-1' }, status })]
+  const advertisement = buildL2Advertisement('two', { serviceSelectors: [{ matchLabels: { app: 'web' } }] })
+  const objects = [POOL, advertisement, buildService(appendRemediation(entry).message)]
+  const { findings } = await explainService(objects, { ...FACTS_WITHOUT_KUBERNETES, states })
+  assert.match(findings[0]?.message ?? '', /^no match; .* require label app=web on the Service itself/)
+})
+
+for (const { name, labels, isEditable } of [
+  { name: 'the user', labels: {}, isEditable: true },
+  { name: 'the controller', labels: { 'app.kubernetes.io/managed-by': 'metallb-controller' }, isEditable: false },
+]) {
+  test(`status ${isEditable ? 'suggests' : 'does not suggest'} patching a pool and deleting an advertisement that ${name} manages`, async () => {
+    const wide = buildL2Advertisement('default')
+    const { status } = await explainService([
+      buildPoolObject('default', ['192.0.2.1-192.0.2.20'], {}, labels),
+      { ...wide, metadata: { ...wide.metadata, labels } },
+      buildL2Advertisement('narrow', { interfaces: ['eth1'] }),
+    ])
+    const find = (code: string) => status.findings.find((finding) => finding.code === code) ?? assert.fail(code)
+    assert.equal(find('poolOverlapsNode').fix !== '', isEditable)
+    assert.equal(find('ineffectiveRestriction').message.includes('delete'), isEditable)
   })
 }

@@ -73,7 +73,7 @@ const CASES = [
   {
     name: 'the nodes share no subnet',
     statuses: [ALONE, ALONE],
-    expected: /^not balanced[^%]*no other node in its subnet[^%]*$/,
+    expected: /^not balanced.*\nn1 1 ready Pod\nn2 3 ready Pods$/,
   },
   { name: 'a report is invalid', statuses: [own(257), own(192)], expected: /^not balanced[^%]*$/ },
   { name: 'the policy is Cluster', statuses: [{}, {}], policy: 'Cluster', expected: /^left to kube-proxy.*$/ },

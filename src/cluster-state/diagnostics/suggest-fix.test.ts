@@ -241,6 +241,28 @@ END`,
     caution: 'The label excludes the node even with the value false.',
   },
   {
+    name: 'the only Pod of a Local Service is on a node that the advertisement does not select',
+    objects: [
+      LAN,
+      buildL2Advertisement('edge', selectHost('node-2')),
+      HERE,
+      buildNodeObject('node-2'),
+      buildService('web', {}, { externalTrafficPolicy: 'Local' }),
+    ],
+    expected: [],
+  },
+  {
+    name: 'the default pool is full, whose addresses the controller would restore',
+    objects: [
+      buildPoolObject('default', ['192.0.2.1/32'], {}, { 'app.kubernetes.io/managed-by': 'metallb-controller' }),
+      buildL2Advertisement('all'),
+      HERE,
+      buildService('a'),
+      buildService('web'),
+    ],
+    expected: [],
+  },
+  {
     name: 'a pool of public addresses is full',
     objects: [
       buildPoolObject('wan', ['11.0.0.1/32']),

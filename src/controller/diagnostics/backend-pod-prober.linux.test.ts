@@ -146,7 +146,7 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
     name: 'Pod check reports that no Pod matches the selector',
     items: [],
     port: {},
-    expected: /^false no Pod has the labels app=web/,
+    expected: /^false no Pod in namespace shop has the labels app=web/,
   },
   {
     name: 'Pod check reports an image pull error',
@@ -177,7 +177,7 @@ for (const { name, items, port, expected } of CASES) {
     ).get('shop/web')
     assert.ok(backends)
     assert.match(
-      explainBackendPods(backends, NODES)
+      explainBackendPods(backends, NODES, { namespace: 'shop', clusterFamilies: ['ipv4'] })
         .map(({ ok, text }) => `${ok} ${text}`)
         .join(),
       expected,
