@@ -8,6 +8,7 @@
 import type { CoreV1Event } from '@kubernetes/client-node'
 import { SPEAKER_POD_LABEL_SELECTORS } from '../daemon/speaker-pods.ts'
 import { formatRemediation, type Remediation } from '../diagnostics/finding.ts'
+import { quoteShellArgument } from '../diagnostics/suggested-object-edit.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { type ApiResource, EVENTS, PODS } from '../kube/api-resources.ts'
 import { listPage } from '../kube/objects.ts'
@@ -118,7 +119,8 @@ export function findSpeakerCreationFailure(
   const effect = hasSpeakers ? 'some nodes have none' : 'no address is announced'
   const remediation = {
     message: `Pod Security forbids ${hasSpeakers ? 'new speaker Pods' : 'the speakers'}, so ${effect}`,
-    fix: `kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=privileged --overwrite`,
+    // Without a change of the DaemonSet, Kubernetes retries only after a backoff of up to 15 minutes.
+    fix: `kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=privileged --overwrite && kubectl -n ${namespace} rollout restart daemonset/${quoteShellArgument(daemonSet)}`,
   }
   const message = isPodSecurity
     ? formatRemediation(remediation)

@@ -3,10 +3,12 @@
 
 import type { V1Pod } from '@kubernetes/client-node'
 import { findPodCondition, isPodReady, type Json } from '../lib/kube-json.ts'
+import { getTenantOfKey } from '../lib/tenant-fair-share.ts'
 import { getNestedList } from '../lib/unstructured.ts'
 import type { Labels } from '../model/label-selector.ts'
 import { formatList, quoteUserString, truncateName } from '../model/message-format.ts'
 import type { Node } from '../model/node/node.ts'
+import type { Service } from '../model/service/service.ts'
 import type { ExplainFact } from './explain-response.ts'
 import { buildFact } from './explain-response.ts'
 import { type Finding, formatRemediation, type Remediation } from './finding.ts'
@@ -122,12 +124,16 @@ export function findPodToDiagnose(pods: readonly PodSummary[]): PodSummary | und
 export function diagnoseUnreadyPods(
   { selector, pods, isComplete }: ServiceBackends,
   nodes: Iterable<Node>,
+  namespace: string,
 ): Remediation {
   if (!isComplete || pods.some(({ isReady }) => isReady)) return { message: '', fix: '' }
   const pod = findPodToDiagnose(pods)
   if (!pod) {
     const labels = formatList(Object.entries(selector).map(([key, value]) => `${key}=${value}`))
-    return { message: `no Pod has the labels ${labels}: start one, or correct spec.selector`, fix: '' }
+    return {
+      message: `no Pod in namespace ${namespace} has the labels ${labels}: start one, or correct the Service's namespace or spec.selector`,
+      fix: '',
+    }
   }
   const name = `its Pod ${truncateName(pod.name)}`
   if (pod.schedulingError === '') {
@@ -158,7 +164,7 @@ export function addPodDiagnosis(
 ): ServiceStatusRow {
   const diagnosis =
     backends && (row.code === 'noEndpoints' || row.code === 'noLocalEndpoints')
-      ? diagnoseUnreadyPods(backends, nodes)
+      ? diagnoseUnreadyPods(backends, nodes, getTenantOfKey(row.service))
       : null
   if (!diagnosis || diagnosis.message === '') return row
   const remediation = { ...diagnosis, message: `${row.cause ?? row.message}; ${diagnosis.message}` }
@@ -253,13 +259,18 @@ export function listAccessRestrictions(spec: unknown, backends: ServiceBackends 
  * Returns the `explain` facts about a Service's backends: the number of ready Pods, and the probe result of each target
  * port.
  */
-export function explainBackendPods(backends: ServiceBackends, nodes: Iterable<Node>): readonly ExplainFact[] {
+export function explainBackendPods(
+  backends: ServiceBackends,
+  nodes: Iterable<Node>,
+  { namespace, clusterFamilies }: Pick<Service, 'namespace' | 'clusterFamilies'>,
+): readonly ExplainFact[] {
   const { pods, isComplete } = backends
   const ready = pods.filter(({ isReady }) => isReady).length
-  const diagnosis = formatRemediation(diagnoseUnreadyPods(backends, nodes))
+  const diagnosis = formatRemediation(diagnoseUnreadyPods(backends, nodes, namespace))
   const count = `${ready} of ${isComplete ? '' : 'the first '}${pods.length} ${ready === 1 ? 'is' : 'are'} ready`
+  const limit = clusterFamilies.length > 1 ? ' (only its primary IP family is checked)' : ''
   const portFacts = assessTargetPorts(backends).map(({ severity, ...fact }) =>
-    severity ? { ...fact, restates: 'targetPortClosed' } : fact,
+    severity ? { ...fact, restates: 'targetPortClosed' } : fact.ok ? buildFact(true, fact.text + limit) : fact,
   )
   const podFact =
     diagnosis === '' ? buildFact(ready > 0 || null, count) : { ...buildFact(false, diagnosis), restates: 'noEndpoints' }

@@ -4,6 +4,7 @@
 import { formatProblem, type Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { asRecord } from '../lib/unstructured.ts'
+import { isManagedByController } from '../model/config/managed-by.ts'
 import { selectPools } from '../model/config/resolve-selectors.ts'
 import { getNames } from '../model/message-format.ts'
 import { CONTROL_PLANE_LABELS, EXCLUDE_FROM_LB_LABEL } from '../model/node/node.ts'
@@ -76,6 +77,8 @@ function buildFixCommand(problem: Problem, context: LintContext): string {
       // kubeadm excludes the control plane on purpose, so those nodes keep the label.
       return `kubectl label nodes -l '!${CONTROL_PLANE_LABELS.join(',!')}' ${EXCLUDE_FROM_LB_LABEL}-`
     case 'poolOverlapsNode': {
+      const object = findObject(problem, context)
+      if (object && isManagedByController(object)) return ''
       const pool = context.draft.model.pools.find(({ name }) => name === problem.object.name)
       const addresses = pool
         ? excludeInfrastructureAddresses(pool, [...context.taken, ...(context.answered ?? [])])

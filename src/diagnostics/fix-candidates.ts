@@ -11,6 +11,7 @@ import { findClosestMatch } from '../lib/did-you-mean.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
 import type { ConfigModel } from '../model/config/config-model.ts'
+import { isManagedByController } from '../model/config/managed-by.ts'
 import { formatList, getNames } from '../model/message-format.ts'
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node/node.ts'
 import type { Pool } from '../model/pool/pool.ts'
@@ -78,10 +79,6 @@ export function* generateFixCandidates(input: FixCandidateInput): Generator<FixC
   yield* generateNodeFixes(input)
   yield* generateAdvertisementFixes(input)
   yield* generatePoolFixes(input)
-  const { object, service } = input
-  const caution = 'Pods then see the address of a node instead of the client.'
-  if (service.externalTrafficPolicy === 'Local')
-    yield { object, patch: { spec: { externalTrafficPolicy: 'Cluster' } }, caution }
 }
 
 function generateConfigTypoFixes({ objects, namespace }: FixCandidateInput): Iterable<FixCandidate> {
@@ -225,7 +222,7 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
   const { pool: requestedPool } = parseAllocationRequest(service)
   for (const pool of model.pools.filter(({ name }) => requestedPool === '' || name === requestedPool)) {
     const object = objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === pool.name)
-    if (!object) continue
+    if (!object || isManagedByController(object)) continue
     const range = findRangeAfterPool(pool, table)
     if (range === null) continue
     const caution = `${range} may belong to other hosts or to DHCP: check first that it is yours and free.`

@@ -21,7 +21,7 @@ export type FixPolicyContext = Readonly<{ objects: readonly KubeObject[]; namesp
 type ServiceState = Readonly<{ service: Service; model: ConfigModel }>
 
 const RESTRICTING_FIELDS = ['nodeSelectors', 'interfaces', 'peers', 'serviceSelectors']
-const EDITABLE_SERVICE_FIELDS = ['loadBalancerIP', 'ipFamilyPolicy', 'externalTrafficPolicy']
+const EDITABLE_SERVICE_FIELDS = ['loadBalancerIP', 'ipFamilyPolicy']
 
 /** Returns whether an edit keeps all selectors, source ranges and serviceAllocation limits in force. */
 export function keepsRestrictions(edit: ObjectEdit, context: FixPolicyContext): boolean {

@@ -27,7 +27,7 @@ const HINTS: Readonly<Record<NotAnnouncedStatus['reason'], string>> = {
   nodeNotReady: '',
   nodeLeaving: 'if the node should stay, remove the taint that marks it, or end its drain',
   healthCheckFailing: 'check what listens on that port of the node',
-  noLocalEndpoints: 'run Pods of the Service on nodes that may announce it, or use externalTrafficPolicy Cluster',
+  noLocalEndpoints: 'move its Pods, or extend the nodeSelectors of the BGPAdvertisement and the BGPPeer to their nodes',
   noEndpoints: 'check whether its Pods are ready, and its spec.selector',
   noPeer: 'add a BGPPeer for the node, or correct spec.peers of the advertisement',
   noSession: 'check the BGPPeer, and the configuration of the router',
@@ -37,12 +37,6 @@ const HINTS: Readonly<Record<NotAnnouncedStatus['reason'], string>> = {
   advertisedExternally: '',
 }
 
-/** Builders of the fix command for each reason. The argument is the first node that the reason applies to. */
-const FIX_COMMANDS: Readonly<Partial<Record<NotAnnouncedStatus['reason'], (node: string) => string>>> = {
-  nodeLabeledExcludeBalancers: (node) => `kubectl label node ${node} ${EXCLUDE_FROM_LB_LABEL}-`,
-  nodeLeaving: (node) => `kubectl metallb undrain ${node}`,
-}
-
 /**
  * Returns the remediation for a Service that is not announced: the message with a hint appended, and the fix command.
  */
@@ -50,7 +44,10 @@ export function buildNotAnnouncedRemediation({ reason, message, nodes }: NotAnno
   const hint = HINTS[reason]
   return {
     message: hint === '' ? message : `${message}; ${hint}`,
-    fix: FIX_COMMANDS[reason]?.(nodes?.[0] ?? 'NODE') ?? '',
+    fix:
+      reason === 'nodeLabeledExcludeBalancers'
+        ? `kubectl label node ${nodes?.[0] ?? 'NODE'} ${EXCLUDE_FROM_LB_LABEL}-`
+        : '',
   }
 }
 

@@ -33,8 +33,7 @@ export function checkServiceAllocation({ allocation }: Pool, service: Service, i
   if (findTruncatedField(service, 'metadata.labels'))
     return isHolder() ? null : 'selects Services by their labels, and this one has too many labels to be read'
   if (serviceSelectors.some((selector) => matchesSelector(selector, service.labels))) return null
-  if (namespaces.size > 0)
-    return `does not select this Service: it requires ${joinClauses(serviceSelectors.map(describeSelector), ' or ')}`
+  if (namespaces.size > 0) return `does not select this Service: it requires ${describeSelectors(serviceSelectors)}`
   return 'does not select this Service: its serviceSelectors require other labels'
 }
 
@@ -44,10 +43,14 @@ export function checkServiceAllocation({ allocation }: Pool, service: Service, i
  */
 export function describeServiceAllocation({ allocation }: Pool): string {
   const namespaces = [...(allocation?.namespaces ?? [])]
-  const selectors = allocation?.serviceSelectors.map(describeSelector) ?? []
   const pinned =
     namespaces.length === 0 ? '' : `namespace${namespaces.length === 1 ? '' : 's'} ${formatList(namespaces)}`
-  return [pinned, joinClauses(selectors, ' or ')].filter((part) => part !== '').join(', with ')
+  return [pinned, describeSelectors(allocation?.serviceSelectors ?? [])].filter((part) => part !== '').join(', with ')
+}
+
+/** Describes the labels that a list of selectors requires, such as `label tier=web or no label internal`. */
+export function describeSelectors(selectors: readonly Selector[]): string {
+  return joinClauses(selectors.map(describeSelector), ' or ')
 }
 
 function describeSelector({ requirements }: Selector): string {

@@ -110,7 +110,7 @@ export function checkSessionsEstablished(
 }
 
 /** Returns the L2Advertisements and BGPAdvertisements of a pool. */
-function listPoolAdvertisements(
+export function listPoolAdvertisements(
   pool: string,
   { l2ByPool, bgpByPool }: ConfigModel,
 ): readonly (L2Advertisement | BgpAdvertisement)[] {
@@ -245,15 +245,18 @@ export function checkAnyNodeAnnounces(
   const nodes = [...clusterState.model.nodes.keys()].filter((node) => clusterState.speakers.has(node))
   const isLayer2 = clusterState.model.l2ByPool.get(assigned.pool.name)?.some((ad) => ad.nodes.size > 0) ?? false
   const layer2Nodes = wouldBeOwner === null ? (isLayer2 ? nodes : []) : [wouldBeOwner]
-  const layer2Plans = layer2Nodes.values().map((node) => planL2(service, endpoints, { clusterState, node }))
-  const layer2 = findRelevantSkip(layer2Plans, 'noMatchingAdvertisement')
+  const planLayer2 = () => layer2Nodes.values().map((node) => planL2(service, endpoints, { clusterState, node }))
+  const layer2 = findRelevantSkip(planLayer2(), 'noMatchingAdvertisement')
   const bgp = findRelevantSkip(
     nodes.values().map((node) => planBgp(service, endpoints, { clusterState, node })),
     'notOwner',
   )
   // Layer 2 never announces an address that several clusters share, so the BGP reason is the relevant one.
   const first = layer2?.reason === 'sharedByClusters' ? (bgp ?? layer2) : (layer2 ?? bgp)
-  return toNotAnnouncedStatus(first ?? buildUnadvertisedPlan(service, assigned.pool.name, nodes))
+  // If no Layer 2 plan has another reason, any of them names the advertisement and its selectors.
+  return toNotAnnouncedStatus(
+    first ?? findRelevantSkip(planLayer2(), 'notOwner') ?? buildUnadvertisedPlan(service, assigned.pool.name, nodes),
+  )
 }
 
 /**

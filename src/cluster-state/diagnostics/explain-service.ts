@@ -134,7 +134,7 @@ export async function explainService(
       ...DIAGNOSTICS_FEATURES.flatMap((feature) => feature.explainPath?.(explained) ?? []),
       ...(needsNoPods || !backends
         ? []
-        : [{ title: PODS_STEP_TITLE, facts: explainBackendPods(backends, model?.nodes.values() ?? []) }]),
+        : [{ title: PODS_STEP_TITLE, facts: explainBackendPods(backends, model?.nodes.values() ?? [], service) }]),
       ...(row.state === 'Announced'
         ? DIAGNOSTICS_FEATURES.flatMap((feature) => feature.explainAnnounced?.(explained) ?? [])
         : []),

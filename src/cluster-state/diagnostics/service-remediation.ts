@@ -15,6 +15,8 @@ import {
 } from '../../diagnostics/not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import { describeSelectors } from '../../ipam/pool-selection.ts'
+import { listPoolAdvertisements } from '../../plan/not-announced-reason.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
 /**
@@ -23,7 +25,7 @@ import type { ClusterView } from '../cluster-view.ts'
  * if it reproduces the condition's message exactly, so a speaker report that the leader ignores has no effect.
  */
 export function createRemediationResolver(
-  services: ClusterView['services'],
+  { services, configuration: { model } }: ClusterView,
   { states, speakerCreationError }: ClusterFacts,
 ): (row: ServiceStatusRow) => ServiceStatusRow {
   const entries = new Map<string, NotAnnouncedEntry[]>()
@@ -47,8 +49,15 @@ export function createRemediationResolver(
     for (const entry of entries.get(row.service) ?? []) {
       const reason = expandNotAnnouncedEntry(entry, service)
       const remediation = reason && buildNotAnnouncedRemediation(reason)
-      if (reason && remediation && formatRemediation(remediation) === row.message)
-        return { ...row, cause: reason.message, ...(remediation.fix !== '' && { remediation }) }
+      if (!reason || !remediation || formatRemediation(remediation) !== row.message) continue
+      // The condition omits the required labels, because a tenant could copy them.
+      const ads =
+        model && reason.reason === 'noMatchingAdvertisement' ? listPoolAdvertisements(row.pool ?? '', model) : []
+      const labels = describeSelectors(ads.flatMap(({ serviceSelectors }) => serviceSelectors))
+      const message = labels
+        ? `${reason.message}; the selectors require ${labels} on the Service itself: label it, or correct them`
+        : row.message
+      return { ...row, message, cause: reason.message, ...(remediation.fix !== '' && { remediation }) }
     }
     return row
   }

@@ -126,7 +126,7 @@ async function collectFindings(sources: StatusSources) {
   const { view, cluster, nowMs } = sources
   const addressConflicts = await findAddressConflicts(view)
   const baseOverview = buildOverview(sources)
-  const addRemediation = createRemediationResolver(view.services, cluster)
+  const addRemediation = createRemediationResolver(view, cluster)
   const overview = { ...baseOverview, services: baseOverview.services.map(addRemediation) }
   const { objects, problems, namespace } = view.configuration
   const unusable = new Set([

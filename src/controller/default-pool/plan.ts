@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides which write brings the default pool and its L2Advertisement closer to `--addresses`, and what to warn about. */
+
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import type { DefaultPoolWarning } from '../../diagnostics/catalogue.ts'
@@ -7,6 +8,7 @@ import { type ApiResource, IP_ADDRESS_POOLS, L2_ADVERTISEMENTS } from '../../kub
 import { formatProblem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { asRecord, getNestedList } from '../../lib/unstructured.ts'
+import { isManagedByController, MANAGED_BY } from '../../model/config/managed-by.ts'
 import { formatList } from '../../model/message-format.ts'
 import { parseAddressBlock } from '../../model/pool/parse-pool.ts'
 import type { AddressBlock } from '../../model/pool/pool.ts'
@@ -15,8 +17,6 @@ import { convertIpToRange, doRangesOverlap, formatRange, subtractRanges } from '
 import type { AddressInUse } from './addresses-in-use.ts'
 
 export const DEFAULT_POOL_NAME = 'default'
-/** The label that marks the two objects as the controller's. The chart's admission policy checks it, too. */
-export const MANAGED_BY = { key: 'app.kubernetes.io/managed-by', value: 'metallb-controller' } as const
 
 const SETTING = '--addresses (Helm value addresses)'
 
@@ -49,7 +49,7 @@ export function planDefaultPool(input: DefaultPoolInput): DefaultPoolPlan {
   if (invalid) return refuse(`${invalid.message}. Correct the value`)
   const desired = parseValidBlocks(input.addresses)
   const pool = findDefaultObject(input.configuration, IP_ADDRESS_POOLS)
-  if (pool && !isManaged(pool))
+  if (pool && !isManagedByController(pool))
     return refuse(
       `IPAddressPool default was not created from it. Empty the value, or let the controller manage that pool with the label ${MANAGED_BY.key}=${MANAGED_BY.value}`,
     )
@@ -91,7 +91,7 @@ function refuse(reason: string): DefaultPoolPlan {
 
 function planAdvertisement({ configuration }: DefaultPoolInput, warnings: readonly KeyedWarning[]): DefaultPoolPlan {
   const advertisement = findDefaultObject(configuration, L2_ADVERTISEMENTS)
-  if (advertisement && !isManaged(advertisement)) {
+  if (advertisement && !isManagedByController(advertisement)) {
     const { model } = configuration
     const isKnown = model?.pools.some(({ name }) => name === DEFAULT_POOL_NAME) === true
     if (!model || !isKnown || model.l2ByPool.has(DEFAULT_POOL_NAME) || model.bgpByPool.has(DEFAULT_POOL_NAME))
@@ -191,10 +191,6 @@ function buildWrite(
   spec: DefaultPoolWrite['spec'],
 ): DefaultPoolWrite {
   return { resource, spec, resourceVersion: existing ? (existing.metadata.resourceVersion ?? '') : null }
-}
-
-function isManaged({ metadata }: KubeObject): boolean {
-  return metadata.labels[MANAGED_BY.key] === MANAGED_BY.value
 }
 
 function contains({ range }: AddressBlock, { ip }: AddressInUse): boolean {

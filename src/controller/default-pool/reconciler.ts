@@ -12,6 +12,7 @@ import { type Clock, sleep } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
+import { MANAGED_BY } from '../../model/config/managed-by.ts'
 import { listAddressesInUse } from './addresses-in-use.ts'
 import {
   buildNotAppliedWarning,
@@ -19,7 +20,6 @@ import {
   type DefaultPoolWrite,
   findDefaultObject,
   type KeyedWarning,
-  MANAGED_BY,
   planDefaultPool,
   readList,
 } from './plan.ts'

@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import * as v from 'valibot'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { isManagedByController } from '../../model/config/managed-by.ts'
 import { formatList, getNames } from '../../model/message-format.ts'
 import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
 import type { EntriesOf } from '../../model/schema.ts'
@@ -95,7 +96,7 @@ function* warnIfCovered(narrow: Advertisement, wide: Advertisement): Generator<P
   if (!first || results.some(({ result }) => result === 'different')) return
   const other = `${object.kind} ${wide.object.metadata.name}`
   const amount = wide.spec[first.field].length === 0 ? 'all' : 'these and more'
-  const message = `this restricts nothing for pool ${formatList([...pools])}, because ${other} selects ${amount} ${first.noun}, and advertisements add up; restrict or delete ${other}`
+  const message = `this restricts nothing for pool ${formatList([...pools])}, because ${other} selects ${amount} ${first.noun}, and advertisements add up; restrict ${isManagedByController(wide.object) ? '' : 'or delete '}${other}`
   yield buildLintWarning(object, { field: `spec.${first.field}`, code: 'ineffectiveRestriction', message })
 }
 

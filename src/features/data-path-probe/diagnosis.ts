@@ -16,6 +16,7 @@ import {
   describeLikelyCauses,
   describeNodeCauses,
   ENDPOINTS_HINT,
+  MASQUERADING_HINT,
 } from './messages.ts'
 import type { PolicyVerdict } from './policies.ts'
 import type { CurrentDataPathResults } from './results.ts'
@@ -25,6 +26,8 @@ export type DataPathServiceFacts = Readonly<{
   hasClosedTargetPort(service: string): boolean
   /** Whether the Service has `externalTrafficPolicy: Local`, so that its Pods can tell the probing node from a client. */
   keepsClientAddress(service: string): boolean
+  /** Whether the Service has direct server return, so that nodes reply from an address that they may not announce. */
+  isBalanced(service: string): boolean
   /** Returns undefined if the NetworkPolicies are unknown. */
   getPolicyVerdict(failure: ObservedDataPathResult): PolicyVerdict | undefined
   /** Whether the network plugin may have policies of its own kinds, which are not read. */
@@ -32,8 +35,8 @@ export type DataPathServiceFacts = Readonly<{
 }>
 
 type Failure = ObservedDataPathResult & Readonly<{ outcome: DataPathFailure }>
-/** The announcing nodes, and the ports of Services (`getPortKey`), for which a probe has succeeded. */
-type Successes = Readonly<{ nodes: ReadonlySet<string>; ports: ReadonlySet<string> }>
+/** The announcing nodes, the ports of Services (`getPortKey`) and the paths (`getPathKey`) with a successful probe. */
+type Successes = Readonly<Record<'nodes' | 'ports' | 'paths', ReadonlySet<string>>>
 
 const BASE = { code: DATA_PATH_FAILED_CODE, severity: 'error', fix: '' } as const
 
@@ -50,6 +53,7 @@ export function diagnoseDataPath(
   const successes = {
     nodes: new Set([...passed, ...unlisted.filter(({ ok }) => ok > 0)].map(({ node }) => node)),
     ports: new Set(passed.filter(({ outcome }) => outcome === 'ok').map(getPortKey)),
+    paths: new Set(passed.map(getPathKey)),
   }
   const suspects = failures.filter(
     (failure) =>
@@ -114,6 +118,11 @@ function getPortKey({ service, address, port }: ObservedDataPathResult): string 
   return `${service} ${address} ${port}`
 }
 
+/** Identifies a port and the node through which it is probed. Both IP families have the same key. */
+function getPathKey({ service, port, node }: ObservedDataPathResult): string {
+  return `${service} ${port} ${node}`
+}
+
 function countServices(failures: readonly Failure[]): number {
   return new Set(failures.map(({ service }) => service)).size
 }
@@ -134,7 +143,13 @@ function buildNodeFinding(
       : `${scope} through ${node} (${DATA_PATH_FAILURE_LABELS[outcome]}, probed from ${from})`
   const concerns = [`Node ${node}` as const, ...new Set(failures.map(({ service }) => `Service ${service}` as const))]
   const unread = nameUnreadPolicy(first, facts)
-  const describeCauses = (where: string) => describeLikelyCauses(outcome, where) + describeAlternative(unread)
+  const suspectsSwitch = outcome === 'timeout' && failures.every(({ service }) => facts.isBalanced(service))
+  const describeCauses = (where: string) =>
+    (suspectsSwitch
+      ? `check first that the switch lets ${where} reply from a balanced address (IP source guard, port security); otherwise `
+      : '') +
+    describeLikelyCauses(outcome, where) +
+    describeAlternative(unread, choosePolicyHint(first, facts))
   // Nodes that fail in the same way share a finding, because the cause is then likely to be the same.
   const sharedMessage = `Services do not connect through these nodes (${DATA_PATH_FAILURE_LABELS[outcome]}); ${describeCauses('each')}`
   return [{ ...BASE, message: `${symptom}; ${describeCauses(node)}`, sharedMessage, concerns }]
@@ -157,7 +172,11 @@ function buildServiceFinding(
   const { service, address, port, outcome, from } = first
   const nodes = [...new Set(failures.map(({ node }) => node))].toSorted()
   const symptom = describeDataPathFailure({ port, node: formatList(nodes) }, outcome, from)
-  const others = describeLikelyCauses(outcome, nodes.length === 1 ? first.node : 'each')
+  const others =
+    outcome === 'reset' && successes.paths.has(getPathKey(first))
+      ? 'it connects in the other IP family, so check that the Pods listen on both 0.0.0.0 and ::'
+      : describeLikelyCauses(outcome, nodes.length === 1 ? first.node : 'each')
+  const policyHint = choosePolicyHint(first, facts)
   const verdict = facts.getPolicyVerdict(first)
   const unread = nameUnreadPolicy(first, facts)
   const isIsolated = outcome !== 'reset' && nodes.every((node) => successes.nodes.has(node))
@@ -166,8 +185,8 @@ function buildServiceFinding(
   const causes =
     describePolicyCause(verdict, facts) ??
     (suspect
-      ? `check first whether ${suspect} blocks the Pods (${DATA_PATH_OPT_OUT_HINT}); otherwise ${others}`
-      : others + describeAlternative(unread) + hint)
+      ? `check first whether ${suspect} blocks the Pods (${policyHint}); otherwise ${others}`
+      : others + describeAlternative(unread, policyHint) + hint)
   // A filter that can tell the probe from a client may drop or reject it on purpose.
   const blocksClients = verdict?.type === 'noClients' && !facts.mayHavePluginPolicies
   const mayBeIntended =
@@ -195,7 +214,7 @@ function buildServiceFinding(
 /** Describes a NetworkPolicy that is known to block the probe. Returns null if there is none. */
 function describePolicyCause(verdict: PolicyVerdict | undefined, facts: DataPathServiceFacts): string | null {
   if (verdict?.type === 'outsideOnly')
-    return `the NetworkPolicy ${verdict.policy} admits only outside clients, but with externalTrafficPolicy Cluster, Pods on other nodes may see a node's address instead of the client's; set externalTrafficPolicy: Local, or admit the nodes`
+    return `the NetworkPolicy ${verdict.policy} admits only outside clients, but ${MASQUERADING_HINT}`
   if (verdict?.type !== 'noClients') return null
   const unless = facts.mayHavePluginPolicies ? ', unless a policy of the network plugin does' : ''
   return `the NetworkPolicy ${verdict.policy} selects the Pods, and none admits outside clients to this port; add an ingress rule that admits them${unless}`
@@ -208,6 +227,10 @@ function nameUnreadPolicy(failure: ObservedDataPathResult, facts: DataPathServic
   return facts.mayHavePluginPolicies ? 'a policy of the network plugin' : null
 }
 
-function describeAlternative(policy: string | null): string {
-  return policy === null ? '' : `; ${policy} may also block the Pods: ${DATA_PATH_OPT_OUT_HINT}`
+function choosePolicyHint({ service }: Failure, facts: DataPathServiceFacts): string {
+  return facts.keepsClientAddress(service) ? DATA_PATH_OPT_OUT_HINT : MASQUERADING_HINT
+}
+
+function describeAlternative(policy: string | null, hint: string): string {
+  return policy === null ? '' : `; ${policy} may also block the Pods: ${hint}`
 }

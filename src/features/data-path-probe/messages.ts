@@ -45,8 +45,12 @@ export function describeUnprobedPorts(ports: readonly ServicePort[]): string | n
 
 export const UNPROBED_PORTS_REASON = 'UDP and SCTP ports, and TCP ports after the first four, are not probed'
 
-/** The way out for a Service that rejects the probes on purpose. */
+/** The way out for a Service with `externalTrafficPolicy: Local` that rejects the probes on purpose. */
 export const DATA_PATH_OPT_OUT_HINT = `if it admits only outside clients on purpose, annotate the Service with ${DATA_PATH_PROBE_ANNOTATION}=false`
+
+/** The way out with `Cluster`. Admitting the nodes is none, because an overlay masquerades to the tunnel's address. */
+export const MASQUERADING_HINT =
+  "with externalTrafficPolicy Cluster, Pods on other nodes may see the address of a node or its tunnel instead of the client's; to admit clients by address, set externalTrafficPolicy: Local"
 
 /** Describes a failure, such as `port 80 does not connect through node-3 (timeout, probed from node-1)`. */
 export function describeDataPathFailure(

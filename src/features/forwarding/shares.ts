@@ -70,10 +70,8 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
     })
     const pods = countPods(service, counts.get(node))
     const hasShare = row.balancingTargets?.includes(node)
-    const otherCause = report
-      ? 'it is drained, may not announce the address, or its Pods are new'
-      : 'it reports no share; unless doctor finds a fault, no other node in its subnet has a Pod'
-    const cause = obstacle ?? ((!report || families.length > 0) && pods > 0 && !hasShare && otherCause)
+    const otherCause = 'it is drained, may not announce the address, or its Pods are new'
+    const cause = obstacle ?? (report && families.length > 0 && pods > 0 && !hasShare && otherCause)
     const text = [formatPluralizedCount(pods, 'ready Pod'), ...new Set(shares)].join(', ')
     return buildFact(obstacle ? false : hasShare || null, cause ? `${text}; ${cause}` : text, node)
   }

@@ -115,7 +115,10 @@ test('when Pod Security forbids the speakers, the controller reports it in log, 
     'the Service reports SpeakersForbidden',
   )
   const [, command = ''] = /: run (kubectl label namespace .+)$/.exec(msg) ?? []
-  assert.equal(command, `kubectl label namespace metallb-system ${POD_SECURITY_LABEL}=privileged --overwrite`)
+  assert.equal(
+    command,
+    `kubectl label namespace metallb-system ${POD_SECURITY_LABEL}=privileged --overwrite && kubectl -n metallb-system rollout restart daemonset/speaker`,
+  )
   await enforcePodSecurity('privileged')
   assert.equal(await dryRunSpeakerPod(daemonSet), '')
   await client.delete(buildService('silent'))

@@ -47,6 +47,7 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
       return pods !== undefined && explainsFailedConnections(pods)
     },
     keepsClientAddress: (service) => view.services.get(service)?.service.externalTrafficPolicy === 'Local',
+    isBalanced: (key) => overview.services.some((row) => row.balancingTargets && row.service === key),
     getPolicyVerdict: getVerdict,
     mayHavePluginPolicies: hasFailure && (await sources.mayHavePluginPolicies?.()) === true,
   }
