@@ -122,7 +122,7 @@ test-kernels: packages-integration build ## Test the nftables rules on Linux 5.1
 	@tools/other-kernel bullseye node test/integration/netns/ping.test.ts
 	@tools/other-kernel bullseye node test/integration/netns/return-path-rules.test.ts
 
-test-platforms: packages-integration native ## Test that doctor agrees with a client behind a tunnel, a bridge, a tc program and NetworkPolicies, and on a cluster (needs root)
+test-platforms: packages-integration native ## Test that doctor agrees with a client behind a tunnel, an overlay, a bridge, a tc program and NetworkPolicies, and on a cluster (needs root)
 	@$(NODE_TEST) --test-concurrency=1 'test/matrix/platforms/*.test.ts'
 
 test-demos: packages-integration packages-fleet packages-cluster native image ## Run each of the three demos 20 times in a row, and stop at the first failure (needs root; DEMO_RUNS=20)

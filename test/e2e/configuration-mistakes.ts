@@ -35,7 +35,11 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       expectedOutput:
         /Warning: .*192\.168\.1\.10 is a gateway .* write 192\.168\.1\.1-192\.168\.1\.9, 192\.168\.1\.14-192\.168\.1\.254 instead/,
       expectedFinding: /write 192\.168\.1\.1-192\.168\.1\.9/,
-      verify: async (admin) => assert.deepEqual(await admin.waitForAddresses('web'), ['192.168.1.1']),
+      printsFix: true,
+      async verify(admin) {
+        assert.deepEqual(await admin.waitForAddresses('web'), ['192.168.1.1'])
+        await admin.apply(buildL2Advertisement('lan'))
+      },
       async fix(admin) {
         await admin.apply(buildPool('lan', formatLanRange(220, 250), true), buildL2Advertisement('lan'))
         // Shortly after the first pool has arrived, the controller waits 10 s before it releases an address.
@@ -100,6 +104,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       expectedOutput: /Warning: .*did you mean metallb\.io\/address-pool\?/,
       expectedFinding: /no annotation "metalb\.io\/address-pool"; did you mean/,
       service: 'prefix',
+      printsFix: true,
       fix: createCleanup('prefix'),
     },
     {
@@ -108,6 +113,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       expectedOutput: /Warning: .*did you mean the annotation metallb\.io\/address-pool\?/,
       expectedFinding: /the label "metallb\.io\/address-pool" has no effect/,
       service: 'label',
+      printsFix: true,
       fix: createCleanup('label'),
     },
     {
@@ -151,6 +157,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       expectedOutput: /unknown pool "lam"; did you mean lan\?/,
       expectedFinding: /unknown pool "lam"/,
       service: 'typo',
+      printsFix: true,
       fix: createCleanup('typo'),
     },
     {
@@ -160,6 +167,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       expectedOutput: /no pool contains 192\.168\.2\.240; request an address from a pool/,
       expectedFinding: /no pool contains 192\.168\.2\.240/,
       service: 'outside',
+      printsFix: true,
       fix: createCleanup('outside'),
     },
     {
@@ -171,37 +179,47 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       diagnoseCommand: STATUS_COMMAND,
       expectedOutput: /pool tiny is full.*add/,
       service: 'late',
+      printsFix: true,
       fix: createCleanup('late tiny-1', 'l2advertisement/tiny ipaddresspool/tiny'),
     },
     {
       name: 'kubectl describe reports two different sharing keys for one address',
       async inject(admin) {
-        await admin.apply(buildService('tcp', { [IPS_ANNOTATION]: '192.168.1.245', [SHARING_KEY_ANNOTATION]: 'dns' }))
-        await admin.waitForAddresses('tcp')
-        const ports = [{ port: 53, protocol: 'UDP' }]
         await admin.apply(
-          buildService('udp', { [IPS_ANNOTATION]: '192.168.1.245', [SHARING_KEY_ANNOTATION]: 'DNS' }, { ports }),
+          buildService('first-port', { [IPS_ANNOTATION]: '192.168.1.245', [SHARING_KEY_ANNOTATION]: 'dns' }),
+        )
+        await admin.waitForAddresses('first-port')
+        const ports = [{ port: 53, targetPort: 8080 }]
+        await admin.apply(
+          buildService(
+            'second-port',
+            { [IPS_ANNOTATION]: '192.168.1.245', [SHARING_KEY_ANNOTATION]: 'DNS' },
+            { ports },
+          ),
         )
       },
-      diagnoseCommand: 'kubectl describe service udp',
-      expectedOutput: /default\/tcp: 192\.168\.1\.245 is shared under the key "dns", not "DNS"; make the keys equal/,
+      diagnoseCommand: 'kubectl describe service second-port',
+      expectedOutput:
+        /default\/first-port: 192\.168\.1\.245 is shared under the key "dns", not "DNS"; make the keys equal/,
       expectedFinding: /under the key "dns"/,
-      service: 'udp',
-      fix: createCleanup('udp tcp'),
+      service: 'second-port',
+      printsFix: true,
+      fix: createCleanup('second-port first-port'),
     },
     {
       name: 'kubectl describe reports an address that a Service in another namespace still holds',
       async inject(admin) {
-        await admin.apply(buildService('old', { [IPS_ANNOTATION]: '192.168.1.246' }))
-        await admin.waitForAddresses('old')
         await admin.mustRun('kubectl create namespace shop')
-        await admin.apply(buildService('moved', { [IPS_ANNOTATION]: '192.168.1.246' }, {}, { namespace: 'shop' }))
+        await admin.apply(buildService('old', { [IPS_ANNOTATION]: '192.168.1.246' }, {}, { namespace: 'shop' }))
+        await admin.waitForAddresses('old')
+        await admin.apply(buildService('moved', { [IPS_ANNOTATION]: '192.168.1.246' }))
       },
-      diagnoseCommand: 'kubectl describe service moved -n shop',
+      diagnoseCommand: 'kubectl describe service moved',
       expectedOutput: /192\.168\.1\.246 belongs to a Service of another namespace/,
       expectedFinding: /192\.168\.1\.246 belongs to a Service of another namespace/,
-      service: 'moved -n shop',
-      fix: (admin) => admin.run('kubectl delete service moved -n shop; kubectl delete service old'),
+      service: 'moved',
+      printsFix: true,
+      fix: (admin) => admin.run('kubectl delete service moved; kubectl delete service old -n shop'),
     },
   ],
   'mistakes in Service backends': [
@@ -234,13 +252,14 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       diagnoseCommand: STATUS_COMMAND,
       expectedOutput: /Pod alone is Pending: node-2 is cordoned.*kubectl uncordon node-2/,
       service: 'alone',
+      printsFix: true,
       fix: (admin) => admin.run('kubectl delete service/alone pod/alone; kubectl uncordon node-2'),
     },
     {
       name: 'status reports a misspelled Service selector',
       inject: (admin) => admin.apply(buildService('nobody', {}, { selector: { app: 'wbe' } })),
       diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /no Pod has the labels app=wbe: .*spec\.selector/,
+      expectedOutput: /no Pod in namespace default has the labels app=wbe: .*spec\.selector/,
       service: 'nobody',
       fix: createCleanup('nobody'),
     },
@@ -254,7 +273,8 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
         /Warning: 1 Service loses its last advertisement with L2Advertisement unadvertised: default\/unadvertised-1; create/,
       expectedFinding: /nothing advertises pool unadvertised.*add an L2Advertisement/,
       service: 'unadvertised-1',
-      fix: createCleanup('unadvertised-1', 'ipaddresspool/unadvertised'),
+      printsFix: true,
+      fix: createCleanup('unadvertised-1', 'l2advertisement/unadvertised ipaddresspool/unadvertised'),
     },
   ],
 }

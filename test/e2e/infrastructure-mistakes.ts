@@ -119,6 +119,8 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
       inject: (admin) => admin.mustRun(`kubectl label nodes --all ${EXCLUDE_LABEL}=`),
       diagnoseCommand: STATUS_COMMAND,
       expectedOutput: /exclude-from-external-load-balancers-/,
+      service: 'web',
+      printsFix: true,
       fix: (admin) => admin.mustRun(`kubectl label nodes --all ${EXCLUDE_LABEL}-`),
     },
     {

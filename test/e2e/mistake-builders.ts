@@ -2,26 +2,27 @@
 /** Types and object builders for the tables of operator mistakes. */
 import { buildMetallbObject } from '../framework/apiserver/object-builders.ts'
 import type { AdminShellFixture } from './mistakes-fixture.ts'
+import type { PrintedFixExpectation } from './mistakes-printed-fixes.ts'
 
-export type OperatorMistake = Readonly<{
-  name: string
-  /** Makes the mistake and returns the output of the last command. */
-  inject: (admin: AdminShellFixture) => Promise<unknown>
-  /** The command that diagnoses the mistake. By default, the command that made the mistake reports it. */
-  diagnoseCommand?: string
-  /** Pattern for the reported cause and its remediation. */
-  expectedOutput: RegExp
-  /**
-   * Pattern that `status`, `doctor` and `explain` must all print while the mistake persists. It defaults to
-   * `expectedOutput` if `status` diagnoses the mistake.
-   */
-  expectedFinding?: RegExp
-  /** The Service to run `explain` on. */
-  service?: string
-  /** Runs additional assertions. */
-  verify?: (admin: AdminShellFixture) => Promise<unknown>
-  fix?: (admin: AdminShellFixture) => Promise<unknown>
-}>
+export type OperatorMistake = PrintedFixExpectation &
+  Readonly<{
+    name: string
+    /** Makes the mistake and returns the output of the last command. */
+    inject: (admin: AdminShellFixture) => Promise<unknown>
+    /** The command that diagnoses the mistake. By default, the command that made the mistake reports it. */
+    diagnoseCommand?: string
+    /** Pattern for the reported cause and its remediation. */
+    expectedOutput: RegExp
+    /**
+     * Pattern that `status`, `doctor` and `explain` must all print while the mistake persists. It defaults to
+     * `expectedOutput` if `status` diagnoses the mistake.
+     */
+    expectedFinding?: RegExp
+    /** Runs additional assertions. */
+    verify?: (admin: AdminShellFixture) => Promise<unknown>
+    /** Undoes what is left of the mistake after the printed commands have run. */
+    fix?: (admin: AdminShellFixture) => Promise<unknown>
+  }>
 
 /** Operator mistakes grouped into named rounds, in execution order. The mistakes of one round run concurrently. */
 export type MistakeRounds = Readonly<Record<string, readonly OperatorMistake[]>>

@@ -165,8 +165,8 @@ export class AdminShellFixture {
   }
 
   /** Waits until a request from the client to the address succeeds or fails, as `expected` says. */
-  async waitForClient(ip: string, expected: 'succeeds' | 'fails'): Promise<void> {
-    const url = `http://${ip.includes(':') ? `[${ip}]` : ip}/`
+  async waitForClient(ip: string, expected: 'succeeds' | 'fails', port = 80): Promise<void> {
+    const url = `http://${ip.includes(':') ? `[${ip}]` : ip}:${port}/`
     const deadlineMs = performance.now() + (expected === 'succeeds' ? TIMEOUT_MS : 5000)
     for (;;) {
       const response = await this.cluster.client.fetch(url, 2000)

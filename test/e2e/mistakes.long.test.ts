@@ -7,6 +7,7 @@
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
+import { type Finding, formatRemediation } from '../../src/diagnostics/finding.ts'
 import { CONFIGURATION_MISTAKES } from './configuration-mistakes.ts'
 import { INFRASTRUCTURE_MISTAKES } from './infrastructure-mistakes.ts'
 import { applyLanPool, type MistakeRounds, type OperatorMistake, STATUS_COMMAND } from './mistake-builders.ts'
@@ -23,6 +24,7 @@ import { INTENDED_SETUPS_ROUND } from './mistake-scenarios/intended-setups.ts'
 import { LAYER2_ROUND } from './mistake-scenarios/layer2.ts'
 import { MAX_DIAGNOSIS_MS, runRound } from './mistake-scenarios/run-round.ts'
 import { AdminShellFixture } from './mistakes-fixture.ts'
+import { applyPrintedFixes } from './mistakes-printed-fixes.ts'
 
 const RUNS_ALL_SCENARIOS = process.env['METALLB_MISTAKES'] === 'all'
 /**
@@ -97,6 +99,7 @@ async function runMistake(
     expectedOutput,
     expectedFinding = diagnoseCommand === STATUS_COMMAND ? expectedOutput : undefined,
     service,
+    printsFix,
     verify,
   }: OperatorMistake,
 ) {
@@ -115,5 +118,9 @@ async function runMistake(
     )
   if (expectedFinding && service) await admin.waitForOutput(`kubectl metallb explain svc ${service}`, expectedFinding)
   await verify?.(admin)
+  if (expectedFinding) {
+    const isOwnFinding = (finding: Finding) => expectedFinding.test(formatRemediation(finding))
+    await applyPrintedFixes(admin, { service, printsFix, inject, isOwnFinding })
+  }
   assert.ok(tookMs <= MAX_DIAGNOSIS_MS, `diagnosed only after ${Math.round(tookMs)} ms`)
 }

@@ -71,6 +71,7 @@ export const BGP_ROUND: ScenarioRound = {
     {
       name: 'status reports a node with a larger MTU',
       inject: (admin) => admin.getNode('node-2').host.run(['ip', 'link', 'set', 'eth0', 'mtu', '9000']),
+      printsFix: true,
       finding: { code: 'mtuMismatch', contains: [/Node node-2/, /ip link set dev eth0 mtu 1500/] },
       repair: (admin) => admin.getNode('node-2').host.run(['ip', 'link', 'set', 'eth0', 'mtu', '1500']),
     },
@@ -84,6 +85,7 @@ export const BGP_ROUND: ScenarioRound = {
         )
       },
       inject: (admin) => admin.mustRun('kubectl uncordon node-1'),
+      printsFix: true,
       finding: { code: 'undrainForgotten', contains: [/kubectl metallb undrain node-1/] },
       commands: [expectExplain('node node-1', /undrain node-1/)],
       repair: (admin) => admin.mustRun('kubectl uncordon node-1; kubectl metallb undrain node-1'),

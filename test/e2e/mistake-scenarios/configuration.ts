@@ -12,6 +12,7 @@ import {
   IPS_ANNOTATION,
   POOL_ANNOTATION,
 } from '../mistake-builders.ts'
+import { assertReachable } from '../mistakes-printed-fixes.ts'
 import {
   buildBgpService,
   buildL2Service,
@@ -92,6 +93,7 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
     inject: (admin) =>
       admin.apply(...buildL2Service('two', '192.168.1.144/32', { advertisement: { ipAddressPools: ['tow'] } })),
     injectOutput: { contains: [/Warning: .*did you mean two\?/] },
+    printsFix: true,
     finding: { code: 'unknownPool', contains: [/did you mean two\?/] },
     commands: [
       { ...expectExplain('service two', /tow/, /patch .*l2advertisement two .*"two"/), lacks: /two-too|kind: L2Adv/ },
@@ -102,6 +104,7 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
     inject: (admin) =>
       admin.apply(...buildL2Service('host', '192.168.1.145/32', { advertisement: selectNode('node1') })),
     injectOutput: { contains: [/Warning: .*did you mean node-1\?/] },
+    printsFix: true,
     finding: { code: 'unknownLabel', contains: [/did you mean node-1\?/] },
     commands: [
       {
@@ -109,6 +112,41 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
         lacks: /"nodeSelectors": ?(null|\[\])/,
       },
     ],
+  },
+  {
+    name: 'explain advises extending nodeSelectors, and not another traffic policy, if they leave out the only Pod',
+    prepare: (admin) => startWebPod(admin, 'edge', 'node-3'),
+    inject(admin) {
+      const service = { selector: { app: 'edge' }, externalTrafficPolicy: 'Local' }
+      return admin.apply(
+        ...buildL2Service('edge', '192.168.1.146/32', { advertisement: selectNode('node-1'), service }),
+      )
+    },
+    finding: { code: 'notOwner', contains: [/Pods run on node-3/, /extend the nodeSelectors of L2Advertisement edge/] },
+    commands: [{ ...expectExplain('service edge', /extend the nodeSelectors/), lacks: /SUGGESTED FIX/ }],
+    async repair(admin) {
+      await admin.apply(buildL2Advertisement('edge', selectNode('node-3')))
+      await assertReachable(admin, 'edge')
+    },
+  },
+  {
+    name: 'explain names the label that serviceSelectors require, if only the Pods have it',
+    inject(admin) {
+      const advertisement = { serviceSelectors: [{ matchLabels: { app: 'web' } }] }
+      return admin.apply(...buildL2Service('unlabeled', '192.168.1.147/32', { advertisement }))
+    },
+    finding: {
+      code: 'noMatchingAdvertisement',
+      contains: [/L2Advertisement unlabeled/, /label app=web on the Service/],
+    },
+    commands: [
+      expectExplain('service unlabeled', /label app=web on the Service/),
+      { ...expectWarningEvent('unlabeled', /serviceSelectors of L2Advertisement unlabeled/), lacks: /app=web/ },
+    ],
+    async repair(admin) {
+      await admin.mustRun('kubectl label service unlabeled app=web')
+      await assertReachable(admin, 'unlabeled')
+    },
   },
   {
     name: 'explain does not suggest advertising a pool inside the Service network',
@@ -146,7 +184,10 @@ const SERVICE_SCENARIOS: readonly MistakeScenario[] = [
   {
     name: 'status reports a selector that matches no workload as a problem',
     inject: (admin) => admin.apply(buildService('selector', {}, { selector: { app: 'ngnix' } })),
-    finding: { code: 'noEndpoints', contains: [/default\/selector"/, /no Pod has the labels app=ngnix/] },
+    finding: {
+      code: 'noEndpoints',
+      contains: [/default\/selector"/, /no Pod in namespace default has the labels app=ngnix/],
+    },
     commands: [expectWarningEvent('selector', /spec\.selector/)],
   },
   {
@@ -174,6 +215,7 @@ const SERVICE_SCENARIOS: readonly MistakeScenario[] = [
       await admin.apply(buildService('excluded', {}, { selector: { app: 'excluded' }, externalTrafficPolicy: 'Local' }))
     },
     inject: (admin) => admin.mustRun(`kubectl label node node-2 ${EXCLUDE_LABEL}=false`),
+    printsFix: true,
     finding: { code: 'nodeLabeledExcludeBalancers', contains: [/default\/excluded"/, /node-2/] },
     commands: [
       {
@@ -186,6 +228,7 @@ const SERVICE_SCENARIOS: readonly MistakeScenario[] = [
   {
     name: 'explain corrects a requested address with a prefix length',
     inject: (admin) => admin.apply(buildService('cidr', { [IPS_ANNOTATION]: '192.168.1.248/32' })),
+    printsFix: true,
     finding: { code: 'invalidRequest', contains: [/default\/cidr"/, /192\.168\.1\.248\/32/] },
     commands: [expectExplain('service cidr', /metallb\.io\/loadBalancerIPs=192\.168\.1\.248 /)],
   },
@@ -221,6 +264,8 @@ export const WHOLE_SUBNET_ROUND: ScenarioRound = {
         await admin.apply(buildPeer('first-router', 1))
       },
       inject: (admin) => applyPoolWithServices(admin, 'half', '192.168.1.0/25', 3),
+      service: 'half-1',
+      printsFix: true,
       finding: { code: 'poolOverlapsNode', contains: [/half/, /write /], lacks: /write [^;]*192\.168\.1\.[12][-/]/ },
       async verify(admin) {
         const addresses = await admin.waitForAddresses('half-1', 'half-2', 'half-3')

@@ -33,8 +33,6 @@ const ARP_INSPECTION_RULE = {
   rule: 'arp saddr ip 192.168.1.181',
 }
 const WRONG_INTERFACE = /only on eth1.*eth0.*spec\.interfaces/
-const changeLeftoverAddress = (admin: AdminShellFixture, verb: 'add' | 'delete') =>
-  admin.getNode('node-1').host.run(['ip', 'address', verb, '192.168.1.182/32', 'dev', 'eth0'])
 
 export const LAYER2_ROUND: ScenarioRound = {
   name: 'mistakes on Layer 2',
@@ -81,10 +79,11 @@ export const LAYER2_ROUND: ScenarioRound = {
           contains: [/announced by node-2/],
         })
       },
-      inject: (admin) => changeLeftoverAddress(admin, 'add'),
+      inject: (admin) => admin.getNode('node-1').host.run(['ip', 'address', 'add', '192.168.1.182/32', 'dev', 'eth0']),
+      service: 'leftover',
       finding: { code: 'duplicateResponder', contains: [/default\/leftover"/, /node-1 answers, too/] },
       commands: [expectExplain('address 192.168.1.182', /node-1 answers, too/)],
-      repair: (admin) => changeLeftoverAddress(admin, 'delete'),
+      repair: (admin) => admin.getNode('node-1').host.run(['ip', 'address', 'flush', 'to', '192.168.1.182']),
     },
   ],
 }

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs a round of scenarios in phases: prepare, inject, diagnose, repair. The phases let the scenarios share the runs of
+ * Runs a round of scenarios in phases: prepare, inject, diagnose, apply the printed fixes, repair. The phases let the scenarios share the runs of
  * `status` and `doctor`. Failures are collected instead of thrown, so that one run shows all of them and always repairs
  * the cluster.
  */
 import assert from 'node:assert/strict'
+import type { Finding } from '../../../src/diagnostics/finding.ts'
 import { getErrorMessage } from '../../../src/lib/errors.ts'
 import { getNestedList, getNestedString } from '../../../src/lib/unstructured.ts'
 import { STATUS_COMMAND } from '../mistake-builders.ts'
 import { type AdminShellFixture, formatShellResult, type ShellResult } from '../mistakes-fixture.ts'
+import { applyPrintedFixes } from '../mistakes-printed-fixes.ts'
 import type { ExpectedCommand, ExpectedFinding, ExpectedText, MistakeScenario, ScenarioRound } from './scenario.ts'
 
 /** Time limit from making a mistake to the start of the command that diagnoses it. */
@@ -46,6 +48,7 @@ export async function runRound(rootShell: AdminShellFixture, round: ScenarioRoun
   }
   // One scenario at a time, because many concurrent commands would starve the cluster on a small machine.
   for (const run of runs) await checkDiagnosis(run, reports)
+  for (const run of runs) await collectFailure(run, () => checkPrintedFixes(run))
   await forAll((run) => (run.scenario.repair ? run.scenario.repair(run.admin) : run.admin.cleanUp()))
   const recovery = { name: 'status and doctor exit with 0 at the end of the round', failures: [], admin }
   await collectFailure(recovery, () => waitUntilHealthy(admin))
@@ -121,6 +124,15 @@ async function checkDiagnosis(
   for (const command of commands)
     await collectFailure(run, () => waitForCommand(admin, command, injectedMs + MAX_DIAGNOSIS_MS))
   await collectFailure(run, () => scenario.verify?.(admin))
+}
+
+async function checkPrintedFixes({ admin, scenario, injectedMs }: ScenarioRun): Promise<void> {
+  const { finding: expected, commands = [] } = scenario
+  if (injectedMs === undefined || !expected) return
+  const [explained] = commands.flatMap(({ line }) => /explain service (\S+)/.exec(line)?.[1] ?? [])
+  const isOwnFinding = (finding: Finding) =>
+    finding.code === expected.code && compareText(JSON.stringify(finding), expected).length === 0
+  await applyPrintedFixes(admin, { service: explained, ...scenario, isOwnFinding })
 }
 
 /** Returns how a text differs from the expectation, as predicates such as "does not match /x/". */

@@ -11,6 +11,7 @@ import {
   POOL_ANNOTATION,
 } from '../mistake-builders.ts'
 import type { AdminShellFixture } from '../mistakes-fixture.ts'
+import type { PrintedFixExpectation } from '../mistakes-printed-fixes.ts'
 
 /** All patterns of `contains` must match a text, and `lacks` must not. */
 export type ExpectedText = Readonly<{ contains: readonly RegExp[]; lacks?: RegExp }>
@@ -26,26 +27,28 @@ export type ExpectedCommand = ExpectedText & Readonly<{ line: string; status?: n
 
 type Step = (admin: AdminShellFixture) => Promise<unknown>
 
-export type MistakeScenario = Readonly<{
-  name: string
-  /** Whether `make test-all` runs this scenario, as the one case of its kind. `make test-matrix` runs all. */
-  isRepresentative?: true
-  /** Sets up what works before the mistake. Its duration does not count towards the time limit. */
-  prepare?: Step
-  /** Makes the mistake, and returns the output of the last command if `injectOutput` is set. */
-  inject: Step
-  injectOutput?: ExpectedText
-  finding?: ExpectedFinding
-  /** Further commands to run while the mistake persists. */
-  commands?: readonly ExpectedCommand[]
-  /** Runs additional assertions while the mistake persists. */
-  verify?: Step
-  /**
-   * Undoes the mistake, also after a partial injection. The scenario's objects then stay until the cluster is healthy.
-   * Without this function, deleting them is the repair.
-   */
-  repair?: Step
-}>
+/** `service` defaults to the first one that `commands` explain. */
+export type MistakeScenario = PrintedFixExpectation &
+  Readonly<{
+    name: string
+    /** Whether `make test-all` runs this scenario, as the one case of its kind. `make test-matrix` runs all. */
+    isRepresentative?: true
+    /** Sets up what works before the mistake. Its duration does not count towards the time limit. */
+    prepare?: Step
+    /** Makes the mistake, and returns the output of the last command if `injectOutput` is set. */
+    inject: Step
+    injectOutput?: ExpectedText
+    finding?: ExpectedFinding
+    /** Further commands to run while the mistake persists. */
+    commands?: readonly ExpectedCommand[]
+    /** Runs additional assertions while the mistake persists. */
+    verify?: Step
+    /**
+     * Undoes the mistake, also after a partial injection or a printed fix. The scenario's objects then stay until the cluster is healthy.
+     * Without this function, deleting them is the repair.
+     */
+    repair?: Step
+  }>
 
 /** Scenarios that run concurrently. Their pools, Services and routers must differ. */
 export type ScenarioRound = Readonly<{

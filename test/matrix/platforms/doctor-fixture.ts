@@ -39,10 +39,10 @@ export async function runIn(namespace: string, script: string): Promise<void> {
   await run(['ip', 'netns', 'exec', namespace, 'sh', '-ec', script])
 }
 
-/** Replaces the contents of an nftables table of node-1. */
-export async function replaceTable(name: string, chains: string): Promise<void> {
+/** Replaces the contents of an nftables table of a node. */
+export async function replaceTable(name: string, chains: string, node = 'node-1'): Promise<void> {
   const rules = `add table ip ${name}\ndelete table ip ${name}\ntable ip ${name} {\n${chains}\n}\n`
-  await run(['ip', 'netns', 'exec', 'node-1', 'nft', '-f', '-'], rules)
+  await run(['ip', 'netns', 'exec', node, 'nft', '-f', '-'], rules)
 }
 
 /** Makes a firewall on node-1 drop the traffic of all Services, or removes it. */

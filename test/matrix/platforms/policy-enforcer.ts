@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Emulates a network plugin that enforces NetworkPolicies in the forward hook of node-1, and thus before masquerading. It
+ * Emulates a network plugin that enforces NetworkPolicies in the forward hook of a node, and thus before masquerading. It
  * knows only what the tests use: IPv4, numbered TCP ports, and peers that are an `ipBlock`.
  */
 import assert from 'node:assert/strict'
@@ -23,6 +23,7 @@ export async function enforcePolicies(
   policies: readonly Policy[],
   pods: readonly EnforcedPod[],
   action: 'drop' | 'reject',
+  node = 'node-1',
 ): Promise<void> {
   const deny = action === 'drop' ? 'drop' : 'meta l4proto tcp reject with tcp reset'
   const chains = DIRECTIONS.map(({ type, pod: podField, peer: peerField }) => {
@@ -33,7 +34,7 @@ export async function enforcePolicies(
     })
     return `chain ${type} { type filter hook forward priority 0\nct state established,related accept\n${lines.join('\n')}\n}`
   })
-  await replaceTable('policies', chains.join('\n'))
+  await replaceTable('policies', chains.join('\n'), node)
 }
 
 function selectsPod({ metadata, spec }: Policy, { namespace, labels }: EnforcedPod): boolean {
