@@ -189,7 +189,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
           buildService('first-port', { [IPS_ANNOTATION]: '192.168.1.245', [SHARING_KEY_ANNOTATION]: 'dns' }),
         )
         await admin.waitForAddresses('first-port')
-        const ports = [{ port: 53, targetPort: 8080 }]
+        const ports = [{ port: 81, targetPort: 8080 }]
         await admin.apply(
           buildService(
             'second-port',

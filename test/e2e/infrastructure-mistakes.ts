@@ -116,7 +116,7 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
   'mistakes in labels and policies': [
     {
       name: 'status reports that all nodes have the exclude label',
-      inject: (admin) => admin.mustRun(`kubectl label nodes --all ${EXCLUDE_LABEL}=`),
+      inject: (admin) => admin.mustRun(`kubectl label nodes --all --overwrite ${EXCLUDE_LABEL}=`),
       diagnoseCommand: STATUS_COMMAND,
       expectedOutput: /exclude-from-external-load-balancers-/,
       service: 'web',

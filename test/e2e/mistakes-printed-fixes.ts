@@ -55,8 +55,7 @@ async function listPrintedFixes(
   admin: AdminShellFixture,
   { service, isOwnFinding }: Mistake,
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  const runJson = async (command: string) =>
-    JSON.parse((await admin.poll(`kubectl metallb ${command} -o json`, () => true, 0)).stdout)
+  const runJson = async (command: string) => JSON.parse((await admin.run(`kubectl metallb ${command} -o json`)).stdout)
   const { findings }: DoctorResponse = await runJson('doctor')
   const explanation: ExplainResponse | undefined = service && (await runJson(`explain service ${service}`))
   const fixes = new Map<string, readonly string[]>()

@@ -92,6 +92,7 @@ async function startKubeProxy(): Promise<void> {
   for (const { name } of SERVICES) {
     const endpoints = PODS.filter(({ pod }) => pod === name).map(({ ip, node }) => ({
       addresses: [ip],
+      conditions: { ready: true },
       nodeName: node,
     }))
     await client.apply({ ...buildEndpointSlice(name, []), ports: [{ name: 'http', port: 8080 }], endpoints })
