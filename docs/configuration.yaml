@@ -372,6 +372,7 @@ metadata:
   annotations:
     metallb.io/loadBalancerIPs: 192.168.1.250
     metallb.io/allow-shared-ip: dns
+    metallb.io/allow-different-backends: 'true'
 spec:
   type: LoadBalancer
   ports:
@@ -384,6 +385,7 @@ metadata:
   annotations:
     metallb.io/loadBalancerIPs: 192.168.1.250
     metallb.io/allow-shared-ip: dns
+    metallb.io/allow-different-backends: 'true'
 spec:
   type: LoadBalancer
   ports:

@@ -53,6 +53,11 @@ export const SERVICE_ANNOTATION_DOCS: Readonly<
       'Services with the same sharing key may share an address if they use different ports. With `externalTrafficPolicy: Local` they must also select the same Pods.',
     defaultText: 'the address is not shared',
   },
+  'allow-different-backends': {
+    description:
+      'With `"true"` on all Services that share an address, they may have [different Pods and traffic policies](guides/services.md#share-between-different-pods).',
+    defaultText: 'they must match',
+  },
   healthCheckNodePort: {
     description:
       'Each node sends `GET /` to this local port. A node that does not get status 200 does not announce the Service, as long as another node does ([details](guides/layer2.md#health-checks)).',

@@ -3819,7 +3819,7 @@ webhooks:
           object.spec.type == 'LoadBalancer' && (has(object.metadata.annotations) &&
           object.metadata.annotations.exists(key, key.matches('^(ipam[.])?m[a-z]*l[a-z-]*b[a-z.]*/') &&
           key != 'ipam.metallb.io/reservation' && !key.matches(
-          '^metallb[.](io|universe[.]tf)/(address-pool|allow-shared-ip|loadBalancerIPs|healthCheckNodePort|data-path-probes|announce-without-endpoints|ip-allocated-from-pool)$')) ||
+          '^metallb[.](io|universe[.]tf)/(address-pool|allow-shared-ip|allow-different-backends|loadBalancerIPs|healthCheckNodePort|data-path-probes|announce-without-endpoints|ip-allocated-from-pool)$')) ||
           has(object.metadata.labels) && object.metadata.labels.exists(key, key.matches('^(ipam[.])?m[a-z]*l[a-z-]*b[a-z.]*/')))
 ---
 # Source: metallb/templates/guard.yaml

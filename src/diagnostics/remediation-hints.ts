@@ -20,6 +20,7 @@ const HINTS: Readonly<Record<NotAnnouncedStatus['reason'], string>> = {
   sharedByClusters: 'create a BGPAdvertisement for the pool',
   announceFailed: 'correct spec.interfaces of the L2Advertisement',
   sharedIPWithServiceSelector: '',
+  sharedIPOnOtherNodes: '',
   clusterWithdrawn: '',
   conflictingAdvertisements: '',
   nodeNetworkUnavailable: 'repair the network plugin of the node',

@@ -850,7 +850,7 @@ const FAILURE_CASES: Readonly<{
       podSelector: { app: 'x' },
     },
     code: 'trafficPolicyMismatch',
-    message: `can't change sharing key for "default/web", address also in use by default/a: sharers of 198.51.100.0 must all have externalTrafficPolicy Cluster, or all Local with one selector`,
+    message: `can't change sharing key for "default/web", address also in use by default/a: sharers of 198.51.100.0 must all have externalTrafficPolicy Cluster, or all Local with one selector, or all the annotation metallb.io/allow-different-backends: "true"`,
     waitsFor: ['four'],
   },
   {

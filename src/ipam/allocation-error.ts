@@ -74,6 +74,9 @@ export function wrapMessage(
 }
 
 const POOL_ANNOTATION = 'annotation metallb.io/address-pool'
+/** Follows a subject that names the Services of one address. */
+export const BACKENDS_RULE =
+  'must all have externalTrafficPolicy Cluster, or all Local with one selector, or all the annotation metallb.io/allow-different-backends: "true"'
 const SHARING_ANNOTATION = 'annotation metallb.io/allow-shared-ip'
 /** The explanation for two Services whose equal sharing keys do not apply across their namespaces. */
 export const CROSS_NAMESPACE_RULE = `Cilium's sharing key applies across namespaces only if each Service lists the other's namespace in annotation ${CILIUM_CROSS_NAMESPACE_ANNOTATIONS[0]}`
@@ -303,7 +306,7 @@ export function createSharingConflictError(
       redactedMessage: describe(() => '<redacted>'),
     }
   }
-  const message = `${found}: sharers of ${address} must all have externalTrafficPolicy Cluster, or all Local with one selector`
+  const message = `${found}: sharers of ${address} ${BACKENDS_RULE}`
   return { code: 'trafficPolicyMismatch', message }
 }
 

@@ -47,6 +47,8 @@ test('property: ServicesSharingAddress finds a conflict exactly if a comparison 
   const rules = fc.constantFrom<Partial<SharingParams>>(
     {},
     { isImplicit: true },
+    { backendKey: 'app=a' },
+    ...['', 'app=a'].map((backendKey) => ({ backendKey, allowsDifferentBackends: true as const })),
     { isImplicit: true, sharingKey: '', key: '' },
     ...[[], ['a'], ['a', 'b'], ['*']].map((otherNamespaces) => ({ otherNamespaces })),
   )

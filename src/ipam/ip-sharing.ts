@@ -2,14 +2,15 @@
 /**
  * Implements MetalLB's IP address sharing. Services may share an address if their sharing keys (annotation
  * allow-shared-ip) are equal and not empty, they either select the same backends or both use externalTrafficPolicy
- * Cluster, and no port is used twice. With --compatibility, a key from Cilium's annotation is valid only in the
+ * Cluster, and no port is used twice. Two Services with the annotation allow-different-backends need not have the same
+ * backends. With --compatibility, a key from Cilium's annotation is valid only in the
  * namespaces that it allows, and kube-vip's rule lets Services of one namespace share without a key.
  */
 
 import { findTruncatedField, type SizeLimitedField } from '../lib/cached-field-size-limits.ts'
 import { findCiliumSharing, sharesImplicitly } from '../model/service/compatibility.ts'
 import type { Service } from '../model/service/service.ts'
-import { getAnnotation, hasAnnotation } from '../model/service/service-annotations.ts'
+import { allowsDifferentBackends, getAnnotation, hasAnnotation } from '../model/service/service-annotations.ts'
 
 /** Properties of a Service that decide whether it may share an address with another Service. */
 export type SharingParams = Readonly<{
@@ -36,6 +37,8 @@ export type SharingParams = Readonly<{
   otherNamespaces?: readonly string[]
   /** Present if the Service also shares without a key, with the Services of its namespace that do the same. */
   isImplicit?: true
+  /** Present if the Service also shares with Services that have another `backendKey`, provided that they do the same. */
+  allowsDifferentBackends?: true
 }>
 
 /**
@@ -57,6 +60,7 @@ export function getSharingParams(service: Service): SharingParams {
     ...(cilium && { otherNamespaces: cilium.namespaces }),
     ...(sharesImplicitly(service) &&
       !findTruncatedField(service, 'spec.ports', 'spec.selector') && { isImplicit: true }),
+    ...(allowsDifferentBackends(service) && { allowsDifferentBackends: true }),
   }
 }
 
@@ -78,6 +82,7 @@ export function findSharingMismatch(
     if (a.sharingKey !== b.sharingKey) return 'key'
     if (!allowsNamespace(a, b.namespace) || !allowsNamespace(b, a.namespace)) return 'namespace'
   }
+  if (a.allowsDifferentBackends && b.allowsDifferentBackends) return null
   return a.backendKey === b.backendKey ? null : 'backends'
 }
 
@@ -86,12 +91,13 @@ function allowsNamespace({ namespace, otherNamespaces }: SharingConsent, other: 
 }
 
 /** Returns whether the Service's consent to share depends on more than the other Service's key and backends. */
-function dependsOnNamespace({ otherNamespaces, isImplicit }: SharingParams): boolean {
-  return isImplicit === true || (otherNamespaces !== undefined && otherNamespaces[0] !== '*')
+function hasCustomConsent(sharing: SharingParams): boolean {
+  const { otherNamespaces, isImplicit } = sharing
+  return isImplicit ?? sharing.allowsDifferentBackends ?? (otherNamespaces !== undefined && otherNamespaces[0] !== '*')
 }
 
-function formatConsent({ namespace, sharingKey, backendKey, otherNamespaces, isImplicit }: SharingConsent): string {
-  return JSON.stringify([namespace, sharingKey, backendKey, otherNamespaces, isImplicit])
+function formatConsent(sharing: SharingParams): string {
+  return JSON.stringify({ ...sharing, ports: [] })
 }
 
 function formatSelector(selector: Readonly<Record<string, string>>): string {
@@ -118,9 +124,9 @@ export type SharingConflict =
 export class ServicesSharingAddress {
   readonly #users = new Map<string, SharingParams>()
   readonly #portOwners = new Map<string, string>()
-  /** Number of users for which `dependsOnNamespace` is true. */
-  #namespacedUsers = 0
-  /** The users by `formatConsent`. It is built on first use, because few addresses have sharers that limit namespaces. */
+  /** Number of users for which `hasCustomConsent` is true. */
+  #customUsers = 0
+  /** The users by `formatConsent`. It is built on first use, because few addresses have such users. */
   #usersByConsent: Map<string, Map<string, SharingParams>> | undefined
 
   get users(): number {
@@ -173,8 +179,8 @@ export class ServicesSharingAddress {
 
   /** Returns the users in groups whose members are all equally able to share with a Service. */
   #listGroups(sharing: SharingParams): Iterable<ReadonlyMap<string, SharingParams>> {
-    // Unless namespaces matter, all users have the same key and backends.
-    if (this.#users.size < 2 || (this.#namespacedUsers === 0 && !dependsOnNamespace(sharing))) return [this.#users]
+    // Without a custom consent, all users have the same key and backends.
+    if (this.#users.size < 2 || (this.#customUsers === 0 && !hasCustomConsent(sharing))) return [this.#users]
     if (!this.#usersByConsent) {
       this.#usersByConsent = new Map()
       for (const [user, existing] of this.#users) this.#addToGroup(user, existing)
@@ -190,7 +196,7 @@ export class ServicesSharingAddress {
   }
 
   add(service: string, sharing: SharingParams): void {
-    if (dependsOnNamespace(sharing)) this.#namespacedUsers++
+    if (hasCustomConsent(sharing)) this.#customUsers++
     this.#users.set(service, sharing)
     this.#addToGroup(service, sharing)
     for (const port of sharing.ports) this.#portOwners.set(port, service)
@@ -199,7 +205,7 @@ export class ServicesSharingAddress {
   remove(service: string): void {
     const sharing = this.#users.get(service)
     if (!sharing) return
-    if (dependsOnNamespace(sharing)) this.#namespacedUsers--
+    if (hasCustomConsent(sharing)) this.#customUsers--
     for (const port of sharing.ports) this.#portOwners.delete(port)
     this.#users.delete(service)
     const group = this.#usersByConsent?.get(formatConsent(sharing))

@@ -99,6 +99,7 @@ function getQueueKey(service: Service, pools: readonly string[]): string {
     isAutomaticRequest(requested) && service.externalIps.length === 0 ? '' : service.namespace,
     service.ingress.map(({ ip }) => ip),
     sharing.key,
+    sharing.allowsDifferentBackends,
     isSharing(sharing) ? sharing.ports : [],
     service.compatibility && isSharing(sharing) ? sharing : null,
   ])

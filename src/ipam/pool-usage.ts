@@ -30,7 +30,7 @@ const POSITION_BITS = 130n
 
 /**
  * Maximum number of addresses of one index that are tried for a Service with a sharing key. More than one is needed only
- * if the users of an address exclude the Service's namespace. The limit keeps the cost independent of their number.
+ * if the users of an address exclude the Service's namespace or backends. The limit keeps the cost independent of their number.
  */
 const MAX_SHARED_CANDIDATES = 32
 
@@ -105,7 +105,8 @@ export class PoolAddressUsageTracker {
   /** Returns the position of the first allocated address that the Service can share by its key, or null. */
   #findShared(sharing: SharingParams): bigint | null {
     if (sharing.key === '') return null
-    for (const key of [toNamespacedKey(sharing), sharing.key]) {
+    const otherBackends = sharing.allowsDifferentBackends ? [toSharingKeyOnly(sharing)] : []
+    for (const key of [toNamespacedKey(sharing), sharing.key, ...otherBackends]) {
       const index = this.#shared.get(key)
       if (!index) continue
       let position = index.findFirstWithFreePorts(sharing.ports)

@@ -374,19 +374,26 @@ export function canShareWithRetainedService(
 }
 
 /**
- * Returns the `backendKey` of a Service's retention record: `SELECTOR[;implicit][;namespaces=A,B]`. The limits that
+ * Returns the `backendKey` of a Service's retention record: `SELECTOR[;different][;implicit][;namespaces=A,B]`. The limits that
  * --compatibility puts on sharing are part of this field, so that a version which does not know them shares with nobody.
  */
-export function formatRecordedBackends({ backendKey, isImplicit, otherNamespaces }: SharingParams): string {
-  return `${backendKey}${isImplicit ? ';implicit' : ''}${otherNamespaces ? `;namespaces=${otherNamespaces.join()}` : ''}`
+export function formatRecordedBackends({
+  backendKey,
+  allowsDifferentBackends,
+  isImplicit,
+  otherNamespaces,
+}: SharingParams): string {
+  return `${backendKey}${allowsDifferentBackends ? ';different' : ''}${isImplicit ? ';implicit' : ''}${otherNamespaces ? `;namespaces=${otherNamespaces.join()}` : ''}`
 }
 
 function parseRecordedConsent({ service, sharingKey, backendKey: text }: RetentionRecord): SharingConsent {
-  const [, backendKey = text, implicit, namespaces] = /^([^;]*)(;implicit)?(?:;namespaces=(.*))?$/s.exec(text) ?? []
+  const [, backendKey = text, different, implicit, namespaces] =
+    /^([^;]*)(;different)?(;implicit)?(?:;namespaces=(.*))?$/s.exec(text) ?? []
   return {
     namespace: getNamespaceOfServiceKey(service),
     sharingKey,
     backendKey,
+    ...(different !== undefined && { allowsDifferentBackends: true }),
     ...(implicit !== undefined && { isImplicit: true }),
     ...(namespaces !== undefined && { otherNamespaces: namespaces.split(',') }),
   }

@@ -206,6 +206,7 @@ export function buildUnparsableServicePlaceholder(
   const annotations = Object.entries(object.metadata.annotations).filter(
     ([key]) =>
       key.endsWith('/allow-shared-ip') ||
+      key.endsWith('/allow-different-backends') ||
       CILIUM_SHARING_KEY_ANNOTATIONS.includes(key) ||
       CILIUM_CROSS_NAMESPACE_ANNOTATIONS.includes(key),
   )

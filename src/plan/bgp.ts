@@ -23,6 +23,7 @@ import { findLastResortReason, LAST_RESORT_PHRASES, mayBeBalanced } from './last
 import { checkNodeAddresses } from './node-addresses.ts'
 import { DEPENDS_ON_ALL_NODES } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext } from './planner-input.ts'
+import { NOT_SHARED_PHRASE, SharedNodeSelector } from './shared-nodes.ts'
 import { buildSkippedPlan, formatService, type SkippedPlan } from './skip-reason.ts'
 import { findNodesWithOnlyTerminatingEndpoints } from './terminating-endpoints.ts'
 
@@ -36,6 +37,28 @@ export type BgpPlan = Readonly<{ announce: true; routes: readonly PeerRoute[] }>
 
 /** Returns the BGP routes that a node announces for a Service and their peers, or the reason why it announces none. */
 export function planBgp(service: SpeakerCachedService, endpoints: readonly Endpoint[], context: PlanContext): BgpPlan {
+  const { clusterState, node } = context
+  const shared = SHARED_NODES.select(service, clusterState)
+  if (!shared) return planOwnRoutes(service, endpoints, context)
+  const plan =
+    shared.skipped ??
+    planOwnRoutes(service, endpoints, { ...context, clusterState: { ...clusterState, speakers: shared.nodes } })
+  if (!plan.announce || shared.nodes.has(node)) return plan
+  return buildSkippedPlan('sharedIPOnOtherNodes', `node ${node} ${NOT_SHARED_PHRASE}`)
+}
+
+const SHARED_NODES = new SharedNodeSelector(({ service, endpoints }, known) => {
+  const getPenalty = createDefectPenaltyFunction(service, endpoints, known)
+  // Without other speakers, a degraded node does not withdraw.
+  const clusterState = { ...known, draining: false, speakers: new Set<string>() }
+  return (node) => {
+    if (!planOwnRoutes(service, endpoints, { clusterState, node }).announce) return null
+    return known.noBgpSession?.has(node) ? Infinity : getPenalty(node)
+  }
+})
+
+/** Plans the routes as if no other Service shared the address. */
+function planOwnRoutes(service: SpeakerCachedService, endpoints: readonly Endpoint[], context: PlanContext): BgpPlan {
   const assigned = resolveAssignedAddresses(service, context.clusterState.model)
   if (!assigned.ok) return assigned.skipped
   const fleetRoute = resolveFleetRoute(service, assigned, context.clusterState)
@@ -129,10 +152,21 @@ function checkNodeEligible({ clusterState, node }: PlanContext, { ips }: Assigne
 }
 
 /**
- * Penalties for ranking last. A node that is not ready cannot forward at all. A control-plane node can, so it ranks
- * above a failing or leaving node.
+ * Returns a function that computes a node's penalty for what may keep it from serving a Service. A control-plane node
+ * and a leaving one still serve, so their penalties are lower than any of these.
  */
-const LAST_RESORT_PENALTIES = { notReady: 16, controlPlane: 1, none: 0 } as const
+function createDefectPenaltyFunction(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  clusterState: ClusterState,
+): (node: string) => number {
+  const healthCheck = parseServiceHealthCheck(service)
+  const terminating = findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState)
+  return (name) =>
+    (findLastResortReason(name, clusterState) === 'notReady' ? 16 : 0) +
+    (terminating.has(name) ? 8 : 0) +
+    (healthCheck && failsHealthCheck(name, healthCheck, clusterState) ? 4 : 0)
+}
 
 /**
  * Returns the reason why a node does not announce a Service over BGP if the node is degraded and a better node can
@@ -152,18 +186,16 @@ function checkBetterAnnouncer(
   }: PlanContext & Readonly<{ poolAds: readonly BgpAdvertisement[]; assigned: AssignedAddresses }>,
 ): SkippedPlan | null {
   const { model, speakers, draining = false } = clusterState
-  const healthCheck = parseServiceHealthCheck(service)
   const getLeavingReason = (name: string) =>
     draining && name === node ? null : describeNodeLeaving(name, clusterState)
-  const terminating = findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState)
   const isStale = (name: string) =>
     mayBeBalanced(service, assigned.pool) && yieldsWithoutAgent(name, endpoints, clusterState)
+  const getDefectPenalty = createDefectPenaltyFunction(service, endpoints, clusterState)
   const getPenalty = (name: string) =>
+    getDefectPenalty(name) +
     (isStale(name) ? 2 : 0) +
-    LAST_RESORT_PENALTIES[findLastResortReason(name, clusterState) ?? 'none'] +
-    (terminating.has(name) ? 8 : 0) +
-    (healthCheck && failsHealthCheck(name, healthCheck, clusterState) ? 4 : 0) +
-    (getLeavingReason(name) ? 2 : 0)
+    (getLeavingReason(name) ? 2 : 0) +
+    (findLastResortReason(name, clusterState) === 'controlPlane' ? 1 : 0)
   const penalty = getPenalty(node)
   if (penalty === 0) return null
   const ads = poolAds.filter(({ serviceSelectors }) => matchesAnySelector(serviceSelectors, service.labels))
@@ -198,13 +230,13 @@ function checkBetterAnnouncer(
       'notOwner',
       `node ${node} ${LAST_RESORT_PHRASES.agentMissing}, and others announce ${formatService(service)}`,
     )
-  if (terminating.has(node)) {
+  if (findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState).has(node)) {
     return buildSkippedPlan(
       'noLocalEndpoints',
       `node ${node} has only terminating endpoints, and others announce ${formatService(service)}`,
     )
   }
-  const message = `node ${node} fails the health check of ${formatService(service)} on port ${healthCheck?.port}, which others pass`
+  const message = `node ${node} fails the health check of ${formatService(service)} on port ${parseServiceHealthCheck(service)?.port}, which others pass`
   return buildSkippedPlan('healthCheckFailing', message)
 }
 

@@ -26,6 +26,7 @@ import { filterUnusableInterfaces, listPoolNeighborProtocols } from './l2-usable
 import { findL2LastResortReason, mayBeBalanced } from './last-resort.ts'
 import { checkNodeAddresses } from './node-addresses.ts'
 import type { ClusterState } from './planner-input.ts'
+import { NOT_SHARED_PHRASE } from './shared-nodes.ts'
 import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
 import { findNodesWithOnlyTerminatingEndpoints } from './terminating-endpoints.ts'
 
@@ -113,6 +114,8 @@ export type EligibilityInput = Readonly<{
   ads: readonly L2Advertisement[]
   /** Nodes with an endpoint that can serve, or null if endpoint location does not matter (policy Cluster). */
   serving: ReadonlySet<string> | null
+  /** The nodes to which the Services that share the address restrict it. Absent if they do not. */
+  sharedNodes?: ReadonlySet<string>
   /** The subset of `serving` that has only terminating endpoints. */
   terminating: ReadonlySet<string>
   /** The Service's health check, which each node runs against itself, or null if there is none. */
@@ -297,7 +300,7 @@ export function getIneligibleReason(node: string, input: EligibilityInput): stri
   if (serving && !serving.has(node)) return 'has no ready endpoint, which externalTrafficPolicy Local requires'
   if (healthCheck && failsHealthCheck(node, healthCheck, clusterState))
     return `fails the health check ${formatHealthCheck(healthCheck)}, which others pass`
-  return null
+  return input.sharedNodes?.has(node) === false ? NOT_SHARED_PHRASE : null
 }
 
 /** Reports whether a node fails a Service's health check. It is always false if no other node is known to pass. */

@@ -5,7 +5,7 @@
 
 import { mayShareAddress } from '../model/service/compatibility.ts'
 import type { SpeakerCachedService } from '../model/service/service.ts'
-import { getAnnotation } from '../model/service/service-annotations.ts'
+import { allowsDifferentBackends, getAnnotation } from '../model/service/service-annotations.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 
 /** HTTP health check that a node runs against itself, as `GET http://<node address>:<port><path>`. */
@@ -41,7 +41,8 @@ export function parseHealthCheckKey(key: HealthCheckKey): NodeHealthCheck {
 /**
  * Tracks the shared addresses whose Services request different health checks, or where only some request one. Layer 2
  * ignores health checks for these addresses, because each check could elect a different node. As in the election, only
- * a Service's first address is considered.
+ * a Service's first address is considered. Services with allow-different-backends have one election, which honors all
+ * their checks, so they count as having the same one.
  */
 export class SharedIpHealthCheckMismatchIndex {
   /** The Services that may share an address, by address and then by health check key ('' for none). */
@@ -59,10 +60,9 @@ export class SharedIpHealthCheckMismatchIndex {
    */
   set(key: string, service: SpeakerCachedService | undefined): readonly string[] {
     const first = service && mayShareAddress(service) && parseIp(service.ingress[0]?.ip ?? '')
-    const healthCheck = first && parseServiceHealthCheck(service)
     const [before, now] = [
       this.#entryByService.get(key),
-      first ? { ip: formatIp(first), healthCheck: healthCheck ? formatHealthCheckKey(healthCheck) : '' } : null,
+      first ? { ip: formatIp(first), healthCheck: formatComparedCheck(service) } : null,
     ]
     const wasMixed = new Map([before, now].flatMap((item) => (item ? [[item.ip, this.has(item.ip)]] : [])))
     if (before) this.#remove(key, before)
@@ -87,4 +87,10 @@ export class SharedIpHealthCheckMismatchIndex {
     if (healthChecks?.get(healthCheck)?.size === 0) healthChecks.delete(healthCheck)
     if (healthChecks?.size === 0) this.#servicesByAddress.delete(ip)
   }
+}
+
+function formatComparedCheck(service: SpeakerCachedService): string {
+  if (allowsDifferentBackends(service)) return 'all'
+  const healthCheck = parseServiceHealthCheck(service)
+  return healthCheck ? formatHealthCheckKey(healthCheck) : ''
 }

@@ -7,6 +7,7 @@ import { getExcludeLabelEffect, type Node } from '../model/node/node.ts'
 import type { Pool } from '../model/pool/pool.ts'
 import { mayShareAddress } from '../model/service/compatibility.ts'
 import { hasTcpPort, type SpeakerCachedService } from '../model/service/service.ts'
+import { allowsDifferentBackends } from '../model/service/service-annotations.ts'
 import { formatIp } from '../net/ip.ts'
 import { getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import type { ClusterState, LastResortState } from './planner-input.ts'
@@ -39,6 +40,7 @@ export function findLastResortReason(node: string, clusterState: ClusterState): 
  * nftables agent then ranks last, because its rules may send new connections to Pods that are gone.
  */
 export function mayBeBalanced(service: SpeakerCachedService, { loadBalancing }: Pool): boolean {
+  if (allowsDifferentBackends(service)) return false
   const isLocal = service.externalTrafficPolicy === 'Local'
   return Boolean(loadBalancing) && isLocal && (hasTcpPort(service) || mayShareAddress(service))
 }

@@ -33,6 +33,7 @@ export const SKIP_REASONS = [
   'noPeer',
   // Both protocols.
   'objectTooLarge',
+  'sharedIPOnOtherNodes',
 ] as const
 
 export type SkipReason = (typeof SKIP_REASONS)[number]

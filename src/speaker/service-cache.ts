@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ReservedAddressOwnerCache } from '../ipam/reserved-address-owners.ts'
 import { ServiceAddressIndex } from '../ipam/service-address-index.ts'
+import { SharerIndex } from '../ipam/sharer-index.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { type KubeObject, type ObjectWatchEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
 import { isApprovedAddressesConfigMap } from '../model/pool/other-class-address-allowlist.ts'
@@ -52,6 +53,7 @@ const NO_SLICES: readonly CachedSlice[] = []
  */
 export class ServiceCache {
   readonly mixedHealthChecks = new SharedIpHealthCheckMismatchIndex()
+  readonly sharers = new SharerIndex()
   #pools = new PoolIndex([])
   /**
    * Address indexes for managed Services and for Services of other classes. Both cover only pools with
@@ -99,14 +101,14 @@ export class ServiceCache {
     this.#pools = pools
     this.#reservations.reindex()
     for (const key of this.#services.keys()) this.#index(key)
-    this.#indexHealthChecks([...this.#services.keys()])
+    this.indexSharing([...this.#services.keys()])
   }
 
   /** Applies a watch event and returns the keys (`namespace/name`) of the Services that must be replanned. */
   apply({ type, object }: ObjectWatchEvent): readonly string[] {
     const present = type === 'applied'
-    if (object.kind === 'Service') return this.#indexHealthChecks(this.#applyService(object, present))
-    if (object.kind === 'EndpointSlice') return this.#applySlice(object, present)
+    if (object.kind === 'Service') return this.indexSharing(this.#applyService(object, present))
+    if (object.kind === 'EndpointSlice') return this.indexSharing(this.#applySlice(object, present))
     if (object.metadata.namespace !== this.#namespace) return []
     const cache =
       object.kind === RESERVATION_KIND
@@ -115,7 +117,7 @@ export class ServiceCache {
           ? this.#approvals
           : null
     const addresses = cache?.apply({ type, object }) ?? []
-    return this.#indexHealthChecks(addresses.flatMap((address) => this.#foreignAddresses.listServices(address)))
+    return this.indexSharing(addresses.flatMap((address) => this.#foreignAddresses.listServices(address)))
   }
 
   get(key: string): CachedService | undefined {
@@ -140,12 +142,15 @@ export class ServiceCache {
   }
 
   /**
-   * Updates `mixedHealthChecks` for these Services, and returns them together with the Services whose health check is
-   * affected. Only addresses that may be announced are indexed. Otherwise a tenant could disable another tenant's
+   * Updates `mixedHealthChecks` and `sharers` for these Services, and returns them together with the Services that this
+   * affects. Only addresses that may be announced are indexed. Otherwise a tenant could disable another tenant's
    * health check by writing its address into a Service's status.
    */
-  #indexHealthChecks(keys: readonly string[]): readonly string[] {
-    return [...keys, ...keys.flatMap((key) => this.mixedHealthChecks.set(key, this.#findAnnounceable(key)))]
+  indexSharing(keys: readonly string[]): readonly string[] {
+    const changed = [...keys, ...keys.flatMap((key) => this.mixedHealthChecks.set(key, this.#findAnnounceable(key)))]
+    const affected = new Set(changed)
+    for (const key of changed) for (const other of this.sharers.set(key, this.get(key))) affected.add(other)
+    return [...affected]
   }
 
   #listEndpoints(key: string): readonly Endpoint[] {

@@ -19,6 +19,7 @@ import {
 } from './connections-fixture.ts'
 import { RandomDisruptionRunner } from './random-disruptions.ts'
 import { assertRollingUpdates } from './rolling-updates.ts'
+import { assertSharingWithDifferentPods } from './shared-address.ts'
 
 const SEEDS = Number(process.env['CONNECTION_SEEDS'] ?? 2)
 const CONNECTIONS = 1000
@@ -169,6 +170,9 @@ test('enabling connection forwarding breaks no BGP connection', async (t) => {
   )
   await waitForNftTable(METALLB_TABLE, { isPresent: true })
 })
+
+test('Local Services with different Pods share an address, follow their Pods, and fail over after a power loss', () =>
+  assertSharingWithDifferentPods(fixture))
 
 test('helm uninstall removes the nftables rules', async () => {
   await runHelm(fixture, 'uninstall', 'metallb', '--wait')

@@ -137,6 +137,7 @@ export const ALLOWED_ANNOTATIONS: ReadonlySet<string> = new Set([
     'conflict-mac',
     'data-path-probes',
     'announce-without-endpoints',
+    'allow-different-backends',
     'acknowledged-warnings',
   ].map((name) => `metallb.io/${name}`),
   ...['address', 'rank', 'permits', 'shared', 'drain', 'leads-to', 'switched-to', 'switch-order'].map(

@@ -6,7 +6,12 @@
 
 import { buildLintWarning, type LintContext } from '../../diagnostics/lint/lint-context.ts'
 import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
-import { type AllocationError, CROSS_NAMESPACE_RULE, formatImplicitSharingHint } from '../../ipam/allocation-error.ts'
+import {
+  type AllocationError,
+  BACKENDS_RULE,
+  CROSS_NAMESPACE_RULE,
+  formatImplicitSharingHint,
+} from '../../ipam/allocation-error.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationRequest } from '../../ipam/allocation-request-types.ts'
 import { AllocationTable } from '../../ipam/allocation-table.ts'
@@ -216,5 +221,5 @@ function describeSharingConflict(conflict: SharingConflict, sharing: SharingPara
   if (mismatch === 'key') {
     return `${prefixText} with sharing key ${quoteUserString(existing.sharingKey)} instead of ${quoteUserString(sharing.sharingKey)}; use the same sharing key`
   }
-  return `${prefixText}; to share it, all of these Services need externalTrafficPolicy Cluster, or Local with identical selectors`
+  return `${prefixText}; to share it, these Services ${BACKENDS_RULE}`
 }

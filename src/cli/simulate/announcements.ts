@@ -2,6 +2,7 @@
 /** Simulates the speakers for one step of `simulate`: what each node announces for each Service, or why it does not. */
 
 import { type BgpRoute, mergeRoutes } from '../../bgp/route.ts'
+import { SharerIndex } from '../../ipam/sharer-index.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { isAnnouncedWithoutEndpoints } from '../../model/service/compatibility.ts'
 import { type Endpoint, parseEndpointSlice } from '../../model/service/endpoint-slice.ts'
@@ -56,6 +57,7 @@ type SpeakerContext = Readonly<{ state: ClusterState | null; speakers: readonly 
 
 /** Computes the Layer 2 announcements and BGP routes of all simulated speakers, using the real planner. */
 export class AnnouncementSimulator {
+  readonly sharers = new SharerIndex()
   readonly #state: ClusterState | null
   readonly #speakers: readonly string[]
   readonly #hasNodes: boolean
@@ -72,7 +74,9 @@ export class AnnouncementSimulator {
     this.#speakers = speakers.toSorted()
     this.#groups = state ? groupEquivalentBgpNodes(state) : []
     this.#endpoints = groupEndpointsByService(cluster)
-    this.#state = state
+    for (const one of services.filter(isAnnounced))
+      this.sharers.set(one.service.key, { service: one.announced ?? one.service, endpoints: this.#getEndpoints(one) })
+    this.#state = state && { ...state, sharers: this.sharers }
     this.#hasNodes = hasNodes(cluster)
     this.#sharedPrefixes = this.#mergeSharedRoutes(services.filter(isAnnounced))
   }
@@ -154,14 +158,15 @@ export class AnnouncementSimulator {
     const endpoints = this.#getEndpoints(assigned)
     const local = new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
     const isLocal = assigned.service.externalTrafficPolicy === 'Local'
+    const isShared = this.sharers.get(assigned.service.key) !== undefined
     for (const group of this.#groups) {
       let common: BgpPlan | null = null
       for (const node of group) {
-        const hasLocalEndpoints = isLocal && local.has(node)
+        const hasOwnPlan = isShared || (isLocal && local.has(node))
         const plan: BgpPlan =
-          (hasLocalEndpoints ? null : common) ??
+          (hasOwnPlan ? null : common) ??
           planBgp(assigned.announced ?? assigned.service, endpoints, { clusterState: this.#state, node })
-        if (!hasLocalEndpoints) common = plan
+        if (!hasOwnPlan) common = plan
         plans.set(node, plan)
       }
     }

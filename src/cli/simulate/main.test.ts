@@ -54,6 +54,46 @@ test("metallb simulate never allocates a Node's address or the network address o
   assert.match(JSON.stringify(services), /"ips":\["192\.0\.2\.2"\]/)
 })
 
+test('metallb simulate shows that a Local Service restricts the nodes of a Cluster Service with the same address', () => {
+  const annotations = { 'metallb.io/allow-shared-ip': 'key', 'metallb.io/allow-different-backends': 'true' }
+  const buildSharer = (name: string, port: number, externalTrafficPolicy: string) => [
+    buildCoreObject(
+      'Service',
+      name,
+      { spec: { type: 'LoadBalancer', externalTrafficPolicy, selector: { app: name }, ports: [{ port }] } },
+      { namespace: 'default', annotations },
+    ),
+    {
+      apiVersion: 'discovery.k8s.io/v1',
+      kind: 'EndpointSlice',
+      metadata: { name, labels: { 'kubernetes.io/service-name': name } },
+      addressType: 'IPv4',
+      endpoints: [{ addresses: ['10.244.0.1'], nodeName: 'n2' }],
+    },
+  ]
+  const metadata = { name: 'all', namespace: 'metallb-system' }
+  const objects = [
+    ...['n1', 'n2', 'n3'].map((name) => buildNodeObject(name)),
+    buildPoolObject('lan', ['192.0.2.1/32']),
+    { apiVersion: 'metallb.io/v1beta1', kind: 'L2Advertisement', metadata },
+    { apiVersion: 'metallb.io/v1beta1', kind: 'BGPAdvertisement', metadata },
+    {
+      apiVersion: 'metallb.io/v1beta2',
+      kind: 'BGPPeer',
+      metadata,
+      spec: { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' },
+    },
+    ...buildSharer('mqtt', 1883, 'Cluster'),
+    ...buildSharer('traefik', 80, 'Local'),
+  ]
+  const { stdout } = runSimulateCommand(
+    ['-', '-o', 'table'],
+    objects.map((object) => JSON.stringify(object)).join('\n---\n'),
+  )
+  const rows = /layer 2: n2\s+bgp: \S+ to all from n2\s+shared by default\/mqtt and default\/traefik, which restrict/g
+  assert.equal(stdout.match(rows)?.length, 2, stdout)
+})
+
 const USAGE_ERRORS: readonly Readonly<{ name: string; args: readonly string[]; expected: RegExp }>[] = [
   { name: 'a missing path', args: [], expected: /^error: missing required argument 'path'\n/ },
   { name: 'an unknown flag', args: ['steps.yaml', '--foo'], expected: /^error: unknown option '--foo'\n/ },

@@ -7,6 +7,7 @@ import type { Problem } from '../../lib/config-problem.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet/fleet-annotations.ts'
+import { describeSharers } from '../../plan/shared-nodes.ts'
 import { formatTableSection } from '../table.ts'
 import type { SimulatedService } from './allocation.ts'
 import type { AnnouncementSimulator, BgpRouteRow } from './announcements.ts'
@@ -78,7 +79,12 @@ function buildServiceRows(assigned: SimulatedService, announcements: Announcemen
   const announced = assigned.announced
     ? describeAnnouncements(assigned, announcements)
     : ['ignored (different loadBalancerClass)']
-  const announcementLines = [...announced, ...describeGlobalAddress(assigned)]
+  const sharers = announcements.sharers.get(service.key)
+  const announcementLines = [
+    ...announced,
+    ...(sharers ? [describeSharers(sharers)] : []),
+    ...describeGlobalAddress(assigned),
+  ]
   const conflicts = events.filter(({ reason }) => ADDRESS_CONFLICT_CODES.some((code) => code === reason))
   const reasons = [
     ...(error ? [`${error.code}: ${error.message}`] : []),

@@ -100,6 +100,8 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
     cluster: facts,
     listNetworkPolicies: (tenant: string) => listNetworkPolicies(cluster, tenant),
     mayHavePluginPolicies: () => mayHavePluginPolicies(cluster),
+    fetchEndpoints: (service: NamespacedName) =>
+      new ReadFailures().tolerate('EndpointSlice', fetchServiceEndpoints(api, service)),
     leader: () => leader?.identity ?? null,
     certificate: () => current?.certificate ?? null,
     nowMs: common.nowMs,

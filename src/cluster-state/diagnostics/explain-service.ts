@@ -19,6 +19,7 @@ import {
 } from '../../diagnostics/status-response.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
+import { SharerIndex } from '../../ipam/sharer-index.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import {
@@ -41,6 +42,7 @@ import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import { convertIpToRange, doRangesOverlap } from '../../net/prefix.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { resolveFleetRoute } from '../../plan/fleet-routes.ts'
+import { describeSharers } from '../../plan/shared-nodes.ts'
 import type { CachedService } from '../service-cache.ts'
 import { buildPerNodeExplanationSteps } from './explain-nodes.ts'
 import { IMPORT_POLICY_STEP } from './explain-objects.ts'
@@ -66,10 +68,8 @@ const NODE_FAULTS: ReadonlySet<string> = new Set([
 ])
 
 /** Returns the full `metallb explain` report for a LoadBalancer Service that this controller handles. */
-export async function explainService(
-  entry: CachedService,
-  { view, cluster, history, status }: ExplainContext,
-): Promise<Explanation> {
+export async function explainService(entry: CachedService, context: ExplainContext): Promise<Explanation> {
+  const { view, cluster, history, status } = context
   const { service } = entry
   const { speakers, states } = cluster
   const { networks } = collectNonServiceAddresses(view, cluster.serviceCidrs)
@@ -106,7 +106,8 @@ export async function explainService(
     ? !backends?.pods.some(({ isReady }) => isReady)
     : isServed && backends?.pods.length === 0
   const networkSteps = buildClusterNetworkSteps(remediation?.addresses ?? row.addresses, networks)
-  const clusterState = model && buildAnnouncementPlannerInput(model, speakers)
+  const { sharers, sharingSteps, unreadable } = await readSharers(service, context)
+  const clusterState = model && { ...buildAnnouncementPlannerInput(model, speakers), sharers }
   const explained = { service, row, status, endpoints, knownEndpoints: cluster.endpoints, clusterState, states }
   return {
     ...summarize(row, status.findings),
@@ -121,6 +122,7 @@ export async function explainService(
       ...(table ? listClaimSteps(service, table) : []),
       ...listReservationSteps(row.addresses, status.reservations ?? []),
       ...(model && table ? listPoolSteps(service, model, table) : []),
+      ...sharingSteps,
       ...(clusterState && service.ingress.length > 0
         ? buildPerNodeExplanationSteps(service, {
             endpoints,
@@ -128,7 +130,7 @@ export async function explainService(
             row,
             speakers,
             sessions: status.sessions ?? [],
-            unreadable: view.unreadable ?? {},
+            unreadable,
           })
         : []),
       ...DIAGNOSTICS_FEATURES.flatMap((feature) => feature.explainPath?.(explained) ?? []),
@@ -143,6 +145,23 @@ export async function explainService(
     history: listRecentDecisions(row, history),
     remediation: networkSteps.length === 0 ? remediation : null,
   }
+}
+
+/** Reads the endpoints of the Services that must use the same nodes as this one, and returns a step that names them. */
+async function readSharers({ key }: Service, context: ExplainContext) {
+  const sharers = new SharerIndex()
+  for (const { service } of context.view.services.values()) sharers.set(service.key, { service, endpoints: [] })
+  const group = sharers.get(key)
+  const unreadable = { ...context.view.unreadable }
+  await Promise.all(
+    (group ?? []).map(async ({ service }) => {
+      const endpoints = await context.fetchEndpoints?.(service)
+      if (endpoints) sharers.set(service.key, { service, endpoints })
+      else unreadable.EndpointSlice ??= 'the endpoints of a Service that shares the address could not be read'
+    }),
+  )
+  const sharingSteps = group ? [{ title: 'Shared address', facts: [buildFact(null, describeSharers(group))] }] : []
+  return { sharers, sharingSteps, unreadable }
 }
 
 /**
@@ -233,7 +252,9 @@ function formatSummary({ state, addresses, pool, message, announcers, check, cod
 
 function buildRequestStep(service: Service, model: ConfigModel | null, hasUnknownRequest: boolean): ExplainStep {
   const { loadBalancerClass, loadBalancerIp, externalIps } = service
-  const requested = (['loadBalancerIPs', 'address-pool', 'allow-shared-ip'] as const).flatMap((name) => {
+  const requested = (
+    ['loadBalancerIPs', 'address-pool', 'allow-shared-ip', 'allow-different-backends'] as const
+  ).flatMap((name) => {
     const value = getAnnotation(service, name)
     return value === undefined ? [] : `${ANNOTATION_PREFIX}${name}: ${value}`
   })

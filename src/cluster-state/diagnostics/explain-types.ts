@@ -16,7 +16,7 @@ export type AddressProbeExplainer = (users: readonly ServiceStatusRow[], vipOwne
 /** The data sources that `metallb explain` uses. */
 export type ExplainInputs = Pick<
   StatusSources,
-  'view' | 'cluster' | 'certificate' | 'listNetworkPolicies' | 'mayHavePluginPolicies'
+  'view' | 'cluster' | 'certificate' | 'listNetworkPolicies' | 'mayHavePluginPolicies' | 'fetchEndpoints'
 > &
   Readonly<{
     history: Pick<RecentLogBuffer, 'findEntries'>

@@ -6,6 +6,8 @@ import type { FullSnapshot } from '../../diagnostics/checks/check.ts'
 import type { ClusterFacts } from '../../diagnostics/cluster-facts.ts'
 import type { OnDemandDataPathProbes } from '../../diagnostics/data-path-result.ts'
 import type { Json } from '../../lib/kube-json.ts'
+import type { Endpoint } from '../../model/service/endpoint-slice.ts'
+import type { SpeakerCachedService } from '../../model/service/service.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
 /** Lists the NetworkPolicies of a namespace, or returns null if they are unknown. */
@@ -23,6 +25,8 @@ export type StatusSources = Readonly<{
   listNetworkPolicies?: NetworkPolicyLister
   /** Resolves to false if the cluster has no other kinds of network policies, such as Cilium's or Calico's. */
   mayHavePluginPolicies?(): Promise<boolean>
+  /** Resolves to the endpoints of a Service that shares the explained one's address, or to null. Absent in a controller. */
+  fetchEndpoints?(service: SpeakerCachedService): Promise<readonly Endpoint[] | null>
   /** The results of `doctor --probe`, which replace those that the speakers have published. */
   onDemandProbes?: OnDemandDataPathProbes
 }>

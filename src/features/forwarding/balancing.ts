@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import { hasTcpPort, type SpeakerCachedService } from '../../model/service/service.ts'
+import { allowsDifferentBackends } from '../../model/service/service-annotations.ts'
 import { planBgp } from '../../plan/bgp.ts'
 import {
   buildEligibilityInput,
@@ -38,14 +39,14 @@ export type EndpointCounts = ReadonlyMap<string, number>
 
 /**
  * Counts the endpoints on the nodes that an advertisement selects for a Service. Returns null unless the Service has
- * externalTrafficPolicy Local and a TCP port, and its pool has spec.loadBalancing.
+ * externalTrafficPolicy Local and a TCP port, lacks allow-different-backends, and its pool has spec.loadBalancing.
  */
 export function countBalancedEndpoints(
   service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   { model }: ClusterState,
 ): EndpointCounts | null {
-  if (service.externalTrafficPolicy !== 'Local' || !hasTcpPort(service)) return null
+  if (service.externalTrafficPolicy !== 'Local' || !hasTcpPort(service) || allowsDifferentBackends(service)) return null
   const assigned = resolveAssignedAddresses(service, model)
   if (!assigned.ok || !assigned.pool.loadBalancing) return null
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, { model })

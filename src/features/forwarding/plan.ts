@@ -97,7 +97,10 @@ export function planConnectionForwarding(
   if (!assigned.ok) return unchanged
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)
   if (l2.length + bgp.length === 0) return unchanged
-  const pods = service.externalTrafficPolicy === 'Local' ? getEndpointNodes(endpoints) : null
+  // An address has one search, which must find the connections of all its Services.
+  const sharers = clusterState.sharers?.get(service.key) ?? [{ service, endpoints }]
+  const isLocal = sharers.every((one) => one.service.externalTrafficPolicy === 'Local')
+  const pods = isLocal ? getEndpointNodes(sharers.flatMap((one) => one.endpoints)) : null
   const electionInput = { ads: l2, ip: assigned.ip }
   const tracksOwner =
     context.isL2Owner || (l2.length > 0 && isLikelyOwner(context, pods ?? clusterState.speakers, electionInput))
@@ -117,7 +120,7 @@ export function planConnectionForwarding(
     ? [...pods]
     : bgp.flatMap(({ nodes }) => [...nodes.values().take(MAX_NODES_PER_FORWARDED_PACKET)])
   const current = [...new Set([...allOwners.filter(hasPods), ...candidates.filter(isSelected)])]
-  const announcers = updateFormerAnnouncerNodes(context.announcers, service, current)
+  const announcers = updateFormerAnnouncerNodes(context.announcers, sharers[0]?.service ?? service, current)
   const former = announcers?.former ?? []
   const owners = allOwners.filter((name) => hasPods(name) || former.includes(name) || current.length === 0)
   const forwardings = [...assigned.ips.values()].flatMap((ip) => {

@@ -6,6 +6,7 @@ import { formatPluralizedCount } from '../../lib/plural.ts'
 import type { ConfigurationState } from '../../model/configuration-state.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import { hasTcpPort, type Service } from '../../model/service/service.ts'
+import { allowsDifferentBackends } from '../../model/service/service-annotations.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import { countBalancedEndpoints, findBalancingTargets } from './balancing.ts'
 import { findNodeObstacle, listBalancedFamilies, parseBalancingReports } from './balancing-report.ts'
@@ -47,6 +48,8 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
   const pool = clusterState?.model.pools.find(({ name }) => name === row.pool)
   if (!clusterState || !pool?.loadBalancing || !row.announcers?.length) return []
   const counts = countBalancedEndpoints(service, knownEndpoints ?? [], clusterState)
+  if (allowsDifferentBackends(service))
+    return [buildFact(null, 'not balanced, because of the annotation allow-different-backends')]
   if (!counts)
     return [
       buildFact(

@@ -15,6 +15,7 @@ export const LEGACY_ANNOTATION_PREFIX = 'metallb.universe.tf/'
 const NAMES = [
   'address-pool',
   'allow-shared-ip',
+  'allow-different-backends',
   'loadBalancerIPs',
   'healthCheckNodePort',
   'data-path-probes',
@@ -59,6 +60,11 @@ export function describeIneffectiveRequest(
 /** Returns whether a Service has the annotation under the current or the legacy key, regardless of its value. */
 export function hasAnnotation(service: Annotated, name: ServiceAnnotationName): boolean {
   return getAnnotation(service, name) !== undefined
+}
+
+/** Returns whether a Service has opted in to sharing its address with Services that have other Pods or traffic policies. */
+export function allowsDifferentBackends(service: Annotated): boolean {
+  return getAnnotation(service, 'allow-different-backends')?.toLowerCase() === 'true'
 }
 
 function getOwnProperty(annotations: Annotated['annotations'], key: string): string | undefined {

@@ -4,6 +4,7 @@
 import type { SizeLimitedField } from '../../lib/cached-field-size-limits.ts'
 import type { IpFamily } from '../../net/ip.ts'
 import type { Labels } from '../label-selector.ts'
+import type { Endpoint } from './endpoint-slice.ts'
 
 /** Another load balancer whose annotations and classes --compatibility makes this one honor (compatibility.ts). */
 export type CompatibilityMode = 'cilium' | 'kube-vip'
@@ -23,6 +24,8 @@ export type SpeakerCachedService = Readonly<{
   name: string
   labels: Labels
   annotations: Readonly<Record<string, string>>
+  /** metadata.creationTimestamp in milliseconds since the Unix epoch; 0 if it is missing. */
+  createdMs: number
   type: string
   loadBalancerClass: string | null
   externalTrafficPolicy: 'Cluster' | 'Local'
@@ -44,11 +47,11 @@ export type SpeakerCachedService = Readonly<{
   compatibility?: readonly CompatibilityMode[]
 }>
 
+export type ServiceWithEndpoints = Readonly<{ service: SpeakerCachedService; endpoints: readonly Endpoint[] }>
+
 /** A Service with the additional fields that the controller needs to allocate its addresses. */
 export type Service = SpeakerCachedService &
   Readonly<{
-    /** metadata.creationTimestamp in milliseconds since the Unix epoch; 0 (the oldest) if it is missing. */
-    createdMs: number
     /** metadata.resourceVersion, used to determine which Service changed last; '' in hand-written manifests. */
     version: string
     ipFamilyPolicy: 'SingleStack' | 'PreferDualStack' | 'RequireDualStack'
@@ -62,7 +65,7 @@ export type Service = SpeakerCachedService &
     /** Whether spec.clusterIP is `None`. */
     headless: boolean
     /**
-     * spec.selector. Services with externalTrafficPolicy Local may share an address only if their selectors are equal.
+     * spec.selector. It limits with which Services a Service with externalTrafficPolicy Local may share an address.
      */
     podSelector: Labels
     /** The deprecated spec.loadBalancerIP; '' if unset. */

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the features in use that stop working under MetalLB, although MetalLB accepts the configuration. */
+
 import * as v from 'valibot'
 import { splitCommaList } from '../../../flags/flag-types.ts'
 import { isAddressRetentionRecord, type KubeObject, toObjectRef } from '../../../lib/kube-object.ts'
@@ -20,6 +21,7 @@ import {
 import { parseService } from '../../../model/service/service.ts'
 import {
   ANNOTATION_PREFIX,
+  allowsDifferentBackends,
   getAnnotation,
   hasAnnotation,
   LEGACY_ANNOTATION_PREFIX,
@@ -129,6 +131,11 @@ function findServiceLosses(services: readonly Service[], model: ConfigModel, tar
     {
       affected: handled.filter((service) => hasAnnotation(service, 'healthCheckNodePort')),
       effect: 'the annotation healthCheckNodePort is ignored, so nodes that fail the health check announce',
+    },
+    {
+      affected: handled.filter(allowsDifferentBackends),
+      effect:
+        'allow-different-backends is ignored, so it may lose an address that it shares with other Pods or another traffic policy',
     },
     { affected: handled.filter(isAnnouncedWithoutEndpoints), effect: 'not announced while it has no ready endpoint' },
   ].map(({ affected, effect }) => ({ kind: 'Service', names: affected.map(({ key }) => key), effect }))

@@ -300,6 +300,11 @@ const LOSS_CASES: readonly Case[] = [
     expected: /no ready endpoint/,
   },
   {
+    name: 'sharing between different Pods',
+    objects: [service({}, { 'metallb.io/allow-different-backends': 'true' })],
+    expected: /may lose an address that it shares/,
+  },
+  {
     name: 'a drain',
     objects: [node('n1', {}, { annotations: { 'metallb.io/drain': 'repair' } })],
     expected: /^Node n1/,

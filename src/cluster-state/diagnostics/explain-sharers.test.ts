@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
+import {
+  buildCoreObject,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+  NAMESPACE,
+} from '../../../test/framework/builders/model/kube-objects.ts'
+import { buildReadyEndpoint } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
+import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { Controller } from '../../controller/controller.ts'
+import { systemClock } from '../../lib/clock.ts'
+import { createLog } from '../../lib/log.ts'
+import { explain } from './explain.ts'
+
+const NODES = ['n1', 'n2', 'n3']
+
+function buildSharer(name: string, port: number) {
+  const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', selector: { app: name }, ports: [{ port }] }
+  const annotations = { 'metallb.io/allow-shared-ip': 'key', 'metallb.io/allow-different-backends': 'true' }
+  return buildCoreObject('Service', name, { spec }, { namespace: 'shop', annotations })
+}
+
+/** The explained Service `shop/a` has Pods on all nodes, and the Service `shop/b` only on the announcer. */
+for (const { name, announcer, isReadable, expected } of [
+  ...NODES.map((node) => ({
+    name: `follows the other Service to ${node}`,
+    announcer: node,
+    isReadable: true,
+    expected: /is ruled out by a Service that shares the address/,
+  })),
+  {
+    name: 'judges no node without the endpoints of the other Service',
+    announcer: 'n1',
+    isReadable: false,
+    expected: /unknown: the endpoints of a Service that shares/,
+  },
+]) {
+  test(`explain for a Service that allows different backends ${name}`, async (context) => {
+    const api = new MemoryApiServer()
+    api.apply(
+      buildPoolObject('lan', ['192.0.2.16/32']),
+      buildL2Advertisement('lan'),
+      ...NODES.map((node) => buildNodeObject(node)),
+      buildSharer('a', 80),
+      buildSharer('b', 25),
+    )
+    const client = api.createClient()
+    const common = { namespace: NAMESPACE, classes: [], fillDefaults: true, clock: systemClock }
+    const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
+    await controller.start()
+    context.after(() => controller.stop())
+    const endpoints = NODES.map((node) => buildReadyEndpoint(node))
+    const otherEndpoints = isReadable ? [buildReadyEndpoint(announcer)] : null
+    const announcers = new Map([['shop/a', [{ node: announcer, protocol: 'layer2' as const, via: [] }]]])
+    const sources = {
+      view: { ...controller.view, listAnnouncers: () => announcers },
+      cluster: { ...INSTALLED_FACTS, speakers: null, endpoints },
+      history: { findEntries: () => [] },
+      fetchEndpoints: (service: { name: string }) => Promise.resolve(service.name === 'a' ? endpoints : otherEndpoints),
+    }
+    const { steps } = await explain(sources, { kind: 'service', name: 'shop/a', nowMs: 0 })
+    const facts = steps.flatMap((step) => step.facts)
+    const text = facts.map((fact) => fact.text).join('\n')
+    assert.match(text, /shared by shop\/a and shop\/b/)
+    assert.match(text, expected)
+    assert.deepEqual(
+      facts.filter(({ ok }) => ok === false),
+      [],
+    )
+  })
+}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+import { compareStrings } from '../lib/compare.ts'
+import { allowsDifferentBackends } from '../model/service/service-annotations.ts'
+import type { ServiceWithEndpoints } from '../model/service/service-types.ts'
+import { getStatusAddresses, ServiceAddressIndex } from './service-address-index.ts'
+
+/**
+ * Groups the Services that have the annotation allow-different-backends and share an address. A dual-stack Service joins
+ * the sharers of its two addresses into one group.
+ */
+export class SharerIndex {
+  readonly #addresses = new ServiceAddressIndex()
+  readonly #sharers = new Map<string, ServiceWithEndpoints>()
+  readonly #groups = new Map<string, readonly ServiceWithEndpoints[]>()
+
+  /** Updates the Service `key`, or removes it if `sharer` is undefined. Returns the keys of its old and new group. */
+  set(key: string, sharer: ServiceWithEndpoints | undefined): readonly string[] {
+    const isMember = sharer && allowsDifferentBackends(sharer.service)
+    if (!isMember && !this.#sharers.has(key)) return []
+    const before = this.get(key) ?? []
+    this.#addresses.set(key, isMember ? getStatusAddresses(sharer.service) : [])
+    if (isMember) this.#sharers.set(key, sharer)
+    else this.#sharers.delete(key)
+    this.#groups.clear()
+    return [...before, ...(this.get(key) ?? [])].map(({ service }) => service.key)
+  }
+
+  /**
+   * Returns the group of a Service, oldest first, or undefined if it is alone. A manifest without a creationTimestamp
+   * counts as the newest. The group is the same array until the next update.
+   */
+  get(key: string): readonly ServiceWithEndpoints[] | undefined {
+    if (!this.#sharers.has(key)) return undefined
+    const group = this.#groups.get(key) ?? this.#buildGroup(key)
+    return group.length > 1 ? group : undefined
+  }
+
+  #buildGroup(key: string): readonly ServiceWithEndpoints[] {
+    const addresses = new Set(this.#addresses.get(key))
+    const keys = new Set<string>()
+    // The loop also visits the addresses that it adds.
+    for (const address of addresses) {
+      for (const other of this.#addresses.listServices(address)) {
+        keys.add(other)
+        for (const linked of this.#addresses.get(other)) addresses.add(linked)
+      }
+    }
+    const group = [...keys]
+      .flatMap((other) => this.#sharers.get(other) ?? [])
+      .toSorted(
+        ({ service: a }, { service: b }) =>
+          (a.createdMs || Infinity) - (b.createdMs || Infinity) || compareStrings(a.key, b.key),
+      )
+    for (const other of keys) this.#groups.set(other, group)
+    return group
+  }
+}
