@@ -328,6 +328,26 @@ test('Controller neither assigns nor releases addresses before it has had a vali
   await controller.stop()
 })
 
+for (const { edit, annotations } of [
+  { edit: 'removed', annotations: {} },
+  { edit: 'changed', annotations: { [ALLOCATED_FROM_POOL_ANNOTATION]: 'other' } },
+])
+  test(`Controller does not restore a pool annotation that another program has ${edit}, until it writes for another reason`, async () => {
+    const { api, controller } = await createFixture(buildPool('a', '192.0.2.10/32'), buildService('web'))
+    const getService = () => api.objects.get('Service/default/web') ?? assert.fail()
+    api.statusWrites.length = 0
+    api.eventWrites.length = 0
+    api.put({ ...getService(), metadata: { ...getService().metadata, annotations } })
+    await controller.idle()
+    await controller.stop()
+    const restarted = await startController(api)
+    assert.deepEqual([api.statusWrites.filter(({ object }) => object.kind === 'Service'), api.eventWrites], [[], []])
+    api.apply(withReplacesAnnotation(buildPool('b', '192.0.2.10/32'), 'a'))
+    await restarted.idle()
+    assert.equal(parseServiceStatus(getService()).pool, 'b')
+    await restarted.stop()
+  })
+
 test('Controller writes nothing after a restart for up-to-date Services, including those assigned by MetalLB', async () => {
   const { api, controller } = await createFixture(
     buildPool('a', '192.0.2.10-192.0.2.20'),

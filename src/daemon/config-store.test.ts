@@ -383,3 +383,13 @@ test('ConfigStore.restoreLastGood preserves the metallb.io/replaces annotations 
     ['q'],
   )
 })
+
+test('ConfigStore parses only the Node that has changed', () => {
+  const store = new ConfigStore(NAMESPACE)
+  for (const name of ['n1', 'n2']) store.apply({ type: 'applied', object: buildNodeObject(name) })
+  const unchanged = store.reload()?.nodes.get('n1') ?? assert.fail()
+  store.apply({ type: 'applied', object: buildNodeObject('n2', { zone: 'b' }) })
+  const nodes = store.reload()?.nodes
+  assert.equal(nodes?.get('n1'), unchanged)
+  assert.deepEqual(nodes?.get('n2')?.labels, { zone: 'b' })
+})

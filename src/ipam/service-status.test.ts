@@ -37,7 +37,13 @@ const UPDATE_CASES: Readonly<{
   {
     name: 'is true if the pool was renamed',
     current: WITH_ADDRESS,
-    desired: { ...WITH_ADDRESS, pool: 'b' },
+    desired: { ...WITH_ADDRESS, pool: 'b', condition: { ...ASSIGNED, message: 'from pool b' } },
+    expected: true,
+  },
+  {
+    name: 'is true if the pool of an address from MetalLB was renamed',
+    current: { ...WITH_ADDRESS, pool: 'old', condition: null },
+    desired: WITH_ADDRESS,
     expected: true,
   },
   {

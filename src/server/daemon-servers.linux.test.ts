@@ -4,6 +4,7 @@
  * real API server.
  */
 import assert from 'node:assert/strict'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { request as plainRequest } from 'node:http'
@@ -493,6 +494,18 @@ test('the HTTPS server survives a client that resets its connection before the c
   await setImmediate() // Lets the server accept the connection.
   impatient.resetAndDestroy()
   assert.equal((await waiting).status, 200)
+})
+
+test('the HTTPS server starts the child process for its certificate only when the first client connects', async (t) => {
+  let children = 0
+  const countChild = () => void children++
+  subscribe('child_process', countChild)
+  t.after(() => unsubscribe('child_process', countChild))
+  const port = await findFreePort()
+  t.after((await startServers({ flags: { 'secure-port': port } })).close)
+  assert.equal(children, 0)
+  const scrape = async () => (await get('/metrics', { secure: true, port, token: 'reader' })).status
+  assert.deepEqual([await scrape(), await scrape(), children], [200, 200, 1])
 })
 
 test('a daemon starts although its certificate cannot be issued, logs the failure and retries', async (t) => {

@@ -101,3 +101,17 @@ for (const { name, labels, isEditable } of [
     assert.equal(find('ineffectiveRestriction').message.includes('delete'), isEditable)
   })
 }
+
+test('status finds the pool of a Service by its address if another program has removed the pool annotation', async () => {
+  const conditions = [
+    { type: 'metallb.io/AddressAssigned', status: 'True', reason: 'Assigned', message: 'from pool two' },
+  ]
+  const service = buildCoreObject(
+    'Service',
+    'web',
+    { spec: buildService('')['spec'], status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] }, conditions } },
+    { namespace: 'shop' },
+  )
+  const { status } = await explainService([POOL, buildL2Advertisement('two'), service])
+  assert.equal(status.services[0]?.pool, 'two')
+})

@@ -207,11 +207,11 @@ function createSlice(namespace: string, index: number, padding: string): ObjectW
   return { type: 'applied', object }
 }
 
-// A row of slightly more than 1000 bytes uses a whole SQLite overflow page.
-for (const chars of [900, 300_000]) {
+// Rows of slightly more than a third or a half of an SQLite page waste the most space.
+for (const chars of [1200, 1900, 4000, 300_000]) {
   test(`the speaker's checkpoint omits only the namespace that exceeds its quota with objects of ${chars} characters`, async () => {
     const [path, padding] = [createTempPath(), 'x'.repeat(chars)]
-    const flood = Array.from({ length: 2 ** 25 / (chars + 4000) }, (_, index) => createSlice('a', index, padding))
+    const flood = Array.from({ length: 2 ** 24 / chars }, (_, index) => createSlice('a', index, padding))
     const neighbours = ['a-b', 'a0'].map((namespace) => createSlice(namespace, 0, ''))
     await writeCheckpoint(path, neighbours, flood, [createSlice('a', 0, ''), createSlice('b', 0, '')])
     assert.deepEqual(readValues(path), ['a-b', 'a0', 'b'])
@@ -224,3 +224,20 @@ test('CheckpointFile does not count replaced object versions towards the namespa
   await writeCheckpoint(path, ...Array.from({ length: 20 }, () => [createSlice('a', 0, 'x'.repeat(1_000_000))]))
   assert.deepEqual(readValues(path), ['a'])
 })
+
+const LARGE_CLUSTERS = [
+  { slices: 10_000, namespaces: 100 },
+  { slices: 5000, namespaces: 1 },
+]
+for (const { slices, namespaces } of LARGE_CLUSTERS) {
+  test(`CheckpointFile stores ${slices} EndpointSlices of ${namespaces} namespaces in half of its volume, also after changes`, async () => {
+    // A slice with ten endpoints has about 1200 bytes.
+    const padding = 'x'.repeat(1000)
+    const events = Array.from({ length: slices }, (_, index) => createSlice(`n${index % namespaces}`, index, padding))
+    const changes = events.filter((_, index) => index % 3 === 0)
+    const path = createTempPath()
+    await writeCheckpoint(path, events, changes)
+    assert.equal(readValues(path).length, slices)
+    assert.ok(statSync(path).size < 16 * 2 ** 20, 'the next process needs as much again for its journal')
+  })
+}

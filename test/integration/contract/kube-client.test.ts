@@ -12,6 +12,7 @@ import { createConnection } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { gzipSync } from 'node:zlib'
 import { type KubeApi, KubeError, type KubeRequest, MERGE_PATCH_CONTENT_TYPE } from '../../../src/kube/api.ts'
 import { createKubeClient } from '../../../src/kube/client.ts'
 import type { DataOrFile, KubeConfig } from '../../../src/kube/config.ts'
@@ -101,6 +102,21 @@ test('Kubernetes client sends the path, query, body, bearer token and User-Agent
     'application/json',
     '{"ä":1}',
   ])
+})
+
+test('Kubernetes client asks for gzip, and decompresses responses and streams', async (context) => {
+  const api = await startClient(context, ({ headers }, response) => {
+    response.setHeader('Content-Encoding', headers['accept-encoding'] ?? '').end(gzipSync('{"items":[]}'))
+  })
+  assert.deepEqual(await api.request(GET), { items: [] })
+  assert.equal(await collect(api.stream(GET)), '{"items":[]}')
+})
+
+test('Kubernetes client reports a truncated gzip stream as a KubeError', async (context) => {
+  const api = await startClient(context, (_, response) => {
+    response.setHeader('Content-Encoding', 'gzip').end(gzipSync('{"items":[]}').subarray(0, -10))
+  })
+  assert.match((await captureError(collect(api.stream(GET)))).message, /unexpected end|Z_BUF_ERROR/)
 })
 
 const ERROR_RESPONSES: Readonly<{
