@@ -16,9 +16,12 @@ export type CheckpointErrorKind = Readonly<{ code: 'checkpoint' }>
 
 /**
  * Initializes the database. The page cache is 100 kB instead of the default 2 MB, because it uses memory on every node.
+ * The table has row IDs, because without them each row above 1,000 bytes takes an overflow page of 4 KiB.
  */
 const INIT_SQL = `PRAGMA synchronous = OFF; PRAGMA cache_size = -100;
-  CREATE TABLE IF NOT EXISTS objects (key TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID`
+  CREATE TABLE IF NOT EXISTS objects (key TEXT PRIMARY KEY, json TEXT NOT NULL)`
+/** Unlike REPLACE, this keeps a changed row in its page, so that changes leave no half-empty pages behind. */
+const UPSERT_SQL = 'INSERT INTO objects VALUES (?1, ?2) ON CONFLICT DO UPDATE SET json = ?2'
 /** SQLite busy timeout: how long to wait for a terminating speaker that is still writing. */
 const BUSY_TIMEOUT_MS = 1000
 /** Number of objects written before yielding to the event loop, which takes about 2 ms. */
@@ -56,7 +59,7 @@ export class CheckpointFile {
   read(): Readonly<{ objects: readonly KubeObject[]; writtenMs: number }> {
     try {
       const { mtimeMs: writtenMs = 0 } = statSync(this.#path, { throwIfNoEntry: false }) ?? {}
-      const rows = this.#open().prepare('SELECT json FROM objects').iterate()
+      const rows = this.#open().prepare('SELECT json FROM objects ORDER BY key').iterate()
       return { objects: Array.from(rows, ({ json }): KubeObject => JSON.parse(String(json))), writtenMs }
     } catch (thrown) {
       this.close()
@@ -75,7 +78,7 @@ export class CheckpointFile {
       database.exec('BEGIN')
       if (this.#isFromPreviousProcess) database.exec('DELETE FROM objects')
       if (this.#isStale) this.#quota.enforce(database)
-      const put = database.prepare('REPLACE INTO objects VALUES (?, ?)')
+      const put = database.prepare(UPSERT_SQL)
       const drop = database.prepare('DELETE FROM objects WHERE key = ?')
       let count = 0
       for (const { type, object } of events) {

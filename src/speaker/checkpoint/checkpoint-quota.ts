@@ -12,12 +12,7 @@ const MAX_MIB_PER_NAMESPACE = 12
  * Bytes written for a namespace before its size is measured again, so that the cost of one change does not grow with
  * that size.
  */
-const MEASURE_AFTER_BYTES = 2 ** 20
-/**
- * Largest row that SQLite stores inline. The rest of a longer row goes to overflow pages, the last of which can be
- * nearly empty.
- */
-const MAX_INLINE_BYTES = 990
+const MEASURE_AFTER_BYTES = 2 ** 19
 const PAGE_BYTES = 4096
 const TENANT_KINDS: readonly string[] = ['Service', 'EndpointSlice']
 /**
@@ -25,8 +20,12 @@ const TENANT_KINDS: readonly string[] = ['Service', 'EndpointSlice']
  * characters.
  */
 const KEY_PREFIX_SQL = "key > ?1 AND key < ?1 || '~'"
-const MEASURE_SQL = `SELECT total(bytes + iif(bytes > ${MAX_INLINE_BYTES}, ${PAGE_BYTES}, 0)) AS total
-  FROM (SELECT octet_length(key) + octet_length(json) AS bytes FROM objects WHERE ${KEY_PREFIX_SQL})`
+/**
+ * Estimates the space of the rows and of their keys in the index. Only whole rows share a page, and a longer row may
+ * leave one nearly empty. SQLite adds about 12 bytes to each row.
+ */
+const MEASURE_SQL = `SELECT total(length(key) + iif(bytes < ${PAGE_BYTES}, ${PAGE_BYTES} / (${PAGE_BYTES} / bytes), bytes + ${PAGE_BYTES})) AS total
+  FROM (SELECT key, 12 + length(key) + octet_length(json) AS bytes FROM objects WHERE ${KEY_PREFIX_SQL})`
 
 /**
  * Enforces the per-namespace checkpoint quota. A namespace over the quota is omitted entirely, because with only some
@@ -51,7 +50,7 @@ export class CheckpointQuota {
   /** Records that a row of `bytes` was written for the object. Deletes the rows of its namespace if they exceed the quota. */
   charge(database: DatabaseSync, { kind, metadata: { namespace } }: KubeObject, bytes: number): void {
     if (!TENANT_KINDS.includes(kind)) return
-    const unmeasured = (this.#unmeasuredBytes.get(namespace) ?? 0) + bytes + (bytes > MAX_INLINE_BYTES ? PAGE_BYTES : 0)
+    const unmeasured = (this.#unmeasuredBytes.get(namespace) ?? 0) + bytes
     this.#unmeasuredBytes.set(namespace, unmeasured < MEASURE_AFTER_BYTES ? unmeasured : 0)
     if (unmeasured < MEASURE_AFTER_BYTES) return
     const measure = database.prepare(MEASURE_SQL)
