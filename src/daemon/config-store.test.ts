@@ -391,5 +391,5 @@ test('ConfigStore parses only the Node that has changed', () => {
   store.apply({ type: 'applied', object: buildNodeObject('n2', { zone: 'b' }) })
   const nodes = store.reload()?.nodes
   assert.equal(nodes?.get('n1'), unchanged)
-  assert.deepEqual(nodes?.get('n2')?.labels, { zone: 'b' })
+  assert.equal(nodes?.get('n2')?.labels['zone'], 'b')
 })

@@ -76,11 +76,20 @@ export const OUT_OF_SERVICE_TAINT = 'node.kubernetes.io/out-of-service'
  */
 const KUBELET_SHUTDOWN_MESSAGE = 'node is shutting down'
 
+/** Each reload of the configuration needs all Nodes, of which usually one has changed. */
+const parsedNodes = new WeakMap<KubeObject, Node>()
+
 /**
- * Parses a Kubernetes Node. Malformed status fields and taints are treated as absent, because the Node's labels still
- * matter.
+ * Parses a Kubernetes Node, once for each object. Malformed status fields and taints are treated as absent, because
+ * the Node's labels still matter.
  */
 export function parseNode(object: KubeObject): Node {
+  const node = parsedNodes.get(object) ?? readNode(object)
+  parsedNodes.set(object, node)
+  return node
+}
+
+function readNode(object: KubeObject): Node {
   const { name, labels, annotations } = object.metadata
   const status = new FieldReader(object.status, 'status', new FieldErrorCollector(toObjectRef(object)))
   const addresses = status.getSections('addresses').flatMap((address) => {
