@@ -10,7 +10,8 @@
 import { type ClientRequest, request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http'
 import { request as httpsRequest, type RequestOptions } from 'node:https'
 import type { Socket } from 'node:net'
-import type { Readable } from 'node:stream'
+import { pipeline, type Readable } from 'node:stream'
+import { createGunzip } from 'node:zlib'
 import { getErrorCode, OperationalError } from '../lib/errors.ts'
 import { readStreamText } from '../lib/read-stream.ts'
 import { tryParseJson } from '../lib/unstructured.ts'
@@ -36,8 +37,8 @@ export type TransportOptions = Readonly<{
   maxResponseBytes?: number
   /** Without it, only the timeout of the request limits the time to connect. */
   connectTimeoutMs?: number
-  /** Returns the decoded body of a response. `sentAtMs` is the wall time of the request. */
-  openBody?(request: KubeRequest, response: IncomingMessage, sentAtMs: number): Readable
+  /** Called with the headers of each response. `sentAtMs` is the wall time of the request. */
+  onResponse?(request: KubeRequest, response: IncomingMessage, sentAtMs: number): void
   /** Replaces `parseErrorResponse`. */
   parseError?(...args: Parameters<typeof parseErrorResponse>): Error
 }>
@@ -105,7 +106,7 @@ export class KubeTransport implements KubeApi {
 
   /** Sends a request and returns the 2xx response. Throws for any other status. */
   async #open(request: KubeRequest, used: RequestCredentials, deadline: RequestDeadline) {
-    const { credentials, openBody, parseError = parseErrorResponse } = this.#options
+    const { credentials, onResponse, parseError = parseErrorResponse } = this.#options
     const sentAtMs = Date.now()
     let response = await this.#send(request, used, deadline)
     if (response.statusCode === 401 && credentials.reload) {
@@ -117,7 +118,8 @@ export class KubeTransport implements KubeApi {
         response = await this.#send(request, reloaded, deadline)
       }
     }
-    const body = openBody?.(request, response, sentAtMs) ?? response
+    onResponse?.(request, response, sentAtMs)
+    const body = decompress(response)
     const { statusCode: status = 0, headers } = response
     if (status >= 200 && status < 300) return { response, body }
     throw parseError(request, { status, headers, body: (await readStreamText(body, MAX_ERROR_BODY_BYTES)) ?? '' })
@@ -130,6 +132,7 @@ export class KubeTransport implements KubeApi {
     const body = request.body === undefined ? undefined : Buffer.from(JSON.stringify(request.body))
     const headers = {
       Accept: JSON_CONTENT_TYPE,
+      'Accept-Encoding': 'gzip',
       'User-Agent': userAgent,
       // Node.js sends the body of a DELETE request without any framing unless the length is given.
       ...(body && { 'Content-Type': contentType, 'Content-Length': body.length }),
@@ -176,6 +179,11 @@ export class KubeTransport implements KubeApi {
     if (isCertificateError(thrown)) this.#options.credentials.reload?.()
     return wrapConnectionError(request, this.#options.server.host, thrown)
   }
+}
+
+function decompress(response: IncomingMessage): Readable {
+  // A failure destroys both streams, so the reader of the result sees it.
+  return response.headers['content-encoding'] === 'gzip' ? pipeline(response, createGunzip(), () => {}) : response
 }
 
 /** Parses the body of a response, which is null if it is empty. Throws KubeError if it is too large or not JSON. */

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements KubeApi with the credentials, TLS settings and proxy of a kubeconfig context. */
 import type { IncomingMessage } from 'node:http'
-import { pipeline, type Readable } from 'node:stream'
-import { createGunzip } from 'node:zlib'
 import { JSON_CONTENT_TYPE, type KubeApi, KubeError, type KubeRequest } from '../../kube/api.ts'
 import { parseErrorResponse } from '../../kube/errors.ts'
 import { DEFAULT_TIMEOUT_MS, KubeTransport, type RequestCredentials, readJsonResponse } from '../../kube/transport.ts'
@@ -37,10 +35,9 @@ export class KubeconfigApi implements KubeApi {
       server,
       credentials: { get: getRequestOptions },
       userAgent: `kubectl-metallb/${VERSION}`,
-      openBody: (request, response, sentAtMs) => {
+      onResponse: (request, response, sentAtMs) => {
         // The Date header of a proxied response comes from a Pod.
         if (getRequiredPermission(request)?.subresource !== 'proxy') this.#measureClockOffset(response, sentAtMs)
-        return decompress(response)
       },
       parseError: (request, response) =>
         classifyDenial(parseErrorResponse(request, response), tryParseJson(response.body)),
@@ -57,7 +54,7 @@ export class KubeconfigApi implements KubeApi {
       (this.#requestTimeoutMs ?? request.timeoutMs ?? DEFAULT_TIMEOUT_MS) || Infinity,
       MAX_TIMEOUT_MS,
     )
-    const headers = { Accept: `${JSON_CONTENT_TYPE}, */*`, 'Accept-Encoding': 'gzip', ...request.headers }
+    const headers = { Accept: `${JSON_CONTENT_TYPE}, */*`, ...request.headers }
     return this.#transport.stream({ ...request, timeoutMs, headers })
   }
 
@@ -72,11 +69,6 @@ export class KubeconfigApi implements KubeApi {
     const [minMs, maxMs] = [serverMs - Date.now(), serverMs + DATE_HEADER_RESOLUTION_MS - sentAtMs]
     this.clockOffsetMs = Math.min(Math.max(0, minMs), maxMs)
   }
-}
-
-function decompress(response: IncomingMessage): Readable {
-  // A failure destroys both streams, so the reader of the result sees it.
-  return response.headers['content-encoding'] === 'gzip' ? pipeline(response, createGunzip(), () => {}) : response
 }
 
 /**
