@@ -34,9 +34,9 @@ export const DEFAULT_NAMESPACE = 'metallb-system'
 export const SHUTDOWN_TIMEOUT_MS = 8000
 
 /**
- * Warm-up time of each daemon in milliseconds, after which low-memory mode is enabled. By then the daemon has read and
+ * Time in milliseconds from the end of a daemon's start until low-memory mode is enabled. By then the daemon has
  * reconciled thousands of Services. The fleet controller has also run probes for a while, because optimized probe code
- * uses a third less CPU time.
+ * uses a third less CPU time. With 0, the start runs in that mode too.
  */
 const WARM_UP_MS: Readonly<Record<ProgramName, number>> = {
   controller: 5000,
@@ -54,6 +54,7 @@ export type DaemonContext = Readonly<{
   metrics: MetricRegistry
   readiness: ReadinessChecks
   directory: RunDirectory
+  warmUpMs: number
   /** False if the daemon reads a directory of manifests instead of an API server. */
   isInCluster: boolean
   /** The objects that the HTTP servers use. Each is null until the daemon has created it. */
@@ -97,7 +98,8 @@ export async function initializeDaemon(
   const flightRecorder = new RecentLogBuffer({ component, directory, clock })
   const metrics = new MetricRegistry()
   registerProcessMetrics(metrics, component)
-  clock.after(WARM_UP_MS[component], enableLowMemoryMode)
+  const warmUpMs = WARM_UP_MS[component]
+  if (warmUpMs === 0) enableLowMemoryMode()
   const readiness = new ReadinessChecks()
   readiness.markNotReady('files', 'are being read')
   const isInCluster = (flags.manifests ?? '') === ''
@@ -117,7 +119,16 @@ export async function initializeDaemon(
     await awaitWithTimeout(clock, SHUTDOWN_TIMEOUT_MS, servers.close())
     await flightRecorder.close()
   }
-  return { ...base, flightRecorder, isInCluster, exposed, portConflicts: servers.portConflicts, stopped, close }
+  return {
+    ...base,
+    warmUpMs,
+    flightRecorder,
+    isInCluster,
+    exposed,
+    portConflicts: servers.portConflicts,
+    stopped,
+    close,
+  }
 }
 
 /**
@@ -133,8 +144,13 @@ function logProcessWarnings(log: Log): void {
  * Starts a daemon's main component and stops it on SIGTERM or SIGINT. A signal also interrupts a start that is still
  * waiting for the API server.
  */
-export async function runUntilStopped({ stopped, readiness }: DaemonContext, service: Startable): Promise<void> {
+export async function runUntilStopped(
+  daemon: Pick<DaemonContext, 'clock' | 'warmUpMs' | 'stopped' | 'readiness'>,
+  service: Startable,
+): Promise<void> {
+  const { stopped, readiness } = daemon
   await Promise.race([service.start(), stopped])
+  daemon.clock.after(daemon.warmUpMs, enableLowMemoryMode)
   await stopped
   readiness.markNotReady('running', 'is stopping')
   await service.stop()

@@ -25,7 +25,7 @@ import {
 import type { ReadinessChecks } from './readiness.ts'
 import { type BindPortFn, bindPortOnce, RetryingPortBinder } from './retrying-port-binder.ts'
 import { NO_RUN_DIRECTORY, type RunDirectory } from './run-directory.ts'
-import { issueCertificateInBackground, watchCertificateDirectory } from './serving-certificate.ts'
+import { issueCertificateOnDemand, watchCertificateDirectory } from './serving-certificate.ts'
 import { parseTlsFlags, type TlsSettings } from './tls-settings.ts'
 
 type ServerFlags = Pick<
@@ -194,7 +194,7 @@ async function startSecureMetricsServer(
   const onState = (notReadyReason: string | null) => readiness.setCheck('certificate', () => notReadyReason)
   const certificateSource =
     directory === ''
-      ? issueCertificateInBackground({ clock, log, onChange, onAttempt: firstAttempt.resolve })
+      ? issueCertificateOnDemand({ server, clock, log, onChange, onAttempt: firstAttempt.resolve })
       : watchCertificateDirectory({ directory, clock, log, onChange, onState })
   return {
     port: listener.port,

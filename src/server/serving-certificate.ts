@@ -4,6 +4,7 @@
  * directory such as a mounted Secret.
  */
 import { readFileSync } from 'node:fs'
+import type { Server } from 'node:net'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
@@ -31,17 +32,18 @@ export async function createSelfSignedCertificate(clock: Clock): Promise<PemKeyP
   return await issueCertificate({ commonName: hostname(), dnsNames: [hostname(), 'localhost'] }, validity)
 }
 
-type BackgroundIssueOptions = Pick<CertificateWatchOptions, 'clock' | 'log' | 'onChange'> &
+type OnDemandIssueOptions = Pick<CertificateWatchOptions, 'clock' | 'log' | 'onChange'> &
   Readonly<{
+    server: Pick<Server, 'once'>
     /** Called after each attempt to issue the certificate, whether or not it succeeded. */
     onAttempt(): void
   }>
 
 /**
- * Issues the self-signed certificate while the daemon starts, because a speaker must announce without waiting for its
- * metrics. A failure is logged and retried.
+ * Issues the self-signed certificate when the first client connects to `server`, because that takes a third of the CPU
+ * time of a start, and many daemons never get such a client. A failure is logged and retried.
  */
-export function issueCertificateInBackground({ clock, log, onChange, onAttempt }: BackgroundIssueOptions): {
+export function issueCertificateOnDemand({ server, clock, log, onChange, onAttempt }: OnDemandIssueOptions): {
   close(): void
 } {
   let timer: Timer | undefined
@@ -59,7 +61,7 @@ export function issueCertificateInBackground({ clock, log, onChange, onAttempt }
     onAttempt()
   }
   const start = () => runInBackground('issuing the metrics certificate', attempt())
-  start()
+  server.once('connection', start)
   const close = () => {
     isClosed = true
     timer?.cancel()
