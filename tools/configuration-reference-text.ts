@@ -74,7 +74,8 @@ export const SERVICE_ANNOTATION_DOCS: Readonly<
     defaultText: 'it needs an endpoint',
   },
   'ip-allocated-from-pool': {
-    description: 'Name of the pool from which the address was allocated. Do not set it.',
+    description:
+      'Name of the pool from which the address was allocated. Do not set it. If another program removes or changes it, it is restored only with the next change of the status.',
     defaultText: 'the controller adds it',
   },
 }

@@ -103,13 +103,15 @@ function buildAssignedCondition(
 /**
  * Returns whether the current Service status differs enough from the desired one to justify a write. A valid Service
  * that only lacks the AddressAssigned condition, as MetalLB leaves it, gets the condition with its next change.
+ *
+ * A missing or changed pool annotation is no reason for a write once the condition exists, because a program that resets
+ * annotations would answer each write with another. A new pool also changes the condition.
  */
 export function needsStatusUpdate(current: ServiceStatusFields, desired: ServiceStatusFields): boolean {
-  if (current.hasHostnameIngress || current.pool !== desired.pool || current.ips.join() !== desired.ips.join())
-    return true
+  if (current.hasHostnameIngress || current.ips.join() !== desired.ips.join()) return true
   if (!isSameCondition(current.announced, desired.announced)) return true
-  if (!current.condition) return desired.condition !== null && desired.condition.reason !== 'Assigned'
-  return !isSameCondition(current.condition, desired.condition)
+  if (current.condition) return !isSameCondition(current.condition, desired.condition)
+  return current.pool !== desired.pool || (desired.condition !== null && desired.condition.reason !== 'Assigned')
 }
 
 function isSameCondition(a: ServiceCondition | null, b: ServiceCondition | null): boolean {

@@ -9,7 +9,8 @@ import type { ConfigModel } from '../../model/config/config-model.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { Pool } from '../../model/pool/pool.ts'
 import type { Service } from '../../model/service/service.ts'
-import { ANNOTATION_PREFIX, getAnnotation } from '../../model/service/service-annotations.ts'
+import { getAnnotation } from '../../model/service/service-annotations.ts'
+import { parseIp } from '../../net/ip.ts'
 
 /**
  * Returns the step that evaluates each pool for the Service, in name order as the allocator does. A pool is at fault
@@ -21,7 +22,8 @@ export function listPoolSteps(
   table: AllocationTable,
 ): readonly ExplainStep[] {
   const isPending = service.ingress.length === 0
-  const currentPool = isPending ? undefined : service.annotations[`${ANNOTATION_PREFIX}ip-allocated-from-pool`]
+  const address = parseIp(service.ingress[0]?.ip ?? '')
+  const currentPool = address && table.findPool(address)?.name
   const facts = pools.map((pool): ExplainFact => {
     const subject = pool.name
     if (subject === currentPool)

@@ -350,7 +350,7 @@ function buildCheckedServiceRow(
   announcers: AnnouncersByService,
 ): ServiceStatusRow {
   const { model } = view.configuration
-  const current = { ...entry.current, announced: updateAnnouncedCondition(entry, model) }
+  const current = updateStatusFromConfig(entry, model)
   const row = buildServiceRow({ ...entry, current }, announcers)
   const problem =
     row.state === 'Pending' ? null : checkNonServiceAddressConflict(entry.service, view.getExcludedAddresses(), model)
@@ -366,13 +366,20 @@ function buildCheckedServiceRow(
     : row
 }
 
-/** Whether another program advertises a Service follows from the configuration, behind which its condition lags. */
-function updateAnnouncedCondition({ current: { ips, announced } }: CachedService, model: ConfigModel | null) {
-  const ip = parseIp(ips[0] ?? '')
+/**
+ * Corrects what follows from the configuration: whether another program advertises a Service, behind which its condition
+ * lags, and its pool, whose annotation the controller does not restore.
+ */
+function updateStatusFromConfig({ current }: CachedService, model: ConfigModel | null): CachedService['current'] {
+  const ip = parseIp(current.ips[0] ?? '')
   const pool = ip && model?.poolIndex.find(ip)
   const external = model && pool && checkAdvertisedExternally(pool, model)
-  if (external) return { status: 'False', ...external } as const
-  return announced?.reason === 'advertisedExternally' ? null : announced
+  const stored = current.announced?.reason === 'advertisedExternally' ? null : current.announced
+  return {
+    ...current,
+    pool: pool && current.condition ? pool.name : current.pool,
+    announced: external ? { status: 'False', ...external } : stored,
+  }
 }
 
 type ServiceRowInput = Pick<CachedService, 'current' | 'object'> &
