@@ -53,7 +53,7 @@ fleet-demo: packages-fleet native ## Run the multi-cluster demo: one address, on
 	@tools/build-kubernetes >/dev/null
 	@node demo/fleet/demo.ts $(DEMO)
 
-quickstart-kind: ## Create a kind cluster, install, and show a failover; needs only docker or podman, kind, kubectl and Helm (untested)
+quickstart-kind: ## Create a kind cluster, install, and show a failover; needs only docker or podman, kind, kubectl and Helm
 	@tools/quickstart
 
 ##@ Longer tests and benchmarks

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The part of tools/quickstart that creates a kind cluster and shows a failover. tools/quickstart sources it, and provides
-# its functions and variables. Untested: it has only run against the stand-ins of quickstart.linux.test.ts.
+# its functions and variables. quickstart.linux.test.ts runs it against stand-ins for kind and the container engine.
 # shellcheck shell=sh disable=SC2034,SC2154
 
 run_on_kind() {
@@ -13,7 +13,6 @@ run_on_kind() {
   work=$(mktemp -d)
   trap clean_up EXIT
   trap 'exit 130' HUP INT TERM
-  echo 'The kind mode of this script is untested. If it fails, the cause may be the script and not your machine.'
   create_kind_cluster
   choose_addresses
   inspect_cluster

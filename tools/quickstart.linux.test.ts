@@ -256,7 +256,7 @@ test('tools/quickstart keeps the values that were added to its release, and sets
 test('tools/quickstart creates a kind cluster, takes the pool from its network, and shows a failover', () => {
   const { status, output, calls } = runQuickstart([])
   assert.equal(status, 0, output)
-  assert.match(output, /is untested[^]*failed over from worker to worker2[^]*kind delete cluster/)
+  assert.match(output, /failed over from worker to worker2[^]*kind delete cluster/)
   assert.match(calls, /addresses=\{172.18.255.240-172.18.255.250\}/)
   assert.match(calls, /^kind create[^]*--load$[^]*^kind load[^]*^docker run .*--network kind[^]*^docker kill worker$/m)
   assert.match(calls, /^kind load .*speaker\.tar[^]*^\{"speaker":\{"ping":true\}\}$/m)
