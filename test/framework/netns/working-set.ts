@@ -13,7 +13,11 @@ const CHARGED_FIELDS = ['RssAnon', 'RssShmem', 'VmPTE']
  * first to read. test/bench/cluster/resource-limits.bench.ts reports both values for the same processes.
  */
 export function estimateWorkingSetMb(pid: number | undefined): number {
+  return (CHARGED_FIELDS.reduce((sum, field) => sum + readMemoryKib(pid, field), 0) * 1024) / 1e6
+}
+
+/** Returns a size in /proc/PID/status, such as `RssAnon`, or NaN if the process has exited. */
+export function readMemoryKib(pid: number | undefined, field: string): number {
   const status = readFileIfExists(`/proc/${pid}/status`) ?? ''
-  const sizesKib = CHARGED_FIELDS.map((field) => Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1]))
-  return (sizesKib.reduce((sum, size) => sum + size) * 1024) / 1e6
+  return Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1])
 }
