@@ -96,7 +96,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
         admin.mustRun(
           'helm install m deploy/helm/metallb --dry-run=client --set speaker.loglevel=debug | sed 1,/^NOTES/d',
         ),
-      expectedOutput: /speaker\.loglevel has no effect: .* Correct its name/,
+      expectedOutput: /speaker\.loglevel has no effect: the chart has no such value/,
     },
     {
       name: 'kubectl apply warns about a misspelled annotation prefix',

@@ -25,10 +25,10 @@ import { pollUntil } from '../framework/netns/poll.ts'
 import { readFileIfExists } from '../framework/netns/read-file-if-exists.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
+import { writeDebugKustomization } from '../integration/apiserver/debug-kustomization.ts'
 import { readGuideBlock, replaceOrFail } from '../integration/apiserver/guide-text.ts'
 
 export const METALLB_NAMESPACE_ARGS = ['-n', 'metallb-system'] as const
-const MANIFEST = join(import.meta.dirname, '../../deploy/manifests/metallb-native.yaml')
 const NODES = ['node-1', 'node-2', 'node-3']
 const POOL = Array.from({ length: 11 }, (_, at) => `192.168.1.${240 + at}`)
 /** A pool address that node-3 wins as soon as it has a speaker. */
@@ -53,8 +53,7 @@ export async function createGuideCluster(): Promise<E2eFixture> {
   const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
   await runKubectl(fixture, 'label', 'nodes', '--all', 'metallb.universe.tf/speaker=true')
   await runKubectl(fixture, 'label', 'nodes', 'node-1', 'node-2', 'metallb.io/speaker=enabled')
-  const manifest = readFileIfExists(MANIFEST) ?? ''
-  await applyYaml(fixture, replaceOrFail(manifest, /^ +image: \S+$/gm, '$&-debug'))
+  await runKubectl(fixture, 'apply', '-k', writeDebugKustomization(join(directory, 'debug')))
   for (const [file, name] of PATCHES)
     await patchSpeakerDaemonSet(
       fixture,

@@ -198,8 +198,8 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
       diagnoseCommand: `${STATUS_COMMAND}; kubectl metallb doctor`,
       expectedOutput: /(Warning: no controller is the leader in namespace metallb-system: .*\(noLeader\).*){2}/,
       async fix(admin) {
-        await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} scale deployment controller --replicas 2`)
-        await waitForReadyPods(admin.cluster, 'deployments', 'controller', 2)
+        await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} scale deployment controller --replicas 1`)
+        await waitForReadyPods(admin.cluster, 'deployments', 'controller', 1)
         await admin.waitForOutput(STATUS_COMMAND, /3 of 3 can announce/)
       },
     },

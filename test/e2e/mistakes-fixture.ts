@@ -78,7 +78,7 @@ export class AdminShellFixture {
     const clusterFixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
     await installMetallb(clusterFixture)
     await applyDemoManifest(clusterFixture, 'web.yaml')
-    await waitForReadyPods(clusterFixture, 'deployments', 'controller', 2)
+    await waitForReadyPods(clusterFixture, 'deployments', 'controller', 1)
     await waitForReadyPods(clusterFixture, 'daemonsets', 'speaker', 3)
     await waitForReadyPods(clusterFixture, 'deployments', 'web', 3)
     mkdirSync(TRANSCRIPT_DIRECTORY, { recursive: true })

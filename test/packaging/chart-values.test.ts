@@ -2,6 +2,7 @@
 /** Tests that chart values reach the rendered objects, and that null values fall back to the defaults. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { V1Container } from '@kubernetes/client-node'
 import { Document, parseAllDocuments } from 'yaml'
 import { listControllerPermissions } from '../../src/daemon/required-permissions.ts'
 import { formatRequiredPermission } from '../../src/kube/self-access-review.ts'
@@ -93,6 +94,45 @@ for (const { values, expected } of UPGRADE_CASES) {
       [...text.matchAll(/^# (\S+) is \S+, so the Pods run that build/gm)].map(([, key]) => key),
       expected,
     )
+  })
+}
+
+/** Returns the containers of the rendered workloads that have a liveness probe. */
+function listProbedContainers(values: string): V1Container[] {
+  return parseAllDocuments(renderChart(values))
+    .flatMap((document): V1Container[] => document.toJS()?.spec?.template?.spec?.containers ?? [])
+    .filter(({ livenessProbe }) => livenessProbe)
+}
+
+const getStartupSeconds = ({ startupProbe }: V1Container) =>
+  Number(startupProbe?.periodSeconds) * Number(startupProbe?.failureThreshold)
+
+test('each container with a liveness probe has a startup probe of five minutes for the same endpoint', () => {
+  const vip = '{enabled: true, address: 192.0.2.10, peers: [192.0.2.11], secretName: vip}'
+  const containers = listProbedContainers(
+    `{speaker: {livenessProbe: {port: 17480}}, controlPlane: ${vip}, fleet: {${DNS}, ${BALANCER}}}`,
+  )
+  assert.deepEqual(containers.map(({ name }) => name).toSorted(), ['controller', 'dns', 'fleet', 'speaker', 'speaker'])
+  for (const container of containers) {
+    const { startupProbe, livenessProbe } = container
+    assert.equal(getStartupSeconds(container), 300, container.name)
+    for (const key of ['httpGet', 'tcpSocket', 'timeoutSeconds'] as const)
+      assert.deepEqual(startupProbe?.[key], livenessProbe?.[key])
+  }
+})
+
+const STARTUP_PROBE_CASES = [
+  { probe: '{failureThreshold: 120}', seconds: 600 },
+  { probe: '{periodSeconds: 10}', seconds: 600 },
+  { probe: '{periodSeconds: 1}', seconds: 300 },
+  // MetalLB's default, which is meant for FRR.
+  { probe: '{enabled: true, failureThreshold: 30, periodSeconds: 5}', seconds: 300 },
+  { probe: '{enabled: false}', seconds: 300 },
+]
+for (const { probe, seconds } of STARTUP_PROBE_CASES) {
+  test(`with speaker.startupProbe ${probe}, a speaker may take ${seconds} s to start`, () => {
+    const containers = listProbedContainers(`{speaker: {startupProbe: ${probe}}, controller: {enabled: false}}`)
+    assert.deepEqual(containers.map(getStartupSeconds), [seconds])
   })
 }
 

@@ -403,3 +403,8 @@ test('a parent chart enables and disables this chart with metallb.enabled', () =
   assert.doesNotMatch(text, /^# \S+ has no effect/m)
   assert.equal(renderParentChart('metallb: {enabled: false}').trim(), '')
 })
+
+test('as a dependency, the chart does not advise removing an unknown value, which the parent chart may read', () => {
+  const text = renderParentChart('metallb: {enabled: true, ipPool: 192.0.2.96/28}')
+  assert.match(text, /^# ipPool has no effect: the chart has no such value\.$/m)
+})

@@ -259,14 +259,14 @@ export const POD_ROUTE_ROUND: ScenarioRound = {
   ],
 }
 
-/** Replaces the leading controller until it runs on another node than the given one. */
+/** Replaces the controller by one on another node if it runs on the given one. */
 async function moveLeaderAwayFrom(admin: AdminShellFixture, node: string): Promise<void> {
-  let leader = await waitForLeader(admin.cluster)
-  while ((await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} get pod ${leader} -o wide`)).includes(` ${node} `)) {
-    const previous = leader
-    await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} delete pod ${previous}`)
-    leader = await waitForLeader(admin.cluster, (holder) => holder !== previous)
-    await waitForReadyPods(admin.cluster, 'deployments', 'controller', 2)
+  const leader = await waitForLeader(admin.cluster)
+  if ((await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} get pod ${leader} -o wide`)).includes(` ${node} `)) {
+    await admin.mustRun(`kubectl cordon ${node} && ${KUBECTL_METALLB_SYSTEM} delete pod ${leader}`)
+    await waitForLeader(admin.cluster, (holder) => holder !== leader)
+    await admin.mustRun(`kubectl uncordon ${node}`)
+    await waitForReadyPods(admin.cluster, 'deployments', 'controller', 1)
   }
   await waitForCommand(admin, { line: STATUS_COMMAND, status: 0, contains: [] })
 }

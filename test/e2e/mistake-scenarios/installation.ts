@@ -118,13 +118,13 @@ export const MISSING_CRD_ROUND: ScenarioRound = {
         const [ip = ''] = await admin.waitForAddresses('web')
         await admin.waitForClient(ip, 'succeeds')
         await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} delete pods --all`)
-        await admin.waitForOutput(`${KUBECTL_METALLB_SYSTEM} get pods`, /(Running.*){5}/)
+        await admin.waitForOutput(`${KUBECTL_METALLB_SYSTEM} get pods`, /(Running.*){4}/)
         for (const line of [STATUS_COMMAND, 'kubectl metallb doctor'])
           await waitForCommand(admin, { line, status: 1, contains: NAMES_CRD, lacks: EMPTY_CLUSTER })
       },
       async repair(admin) {
         await admin.mustRun('kubectl apply -k deploy/manifests')
-        await waitForReadyPods(admin.cluster, 'deployments', 'controller', 2)
+        await waitForReadyPods(admin.cluster, 'deployments', 'controller', 1)
         await applyLanPool(admin)
         await waitForReadyPods(admin.cluster, 'daemonsets', 'speaker', 3)
       },

@@ -12,6 +12,8 @@ import { type ApiServer, startApiServer } from '../../framework/apiserver/api-se
 import { CRD_DIRECTORY } from '../../framework/apiserver/apply-manifests.ts'
 import { createServiceAccountUser } from '../../framework/apiserver/credentials.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
+import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { writeDebugKustomization } from './debug-kustomization.ts'
 import { TENANT_ACCOUNT, testFleetAnnotationPolicy } from './fleet-annotation-policy-suite.ts'
 import { MOVED_ACCOUNTS, testGuardCompatibility } from './guard-compatibility-suite.ts'
 import { testStolenTokens } from './stolen-token-suite.ts'
@@ -68,6 +70,37 @@ test('applying the kustomization over the install manifests changes nothing', ()
     .split('\n')
     .filter((line) => !line.endsWith(' unchanged'))
   assert.deepEqual(changed, [])
+})
+
+test("the install manifests run one controller, for which installers of MetalLB's manifests wait", () => {
+  assert.equal(kubectl('get', 'deployment/controller', '-n', 'metallb-system', '-o', 'jsonpath={.spec.replicas}'), '1')
+})
+
+const buildPodPatch = (spec: object) => ({ template: { spec } })
+const buildLimitsPatch = (name: string) =>
+  buildPodPatch({ containers: [{ name, resources: { limits: { cpu: '25m', memory: '64Mi' } } }] })
+const METALLB_PATCHES = [
+  { name: 'the host network', workload: 'deployment/controller', spec: buildPodPatch({ hostNetwork: true }) },
+  { name: 'low limits', workload: 'deployment/controller', spec: buildLimitsPatch('controller') },
+  { name: 'low limits', workload: 'daemonset/speaker', spec: buildLimitsPatch('speaker') },
+]
+for (const { name, workload, spec } of METALLB_PATCHES) {
+  test(`${workload} of the install manifests accepts a patch for ${name}, as MetalLB's does`, () => {
+    const patch = JSON.stringify({ spec })
+    assert.match(kubectl('patch', workload, '-n', 'metallb-system', '--dry-run=server', '-p', patch), /patched/)
+  })
+}
+
+test('the documented kustomization selects the debug images, and lets the controller use ping', () => {
+  const directory = writeDebugKustomization(createScratchDirectory('debug'))
+  const objects = parseObjectsByName(kubectl('kustomize', directory))
+  const getPod = (name: string) => getNestedField(objects.get(name), 'spec', 'template', 'spec')
+  for (const name of ['Deployment controller', 'DaemonSet speaker'])
+    assert.match(String(getNestedField(getPod(name), 'containers', 0, 'image')), /-debug$/)
+  assert.partialDeepStrictEqual(getNestedField(getPod('Deployment controller'), 'securityContext'), {
+    runAsGroup: 65_534,
+    sysctls: [{ name: 'net.ipv4.ping_group_range', value: '65534 65534' }],
+  })
 })
 
 test('applying the CRD directory over the install manifests changes nothing', () => {

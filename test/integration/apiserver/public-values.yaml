@@ -88,7 +88,7 @@ files:
       frr-k8s: {prometheus: {rbacPrometheus: true, serviceAccount: prometheus, namespace: monitoring, serviceMonitor: {enabled: true}}}
       networkpolicies: {enabled: false, defaultDeny: false, apiPort: 6443}
     noticed:
-      [controller.image, frr-k8s, frrk8s, speaker.frr, speaker.frrMetrics, speaker.image, speaker.initContainers, speaker.reloader, speaker.startupProbe]
+      [controller.image, frr-k8s, frrk8s, speaker.frr, speaker.frrMetrics, speaker.image, speaker.initContainers, speaker.reloader]
 
   - source: InnerCode-LA/k8s-homelab apps/metallb/values.yaml
     values:
@@ -97,7 +97,7 @@ files:
       controller: {<<: *controller, resources: *small, tlsMinVersion: VersionTLS12, tlsCipherSuites: ""}
       speaker: {<<: *speaker, resources: *small}
     noticed:
-      [controller.image, controller.tlsMinVersion, frrk8s, prometheus.rbacProxy, speaker.frr, speaker.frrMetrics, speaker.image, speaker.reloader, speaker.startupProbe]
+      [controller.image, controller.tlsMinVersion, frrk8s, prometheus.rbacProxy, speaker.frr, speaker.frrMetrics, speaker.image, speaker.reloader]
 
   - source: mithr4ndir/k8s-argocd infrastructure/metallb/values.yaml
     values:
@@ -108,7 +108,7 @@ files:
       speaker: {<<: *speaker, memberlist: {enabled: false, mlBindPort: 7946}, initContainers: *initContainers}
       networkpolicies: {enabled: false, defaultDeny: false, apiPort: 6443}
     noticed:
-      [controller.image, controller.tlsMinVersion, frrk8s, prometheus.rbacProxy, speaker.frr, speaker.frrMetrics, speaker.image, speaker.initContainers, speaker.reloader, speaker.startupProbe]
+      [controller.image, controller.tlsMinVersion, frrk8s, prometheus.rbacProxy, speaker.frr, speaker.frrMetrics, speaker.image, speaker.initContainers, speaker.reloader]
 
   - source: sapcc/helm-charts system/metallb/values.yaml
     values:
