@@ -3522,10 +3522,17 @@ spec:
             periodSeconds: 5
             successThreshold: 1
             timeoutSeconds: 1
+          startupProbe:
+            httpGet:
+              path: /healthz
+              port: 17472
+              host: 127.0.0.1
+            failureThreshold: 60
+            periodSeconds: 5
+            timeoutSeconds: 1
           resources:
             requests:
               cpu: 20m
-              memory: 96Mi
           securityContext:
             runAsUser: 0 # an ordinary user would not get NET_RAW
             runAsNonRoot: false # overrides a runAsNonRoot of the whole Pod
@@ -3562,12 +3569,9 @@ metadata:
     app.kubernetes.io/name: metallb
     component: controller
 spec:
-  replicas: 2
+  replicas: 1
   revisionHistoryLimit: 3
   strategy:
-    rollingUpdate:
-      maxSurge: 1
-      maxUnavailable: 1
     type: RollingUpdate
   selector:
     matchLabels:
@@ -3595,9 +3599,6 @@ spec:
         runAsUser: 65534
         seccompProfile:
           type: RuntimeDefault
-        sysctls:
-        - name: net.ipv4.ping_group_range
-          value: 65534 65534
       nodeSelector:
         kubernetes.io/os: linux
       tolerations:
@@ -3653,10 +3654,16 @@ spec:
             periodSeconds: 5
             successThreshold: 1
             timeoutSeconds: 1
+          startupProbe:
+            httpGet:
+              path: /healthz
+              port: 17472
+            failureThreshold: 60
+            periodSeconds: 5
+            timeoutSeconds: 1
           resources:
             requests:
               cpu: 20m
-              memory: 96Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

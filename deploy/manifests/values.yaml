@@ -4,7 +4,15 @@ plainManifests: true
 prometheus:
   scrapeAnnotations: true
   metricsPort: 7472
+# Installers and patches that are written for MetalLB's manifests wait for one replica, move it to the host network, where
+# sysctls are forbidden, and set memory limits below the chart's request.
+controller:
+  replicas: 1
+  strategy: {rollingUpdate: null}
+  securityContext: {sysctls: null}
+  resources: {requests: {cpu: 20m}}
 speaker:
+  resources: {requests: {cpu: 20m}}
   secretName: memberlist
   # MetalLB's manifests have no NET_ADMIN, and users' patches of resources name only the container speaker.
   connectionForwarding: false

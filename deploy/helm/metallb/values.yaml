@@ -261,7 +261,10 @@ speaker:
   labels: {}
   # The speaker uses it to hand over its addresses. It must be longer than --bgp-drain-time.
   terminationGracePeriodSeconds: 10
-  # `port` in either probe moves both from 127.0.0.1:17472 to another port of the node.
+  # The time that a speaker has to start. Less than five minutes has no effect, and neither has `enabled`: it is on
+  # whenever the liveness probe is.
+  startupProbe: {periodSeconds: 5, failureThreshold: 60}
+  # `port` in this or the readiness probe moves all probes from 127.0.0.1:17472 to another port of the node.
   livenessProbe:
     {enabled: true, initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
   readinessProbe:

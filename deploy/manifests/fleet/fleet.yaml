@@ -354,6 +354,13 @@ spec:
             periodSeconds: 5
             successThreshold: 1
             timeoutSeconds: 1
+          startupProbe:
+            httpGet:
+              path: /healthz
+              port: 17472
+            failureThreshold: 60
+            periodSeconds: 5
+            timeoutSeconds: 1
           resources:
             limits:
               memory: 512Mi

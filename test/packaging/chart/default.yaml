@@ -108,6 +108,13 @@ spec:
             periodSeconds: 5
             successThreshold: 1
             timeoutSeconds: 1
+          startupProbe:
+            httpGet:
+              path: /healthz
+              port: 17472
+            failureThreshold: 60
+            periodSeconds: 5
+            timeoutSeconds: 1
           resources:
             requests:
               cpu: 20m
@@ -1063,6 +1070,14 @@ spec:
             initialDelaySeconds: 1
             periodSeconds: 5
             successThreshold: 1
+            timeoutSeconds: 1
+          startupProbe:
+            httpGet:
+              path: /healthz
+              port: 17472
+              host: 127.0.0.1
+            failureThreshold: 60
+            periodSeconds: 5
             timeoutSeconds: 1
           resources:
             requests:

@@ -229,6 +229,8 @@ speaker.runtimeClassName: ""
 speaker.podAnnotations: {}
 speaker.labels: {}
 speaker.terminationGracePeriodSeconds: 10
+speaker.startupProbe.periodSeconds: 5
+speaker.startupProbe.failureThreshold: 60
 speaker.livenessProbe.enabled: true
 speaker.livenessProbe.initialDelaySeconds: 10
 speaker.livenessProbe.periodSeconds: 10

@@ -347,6 +347,14 @@ speaker:
   podAnnotations:
   labels:
   terminationGracePeriodSeconds:
+  startupProbe:
+    enabled:
+    port:
+    initialDelaySeconds:
+    periodSeconds:
+    timeoutSeconds:
+    successThreshold:
+    failureThreshold:
   livenessProbe:
     enabled:
     port:
@@ -396,7 +404,6 @@ speaker:
   reloader:
   frrMetrics:
   initContainers:
-  startupProbe:
 plainManifests:
 psp:
 frrk8s:

@@ -295,19 +295,27 @@ affinity:
 {{- (get (first .).Values (last .)).resources | default (dict "requests" $requests) | toYaml }}
 {{- end }}
 
-{{/* Takes the context, the component and `liveness` or `readiness`. */}}
-{{- define "metallb.probe" -}}
-{{- $component := index . 1 }}
-{{- $probe := get (get (first .).Values $component) (printf "%sProbe" (last .)) }}
+{{/*
+The probes of a component. Under a low CPU limit a start takes minutes, so the liveness probe waits for a startup probe.
+Values can only lengthen that one, because those copied from MetalLB's chart have a shorter one for FRR.
+*/}}
+{{- define "metallb.probes" -}}
+{{- $own := get (first .).Values (last .) }}
+{{- $given := eq (last .) "speaker" | ternary $own.startupProbe dict }}
+{{- $period := int $given.periodSeconds | default 5 }}
+{{- $startup := dict "periodSeconds" $period "failureThreshold" (divf 300 $period | ceil | max $given.failureThreshold) }}
+{{- $startup = merge $startup (pick $given "initialDelaySeconds" "timeoutSeconds") (pick $own.livenessProbe "enabled" "timeoutSeconds") }}
+{{- range $kind, $probe := dict "startup" $startup "liveness" $own.livenessProbe "readiness" $own.readinessProbe }}
 {{- if $probe.enabled }}
-{{- last . }}Probe:
+{{ $kind }}Probe:
   httpGet:
-    path: /{{ eq (last .) "liveness" | ternary "healthz" "readyz" }}
-    port: {{ include "metallb.healthPort" (list (first .) $component) }}
-    {{- if eq $component "speaker" }}
+    path: /{{ eq $kind "readiness" | ternary "readyz" "healthz" }}
+    port: {{ include "metallb.healthPort" $ }}
+    {{- if eq (last $) "speaker" }}
     host: 127.0.0.1
     {{- end }}
   {{- pick $probe "initialDelaySeconds" "periodSeconds" "timeoutSeconds" "successThreshold" "failureThreshold" | toYaml | nindent 2 }}
+{{- end }}
 {{- end }}
 {{- end }}
 

@@ -3,14 +3,17 @@ SPDX-License-Identifier: Apache-2.0
 Notices about values that the chart accepts but ignores, or that have a side effect. NOTES.txt and `helm template` show them.
 */}}
 
-{{/* One line for each key that the schema does not name. Takes a section of the values, its known keys, and its path. */}}
+{{/*
+One line for each key that the schema does not name. It gives no advice, because a parent chart may read the key.
+Takes a section of the values, its known keys, and its path.
+*/}}
 {{- define "metallb.unknownKeys" -}}
 {{- $known := index . 1 }}
 {{- range $key, $value := omit (first .) "global" }}{{/* Helm adds it for each dependency */}}
 {{- $path := print (last $) (regexReplaceAll "[^ -~]" $key "?") }}
 {{- $inner := get $known $key }}
 {{- if not (hasKey $known $key) }}
-{{ $path }} has no effect: the chart has no such value. Correct its name, or remove it.
+{{ $path }} has no effect: the chart has no such value.
 {{- else if and $inner (kindIs "map" $value) }}
 {{- include "metallb.unknownKeys" (list $value $inner (print $path ".")) }}
 {{- else if and $inner $value }}
@@ -89,7 +92,6 @@ image.tag has no effect: it names a version of MetalLB.
   "speaker.prometheus" "works; its new name is prometheus.metricsPort, for both programs"
   "speaker.reloader" $frr
   "speaker.securityContext.runAsUser" "has no effect: the speaker runs as root, because an ordinary user gets no NET_RAW"
-  "speaker.startupProbe" $frr
 }}
 {{- $value := $.Values.AsMap }}
 {{- range splitList "." $path }}

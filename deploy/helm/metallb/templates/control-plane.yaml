@@ -94,6 +94,11 @@ spec:
           env:
             - name: METALLB_NODE_NAME
               valueFrom: {fieldRef: {apiVersion: v1, fieldPath: spec.nodeName}}
+          startupProbe:
+            httpGet: {host: 127.0.0.1, port: {{ int .hostPorts.health }}, path: /healthz}
+            timeoutSeconds: 5
+            periodSeconds: 5
+            failureThreshold: 60
           livenessProbe:
             httpGet: {host: 127.0.0.1, port: {{ int .hostPorts.health }}, path: /healthz}
             timeoutSeconds: 5

@@ -74,8 +74,7 @@ spec:
             - {name: {{ $name }}, containerPort: {{ $port }}}
             {{- end }}
             - {name: webhook-server, containerPort: 9443}
-          {{- include "metallb.probe" (list . "controller" "liveness") | nindent 10 }}
-          {{- include "metallb.probe" (list . "controller" "readiness") | nindent 10 }}
+          {{- include "metallb.probes" $controller | trim | nindent 10 }}
           resources:
             {{- include "metallb.resources" $controller | nindent 12 }}
           securityContext:

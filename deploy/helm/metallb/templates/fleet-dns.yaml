@@ -36,6 +36,10 @@
           ports:
             - {name: dns, containerPort: 1053, protocol: UDP}
             - {name: dns-tcp, containerPort: 1053}
+          startupProbe:
+            tcpSocket: {port: dns-tcp}
+            periodSeconds: 5
+            failureThreshold: 60
           livenessProbe:
             tcpSocket: {port: dns-tcp}
           # A new Pod receives queries only after all zones are loaded.

@@ -89,8 +89,7 @@ spec:
               valueFrom: {fieldRef: {apiVersion: v1, fieldPath: status.podIP}}
           ports:
             - {name: monitoring, containerPort: {{ include "metallb.metricsPort" . }}}
-          {{- include "metallb.probe" (list . "fleet" "liveness") | nindent 10 }}
-          {{- include "metallb.probe" (list . "fleet" "readiness") | nindent 10 }}
+          {{- include "metallb.probes" (list . "fleet") | trim | nindent 10 }}
           resources:
             {{- $memory := dict "requests" (dict "cpu" "20m" "memory" "96Mi") "limits" (dict "memory" "512Mi") }}
             {{- .Values.fleet.resources | default $memory | toYaml | nindent 12 }}

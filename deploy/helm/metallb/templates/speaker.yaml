@@ -118,8 +118,7 @@ spec:
             - {name: memberlist-udp, containerPort: {{ .memberlist.mlBindPort }}, protocol: UDP}
             {{- /* The failure detector's port is not declared: the scheduler would keep the speaker off a node where a Pod has it. */}}
             {{- end }}
-          {{- include "metallb.probe" (list $ "speaker" "liveness") | nindent 10 }}
-          {{- include "metallb.probe" (list $ "speaker" "readiness") | nindent 10 }}
+          {{- include "metallb.probes" $speaker | trim | nindent 10 }}
           resources:
             {{- include "metallb.resources" $speaker | nindent 12 }}
           securityContext:

@@ -85,6 +85,7 @@ function buildSpeakerContainer(options: StaticPodOptions): object {
     command: ['/metallb', CONTROL_PLANE_COMMAND],
     args: formatSpeakerArguments(options),
     env: [{ name: 'METALLB_NODE_NAME', valueFrom: { fieldRef: { apiVersion: 'v1', fieldPath: 'spec.nodeName' } } }],
+    startupProbe: { ...buildProbe('/healthz'), periodSeconds: 5, failureThreshold: 60 },
     // A restart interrupts the API's connections through this node, so the liveness probe is patient.
     livenessProbe: { ...buildProbe('/healthz'), initialDelaySeconds: 10, periodSeconds: 10, failureThreshold: 6 },
     readinessProbe: { ...buildProbe('/readyz'), periodSeconds: 5 },
