@@ -122,7 +122,7 @@ const KEYS: readonly Readonly<{ key: string; hint: string }>[] = [
   { key: 'metallb.io/helthCheckNodePort', hint: 'did you mean metallb.io/healthCheckNodePort?' },
   {
     key: 'metallb.io/team',
-    hint: 'available annotations: metallb.io/address-pool, metallb.io/allow-shared-ip, metallb.io/loadBalancerIPs and 3 more',
+    hint: 'available annotations: metallb.io/address-pool, metallb.io/allow-shared-ip, metallb.io/loadBalancerIPs and 4 more',
   },
   { key: 'metallb.io/ip-allocated-from-pool', hint: '' },
   { key: 'metallb.io/allow-shared-ip', hint: '' },

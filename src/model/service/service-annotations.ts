@@ -15,11 +15,11 @@ export const LEGACY_ANNOTATION_PREFIX = 'metallb.universe.tf/'
 const NAMES = [
   'address-pool',
   'allow-shared-ip',
-  'allow-different-backends',
   'loadBalancerIPs',
   'healthCheckNodePort',
   'data-path-probes',
   'announce-without-endpoints',
+  'allow-different-backends',
 ] as const
 export type ServiceAnnotationName = (typeof NAMES)[number]
 /**
