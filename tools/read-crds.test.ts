@@ -130,6 +130,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
   'BGPSessionState v1beta1': [
     'spec: object',
     'status: object',
+    'status.addressFamilies: string',
     'status.bfdDetectionTime: string',
     'status.bfdStatus: string',
     'status.bgpPeer: string',

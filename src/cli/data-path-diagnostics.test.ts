@@ -52,6 +52,8 @@ type Scenario = Readonly<{
   closedTargetPort?: Name
   /** The results of the check of the Pods of shop/web. */
   podPorts?: readonly TargetPortProbe[]
+  /** Whether those Pods also have a UDP port. */
+  hasUdpPort?: boolean
   /** The codes that the pool acknowledges. */
   acknowledged?: string
   webhookError?: string
@@ -117,7 +119,8 @@ function buildFacts(scenario: Scenario): ClusterFacts {
   const running = NODES.filter((name) => name !== deadSpeaker)
   const { podPorts: ports = [{ target: 8080, result: 'refused', openPort: 80 }] } = scenario
   const probed = scenario.podPorts ? 'web' : closedTargetPort
-  const backends = { selector: {}, pods: [{ ...parsePodSummary({}), isReady: true }], isComplete: true, ports }
+  const udpPorts = scenario.hasUdpPort ? [{ target: 514, isUndeclared: false }] : []
+  const backends = { selector: {}, pods: [{ ...parsePodSummary({}), isReady: true }], isComplete: true, ports, udpPorts }
   return {
     ...INSTALLED_FACTS,
     speakers: new Map(running.map((name) => [name, { drainsOnCordon: false }])),
@@ -201,8 +204,31 @@ const CASES: readonly Readonly<
     name: 'one Service of a node times out',
     results: [TIMEOUT, buildResult('api', 'ok')],
     result: 'failed',
-    findings: ['error Service shop/web'],
+    findings: ['warning Service shop/web'],
     message: /check first whether a NetworkPolicy/,
+  },
+  ...(['timeout', 'unreachable'] as const).map((outcome) => ({
+    name: `a host firewall may answer only the probes of one Service with ${outcome}`,
+    results: [buildResult('web', outcome), buildResult('api', 'ok')],
+    podPorts: [{ target: 8080, result: 'open' }] as const,
+    hasNoPolicy: true as const,
+    result: 'failed',
+    findings: ['warning Service shop/web'],
+    message: /firewall.*metallb\.io\/data-path-probes=false/,
+  })),
+  {
+    name: 'one Service of a node times out, and its Pods do not answer the controller either',
+    results: [TIMEOUT, buildResult('api', 'ok')],
+    podPorts: [{ target: 8080, result: 'timeout' }],
+    result: 'failed',
+    findings: ['error Service shop/web'],
+  },
+  {
+    name: 'Services of one node fail in different ways',
+    results: [buildResult('api', 'reset'), TIMEOUT, buildResult('local', 'timeout')],
+    result: 'failed',
+    findings: ['error Node node-3, Service shop/web, Service shop/local', 'error Service shop/api'],
+    message: /^2 Services do not connect through node-3 \(timeout/,
   },
   {
     name: 'a speaker reports a refused port as a failure',
@@ -332,7 +358,7 @@ const CASES: readonly Readonly<
     hasNoPolicy: true,
     hasPluginPolicies: true,
     result: 'failed',
-    findings: ['error Service shop/web'],
+    findings: ['warning Service shop/web'],
     message: /^(?!.*NetworkPolicy).*check first whether a policy of the network plugin/,
   },
   {
@@ -340,7 +366,7 @@ const CASES: readonly Readonly<
     results: [TIMEOUT, buildResult('api', 'ok')],
     hasNoPolicy: true,
     result: 'failed',
-    findings: ['error Service shop/web'],
+    findings: ['warning Service shop/web'],
     message: /^(?!.*olicy).*also check that the EndpointSlices/,
   },
   {
@@ -422,6 +448,7 @@ const IDLE_POD_PORTS = [OPEN_PORT, { target: 443, result: 'refused', openPort: 8
 for (const { name, ...scenario } of [
   { name: 'the data path probe', results: IDLE_RESULTS },
   { name: 'the Pod check', results: [], podPorts: IDLE_POD_PORTS },
+  { name: 'the Pod check beside UDP', results: [], podPorts: [{ target: 514, result: 'refused' }] as const, hasUdpPort: true },
   { name: 'both', results: IDLE_RESULTS, podPorts: IDLE_POD_PORTS },
   { name: 'its undeclared name', results: [], podPorts: [OPEN_PORT, { target: 'tls', result: 'undeclared' }] as const },
 ]) {
@@ -609,10 +636,10 @@ test('doctor, status and explain keep the limits of a successful probe apart fro
   const facts = explanation.steps.filter(({ isLimit }) => isLimit).flatMap((step) => step.facts)
   for (const lines of [check?.limits ?? [], status.limits ?? [], facts.map(({ text }) => text)])
     assert.match(lines.join(), /filters that treat outside clients differently.*only some Pods/)
-  assert.doesNotMatch(renderClusterStatus(status, LAYOUT).text, /filters that|import policy/)
+  assert.doesNotMatch(renderClusterStatus(status, LAYOUT).text, /filters that/)
   assert.match(
     renderClusterStatus(status, LAYOUT, { verbose: true }).text,
-    /NEVER CHECKED\n {2}filters.*import policy/s,
+    /NEVER CHECKED\n {2}filters/,
   )
 })
 

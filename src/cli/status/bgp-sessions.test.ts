@@ -44,6 +44,18 @@ for (const { name, command } of [
   })
 }
 
+for (const { name, command } of [
+  { name: 'doctor', command: (context: FakeCommandContext) => runDoctor(context, TABLE) },
+  { name: 'explain peer', command: (context: FakeCommandContext) => runExplain(context, ['peer', 'tor'], TABLE) },
+]) {
+  test(`${name} says without -v that it cannot see the import policy of a router that has a session`, async () => {
+    const { exitStatus, text } = await runWithSession({}, command)
+    assert.equal(exitStatus, 0, text)
+    assert.match(text, /not checked.* import policy/i)
+    assert.doesNotMatch((await runWithSession({ bgpStatus: 'Active' }, command)).text, /whether the router accepts/)
+  })
+}
+
 test('status lists the uplink of a local peer as not checked, and nothing as unknown', async () => {
   const context = createDiagnosedCluster()
   putSession(context, LOCAL)

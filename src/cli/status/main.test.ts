@@ -504,14 +504,6 @@ for (const command of ['status', 'doctor']) {
   })
 }
 
-test('explain prints the limits of its checks only with -v', async () => {
-  for (const verbose of [false, true]) {
-    const context = createDiagnosedCluster()
-    await context.run(() => runExplain(context, ['peer', 'tor'], { ...TABLE, verbose }))
-    assert.equal(/NEVER CHECKED\s+whether the router accepts/.test(context.stdout), verbose)
-  }
-})
-
 test("status warns about an undeclared UDP targetPort from the controller's report", async () => {
   const context = createDiagnosedCluster()
   const probed = new ObjectTrimmer(SERVICES).trim(buildLoadBalancer('default/web', '192.0.2.10'))

@@ -33,6 +33,15 @@ const buildDeletedClusterIp = (ageMs: number) =>
 const reportAddress = (address: string, name = 'eth0', node = 'n1') => [
   { metadata: { name: `speaker-${node}` }, status: { interfaceAddresses: [{ address, interface: name }] } },
 ]
+/** Reports the Service's address on the interfaces of `holders`, in a cluster whose network is `prefix`. */
+const reportHolders = (prefix: string, holders: readonly string[]) =>
+  ['n1', 'n2'].map((node) => ({
+    metadata: { name: `speaker-${node}` },
+    status: {
+      networks: [{ prefix }],
+      interfaceAddresses: holders.includes(node) ? [{ address: '192.168.1.100', interface: 'eth0' }] : [],
+    },
+  }))
 const serviceObjects = [buildObject({ finalizers })]
 
 const CASES: readonly Readonly<{ name: string; fields: SnapshotOverrides; fix?: RegExp }>[] = [
@@ -88,6 +97,16 @@ for (const { name, fields, fix } of CASES)
     assert.equal(findings.length, fix ? 1 : 0)
     if (fix) assert.match(findings[0]?.fix ?? '', fix)
   })
+
+for (const { name, prefix, holders, count } of [
+  { name: 'a routed address that all nodes have', prefix: '10.0.0.0/24', holders: ['n1', 'n2'], count: 0 },
+  { name: 'a routed address that only one node has', prefix: '10.0.0.0/24', holders: ['n2'], count: 1 },
+  { name: "an address of the nodes' network on all nodes", prefix: '192.168.1.0/24', holders: ['n1', 'n2'], count: 2 },
+]) {
+  test(`findLeftovers ${count > 0 ? 'reports' : 'ignores'} ${name}`, () => {
+    assert.equal(findLeftovers(buildSnapshot(HEALTHY, { states: reportHolders(prefix, holders) })).length, count)
+  })
+}
 
 test('findLeftovers patches at most 50 Services at once, starting with those that are being deleted', () => {
   const names = Array.from({ length: 200 }, (_, at) => `s${at}`)

@@ -168,12 +168,12 @@ const SOURCE_CASES = [
   { name: 'no ranges', ranges: [], expected: true },
   { name: 'a padded range that contains it', ranges: ['10.0.0.0/8', ' 192.168.1.0/24 '], expected: true },
   { name: 'other ranges', ranges: ['10.0.0.0/8'], expected: false },
-  { name: 'only ranges of the other family', ranges: ['::/0'], expected: false },
+  { name: 'only ranges of the other family', ranges: ['fd00::/8'], expected: true },
   { name: 'only a malformed range', ranges: ['lan'], expected: false },
 ]
 for (const { name, ranges, expected } of SOURCE_CASES) {
   test(`isAllowedSource ${expected ? 'admits' : 'rejects'} a client with ${name}`, () =>
-    assert.equal(isAllowedSource(ranges, toIp('192.168.1.2')), expected))
+    assert.equal(isAllowedSource({ sourceRanges: ranges }, toIp('192.168.1.2')), expected))
 }
 
 /** `a` owns the address, and `b` ranks second. `expected` has the successor, its next hop and the address to resolve. */

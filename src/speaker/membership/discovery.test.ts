@@ -183,6 +183,16 @@ test('SpeakerPodDiscovery follows a Node to its new address without listing the 
   assert.deepEqual(await formatPeers(discovery), ['192.0.2.22 7946', '192.0.2.3 7946'])
 })
 
+test('SpeakerPodDiscovery follows a Node to its new address if the Pods were listed before the Nodes were known', async () => {
+  const nodes: typeof NODES = []
+  const { discovery } = createFixture([RUNNING], LOCAL, nodes)
+  await discovery.listPeers()
+  nodes.push(...NODES)
+  await discovery.listPeers()
+  nodes[1] = buildNode('node-2', '192.0.2.22')
+  assert.deepEqual(await formatPeers(discovery), ['192.0.2.22 7946', '192.0.2.3 7946'])
+})
+
 test('SpeakerPodDiscovery returns all Pods while no Node is known', async () => {
   const { discovery } = createFixture([RUNNING], LOCAL, [])
   assert.deepEqual(await formatPeers(discovery), ['192.0.2.2 7946', '192.0.2.3 7946'])

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { MemberlistCounters } from '../../gossip/memberlist.ts'
+import type { MemberlistCounters, MemberView } from '../../gossip/memberlist.ts'
 import { createLog } from '../../lib/log.ts'
 import type { SocketAddress } from '../../net/socket-interfaces.ts'
 import { MemberlistJoinLoop } from './join-loop.ts'
@@ -38,4 +38,25 @@ test('MemberlistJoinLoop contacts 40 unresponsive speakers within two seconds, s
     [0, 250, 500, 750, 1000],
     'speakers must be contacted in batches',
   )
+})
+
+test('MemberlistJoinLoop does not miss a speaker that is a member at another address than the discovered one', async () => {
+  const moved: Partial<MemberView> = { name: 'b', address: '10.0.0.22', port: 7946, state: 'alive' }
+  const joinLoop = new MemberlistJoinLoop({
+    node: 'a',
+    clock: new SimClock(),
+    log: createLog('none'),
+    discovery: {
+      listPeers: async () => ['b', 'c'].map((node, at) => ({ node, address: `10.0.0.${at + 2}`, port: 7946 })),
+    },
+    onDiscovered: () => {},
+    gossip: {
+      members: () => [moved as MemberView],
+      counters: (): MemberlistCounters => assert.fail('all joins succeed'),
+      join: async (batch) => batch.length,
+    },
+  })
+  await joinLoop.run()
+  joinLoop.stop()
+  assert.deepEqual(joinLoop.listMissing(), ['10.0.0.3'])
 })

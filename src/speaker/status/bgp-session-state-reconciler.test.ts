@@ -22,9 +22,9 @@ test('buildSessionStates returns one frr-k8s-compatible state per BGPPeer, with 
   assert.deepEqual(
     [...states.values()].map((state) => Object.values(state).join(' | ')),
     [
-      'iris1 | 10.0.0.1 |  | Established | up | tor-a |  |  | 30s | 150ms | ',
-      'iris1 | fd00-0000-0000-0000-0000-0000-0000-0002 | red | Active | N/A | tor-b |  | cannot connect to fd00::2: connection refused |  |  | ',
-      'iris1 | eth1 |  | Idle | N/A | uplink |  | no router has been heard on eth1 |  |  | ',
+      'iris1 | 10.0.0.1 |  | Established | up | tor-a |  | ipv4 |  | 30s | 150ms | ',
+      'iris1 | fd00-0000-0000-0000-0000-0000-0000-0002 | red | Active | N/A | tor-b |  |  | cannot connect to fd00::2: connection refused |  |  | ',
+      'iris1 | eth1 |  | Idle | N/A | uplink |  |  | no router has been heard on eth1 |  |  | ',
     ],
   )
   for (const state of states.values()) assert.deepEqual(parseBgpSessionStateStatus(state), state)
@@ -83,8 +83,8 @@ test("buildSessionStates reports the router's detection time, and graceful resta
   assert.equal(readTimers(helperOnly, enabled), '6000ms ')
 })
 
-const NO_TIMERS = { holdTime: '', bfdDetectionTime: '', gracefulRestartTime: '' }
-const TOR = { node: 'n', peer: '10.0.0.2', vrf: '', bfdStatus: 'N/A', bgpPeer: 'tor', peerLocation: '', ...NO_TIMERS }
+const NOT_NEGOTIATED = { addressFamilies: '', holdTime: '', bfdDetectionTime: '', gracefulRestartTime: '' }
+const TOR = { node: 'n', peer: '10.0.0.2', vrf: '', bfdStatus: 'N/A', bgpPeer: 'tor', peerLocation: '', ...NOT_NEGOTIATED }
 const UP: BgpSessionStatus = { ...TOR, bgpStatus: 'Established', message: '' }
 const makeDownState = (message: string): BgpSessionStatus => ({ ...TOR, bgpStatus: 'Active', message })
 

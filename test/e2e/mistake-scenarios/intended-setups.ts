@@ -68,9 +68,9 @@ export const INTENDED_SETUPS_ROUND: ScenarioRound = {
         await admin.waitForOutput('kubectl metallb peers', /(Established.*){3}/)
       },
       commands: [
-        { line: 'kubectl metallb doctor -v', status: 0, contains: [/Never checked.*import policy/i] },
-        { line: 'kubectl metallb explain peer filtered -v', status: 0, contains: [IMPORT_POLICY] },
-        { line: 'kubectl metallb explain service filtered -v', status: 0, contains: [IMPORT_POLICY] },
+        { line: 'kubectl metallb doctor', status: 0, contains: [/Not checked.*import policy/i] },
+        { line: 'kubectl metallb explain peer filtered', status: 0, contains: [IMPORT_POLICY] },
+        { line: 'kubectl metallb explain service filtered', status: 0, contains: [IMPORT_POLICY] },
       ],
       async verify(admin) {
         assert.deepEqual(await admin.waitForAddresses('filtered'), [formatRoutedIp(4)])

@@ -15,12 +15,12 @@ import type { DataPathAttemptOutcome } from './transport.ts'
 const PATH = { address: '192.0.2.1', node: 'a', protocol: 'layer2', nextHop: '192.0.2.1', revision: 0 } as const
 
 /** Probes ports 443 and 80 of shop/web for a minute, beside `otherCount` Services that work. */
-async function startSpeaker(replies: Map<number, DataPathAttemptOutcome>, otherCount = 0) {
+async function startSpeaker(replies: Map<number, DataPathAttemptOutcome>, otherCount = 0, hasUnprobedPort = false) {
   const clock = new SimClock()
   const events: string[] = []
   const prober = new DataPathProber({
     listTargets: (service) =>
-      (service === 'shop/web' ? [443, 80] : [22]).map((port) => ({ ...PATH, port, outcome: 'pending' })),
+      (service === 'shop/web' ? [443, 80] : [22]).map((port) => ({ ...PATH, port, hasUnprobedPort, outcome: 'pending' })),
     waitForSlot: () => sleep(clock, 200),
     transport: { hasSeenDirectServerReturn: false, probe: async ({ port }) => replies.get(port) ?? 'ok' },
     clock,
@@ -78,3 +78,14 @@ test('a speaker does not take an old success for a working port', async () => {
   await clock.advance(900_000)
   assert.deepEqual(events, ['Warning dataPathFailed', 'Warning dataPathFailed'])
 })
+
+for (const { reply, outcome, eventCount } of [
+  { reply: 'reset', outcome: 'closed', eventCount: 0 },
+  { reply: 'timeout', outcome: 'timeout', eventCount: 2 },
+] as const) {
+  test(`a speaker reports the reply "${reply}" on all TCP ports of a Service that also has UDP as "${outcome}"`, async () => {
+    const { events, listOutcomes } = await startSpeaker(new Map([80, 443].map((port) => [port, reply])), 0, true)
+    assert.deepEqual(listOutcomes(), [`443 ${outcome}`, `80 ${outcome}`])
+    assert.equal(events.length, eventCount)
+  })
+}

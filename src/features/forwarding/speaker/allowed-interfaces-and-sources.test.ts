@@ -96,7 +96,7 @@ test('listAllowedSourceRanges allows exactly the addresses of a loadBalancerSour
     const family = address.includes(':') ? 'ipv6' : 'ipv4'
     for (let length = 1; length <= ADDRESS_BITS[family]; length++) {
       const original = parseCidr(`${address}/${length}`) ?? assert.fail()
-      const ranges = listAllowedSourceRanges([` ${address}/${length} `], family, 1).ranges ?? assert.fail()
+      const ranges = listAllowedSourceRanges({ sourceRanges: [` ${address}/${length} `] }, family, 1).ranges ?? assert.fail()
       const parts = ranges.map(convertCidrToRange)
       assert.ok(ranges.every(({ prefixBits }) => prefixBits % SOURCE_PREFIX_LENGTH_STEP_BITS === 0))
       assert.ok(
@@ -117,7 +117,7 @@ const SOURCE_CASES: readonly Readonly<{ title: string; sourceRanges: string[]; e
     sourceRanges: ['10.0.0.0/8', '0.0.0.0/0'],
     expected: undefined,
   },
-  { title: 'allows no source if all ranges are of the other IP family', sourceRanges: ['::/0'], expected: [] },
+  { title: 'allows any source if all ranges are of the other IP family', sourceRanges: ['fd00::/8'], expected: undefined },
   {
     title: 'allows no source if all ranges are malformed',
     sourceRanges: ['', '10.0.0.0', '10.0.0.0/33'],
@@ -127,14 +127,14 @@ const SOURCE_CASES: readonly Readonly<{ title: string; sourceRanges: string[]; e
 ]
 for (const { title, sourceRanges, expected } of SOURCE_CASES) {
   test(`when applying loadBalancerSourceRanges to forwarded connections, listAllowedSourceRanges ${title}`, () => {
-    assert.deepEqual(listAllowedSourceRanges(sourceRanges, 'ipv4', 1).ranges?.map(formatCidr), expected)
+    assert.deepEqual(listAllowedSourceRanges({ sourceRanges }, 'ipv4', 1).ranges?.map(formatCidr), expected)
   })
 }
 
 test('connection forwarding limits the number of source range entries per Service and reports truncation', () => {
   const sourceRanges = Array.from({ length: 64 }, (_, at) => `10.${at}.0.0/17`)
   for (const ports of [1, 3, 100]) {
-    const { ranges = [], isTruncated } = listAllowedSourceRanges(sourceRanges, 'ipv4', ports)
+    const { ranges = [], isTruncated } = listAllowedSourceRanges({ sourceRanges }, 'ipv4', ports)
     assert.deepEqual([ranges.length, isTruncated], [Math.floor(MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS / ports), true])
   }
 })

@@ -374,6 +374,17 @@ const CASES: readonly ImportCase[] = [
     report: [/Found: k3s ServiceLB/, /default\/traefik: 10.0.0.1 -> 10.1.0.5: .*DNS records/],
     status: 1,
   },
+  {
+    name: 'names the reason why a Service of k3s ServiceLB would get no address',
+    input: [
+      node('a', '', '10.0.0.1'),
+      service('mqtt', '10.0.0.1'),
+      service('traefik', '10.0.0.1'),
+      object('metallb.io/v1beta1', 'IPAddressPool', 'lan', 'spec: {addresses: [10.1.0.5/32]}'),
+    ],
+    report: [/default\/mqtt: 10.0.0.1 -> 10.1.0.5: .*DNS records/, /default\/traefik: 10.0.0.1 -> none: .*pool lan is full/],
+    status: 1,
+  },
 ]
 
 registerImportCases(CASES)

@@ -14,3 +14,14 @@ for (const { name, interfaces, expected } of CASES) {
     assert.match(JSON.stringify(outcome), expected)
   })
 }
+
+for (const { name, replies, expected } of [
+  { name: 'the probing owner has too', replies: { node: 'a', hasLocalKernelReply: true }, expected: /^"unverified"$/ },
+  { name: 'the probing owner lacks', replies: { node: 'a' }, expected: /duplicateResponder/ },
+  { name: 'another node probes', replies: { hasLocalKernelReply: true }, expected: /duplicateResponder/ },
+]) {
+  test(`classifyProbeReplies judges the replies of other nodes for an address that ${name}`, () => {
+    const all = { ...NO_REPLY, nodes: ['c'], interfaces: 'all', ...replies } as const
+    assert.match(JSON.stringify(classifyProbeReplies(all, { port: 7946, getSpeakerState: () => 'native' })), expected)
+  })
+}
