@@ -1077,6 +1077,10 @@ spec:
           status:
             description: The state of the session.
             properties:
+              addressFamilies:
+                description: The negotiated address families, ipv4 and ipv6, separated
+                  by a comma; empty unless the session is established.
+                type: string
               bfdDetectionTime:
                 description: How long the router waits for a BFD packet from this
                   node, as negotiated, such as 900ms; empty unless both BGP and BFD
@@ -1388,9 +1392,10 @@ spec:
                           type: string
                         outcome:
                           description: One of ok, closed (refused while another port
-                            works), the failures timeout, reset, unreachable and intermittent,
-                            and the reasons for no verdict, which are noTcpPort, noPeerOnLink,
-                            sourceRanges, noReadyEndpoints, turnedOff and noReplyWithEbpf.
+                            works or is not probed), the failures timeout, reset,
+                            unreachable and intermittent, and the reasons for no verdict,
+                            which are noTcpPort, noPeerOnLink, sourceRanges, noReadyEndpoints,
+                            turnedOff and noReplyWithEbpf.
                           maxLength: 64
                           type: string
                         port:

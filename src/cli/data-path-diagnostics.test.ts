@@ -120,7 +120,13 @@ function buildFacts(scenario: Scenario): ClusterFacts {
   const { podPorts: ports = [{ target: 8080, result: 'refused', openPort: 80 }] } = scenario
   const probed = scenario.podPorts ? 'web' : closedTargetPort
   const udpPorts = scenario.hasUdpPort ? [{ target: 514, isUndeclared: false }] : []
-  const backends = { selector: {}, pods: [{ ...parsePodSummary({}), isReady: true }], isComplete: true, ports, udpPorts }
+  const backends = {
+    selector: {},
+    pods: [{ ...parsePodSummary({}), isReady: true }],
+    isComplete: true,
+    ports,
+    udpPorts,
+  }
   return {
     ...INSTALLED_FACTS,
     speakers: new Map(running.map((name) => [name, { drainsOnCordon: false }])),
@@ -228,7 +234,7 @@ const CASES: readonly Readonly<
     results: [buildResult('api', 'reset'), TIMEOUT, buildResult('local', 'timeout')],
     result: 'failed',
     findings: ['error Node node-3, Service shop/web, Service shop/local', 'error Service shop/api'],
-    message: /^2 Services do not connect through node-3 \(timeout/,
+    message: /^no probed Service connects through node-3 \(timeout/,
   },
   {
     name: 'a speaker reports a refused port as a failure',
@@ -448,7 +454,12 @@ const IDLE_POD_PORTS = [OPEN_PORT, { target: 443, result: 'refused', openPort: 8
 for (const { name, ...scenario } of [
   { name: 'the data path probe', results: IDLE_RESULTS },
   { name: 'the Pod check', results: [], podPorts: IDLE_POD_PORTS },
-  { name: 'the Pod check beside UDP', results: [], podPorts: [{ target: 514, result: 'refused' }] as const, hasUdpPort: true },
+  {
+    name: 'the Pod check beside UDP',
+    results: [],
+    podPorts: [{ target: 514, result: 'refused' }] as const,
+    hasUdpPort: true,
+  },
   { name: 'both', results: IDLE_RESULTS, podPorts: IDLE_POD_PORTS },
   { name: 'its undeclared name', results: [], podPorts: [OPEN_PORT, { target: 'tls', result: 'undeclared' }] as const },
 ]) {
@@ -637,10 +648,7 @@ test('doctor, status and explain keep the limits of a successful probe apart fro
   for (const lines of [check?.limits ?? [], status.limits ?? [], facts.map(({ text }) => text)])
     assert.match(lines.join(), /filters that treat outside clients differently.*only some Pods/)
   assert.doesNotMatch(renderClusterStatus(status, LAYOUT).text, /filters that/)
-  assert.match(
-    renderClusterStatus(status, LAYOUT, { verbose: true }).text,
-    /NEVER CHECKED\n {2}filters/,
-  )
+  assert.match(renderClusterStatus(status, LAYOUT, { verbose: true }).text, /NEVER CHECKED\n {2}filters/)
 })
 
 test('explain node is unhealthy only for the node through which a probe fails', async () => {

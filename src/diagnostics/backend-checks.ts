@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Diagnoses the backends of a Service: source range restrictions, Pods that are not ready, and closed target ports. */
+/** Diagnoses the backends of a Service: Pods that are not ready, and closed target ports. */
 
 import type { V1Pod } from '@kubernetes/client-node'
 import { findPodCondition, isPodReady, type Json } from '../lib/kube-json.ts'
 import { getTenantOfKey } from '../lib/tenant-fair-share.ts'
-import { getNestedList } from '../lib/unstructured.ts'
 import type { Labels } from '../model/label-selector.ts'
 import { formatList, quoteUserString, truncateName } from '../model/message-format.ts'
 import type { Node } from '../model/node/node.ts'
@@ -199,9 +198,10 @@ function formatTarget(target: number | string): string {
 
 /** A port that no Pod serves is idle if the Service may work without it, as with an HTTPS port while TLS is off. */
 function isIdlePort(port: TargetPortProbe, { ports, udpPorts = [] }: ServiceBackends): boolean {
-  const mayWork = udpPorts.some(({ isUndeclared }) => !isUndeclared) || ports.some(({ result }) => result === 'timeout')
-  const isUnserved = port.result === 'refused' || port.result === 'undeclared'
-  return isUnserved && (ports.some(({ result }) => result === 'open') || (mayWork && buildPortFact(port).ok === false))
+  const mayWork =
+    udpPorts.some(({ isUndeclared }) => !isUndeclared) ||
+    ports.some(({ result }) => result === 'open' || (result === 'timeout' && buildPortFact(port).ok === false))
+  return mayWork && (port.result === 'refused' || port.result === 'undeclared')
 }
 
 /** Reports whether the Pods refuse so many connections that a failed data path probe needs no other explanation. */
@@ -236,23 +236,11 @@ export function findClosedTargetPorts(service: string, backends: ServiceBackends
   )
 }
 
-/**
- * Returns informational messages about settings that block clients but may be intentional: loadBalancerSourceRanges and
- * refused target ports. `spec` is the Service's spec.
- */
-export function listAccessRestrictions(spec: unknown, backends: ServiceBackends | undefined): readonly string[] {
-  const ranges = getNestedList(spec, 'loadBalancerSourceRanges').map((range) => String(range).trim())
-  const isLimited = ranges.length > 0 && !ranges.some((range) => range.endsWith('/0'))
-  const refusedPorts =
-    backends?.ports.filter(
-      (port) => port.result === 'refused' && port.openPort === undefined && !isIdlePort(port, backends),
-    ) ?? []
-  return [
-    ...(isLimited
-      ? [`only clients from ${formatList(ranges)} get in: others need an entry in loadBalancerSourceRanges`]
-      : []),
-    ...refusedPorts.map((port) => buildPortFact(port).text),
-  ]
+/** Returns a remark for each target port that refuses the controller, which a filter may do on purpose. */
+export function describeRefusedPorts(backends: ServiceBackends): readonly string[] {
+  return backends.ports
+    .filter((port) => port.result === 'refused' && port.openPort === undefined && !isIdlePort(port, backends))
+    .map((port) => buildPortFact(port).text)
 }
 
 /**

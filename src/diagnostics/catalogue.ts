@@ -59,6 +59,7 @@ const ENTRIES = {
 
   // Nodes, Pods and BGP sessions.
   nodeLost: { severity: 'error' },
+  duplicateNodeAddress: { severity: 'warning' },
   nodeDrained: { severity: 'note', causedOnSameObjectBy: ['undrainForgotten'] },
   speakerMissing: { causedBy: ['speakersForbidden'] },
   speakerNotReady: { severity: 'warning', causedBy: ACCESS_PROBLEM_CODES },
@@ -77,6 +78,7 @@ const ENTRIES = {
   noLocalEndpoints: { hasPodDiagnosis: true, mayBeStale: true },
   targetPortClosed: { mayBeStale: true },
   otherLoadBalancer: { mergeBy: 'cause' },
+  unrestrictedAddress: { severity: 'warning' },
   aggregateCoversLocalService: { severity: 'warning' },
   invalidReservation: { omitsObject: true },
   addressUsedByInfrastructure: {},
@@ -94,7 +96,7 @@ const ENTRIES = {
     allowedCommand: /^sysctl -w( net\.ipv4\.conf\.[\w/@-]+\.rp_filter=2)+$/,
     pollIntervalMs: POLL_INTERVAL_MS,
   },
-  addressConflict: { severity: 'error' },
+  addressConflict: { severity: 'error', causedBy: ['duplicateNodeAddress'] },
   hostPortInUse: { severity: 'warning', expectedDuring: ['ownRestartOrDrain'], pollIntervalMs: POLL_INTERVAL_MS },
   noCarrier: { severity: 'warning', expectedDuring: ['ownRestartOrDrain'] },
   packetLoss: { severity: 'warning' },

@@ -36,7 +36,7 @@ export type DataPathSkipReason = (typeof DATA_PATH_SKIP_REASONS)[number]
 
 /**
  * `ok` means that a SYN-ACK arrived, and `pending` that there is no result yet. A failure has been confirmed. `closed` is
- * no failure: the port refuses connections, but another port of the Service works through the same node.
+ * no failure: the port refuses connections, but another port of the Service works through the same node, or is not probed.
  */
 export type DataPathOutcome = 'ok' | 'pending' | 'closed' | DataPathFailure | DataPathSkipReason
 

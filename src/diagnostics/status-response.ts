@@ -350,7 +350,7 @@ export const SERVICE_STATES = [
  * State of a Service in the status response.
  * - `Pending`: it has no address.
  * - `AddressInUse`: its address belongs to a node, a gateway, a name server or a network.
- * - `NotAnnounced`: it has an address, but no node announces it.
+ * - `NotAnnounced`: it has an address that no node announces.
  * - `Conflict`: another node or an external host replies for its address on Layer 2.
  * - `Unreachable`: it is announced, but a TCP probe through an announcing node fails.
  * - `Standby`: it has an address, but this cluster has withdrawn its routes because other clusters serve it.
@@ -380,6 +380,8 @@ export type ServiceStatusRow = Readonly<{
   remediation?: Remediation
   /** Present if a dual-stack Service keeps one address, and cannot get that of the other IP family. */
   lacksSecondAddress?: true
+  /** The address that no node announces, if the Service's other address is announced. */
+  unannouncedAddress?: string
   /** Time at which the Service entered this state, if its conditions record it. */
   since: string | null
   /** Informational notes about settings that block clients but may be intentional; absent if there are none. */
@@ -458,6 +460,8 @@ export type BgpSessionStatusRow = Readonly<{
   bfd: string
   /** Time at which the speaker reported that BFD is down while BGP is established, if that is so and known. */
   bfdDownSince?: string
+  /** The negotiated address families, such as `ipv4,ipv6`. Absent if the session is down, or they are unknown. */
+  addressFamilies?: string
   /** The negotiated timers of an established session, such as `90s`. */
   holdTime?: string
   gracefulRestartTime?: string

@@ -558,6 +558,9 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
         "status": {
          "type": "object",
          "properties": {
+          "addressFamilies": {
+           "type": "string"
+          },
           "bfdDetectionTime": {
            "type": "string"
           },

@@ -224,6 +224,8 @@ export type BGPPeerStatus = Readonly<{
 
 /** The state of the session. */
 export type BGPSessionStateStatus = Readonly<{
+  /** The negotiated address families, ipv4 and ipv6, separated by a comma; empty unless the session is established. */
+  addressFamilies?: string
   /** How long the router waits for a BFD packet from this node, as negotiated, such as 900ms; empty unless both BGP and BFD are up. */
   bfdDetectionTime?: string
   /** State of the BFD session with this router, up or down; N/A if the BGPPeer has no bfdProfile. */
@@ -312,7 +314,7 @@ export type ConfigurationStateStatus = Readonly<{
       address?: string
       /** The announcing node through which the probe was sent. */
       node?: string
-      /** One of ok, closed (refused while another port works), the failures timeout, reset, unreachable and intermittent, and the reasons for no verdict, which are noTcpPort, noPeerOnLink, sourceRanges, noReadyEndpoints, turnedOff and noReplyWithEbpf. */
+      /** One of ok, closed (refused while another port works or is not probed), the failures timeout, reset, unreachable and intermittent, and the reasons for no verdict, which are noTcpPort, noPeerOnLink, sourceRanges, noReadyEndpoints, turnedOff and noReplyWithEbpf. */
       outcome?: string
       /** The TCP port, or 0 if no probe was sent. */
       port?: number

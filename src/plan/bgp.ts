@@ -298,6 +298,8 @@ export function buildNoEndpointsResult(service: SpeakerCachedService): SkippedPl
   return buildSkippedPlan('noEndpoints', `${formatService(service)} has no endpoint that can serve, on any node`)
 }
 
+const FAMILY_HINT = 'set dualStackAddressFamily, or add a BGPPeer of that family'
+
 function explainNoPeer(ads: readonly BgpAdvertisement[], peers: readonly Peer[], { node }: PlanContext): SkippedPlan {
   if (peers.length === 0)
     return buildSkippedPlan('noPeer', `no BGPPeer selects node ${node}, so there is no session to announce on`)
@@ -312,7 +314,11 @@ function explainNoPeer(ads: readonly BgpAdvertisement[], peers: readonly Peer[],
   }
   return buildSkippedPlan(
     'noPeer',
-    `no session of node ${node} (${formatList(targeted.map(({ name }) => name))}) carries the addresses' family; ` +
-      'set dualStackAddressFamily, or add a BGPPeer of that family',
+    `no session of node ${node} (${formatList(targeted.map(({ name }) => name))}) carries the addresses' family; ${FAMILY_HINT}`,
   )
+}
+
+/** Says that no BGPPeer of the announcing nodes is configured for the IP family of an address. */
+export function describeUncarriedAddress(address: string): string {
+  return `no BGP session carries ${address}; ${FAMILY_HINT}`
 }

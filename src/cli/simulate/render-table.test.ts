@@ -55,27 +55,39 @@ test('simulate -o table shows problems, allocation errors, BGP routes and Layer 
   assert.match(announced, /layer 2: n2 on eth0, eth1/)
 })
 
+const formatWebObject = (apiVersion: string, kind: string, rest: string) =>
+  `{apiVersion: ${apiVersion}, kind: ${kind}, metadata: {name: web, namespace: metallb-system, labels: {kubernetes.io/service-name: web}}, ${rest}}`
+
 test('simulate -o table names the address of a dual-stack Service that no BGP session carries', async () => {
   const file = join(tempDir, 'dual-stack.yaml')
-  const build = (apiVersion: string, kind: string, rest: string) =>
-    `{apiVersion: ${apiVersion}, kind: ${kind}, metadata: {name: web, namespace: metallb-system, labels: {kubernetes.io/service-name: web}}, ${rest}}`
   const simulateWith = async (peer: string) => {
     const objects = [
       '{apiVersion: v1, kind: Node, metadata: {name: n1}}',
-      build('metallb.io/v1beta1', 'IPAddressPool', 'spec: {addresses: [192.0.2.1/32, "2001:db8::1/128"]}'),
-      build('metallb.io/v1beta1', 'BGPAdvertisement', 'spec: {}'),
-      build('metallb.io/v1beta2', 'BGPPeer', `spec: {myASN: 64500, peerASN: 64501, peerAddress: 10.0.0.1, ${peer}}`),
-      build(
+      formatWebObject('metallb.io/v1beta1', 'IPAddressPool', 'spec: {addresses: [192.0.2.1/32, "2001:db8::1/128"]}'),
+      formatWebObject('metallb.io/v1beta1', 'BGPAdvertisement', 'spec: {}'),
+      formatWebObject(
+        'metallb.io/v1beta2',
+        'BGPPeer',
+        `spec: {myASN: 64500, peerASN: 64501, peerAddress: 10.0.0.1, ${peer}}`,
+      ),
+      formatWebObject(
         'v1',
         'Service',
         'spec: {type: LoadBalancer, ipFamilyPolicy: RequireDualStack, clusterIPs: [10.96.0.9, "fd00::9"], ports: [{port: 80}]}',
       ),
-      build('discovery.k8s.io/v1', 'EndpointSlice', 'addressType: IPv4, endpoints: [{addresses: [10.244.0.5]}]'),
+      formatWebObject(
+        'discovery.k8s.io/v1',
+        'EndpointSlice',
+        'addressType: IPv4, endpoints: [{addresses: [10.244.0.5]}]',
+      ),
     ]
     writeFileSync(file, objects.join('\n---\n'))
     return await simulateAsTable(file)
   }
-  assert.match(await simulateWith(''), /192.0.2.1\/32 to web.*\n +not announced: noPeer: no BGP session carries 2001:db8::1;/)
+  assert.match(
+    await simulateWith(''),
+    /192.0.2.1\/32 to web.*\n +not announced: noPeer: no BGP session carries 2001:db8::1;/,
+  )
   assert.doesNotMatch(await simulateWith('dualStackAddressFamily: true'), /not announced/)
 })
 

@@ -7,6 +7,7 @@ import type { Problem } from '../../lib/config-problem.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet/fleet-annotations.ts'
+import { describeUncarriedAddress } from '../../plan/bgp.ts'
 import { describeSharers } from '../../plan/shared-nodes.ts'
 import { formatTableSection } from '../table.ts'
 import type { SimulatedService } from './allocation.ts'
@@ -117,7 +118,10 @@ function describeAnnouncements(assigned: SimulatedService, announcements: Announ
   const heading =
     shares.length === 0 ? [] : ['balanced within each subnet of --networks, if all nodes forward connections:']
   const announcementLines = [...l2Lines, ...routes, ...heading, ...shares]
-  if (announcementLines.length > 0) return announcementLines
+  const uncarried = assigned.ips
+    .filter((ip) => l2.length === 0 && !bgp.some(({ prefix }) => prefix.includes(':') === ip.includes(':')))
+    .map((ip) => `not announced: noPeer: ${describeUncarriedAddress(ip)}`)
+  if (announcementLines.length > 0) return [...announcementLines, ...uncarried]
   const cause = announcements.explainNotAnnounced(assigned)
   if (typeof cause === 'string') return [`unknown (no ${cause} in these files)`]
   return [cause ? `not announced: ${cause.reason}: ${cause.message}` : 'not announced']

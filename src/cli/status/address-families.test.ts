@@ -69,9 +69,18 @@ const RANGE_CASES = [
     ranges: ['10.0.0.0/8', 'fd00::/8'],
     text: /IPv4, only clients from 10.0.0.0\/8 get in.*IPv6, only clients from fd00::\/8 get in/,
   },
-  { name: 'IPv6 open on purpose', ranges: ['10.0.0.0/8', '::/0'], text: /over IPv4, only clients from 10.0.0.0\/8 get/ },
+  {
+    name: 'IPv6 open on purpose',
+    ranges: ['10.0.0.0/8', '::/0'],
+    text: /over IPv4, only clients from 10.0.0.0\/8 get/,
+  },
   { name: 'a range that admits everyone', ranges: ['0.0.0.0/0'], text: /^(?!.*only clients)/ },
-  { name: 'one family', ips: [IPV4], ranges: ['10.0.0.0/8', 'fd00::/8'], text: /; only clients from 10.0.0.0\/8 get in/ },
+  {
+    name: 'one family',
+    ips: [IPV4],
+    ranges: ['10.0.0.0/8', 'fd00::/8'],
+    text: /; only clients from 10.0.0.0\/8 get in/,
+  },
 ]
 for (const { name, ips = [IPV4, IPV6], ranges, open, text } of RANGE_CASES) {
   test(`status and explain ${open ? 'warn' : 'do not warn'} about the source ranges of a Service with ${name}`, async () => {
@@ -107,14 +116,14 @@ const BGP_CASES: readonly Readonly<{
     name: 'the router has not negotiated IPv6',
     peers: [{ spec: DUAL_STACK }],
     code: 'noPeer',
-    text: /no node announces 2001:db8::10 .*enable IPv6 on the router of BGPPeer tor.*128 to tor \(not negotiated/,
+    text: /no node announces 2001:db8::10 .*BGPPeer tor has not negotiated.*128 to tor \(not negotiated/,
   },
   {
     name: 'the router has not negotiated the only family of the Service',
     ips: [IPV6],
     peers: [{ spec: DUAL_STACK }],
     code: 'noPeer',
-    text: /no node announces it .*enable IPv6 on the router/,
+    text: /no node announces it .*enable it on the router/,
   },
   {
     name: 'the advertisement omits the IPv6 peer',
@@ -126,7 +135,7 @@ const BGP_CASES: readonly Readonly<{
     name: 'the IPv6 session is down',
     peers: [{}, { ...IPV6_PEER, session: { bgpStatus: 'Active', addressFamilies: '' } }],
     code: 'noSession',
-    text: /no node announces 2001:db8::10 .*the session with .* is down/,
+    text: /no node announces 2001:db8::10 .*the session with .*is down/,
   },
   { name: 'each family has a session', peers: [{}, IPV6_PEER] },
   { name: 'one session has both families', peers: [{ spec: DUAL_STACK, session: { addressFamilies: 'ipv4,ipv6' } }] },

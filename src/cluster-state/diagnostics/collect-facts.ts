@@ -144,6 +144,7 @@ export function parseSessionRow(object: CustomResource<object, BGPSessionStateSt
     state,
     bfd,
     message,
+    ...(status?.addressFamilies && { addressFamilies: status.addressFamilies }),
     ...(status?.holdTime && { holdTime: status.holdTime }),
     ...(status?.gracefulRestartTime && { gracefulRestartTime: status.gracefulRestartTime }),
     ...(status?.peerLocation === 'Local' && { isLocal: true as const }),

@@ -102,15 +102,18 @@ export function buildPerNodeExplanationSteps(service: Service, context: NodeStep
       return buildFact(null, `no BGPAdvertisement selects pool ${row.pool}`, node)
     if (!plan.announce) return buildSkipFact(node, plan, row)
     for (const { peer } of plan.routes) usedPeers.add(peer)
-    const formatSessionState = (peer: string) => {
+    const formatSessionState = (peer: string, family: string) => {
       const own = sessions.filter((one) => one.node === node && one.peer === peer)
+      if (own[0]?.addressFamilies?.includes(family) === false) return ' (not negotiated)'
       const down = own.find(({ state }) => state !== 'Established')
       if (!down) return own.some(({ isLocal }) => isLocal) ? ' (a daemon on the node; its uplink is not checked)' : ''
       const detail = row.code === 'noSession' ? '' : down.message
       return ` (${[down.state, detail].filter(Boolean).join(': ')})`
     }
     const routes = new Set(
-      plan.routes.map(({ peer, route }) => `${formatCidr(route.prefix)} to ${peer}${formatSessionState(peer)}`),
+      plan.routes.map(
+        ({ peer, route }) => `${formatCidr(route.prefix)} to ${peer}${formatSessionState(peer, route.prefix.family)}`,
+      ),
     )
     return buildAnnouncingFact(node, `send ${formatList([...routes])}`, isReported('bgp', node))
   })

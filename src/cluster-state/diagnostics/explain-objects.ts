@@ -2,7 +2,7 @@
 /** Implements `metallb explain` for addresses, pools, BGP peers and nodes. */
 
 import { isDataPathFailure } from '../../diagnostics/data-path-result.ts'
-import { buildLimitStep, type ExplainFact, ROUTER_POLICY_LIMIT } from '../../diagnostics/explain-response.ts'
+import { buildFact, type ExplainFact, ROUTER_POLICY_LIMIT } from '../../diagnostics/explain-response.ts'
 import { formatObjectLabel } from '../../diagnostics/finding.ts'
 import {
   canNodeAnnounce,
@@ -36,7 +36,7 @@ const MAX_LISTED_SERVICES = 10
 const MAX_LISTED_ADDRESSES = 32
 
 /** BGP does not tell a speaker whether its routes were accepted. */
-export const IMPORT_POLICY_STEP = buildLimitStep(ROUTER_POLICY_LIMIT)
+export const IMPORT_POLICY_STEP = { title: 'Not checked', facts: [buildFact(null, ROUTER_POLICY_LIMIT)] }
 
 /** Explains which pool contains an address and which Services or hosts use it. `ip` must be in canonical form. */
 export function explainAddress(ip: string, { view, status, explainProbe }: ExplainContext): Explanation {

@@ -221,7 +221,8 @@ function summarize(row: ServiceStatusRow, findings: readonly Finding[]): Pick<Ex
   return { summary: format(stripFixCommand(row)), ...(hasHeadline && { headline: format({ ...row, message: '' }) }) }
 }
 
-function formatSummary({ state, addresses, pool, message, announcers, check, code }: ServiceStatusRow): string {
+function formatSummary(row: ServiceStatusRow): string {
+  const { state, addresses, pool, message, announcers, check, code } = row
   const cause = message === '' ? '' : `: ${message}`
   const assigned = `${formatList(addresses)}${pool === null ? '' : ` from pool ${pool}`}`
   switch (state) {
@@ -230,7 +231,7 @@ function formatSummary({ state, addresses, pool, message, announcers, check, cod
     case 'AddressInUse':
       return `it has ${assigned}, but ${message || 'something else uses that address'}`
     case 'NotAnnounced':
-      return `it has ${assigned}, and no node announces it${cause}`
+      return `it has ${assigned}, and no node announces ${row.unannouncedAddress ?? 'it'}${cause}`
     case 'Conflict':
       return `it has ${assigned}, and clients ${code === 'addressUnresponsive' ? 'cannot reach it' : 'may reach another machine'}${cause}`
     case 'Unreachable':

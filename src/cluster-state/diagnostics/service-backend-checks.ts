@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the checks that `metallb status` runs on Service specs and on the Pods behind the Services. */
 
-import { addPodDiagnosis, listAccessRestrictions, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
+import { addPodDiagnosis, describeRefusedPorts, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
+import { describeSourceRestrictions, findUnrestrictedAddresses } from '../../diagnostics/source-restrictions.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { checkForeignAnnotations } from '../../model/service/foreign-address-annotations.ts'
@@ -51,13 +52,17 @@ export function addBackendFindings(
   view: ClusterView,
 ): ServiceStatusRow {
   const backends = all.get(row.service)
-  const remarks = listAccessRestrictions(view.services.get(row.service)?.object.spec, backends)
+  const service = view.services.get(row.service)?.service
+  const remarks = [
+    ...(service ? describeSourceRestrictions(service) : []),
+    ...(backends ? describeRefusedPorts(backends) : []),
+  ]
   const rowWithPods = addPodDiagnosis(row, backends, view.configuration.model?.nodes.values() ?? [])
   return remarks.length === 0 ? rowWithPods : { ...rowWithPods, remarks }
 }
 
-/** Returns findings for Service annotations and labels that are misspelled or meant for another load balancer. */
-export function findAnnotationMistakes(view: ClusterView): readonly Finding[] {
+/** Returns findings for settings of Services that lack their effect, such as a misspelled annotation. */
+export function findIneffectiveSettings(view: ClusterView): readonly Finding[] {
   const { services, unreadable } = view
   const { model } = view.configuration
   const findPool = model ? (ip: Ip) => model.poolIndex.find(ip) : undefined
@@ -68,7 +73,7 @@ export function findAnnotationMistakes(view: ClusterView): readonly Finding[] {
     })
   return [...services.values()].flatMap(({ service }) =>
     service.type === 'LoadBalancer'
-      ? [...checkUnknownAnnotations(service), ...checkForeign(service)]
+      ? [...checkUnknownAnnotations(service), ...checkForeign(service), ...findUnrestrictedAddresses(service)]
       : checkServiceType(service),
   )
 }

@@ -63,10 +63,11 @@ import { findAddressConflicts } from './address-conflicts.ts'
 import { DIAGNOSTICS_FEATURES } from './features.ts'
 import { checkNonServiceAddressConflict, collectNonServiceAddresses } from './non-service-addresses.ts'
 import { buildReservationRows } from './reservation-status-rows.ts'
-import { addBackendFindings, findAnnotationMistakes, listLocalServices } from './service-backend-checks.ts'
+import { addBackendFindings, findIneffectiveSettings, listLocalServices } from './service-backend-checks.ts'
 import { buildAnnouncementPlannerInput, getDrainOnCordonPolicy } from './service-dry-run.ts'
 import { createRemediationResolver } from './service-remediation.ts'
 import type { StatusSources } from './status-sources.ts'
+import { markUnannouncedAddress } from './unannounced-addresses.ts'
 
 /** Reasons of the AddressAssigned condition that concern the whole Service, and not one of its addresses. */
 const WHOLE_SERVICE_REASONS: ReadonlySet<string> = new Set([
@@ -152,7 +153,7 @@ async function collectFindings(sources: StatusSources) {
     mayBgpBeSampled: mayBgpStatusesBeSampled(overview),
     unconfirmedServices: view.listUnconfirmedServices?.() ?? [],
     controllerFindings: view.getFindings?.(),
-    unknownAnnotations: findAnnotationMistakes(view),
+    ineffectiveSettings: findIneffectiveSettings(view),
     certificate: sources.certificate?.() ?? null,
     accessReports: [
       ...(cluster.accessReports ?? []),
@@ -183,7 +184,13 @@ function buildOverview({ view, cluster, leader, nowMs }: StatusSources): Cluster
   const nodeRows = buildNodeRows(view, { speakers, stalled, announcers })
   const nodes = addNodeMaintenance(nodeRows, { rollout, states: states ?? [], nowMs })
   const rows = markDeadSpeakerServicesNotAnnounced(buildServiceRows(view, announcers), nodes)
-  const services = rows.toSorted(compareServiceRows)
+  const bgp = {
+    view,
+    sessions: Map.groupBy(sessions ?? [], ({ node }) => node),
+    isSampled: mayBgpStatusesBeSampled({ services: rows, nodes }),
+  }
+  const hasPeers = findUnreadableReason(view, 'Node', 'BGPPeer') === undefined
+  const services = rows.map((row) => (hasPeers ? markUnannouncedAddress(row, bgp) : row)).toSorted(compareServiceRows)
   const reports = { nodes, services, states: states ?? [], model: configuration.model, speakers }
   const summaries: Partial<ClusterOverview> = {}
   if (hasReports) for (const feature of DIAGNOSTICS_FEATURES) Object.assign(summaries, feature.summarize?.(reports))
@@ -342,7 +349,7 @@ function buildServiceRows(view: ClusterView, announcers: AnnouncersByService): r
 
 /**
  * Builds the status row of a Service with its most severe problem. An address that another host uses comes first,
- * because it harms that host.
+ * because it harms that host, unless another load balancer has written it.
  */
 function buildCheckedServiceRow(
   entry: CachedService,
@@ -353,7 +360,9 @@ function buildCheckedServiceRow(
   const current = updateStatusFromConfig(entry, model)
   const row = buildServiceRow({ ...entry, current }, announcers)
   const problem =
-    row.state === 'Pending' ? null : checkNonServiceAddressConflict(entry.service, view.getExcludedAddresses(), model)
+    row.state === 'Pending' || row.code === OTHER_LOAD_BALANCER_REASON
+      ? null
+      : checkNonServiceAddressConflict(entry.service, view.getExcludedAddresses(), model)
   return problem
     ? {
         ...row,
@@ -428,6 +437,6 @@ export function buildServiceRow(
 }
 
 /** Reports whether the cluster is so large that only one of the nodes that announce a Service by BGP may report it. */
-function mayBgpStatusesBeSampled({ services, nodes }: ClusterOverview): boolean {
+function mayBgpStatusesBeSampled({ services, nodes }: Pick<ClusterOverview, 'services' | 'nodes'>): boolean {
   return services.length * nodes.length > MAX_PER_NODE_BGP_STATUSES / 2
 }

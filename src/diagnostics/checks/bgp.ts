@@ -4,6 +4,7 @@
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { formatList } from '../../model/message-format.ts'
 import { BFD_DOWN_GRACE_MS, describeBfdDown } from '../bfd-down.ts'
+import { ROUTER_POLICY_LIMIT } from '../explain-response.ts'
 import { createFinding, type Finding } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { checkBgpSession, checkNodeStatus, listNodeOptOutReasons } from '../status-findings.ts'
@@ -44,7 +45,7 @@ function checkSessions(snapshot: ClusterSnapshot): CheckOutcome {
   return {
     findings: sessions.flatMap((row) => checkSession(row, nodesByName.get(row.node), workingPeers) ?? []),
     summary: `${established.length} of ${sessions.length} established`,
-    notChecked: localPeers.length > 0 ? [uplink] : [],
+    notChecked: [...(localPeers.length > 0 ? [uplink] : []), ...(established.length > 0 ? [ROUTER_POLICY_LIMIT] : [])],
     verified: `${formatPluralizedCount(established.length, 'BGP session')} established`,
   }
 }

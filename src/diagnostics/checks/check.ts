@@ -39,8 +39,8 @@ export type FullSnapshot = ClusterFacts &
     lintContext: LintContext
     /** Findings about Services that use a pool address that the controller did not allocate to them. */
     addressConflicts: readonly Finding[]
-    /** Findings about Service annotations and labels that have no effect, usually because of a typo. */
-    unknownAnnotations: readonly Finding[]
+    /** Findings about annotations, labels and source ranges of Services that lack their effect. */
+    ineffectiveSettings: readonly Finding[]
     /** The cached Services, without those of other load balancer classes. */
     serviceObjects?: readonly KubeObject[]
     /** The Services for which the leader has long seen neither an announcement nor a reason for its absence. */

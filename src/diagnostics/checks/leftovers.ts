@@ -4,8 +4,9 @@
 import { findCondition, type KubeObject } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
-import { parseInterfaceAddresses } from '../../model/node/node-network.ts'
+import { parseInterfaceAddresses, parseReportedNetworks } from '../../model/node/node-network.ts'
 import { parseIp } from '../../net/ip.ts'
+import { isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
 import { createFinding, type Finding } from '../finding.ts'
 import { quoteShellArgument } from '../suggested-object-edit.ts'
@@ -81,11 +82,22 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
   const usesByAddress = Map.groupBy(uses, ({ address }) => address)
   // A speaker may be compromised, so its report must not yield a command that removes the address of a node.
   const nodeAddresses = new Set(snapshot.overview.nodes.flatMap(({ addresses }) => addresses))
+  const states = listLiveSpeakerStates(snapshot)
+  const networks = states
+    .flatMap(({ status }) => parseReportedNetworks(status))
+    .flatMap(({ prefix }) => parseCidr(prefix) ?? [])
+  const holders = Map.groupBy(
+    states.flatMap(({ status }) => parseInterfaceAddresses(status)),
+    ({ address }) => address,
+  )
   const isServiceAddress = (address: string) => {
     const ip = usesByAddress.has(address) && parseIp(address)
-    return !!ip && poolIndex.find(ip) !== undefined && !nodeAddresses.has(address)
+    if (!ip || !poolIndex.find(ip) || nodeAddresses.has(address)) return false
+    // A provider routes a floating address to one of the nodes, which all have it on purpose.
+    const isRouted = networks.length > 0 && !networks.some((network) => isIpInCidrPrefix(network, ip))
+    return !isRouted || (states.length > 1 && holders.get(address)?.length === 1)
   }
-  return listLiveSpeakerStates(snapshot).flatMap((state): readonly Finding[] => {
+  return states.flatMap((state): readonly Finding[] => {
     const { node } = state
     const found = parseInterfaceAddresses(state.status).filter(({ address }) => isServiceAddress(address))
     if (found.length === 0 || !nodes.has(node)) return []

@@ -6,6 +6,7 @@ import type { FixedSeverityCode } from '../catalogue.ts'
 import { readUncordonTime } from '../drain-report.ts'
 import { createFinding, type Finding } from '../finding.ts'
 import { checkNodeStatus } from '../status-findings.ts'
+import type { NodeStatusRow } from '../status-response.ts'
 import {
   type CheckOutcome,
   type ClusterSnapshot,
@@ -91,7 +92,21 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   )
   const drained = expectedNodes.filter((node) => node.drained !== null).length
   const summary = `${running.length} of ${expectedNodes.length} ready with a running speaker`
-  return { findings, summary: drained === 0 ? summary : `${summary}, ${drained} drained` }
+  return {
+    findings: [...findings, ...findDuplicateAddresses(running)],
+    summary: drained === 0 ? summary : `${summary}, ${drained} drained`,
+  }
+}
+
+/** Speakers find each other by the first InternalIP, and take a peer with their own address for themselves. */
+function findDuplicateAddresses(nodes: readonly NodeStatusRow[]): readonly Finding[] {
+  return [...Map.groupBy(nodes, ({ addresses }) => addresses[0])].flatMap(([address, group]) => {
+    if (!address || group.length === 1) return []
+    const message = `these Nodes have the same InternalIP ${address}, so their speakers cannot find each other, and all answer for the same Services; start each kubelet with --node-ip set to an address of its own`
+    return createFinding('duplicateNodeAddress', message, {
+      concerns: group.map(({ name }) => `Node ${name}` as const),
+    })
+  })
 }
 
 /** Lists a Node's taints, except those about its conditions, which every DaemonSet tolerates or outlasts. */

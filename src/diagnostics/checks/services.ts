@@ -47,8 +47,8 @@ export const SERVICE_CHECKS: readonly DoctorCheck[] = [
   { group: 'services', subject: 'Address allocation', run: checkAllocation },
   {
     group: 'services',
-    subject: 'Service annotations',
-    run: ({ unknownAnnotations }) => summarizeServices(unknownAnnotations),
+    subject: 'Service annotations and source ranges',
+    run: ({ ineffectiveSettings }) => summarizeServices(ineffectiveSettings),
   },
   {
     group: 'services',

@@ -8,7 +8,6 @@ import {
   defineCheck,
 } from '../../diagnostics/checks/check.ts'
 import { listLiveSpeakerStates } from '../../diagnostics/checks/speaker-reports.ts'
-import { ROUTER_POLICY_LIMIT } from '../../diagnostics/explain-response.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import { hasOutdatedCrd } from '../../diagnostics/speaker-findings.ts'
 import { formatDataPathSummary } from '../../diagnostics/status-response.ts'
@@ -52,7 +51,6 @@ function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOu
   } = snapshot
   const { services, dataPath: counts } = overview
   const isAnnounced = services.some(({ state }) => state === 'Announced')
-  const usesBgp = services.some(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'bgp'))
   const isIncomplete = counts ? counts.pending > 0 : isAnnounced
   const names = unprobed?.length ? `: ${formatList(unprobed)}` : ''
   const detail = unprobed ? names : ', which doctor --probe probes now'
@@ -60,7 +58,7 @@ function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOu
     ...skipped,
     ...(isIncomplete ? [`the data paths that are not probed yet${detail}; ${explainPendingDataPaths(counts)}`] : []),
   ]
-  const limits = [...(counts?.ok ? [PROBE_LIMITS] : []), ...(usesBgp ? [ROUTER_POLICY_LIMIT] : [])]
+  const limits = counts?.ok ? [PROBE_LIMITS] : []
   const summary = counts ? formatDataPathSummary(counts) : 'no speaker has reported a probe yet'
   if (findings.length > 0) return { findings, summary, notChecked: [...notChecked, ...errors], limits }
   if (errors.length > 0) return { unknown: errors.join('; '), notChecked, limits }

@@ -24,6 +24,8 @@ import type { CurrentDataPathResults } from './results.ts'
 export type DataPathServiceFacts = Readonly<{
   /** Whether the check of the Service's Pods has found a closed targetPort that explains any failed probe. */
   hasClosedTargetPort(service: string): boolean
+  /** Whether the controller has tried the Service's Pods, and none has accepted a connection. */
+  hasSilentPods(service: string): boolean
   /** Whether the Service has `externalTrafficPolicy: Local`, so that its Pods can tell the probing node from a client. */
   keepsClientAddress(service: string): boolean
   /** Whether the Service has direct server return, so that nodes reply from an address that they may not announce. */
@@ -61,7 +63,7 @@ export function diagnoseDataPath(
       !facts.hasClosedTargetPort(failure.service) &&
       !facts.getPolicyVerdict(failure)?.policy,
   )
-  const byNode = [...Map.groupBy(suspects, ({ node }) => node).values()]
+  const byNode = [...Map.groupBy(suspects, ({ node, outcome }) => `${node} ${outcome}`).values()]
   const ofBrokenNodes = byNode.filter((ofNode) => isNodeTheCause(ofNode, successes))
   const explained = new Set(ofBrokenNodes.flat())
   const byService = Map.groupBy(
@@ -181,7 +183,11 @@ function buildServiceFinding(
   const unread = nameUnreadPolicy(first, facts)
   const isIsolated = outcome !== 'reset' && nodes.every((node) => successes.nodes.has(node))
   const suspect = verdict?.policy ? `the NetworkPolicy ${verdict.policy}` : isIsolated && unread
-  const hint = isIsolated && outcome !== 'intermittent' ? `; ${ENDPOINTS_HINT}` : ''
+  const isAlwaysIsolated = isIsolated && outcome !== 'intermittent'
+  // A host firewall sees the source of a probe before kube-proxy masquerades it.
+  const mayBeFirewall = isAlwaysIsolated && !verdict?.policy && !facts.hasSilentPods(service)
+  const hint = isAlwaysIsolated ? `; ${ENDPOINTS_HINT}` : ''
+  const firewallHint = mayBeFirewall ? `; a firewall may block only the probes: ${DATA_PATH_OPT_OUT_HINT}` : ''
   const causes =
     describePolicyCause(verdict, facts) ??
     (suspect
@@ -190,6 +196,7 @@ function buildServiceFinding(
   // A filter that can tell the probe from a client may drop or reject it on purpose.
   const blocksClients = verdict?.type === 'noClients' && !facts.mayHavePluginPolicies
   const mayBeIntended =
+    mayBeFirewall ||
     verdict?.type === 'outsideOnly' ||
     (facts.keepsClientAddress(service) && outcome !== 'intermittent' && !blocksClients)
   const concerns = [`Service ${service}`] as const
@@ -197,7 +204,7 @@ function buildServiceFinding(
     {
       ...BASE,
       severity: mayBeIntended ? 'warning' : 'error',
-      message: `${address}: ${symptom}; ${causes}`,
+      message: `${address}: ${symptom}; ${causes}${firewallHint}`,
       ...(failures.every((one) => one.outcome === 'intermittent') && {
         sharedMessage: `some connections through ${formatList(nodes)} fail; ${causes}`,
         // With the policy Cluster, the lossy link may also be that of a Pod's node, which can be any.

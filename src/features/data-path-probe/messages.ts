@@ -45,7 +45,7 @@ export function describeUnprobedPorts(ports: readonly ServicePort[]): string | n
 
 export const UNPROBED_PORTS_REASON = 'UDP and SCTP ports, and TCP ports after the first four, are not probed'
 
-/** The way out for a Service with `externalTrafficPolicy: Local` that rejects the probes on purpose. */
+/** The way out if a firewall, or a policy of a `Local` Service, rejects the probes on purpose. */
 export const DATA_PATH_OPT_OUT_HINT = `if it admits only outside clients on purpose, annotate the Service with ${DATA_PATH_PROBE_ANNOTATION}=false`
 
 /** The way out with `Cluster`. Admitting the nodes is none, because an overlay masquerades to the tunnel's address. */
@@ -64,7 +64,7 @@ export function describeDataPathFailure(
 
 /** Describes the outcome `closed`. */
 export function describeClosedPort(port: number): string {
-  return `port ${port} refuses connections, while another port works`
+  return `port ${port} refuses connections, but the Service has other ports`
 }
 
 /**

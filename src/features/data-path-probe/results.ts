@@ -120,8 +120,8 @@ export function getCountField(outcome: Exclude<DataPathOutcome, 'closed'>): Coun
 }
 
 /** Any other state has a cause that is reported already, and that also explains a failed probe. */
-function isAnnounced({ state }: ServiceStatusRow): boolean {
-  return state === 'Announced' || state === 'RequestRejected'
+function isAnnounced({ state, unannouncedAddress }: ServiceStatusRow): boolean {
+  return state === 'Announced' || state === 'RequestRejected' || unannouncedAddress !== undefined
 }
 
 /** Returns the announcers of a Service, and the nodes over which its Layer 2 owner balances it. */
@@ -139,7 +139,7 @@ function createAnnouncerFilter({ services, mayBgpBeSampled }: Cluster): (result:
   const rows = new Map(services.filter(isAnnounced).map((row) => [row.service, row]))
   return ({ service, address, protocol, node }) => {
     const row = rows.get(service)
-    if (!row?.addresses.includes(address)) return false
+    if (!row?.addresses.includes(address) || address === row.unannouncedAddress) return false
     const isAnyNode = protocol === 'bgp' && mayBgpBeSampled
     return listProbedNodes(row).some((one) => one.protocol === protocol && (isAnyNode || one.node === node))
   }

@@ -3,8 +3,12 @@ import type { CodeDescriptions } from '../../diagnostics/code-description.ts'
 
 /** The codes of the findings about ARP/NDP probes. */
 export const L2_PROBE_CODES = {
-  duplicateResponder: { severity: 'error', causedOnSameObjectBy: ['leftoverAddress'] },
+  duplicateResponder: {
+    severity: 'error',
+    causedBy: ['duplicateNodeAddress'],
+    causedOnSameObjectBy: ['leftoverAddress'],
+  },
   addressUnresponsive: { severity: 'error' },
-  proxyArp: { severity: 'warning' },
+  proxyArp: { severity: 'warning', causedOnSameObjectBy: ['duplicateNodeAddress'] },
   probesSkipped: { severity: 'warning' },
 } as const satisfies CodeDescriptions

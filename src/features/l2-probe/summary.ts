@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges the results of the speakers' ARP/NDP probes into the controller's view of Services. */
 
+import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { type L2ProbeSummary, NO_PROBE_REPORTED, type ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
@@ -76,6 +77,7 @@ export function createProbeResultMerger(
     const ip = row.addresses.find((item) => failures.has(item))
     const failure = failures.get(ip ?? '')
     if (!failure) return { ...row, ...getProbeResult(row) }
+    if (row.code === OTHER_LOAD_BALANCER_REASON) return row
     if (row.state !== 'Announced' && row.state !== 'Assigned' && row.state !== 'RequestRejected') return row
     const state = failure.code === 'addressUnresponsive' ? 'NotAnnounced' : 'Conflict'
     return { ...row, state, code: failure.code, message: `${ip}: ${failure.message}`, since: null }

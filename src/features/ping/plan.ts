@@ -3,12 +3,11 @@
  * Plans which addresses answer ping, and for which clients (docs/guides/ping.md). All nodes answer for an address that
  * any node announces, so that a failover needs no rule change and Pods on every node get a reply.
  */
-import { findTruncatedField } from '../../lib/cached-field-size-limits.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import type { SpeakerCachedService } from '../../model/service/service.ts'
-import { listSourceRanges } from '../../model/service/source-ranges.ts'
+import { findSourceRestriction, listSourceRanges } from '../../model/service/source-ranges.ts'
 import { type Ip, type IpFamily, parseIp } from '../../net/ip.ts'
-import { type Cidr, parseCidr } from '../../net/prefix.ts'
+import type { Cidr } from '../../net/prefix.ts'
 import type { BgpPlan } from '../../plan/bgp.ts'
 import { buildPeerRoutes } from '../../plan/bgp-routes.ts'
 import { findServiceAdvertisements, resolveAssignedAddresses } from '../../plan/eligibility.ts'
@@ -72,14 +71,7 @@ function isAnnouncedByAnyNode(
   })
 }
 
-/**
- * Returns the clients of one IP family that may ping a Service. As in kube-proxy, a list without a range of that family
- * admits all of them. That does not apply if a part of the list is unknown or malformed.
- */
+/** Returns the clients of one IP family that may ping a Service. */
 export function listPingSources(service: SpeakerCachedService, family: IpFamily): readonly Cidr[] {
-  const parsed = listSourceRanges(service).map(parseCidr)
-  const ranges = parsed.filter((range): range is Cidr => range?.family === family)
-  const isIncomplete =
-    parsed.includes(undefined) || findTruncatedField(service, 'spec.loadBalancerSourceRanges') !== undefined
-  return ranges.length > 0 || isIncomplete ? ranges : ANY_SOURCE[family]
+  return findSourceRestriction(service, family, listSourceRanges(service)) ?? ANY_SOURCE[family]
 }

@@ -222,11 +222,11 @@ test('trimServiceForSpeaker keeps announcement fields, unknown fields and unknow
   )
 })
 
-test('trimServiceForSpeaker keeps the source ranges and the numbers of the first 4 TCP ports for data path probes', () => {
+test('trimServiceForSpeaker keeps the source ranges and the first 4 TCP ports and one other for data path probes', () => {
   const ports = [{ port: 53, protocol: 'UDP' }, ...[1, 2, 3, 4, 5].map((port) => ({ port, nodePort: 30_000 + port }))]
   const loadBalancerSourceRanges = ['10.0.0.0/8']
   assert.deepEqual(trimServiceForSpeaker(buildService({ ports, loadBalancerSourceRanges })).spec, {
-    ports: [{ port: 1 }, { port: 2 }, { port: 3 }, { port: 4 }],
+    ports: [{ port: 53, protocol: 'UDP' }, { port: 1 }, { port: 2 }, { port: 3 }, { port: 4 }],
     loadBalancerSourceRanges,
   })
 })
@@ -238,10 +238,10 @@ test('trimServiceForSpeaker keeps 101 ports with their protocols for traffic met
   })
 })
 
-test('trimServiceForSpeaker keeps the first 100 TCP ports for connection forwarding', () => {
+test('trimServiceForSpeaker keeps the first 100 TCP ports for connection forwarding, and one other', () => {
   const ports = Array.from({ length: 1000 }, (_, at) => ({ port: at + 1, ...(at < 5 && { protocol: 'UDP' }) }))
   assert.deepEqual(trimServiceForSpeaker(buildService({ ports }), { keepsPorts: true }).spec, {
-    ports: ports.slice(5, 105),
+    ports: [ports[0], ...ports.slice(5, 105)],
   })
 })
 

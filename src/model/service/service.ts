@@ -122,6 +122,8 @@ function selectPortFields(spec: unknown, { keepsPorts, keepsAllProtocols }: Serv
   const ranges = getNestedList(spec, 'loadBalancerSourceRanges')
   const all = getNestedList(spec, 'ports')
   const needed = new Set(keepsPorts ? selectConnectionForwardingPorts(all) : selectDataPathProbePorts(all))
+  // A refused probe is judged by whether the Service has another port.
+  needed.add(all.find((port) => !needed.has(port)))
   // One port beyond the limit is kept, so that the speaker can report that some are not counted.
   const ports = all
     .filter((port, index) => needed.has(port) || (keepsAllProtocols && index <= MAX_TRAFFIC_METRICS_PORTS))

@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the source ranges of a Service from its spec or from the older annotation. */
-import { CACHED_FIELD_SIZE_LIMITS } from '../../lib/cached-field-size-limits.ts'
+import { CACHED_FIELD_SIZE_LIMITS, findTruncatedField } from '../../lib/cached-field-size-limits.ts'
 import { SOURCE_RANGES_ANNOTATION } from '../../lib/kube-object.ts'
+import type { IpFamily } from '../../net/ip.ts'
+import { type Cidr, parseCidr } from '../../net/prefix.ts'
 import type { SpeakerCachedService } from './service-types.ts'
+
+export type WithSourceRanges = Pick<SpeakerCachedService, 'sourceRanges' | 'truncated'>
 
 const MAX_RANGES = CACHED_FIELD_SIZE_LIMITS['spec.loadBalancerSourceRanges'].items
 
@@ -14,4 +18,22 @@ export function listSourceRanges({ sourceRanges, annotations }: SpeakerCachedSer
   if (sourceRanges) return sourceRanges.map((range) => range.trim())
   const text = annotations[SOURCE_RANGES_ANNOTATION]?.trim()
   return text ? text.split(',', MAX_RANGES + 1).map((range, at) => (at < MAX_RANGES ? range.trim() : '…')) : []
+}
+
+/**
+ * Returns the source ranges to which the clients of one IP family are restricted, or undefined if all of them get in.
+ * As in kube-proxy, a list without a range of that family admits all. If a part of the list is unknown or malformed,
+ * the result may admit fewer clients than kube-proxy, never more.
+ */
+export function findSourceRestriction(
+  service: WithSourceRanges,
+  family: IpFamily,
+  texts = service.sourceRanges ?? [],
+): readonly Cidr[] | undefined {
+  // The API server allows spaces around a range.
+  const parsed = texts.map((text) => parseCidr(text.trim()))
+  const ranges = parsed.filter((range): range is Cidr => range?.family === family)
+  if (ranges.some(({ prefixBits }) => prefixBits === 0)) return undefined
+  const isIncomplete = parsed.includes(undefined) || findTruncatedField(service, 'spec.loadBalancerSourceRanges')
+  return ranges.length > 0 || isIncomplete ? ranges : undefined
 }

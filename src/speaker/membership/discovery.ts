@@ -14,11 +14,14 @@ import { lenientObject, listOf, RawText } from '../../model/schema.ts'
 import { formatIp, type Ip, isSameIp, parseIp } from '../../net/ip.ts'
 import type { SocketAddress } from '../../net/socket-interfaces.ts'
 
+/** The memberlist address of a speaker, and the name of its node if that is known. */
+export type DiscoveredSpeaker = SocketAddress & Readonly<{ node?: string }>
+
 export type SpeakerDiscovery = Readonly<{
   /**
    * Returns the memberlist addresses of all known peer speakers. It never rejects, and resolves within about a second.
    */
-  listPeers(): Promise<readonly SocketAddress[]>
+  listPeers(): Promise<readonly DiscoveredSpeaker[]>
 }>
 
 export type SpeakerDiscoveryOptions = Readonly<{
@@ -75,10 +78,12 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
     this.#options = options
   }
 
-  async listPeers(): Promise<readonly SocketAddress[]> {
+  async listPeers(): Promise<readonly DiscoveredSpeaker[]> {
     const { clock, nodes, port, local } = this.#options
     if (clock.monotonicMs() >= this.#nextListMs) this.#refreshing ??= this.#refresh()
     if (this.#refreshing) await awaitWithTimeout(clock, LIST_WAIT_MS, this.#refreshing)
+    // The Nodes may have been unknown when the Pods were listed.
+    this.#pods &&= omitNodeAddresses(this.#pods, nodes())
     return selectPeerAddresses(
       this.#pods ? addNodeAddresses(this.#pods, nodes()) : listNodeAddresses(nodes()),
       port,
@@ -87,9 +92,9 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
   }
 
   async #refresh(): Promise<void> {
-    const { clock, nodes, log } = this.#options
+    const { clock, log } = this.#options
     try {
-      this.#pods = omitNodeAddresses(await this.#listPods(), nodes())
+      this.#pods = await this.#listPods()
       this.#nextListMs = clock.monotonicMs() + RELIST_INTERVAL_MS
       if (this.#lastErrorCode !== '') log.info('speaker Pods can be listed again', {})
       this.#lastErrorCode = ''
@@ -180,13 +185,13 @@ function selectPeerAddresses(
   entries: readonly NodeAddresses[],
   port: number,
   local: SpeakerDiscoveryOptions['local'],
-): readonly SocketAddress[] {
+): readonly DiscoveredSpeaker[] {
   const family = local.address.includes(':') ? 'ipv6' : 'ipv4'
-  const others = new Set<string>()
+  const others = new Map<string, string>()
   for (const { node, addresses } of entries) {
     const ip = node === local.node ? undefined : addresses.find((one) => one.family === family)
-    if (ip) others.add(formatIp(ip))
+    if (ip) others.set(formatIp(ip), node)
   }
   others.delete(local.address)
-  return [...others].map((address) => ({ address, port }))
+  return [...others].map(([address, node]) => ({ address, port, node }))
 }

@@ -41,7 +41,8 @@ test('MemberlistJoinLoop contacts 40 unresponsive speakers within two seconds, s
 })
 
 test('MemberlistJoinLoop does not miss a speaker that is a member at another address than the discovered one', async () => {
-  const moved: Partial<MemberView> = { name: 'b', address: '10.0.0.22', port: 7946, state: 'alive' }
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the join loop reads only these fields
+  const moved = { name: 'b', address: '10.0.0.22', port: 7946, state: 'alive' } as MemberView
   const joinLoop = new MemberlistJoinLoop({
     node: 'a',
     clock: new SimClock(),
@@ -51,7 +52,7 @@ test('MemberlistJoinLoop does not miss a speaker that is a member at another add
     },
     onDiscovered: () => {},
     gossip: {
-      members: () => [moved as MemberView],
+      members: () => [moved],
       counters: (): MemberlistCounters => assert.fail('all joins succeed'),
       join: async (batch) => batch.length,
     },

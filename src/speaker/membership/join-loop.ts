@@ -9,7 +9,7 @@ import { runInBackground } from '../../lib/background-task.ts'
 import { awaitWithTimeout, type Clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { SocketAddress } from '../../net/socket-interfaces.ts'
-import type { SpeakerDiscovery } from './discovery.ts'
+import type { DiscoveredSpeaker, SpeakerDiscovery } from './discovery.ts'
 
 const BACKOFF_MS = [500, 1000, 2000, 4000, 8000, 15_000, 30_000]
 const JOIN_INTERVAL_MS = 60_000
@@ -40,7 +40,7 @@ export type MemberlistJoinLoopOptions = Readonly<{
 export class MemberlistJoinLoop {
   readonly #options: MemberlistJoinLoopOptions
   /** The speaker addresses that discovery last returned. */
-  #discovered: readonly SocketAddress[] = []
+  #discovered: readonly DiscoveredSpeaker[] = []
   /** Number of consecutive rounds that did not reach all speakers. */
   #failures = 0
   /** Number of unreadable gossip messages at the last check. */
@@ -89,13 +89,16 @@ export class MemberlistJoinLoop {
     this.#timer = clock.after(delayMs, () => runInBackground('joining peer speakers', this.run()))
   }
 
-  /** Returns the discovered speaker addresses at which the memberlist has no member. */
+  /** Returns the addresses of the discovered speakers that are no members, not even at a newer address. */
   listMissing(): readonly string[] {
     const members = this.#options.gossip.members().filter(({ name }) => name !== this.#options.node)
     // A leaving speaker keeps replying to ARP/NDP until its peers have taken over.
     const known = members.filter((member) => isLiveMember(member) || member.state === 'left')
     const present = new Set(known.map(({ address }) => address))
-    return this.#discovered.flatMap(({ address }) => (present.has(address) ? [] : [address]))
+    const names = new Set(known.map(({ name }) => name))
+    return this.#discovered.flatMap(({ address, node = '' }) =>
+      present.has(address) || names.has(node) ? [] : address,
+    )
   }
 
   /**

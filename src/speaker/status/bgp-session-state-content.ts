@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Computes the content of the BGPSessionState objects, one per node and BGPPeer. Fields and values match frr-k8s's kind
- * of the same name; `bgpPeer`, `peerLocation`, `message` and the timers are extensions. Performs no I/O;
+ * of the same name; `bgpPeer`, `peerLocation`, `addressFamilies`, `message` and the timers are extensions. Performs no I/O;
  * bgp-session-state-reconciler.ts writes the objects.
  */
 import { createHash } from 'node:crypto'
@@ -28,6 +28,7 @@ const FIELDS = [
   'bfdStatus',
   'bgpPeer',
   'peerLocation',
+  'addressFamilies',
   'message',
   ...TIMERS,
 ] as const
@@ -58,6 +59,7 @@ export function buildSessionStates(stats: BgpPeerStats): ReadonlyMap<string, Bgp
       bfdStatus: peer.bfdProfile === null ? 'N/A' : isUp ? 'up' : 'down',
       bgpPeer: getBgpPeerNameOfSession(view.name),
       peerLocation: isLocal?.(view.name) ? 'Local' : '',
+      addressFamilies: view.session.state === 'Established' ? view.session.families.join() : '',
       message: conflicts?.().get(view.name) ?? getStatusMessage(view, stats),
       ...readTimers(view, bfdSessions.get(view.name)),
       ...(omittedCapabilities.length > 0 && { omittedCapabilities }),
@@ -78,6 +80,7 @@ export function parseBgpSessionStateStatus(status: unknown): BgpSessionStatus | 
     bfdStatus: '',
     bgpPeer: '',
     peerLocation: '',
+    addressFamilies: '',
     message: '',
   }
   if (texts.every(([, text]) => text === '')) return null

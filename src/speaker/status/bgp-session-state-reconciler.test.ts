@@ -84,7 +84,15 @@ test("buildSessionStates reports the router's detection time, and graceful resta
 })
 
 const NOT_NEGOTIATED = { addressFamilies: '', holdTime: '', bfdDetectionTime: '', gracefulRestartTime: '' }
-const TOR = { node: 'n', peer: '10.0.0.2', vrf: '', bfdStatus: 'N/A', bgpPeer: 'tor', peerLocation: '', ...NOT_NEGOTIATED }
+const TOR = {
+  node: 'n',
+  peer: '10.0.0.2',
+  vrf: '',
+  bfdStatus: 'N/A',
+  bgpPeer: 'tor',
+  peerLocation: '',
+  ...NOT_NEGOTIATED,
+}
 const UP: BgpSessionStatus = { ...TOR, bgpStatus: 'Established', message: '' }
 const makeDownState = (message: string): BgpSessionStatus => ({ ...TOR, bgpStatus: 'Active', message })
 

@@ -116,13 +116,9 @@ test("the UI's timeline has a time axis that starts at the oldest change", async
   await page.close()
 })
 
-test('the UI folds away what it cannot check in any cluster', async () => {
+test("the UI says that it cannot check a router's import policy", async () => {
   const page = await openPage(`${uiUrl}#peer/tor-b`)
-  const limit = page.locator('#answer p', { hasText: 'Whether the router accepts the routes' })
-  await limit.waitFor({ state: 'attached' })
-  assert.equal(await limit.isVisible(), false)
-  await page.getByText('Never checked').click()
-  await limit.waitFor()
+  await page.locator('#answer li', { hasText: 'whether the router accepts the routes' }).waitFor()
   await page.close()
 })
 

@@ -46,6 +46,7 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
       const pods = backends.get(service)
       return pods !== undefined && explainsFailedConnections(pods)
     },
+    hasSilentPods: (service) => backends.get(service)?.ports.some(({ result }) => result === 'open') === false,
     keepsClientAddress: (service) => view.services.get(service)?.service.externalTrafficPolicy === 'Local',
     isBalanced: (key) => overview.services.some((row) => row.balancingTargets && row.service === key),
     getPolicyVerdict: getVerdict,

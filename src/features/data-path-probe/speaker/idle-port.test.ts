@@ -20,7 +20,12 @@ async function startSpeaker(replies: Map<number, DataPathAttemptOutcome>, otherC
   const events: string[] = []
   const prober = new DataPathProber({
     listTargets: (service) =>
-      (service === 'shop/web' ? [443, 80] : [22]).map((port) => ({ ...PATH, port, hasUnprobedPort, outcome: 'pending' })),
+      (service === 'shop/web' ? [443, 80] : [22]).map((port) => ({
+        ...PATH,
+        port,
+        hasUnprobedPort,
+        outcome: 'pending',
+      })),
     waitForSlot: () => sleep(clock, 200),
     transport: { hasSeenDirectServerReturn: false, probe: async ({ port }) => replies.get(port) ?? 'ok' },
     clock,

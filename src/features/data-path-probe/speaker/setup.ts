@@ -193,11 +193,11 @@ function createTargetLister(
       if (typeof ports === 'string') return skip(ports)
       if (service.sourceRanges) {
         const path = transport.findPath(assignment)
-        if (!path || !isAllowedSource(service.sourceRanges, path.source))
-          return skip(path ? 'sourceRanges' : 'noPeerOnLink')
+        if (!path || !isAllowedSource(service, path.source)) return skip(path ? 'sourceRanges' : 'noPeerOnLink')
       }
       const revision = computeRevision(cached)
-      return ports.map((port) => ({ ...assignment, port, revision, outcome: 'pending' }))
+      const hasUnprobedPort = ports.length < service.ports.length
+      return ports.map((port) => ({ ...assignment, port, revision, hasUnprobedPort, outcome: 'pending' }))
     })
   }
 }

@@ -22,6 +22,8 @@ export type DataPathTargetSpec = DataPathAssignment &
     outcome: 'pending' | DataPathSkipReason
     /** A hash of the Service's endpoints and policy. A result applies only to the revision that was probed. */
     revision: number
+    /** Whether the Service also has a port that is not probed, such as a UDP port, and may work without this one. */
+    hasUnprobedPort?: boolean | undefined
   }>
 
 export type DataPathTarget = Omit<DataPathTargetSpec, 'outcome'> &
@@ -128,8 +130,10 @@ export class DataPathTargetTable {
     const hasOtherPassed = (this.#passedMs.get(path) ?? -Infinity) > (streak?.lastMs ?? Infinity)
     this.#streaks.set(target, { count, lastMs: monotonicMs, isIsolated: streak?.isIsolated === true || hasOtherPassed })
     // kube-proxy rejects a port without endpoints with an ICMP message, and a Pod that does not listen with a reset.
-    const otherPorts = outcome === 'reset' || outcome === 'unreachable' ? this.#listOtherPorts(target) : []
-    const isIdle = !this.flaps.isObserved(target) && otherPorts.some((other) => other.outcome === 'ok')
+    const isRefused = outcome === 'reset' || outcome === 'unreachable'
+    const otherPorts = isRefused ? this.#listOtherPorts(target) : []
+    const mayWork = target.hasUnprobedPort || otherPorts.some((other) => other.outcome === 'ok')
+    const isIdle = isRefused && mayWork && !this.flaps.isObserved(target)
     const isKnown = isIdle && target.outcome === 'closed'
     if (!streak && !isKnown) this.#prioritizeRelated(path, otherPorts, monotonicMs)
     const neededCount = target.outcome === 'ok' ? ATTEMPTS_TO_CONFIRM : ATTEMPTS_TO_CONFIRM_NEW
@@ -182,11 +186,34 @@ function isCompleteFailure(outcome: DataPathOutcome): boolean {
 
 /** Lists each field, because an object that is built with spread syntax takes more memory. */
 function createTarget(service: string, spec: DataPathTargetSpec): DataPathTarget {
-  const { address, node, protocol, nextHop, nodeAddress, isBalanced, port, revision, outcome } = spec
-  return { service, address, node, protocol, nextHop, nodeAddress, isBalanced, port, revision, outcome, probedAtMs: 0 }
+  const { address, node, protocol, nextHop, nodeAddress, isBalanced, port, revision, hasUnprobedPort, outcome } = spec
+  return {
+    service,
+    address,
+    node,
+    protocol,
+    nextHop,
+    nodeAddress,
+    isBalanced,
+    port,
+    revision,
+    hasUnprobedPort,
+    outcome,
+    probedAtMs: 0,
+  }
 }
 
 function isSameTarget(target: DataPathTarget, spec: DataPathTargetSpec): boolean {
-  const fields = ['address', 'node', 'protocol', 'nextHop', 'nodeAddress', 'isBalanced', 'port', 'revision'] as const
+  const fields = [
+    'address',
+    'node',
+    'protocol',
+    'nextHop',
+    'nodeAddress',
+    'isBalanced',
+    'port',
+    'revision',
+    'hasUnprobedPort',
+  ] as const
   return fields.every((field) => target[field] === spec[field]) && (spec.port !== 0 || target.outcome === spec.outcome)
 }

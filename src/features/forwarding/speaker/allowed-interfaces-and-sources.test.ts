@@ -96,7 +96,8 @@ test('listAllowedSourceRanges allows exactly the addresses of a loadBalancerSour
     const family = address.includes(':') ? 'ipv6' : 'ipv4'
     for (let length = 1; length <= ADDRESS_BITS[family]; length++) {
       const original = parseCidr(`${address}/${length}`) ?? assert.fail()
-      const ranges = listAllowedSourceRanges({ sourceRanges: [` ${address}/${length} `] }, family, 1).ranges ?? assert.fail()
+      const ranges =
+        listAllowedSourceRanges({ sourceRanges: [` ${address}/${length} `] }, family, 1).ranges ?? assert.fail()
       const parts = ranges.map(convertCidrToRange)
       assert.ok(ranges.every(({ prefixBits }) => prefixBits % SOURCE_PREFIX_LENGTH_STEP_BITS === 0))
       assert.ok(
@@ -117,7 +118,11 @@ const SOURCE_CASES: readonly Readonly<{ title: string; sourceRanges: string[]; e
     sourceRanges: ['10.0.0.0/8', '0.0.0.0/0'],
     expected: undefined,
   },
-  { title: 'allows any source if all ranges are of the other IP family', sourceRanges: ['fd00::/8'], expected: undefined },
+  {
+    title: 'allows any source if all ranges are of the other IP family',
+    sourceRanges: ['fd00::/8'],
+    expected: undefined,
+  },
   {
     title: 'allows no source if all ranges are malformed',
     sourceRanges: ['', '10.0.0.0', '10.0.0.0/33'],

@@ -8,8 +8,9 @@
  * gateway, which is the reverse path.
  */
 
+import { findSourceRestriction, type WithSourceRanges } from '../../../model/service/source-ranges.ts'
 import { type IpFamily } from '../../../net/ip.ts'
-import { type Cidr, formatCidr, parseCidr, splitToAlignedPrefixes } from '../../../net/prefix.ts'
+import { type Cidr, formatCidr, splitToAlignedPrefixes } from '../../../net/prefix.ts'
 import {
   type ForwardingInterface,
   isNftSafeInterfaceName,
@@ -113,18 +114,16 @@ export type AllowedSourceRanges = Readonly<{ ranges: readonly Cidr[] | undefined
 
 /**
  * Converts spec.loadBalancerSourceRanges to the prefixes of one IP family that the nftables agent accepts, for a
- * Service with `portCount` forwarded ports. The result never allows more than `sourceRanges` does: malformed ranges and
+ * Service with `portCount` forwarded ports. The result never allows more than kube-proxy does: malformed ranges and
  * ranges over the limit are omitted.
  */
 export function listAllowedSourceRanges(
-  sourceRanges: readonly string[],
+  service: WithSourceRanges,
   family: IpFamily,
   portCount: number,
 ): AllowedSourceRanges {
-  // The API server allows spaces around a range.
-  const parsed = sourceRanges.flatMap((text) => parseCidr(text.trim()) ?? []).filter((range) => range.family === family)
-  if (sourceRanges.length === 0 || parsed.some(({ prefixBits }) => prefixBits === 0))
-    return { ranges: undefined, isTruncated: false }
+  const parsed = findSourceRestriction(service, family)
+  if (!parsed) return { ranges: undefined, isTruncated: false }
   const aligned = parsed.flatMap((range) => splitToAlignedPrefixes(range, SOURCE_PREFIX_LENGTH_STEP_BITS))
   const ranges = [...new Map(aligned.map((range) => [formatCidr(range), range])).values()]
   const limit = Math.floor(MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS / portCount)

@@ -271,10 +271,10 @@ export class ForwardingRuleSync {
   }
 
   /** Returns the forwarded ports of one address of a Service, with their source ranges. */
-  #listPorts({ key, ports, sourceRanges = [] }: SpeakerCachedService, family: IpFamily) {
-    const selected = selectConnectionForwardingPorts(ports)
-    const { ranges, isTruncated } = listAllowedSourceRanges(sourceRanges, family, selected.length)
-    if (isTruncated) this.#limitations.set(key, explainTruncatedSourceRanges(key))
+  #listPorts(service: SpeakerCachedService, family: IpFamily) {
+    const selected = selectConnectionForwardingPorts(service.ports)
+    const { ranges, isTruncated } = listAllowedSourceRanges(service, family, selected.length)
+    if (isTruncated) this.#limitations.set(service.key, explainTruncatedSourceRanges(service.key))
     return selected.map(({ port }) => ({ port, sourceRanges: ranges }))
   }
 

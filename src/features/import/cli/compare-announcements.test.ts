@@ -124,7 +124,12 @@ const CASES: readonly ImportCase[] = [
   {
     name: 'names what stops without kube-vip, with the values that restore it',
     input: [kubeVip(ARP), WEB],
-    report: [/--set 'speaker.ping=true'/, /--gratuitous-arp-interval/, /speaker.layer2.failback=manual/, /^(?!.*rejectUnusedPorts)/s],
+    report: [
+      /--set 'speaker.ping=true'/,
+      /--gratuitous-arp-interval/,
+      /speaker.layer2.failback=manual/,
+      /^(?!.*rejectUnusedPorts)/s,
+    ],
   },
   {
     name: 'names the value that keeps unused ports from looping after kube-vip with BGP',

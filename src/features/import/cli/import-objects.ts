@@ -71,6 +71,12 @@ export function importObjects(input: ImportInput): ImportResult {
       null,
       'the addresses stop answering ping without speaker.ping=true, which needs a container with NET_ADMIN',
     )
+  const rejectsUnusedPorts = kubeVip.workloads.some((one) => one.servesServices && one.isEnabled('bgp_enable'))
+  if (rejectsUnusedPorts)
+    translation.review(
+      null,
+      'packets for unused ports loop between a node and its router without speaker.rejectUnusedPorts=true',
+    )
   if (kubeVip.workloads.some((one) => one.servesServices && one.isEnabled('vip_arp')))
     translation.review(
       null,
@@ -88,6 +94,7 @@ export function importObjects(input: ImportInput): ImportResult {
       ...(translation.classes.length > 0 && { loadBalancerClass: translation.classes.join() }),
       ...(needsExcludedNodes && { 'speaker.ignoreExcludeLB': true }),
       ...(answersPing && { 'speaker.ping': true }),
+      ...(rejectsUnusedPorts && { 'speaker.rejectUnusedPorts': true }),
     },
     manifests: translation.listManifests(),
     services,

@@ -382,7 +382,10 @@ const CASES: readonly ImportCase[] = [
       service('traefik', '10.0.0.1'),
       object('metallb.io/v1beta1', 'IPAddressPool', 'lan', 'spec: {addresses: [10.1.0.5/32]}'),
     ],
-    report: [/default\/mqtt: 10.0.0.1 -> 10.1.0.5: .*DNS records/, /default\/traefik: 10.0.0.1 -> none: .*pool lan is full/],
+    report: [
+      /default\/mqtt: 10.0.0.1 -> 10.1.0.5: .*DNS records/,
+      /default\/traefik: 10.0.0.1 -> none: .*pool lan is full/,
+    ],
     status: 1,
   },
 ]

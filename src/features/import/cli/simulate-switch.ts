@@ -278,7 +278,8 @@ function compareAddresses(
 }
 
 function explainChange(translation: Translation, before: SourceService, after: SimulatedService): string {
-  if (before.tool === 'k3s') return "k3s ServiceLB uses the nodes' own addresses; update DNS records and port forwards"
+  if (before.tool === 'k3s' && (!after.error || after.error.code === 'noPools'))
+    return "k3s ServiceLB uses the nodes' own addresses; update DNS records and port forwards"
   if (before.usesDhcp)
     return 'DHCP is not supported; reserve the address on the DHCP server, add it to a pool and request it'
   const families = before.addresses.map(({ family }) => family)

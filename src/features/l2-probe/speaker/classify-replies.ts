@@ -57,7 +57,9 @@ const KERNEL_REPLY_HINT = `set strictARP: true if kube-proxy runs in IPVS mode; 
  */
 export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMemberlistView): L2ProbeOutcome {
   const { node, link, owner, nodes, externalHosts } = replies
-  const others = nodes.filter((name) => name !== owner && name !== node)
+  // An owner probes by itself outside the nodes' networks, where a routed floating address is on every node.
+  const isFloating = replies.hasLocalKernelReply && owner === node
+  const others = isFloating ? [] : nodes.filter((name) => name !== owner && name !== node)
   const other = others.find((name) => memberlist.getSpeakerState(name) !== 'changing')
   const hasOwnerReplied = owner === node || nodes.includes(owner)
   if (other !== undefined) {
@@ -66,7 +68,7 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
       : `${other} answers in place of ${owner}`
     return { code: 'duplicateResponder', message: `${who}: ${explainDuplicateResponder(other, memberlist)}` }
   }
-  if (replies.hasLocalKernelReply && hasOwnerReplied) {
+  if (replies.hasLocalKernelReply && hasOwnerReplied && !isFloating) {
     return {
       code: 'duplicateResponder',
       message: `${owner} answers, and ${node} answers, too: its kernel does; ${KERNEL_REPLY_HINT}`,

@@ -259,7 +259,7 @@ export class L2Prober {
     const { ip, owner } = address
     const link = findLink(address)
     if (!link || !macResolver.canProbe(ip, link)) return 'skipped'
-    const hasLocalKernelReply = owner !== node && doesKernelReply(ip, link)
+    const hasLocalKernelReply = doesKernelReply(ip, link)
     const context = { node, link: link.name, owner, hasLocalKernelReply, interfaces: address.interfaces }
     const classify = (responders: ProbeResponders, isOwnerSilent = false) =>
       classifyProbeReplies({ ...responders, ...context, isOwnerSilent }, memberlist)

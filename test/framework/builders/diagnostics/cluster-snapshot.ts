@@ -81,7 +81,7 @@ export function buildSnapshot(
     },
     lintContext: { draft, objects, services: [], networks: [], taken, invalidKinds: new Set() },
     addressConflicts: [],
-    unknownAnnotations: [],
+    ineffectiveSettings: [],
     states: states?.map(parseConfigurationState) ?? null,
     kubeProxy: { value: 'mode: ""\nipvs:\n  strictARP: false\n' },
     certificate: { endMs: NOW_MS + 100 * DAY_MS, secret: 'metallb-webhook-cert' },

@@ -58,6 +58,9 @@ spec:
               description: The state of the session.
               type: object
               properties:
+                addressFamilies:
+                  description: The negotiated address families, ipv4 and ipv6, separated by a comma; empty unless the session is established.
+                  type: string
                 bfdDetectionTime:
                   description: How long the router waits for a BFD packet from this node, as negotiated, such as 900ms; empty
                     unless both BGP and BFD are up.

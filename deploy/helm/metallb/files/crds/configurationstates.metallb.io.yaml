@@ -168,7 +168,7 @@ spec:
                             type: string
                             maxLength: 253
                           outcome:
-                            description: One of ok, closed (refused while another port works), the failures timeout, reset, unreachable and intermittent, and
+                            description: One of ok, closed (refused while another port works or is not probed), the failures timeout, reset, unreachable and intermittent, and
                               the reasons for no verdict, which are noTcpPort, noPeerOnLink, sourceRanges, noReadyEndpoints, turnedOff and noReplyWithEbpf.
                             type: string
                             maxLength: 64

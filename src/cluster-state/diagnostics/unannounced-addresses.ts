@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds the addresses that no BGP session carries. The speakers' status objects only say that a Service has some route. */
+
+import type { BgpSessionStatusRow, ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import { matchesAnySelector } from '../../model/label-selector.ts'
+import { describeUncarriedAddress } from '../../plan/bgp.ts'
+import { doesAdvertisementTargetPeer, supportsFamily } from '../../plan/bgp-routes.ts'
+import type { ClusterView } from '../cluster-view.ts'
+
+type BgpFacts = Readonly<{
+  view: ClusterView
+  /** The reported sessions by node. One that is not reported may carry anything. */
+  sessions: ReadonlyMap<string, readonly BgpSessionStatusRow[]>
+  /** Whether only one of the nodes that announce a Service may report it. */
+  isSampled: boolean
+}>
+
+/** Returns the row of a Service as `NotAnnounced` if only BGP announces it, and no session carries one of its addresses. */
+export function markUnannouncedAddress(row: ServiceStatusRow, facts: BgpFacts): ServiceStatusRow {
+  if (row.state !== 'Announced' || row.announcers?.some(({ protocol }) => protocol === 'layer2')) return row
+  const faults = row.addresses.flatMap((address) => checkAddress(address, row, facts) ?? [])
+  const [fault] = faults
+  if (!fault) return row
+  const { address, ...cause } = fault
+  const isPartial = faults.length < row.addresses.length
+  return { ...row, ...cause, state: 'NotAnnounced', since: null, ...(isPartial && { unannouncedAddress: address }) }
+}
+
+function checkAddress(address: string, row: ServiceStatusRow, { view, sessions, isSampled }: BgpFacts) {
+  const { model } = view.configuration
+  const labels = view.services.get(row.service)?.service.labels ?? {}
+  const ads = model?.bgpByPool.get(row.pool ?? '')?.filter((ad) => matchesAnySelector(ad.serviceSelectors, labels))
+  if (!model || !ads?.length) return null
+  const family = address.includes(':') ? 'ipv6' : 'ipv4'
+  const peers = model.peers.filter((peer) => supportsFamily(peer, family))
+  let fault = { address, code: 'noPeer', message: describeUncarriedAddress(address) }
+  for (const node of isSampled ? model.nodes.keys() : (row.announcers ?? []).map((one) => one.node)) {
+    for (const peer of peers) {
+      if (!peer.nodes.has(node) || !ads.some((ad) => ad.nodes.has(node) && doesAdvertisementTargetPeer(ad, peer)))
+        continue
+      const session = sessions.get(node)?.find((one) => one.peer === peer.name)
+      const isDown = session && session.state !== 'Established'
+      if (!isDown && session?.addressFamilies?.includes(family) !== false) return null
+      const cause = isDown ? 'has no session' : 'has not negotiated that IP family: enable it on the router'
+      const message = `no BGP session carries ${address}; BGPPeer ${peer.name} ${cause}`
+      fault = { address, code: isDown ? 'noSession' : 'noPeer', message }
+    }
+  }
+  return fault
+}

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Says for each address of a Service which clients spec.loadBalancerSourceRanges admits. */
+
+import { formatList } from '../model/message-format.ts'
+import type { Service } from '../model/service/service.ts'
+import { findSourceRestriction } from '../model/service/source-ranges.ts'
+import { parseIp } from '../net/ip.ts'
+import { formatCidr } from '../net/prefix.ts'
+import { createFinding, type Finding } from './finding.ts'
+
+/** Returns a remark for each address that only some clients reach. */
+export function describeSourceRestrictions(service: Service): readonly string[] {
+  return service.ingress.flatMap(({ ip }) => {
+    const family = parseIp(ip)?.family
+    const ranges = family && findSourceRestriction(service, family)
+    if (!family || !ranges?.length) return []
+    const scope = service.ingress.length > 1 ? `over ${family.replace('ip', 'IP')}, ` : ''
+    return `${scope}only clients from ${formatList(ranges.map(formatCidr))} get in: others need an entry in loadBalancerSourceRanges`
+  })
+}
+
+/** Returns a warning for each address that is open because all ranges are of the other IP family. A /0 is intended. */
+export function findUnrestrictedAddresses(service: Service): readonly Finding[] {
+  if (service.sourceRanges?.some((range) => range.trim().endsWith('/0')) !== false) return []
+  return service.ingress.flatMap(({ ip }) => {
+    const family = parseIp(ip)?.family
+    if (!family || findSourceRestriction(service, family)) return []
+    const message = `${ip} is open to all clients, because loadBalancerSourceRanges has no range of its IP family; add one, or a /0 if that is intended`
+    return createFinding('unrestrictedAddress', message, { concerns: [`Service ${service.key}`] })
+  })
+}
