@@ -80,6 +80,19 @@ test('the prober resolves the node, selects a source address of each family, and
   )
 })
 
+test('the prober probes a family without source ranges, and takes a refusal beside a UDP port for an idle port', async () => {
+  const ports = (['TCP', 'UDP'] as const).map((protocol) => ({ protocol, port: 84 }))
+  const service = buildService({ key: 'default/syslog', ips: ['2001:db8:1::1'], ports, sourceRanges: ['10.0.0.0/8'] })
+  const prober = createProberForServices(network, new Map([[service.key, service]]))
+  prober.start()
+  const { results } = await prober.probeOnDemand({ service: service.key }, 60_000)
+  prober.stop()
+  assert.deepEqual(
+    results.map(({ outcome }) => outcome),
+    ['closed'],
+  )
+})
+
 test("the probes leave no half-open connection, and the prober's kernel sends no RST of its own", async () => {
   assert.equal(await runIn('pod', 'ss -Htn state syn-recv'), '')
   assert.equal(readTcpCounter(readFileSync('/proc/net/snmp', 'utf8'), 'OutRsts'), 0)
