@@ -94,5 +94,5 @@ test('findFix keeps every restriction, and the requested pool', async () => {
       assert.match(fix.outcome.service.ingress[0]?.ip ?? '', /^192\.0\.2\./)
   })
   await fc.assert(property, { numRuns: 150, seed: 1 })
-  assert.deepEqual([...editedKinds].toSorted(), ['L2Advertisement', 'Service', 'new L2Advertisement'])
+  assert.deepEqual([...editedKinds].toSorted(), ['L2Advertisement', 'new L2Advertisement'])
 })
