@@ -171,10 +171,7 @@ for (const { name, nodes, advertisement = {}, request, isReported = false, isWar
     const excluded = buildExcludedAddresses(loadConfig(objects, { namespace: NAMESPACE }).model)
     const service = buildService('s', { ...request, ...withIngressIps('192.0.2.3') })
     assert.equal(findAssignedInfrastructureAddress(service, excluded) !== undefined, isReported)
-    assert.equal(
-      listInfrastructureAddresses(excluded, [service]).length,
-      nodes.length - Number(!isReported && !isWarned),
-    )
+    assert.equal(listInfrastructureAddresses(excluded, [service]).length, nodes.length - Number(!isReported))
 
     const { allocator, reconcile } = createFixture([buildPool('a', '192.0.2.2/31')], [buildService('s', REQUEST)])
     allocator.setExcludedAddresses(excluded)

@@ -130,6 +130,20 @@ test('L2Responder starts serving a new address at the end of the tick, replies t
   assert.deepEqual(addresses, [{ ip: VIP, sinceMs: 0, requests: 1, replies: 1, gratuitous: 10 }])
 })
 
+test('L2Responder announces a shared address again when one of its Services leaves', async () => {
+  const { responder, sent, nextTick, clock } = setUp([link(1)])
+  for (const service of ['ns/s', 'ns/t']) responder.set(service, [buildClaim()])
+  await nextTick()
+  clock.advance(10_000)
+  sent()
+  responder.set('ns/t', [])
+  await nextTick()
+  clock.advance(3000)
+  sent()
+  clock.advance(1500)
+  assert.deepEqual(sent(), [...ROUND, ...ROUND])
+})
+
 test('L2Responder keeps the start time of an address when the Services that share it change', async () => {
   const { responder, clock, nextTick } = setUp([link(1)])
   const since = () => responder.counters().addresses.map(({ sinceMs }) => sinceMs)
