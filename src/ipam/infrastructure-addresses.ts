@@ -228,10 +228,13 @@ export function findAssignedInfrastructureAddress(
 ): ExcludedAddress | undefined {
   return getStatusAddresses(service)
     .flatMap((address) => excluded.get(address) ?? [])
-    .find((item) => {
-      const isInternalIp = item.kind === 'node' && !item.isReported
-      return item.kind !== 'hint' && !isIntendedUse(isInternalIp ? { ...item, isShareable: true } : item, service)
-    })
+    .find((item) => item.kind !== 'hint' && !mayKeep(item, service))
+}
+
+/** Like `isIntendedUse`, for an assigned address. Only its Node announces an InternalIP, whatever nodes are selected. */
+function mayKeep(item: ExcludedAddress, service: Service): boolean {
+  const isInternalIp = item.kind === 'node' && !item.isReported
+  return isIntendedUse(isInternalIp ? { ...item, isShareable: true } : item, service)
 }
 
 /**
@@ -246,7 +249,7 @@ export function listInfrastructureAddresses(
   const served = new Set<ExcludedAddress>()
   for (const service of services) {
     for (const item of getStatusAddresses(service).map((address) => excluded.get(address)))
-      if (item && isIntendedUse(item, service)) served.add(item)
+      if (item && mayKeep(item, service)) served.add(item)
   }
   return [...excluded.values()].filter(
     (item) => item.kind !== 'hint' && item.kind !== 'controlPlane' && !served.has(item),

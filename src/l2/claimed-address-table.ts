@@ -46,6 +46,11 @@ export class ClaimedAddressTable {
     })
   }
 
+  /** Returns the claims that were last set for a Service. */
+  list(service: string): readonly AddressClaim[] {
+    return this.#services.get(service) ?? []
+  }
+
   isRestricted(ip: string): boolean {
     return Boolean(this.#restrictions?.get(ip))
   }

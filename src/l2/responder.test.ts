@@ -241,7 +241,7 @@ test('L2Responder keeps replying but sends no announcements after stopAnnouncing
   assert.deepEqual([sent(), sendArpRequest(1)], [[], ['eth1 reply']])
 })
 
-test('L2Responder keeps an address without re-announcing it when another Service takes the address over', async () => {
+test('L2Responder keeps an address, and announces it again, when another Service takes the address over', async () => {
   const { responder, sendArpRequest, sent, nextTick, clock } = setUp([link(1)])
   responder.set('ns/s', [buildClaim()])
   await nextTick()
@@ -250,7 +250,7 @@ test('L2Responder keeps an address without re-announcing it when another Service
   responder.set('ns/t', [buildClaim()])
   responder.set('ns/s', [])
   await nextTick()
-  assert.deepEqual([sent(), sendArpRequest(1)], [[], ['eth1 reply']])
+  assert.deepEqual([sent(), sendArpRequest(1)], [ROUND, ['eth1 reply']])
 })
 
 test('L2Responder replies and announces only on the interface that is specified for an address', async () => {

@@ -147,7 +147,13 @@ export class L2Responder {
   /** Replaces the claims of a Service. All changes made in one tick take effect together, in a microtask. */
   set(service: string, claims: readonly AddressClaim[]): void {
     if (claims.length > 0) this.#hasClaimed = true
+    const previous = this.#claims.list(service)
     this.#enqueue(this.#claims.set(service, claims.flatMap(canonicalizeClaim)))
+    if (claims.length > 0) return
+    // A Service that no longer fits its sharers keeps the address for 3 s, and another node may announce it meanwhile.
+    const shared = previous.flatMap(({ ip }) => this.#claims.get(ip) ?? [])
+    for (const claim of shared) this.#announcer.announce(claim.ip, this.#listInterfaces(claim))
+    this.#enqueue(shared.map((claim) => ({ ip: claim.ip, before: claim, after: claim })))
   }
 
   /** Replaces the restrictions of a Service; see `ClaimedAddressTable.restrict`. They take effect like `set`. */
