@@ -3577,6 +3577,9 @@ spec:
   replicas: 1
   revisionHistoryLimit: 3
   strategy:
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
     type: RollingUpdate
   selector:
     matchLabels:

@@ -8,7 +8,8 @@ prometheus:
 # sysctls are forbidden, and set memory limits below the chart's request.
 controller:
   replicas: 1
-  strategy: {rollingUpdate: null}
+  # The only webhook stays up. With just the type, each kubectl apply would report a change.
+  strategy: {rollingUpdate: {maxUnavailable: 0}}
   securityContext: {sysctls: null}
   resources: {requests: {cpu: 20m}}
 speaker:
