@@ -3516,7 +3516,7 @@ spec:
             initialDelaySeconds: 10
             periodSeconds: 10
             successThreshold: 1
-            timeoutSeconds: 1
+            timeoutSeconds: 10
           readinessProbe:
             httpGet:
               path: /readyz
@@ -3534,7 +3534,7 @@ spec:
               host: 127.0.0.1
             failureThreshold: 60
             periodSeconds: 5
-            timeoutSeconds: 1
+            timeoutSeconds: 10
           resources:
             requests:
               cpu: 20m
@@ -3652,7 +3652,7 @@ spec:
             initialDelaySeconds: 10
             periodSeconds: 10
             successThreshold: 1
-            timeoutSeconds: 1
+            timeoutSeconds: 10
           readinessProbe:
             httpGet:
               path: /readyz
@@ -3668,7 +3668,7 @@ spec:
               port: 17472
             failureThreshold: 60
             periodSeconds: 5
-            timeoutSeconds: 1
+            timeoutSeconds: 10
           resources:
             requests:
               cpu: 20m

@@ -226,7 +226,7 @@ controller:
   # The leader uses it to release the Lease, so that the next leader does not have to wait.
   terminationGracePeriodSeconds: 10
   livenessProbe:
-    {enabled: true, initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
+    {enabled: true, initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 10, successThreshold: 1, failureThreshold: 3}
   readinessProbe:
     {enabled: true, initialDelaySeconds: 1, periodSeconds: 5, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
   extraContainers: []
@@ -266,7 +266,7 @@ speaker:
   startupProbe: {periodSeconds: 5, failureThreshold: 60}
   # `port` in this or the readiness probe moves all probes from 127.0.0.1:17472 to another port of the node.
   livenessProbe:
-    {enabled: true, initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
+    {enabled: true, initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 10, successThreshold: 1, failureThreshold: 3}
   readinessProbe:
     {enabled: true, initialDelaySeconds: 1, periodSeconds: 5, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
   # Lets speakers find out through memberlist which of them are alive. Without it, every Node is assumed to have a live
@@ -456,7 +456,7 @@ fleet:
   labels: {}
   terminationGracePeriodSeconds: 10
   livenessProbe:
-    {enabled: true, initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
+    {enabled: true, initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 10, successThreshold: 1, failureThreshold: 3}
   readinessProbe:
     {enabled: true, initialDelaySeconds: 1, periodSeconds: 5, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
   extraContainers: []

@@ -344,7 +344,7 @@ spec:
             initialDelaySeconds: 10
             periodSeconds: 10
             successThreshold: 1
-            timeoutSeconds: 1
+            timeoutSeconds: 10
           readinessProbe:
             httpGet:
               path: /readyz
@@ -360,7 +360,7 @@ spec:
               port: 17472
             failureThreshold: 60
             periodSeconds: 5
-            timeoutSeconds: 1
+            timeoutSeconds: 10
           resources:
             limits:
               memory: 512Mi

@@ -98,7 +98,7 @@ spec:
             initialDelaySeconds: 10
             periodSeconds: 10
             successThreshold: 1
-            timeoutSeconds: 1
+            timeoutSeconds: 10
           readinessProbe:
             httpGet:
               path: /readyz
@@ -114,7 +114,7 @@ spec:
               port: 17472
             failureThreshold: 60
             periodSeconds: 5
-            timeoutSeconds: 1
+            timeoutSeconds: 10
           resources:
             requests:
               cpu: 20m
@@ -1060,7 +1060,7 @@ spec:
             initialDelaySeconds: 10
             periodSeconds: 10
             successThreshold: 1
-            timeoutSeconds: 1
+            timeoutSeconds: 10
           readinessProbe:
             httpGet:
               path: /readyz
@@ -1078,7 +1078,7 @@ spec:
               host: 127.0.0.1
             failureThreshold: 60
             periodSeconds: 5
-            timeoutSeconds: 1
+            timeoutSeconds: 10
           resources:
             requests:
               cpu: 20m

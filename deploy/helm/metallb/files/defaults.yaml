@@ -192,7 +192,7 @@ controller.terminationGracePeriodSeconds: 10
 controller.livenessProbe.enabled: true
 controller.livenessProbe.initialDelaySeconds: 10
 controller.livenessProbe.periodSeconds: 10
-controller.livenessProbe.timeoutSeconds: 1
+controller.livenessProbe.timeoutSeconds: 10
 controller.livenessProbe.successThreshold: 1
 controller.livenessProbe.failureThreshold: 3
 controller.readinessProbe.enabled: true
@@ -234,7 +234,7 @@ speaker.startupProbe.failureThreshold: 60
 speaker.livenessProbe.enabled: true
 speaker.livenessProbe.initialDelaySeconds: 10
 speaker.livenessProbe.periodSeconds: 10
-speaker.livenessProbe.timeoutSeconds: 1
+speaker.livenessProbe.timeoutSeconds: 10
 speaker.livenessProbe.successThreshold: 1
 speaker.livenessProbe.failureThreshold: 3
 speaker.readinessProbe.enabled: true
@@ -344,7 +344,7 @@ fleet.terminationGracePeriodSeconds: 10
 fleet.livenessProbe.enabled: true
 fleet.livenessProbe.initialDelaySeconds: 10
 fleet.livenessProbe.periodSeconds: 10
-fleet.livenessProbe.timeoutSeconds: 1
+fleet.livenessProbe.timeoutSeconds: 10
 fleet.livenessProbe.successThreshold: 1
 fleet.livenessProbe.failureThreshold: 3
 fleet.readinessProbe.enabled: true
