@@ -7,7 +7,6 @@
 
 #include "ruleset.h"
 
-enum { FIN = 1, SYN = 2, RST = 4, PSH = 8 };
 enum {
   INVALID = NF_CT_STATE_INVALID_BIT,
   NEW = NF_CT_STATE_BIT(IP_CT_NEW),

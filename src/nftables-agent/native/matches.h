@@ -6,6 +6,8 @@
 #include "family.h"
 
 extern const struct field SOURCE_PORT, PORT;
+/* The TCP flags. */
+enum { FIN = 1, SYN = 2, RST = 4, PSH = 8 };
 
 /* Matches if any of `bits` is set in the conntrack state or status. */
 void if_conntrack(uint32_t key, uint32_t bits);
