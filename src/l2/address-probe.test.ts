@@ -6,7 +6,7 @@ import { OperationalError } from '../lib/errors.ts'
 import { createLog } from '../lib/log.ts'
 import type { Link } from '../net/links.ts'
 import type { NeighborProtocol } from '../net/neighbor-fast-path.ts'
-import { AddressProbe } from './address-probe.ts'
+import { AddressProbe, encodeProbe } from './address-probe.ts'
 import { buildGratuitousArp, decodeArpFrame as decodeArp, encodeArpFrame as encodeArp } from './arp.ts'
 import { buildUnsolicitedAdvertisement, decodeNdpFrame as decodeNdp, encodeNdpFrame as encodeNdp } from './ndp.ts'
 import { selectProbeSource } from './probe-sender-address.ts'
@@ -40,10 +40,10 @@ function createFixture(links: readonly Link[], failingLink = '') {
   return { probe, sent, incoming, opened }
 }
 
-test("AddressProbe sends broadcast and unicast ARP probes from the link's address, never from 0.0.0.0", () => {
+test("broadcast and unicast ARP probes come from the link's address, never from 0.0.0.0", () => {
   const { probe, sent } = createFixture([LINK])
-  probe.sendProbe({ ip: '10.0.0.9', to: null })
-  probe.sendProbe({ ip: '10.0.0.9', to: REMOTE_MAC })
+  probe.sendProbe('10.0.0.9')
+  const unicast = encodeProbe(LINK, '10.0.0.1', { ip: '10.0.0.9', to: REMOTE_MAC })
   const request = {
     operation: 'request',
     source: LOCAL_MAC,
@@ -52,16 +52,16 @@ test("AddressProbe sends broadcast and unicast ARP probes from the link's addres
     targetIp: 0x0a00_0009,
   }
   const to = { ...request, targetMac: '00:00:00:00:00:00' }
-  assert.deepEqual(sent.map(decodeArp), [
+  assert.deepEqual([...sent, unicast].map(decodeArp), [
     { ...to, destination: 'ff:ff:ff:ff:ff:ff' },
     { ...to, destination: REMOTE_MAC },
   ])
 })
 
-test('AddressProbe sends neighbour solicitations to the solicited-node group or to a given MAC address', () => {
+test('neighbour solicitations go to the solicited-node group or to a given MAC address', () => {
   const { probe, sent } = createFixture([LINK])
-  probe.sendProbe({ ip: '2001:db8::9', to: null })
-  probe.sendProbe({ ip: '2001:db8::9', to: REMOTE_MAC })
+  probe.sendProbe('2001:db8::9')
+  const unicast = encodeProbe(LINK, 'fe80::1', { ip: '2001:db8::9', to: REMOTE_MAC })
   const request = {
     type: 'solicitation',
     source: LOCAL_MAC,
@@ -70,7 +70,7 @@ test('AddressProbe sends neighbour solicitations to the solicited-node group or 
     linkLayer: LOCAL_MAC,
   }
   const to = { ...request, destinationIp: 'ff02::1:ff00:9' }
-  assert.deepEqual(sent.map(decodeNdp), [
+  assert.deepEqual([...sent, unicast].map(decodeNdp), [
     { ...to, destination: '33:33:ff:00:00:09' },
     { ...to, destination: REMOTE_MAC },
   ])
@@ -80,14 +80,14 @@ test('AddressProbe sends nothing and opens no socket on a link without a permane
   const { probe, sent, opened } = createFixture([
     { ...LINK, linkLocal: null, addresses: [{ address: '10.0.0.1', prefixBits: 32 }] },
   ])
-  const results = ['10.0.0.9', '2001:db8::9'].map((ip) => probe.sendProbe({ ip, to: null }))
+  const results = ['10.0.0.9', '2001:db8::9'].map((ip) => probe.sendProbe(ip))
   assert.deepEqual({ results, sent, opened }, { results: [false, false], sent: [], opened: [] })
 })
 
 test('AddressProbe returns ARP replies and neighbour advertisements and ignores other frames', () => {
   const { probe, incoming } = createFixture([LINK])
-  probe.sendProbe({ ip: '10.0.0.9', to: null })
-  probe.sendProbe({ ip: '2001:db8::9', to: null })
+  probe.sendProbe('10.0.0.9')
+  probe.sendProbe('2001:db8::9')
   const request = {
     ...buildUnsolicitedAdvertisement('2001:db8::9', REMOTE_MAC, 'fe80::2'),
     type: 'solicitation',
@@ -117,8 +117,8 @@ test('AddressProbe opens sockets lazily, and skips links that have no address or
   ]
   const { probe, sent, opened } = createFixture(links, 'down')
   assert.deepEqual(opened, [])
-  probe.sendProbe({ ip: '10.0.0.9', to: null })
-  probe.sendProbe({ ip: '10.0.0.8', to: null })
+  probe.sendProbe('10.0.0.9')
+  probe.sendProbe('10.0.0.8')
   assert.deepEqual([opened, sent.length], [['arp eth0', 'arp eth1'], 4])
   probe.close()
   assert.deepEqual([opened, [...probe.readReplies()]], [[], []])

@@ -25,7 +25,7 @@ export async function resolveNextHop(probe: AddressProbe, address: string): Prom
   const gateways = readIpv4DefaultGateways().flatMap((gateway) => parseIp(gateway) ?? [])
   let isSent = false
   for (const ip of [address, ...gateways.map(formatIp)]) {
-    if (!probe.sendProbe({ ip, to: null })) continue
+    if (!probe.sendProbe(ip)) continue
     isSent = true
     for (let remainingMs = ARP_TIMEOUT_MS; remainingMs > 0; remainingMs -= POLL_INTERVAL_MS) {
       await sleep(POLL_INTERVAL_MS)

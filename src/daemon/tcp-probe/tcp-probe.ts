@@ -117,7 +117,7 @@ async function sendSynProbes(
     if (nowMs > untilMs) break
     mac = readLatestMac(arp, nextHop) ?? mac
     if (nowMs > arpDueMs) {
-      arp.sendProbe({ ip: nextHop.ip, to: null }, [link])
+      arp.sendProbe(nextHop.ip, [link])
       arpDueMs = nowMs + ARP_RETRY_MS
     }
     attempts.push(connect(nowMs))

@@ -148,7 +148,7 @@ export class ProbeQueue {
   }
 
   #transmit(ip: string, link: Link): PendingProbe | null {
-    if (!this.#getSender(link)?.sendProbe({ ip, to: null })) return null
+    if (!this.#getSender(link)?.sendProbe(ip)) return null
     const probe = { ip, linkIndex: link.index, macs: new Set<string>() }
     this.#pending.add(probe)
     return probe

@@ -4,9 +4,10 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { AddressProbe, type ProbeReply } from '../../../src/l2/address-probe.ts'
+import { AddressProbe, encodeProbe, type ProbeReply } from '../../../src/l2/address-probe.ts'
 import { type ProbeSourceSelector, selectProbeSource } from '../../../src/l2/probe-sender-address.ts'
 import { createLog } from '../../../src/lib/log.ts'
+import { getNeighborProtocol } from '../../../src/net/neighbor-fast-path.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { startNeighborFastPath } from '../../../src/os/neighbor-fast-path.ts'
 import { openArpNdpProbeSocket } from '../../../src/os/packet-sockets.ts'
@@ -46,7 +47,14 @@ test('ARP and NDP probes get replies from the native responder for Service addre
   })
   const targets = ['10.0.0.2', ...claimed, '10.9.9.8', '2001:db8::8']
   const probeAll = async (to: string | null): Promise<ProbeReply[]> => {
-    for (const address of targets) probe.sendProbe({ ip: address, to })
+    for (const ip of targets) {
+      if (to === null) {
+        probe.sendProbe(ip)
+        continue
+      }
+      const frame = encodeProbe(near, selectSource(near, ip) ?? assert.fail(ip), { ip, to })
+      probe.listen(getNeighborProtocol(ip), near)?.send(frame)
+    }
     await sleep(200)
     return [...probe.readReplies()]
   }

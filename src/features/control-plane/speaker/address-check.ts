@@ -71,13 +71,13 @@ export class AddressCheck {
   #sendProbes(): void {
     const nowMs = this.#options.clock.monotonicMs()
     const probe = this.#getProbe()
-    if (!probe?.sendProbe({ ip: formatIp(this.#options.settings.address), to: null })) return
+    if (!probe?.sendProbe(formatIp(this.#options.settings.address))) return
     this.#lastSentMs = nowMs
     const { holder } = this.#tracker
     this.#tracker.recordProbe()
     if (!holder || holder.isLocal || nowMs < this.#nextControlProbeMs) return
     this.#nextControlProbeMs = nowMs + CONTROL_PROBE_INTERVAL_MS
-    for (const ip of this.#controlAddresses) probe.sendProbe({ ip, to: null })
+    for (const ip of this.#controlAddresses) probe.sendProbe(ip)
   }
 
   #getProbe(): AddressProbe | null {
