@@ -4,7 +4,7 @@
 import { formatList } from '../model/message-format.ts'
 import type { Service } from '../model/service/service.ts'
 import { findSourceRestriction } from '../model/service/source-ranges.ts'
-import { parseIp } from '../net/ip.ts'
+import { IP_FAMILY_NAMES, parseIp } from '../net/ip.ts'
 import { formatCidr } from '../net/prefix.ts'
 import { createFinding, type Finding } from './finding.ts'
 
@@ -14,7 +14,7 @@ export function describeSourceRestrictions(service: Service): readonly string[] 
     const family = parseIp(ip)?.family
     const ranges = family && findSourceRestriction(service, family)
     if (!family || !ranges?.length) return []
-    const scope = service.ingress.length > 1 ? `over ${family.replace('ip', 'IP')}, ` : ''
+    const scope = service.ingress.length > 1 ? `over ${IP_FAMILY_NAMES[family]}, ` : ''
     return `${scope}only clients from ${formatList(ranges.map(formatCidr))} get in: others need an entry in loadBalancerSourceRanges`
   })
 }

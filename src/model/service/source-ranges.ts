@@ -12,12 +12,13 @@ const MAX_RANGES = CACHED_FIELD_SIZE_LIMITS['spec.loadBalancerSourceRanges'].ite
 
 /**
  * Returns spec.loadBalancerSourceRanges or, if that is empty, the ranges in `SOURCE_RANGES_ANNOTATION`. They are not
- * validated. If the annotation has more ranges than the cache keeps of the field, one invalid entry replaces the rest.
+ * trimmed or validated. If the annotation has more ranges than the cache keeps of the field, one invalid entry
+ * replaces the rest.
  */
 export function listSourceRanges({ sourceRanges, annotations }: SpeakerCachedService): readonly string[] {
-  if (sourceRanges) return sourceRanges.map((range) => range.trim())
+  if (sourceRanges) return sourceRanges
   const text = annotations[SOURCE_RANGES_ANNOTATION]?.trim()
-  return text ? text.split(',', MAX_RANGES + 1).map((range, at) => (at < MAX_RANGES ? range.trim() : '…')) : []
+  return text ? text.split(',', MAX_RANGES + 1).map((range, at) => (at < MAX_RANGES ? range : '…')) : []
 }
 
 /**
