@@ -7,6 +7,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { INSTALLED_FACTS } from '../../test/framework/builders/diagnostics/cluster-snapshot.ts'
+import { startController } from '../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildBgpAdvertisement,
   buildCoreObject,
@@ -15,16 +16,12 @@ import {
   buildPeerObject,
   buildPoolObject,
 } from '../../test/framework/builders/model/kube-objects.ts'
-import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { explain } from '../cluster-state/diagnostics/explain.ts'
 import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
-import { Controller } from '../controller/controller.ts'
 import { type ClusterFacts } from '../diagnostics/cluster-facts.ts'
 import { type Finding, formatFindingSubject, needsAttention } from '../diagnostics/finding.ts'
 import { type BgpSessionStatusRow, isServiceUnhealthy } from '../diagnostics/status-response.ts'
-import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { createLog } from '../lib/log.ts'
 import { parseConfigurationState } from '../model/configuration-state.ts'
 import { buildNoSessionStatus } from '../plan/not-announced-reason.ts'
 import { renderDoctorReport } from './doctor.ts'
@@ -222,12 +219,7 @@ function buildFacts(scenarios: readonly FailureScenario[]): ClusterFacts {
  * Runs `status`, `doctor`, and `explain` for every object, asserts that their findings agree, and returns the findings.
  */
 async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promise<readonly Finding[]> {
-  const api = new MemoryApiServer()
-  api.apply(...HEALTHY, ...scenarios.flatMap(({ objects = [] }) => objects))
-  const client = api.createClient()
-  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
-  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
-  await controller.start()
+  const controller = await startController([...HEALTHY, ...scenarios.flatMap(({ objects = [] }) => objects)])
   const sources = {
     view: controller.view,
     cluster: buildFacts(scenarios),

@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -15,14 +16,11 @@ import {
   buildNodeObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import { explain } from '../../cluster-state/diagnostics/explain.ts'
 import { buildStatusResponse } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
-import { Controller } from '../../controller/controller.ts'
 import { FACTS_WITHOUT_KUBERNETES } from '../../diagnostics/cluster-facts.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { createLog } from '../../lib/log.ts'
 import { VERSION } from '../../lib/version.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { renderClusterStatus } from '../status/render.ts'
@@ -79,12 +77,7 @@ const OBJECTS = [
 
 /** Returns the output of a `kubectl metallb` command. */
 async function runCommand(command: string): Promise<string> {
-  const api = new MemoryApiServer()
-  api.apply(...OBJECTS)
-  const client = api.createClient()
-  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock }
-  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
-  await controller.start()
+  const controller = await startController(OBJECTS, clock)
   const announced = [{ node: 'worker-2', protocol: 'layer2' } as const]
   const announcers = () => new Map(['shop/api', 'shop/cart'].map((name) => [name, announced]))
   const view = { ...controller.view, listAnnouncers: announcers }

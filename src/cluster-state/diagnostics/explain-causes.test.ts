@@ -3,19 +3,16 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
   buildNodeObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
-import { Controller } from '../../controller/controller.ts'
 import { FACTS_WITHOUT_KUBERNETES } from '../../diagnostics/cluster-facts.ts'
 import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
-import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { createLog } from '../../lib/log.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { explain } from './explain.ts'
 import { buildStatusResponse } from './status-and-doctor-responses.ts'
@@ -50,12 +47,10 @@ const CASES = [
 ]
 
 async function explainService(objects: readonly KubeObject[], cluster = FACTS_WITHOUT_KUBERNETES) {
-  const api = new MemoryApiServer()
-  api.apply(buildNodeObject('node-1', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.9' }] }), ...objects)
-  const client = api.createClient()
-  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
-  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
-  await controller.start()
+  const controller = await startController([
+    buildNodeObject('node-1', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.9' }] }),
+    ...objects,
+  ])
   const sources = { view: controller.view, cluster, history: { findEntries: () => [] }, leader: () => null, nowMs: 0 }
   const explanation = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
   const status = await buildStatusResponse(sources)

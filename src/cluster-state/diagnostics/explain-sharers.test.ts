@@ -2,18 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
+import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
   buildNodeObject,
   buildPoolObject,
-  NAMESPACE,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { buildReadyEndpoint } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
-import { Controller } from '../../controller/controller.ts'
-import { systemClock } from '../../lib/clock.ts'
-import { createLog } from '../../lib/log.ts'
 import { explain } from './explain.ts'
 
 const NODES = ['n1', 'n2', 'n3']
@@ -40,18 +36,13 @@ for (const { name, announcer, isReadable, expected } of [
   },
 ]) {
   test(`explain for a Service that allows different backends ${name}`, async (context) => {
-    const api = new MemoryApiServer()
-    api.apply(
+    const controller = await startController([
       buildPoolObject('lan', ['192.0.2.16/32']),
       buildL2Advertisement('lan'),
       ...NODES.map((node) => buildNodeObject(node)),
       buildSharer('a', 80),
       buildSharer('b', 25),
-    )
-    const client = api.createClient()
-    const common = { namespace: NAMESPACE, classes: [], fillDefaults: true, clock: systemClock }
-    const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
-    await controller.start()
+    ])
     context.after(() => controller.stop())
     const endpoints = NODES.map((node) => buildReadyEndpoint(node))
     const otherEndpoints = isReadable ? [buildReadyEndpoint(announcer)] : null

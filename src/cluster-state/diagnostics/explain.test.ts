@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildBgpAdvertisement,
   buildCoreObject,
@@ -10,12 +11,9 @@ import {
   buildPeerObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
-import { Controller, type ControllerView } from '../../controller/controller.ts'
+import type { ControllerView } from '../../controller/controller.ts'
 import { FACTS_WITHOUT_KUBERNETES, type SpeakerInterfaceProblems } from '../../diagnostics/cluster-facts.ts'
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
-import { systemClock } from '../../lib/clock.ts'
-import { createLog } from '../../lib/log.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { parseSessionRow } from './collect-facts.ts'
 import { explain } from './explain.ts'
@@ -47,12 +45,7 @@ async function runExplain(
     announcers = null as ReturnType<ControllerView['listAnnouncers']>,
   } = {},
 ): Promise<ExplainResponse> {
-  const api = new MemoryApiServer()
-  api.apply(...objects)
-  const client = api.createClient()
-  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
-  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
-  await controller.start()
+  const controller = await startController(objects)
   const sources = {
     view: { ...controller.view, listAnnouncers: () => announcers },
     cluster,

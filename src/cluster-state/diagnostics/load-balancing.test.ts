@@ -3,18 +3,14 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
+import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
   buildNodeObject,
   buildPoolObject,
-  NAMESPACE,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { buildReadyEndpoint } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
-import { Controller } from '../../controller/controller.ts'
-import { systemClock } from '../../lib/clock.ts'
-import { createLog } from '../../lib/log.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { explain } from './explain.ts'
 import { buildStatusResponse } from './status-and-doctor-responses.ts'
@@ -29,7 +25,6 @@ const fail = (code: string, message: string) => ({
 
 /** Builds a dual-stack Service with one Pod on its announcer n1, and three on n2. `statuses` are those of their speakers. */
 async function buildSources(context: TestContext, statuses: readonly object[], externalTrafficPolicy = 'Local') {
-  const api = new MemoryApiServer()
   const spec = {
     type: 'LoadBalancer',
     ports: [{ port: 80 }],
@@ -37,17 +32,13 @@ async function buildSources(context: TestContext, statuses: readonly object[], e
     ipFamilyPolicy: 'RequireDualStack',
     clusterIPs: ['10.96.0.9', 'fd00::9'],
   }
-  api.apply(
+  const controller = await startController([
     buildPoolObject('lan', ['192.0.2.16/28', '2001:db8::10/124'], { loadBalancing: 'DirectServerReturn' }),
     buildL2Advertisement('lan'),
     buildNodeObject('n1'),
     buildNodeObject('n2'),
     buildCoreObject('Service', 'web', { spec }, { namespace: 'shop' }),
-  )
-  const client = api.createClient()
-  const common = { namespace: NAMESPACE, classes: [], fillDefaults: true, clock: systemClock }
-  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
-  await controller.start()
+  ])
   context.after(() => controller.stop())
   const states = statuses.map((status, at) =>
     parseConfigurationState({ metadata: { name: `speaker-n${at + 1}` }, status }),

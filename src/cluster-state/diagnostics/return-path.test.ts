@@ -3,18 +3,14 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
+import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
   buildNodeObject,
   buildPoolObject,
-  NAMESPACE,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
-import { Controller } from '../../controller/controller.ts'
-import { systemClock } from '../../lib/clock.ts'
 import { CRD_OUTDATED_CONDITION } from '../../lib/kube-object.ts'
-import { createLog } from '../../lib/log.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { explain } from './explain.ts'
 import { buildDoctorResponse } from './status-and-doctor-responses.ts'
@@ -37,18 +33,13 @@ type Setup = Readonly<{
 
 async function buildSources(context: TestContext, setup: Setup) {
   const { statuses, advertisement = {}, isAnnounced = true, protocol = 'layer2' } = setup
-  const api = new MemoryApiServer()
-  api.apply(
+  const controller = await startController([
     buildPoolObject('dmz', ['192.0.2.16/28'], { gateways: [GATEWAY] }),
     buildL2Advertisement('dmz', advertisement),
     buildNodeObject('n1', { dmz: 'yes' }),
     buildNodeObject('n2'),
     buildCoreObject('Service', 'web', { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }, { namespace: 'shop' }),
-  )
-  const client = api.createClient()
-  const common = { namespace: NAMESPACE, classes: [], fillDefaults: true, clock: systemClock }
-  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
-  await controller.start()
+  ])
   context.after(() => controller.stop())
   const states = statuses.map((status, index) =>
     parseConfigurationState({ metadata: { name: `speaker-n${index + 1}` }, status }),

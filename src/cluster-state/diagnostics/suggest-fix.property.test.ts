@@ -3,18 +3,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
+import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
   buildNodeObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
-import { Controller } from '../../controller/controller.ts'
 import { applyObjectEdit } from '../../diagnostics/suggested-object-edit.ts'
-import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { createLog } from '../../lib/log.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { ServiceDryRunner } from './service-dry-run.ts'
 import { type Fix, findFix } from './suggest-fix.ts'
@@ -43,12 +40,7 @@ const CLUSTER = fc.record({
 })
 
 async function findFixForWeb(objects: readonly KubeObject[]): Promise<Fix | null> {
-  const api = new MemoryApiServer()
-  api.apply(...objects)
-  const client = api.createClient()
-  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
-  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
-  await controller.start()
+  const controller = await startController(objects)
   const { view } = controller
   const endpoints = [{ nodeName: 'inner', canServe: true, addresses: 1 }]
   const fix = await findFix(

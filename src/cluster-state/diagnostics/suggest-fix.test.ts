@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildBgpAdvertisement,
   buildCoreObject,
@@ -10,12 +11,8 @@ import {
   buildPeerObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
-import { Controller } from '../../controller/controller.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
-import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { createLog } from '../../lib/log.ts'
 import { ServiceDryRunner } from './service-dry-run.ts'
 import { findFix, formatFix } from './suggest-fix.ts'
 
@@ -308,12 +305,7 @@ END`,
 ]
 for (const { name, objects, expected, caution, findings = [] } of CASES) {
   test(`the fix that explain suggests for a Service is ${expected.length === 0 ? 'nothing' : 'the smallest fix'} when ${name}`, async () => {
-    const api = new MemoryApiServer()
-    api.apply(...objects)
-    const client = api.createClient()
-    const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
-    const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
-    await controller.start()
+    const controller = await startController(objects)
     const { view } = controller
     const endpoints = [{ nodeName: 'node-1', canServe: true, addresses: 1 }]
     const dryRun = new ServiceDryRunner({ view, key: 'shop/web', endpoints, speakers: null })
