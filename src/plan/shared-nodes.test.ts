@@ -25,22 +25,24 @@ const [V4, V6] = ['10.0.0.1', '2001:db8::1']
 /** In the order of the election for V4. */
 const NODES = rankL2Candidates({ candidates: ['n1', 'n2', 'n3', 'n4'], ads: [], ip: V4 })
 const [A = '', B = '', C = '', D = ''] = NODES
-const OPT_IN = { 'metallb.io/allow-shared-ip': 'key', 'metallb.io/allow-different-backends': 'true' }
+const SHARING_KEY = { 'metallb.io/allow-shared-ip': 'key' }
+const OPT_IN = { ...SHARING_KEY, 'metallb.io/allow-different-backends': 'true' }
 
 type SharerSpec = Readonly<{
   pods: readonly string[]
   terminating?: readonly string[]
   isCluster?: boolean
+  lacksAnnotation?: boolean
   ips?: readonly string[]
 }>
 
 /** Builds the sharers, oldest first. Their names sort the other way round. */
 function buildSharers(specs: readonly SharerSpec[]): readonly ServiceWithEndpoints[] {
-  return specs.map(({ pods, terminating = [], isCluster, ips = [V4] }, at) => ({
+  return specs.map(({ pods, terminating = [], isCluster, lacksAnnotation, ips = [V4] }, at) => ({
     service: buildService({
       key: `default/s${9 - at}`,
       createdMs: 1 + at,
-      annotations: OPT_IN,
+      annotations: lacksAnnotation ? SHARING_KEY : OPT_IN,
       externalTrafficPolicy: isCluster ? 'Cluster' : 'Local',
       ips,
     }),
@@ -159,6 +161,15 @@ const CASES: readonly Readonly<{
     expected: [[C], [C], [C]],
   },
   {
+    name: 'take along a Service that needs no annotation to share with one of them',
+    sharers: [
+      { pods: NODES, isCluster: true, ips: [V4, V6] },
+      { pods: NODES, isCluster: true, lacksAnnotation: true },
+      { pods: [C], ips: [V6] },
+    ],
+    expected: [[C], [C], [C]],
+  },
+  {
     name: 'do not restrict a Service with another address',
     sharers: [{ pods: [B] }, { pods: [A], ips: [V6] }],
     expected: [[B], [A]],
@@ -175,9 +186,22 @@ for (const { name, sharers, state, expected } of CASES) {
 }
 
 test('planBgp does not let a sharer on a node without a session take the routes of another one away', () => {
-  const state = { noBgpSession: new Set([B]) }
+  const { model } = buildState([])
+  const state = { noBgpSession: new Set([B]), model: { ...model, l2ByPool: new Map() } }
   assert.deepEqual(listAnnouncers(planBgp, [{ pods: [A, B] }, { pods: [B] }], state), [[A], []])
   assert.deepEqual(listAnnouncers(planBgp, [{ pods: [B] }, { pods: [A, B] }], state), [[], [A]])
+})
+
+test('planBgp sends no route that diverts an older sharer from the node that announces it on Layer 2', () => {
+  const sharers = [{ pods: [B] }, { pods: [A], isCluster: true }]
+  assert.deepEqual(listAnnouncers(planBgp, sharers, { noBgpSession: new Set([B]) }), [[B], [B]])
+  const { model } = buildState([])
+  const state = {
+    model: { ...model, bgpByPool: new Map(model.pools.map(({ name }) => [name, [buildBgpAdvertisement([A])]])) },
+  }
+  assert.deepEqual(listAnnouncers(planBgp, sharers, state), [[], []])
+  assert.deepEqual(listAnnouncers(planL2, sharers, state), [[B], [B]])
+  assert.deepEqual(listAnnouncers(planBgp, sharers.toReversed(), state), [[A], []])
 })
 
 test('checkAnyNodeAnnounces suggests Pod affinity to a sharer that is left out, and names no other Service', () => {
