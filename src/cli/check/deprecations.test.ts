@@ -142,3 +142,17 @@ test('the deprecated annotation warning names the replacement annotation', () =>
     /remove it, because \S+ is also set and takes precedence$/,
   )
 })
+
+const OPT_IN = 'metallb.io/allow-different-backends'
+runWarningCases(collectProblems, ['annotationNotHonored'], {
+  cases: [
+    { value: 'True', hasKey: true, isReported: false },
+    { value: 'false', hasKey: false, isReported: false },
+    { value: 'yes', hasKey: true, isReported: true },
+    { value: 'true', hasKey: false, isReported: true },
+  ].map(({ value, hasKey, isReported }) => ({
+    name: `check ${isReported ? 'warns about' : 'accepts'} ${OPT_IN}: ${value} ${hasKey ? 'with' : 'without'} a sharing key`,
+    objects: buildAnnotatedService({ [OPT_IN]: value, ...(hasKey && { 'metallb.io/allow-shared-ip': 'k' }) }),
+    expected: isReported ? [`Service/s metadata.annotations["${OPT_IN}"] annotationNotHonored`] : [],
+  })),
+})

@@ -61,6 +61,27 @@ const NODES: readonly WarningCase[] = [
 ]
 runWarningCases(collectProblems, ['poolOverlapsNode'], { cases: NODES })
 
+const REQUEST = { 'metallb.io/loadBalancerIPs': '192.0.2.1' }
+const OTHER_NODE = buildNodeObject('other')
+const SINGLE_SERVER: readonly WarningCase[] = [
+  { name: 'requests it', range: '192.0.2.0/24', annotations: REQUEST },
+  { name: 'requests it beside a second Node', annotations: REQUEST, others: [OTHER_NODE] },
+  { name: 'gets it from a pool of its own' },
+  { name: 'does not request it', range: '192.0.2.1-192.0.2.9', isReported: true },
+  { name: 'does not request it beside a second Node', others: [OTHER_NODE], isReported: true },
+].map(({ name, range = '192.0.2.1/32', annotations = {}, others = [], isReported }) => ({
+  name: `${isReported ? 'warns about' : 'accepts'} a Node address in a pool if a Service ${name}`,
+  objects: [
+    buildPoolObject('a', [range]),
+    buildL2Advertisement('a', {}),
+    buildNode('192.0.2.1'),
+    buildCoreObject('Service', 's', { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }, { annotations }),
+    ...others,
+  ],
+  expected: isReported ? ['IPAddressPool/a spec.addresses[0] poolOverlapsNode'] : [],
+}))
+runWarningCases(collectProblems, ['poolOverlapsNode'], { cases: SINGLE_SERVER })
+
 const NETWORKS: readonly WarningCase[] = [
   {
     name: 'warns about a pool inside the Pod network',

@@ -16,7 +16,21 @@ for (const { name, interfaces, expected } of CASES) {
 }
 
 for (const { name, replies, expected } of [
-  { name: 'the probing owner has too', replies: { node: 'a', hasLocalKernelReply: true }, expected: /^"unverified"$/ },
+  {
+    name: 'the probing owner has too',
+    replies: { node: 'a', hasLocalKernelReply: true, isHostAddress: true },
+    expected: /^"unverified"$/,
+  },
+  {
+    name: 'kube-proxy has put on kube-ipvs0 of the probing owner',
+    replies: { node: 'a', hasLocalKernelReply: true },
+    expected: /duplicateResponder.*c answers, too.*strictARP/,
+  },
+  {
+    name: 'only the probing owner has on kube-ipvs0',
+    replies: { node: 'a', nodes: [], hasLocalKernelReply: true },
+    expected: /^"unverified"$/,
+  },
   { name: 'the probing owner lacks', replies: { node: 'a' }, expected: /duplicateResponder/ },
   { name: 'another node probes', replies: { hasLocalKernelReply: true }, expected: /duplicateResponder/ },
 ]) {
