@@ -41,6 +41,7 @@ type Failure = ObservedDataPathResult & Readonly<{ outcome: DataPathFailure }>
 type Successes = Readonly<Record<'nodes' | 'ports' | 'paths', ReadonlySet<string>>>
 
 const BASE = { code: DATA_PATH_FAILED_CODE, severity: 'error', fix: '' } as const
+const FIREWALL_HINT = `; a firewall may block only the probes: ${DATA_PATH_OPT_OUT_HINT}`
 
 /**
  * Returns one finding for each node that is the likely cause, and one for each other failing Service. A failure that a
@@ -146,15 +147,28 @@ function buildNodeFinding(
   const concerns = [`Node ${node}` as const, ...new Set(failures.map(({ service }) => `Service ${service}` as const))]
   const unread = nameUnreadPolicy(first, facts)
   const suspectsSwitch = outcome === 'timeout' && failures.every(({ service }) => facts.isBalanced(service))
+  // A host firewall may admit only the clients of these Services. The node is still named: see `isNodeTheCause`.
+  const mayBeFirewall =
+    successes.nodes.has(node) &&
+    !failures.some((failure) => successes.ports.has(getPortKey(failure)) || facts.hasSilentPods(failure.service))
   const describeCauses = (where: string) =>
     (suspectsSwitch
       ? `check first that the switch lets ${where} reply from a balanced address (IP source guard, port security); otherwise `
       : '') +
     describeLikelyCauses(outcome, where) +
-    describeAlternative(unread, choosePolicyHint(first, facts))
+    describeAlternative(unread, choosePolicyHint(first, facts)) +
+    (mayBeFirewall ? FIREWALL_HINT : '')
   // Nodes that fail in the same way share a finding, because the cause is then likely to be the same.
   const sharedMessage = `Services do not connect through these nodes (${DATA_PATH_FAILURE_LABELS[outcome]}); ${describeCauses('each')}`
-  return [{ ...BASE, message: `${symptom}; ${describeCauses(node)}`, sharedMessage, concerns }]
+  return [
+    {
+      ...BASE,
+      severity: mayBeFirewall ? 'warning' : 'error',
+      message: `${symptom}; ${describeCauses(node)}`,
+      sharedMessage,
+      concerns,
+    },
+  ]
 }
 
 /** Covers a node whose failures did not fit into any speaker's list. */
@@ -187,7 +201,7 @@ function buildServiceFinding(
   // A host firewall sees the source of a probe before kube-proxy masquerades it.
   const mayBeFirewall = isAlwaysIsolated && !verdict?.policy && !facts.hasSilentPods(service)
   const hint = isAlwaysIsolated ? `; ${ENDPOINTS_HINT}` : ''
-  const firewallHint = mayBeFirewall ? `; a firewall may block only the probes: ${DATA_PATH_OPT_OUT_HINT}` : ''
+  const firewallHint = mayBeFirewall ? FIREWALL_HINT : ''
   const causes =
     describePolicyCause(verdict, facts) ??
     (suspect
