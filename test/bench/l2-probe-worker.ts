@@ -96,6 +96,7 @@ const prober = new L2Prober({
   listTargets: (address) => [{ ip: address, owner: 'node-2', interfaces: 'all' }],
   findLink: (probeTarget) => macResolver.findLink(probeTarget.ip),
   doesKernelReply: () => false,
+  isHostAddress: () => false,
   listOtherHosts: () => [],
 })
 for (let index = 0; index < ADDRESSES; index++)

@@ -11,7 +11,7 @@ import { isLoopback } from '../../net/prefix.ts'
  * Dummy interfaces to which kube-proxy in IPVS mode and kube-router assign every Service address, removing it only some
  * time after the Service is deleted. Addresses on them do not indicate a conflict.
  */
-const SERVICE_PROXY_INTERFACES: ReadonlySet<string> = new Set(['kube-ipvs0', 'kube-dummy-if'])
+export const SERVICE_PROXY_INTERFACES: ReadonlySet<string> = new Set(['kube-ipvs0', 'kube-dummy-if'])
 
 /**
  * Returns `status.interfaceAddresses` for `node`, sorted by address. `links` holds all interfaces, including those that

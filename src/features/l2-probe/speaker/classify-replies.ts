@@ -17,7 +17,8 @@ export type OtherSpeakerKindAndLiveness = 'native' | 'metallb' | 'changing' | 'u
 
 /**
  * The replies to one ARP/NDP probe that `node` sent on the interface `link`. `hasLocalKernelReply` is true if that
- * node's kernel also replies for the address. `interfaces` are those on which the owner announces it. With
+ * node's kernel also replies for the address, and `isHostAddress` if that is not only because a service proxy has
+ * put it on an interface such as kube-ipvs0. `interfaces` are those on which the owner announces it. With
  * `isOwnerSilent`, the owner does not reply for its Node's address either, but another host on the link replies.
  */
 export type ProbeReplies = ProbeResponders &
@@ -26,6 +27,7 @@ export type ProbeReplies = ProbeResponders &
     link: string
     owner: string
     hasLocalKernelReply: boolean
+    isHostAddress?: boolean
     interfaces: 'all' | readonly string[]
     isOwnerSilent?: boolean
   }>
@@ -58,7 +60,7 @@ const KERNEL_REPLY_HINT = `set strictARP: true if kube-proxy runs in IPVS mode; 
 export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMemberlistView): L2ProbeOutcome {
   const { node, link, owner, nodes, externalHosts } = replies
   // An owner probes by itself outside the nodes' networks, where a routed floating address is on every node.
-  const isFloating = replies.hasLocalKernelReply && owner === node
+  const isFloating = replies.isHostAddress && owner === node
   const others = isFloating ? [] : nodes.filter((name) => name !== owner && name !== node)
   const other = others.find((name) => memberlist.getSpeakerState(name) !== 'changing')
   const hasOwnerReplied = owner === node || nodes.includes(owner)
@@ -68,7 +70,7 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
       : `${other} answers in place of ${owner}`
     return { code: 'duplicateResponder', message: `${who}: ${explainDuplicateResponder(other, memberlist)}` }
   }
-  if (replies.hasLocalKernelReply && hasOwnerReplied && !isFloating) {
+  if (replies.hasLocalKernelReply && hasOwnerReplied && owner !== node) {
     return {
       code: 'duplicateResponder',
       message: `${owner} answers, and ${node} answers, too: its kernel does; ${KERNEL_REPLY_HINT}`,

@@ -43,6 +43,8 @@ export type L2ProberOptions = Readonly<{
    * reply.
    */
   doesKernelReply(ip: string, link: Link): boolean
+  /** Returns whether this node has the address on an interface other than that of a service proxy. */
+  isHostAddress(ip: string): boolean
   /** Returns the addresses of a few hosts on the link other than the target's owner, the likeliest to reply first. */
   listOtherHosts(target: L2ProbeTarget, link: Link): readonly string[]
   clock: Clock
@@ -260,7 +262,8 @@ export class L2Prober {
     const link = findLink(address)
     if (!link || !macResolver.canProbe(ip, link)) return 'skipped'
     const hasLocalKernelReply = doesKernelReply(ip, link)
-    const context = { node, link: link.name, owner, hasLocalKernelReply, interfaces: address.interfaces }
+    const isHostAddress = hasLocalKernelReply && this.#options.isHostAddress(ip)
+    const context = { node, link: link.name, owner, hasLocalKernelReply, isHostAddress, interfaces: address.interfaces }
     const classify = (responders: ProbeResponders, isOwnerSilent = false) =>
       classifyProbeReplies({ ...responders, ...context, isOwnerSilent }, memberlist)
     const isOwnerResponding = () => macResolver.isNodeResponding(owner, link, ip.includes(':') ? 'ipv6' : 'ipv4')
