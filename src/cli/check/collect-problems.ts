@@ -12,7 +12,8 @@ import type { ClusterNetwork, LintContext, LintRule } from '../../diagnostics/li
 import { lintNodeSelectors } from '../../diagnostics/lint/node-selectors.ts'
 import { findClusterNetworks } from '../../diagnostics/lint/pool-overlaps.ts'
 import { lintPools } from '../../diagnostics/lint/pools.ts'
-import { buildExcludedAddresses } from '../../ipam/infrastructure-addresses.ts'
+import { AllocationTable } from '../../ipam/allocation-table.ts'
+import { buildExcludedAddresses, listInfrastructureAddresses } from '../../ipam/infrastructure-addresses.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
@@ -27,7 +28,7 @@ import { evaluateFeatureManifests } from '../feature-manifests.ts'
 import { CLI_FEATURES } from '../features.ts'
 import { compareByPosition } from '../load-manifests.ts'
 import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../unrendered-templates.ts'
-import { checkAddressConflicts } from './address-conflicts.ts'
+import { checkAddressConflicts, withKnownAddresses } from './address-conflicts.ts'
 import { checkDeprecations } from './deprecations.ts'
 import { checkEmbeddedAnnotations } from './embedded-annotations.ts'
 import { listMissingFacts, resolveIpFamilies } from './missing-facts.ts'
@@ -83,7 +84,12 @@ export function collectProblems(
     .map(features.mutateService)
     .toSorted((a, b) => Number(a.ingress.length === 0) - Number(b.ingress.length === 0) || (a.key < b.key ? -1 : 1))
   const networks = [...options.networks, ...findClusterNetworks(objects)]
-  const taken = [...buildExcludedAddresses(draft.model).values()]
+  const allocations = new AllocationTable(draft.model.pools)
+  const assigned = services.map((service) => withKnownAddresses(service, allocations))
+  // A Service gets the address of a single server from a dedicated pool without requesting it.
+  const taken = listInfrastructureAddresses(buildExcludedAddresses(draft.model), assigned).filter(
+    ({ isShareable, isDedicated }) => !(isShareable && isDedicated && services.length > 0),
+  )
   const given: LintContext = { draft, objects, services, others, networks, taken, invalidKinds: unusable }
   const { guessed, ...resolved } = resolveIpFamilies(given, options.networks)
   const subject = { ...given, ...resolved }
