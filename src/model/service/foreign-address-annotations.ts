@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the annotations of other load balancers on a Service that have no effect here, or only a partial one. */
+/** Finds the annotations of a Service, mostly those of other load balancers, that have no effect or only a partial one. */
 import { formatIp, parseIp } from '../../net/ip.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../fleet/fleet-annotations.ts'
 import { RESERVATION_ANNOTATION } from '../pool/reservation.ts'
@@ -10,6 +10,7 @@ import {
   formatCompatibilityHint,
   isAnnouncedWithoutEndpoints,
   KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION,
+  mayShareAddress,
   type PoolFinder,
   readAddressAnnotation,
   readCiliumSharing,
@@ -44,12 +45,13 @@ export type ForeignAnnotationWarning = Readonly<{
   mode?: CompatibilityMode
 }>
 
-/** Returns all warnings about the Service's annotations for other load balancers. */
+/** Returns all warnings about the Service's annotations for other load balancers, and about allow-different-backends. */
 export function checkForeignAnnotations(service: Service, findPool?: PoolFinder): readonly ForeignAnnotationWarning[] {
   return [
     ...findIgnoredRequests(service, findPool),
     ...findIgnoredSharing(service),
     ...findIgnoredOptIn(service),
+    ...checkDifferentBackends(service),
     ...checkCompatibleAnnotations(service, findPool),
   ]
 }
@@ -109,6 +111,14 @@ function findIgnoredOptIn(service: Service): readonly ForeignAnnotationWarning[]
       `write ${ANNOTATION_PREFIX}announce-without-endpoints: "true"`,
     ),
   ]
+}
+
+function checkDifferentBackends(service: Service): readonly ForeignAnnotationWarning[] {
+  const value = getAnnotation(service, 'allow-different-backends')?.toLowerCase() ?? 'false'
+  if (value === 'false' || (value === 'true' && mayShareAddress(service))) return []
+  const key = `${ANNOTATION_PREFIX}allow-different-backends`
+  const message = `annotation ${key} has no effect; it needs the value "true", and a sharing key in ${ANNOTATION_PREFIX}allow-shared-ip`
+  return [{ key, code: 'annotationNotHonored', message }]
 }
 
 function buildModeOffWarning(key: string, mode: CompatibilityMode, alternative: string): ForeignAnnotationWarning {
