@@ -130,25 +130,6 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
     },
   },
   {
-    name: 'explain names the label that serviceSelectors require, if only the Pods have it',
-    inject(admin) {
-      const advertisement = { serviceSelectors: [{ matchLabels: { app: 'web' } }] }
-      return admin.apply(...buildL2Service('unlabeled', '192.168.1.147/32', { advertisement }))
-    },
-    finding: {
-      code: 'noMatchingAdvertisement',
-      contains: [/L2Advertisement unlabeled/, /label app=web on the Service/],
-    },
-    commands: [
-      expectExplain('service unlabeled', /label app=web on the Service/),
-      { ...expectWarningEvent('unlabeled', /serviceSelectors of L2Advertisement unlabeled/), lacks: /app=web/ },
-    ],
-    async repair(admin) {
-      await admin.mustRun('kubectl label service unlabeled app=web')
-      await assertReachable(admin, 'unlabeled')
-    },
-  },
-  {
     name: 'explain does not suggest advertising a pool inside the Service network',
     inject: (admin) =>
       admin.apply(buildPool('internal', '10.96.5.0/24'), buildService('internal', { [POOL_ANNOTATION]: 'internal' })),

@@ -2,6 +2,7 @@
 /** Scenarios in which ARP requests for an address get no reply, or a reply from the wrong node. */
 import { run } from '../../framework/netns/run-command.ts'
 import type { AdminShellFixture } from '../mistakes-fixture.ts'
+import { assertReachable } from '../mistakes-printed-fixes.ts'
 import { IPV6_FIREWALL_SCENARIO } from './data-path.ts'
 import { waitForCommand } from './run-round.ts'
 import {
@@ -81,9 +82,29 @@ export const LAYER2_ROUND: ScenarioRound = {
       },
       inject: (admin) => admin.getNode('node-1').host.run(['ip', 'address', 'add', '192.168.1.182/32', 'dev', 'eth0']),
       service: 'leftover',
-      finding: { code: 'duplicateResponder', contains: [/default\/leftover"/, /node-1 answers, too/] },
+      finding: { code: 'leftoverAddress', contains: [/default\/leftover"/, /node-1 has 192\.168\.1\.182 on eth0/] },
+      printsFix: true,
       commands: [expectExplain('address 192.168.1.182', /node-1 answers, too/)],
       repair: (admin) => admin.getNode('node-1').host.run(['ip', 'address', 'flush', 'to', '192.168.1.182']),
+    },
+    {
+      name: 'explain names the label that serviceSelectors require, if only the Pods have it',
+      inject(admin) {
+        const advertisement = { serviceSelectors: [{ matchLabels: { app: 'web' } }] }
+        return admin.apply(...buildL2Service('unlabeled', '192.168.1.147/32', { advertisement }))
+      },
+      finding: {
+        code: 'noMatchingAdvertisement',
+        contains: [/L2Advertisement unlabeled/, /label app=web on the Service/],
+      },
+      commands: [
+        expectExplain('service unlabeled', /label app=web on the Service/),
+        { ...expectWarningEvent('unlabeled', /serviceSelectors of L2Advertisement unlabeled/), lacks: /app=web/ },
+      ],
+      async repair(admin) {
+        await admin.mustRun('kubectl label service unlabeled app=web')
+        await assertReachable(admin, 'unlabeled')
+      },
     },
   ],
 }
