@@ -221,3 +221,19 @@ for (const { name, writesLast, expected } of SUCCESSOR_CASES) {
     statuses.close()
   })
 }
+
+test('ServiceL2Status is recreated if the watch reports its deletion before the response to its write arrives', async (t) => {
+  const objects = createL2Objects()
+  const api = objects.createApi()
+  const write: typeof api.write = async (service, name, content) => {
+    const exists = await api.write(service, name, content)
+    objects.remove('l2-1')
+    await waitTimerTicks(2)
+    return exists
+  }
+  t.mock.method(objects, 'createApi', () => ({ ...api, write }))
+  const { statuses, flush } = createFixture(objects, { wanted: ['default/web'] })
+  await flush()
+  assert.deepEqual(objects.listServiceNodes(), ['web me'])
+  statuses.close()
+})
