@@ -218,6 +218,8 @@ export class ServiceStatusReconciler<Answer> {
         return this.#options.onBegin(service)
       case 'write':
         if (!(await api.write(service, action.name, action.content))) return this.#forget(service, action.name)
+        // The watch may have reported the object's deletion before this response arrived.
+        if (!this.#known.get(service)?.some(({ name }) => name === action.name)) return
         return this.#upsert(service, { name: action.name, node, status: action.content })
       case 'delete':
         await api.delete(action.name)
