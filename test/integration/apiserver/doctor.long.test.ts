@@ -188,7 +188,10 @@ test('doctor detects and fixes a Pod Security level that forbids the speakers', 
     message: 'Error creating: pods "speaker-x" is forbidden: violates PodSecurity "baseline:latest"',
   })
   const [found] = await waitForFindings('speakersForbidden', true)
+  const daemonSets = readInstallManifests().filter(({ kind }) => kind === 'DaemonSet')
+  await applyManifests(client, daemonSets) // The fix restarts it.
   runAsAdmin(getNestedString(found, 'fix'))
+  for (const daemonSet of daemonSets) await client.delete(daemonSet)
   const { metadata } = await client.get(`/api/v1/namespaces/${NAMESPACE}`)
   assert.equal(metadata.labels?.['pod-security.kubernetes.io/enforce'], 'privileged')
   await addSpeaker('n1') // The DaemonSet is now allowed to create the Pod.
