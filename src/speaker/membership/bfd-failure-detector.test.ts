@@ -44,6 +44,7 @@ function createFixture(meta: Uint8Array, { answers = false } = {}) {
     link: { state: 'up', probe: () => () => ({ hasPeerReplied: false, hasGatewayReplied: false }) },
     network: { connectStream: () => new Promise(() => {}) },
     onLost() {},
+    onSessionExpired() {},
     onReconnected() {},
     clock,
     log: createLog('none'),
