@@ -173,21 +173,21 @@ export function addPodDiagnosis(
 function buildPortFact({ target, result, openPort, refusingPod }: TargetPortProbe): ExplainFact {
   if (refusingPod !== undefined)
     return buildFact(
-      false,
+      'problem',
       `the ready Pod ${truncateName(refusingPod)} refuses connections on port ${target}, which other Pods accept: check that spec.selector should match it, and give it a readiness probe`,
     )
-  if (result === 'open') return buildFact(true, `a Pod answers on port ${target}`)
+  if (result === 'open') return buildFact('ok', `a Pod answers on port ${target}`)
   if (result === 'timeout')
-    return buildFact(null, `port ${target} is not checked: the controller cannot connect to the Pods`)
+    return buildFact('note', `port ${target} is not checked: the controller cannot connect to the Pods`)
   if (result === 'undeclared')
     return buildFact(
-      false,
+      'problem',
       `no Pod has a port with the name ${quoteUserString(String(target))}: correct the targetPort`,
     )
   if (openPort !== undefined)
-    return buildFact(false, `no Pod answers on port ${target}, but on port ${openPort}: correct the targetPort`)
+    return buildFact('problem', `no Pod answers on port ${target}, but on port ${openPort}: correct the targetPort`)
   return buildFact(
-    null,
+    'note',
     `no Pod answers on port ${target}: correct the targetPort, unless the controller's connections are filtered`,
   )
 }
@@ -219,11 +219,11 @@ function assessTargetPorts(backends: ServiceBackends): readonly (ExplainFact & {
     if (!isIdlePort(port, backends))
       return fact.ok === false ? ({ ...fact, severity: port.result === 'open' ? 'warning' : 'error' } as const) : fact
     const text = `no Pod answers on port ${formatTarget(port.target)}, one of the Service's ports; if clients need it, check that the Pods listen on that targetPort`
-    return { ...buildFact(null, text), severity: 'warning' } as const
+    return { ...buildFact('note', text), severity: 'warning' } as const
   })
   const udp = (backends.udpPorts ?? []).flatMap(({ target, isUndeclared }) => {
     const text = `no Pod declares port ${formatTarget(target)}/UDP: set the targetPort to one that the Pods declare`
-    return isUndeclared ? ({ ...buildFact(false, text), severity: 'warning' } as const) : []
+    return isUndeclared ? ({ ...buildFact('problem', text), severity: 'warning' } as const) : []
   })
   return [...tcp, ...udp]
 }
@@ -258,9 +258,11 @@ export function explainBackendPods(
   const count = `${ready} of ${isComplete ? '' : 'the first '}${pods.length} ${ready === 1 ? 'is' : 'are'} ready`
   const limit = clusterFamilies.length > 1 ? ' (only its primary IP family is checked)' : ''
   const portFacts = assessTargetPorts(backends).map(({ severity, ...fact }) =>
-    severity ? { ...fact, restates: 'targetPortClosed' } : fact.ok ? buildFact(true, fact.text + limit) : fact,
+    severity ? { ...fact, restates: 'targetPortClosed' } : fact.ok ? buildFact('ok', fact.text + limit) : fact,
   )
   const podFact =
-    diagnosis === '' ? buildFact(ready > 0 || null, count) : { ...buildFact(false, diagnosis), restates: 'noEndpoints' }
+    diagnosis === ''
+      ? buildFact(ready > 0 ? 'ok' : 'note', count)
+      : { ...buildFact('problem', diagnosis), restates: 'noEndpoints' }
   return [podFact, ...portFacts]
 }

@@ -20,7 +20,7 @@ export function explainBgpFailoverTime(peer: Peer, sessions: readonly Session[])
   if (texts.length === 0 && peer.bfdProfile === null)
     texts.push(formatTime(peer.holdMs ?? DEFAULT_HOLD_TIME_MS, peer.gracefulRestart?.restartMs))
   return [...new Set(texts)].map((text) =>
-    buildFact(null, `without BFD, peer ${peer.name} may keep sending traffic to a dead node ${text}`),
+    buildFact('note', `without BFD, peer ${peer.name} may keep sending traffic to a dead node ${text}`),
   )
 }
 

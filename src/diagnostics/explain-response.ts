@@ -64,18 +64,20 @@ export const ROUTER_POLICY_LIMIT =
 
 export const ON_DEMAND_PROBE_STEP_TITLE = 'On the network, just now'
 
-/** Builds one fact of a step of `explain`. */
-export function buildFact(ok: boolean | null, text: string, subject = ''): ExplainFact {
-  return { ok, subject, text }
+const OK_BY_RESULT = { ok: true, problem: false, note: null } as const
+
+/** Builds one fact of a step of `explain`. A `note` is neither good nor bad. */
+export function buildFact(result: keyof typeof OK_BY_RESULT, text: string, subject = ''): ExplainFact {
+  return { ok: OK_BY_RESULT[result], subject, text }
 }
 
 /** Builds a step about something that `explain` cannot see in any cluster. */
 export function buildLimitStep(text: string): ExplainStep {
-  return { title: 'Never checked', facts: [buildFact(null, text)], isLimit: true }
+  return { title: 'Never checked', facts: [buildFact('note', text)], isLimit: true }
 }
 
 export const WITHOUT_ENDPOINTS_FACT = buildFact(
-  null,
+  'note',
   'it asks to be announced even without a ready endpoint; kube-proxy then rejects its connections',
 )
 

@@ -90,7 +90,7 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
       title: 'Endpoints',
       facts: endpoints ? [needsNoEndpoints ? WITHOUT_ENDPOINTS_FACT : describeEndpoints(endpoints)] : [],
     },
-    { title: 'Not checked', facts: [LIMITED_VIEW, ...view.missingPermissions].map((text) => buildFact(null, text)) },
+    { title: 'Not checked', facts: [LIMITED_VIEW, ...view.missingPermissions].map((text) => buildFact('note', text)) },
   ].filter(({ facts }) => facts.length > 0)
   const verdict = evaluateService(view.service, needsNoEndpoints ? null : endpoints)
   const probeFailure = verdict.isUnhealthy ? null : findDataPathFailure(view, nowMs)
@@ -145,20 +145,20 @@ function createProblem(summary: string, condition?: Condition): Verdict {
 
 function describeAddress(service: Json<V1Service>): ExplainFact {
   const addresses = listAddresses(service).join(', ')
-  if (addresses === '') return buildFact(false, 'none is assigned')
+  if (addresses === '') return buildFact('problem', 'none is assigned')
   const assigned = readCondition(service, ADDRESS_ASSIGNED_CONDITION)
-  return buildFact(true, assigned?.code === 'Assigned' ? `${addresses} ${assigned.message}` : addresses)
+  return buildFact('ok', assigned?.code === 'Assigned' ? `${addresses} ${assigned.message}` : addresses)
 }
 
 /** The condition is set only after a failure and stays as it is without a controller, so it never proves success. */
 function describeAnnouncement(service: Json<V1Service>): readonly ExplainFact[] {
   if (listAddresses(service).length === 0) return []
   const announced = readCondition(service, ANNOUNCED_CONDITION)
-  if (announced?.isTrue !== false) return [buildFact(null, 'no failure is reported')]
+  if (announced?.isTrue !== false) return [buildFact('note', 'no failure is reported')]
   return [
     isAnnouncementFailing(announced)
-      ? buildFact(false, 'no node announces the address')
-      : buildFact(null, announced.message),
+      ? buildFact('problem', 'no node announces the address')
+      : buildFact('note', announced.message),
   ]
 }
 
@@ -167,8 +167,8 @@ function isAnnouncementFailing({ isTrue, code }: Condition): boolean {
 }
 
 function describeEndpoints({ ready, total }: EndpointCount): ExplainFact {
-  if (total === 0) return buildFact(false, "there are none; check that the Service's selector matches running Pods")
-  return buildFact(ready > 0, `${ready} of ${total} ready`)
+  if (total === 0) return buildFact('problem', "there are none; check that the Service's selector matches running Pods")
+  return buildFact(ready > 0 ? 'ok' : 'problem', `${ready} of ${total} ready`)
 }
 
 /** A dual-stack Pod is in one slice of each family, and counts once. An unset `ready` means ready. */

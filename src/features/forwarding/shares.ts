@@ -49,15 +49,15 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
   if (!clusterState || !pool?.loadBalancing || !row.announcers?.length) return []
   const counts = countBalancedEndpoints(service, knownEndpoints ?? [], clusterState)
   if (allowsDifferentBackends(service))
-    return [buildFact(null, 'not balanced, because of the annotation allow-different-backends')]
+    return [buildFact('note', 'not balanced, because of the annotation allow-different-backends')]
   if (!counts)
     return [
       buildFact(
-        null,
+        'note',
         `left to kube-proxy, because ${hasTcpPort(service) ? 'externalTrafficPolicy is Cluster' : 'only TCP is balanced'}`,
       ),
     ]
-  if (!knownEndpoints || !states) return [buildFact(null, 'unknown without EndpointSlices and ConfigurationStates')]
+  if (!knownEndpoints || !states) return [buildFact('note', 'unknown without EndpointSlices and ConfigurationStates')]
   const live = states.filter(({ node }) => clusterState.speakers.has(node))
   const reports = parseBalancingReports(live).filter((report) => report.service === service.key)
   const families = listBalancedFamilies(row, reports)
@@ -76,13 +76,13 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
     const otherCause = 'it is drained, may not announce the address, or its Pods are new'
     const cause = obstacle ?? (report && families.length > 0 && pods > 0 && !hasShare && otherCause)
     const text = [formatPluralizedCount(pods, 'ready Pod'), ...new Set(shares)].join(', ')
-    return buildFact(obstacle ? false : hasShare || null, cause ? `${text}; ${cause}` : text, node)
+    return buildFact(obstacle ? 'problem' : hasShare ? 'ok' : 'note', cause ? `${text}; ${cause}` : text, node)
   }
   const summary =
     families.length > 0
       ? "direct server return; shares of the new TCP connections that are balanced in each node's subnet, up to 10 s old"
       : 'not balanced, as far as the announcing nodes report'
-  return [buildFact(null, summary), ...[...counts.keys()].toSorted().map(explainNode)]
+  return [buildFact('note', summary), ...[...counts.keys()].toSorted().map(explainNode)]
 }
 
 /** A Pod has an endpoint in each IP family of its Service. */

@@ -26,7 +26,7 @@ export const L2_PROBE_DIAGNOSTICS: DiagnosticsFeature = {
     return { services, ...(l2Probe && { l2Probe }) }
   },
   explainAnnounced: ({ row: { l2ProbeReason } }) =>
-    l2ProbeReason ? [{ title: 'Not checked', facts: [buildFact(null, l2ProbeReason, 'ARP/NDP replies')] }] : [],
+    l2ProbeReason ? [{ title: 'Not checked', facts: [buildFact('note', l2ProbeReason, 'ARP/NDP replies')] }] : [],
   extendSnapshot(snapshot) {
     const probeFailures = new Map<string, Readonly<{ message: string; from: string }>>()
     for (const [from, { failures }] of parseL2ProbeReports(snapshot.states ?? []))

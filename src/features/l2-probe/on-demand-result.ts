@@ -4,7 +4,7 @@
  * address` evaluates the replies.
  */
 import * as v from 'valibot'
-import { type ExplainFact, type ExplainStep, ON_DEMAND_PROBE_STEP_TITLE } from '../../diagnostics/explain-response.ts'
+import { buildFact, type ExplainStep, ON_DEMAND_PROBE_STEP_TITLE } from '../../diagnostics/explain-response.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { tryParseJson } from '../../lib/unstructured.ts'
 import { boundedList, Flag, parseOrNull, RawText } from '../../model/schema.ts'
@@ -54,35 +54,31 @@ export function explainOnDemandL2ProbeResult(
   const isOwner = result.isOwner || vipOwners.includes(node)
   const title = ON_DEMAND_PROBE_STEP_TITLE
   if (link === '')
-    return { title, facts: [buildFact(null, '', 'no speaker is in the network of the address, so no probe was sent')] }
+    return { title, facts: [buildFact('note', 'no speaker is in the network of the address, so no probe was sent')] }
   if (result.isSkipped) {
     const text = `not checked: probes are turned off, or interface ${link} has no permanent address other than this one`
-    return { title, facts: [buildFact(null, node, text)] }
+    return { title, facts: [buildFact('note', text, node)] }
   }
   const announcers = users.flatMap((row) => row.announcers ?? [])
   const owners = new Set([...announcers.flatMap((item) => (item.protocol === 'layer2' ? item.node : [])), ...vipOwners])
   const isUnused = users.length === 0 && vipOwners.length === 0
   const replies = [
     ...nodes.map((name) => {
-      if (owners.size === 0) return buildFact(null, name, 'answers')
+      if (owners.size === 0) return buildFact('note', 'answers', name)
       return owners.has(name)
-        ? buildFact(true, name, 'answers')
-        : buildFact(false, name, 'answers, and is not the owner')
+        ? buildFact('ok', 'answers', name)
+        : buildFact('problem', 'answers, and is not the owner', name)
     }),
     ...externalHosts.map((mac) =>
       result.isMigrating
-        ? buildFact(null, mac, "answers, and may be a Node with MetalLB's speaker")
-        : buildFact(isUnused ? null : false, mac, 'answers, and is not a Node'),
+        ? buildFact('note', "answers, and may be a Node with MetalLB's speaker", mac)
+        : buildFact(isUnused ? 'note' : 'problem', 'answers, and is not a Node', mac),
     ),
   ]
   const none = isOwner ? 'no other host answers' : 'no host answers'
   const probeText = `sent a probe on interface ${link}${isOwner ? ', and does not receive its own reply' : ''}`
   return {
     title,
-    facts: [buildFact(null, node, probeText), ...(replies.length > 0 ? replies : [buildFact(null, '', none)])],
+    facts: [buildFact('note', probeText, node), ...(replies.length > 0 ? replies : [buildFact('note', none)])],
   }
-}
-
-function buildFact(ok: boolean | null, subject: string, text: string): ExplainFact {
-  return { ok, subject, text }
 }
