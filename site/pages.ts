@@ -11,12 +11,10 @@ const MOVED_PAGES: Readonly<Record<string, string>> = {
   'ARCHITECTURE.md': 'dev/architecture.md',
   'CONTRIBUTING.md': 'dev/contributing.md',
 }
-/** This file only points to docs/dev/decisions/, for readers of the repository. */
-const DECISIONS_POINTER = 'docs/decisions/README.md'
 
 /** Returns true if the file, given relative to the repository root, is a page of the site. */
 export function isPage(path: string): boolean {
-  return Object.hasOwn(MOVED_PAGES, path) || (/^docs\/.*\.md$/.test(path) && path !== DECISIONS_POINTER)
+  return Object.hasOwn(MOVED_PAGES, path) || /^docs\/.*\.md$/.test(path)
 }
 
 /** Returns the path of a page on the site, such as `guides/bgp.md` for `docs/guides/bgp.md`. */

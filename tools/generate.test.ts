@@ -21,7 +21,6 @@ const GENERATED = [
   'docs/commands.md',
   'docs/flags.md',
   'docs/helm-values.md',
-  'docs/dev/guides-tested.md',
 ]
 
 function generate(root: string, ...options: string[]): { status: number | null; output: string } {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Generates TypeScript types, schema data and validators from the chart's CRDs, the configuration, command, flag and
- * Helm values references and the list of tested guides for the docs.
+ * Generates TypeScript types, schema data and validators from the chart's CRDs, and the configuration, command, flag
+ * and Helm values references for the docs.
  *
  * `node tools/generate.ts` writes the files. With `--check` it writes nothing, lists the files that are out of date,
  * and exits with 1 if there are any.
@@ -16,7 +16,6 @@ import { emitCrdTypes } from './emit-crd-types.ts'
 import { emitCrdValidators } from './emit-crd-validators.ts'
 import { emitFlagsReference } from './emit-flags-reference.ts'
 import { emitHelmValuesReference } from './emit-helm-values-reference.ts'
-import { emitTestedGuidesDoc } from './emit-tested-guides.ts'
 import { readCrds } from './read-crds.ts'
 
 const BANNER = `// SPDX-License-Identifier: Apache-2.0
@@ -41,7 +40,6 @@ function generate(root: string): ReadonlyMap<string, string> {
       'docs/helm-values.md',
       emitHelmValuesReference(readChartFile('values.yaml'), JSON.parse(readChartFile('values.schema.json'))),
     ],
-    ['docs/dev/guides-tested.md', emitTestedGuidesDoc()],
   ])
 }
 

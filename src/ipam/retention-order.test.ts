@@ -34,7 +34,6 @@ function reconcileBatches(...batches: readonly (readonly Service[])[]): Allocato
   return allocator
 }
 
-/** Each case is a change to the owner, and whether the owner has the address afterwards. */
 const LOSSES: readonly Readonly<{ loss: string; fields: Partial<Service>; keepsAddress: boolean }>[] = [
   { loss: 'becomes a ClusterIP Service', fields: { type: 'ClusterIP' }, keepsAddress: false },
   {
@@ -50,7 +49,6 @@ const LOSSES: readonly Readonly<{ loss: string; fields: Partial<Service>; keepsA
   { loss: 'requests the address and loses its status', fields: requestAddress(OWNED), keepsAddress: true },
 ]
 
-/** Each case is the competing Service before the owner's change, and its change in the same pass. */
 const COMPETITORS: readonly Readonly<{
   name: string
   before: Partial<Service> | null

@@ -14,7 +14,6 @@ const buildAdmissionBody = (request: unknown, envelope: object = {}) =>
 const buildConversionBody = (request: unknown, envelope: object = {}) =>
   JSON.stringify({ apiVersion: 'apiextensions.k8s.io/v1', kind: 'ConversionReview', request, ...envelope })
 
-/** Each case is [name, AdmissionReview body, expected error message]. */
 const INVALID_ADMISSION_CASES: readonly Readonly<{ name: string; body: string; message: string }>[] = [
   { name: 'nothing', body: '', message: 'the body is not JSON' },
   {
@@ -133,7 +132,6 @@ test('parseAdmissionReview returns the operation and the new and old objects, wi
   })
 })
 
-/** Each case is [name, ConversionReview body, expected error message]. */
 const INVALID_CONVERSION_CASES: readonly Readonly<{ name: string; body: string; message: string }>[] = [
   {
     name: 'an AdmissionReview',

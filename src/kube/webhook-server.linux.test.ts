@@ -66,7 +66,6 @@ test('WebhookServer responds to an AdmissionReview', async () => {
 })
 
 const oversizedChunks = Array.from({ length: 8 }, () => Buffer.alloc(MAX_WEBHOOK_BODY_BYTES / 4, 'a'))
-/** Each case is [name, request options, body chunks, expected status, expected message]. */
 const ERROR_CASES: readonly Readonly<{
   name: string
   options: RequestOptions
@@ -198,7 +197,6 @@ const openPartialUpload = () => {
   socket.write(Buffer.alloc(MAX_WEBHOOK_BODY_BYTES - 1, 'a'))
   return socket
 }
-/** Each case is [description, number of connections, function that opens one, event that signals it is ready]. */
 const FLOOD_CASES: readonly Readonly<{ name: string; count: number; openSocket: () => Socket; readyEvent: string }>[] =
   [
     { name: 'TCP connections without a TLS handshake', count: 300, openSocket: openTcp, readyEvent: 'connect' },

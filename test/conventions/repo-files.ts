@@ -50,4 +50,3 @@ export function findViolations(check: ConventionCheck, applies: (path: string) =
 
 export const isTypeScript = (path: string): boolean => path.endsWith('.ts')
 export const isTest = (path: string): boolean => path.endsWith('.test.ts')
-export const isGenerated = (path: string): boolean => path.endsWith('.generated.ts')

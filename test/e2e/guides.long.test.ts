@@ -2,7 +2,7 @@
 /**
  * Tests what third-party MetalLB guides claim about running Pods, in the order in which an operator would meet them.
  * All tests share one cluster, so each builds on the state that the previous one left. Titles start with the numbers of
- * the guide blocks (../integration/apiserver/guide-blocks.ts).
+ * the guide blocks (see test/README.md).
  */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

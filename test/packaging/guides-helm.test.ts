@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests the Helm steps of third-party MetalLB guides that need no cluster. ../e2e/chart.long.test.ts installs the
- * chart with the same values. The numbers in titles are the guide blocks of ../integration/apiserver/guide-blocks.ts.
+ * chart with the same values. The numbers in titles are those of the guide blocks (see test/README.md).
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

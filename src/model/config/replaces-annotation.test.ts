@@ -29,7 +29,7 @@ function loadValidModel(...objects: readonly KubeObject[]): ConfigModel {
   return model
 }
 
-/** Each case is [name, objects, each pool as `name: blocks (overlapping pools)`]. */
+/** `expected` has each pool as `name: blocks (overlapping pools)`. */
 const POOLS: readonly Readonly<{ title: string; objects: readonly KubeObject[]; expected: readonly string[] }>[] = [
   {
     title: 'splits an address off a pool',
@@ -237,7 +237,6 @@ test('metallb.io/replaces keeps a BGP aggregate that covers a whole pool valid w
   assert.deepEqual(problems, [])
 })
 
-/** Each case is [name, spec of the new peer, nodes of both peers, peers that get an advertisement for the old peer]. */
 const PEERS: readonly Readonly<{ name: string; spec: object; nodes: string; expectedPeers: string }>[] = [
   { name: 'moves all nodes to a renamed peer', spec: {}, nodes: 'new: n1,n2; old: ', expectedPeers: 'old,new' },
   {

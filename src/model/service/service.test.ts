@@ -149,7 +149,6 @@ test('parseService infers RequireDualStack from two IP families, as Kubernetes d
   assert.equal(parseSpec({ clusterIPs: ['10.0.0.1', 'fd00::1'] }, false).ipFamilyPolicy, 'RequireDualStack')
 })
 
-/** Each case is a spec and a status with one invalid field, and the path of that field. */
 const INVALID_FIELD_CASES: readonly Readonly<{ spec: unknown; status: unknown; field: string }>[] = [
   { spec: 'x', status: {}, field: 'spec' },
   { spec: [], status: {}, field: 'spec' },
@@ -250,7 +249,6 @@ test('parseService ignores inherited properties', () => {
   assert.equal(parseSpec(spec).type, 'ClusterIP')
 })
 
-/** Each case is the value of --lb-class, the class of the Service, and whether the Service is handled. */
 const CLASSES: readonly Readonly<{
   classes: readonly string[]
   loadBalancerClass: string | undefined

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests what the CLI connects to without flags or a kubeconfig. It looks at fixed paths and abstract sockets, so */
+/**
+ * Tests what the CLI connects to without flags or a kubeconfig. It looks at fixed paths and abstract sockets, so the
+ * tests run in a sandbox.
+ */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
