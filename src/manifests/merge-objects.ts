@@ -66,9 +66,7 @@ export function mergeManifestFiles(files: readonly ManifestFile[]): ManifestObje
 }
 
 /** Groups all definitions of objects in the manifest files by object key. */
-export function groupDefinitionsByObjectKey(
-  files: readonly ManifestFile[],
-): ReadonlyMap<string, readonly Occurrence[]> {
+function groupDefinitionsByObjectKey(files: readonly ManifestFile[]): ReadonlyMap<string, readonly Occurrence[]> {
   const occurrences = new Map<string, Occurrence[]>()
   for (const { file, entries } of files) {
     for (const entry of entries) {

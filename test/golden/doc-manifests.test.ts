@@ -9,7 +9,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { MISSING_OR_UNUSED_OBJECT_CODES } from '../../src/cli/check/detect-overlays.ts'
 import { runCheck } from '../../src/cli/check/main.ts'
 import { getNestedField, getNestedList } from '../../src/lib/unstructured.ts'
 import { listRepoFiles, readRepoFile } from '../conventions/repo-files.ts'
@@ -17,6 +16,15 @@ import { parseCodeBlocks } from '../framework/markdown-blocks.ts'
 
 const OUR_API_VERSION = /^apiVersion: "?(?:\w+\.)?metallb\.io\//m
 const HERE_DOCUMENT = /<<-? ?['"]?(\w+)['"]?.*\n([\s\S]*?)^\1$/gm
+const MISSING_OBJECT_CODES: ReadonlySet<string> = new Set([
+  'addressInNoPool',
+  'memberMissing',
+  'unknownBfdProfile',
+  'unknownCommunity',
+  'unknownPeer',
+  'unknownPool',
+  'unknownSecret',
+])
 
 const directory = mkdtempSync(join(tmpdir(), 'metallb-doc-manifests-'))
 after(() => rmSync(directory, { recursive: true }))
@@ -40,7 +48,7 @@ async function listErrors(manifest: string): Promise<string[]> {
   return getNestedList(JSON.parse(text), 'problems').flatMap((problem) => {
     const [severity, code, message] = ['severity', 'code', 'message'].map((key) => String(getNestedField(problem, key)))
     const isError = severity === 'error' || code === 'unknownField'
-    return isError && !MISSING_OR_UNUSED_OBJECT_CODES.has(code ?? '') ? [`${message} [${code}]`] : []
+    return isError && !MISSING_OBJECT_CODES.has(code ?? '') ? [`${message} [${code}]`] : []
   })
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests `check` on whole repositories, which contain unrelated files and manifests for several clusters. */
+/** Tests `check` on whole repositories, which also contain unrelated files. */
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -134,80 +134,10 @@ const CASES: readonly Readonly<{ name: string; files: Files; expected: readonly 
     skippedCount: 0,
   },
   {
-    name: 'check accepts two clusters with same-named pools and Services that request addresses from their local pool',
-    files: {
-      'clusters/a/p.yaml': LAN,
-      'clusters/a/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 192.0.2.1'),
-      'clusters/b/p.yaml': buildPoolYaml('lan', '198.51.100.0/28') + L2,
-      'clusters/b/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 198.51.100.1'),
-      'base/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 198.51.100.2').replace('web', 'base'),
-    },
-    expected: [],
-    skippedCount: 0,
-  },
-  {
-    name: 'check accepts two cluster directories that each define a BGPPeer for the same router',
-    files: {
-      'clusters/a/pools/p.yaml': LAN,
-      'clusters/a/peers/p.yaml': buildPeerYaml('a'),
-      'clusters/b/pools/p.yaml': LAN,
-      'clusters/b/peers/p.yaml': buildPeerYaml('b'),
-    },
-    expected: [],
-    skippedCount: 0,
-  },
-  {
-    name: 'check reports an error in one of several cluster directories',
-    files: {
-      'clusters/a/p.yaml': LAN,
-      'clusters/b/p.yaml': buildPoolYaml('lan', '198.51.100.0/28') + L2.replace('{}', '{nodeSelectors: 7}'),
-      'base/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 203.0.113.1'),
-    },
-    expected: ['clusters/b/p.yaml:9 error schema'],
-    skippedCount: 0,
-  },
-  {
-    name: 'check reports overlapping pools in one directory as an error when another cluster directory exists',
-    files: {
-      'a/p.yaml': LAN + buildPoolYaml('second', '192.0.2.8/29'),
-      'b/p.yaml': buildPoolYaml('lan', '198.51.100.0/28') + L2,
-    },
-    expected: ['a/p.yaml:14 error poolOverlap'],
-    skippedCount: 0,
-  },
-  {
-    name: 'check only warns about overlapping pools in different directories, which may target different clusters',
-    files: { 'a/p.yaml': LAN, 'b/p.yaml': buildPoolYaml('office', '192.0.2.0/28') + L2.replace('all', 'office') },
-    expected: ['b/p.yaml:4 warning poolOverlap'],
-    skippedCount: 0,
-  },
-  {
-    name: 'check reports an object defined twice in one file as an error',
-    files: { 'a.yaml': LAN + L2 },
-    expected: ['a.yaml:11 error duplicateObject'],
-    skippedCount: 0,
-  },
-  {
-    name: 'check only warns about an object defined in two files of a directory, because one may be an example',
-    files: { 'a.yaml': LAN, 'b.yaml': L2 },
-    expected: ['b.yaml:1 warning duplicateObject'],
-    skippedCount: 0,
-  },
-  {
     name: 'check ignores duplicates of unrelated kinds and of Services that are not LoadBalancers',
     files: {
       'a.yaml': LAN + OTHERS,
       'b.yaml': OTHERS + OTHERS,
-    },
-    expected: [],
-    skippedCount: 0,
-  },
-  {
-    name: 'check does not report missing references when the files target several clusters',
-    files: {
-      'a/p.yaml': buildPoolYaml('lan', '192.0.2.0/28'),
-      'b/p.yaml': buildPoolYaml('lan', '192.0.2.0/28'),
-      'c/l.yaml': buildManifest('L2Advertisement', 'name: l', '{ipAddressPools: [other]}'),
     },
     expected: [],
     skippedCount: 0,
@@ -281,39 +211,73 @@ const CASES: readonly Readonly<{ name: string; files: Files; expected: readonly 
 ]
 for (const { name, files, expected, skippedCount } of CASES) {
   test(name, async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'metallb-repository-'))
-    try {
-      for (const [file, text] of Object.entries(files)) {
-        mkdirSync(dirname(join(directory, file)), { recursive: true })
-        writeFileSync(join(directory, file), text)
-      }
-      const { text: json } = await runCheck([directory], { ...OPTIONS, output: 'json' })
-      const { problems }: { problems: { file: string; line: number; severity: string; code: string }[] } =
-        JSON.parse(json)
-      const found = problems.map(({ file, line, severity, code }) => {
-        return `${file.slice(directory.length + 1)}:${line || ''} ${severity} ${code}`
-      })
-      assert.deepEqual(found, expected)
-      const { text } = await runCheck([directory], { ...OPTIONS, output: 'text' })
-      assert.equal(Number(/(\d+|a) documents? that/.exec(text)?.[1]?.replace('a', '1') ?? 0), skippedCount)
-    } finally {
-      rmSync(directory, { recursive: true })
-    }
+    const { problems, text } = await checkRepository(files)
+    assert.deepEqual(
+      problems.map(({ file, line, severity, code }) => `${file}:${line || ''} ${severity} ${code}`),
+      expected,
+    )
+    assert.equal(Number(/(\d+|a) documents? that/.exec(text)?.[1]?.replace('a', '1') ?? 0), skippedCount)
   })
 }
 
-test('check detects cluster directories under the working directory and validates each separately', async () => {
-  const [originalCwd, directory] = [process.cwd(), mkdtempSync(join(tmpdir(), 'metallb-repository-'))]
+const CLUSTER_IP_SERVICE = 'apiVersion: v1\nkind: Service\nmetadata: {name: db}\nspec: {ports: [{port: 5432}]}\n'
+const VERDICT_CASES = [
+  {
+    name: 'overlapping pools',
+    documents: [LAN, buildPoolYaml('dmz', '192.0.2.8/29')],
+    expected: { status: 1, problems: ['error poolOverlap'] },
+  },
+  {
+    name: 'an object that is defined twice',
+    documents: [LAN, L2],
+    expected: { status: 1, problems: ['error duplicateObject'] },
+  },
+  {
+    name: 'a missing BFDProfile beside an unrelated Service that is defined twice',
+    documents: [
+      LAN + buildManifest('BGPAdvertisement', 'name: all', '{}'),
+      buildPeerYaml('router').replace('myASN', 'bfdProfile: fsat, myASN'),
+      CLUSTER_IP_SERVICE,
+      CLUSTER_IP_SERVICE,
+    ],
+    expected: { status: 0, problems: ['warning unknownBfdProfile'] },
+  },
+]
+const LAYOUTS: Readonly<Record<string, (documents: readonly string[]) => Files>> = {
+  'one file': (documents) => ({ 'all.yaml': documents.join('---\n') }),
+  'one directory': (documents) => Object.fromEntries(documents.map((text, index) => [`${index}.yaml`, text])),
+  'a directory each': (documents) => Object.fromEntries(documents.map((text, index) => [`${index}/a.yaml`, text])),
+}
+for (const { name, documents, expected } of VERDICT_CASES) {
+  for (const [layout, spread] of Object.entries(LAYOUTS)) {
+    test(`check reports ${name}, with the objects in ${layout}`, async () => {
+      const { status, problems } = await checkRepository(spread(documents))
+      assert.deepEqual({ status, problems: problems.map(({ severity, code }) => `${severity} ${code}`) }, expected)
+    })
+  }
+}
+
+test('check suggests rendering one overlay when two define the same object', async () => {
+  const { text } = await checkRepository({ 'staging/p.yaml': LAN, 'production/p.yaml': LAN })
+  assert.match(text, /kubectl kustomize DIR \| metallb check -" \[duplicateObject\]/)
+})
+
+type ReportedProblem = Readonly<{ file: string; line: number; severity: string; code: string }>
+
+/** Checks a directory with these files. The paths of the problems are relative to it. */
+async function checkRepository(files: Files): Promise<{ status: number; problems: ReportedProblem[]; text: string }> {
+  const directory = mkdtempSync(join(tmpdir(), 'metallb-repository-'))
   try {
-    for (const subdirectory of ['a', 'b']) {
-      mkdirSync(join(directory, subdirectory))
-      writeFileSync(join(directory, subdirectory, 'p.yaml'), buildPoolYaml('lan', 'nonsense') + L2)
+    for (const [file, text] of Object.entries(files)) {
+      mkdirSync(dirname(join(directory, file)), { recursive: true })
+      writeFileSync(join(directory, file), text)
     }
-    process.chdir(directory)
-    const { text } = await runCheck(['.'], { ...OPTIONS, output: 'text' })
-    assert.match(text, /^a\/p\.yaml:4:.* \[invalidAddress\]$[^]*^b\/p\.yaml:4:.* \[invalidAddress\]$/m)
+    const { text: json, status } = await runCheck([directory], { ...OPTIONS, output: 'json' })
+    const report: { problems: ReportedProblem[] } = JSON.parse(json)
+    const problems = report.problems.map((problem) => ({ ...problem, file: problem.file.slice(directory.length + 1) }))
+    const { text } = await runCheck([directory], { ...OPTIONS, output: 'text' })
+    return { status, problems, text }
   } finally {
-    process.chdir(originalCwd)
     rmSync(directory, { recursive: true })
   }
-})
+}

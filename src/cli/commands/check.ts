@@ -17,7 +17,7 @@ import {
 export function defineCheckCommand({ isPlugin }: Readonly<{ isPlugin: boolean }>): DocumentedCommand {
   return new DocumentedCommand('check', {
     summary: 'Validate manifests before you apply them',
-    description: `Validate manifests from files, directories or stdin (-), and report all problems with their positions.
+    description: `Validate manifests from files, directories or stdin (-), and report all problems with their positions. All paths together are the manifests of one cluster.
 
 "kubectl metallb check" validates the manifests as a change to the objects in the cluster, unless you pass --no-cluster. "metallb check" needs no cluster, unless you pass --cluster. The comparison changes nothing and reads no Secrets. It lists on stderr what it could not check.
 

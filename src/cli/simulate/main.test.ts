@@ -13,7 +13,6 @@ import {
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { parseSimulateArgs } from '../../../test/golden/run-simulate.ts'
-import { OperationalError } from '../../lib/errors.ts'
 import { runSimulate } from './main.ts'
 
 const MAIN = join(import.meta.dirname, '../../main.ts')
@@ -142,19 +141,16 @@ test('metallb simulate --help lists every flag', () => {
     assert.ok(stdout.includes(option), option)
 })
 
-test('metallb simulate rejects a directory with the manifests of several clusters', async () => {
+test('metallb simulate reports the duplicates in a directory with the manifests of several clusters', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-clusters-'))
   try {
     for (const cluster of ['home', 'lab']) {
       mkdirSync(join(directory, cluster))
       copyFileSync(join(CONTRACT_DIR, 'allocation.yaml'), join(directory, cluster, 'a.yaml'))
     }
-    await assert.rejects(runSimulate(parseSimulateArgs([directory])), (thrown) => {
-      return (
-        thrown instanceof OperationalError &&
-        thrown.message.startsWith(`${directory}/home and ${directory}/lab have the same`)
-      )
-    })
+    const { chunks, status } = await runSimulate(parseSimulateArgs([directory]))
+    assert.equal(status, 1)
+    assert.match([...chunks].join(''), /home\/a\.yaml:\d+ and \S+lab\/a\.yaml/)
   } finally {
     rmSync(directory, { recursive: true })
   }
