@@ -17,24 +17,24 @@ NODE_TEST := node --test --test-timeout=3600000
 .DEFAULT_GOAL := help
 
 # The tests and the cluster demo build the images with buildah, which needs no container registry (see tools/build-images).
-prepare test test-integration test-all test-matrix test-platforms test-demos test-dmz test-load-balancing test-lifecycle cluster-demo bench-failover: export CONTAINER_ENGINE ?= buildah
+prepare test test-integration test-all test-matrix cluster-demo bench-failover: export CONTAINER_ENGINE ?= buildah
 
 ##@ Everyday
 .PHONY: demo check test test-integration generate help
 
-demo: packages-demo native ## Run the demo in network namespaces: Layer 2 first, then routers (DEMO=--keep leaves it running)
+demo: packages-demo native ## Show Layer 2 and BGP in network namespaces (DEMO=--keep leaves it running)
 	@node demo/demo.ts $(DEMO)
 
-check: native ## Check types, lint, format, generated files and conventions, and run the unit tests
+check: native ## Run the static checks and the unit tests
 	@node tools/run-tests.ts check
 
-test: packages-test native ## Run make check, the golden tests, and smoke tests with real packets (STAGES="conventions unit" runs only these)
+test: packages-test native ## Run make check, golden tests and smoke tests (STAGES="lint unit" selects)
 	@node tools/run-tests.ts $(or $(STAGES),test)
 
-test-integration: packages-integration native ## Run the simulations, the fuzzers, and the tests with routers, an API server, Helm and kubelets (needs root)
+test-integration: packages-integration native ## Test with routers, an API server, Helm and kubelets (needs root)
 	@node tools/run-tests.ts $(or $(STAGES),test-integration)
 
-generate: $(INSTALLED) ## Regenerate *.generated.ts, the generated docs and the chart snapshots from deploy/
+generate: $(INSTALLED) ## Regenerate *.generated.ts, the reference pages and the chart snapshots
 	@node tools/generate.ts
 	@node tools/render-chart.ts
 
@@ -44,40 +44,48 @@ help: ## Show this list
 ##@ Demos
 .PHONY: cluster-demo fleet-demo quickstart-kind
 
-cluster-demo: packages-cluster native image ## Run the demo on a real cluster of three nodes, with our images and a client (needs root; DEMO=--keep leaves it running)
+cluster-demo: packages-cluster native image ## Show a cluster of three nodes with our images (needs root)
 	@tools/build-kubernetes node >/dev/null
 	@tools/build-helm >/dev/null
 	@node demo/cluster/demo.ts $(DEMO)
 
-fleet-demo: packages-fleet native ## Run the multi-cluster demo: one address, one DNS name and one load balancer for three API servers, with two routers and a client (DEMO=--keep leaves it running)
+fleet-demo: packages-fleet native ## Show one Service in three clusters
 	@tools/build-kubernetes >/dev/null
 	@node demo/fleet/demo.ts $(DEMO)
 
-quickstart-kind: ## Create a kind cluster, install, and show a failover; needs only docker or podman, kind, kubectl and Helm
+quickstart-kind: ## Install on a new kind cluster, and show a failover
 	@tools/quickstart
 
 ##@ Longer tests and benchmarks
-.PHONY: test-all test-hosted bench bench-cluster bench-failover soak
+.PHONY: test-all test-matrix test-cli test-hosted bench bench-cluster bench-failover soak
 
-test-all: packages-integration native ## Run make test, make test-integration, and the long stages: every guide, migrations, disruptions and benchmarks
+test-all: packages-integration native ## Run make test, make test-integration and the long tests (needs root)
 	@node tools/run-tests.ts $(or $(STAGES),test-all)
 
-test-hosted: $(INSTALLED) image ## Test that doctor agrees with a client on kind or k3d (PLATFORM=calico, calico-ebpf, cilium or k3s; needs Docker and the internet; never run)
+test-matrix: packages-integration native ## Test other versions, kernels and platforms, and a release (STAGES=kernels)
+	@node tools/run-tests.ts $(or $(STAGES),test-matrix)
+
+# The stage `cli` without the test runner, which needs Linux.
+test-cli: cli ## Install and run both packages of the CLI, also on macOS and Windows
+	@$(NODE_TEST) test/matrix/cli-packages.test.ts
+
+test-hosted: $(INSTALLED) image ## Test doctor on kind or k3d (PLATFORM=calico, calico-ebpf, cilium or k3s)
 	@tools/hosted-platform $(PLATFORM)
 
-bench: packages-integration native ## Run the benchmarks of docs/dev/benchmarks.md and compare the results with their thresholds (BENCH=--record adds them there)
+bench: packages-integration native ## Run the benchmarks (BENCH=--record writes the results to the docs)
 	@node test/bench/run.ts $(BENCH)
 
-bench-cluster: packages-integration native ## Measure 2,000 and 10,000 Services, and a fleet of ten clusters, with real API servers (BENCH=--record adds the results to docs/dev/benchmarks.md)
+bench-cluster: packages-integration native ## Measure 10,000 Services and a fleet of ten clusters
 	@tools/build-kubernetes >/dev/null
 	@test/bench/cluster/run $(BENCH)
 
-bench-failover: packages-cluster native image ## Measure what a client sees during failures, on a cluster with kubelets and default timers (needs root; BENCH=--record updates docs/dev/client-failover.md)
+bench-failover: packages-cluster native image ## Measure what a client sees during failures (needs root)
 	@tools/build-kubernetes node >/dev/null
 	@tools/build-helm >/dev/null
 	@node test/bench/client-failover/run.ts $(BENCH)
 
-soak: packages-integration native ## Run each test file in TESTS 20 times, half of them under CPU load; without TESTS, run the soak tests, which take hours (SOAK_SECONDS=3600, SOAK_BUSY_SECONDS=600)
+# SOAK_SECONDS (3600) and SOAK_BUSY_SECONDS (600) set the durations of the soak tests.
+soak: packages-integration native ## Run the soak tests for hours, or each file of TESTS 20 times
 ifdef TESTS
 	@node tools/detect-flaky-tests.ts $(TESTS)
 else
@@ -90,108 +98,24 @@ else
 	@CONNECTION_SEEDS=10 $(NODE_TEST) test/e2e/connections.long.test.ts
 endif
 
-##@ Test matrix
-.PHONY: test-matrix test-kernels test-platforms test-demos test-quickstart test-arm64 test-doc-pages test-dmz test-load-balancing test-lifecycle test-api-failover test-cli test-release test-reproducible
-
-test-matrix: test-kernels test-platforms test-demos test-quickstart test-arm64 test-doc-pages test-dmz test-load-balancing test-lifecycle test-api-failover test-cli test-release test-reproducible
-test-matrix: ## Run all targets of this group, and then other versions of Kubernetes, Helm and MetalLB, and all operator mistakes
-	@for minor in $(notdir $(wildcard tools/kubernetes/*)); do \
-	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/run-tests.ts apiserver apiserver-long || exit 1; done
-	@for part in full fleet; do seq 0 2 | METALLB_ACCESS_MATRIX=$$part xargs -P 3 -I {} \
-	  env METALLB_ACCESS_SHARD={}/3 $(NODE_TEST) test/integration/apiserver/missing-access.long.test.ts || exit 1; done
-	@LINK_OUTAGES=10 $(NODE_TEST) test/integration/netns/link-outage.long.test.ts
-	@METALLB_PROBE_ROUNDS=20 $(NODE_TEST) test/integration/interop/network-daemons.long.test.ts
-	@METALLB_MISTAKES=all $(NODE_TEST) test/e2e/mistakes.long.test.ts
-	@$(NODE_TEST) test/matrix/rolling-updates.test.ts
-	@METALLB_HELM=3 $(NODE_TEST) --test-concurrency=1 test/packaging/chart.test.ts test/packaging/chart-values.test.ts test/e2e/chart.long.test.ts
-	@for major in 3 4; do for old in 0.13.12 0.14.9 0.15.3 0.16.1; do \
-	  echo "Helm $$major, MetalLB $$old"; \
-	  METALLB_HELM=$$major OLD_VERSIONS="$$old $$old" $(NODE_TEST) test/e2e/take-over.long.test.ts || exit 1; done; done
-	@METALLB_HELM=3 $(NODE_TEST) test/packaging/chart-ports.test.ts
-	@METALLB_THROTTLED_SECONDS=180 $(NODE_TEST) test/integration/netns/speaker-host.long.test.ts
-
-test-kernels: packages-integration build ## Test the nftables rules on Linux 5.10, 6.1 and Debian's newest, in an emulator, and IPVS, VLANs, bonds and VRFs
-	@sh tools/setup kernels
-	@tools/build-test-programs # The emulator cannot write to the checkout.
-	@for suite in bullseye bookworm sid; do \
-	  tools/other-kernel $$suite env METALLB_LINK_KINDS=vlan,bond node test/integration/netns/conn-forwarding.test.ts && \
-	  tools/other-kernel $$suite node test/integration/netns/retry-rules.test.ts && \
-	  tools/other-kernel $$suite node test/integration/netns/load-balancing-rules.test.ts || exit 1; done
-	@kubernetes=$$(tools/build-kubernetes node) && tools/other-kernel bookworm env KUBE_PROXY=$$kubernetes/kube-proxy test/matrix/kernels/run
-	@tools/other-kernel bullseye node test/integration/netns/conn-forwarding-retransmission.long.test.ts
-	@tools/other-kernel bullseye node test/integration/netns/ping.test.ts
-	@tools/other-kernel bullseye node test/integration/netns/return-path-rules.test.ts
-
-test-platforms: packages-integration native ## Test that doctor agrees with a client behind a tunnel, an overlay, a bridge, a tc program and NetworkPolicies, and on a cluster (needs root)
-	@$(NODE_TEST) --test-concurrency=1 'test/matrix/platforms/*.test.ts'
-
-test-demos: packages-integration packages-fleet packages-cluster native image ## Run each of the three demos 20 times in a row, and stop at the first failure (needs root; DEMO_RUNS=20)
-	@tools/build-kubernetes node >/dev/null
-	@tools/build-helm >/dev/null
-	@for demo in demo/demo.ts demo/cluster/demo.ts demo/fleet/demo.ts; do for run in $$(seq $(or $(DEMO_RUNS),20)); do \
-	  echo "$$demo, run $$run"; node $$demo || exit 1; done; done
-
-test-quickstart: packages-integration native ## Test tools/quickstart with buildah, a registry and a cluster that pulls from it (needs root)
-	@sh tools/setup registry
-	@$(NODE_TEST) test/matrix/quickstart.test.ts
-
-test-arm64: native ## Test ARP, NDP, BFD and a failover on Debian's arm64 kernel, in an emulator
-	@sh tools/setup arm64
-	@$(NODE_TEST) test/matrix/arm64.test.ts
-
-test-doc-pages: packages-integration native ## Follow the tutorials and the guides to Services, IPv6 and packet captures on a cluster, and compare their output
-	@$(NODE_TEST) test/matrix/doc-pages.test.ts
-
-test-dmz: packages-integration native image ## Test the return path, ping and traffic metrics behind a stateful firewall, in all combinations, and follow the DMZ guide (needs root)
-	@METALLB_DMZ=all $(NODE_TEST) test/e2e/dmz.long.test.ts
-
-test-load-balancing: packages-integration native image ## Test direct server return on six nodes, with both modes of kube-proxy, and follow its guide (needs root; LOAD_BALANCING_SEED=1)
-	@for mode in nftables iptables; do echo "kube-proxy with $$mode"; METALLB_PROXY_MODE=$$mode $(NODE_TEST) --test-concurrency=1 \
-	  test/integration/apiserver/load-balancing.long.test.ts test/matrix/load-balancing.test.ts test/matrix/load-balancing-packets.test.ts \
-	  test/integration/apiserver/auto-forwarding.long.test.ts || exit 1; done
-	@$(NODE_TEST) test/matrix/load-balancing-guide.test.ts
-
-test-lifecycle: packages-integration native image ## Take 12 clusters through 12 random, overlapping operations and faults each, while a client uses their Services (needs root; LIFECYCLE_SEEDS="3 7" runs only these; LIFECYCLE_BALANCING=1 only with load balancing)
-	@failed=; for seed in $(or $(LIFECYCLE_SEEDS),$(if $(filter 1,$(LIFECYCLE_BALANCING)),2 7,$$(seq 10))); do \
-	  LIFECYCLE_SEED=$$seed $(NODE_TEST) test/matrix/lifecycle.test.ts || failed="$$failed $$seed"; done; \
-	  [ -z "$$failed" ] || { echo "test-lifecycle: these seeds failed:$$failed" >&2; exit 1; }
-ifeq ($(LIFECYCLE_SEEDS)$(LIFECYCLE_BALANCING),)
-	@$(MAKE) --no-print-directory test-lifecycle LIFECYCLE_BALANCING=1
-endif
-
-test-api-failover: packages-integration native ## Measure failovers of the API server's VIP with three API servers, and compare with keepalived and HAProxy (needs root; API_FAILOVER_RUNS=20, API_FAILOVER_KEEPALIVED_RUNS=4, API_FAILOVER_SCENARIO=regex)
-	@tools/build-kubernetes node >/dev/null
-	@node test/framework/netns/run-script-in-sandbox.ts test/e2e/api-failover/benchmark.ts
-
-test-cli: cli ## Install and run both packages of the CLI (also on macOS and Windows)
-	@$(NODE_TEST) test/matrix/cli-packages.test.ts
-
-test-release: packages-integration native cli ## Publish a release to a local registry, verify its signatures, and install its chart and its CLI (needs root)
-	@sh tools/setup registry
-	@$(NODE_TEST) test/matrix/release-artifacts.test.ts
-	@$(NODE_TEST) test/matrix/release.test.ts
-
-test-reproducible: packages-release native ## Build the release twice, the second time in a new directory and without any cached image layer, and compare the checksums
-	@$(NODE_TEST) test/matrix/reproducible-release.test.ts
-
 ##@ Build
 .PHONY: setup prepare build image image-debug cli clean
 
 setup: packages-test native ## Install what make test needs, and build the native addon
 
-prepare: packages-integration native ## Install and build what make test-all needs, without running a test
+prepare: packages-integration native ## Install and build what make test-all needs
 	@node tools/prepare-tests.ts
 
 build: native ## Build dist/: the bundle, its native addon and a launcher
 	@node tools/bundle.ts
 
-image: packages-image ## Build the container images controller and speaker in build/image/, with docker, podman or buildah
+image: packages-image ## Build the container images in build/image/
 	@tools/build-images
 
-image-debug: packages-image ## Build the same images, and also variants with the tag -debug that contain sh, ping, nc, ip and tcpdump
+image-debug: packages-image ## Also build their -debug variants, with a shell and network tools
 	@tools/build-images --debug
 
-cli: $(INSTALLED) ## Package the CLI in build/cli/, as an npm tarball and as an executable for this machine (also on macOS and Windows, with Node 24)
+cli: $(INSTALLED) ## Package the CLI in build/cli/, for npm and as an executable
 	@node tools/package-cli.ts
 
 clean: ## Delete dist/, build/ and coverage/
@@ -200,13 +124,13 @@ clean: ## Delete dist/, build/ and coverage/
 ##@ Documentation
 .PHONY: docs docs-serve recording
 
-docs: $(INSTALLED) site/$(INSTALLED) ## Build the documentation site in build/site/ and check its links (DOCS_BASE=/path/, DOCS_REPOSITORY_URL=https://...)
+docs: $(INSTALLED) site/$(INSTALLED) ## Build the documentation site in build/site/, and check its links
 	@cd site && node_modules/.bin/vitepress build
 
 docs-serve: docs ## Build the documentation site and serve it on 127.0.0.1:4173
 	@cd site && node_modules/.bin/vite preview --host 127.0.0.1 --outDir ../build/site --base "$${DOCS_BASE:-/}"
 
-recording: packages-cluster image ## Record docs/images/install.svg, the README's terminal session, on a real cluster of three nodes (needs root)
+recording: packages-cluster image ## Record the README's terminal session (needs root)
 	@tools/build-kubernetes node >/dev/null
 	@tools/build-helm >/dev/null
 	@node demo/cluster/record.ts
@@ -214,13 +138,13 @@ recording: packages-cluster image ## Record docs/images/install.svg, the README'
 ##@ Release
 .PHONY: release check-tag publish publish-github publish-npm
 
-release: packages-release build ## Build all release artifacts in build/release/ (REGISTRY=where the images will be pushed to)
+release: packages-release build ## Build all release artifacts in build/release/ (see docs/dev/release.md)
 	@node tools/release.ts
 
 check-tag: ## Check that RELEASE_TAG is the version of package.json and of the chart
 	@tools/publish check-tag
 
-publish: ## Push and sign the images and the chart of build/release/ (COSIGN_KEY=file signs with a key; see docs/dev/release.md)
+publish: ## Push and sign the images and the chart of build/release/
 	@tools/publish registry
 
 publish-github: ## Attach the files of build/release/ to the GitHub release of RELEASE_TAG

@@ -5,12 +5,13 @@
  */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import type { TestTier } from './test-stages.ts'
+import { type Command, findStages, type TestStage, type TestTier } from './test-stages.ts'
 
-type PreparationStep = Readonly<{ name: string; tiers: readonly TestTier[]; command: readonly string[] }>
+type PreparationStep = Readonly<{ name: string; tiers: readonly TestTier[]; command: Command }>
 
 const ROOT = join(import.meta.dirname, '..')
-const INTEGRATION: readonly TestTier[] = ['test-integration', 'test-all']
+const LONG: readonly TestTier[] = ['test-all', 'test-matrix']
+const INTEGRATION: readonly TestTier[] = ['test-integration', ...LONG]
 const STEPS: readonly PreparationStep[] = [
   { name: 'the system packages', tiers: INTEGRATION, command: ['tools/setup', 'integration'] },
   { name: 'the C test programs', tiers: ['test', ...INTEGRATION], command: ['tools/build-test-programs'] },
@@ -21,9 +22,9 @@ const STEPS: readonly PreparationStep[] = [
   { name: 'the oldest Node of the CLI', tiers: INTEGRATION, command: ['node', 'test/packaging/stock-node.ts'] },
   // The build downloads Debian's and npm's packages, and continues from its cached layers.
   { name: 'the container images', tiers: INTEGRATION, command: ['tools/retry', 'tools/build-images', '--debug'] },
-  { name: 'kubeadm', tiers: ['test-all'], command: ['tools/build-kubernetes', 'kubeadm'] },
-  { name: 'ExternalDNS', tiers: ['test-all'], command: ['tools/build-external-dns'] },
-  { name: 'the Gateway API CRDs', tiers: ['test-all'], command: ['tools/build-gateway-api'] },
+  { name: 'kubeadm', tiers: LONG, command: ['tools/build-kubernetes', 'kubeadm'] },
+  { name: 'ExternalDNS', tiers: LONG, command: ['tools/build-external-dns'] },
+  { name: 'the Gateway API CRDs', tiers: LONG, command: ['tools/build-gateway-api'] },
   { name: 'actionlint', tiers: ['test-all'], command: ['tools/build-actionlint'] },
   {
     name: "the site's npm packages",
@@ -32,9 +33,14 @@ const STEPS: readonly PreparationStep[] = [
   },
 ]
 
-/** Runs the steps that `tiers` need, and prints their progress. Returns false after a step has failed and was named. */
-export function prepareTests(tiers: ReadonlySet<TestTier>): boolean {
-  const steps = STEPS.filter((step) => step.tiers.some((tier) => tiers.has(tier)))
+/** Runs the steps that `stages` need, and prints their progress. Returns false after a step has failed and was named. */
+export function prepareTests(stages: readonly TestStage[]): boolean {
+  const steps = [
+    ...STEPS.filter(({ tiers }) => stages.some(({ tier }) => tiers.includes(tier))),
+    ...stages.flatMap(({ name, preparation = [] }) =>
+      preparation.map((command) => ({ name: `the stage ${name}`, command })),
+    ),
+  ]
   const startMs = performance.now()
   for (const [at, { name, command }] of steps.entries()) {
     process.stdout.write(`── preparing ${name} (${at + 1} of ${steps.length})\n`)
@@ -49,4 +55,4 @@ export function prepareTests(tiers: ReadonlySet<TestTier>): boolean {
   return true
 }
 
-if (import.meta.main && !prepareTests(new Set(['test-all']))) process.exitCode = 1
+if (import.meta.main && !prepareTests(findStages('test-all'))) process.exitCode = 1

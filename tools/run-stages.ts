@@ -14,19 +14,20 @@ import {
   stripPassedTests,
   sumStageResults,
 } from './stage-results.ts'
-import type { TestStage } from './test-stages.ts'
+import type { Command, TestStage } from './test-stages.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const LOGS = join(ROOT, 'build/test')
 /** Timeout of a command. Node's test timeout ends a test, but not a file with open handles. */
 const COMMAND_TIMEOUT_MS = 4_500_000
+/** A command of the matrix may take hours. This is just below the limit of a job on GitHub. */
+const MATRIX_COMMAND_TIMEOUT_MS = 5 * 3_600_000
 const KILL_GRACE_PERIOD_MS = 10_000
 /**
  * V8's compile cache. Tests start thousands of processes, and each would otherwise spend half of its startup time
  * compiling.
  */
 const COMPILE_CACHE_DIRECTORY = join(ROOT, 'build/test/compiled')
-const MAX_CONCURRENT_COMMANDS = 3
 
 type CommandResult = Readonly<{ output: string; outcome: StageResult }>
 type Report = Readonly<{ stage: string; outcome: StageResult; seconds: number; reasons: readonly string[] }>
@@ -45,7 +46,6 @@ export async function runStages(stages: readonly TestStage[]): Promise<number> {
     const seconds = (performance.now() - startMs) / 1000
     await writeFile(join(LOGS, `${stage.name}.log`), output)
     if (outcome.counts.failed > 0 || interrupt.signal.aborted) process.stdout.write(`${stripPassedTests(output)}\n`)
-    else if (stage.counting === 'benchmarks') process.stdout.write(output)
     if (interrupt.signal.aborted) return 130
     for (const problem of outcome.problems) process.stdout.write(`${stage.name}: ${problem}\n`)
     reports.push({ stage: stage.name, outcome, seconds, reasons: extractTestFailures(output) })
@@ -59,7 +59,7 @@ export async function runStages(stages: readonly TestStage[]): Promise<number> {
   return failed > 0 ? 1 : 0
 }
 
-/** Runs all commands of a stage, three at a time, and concatenates their output in command order. */
+/** Runs all commands of a stage, and concatenates their output in command order. */
 async function runStage(stage: TestStage, interrupt: AbortSignal): Promise<CommandResult> {
   const results = new Map<number, CommandResult>()
   const waiting = stage.commands.entries()
@@ -67,7 +67,7 @@ async function runStage(stage: TestStage, interrupt: AbortSignal): Promise<Comma
     for (const [at, command] of waiting)
       if (!interrupt.aborted) results.set(at, await runCommand(stage, command, interrupt))
   }
-  await Promise.all(Array.from({ length: MAX_CONCURRENT_COMMANDS }, runWorker))
+  await Promise.all(Array.from({ length: stage.concurrency ?? 1 }, runWorker))
   const all = stage.commands.flatMap((_, at) => results.get(at) ?? [])
   return {
     output: all.map(({ output }) => output).join(''),
@@ -80,16 +80,20 @@ async function runStage(stage: TestStage, interrupt: AbortSignal): Promise<Comma
  * The command leads a process group, which is stopped on timeout or when the runner is interrupted.
  */
 async function runCommand(
-  { counting }: TestStage,
-  [executable = '', ...args]: readonly string[],
+  { counting, tier }: TestStage,
+  command: Command,
   interrupt: AbortSignal,
 ): Promise<CommandResult> {
-  // Benchmarks run without the compile cache, so that their results match `make bench`.
-  const cache = counting === 'benchmarks' ? {} : { NODE_COMPILE_CACHE: COMPILE_CACHE_DIRECTORY }
+  const [executable = '', ...args] = command
+  const isMatrix = tier === 'test-matrix'
+  const timeoutMs = isMatrix ? MATRIX_COMMAND_TIMEOUT_MS : COMMAND_TIMEOUT_MS
+  // The matrix measures times and builds releases, so it runs without the compile cache, as users do.
+  const cache = isMatrix ? {} : { NODE_COMPILE_CACHE: COMPILE_CACHE_DIRECTORY }
   const env = { ...process.env, ...cache, NO_COLOR: '1', FORCE_COLOR: '0' }
   const child = spawn(executable, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'], detached: true })
   const { promise, resolve } = Promise.withResolvers<number>()
-  let output = ''
+  // The matrix repeats test files, and only the command line tells their runs apart.
+  let output = isMatrix ? `$ ${command.join(' ')}\n` : ''
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => (output += text))
   }
@@ -99,9 +103,9 @@ async function runCommand(
     setTimeout(() => signalGroup(child.pid, 'SIGKILL'), KILL_GRACE_PERIOD_MS).unref()
   }
   const timeout = setTimeout(() => {
-    output += `\nstopped: timed out after ${COMMAND_TIMEOUT_MS / 60_000} minutes\n`
+    output += `\nstopped: timed out after ${timeoutMs / 60_000} minutes\n`
     stop()
-  }, COMMAND_TIMEOUT_MS)
+  }, timeoutMs)
   interrupt.addEventListener('abort', stop)
   child.on('error', ({ message }) => {
     output += `cannot start ${executable}: ${message}; run make setup\n`

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests how `npm test` selects files and cases, and that the tiers run every test file exactly once. */
+/** Tests how `npm test` selects files and cases. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { TEST_STAGES } from './test-stages.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-runner-'))
@@ -83,10 +82,3 @@ for (const { name, args, env: npmEnv, status, output } of SELECTIONS) {
     assert.equal(result.status, status)
   })
 }
-
-test('TEST_STAGES runs each test file outside test/matrix/ exactly once', () => {
-  const globs = TEST_STAGES.flatMap(({ commands }) => commands.flat()).filter((arg) => arg.endsWith('.test.ts'))
-  const staged = globs.flatMap((glob) => globSync(glob, { cwd: ROOT }))
-  const all = globSync('{demo,src,test,tools}/**/*.test.ts', { cwd: ROOT, exclude: ['test/matrix/**'] })
-  assert.deepEqual(staged.toSorted(), all.toSorted())
-})

@@ -9,21 +9,10 @@ import { delimiter, dirname, join, relative, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { prepareTests } from './prepare-tests.ts'
 import { runStages } from './run-stages.ts'
-import { buildTestCommand, PORTABLE_UNIT_TESTS, TEST_STAGES, type TestStage, type TestTier } from './test-stages.ts'
+import { buildTestCommand, findStages, PORTABLE_UNIT_TESTS, TEST_STAGES } from './test-stages.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const USAGE = 'usage: npm test -- [--test-name-pattern=REGEX] [FILE|DIRECTORY]...'
-/** The tiers whose stages each Make target runs. */
-const TARGETS = new Map<string, readonly TestTier[]>([
-  ['check', ['check']],
-  ['test', ['check', 'test']],
-  ['test-integration', ['test-integration']],
-  ['test-all', ['check', 'test', 'test-integration', 'test-all']],
-])
-
-function findStages(name: string): readonly TestStage[] {
-  return TEST_STAGES.filter((stage) => stage.name === name || TARGETS.get(name)?.includes(stage.tier))
-}
 
 /** Runs test files one at a time with live output, and returns the exit status. */
 function runFiles(paths: readonly string[], namePatterns: readonly string[]): number {
@@ -73,7 +62,7 @@ async function main(names: readonly string[], namePatterns: readonly string[]): 
   if (namePatterns.length === 0 && names.every((name) => findStages(name).length > 0)) {
     const selected = new Set(names.flatMap(findStages))
     const stages = TEST_STAGES.filter((stage) => selected.has(stage))
-    return prepareTests(new Set(stages.map(({ tier }) => tier))) ? await runStages(stages) : 1
+    return prepareTests(stages) ? await runStages(stages) : 1
   }
   const missing = names.filter((name) => !existsSync(resolvePath(name)))
   if (missing.length > 0) return reportUsageError(`no such stage, file or directory: ${missing.join(' ')}`)

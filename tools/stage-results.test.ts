@@ -115,42 +115,6 @@ const CASES: Readonly<{
     failed: 1,
     problems: [],
   },
-  {
-    name: 'evaluateStageOutput counts benchmarks within their thresholds',
-    mode: 'benchmarks',
-    output: 'x 1 ms\n9 within bounds, 0 beyond\n',
-    code: 0,
-    passed: 9,
-    failed: 0,
-    problems: [],
-  },
-  {
-    name: 'evaluateStageOutput counts a benchmark that exceeds its threshold as failed',
-    mode: 'benchmarks',
-    output: '8 within bounds, 1 beyond\n',
-    code: 1,
-    passed: 8,
-    failed: 1,
-    problems: [],
-  },
-  {
-    name: 'evaluateStageOutput passes a benchmark that meets its threshold on retry',
-    mode: 'benchmarks',
-    output: '0 within bounds, 1 beyond\n9 within bounds, 0 beyond\n',
-    code: 0,
-    passed: 9,
-    failed: 0,
-    problems: [],
-  },
-  {
-    name: 'evaluateStageOutput fails if the benchmark crashes before its summary',
-    mode: 'benchmarks',
-    output: 'killed',
-    code: 1,
-    passed: 0,
-    failed: 1,
-    problems: ['it exited without printing a summary'],
-  },
 ]
 for (const { name, mode, output, code, passed, failed, problems } of CASES) {
   test(name, () => assert.deepEqual(evaluateStageOutput(mode, output, code), { counts: { passed, failed }, problems }))

@@ -2,11 +2,8 @@
 export type StageCounts = Readonly<{ passed: number; failed: number }>
 export type StageResult = Readonly<{ counts: StageCounts; problems: readonly string[] }>
 
-/**
- * How a stage's results are counted: from the node:test summary, from the benchmark summary, or as one check based
- * on the exit code.
- */
-export type CountingMode = 'tests' | 'benchmarks' | 'one'
+/** How a stage's results are counted: from the node:test summary, or as one check per command based on its exit code. */
+export type CountingMode = 'tests' | 'one'
 
 /**
  * Evaluates a stage from its output and exit code. The stage failed if `failed` is not 0, which includes a missing
@@ -16,8 +13,6 @@ export function evaluateStageOutput(mode: CountingMode, output: string, code: nu
   switch (mode) {
     case 'one':
       return buildResult({ passed: code === 0 ? 1 : 0, failed: code === 0 ? 0 : 1 }, code, [])
-    case 'benchmarks':
-      return buildResult(parseBenchmarkCounts(output), code, [])
     case 'tests':
       return buildResult(parseTestCounts(output), code, findSkippedTests(output))
   }
@@ -53,12 +48,6 @@ function findSkippedTests(output: string): string[] {
     const count = parseSummaryCount(output, name) ?? 0
     return count === 0 ? [] : [`${count} marked ${name}: every test has to run`]
   })
-}
-
-function parseBenchmarkCounts(output: string): StageCounts | undefined {
-  // Use the last summary, because a benchmark that is retried first prints the failed attempt.
-  const line = [...output.matchAll(/^(\d+) within bounds, (\d+) beyond$/gm)].at(-1)
-  return line ? { passed: Number(line[1]), failed: Number(line[2]) } : undefined
 }
 
 /** Returns N from the last `ℹ name N` line. A test may print such a line too, but node's summary comes last. */

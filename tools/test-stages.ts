@@ -1,23 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the stages of the test tiers in the order in which they run. docs/dev/testing.md describes the tiers. */
 import { globSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import type { CountingMode } from './stage-results.ts'
 
-/** The first Make target that runs a stage: `make check`, `make test`, `make test-integration` or `make test-all`. */
-export type TestTier = 'check' | 'test' | 'test-integration' | 'test-all'
+/** The first Make target that runs a stage. */
+export type TestTier = 'check' | 'test' | 'test-integration' | 'test-all' | 'test-matrix'
 
-/** One stage of the test run. Up to three of its commands run concurrently, since tests often wait. */
+/** An executable and its arguments. */
+export type Command = readonly string[]
+
+/** One stage of the test run. */
 export type TestStage = Readonly<{
   name: string
   tier: TestTier
   counting: CountingMode
-  commands: readonly (readonly string[])[]
+  commands: readonly Command[]
+  /** How many of the commands run at the same time. The default is 1. */
+  concurrency?: number
+  /** Installs and builds what only this stage needs. tools/prepare-tests.ts has what its whole tier needs. */
+  preparation?: readonly Command[]
 }>
 
 const ROOT = join(import.meta.dirname, '..')
 /** Timeout of a single test or hook in node:test. In the e2e tests, one hook starts a cluster, and one test may upgrade it. */
 const TEST_TIMEOUT_MS = 900_000
+const MATRIX_TEST_TIMEOUT_MS = 3_600_000
 const UNIT_TEST_DIRECTORIES = '{src,tools,test/bench,test/e2e/lifecycle,test/framework/fake}'
 /** The tests with real packets that `make test` runs. They may use only the packages of `tools/setup test`. */
 const SMOKE_TESTS = 'demo|speaker|responder-arp|responder-ndp|bfd-sessions-bird'
@@ -27,6 +35,10 @@ const SERIAL_TESTS = {
   netns: 'multi-cluster-bgp',
   long: 'attacks-gossip-*|conn-forwarding-attack|*-stress|*-kill|demo|speaker-host',
 }
+const KUBERNETES_VERSIONS = findFiles('tools/kubernetes/*').map((directory) => basename(directory))
+const METALLB_VERSIONS = ['0.13.12', '0.14.9', '0.15.3', '0.16.1']
+const DEMO_RUNS = Number(process.env['DEMO_RUNS'] || 20)
+const ACCESS_SHARDS = 3
 
 /** The unit tests that need neither Linux nor the native addon, relative to the repository's root. */
 export const PORTABLE_UNIT_TESTS = findFiles(`${UNIT_TEST_DIRECTORIES}/**/!(*.linux).test.ts`)
@@ -65,7 +77,7 @@ export const TEST_STAGES: readonly TestStage[] = [
       `test/integration/interop/!(${SMOKE_TESTS}|*.long).test.ts`,
       'test/framework/{cluster,netns,routers}/**/*.test.ts',
     ),
-    defineTestStage('apiserver', 2, 'test/integration/apiserver/!(*.long).test.ts'),
+    defineTestStage('apiserver', 2, 'test/integration/apiserver/**/!(*.long).test.ts'),
     defineTestStage('packaging', 1, 'test/packaging/!(*.long).test.ts'),
     defineTestStage('e2e', 1, 'test/e2e/!(*.long).test.ts'),
   ]),
@@ -74,19 +86,129 @@ export const TEST_STAGES: readonly TestStage[] = [
     defineTestStage('offline-long', 2, 'test/{golden,simulation}/**/*.long.test.ts'),
     defineTestStage('serial-long', 1, `test/integration/{contract,netns}/@(${SERIAL_TESTS.long}).long.test.ts`),
     defineTestStage('netns-long', 2, `test/integration/{contract,netns,interop}/!(${SERIAL_TESTS.long}).long.test.ts`),
-    defineTestStage('apiserver-long', 2, 'test/integration/apiserver/*.long.test.ts'),
+    defineTestStage('apiserver-long', 2, 'test/integration/apiserver/**/*.long.test.ts'),
     defineTestStage('packaging-long', 1, 'test/packaging/*.long.test.ts'),
     defineTestStage('e2e-long', 1, 'test/e2e/*.long.test.ts'),
     defineTestStage('disruption', 1, 'test/e2e/disruption/**/*.test.ts'),
-    { name: 'bench', counting: 'benchmarks', commands: [[process.execPath, 'test/bench/run.ts', '--brief']] },
+  ]),
+  ...assignTier('test-matrix', [
+    {
+      name: 'kernels',
+      counting: 'one',
+      preparation: [
+        ['tools/setup', 'kernels'],
+        ['make', '--silent', 'build'],
+      ],
+      commands: listKernelCommands(),
+    },
+    defineMatrixStage('platforms', [buildMatrixCommand({}, 'test/matrix/platforms/*.test.ts')]),
+    {
+      name: 'demos',
+      counting: 'one',
+      commands: ['demo/demo.ts', 'demo/cluster/demo.ts', 'demo/fleet/demo.ts'].flatMap((demo) =>
+        Array.from({ length: DEMO_RUNS }, () => ['node', demo]),
+      ),
+    },
+    {
+      ...defineMatrixStage('quickstart', [buildMatrixCommand({}, 'test/matrix/quickstart.test.ts')]),
+      preparation: [['tools/setup', 'registry']],
+    },
+    {
+      ...defineMatrixStage('arm64', [buildMatrixCommand({}, 'test/matrix/arm64.test.ts')]),
+      preparation: [['tools/setup', 'arm64']],
+    },
+    defineMatrixStage('doc-pages', [buildMatrixCommand({}, 'test/matrix/doc-pages.test.ts')]),
+    defineMatrixStage('dmz', [buildMatrixCommand({ METALLB_DMZ: 'all' }, 'test/e2e/dmz.long.test.ts')]),
+    defineMatrixStage('load-balancing', [
+      ...['nftables', 'iptables'].map((mode) =>
+        buildMatrixCommand(
+          { METALLB_PROXY_MODE: mode },
+          'test/integration/apiserver/load-balancing.long.test.ts',
+          'test/matrix/load-balancing.test.ts',
+          'test/matrix/load-balancing-packets.test.ts',
+          'test/integration/apiserver/auto-forwarding.long.test.ts',
+        ),
+      ),
+      buildMatrixCommand({}, 'test/matrix/load-balancing-guide.test.ts'),
+    ]),
+    defineMatrixStage('lifecycle', listLifecycleCommands()),
+    defineCheckStage(
+      'api-failover',
+      'node',
+      'test/framework/netns/run-script-in-sandbox.ts',
+      'test/e2e/api-failover/benchmark.ts',
+    ),
+    {
+      ...defineMatrixStage('cli', [buildMatrixCommand({}, 'test/matrix/cli-packages.test.ts')]),
+      preparation: [['make', '--silent', 'cli']],
+    },
+    {
+      ...defineMatrixStage('release', [
+        buildMatrixCommand({}, 'test/matrix/release-artifacts.test.ts'),
+        buildMatrixCommand({}, 'test/matrix/release.test.ts'),
+      ]),
+      preparation: [
+        ['tools/setup', 'registry'],
+        ['make', '--silent', 'cli'],
+      ],
+    },
+    defineMatrixStage('reproducible', [buildMatrixCommand({}, 'test/matrix/reproducible-release.test.ts')]),
+    {
+      name: 'kubernetes',
+      counting: 'one',
+      // A runner of its own first builds that version.
+      commands: KUBERNETES_VERSIONS.map((minor) =>
+        withEnv({ METALLB_KUBERNETES: minor }, ['node', 'tools/run-tests.ts', 'apiserver', 'apiserver-long']),
+      ),
+    },
+    { ...defineMatrixStage('access', ['full', 'fleet'].flatMap(listAccessCommands)), concurrency: ACCESS_SHARDS },
+    defineMatrixStage('mistakes', [buildMatrixCommand({ METALLB_MISTAKES: 'all' }, 'test/e2e/mistakes.long.test.ts')]),
+    defineMatrixStage('endurance', [
+      buildMatrixCommand({ LINK_OUTAGES: '10' }, 'test/integration/netns/link-outage.long.test.ts'),
+      buildMatrixCommand({ METALLB_PROBE_ROUNDS: '20' }, 'test/integration/interop/network-daemons.long.test.ts'),
+      buildMatrixCommand({}, 'test/matrix/rolling-updates.test.ts'),
+      buildMatrixCommand({ METALLB_THROTTLED_SECONDS: '180' }, 'test/integration/netns/speaker-host.long.test.ts'),
+    ]),
+    defineMatrixStage('helm-3', [
+      buildMatrixCommand(
+        { METALLB_HELM: '3' },
+        'test/packaging/chart.test.ts',
+        'test/packaging/chart-ports.test.ts',
+        'test/packaging/chart-values.test.ts',
+        'test/e2e/chart.long.test.ts',
+      ),
+    ]),
+    defineMatrixStage(
+      'take-over',
+      ['3', '4'].flatMap((helm) =>
+        METALLB_VERSIONS.map((old) =>
+          buildMatrixCommand({ METALLB_HELM: helm, OLD_VERSIONS: `${old} ${old}` }, 'test/e2e/take-over.long.test.ts'),
+        ),
+      ),
+    ),
   ]),
 ]
 
 type StageWithoutTier = Omit<TestStage, 'tier'>
+type Environment = Readonly<Record<string, string>>
+
+/** The tiers whose stages each Make target runs. */
+const TIERS_BY_TARGET = new Map<string, readonly TestTier[]>([
+  ['check', ['check']],
+  ['test', ['check', 'test']],
+  ['test-integration', ['test-integration']],
+  ['test-all', ['check', 'test', 'test-integration', 'test-all']],
+  ['test-matrix', ['test-matrix']],
+])
+
+/** Returns the stage with this name, or the stages of the Make target with this name, or none. */
+export function findStages(name: string): readonly TestStage[] {
+  return TEST_STAGES.filter((stage) => stage.name === name || TIERS_BY_TARGET.get(name)?.includes(stage.tier))
+}
 
 /** Returns the command that runs node:test with `args`, which are further flags and then files or globs. */
-export function buildTestCommand(args: readonly string[]): readonly string[] {
-  return [process.execPath, '--test', '--test-reporter=spec', `--test-timeout=${TEST_TIMEOUT_MS}`, ...args]
+export function buildTestCommand(args: readonly string[], timeoutMs = TEST_TIMEOUT_MS): Command {
+  return [process.execPath, '--test', '--test-reporter=spec', `--test-timeout=${timeoutMs}`, ...args]
 }
 
 function findFiles(glob: string): readonly string[] {
@@ -115,10 +237,69 @@ function defineUnitStage(name: string, files: readonly string[]): StageWithoutTi
   return {
     name,
     counting: 'tests',
+    concurrency: 3,
     commands: groups.map((group) => buildTestCommand(['--test-isolation=none', ...group])),
   }
 }
 
 function getTestGroup(file: string): string {
   return /^src\/[^/]+(?=\/)/.exec(file)?.[0] ?? dirname(file)
+}
+
+function defineMatrixStage(name: string, commands: readonly Command[]): StageWithoutTier {
+  return { name, counting: 'tests', commands }
+}
+
+/** Returns the command that runs test files one at a time, with additional environment variables. */
+function buildMatrixCommand(env: Environment, ...globs: readonly string[]): Command {
+  return withEnv(env, buildTestCommand(['--test-concurrency=1', ...globs], MATRIX_TEST_TIMEOUT_MS))
+}
+
+function withEnv(env: Environment, command: Command): Command {
+  return ['env', ...Object.entries(env).map(([name, value]) => `${name}=${value}`), ...command]
+}
+
+function listKernelCommands(): readonly Command[] {
+  const onEachKernel = [
+    withEnv({ METALLB_LINK_KINDS: 'vlan,bond' }, ['node', 'test/integration/netns/conn-forwarding.test.ts']),
+    ['node', 'test/integration/netns/retry-rules.test.ts'],
+    ['node', 'test/integration/netns/load-balancing-rules.test.ts'],
+  ]
+  const onOldestKernel = [
+    'test/integration/netns/conn-forwarding-retransmission.long.test.ts',
+    'test/integration/netns/ping.test.ts',
+    'test/integration/netns/return-path-rules.test.ts',
+  ]
+  const withKubeProxy =
+    'bin=$(tools/build-kubernetes node) && tools/other-kernel bookworm env KUBE_PROXY=$bin/kube-proxy test/matrix/kernels/run'
+  return [
+    ...['bullseye', 'bookworm', 'sid'].flatMap((suite) =>
+      onEachKernel.map((command) => ['tools/other-kernel', suite].concat(command)),
+    ),
+    ['sh', '-c', withKubeProxy],
+    ...onOldestKernel.map((file) => ['tools/other-kernel', 'bullseye', 'node', file]),
+  ]
+}
+
+/** Returns one command for each seed. LIFECYCLE_SEEDS selects the seeds, and LIFECYCLE_BALANCING one of the two variants. */
+function listLifecycleCommands(): readonly Command[] {
+  const { LIFECYCLE_SEEDS: seeds, LIFECYCLE_BALANCING: selected } = process.env
+  const variants = seeds || selected ? [selected || '0'] : ['0', '1']
+  return variants.flatMap((balancing) =>
+    (seeds || (balancing === '1' ? '2 7' : '1 2 3 4 5 6 7 8 9 10'))
+      .trim()
+      .split(/\s+/)
+      .map((seed) =>
+        buildMatrixCommand({ LIFECYCLE_SEED: seed, LIFECYCLE_BALANCING: balancing }, 'test/matrix/lifecycle.test.ts'),
+      ),
+  )
+}
+
+function listAccessCommands(part: string): readonly Command[] {
+  return Array.from({ length: ACCESS_SHARDS }, (_, shard) =>
+    buildMatrixCommand(
+      { METALLB_ACCESS_MATRIX: part, METALLB_ACCESS_SHARD: `${shard}/${ACCESS_SHARDS}` },
+      'test/integration/apiserver/missing-access.long.test.ts',
+    ),
+  )
 }

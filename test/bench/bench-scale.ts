@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Determines how long a benchmark measures: shortest in `make test-all`, longer in `make bench`, and longest in a
+ * Determines how long a benchmark measures: shortest with `--brief`, longer by default, and longest in a
  * recorded run. The thresholds are the same at every scale.
  */
 export type BenchScale = 'test' | 'bench' | 'record'

@@ -16,7 +16,7 @@ const DEMO = 'demo/fleet/demo.ts'
  */
 const MIN_STARTED_PROCESSES = 6
 /**
- * Factor on the time limits, because three clusters on two cores overload the machine. `make test-demos` and `make
+ * Factor on the time limits, because three clusters on two cores overload the machine. The stage `demos` and `make
  * fleet-demo` enforce the exact limits.
  */
 const TOLERANCE = 2

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs one short seed of the lifecycle test. `make test-lifecycle` runs ten full ones. */
+/** Runs one short seed of the lifecycle test. The stage `lifecycle` runs ten full ones. */
 import '../framework/netns/enter-sandbox.ts'
 import { test } from 'node:test'
 import { runLifecycle } from './lifecycle/runner.ts'

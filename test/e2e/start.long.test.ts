@@ -2,7 +2,7 @@
 /**
  * Follows the tutorials, the guides that build on them, and docs/help.md on one dual-stack cluster, as a new user
  * would, and compares each output with the page. The cases continue from each other. The guides to Services, IPv6 and
- * packet captures run only in test/matrix/doc-pages.test.ts (`make test-doc-pages`).
+ * packet captures run only in test/matrix/doc-pages.test.ts (the stage `doc-pages`).
  */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements `make test-arm64`: builds the speaker for arm64, and runs arm64-cases.ts on an emulated arm64 machine. */
+/** Implements the stage `arm64`: builds the speaker for arm64, and runs arm64-cases.ts on an emulated arm64 machine. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { copyFileSync } from 'node:fs'

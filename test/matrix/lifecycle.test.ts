@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs the lifecycle test with the seed in LIFECYCLE_SEED, and with load balancing if LIFECYCLE_BALANCING is 1. Each seed
- * needs a new cluster, so `make test-lifecycle` loops.
+ * needs a new cluster, so the stage `lifecycle` loops.
  */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

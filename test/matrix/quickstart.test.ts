@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Implements `make test-quickstart`: runs tools/quickstart on the client host of an e2e cluster whose nodes have none
+ * Implements the stage `quickstart`: runs tools/quickstart on the client host of an e2e cluster whose nodes have none
  * of the project's images. The cases continue from each other.
  */
 import '../framework/netns/enter-sandbox.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Implements `make test-release`: publishes build/release/ to a registry next to an e2e cluster, and then uses it with
+ * Implements the stage `release`: publishes build/release/ to a registry next to an e2e cluster, and then uses it with
  * the commands of the documentation. The cases continue from each other.
  */
 import '../framework/netns/enter-sandbox.ts'

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements `make test-reproducible`: checks that an independent build of the release gives the same files. */
+/** Implements the stage `reproducible`: checks that an independent build of the release gives the same files. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Repeats the scenarios with the control-plane speaker and with keepalived and HAProxy, and prints the table of
- * docs/dev/benchmarks.md. It fails if the speaker misses a bound in any run. `make test-api-failover` runs it.
+ * docs/dev/benchmarks.md. It fails if the speaker misses a bound in any run. The stage `api-failover` runs it.
  *
  * API_FAILOVER_RUNS (20) and API_FAILOVER_KEEPALIVED_RUNS (4) set the number of runs, and API_FAILOVER_SCENARIO selects
  * scenarios by a regular expression.

@@ -5,7 +5,7 @@ import { drawSchedule, EVENT_KINDS, type EventKind, FULL_ROUND_COUNT, isHarmless
 
 const drawSchedules = (count: number) =>
   Array.from({ length: count }, (_, at) => drawSchedule(at + 1, FULL_ROUND_COUNT))
-/** The rounds of `make test-lifecycle`. */
+/** The rounds of the stage `lifecycle`. */
 const TESTED_ROUNDS = drawSchedules(10).flat()
 const SCHEDULES = drawSchedules(100)
 

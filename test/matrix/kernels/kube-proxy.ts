@@ -10,7 +10,8 @@ const API_PORT = 8080
 
 /** Starts the program that KUBE_PROXY names on each node until the test ends, and waits until it has set up the Service. */
 export async function startKubeProxies(t: TestContext, ips: AddressPair): Promise<void> {
-  const program = process.env['KUBE_PROXY'] ?? assert.fail('KUBE_PROXY is unset; run this file with make test-kernels')
+  const program =
+    process.env['KUBE_PROXY'] ?? assert.fail('KUBE_PROXY is unset; run this file with make test-matrix STAGES=kernels')
   await serveObjects(t, ips)
   const flags = [
     `--master=http://${SWITCH_IP}:${API_PORT}`,

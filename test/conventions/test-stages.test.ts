@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks that every test runs regularly: each test file belongs to a stage, and a scheduled workflow runs each stage. */
+import assert from 'node:assert/strict'
+import { globSync } from 'node:fs'
+import { test } from 'node:test'
+import { parse } from 'yaml'
+import { findStages, type TestStage } from '../../tools/test-stages.ts'
+import { isTest, listRepoFiles, ROOT, readRepoFile } from './repo-files.ts'
+
+type Workflow = Readonly<{ jobs: { test: { strategy: { matrix: { stage: readonly string[] } } } } }>
+
+const TEST_FILES = listRepoFiles().filter(isTest)
+const isInMatrix = (path: string) => path.startsWith('test/matrix/')
+const listGlobs = (target: string) => findStages(target).flatMap(({ commands }) => commands.flat().filter(isTest))
+const expandGlob = (glob: string) => globSync(glob, { cwd: ROOT })
+const listNames = (stages: readonly TestStage[]) => stages.map(({ name }) => name)
+
+test('make test-all runs each test file outside test/matrix/ exactly once', () => {
+  assert.deepEqual(
+    listGlobs('test-all').flatMap(expandGlob).toSorted(),
+    TEST_FILES.filter((path) => !isInMatrix(path)),
+  )
+})
+
+test('make test-matrix runs each test file in test/matrix/', () => {
+  const staged = new Set(listGlobs('test-matrix').flatMap(expandGlob))
+  assert.deepEqual(
+    TEST_FILES.filter((path) => isInMatrix(path) && !staged.has(path)),
+    [],
+  )
+})
+
+test('make test-matrix names only test files that exist', () => {
+  assert.deepEqual(
+    listGlobs('test-matrix').filter((glob) => expandGlob(glob).length === 0),
+    [],
+  )
+})
+
+const SCHEDULED_WORKFLOWS = [
+  { path: '.github/workflows/nightly.yaml', target: 'test-all' },
+  { path: '.github/workflows/weekly.yaml', target: 'test-matrix' },
+]
+for (const { path, target } of SCHEDULED_WORKFLOWS) {
+  test(`${path} runs each stage of make ${target}`, () => {
+    const { jobs }: Workflow = parse(readRepoFile(path))
+    assert.deepEqual(listNames(jobs.test.strategy.matrix.stage.flatMap(findStages)), listNames(findStages(target)))
+  })
+}
