@@ -81,8 +81,8 @@ export const SERVICE_ANNOTATION_DOCS: Readonly<
 }
 
 export const SERVICE_AND_NODE_SECTIONS = `The older prefix \`metallb.universe.tf/\` works, too. If clusters share a Service, their fleet controllers add
-\`fleet.metallb.io/address\`, \`fleet.metallb.io/rank\` and \`fleet.metallb.io/permits\`. Do not set these: from Kubernetes 1.30 on, an admission
-policy refuses the first two from users who may not write the status of GlobalServices.
+\`fleet.metallb.io/address\` and \`fleet.metallb.io/rank\`. Do not set these: from Kubernetes 1.30 on, an admission
+policy refuses them from users who may not write the status of GlobalServices.
 
 The Helm value \`compatibility\` adds [the annotations of Cilium and kube-vip](other-load-balancers.md).
 

@@ -168,7 +168,6 @@ export const SECTIONS: readonly FlagSection[] = [
     daemons: ['fleet-controller'],
     flags: {
       cluster: { helm: ['fleet.cluster'], note: 'Required.' },
-      'pod-ip': { helm: 'set by the chart', note: 'See [permits](guides/at-most-one.md).' },
       witness: {
         helm: ['fleet.witness'],
         note: 'It must accept or refuse TCP connections. See [the witness](guides/several-clusters.md#the-witness).',

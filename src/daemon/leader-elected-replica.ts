@@ -100,13 +100,6 @@ export class LeaderElectedReplica {
     return !this.#isResigning && this.#election.mayWrite()
   }
 
-  /**
-   * Whether the Lease named this replica as its holder when it was last read, even if the renew deadline has passed.
-   */
-  get isNamedHolder(): boolean {
-    return this.#election.isNamedHolder
-  }
-
   /** Returns whether another replica is known to be the leader. Returns false while the API server is unavailable. */
   isFollower(): boolean {
     return this.#election.isHeldByAnother()

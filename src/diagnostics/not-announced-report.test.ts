@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildService } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { FLEET_PERMIT_REQUIRED_ANNOTATION } from '../model/fleet/fleet-annotations.ts'
 import {
   buildNotAnnouncedStatus,
   ENTRY_PLACEHOLDERS,
@@ -44,10 +43,9 @@ test("expandNotAnnouncedEntry fills in the placeholders of a speaker's reason fo
   assert.deepEqual(expandNotAnnouncedEntry(parseNotAnnouncedStatus(list).get(web.key), web), result)
 })
 
-test("a speaker's clusterWithdrawn reason is ignored unless the Service is single-active, so that a speaker cannot hide an outage", () => {
-  const services = [buildService(), buildService({ annotations: { [FLEET_PERMIT_REQUIRED_ANNOTATION]: 'x' } })]
-  const reasons = services.map(
-    (item) => expandNotAnnouncedEntry({ reason: 'clusterWithdrawn', message: 'others serve it' }, item)?.reason,
+test("a speaker's clusterWithdrawn reason is ignored, so that a speaker cannot hide an outage", () => {
+  assert.equal(
+    expandNotAnnouncedEntry({ reason: 'clusterWithdrawn', message: 'others serve it' }, buildService()),
+    null,
   )
-  assert.deepEqual(reasons, [undefined, 'clusterWithdrawn'])
 })

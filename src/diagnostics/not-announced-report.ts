@@ -7,7 +7,6 @@
 import * as v from 'valibot'
 import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { type StatusField } from '../model/configuration-state.ts'
-import { needsAnnouncePermit } from '../model/fleet/fleet-annotations.ts'
 import { boundedText, type EntriesOf, parseOrNull, RawList, RawText } from '../model/schema.ts'
 import type { SpeakerCachedService } from '../model/service/service.ts'
 import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
@@ -59,13 +58,13 @@ export function parseNotAnnouncedStatus(groups: unknown): ReadonlyMap<string, No
 
 /**
  * Substitutes a Service's name and address into a `status.notAnnounced` entry. Returns null if there is no entry, or if
- * a well-behaved speaker would never report its reason for this Service.
+ * a well-behaved speaker would never report its reason.
  */
 export function expandNotAnnouncedEntry(
   entry: NotAnnouncedEntry | undefined,
   service: SpeakerCachedService,
 ): NotAnnouncedStatus | null {
-  if (!entry || (isIntentionallyNotAnnounced(entry.reason) && !needsAnnouncePermit(service))) return null
+  if (!entry || isIntentionallyNotAnnounced(entry.reason)) return null
   const { reason, node } = entry
   const message = fillPlaceholders(entry, { key: service.key, ip: service.ingress[0]?.ip || ENTRY_PLACEHOLDERS.ip })
   return { reason, message, ...(node !== undefined && { nodes: [node] }) }

@@ -164,19 +164,6 @@ export function defineRemoteEndpointFlag(
   return { ...rest, defaultValue: null, parse, expected, isBoolean: false }
 }
 
-const parseOptionalAddress = (value: string) => (value === '' ? null : parseIp(value))
-
-/** Defines a flag that accepts an IP address. Its value is null if it is empty or not given. */
-export function defineOptionalAddressFlag(options: Readonly<{ help: string; env?: string }>): Flag<Ip | null> {
-  return {
-    ...options,
-    defaultValue: null,
-    parse: parseOptionalAddress,
-    expected: 'an IP address, such as 192.0.2.1',
-    isBoolean: false,
-  }
-}
-
 const TRUE_VALUES: ReadonlySet<string> = new Set(['1', 't', 'T', 'TRUE', 'true', 'True'])
 const FALSE_VALUES: ReadonlySet<string> = new Set(['0', 'f', 'F', 'FALSE', 'false', 'False'])
 

@@ -112,14 +112,6 @@ export class LeaderElection {
     return this.#isFollowing && this.#options.bootMs() < this.#state.heldUntilMs
   }
 
-  /**
-   * Whether this replica was the holder when the Lease was last read. This can be true without leading, if a slow API
-   * server accepts the writes but responds after the renew deadline.
-   */
-  get isNamedHolder(): boolean {
-    return this.#state.record?.holder === this.#state.self.identity
-  }
-
   /** The last observed holderIdentity of the Lease, or '' if there is none. */
   get holder(): string {
     return this.#state.record?.holder ?? ''

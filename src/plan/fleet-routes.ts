@@ -8,28 +8,23 @@ import {
   FLEET_ADDRESS_ANNOTATION,
   FLEET_ROUTE_RANK_ANNOTATION,
   type FleetRoutePreference,
-  needsAnnouncePermit,
   parseFleetRouteRankAnnotation,
 } from '../model/fleet/fleet-annotations.ts'
 import type { SpeakerCachedService } from '../model/service/service.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { AssignedAddresses } from './eligibility.ts'
-import type { ClusterState } from './planner-input.ts'
 import { buildSkippedPlan, formatFirstAddress, formatService, type SkippedPlan } from './skip-reason.ts'
 
 const AS_ADVERTISED: FleetRoutePreference = { announces: true, rank: null }
 
 /**
  * Returns whether this cluster announces a Service's addresses over BGP, and with which priority (rank) among the
- * clusters. For a single-active Service only the fleet controller's time-limited permission decides, because
- * annotations cannot change while the API server is unavailable.
+ * clusters.
  */
 export function resolveFleetRoute(
   service: SpeakerCachedService,
   { ips }: Pick<AssignedAddresses, 'ips'>,
-  { permits }: Pick<ClusterState, 'permits'> = {},
 ): FleetRoutePreference {
-  if (permits && needsAnnouncePermit(service)) return permits.has(service.key) ? AS_ADVERTISED : { announces: false }
   const { annotations } = service
   if (annotations[FLEET_ROUTE_RANK_ANNOTATION] === undefined) return AS_ADVERTISED
   return annotations[FLEET_ADDRESS_ANNOTATION] === undefined || isShared(service, { ips })
@@ -61,11 +56,6 @@ export function checkL2AllowedByFleet(
   service: SpeakerCachedService,
   assigned: Pick<AssignedAddresses, 'ips' | 'ip'>,
 ): SkippedPlan | null {
-  if (needsAnnouncePermit(service)) {
-    // Neighbors cache a MAC address for minutes or hours, and keep sending to it.
-    const message = `the GlobalService ${formatService(service)} is strict, and only BGP can take an address away at once; add a BGPAdvertisement for its pool`
-    return buildSkippedPlan('sharedByClusters', message)
-  }
   if (!isShared(service, assigned)) return null
   const message = `several clusters share the address ${formatFirstAddress({ service, ip: assigned.ip })} of ${formatService(service)}, so it is announced by BGP only`
   return buildSkippedPlan('sharedByClusters', message)

@@ -12,7 +12,7 @@ import {
   buildService,
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { FLEET_PERMIT_REQUIRED_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../model/fleet/fleet-annotations.ts'
+import { FLEET_ROUTE_RANK_ANNOTATION } from '../model/fleet/fleet-annotations.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import { checkForeignAnnotations } from '../model/service/foreign-address-annotations.ts'
 import type { Service } from '../model/service/service.ts'
@@ -162,9 +162,6 @@ for (const { name, spec, fields, endpoints, expected } of REASON_CASES) {
 const WITH_MEMBERLIST = { networks: new NodeSubnetIndex(new Map()) }
 const BGP = { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] }
 const ETH9 = { nodes: NODES, l2: [buildL2Advertisement(['a'], { name: 'lan', interfaces: ['eth9'] })] }
-const buildSingleActiveFields = (rank: string) => ({
-  annotations: { [FLEET_PERMIT_REQUIRED_ANNOTATION]: 'x', [FLEET_ROUTE_RANK_ANNOTATION]: rank },
-})
 const ONLY_A = { ...WITH_MEMBERLIST, speakers: new Set(['a']) }
 
 const REPORT_CASES: Readonly<{
@@ -216,34 +213,6 @@ const REPORT_CASES: Readonly<{
     stateFields: {},
     fields: {},
     expected: /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
-  },
-  {
-    name: 'reports a single-active Service on standby as withdrawn',
-    spec: BGP,
-    stateFields: WITH_MEMBERLIST,
-    fields: buildSingleActiveFields('withdrawn'),
-    expected: /^clusterWithdrawn: /,
-  },
-  {
-    name: 'reports that a standby cluster could not serve a single-active Service',
-    spec: { ...BGP, peers: [] },
-    stateFields: WITH_MEMBERLIST,
-    fields: buildSingleActiveFields('withdrawn'),
-    expected: /^noPeer: /,
-  },
-  {
-    name: 'reports a missing permit for a single-active Service that this cluster should serve',
-    spec: BGP,
-    stateFields: WITH_MEMBERLIST,
-    fields: buildSingleActiveFields('0'),
-    expected: /^noSpeakerOnEligibleNodes: the speakers have no permit/,
-  },
-  {
-    name: 'reports nothing for a single-active Service with a permit',
-    spec: BGP,
-    stateFields: { ...WITH_MEMBERLIST, permits: new Set(['default/web']) },
-    fields: buildSingleActiveFields('0'),
-    expected: /^$/,
   },
 ]
 for (const { name, spec, stateFields, fields, expected } of REPORT_CASES) {

@@ -4,7 +4,6 @@
 import { hash } from 'node:crypto'
 import type { BgpAdvertisement, L2Advertisement } from '../model/advertisement/advertisement.ts'
 import type { ConfigModel } from '../model/config/config-model.ts'
-import { needsAnnouncePermit, parseFleetRouteRankAnnotation } from '../model/fleet/fleet-annotations.ts'
 import { formatList, joinClauses } from '../model/message-format.ts'
 import { EXCLUDE_FROM_LB_LABEL, isNodeExcluded } from '../model/node/node.ts'
 import type { Pool } from '../model/pool/pool.ts'
@@ -21,7 +20,7 @@ import { formatService, type SkippedPlan, type SkipReason } from './skip-reason.
 
 /**
  * Reasons why a Service is not announced, in addition to those that a single node's plan can give. They apply when a
- * node should announce but has no BGP session, when its speaker is missing or lacks the fleet controller's permission,
+ * node should announce but has no BGP session, when its speaker is missing,
  * when speaker Pods are forbidden, when the Service's workloads are scaled to 0, or when another program advertises it.
  */
 export const NOT_ANNOUNCED_REASONS = [
@@ -50,12 +49,6 @@ export function isIntentionallyNotAnnounced(reason: string): boolean {
   return reason === 'clusterWithdrawn' || reason === 'scaledToZero' || reason === 'advertisedExternally'
 }
 
-/**
- * Treats every permit as granted. A standby cluster of a single-active Service must know whether it could announce, or
- * it would request the Service in vain.
- */
-const AS_IF_PERMITTED = { permits: { has: () => true } }
-
 /** A node's BGP session with a BGPPeer that is down. `reason` is '' if the node does not know the cause. */
 export type DownBgpSession = Readonly<{ node: string; peer: string; reason: string }>
 
@@ -69,7 +62,7 @@ export function checkServiceHasAdvertisement(
 ): NotAnnouncedStatus | null {
   const assigned = resolveAssignedAddresses(service, model)
   if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)
-  if (!resolveFleetRoute(service, assigned, AS_IF_PERMITTED).announces)
+  if (!resolveFleetRoute(service, assigned).announces)
     return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
   const pool = assigned.pool.name
   if (listPoolAdvertisements(pool, model).some(({ nodes }) => nodes.size > 0)) return null
@@ -92,9 +85,8 @@ export function checkAdvertisedExternally(pool: Pool, model: ConfigModel): NotAn
 export function checkSessionsEstablished(
   service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
-  { sessionsDown, ...known }: ClusterState & Readonly<{ sessionsDown: readonly DownBgpSession[] }>,
+  { sessionsDown, ...clusterState }: ClusterState & Readonly<{ sessionsDown: readonly DownBgpSession[] }>,
 ): NotAnnouncedStatus | null {
-  const clusterState = { ...known, ...AS_IF_PERMITTED }
   if (planL2ForAllNodes(service, endpoints, clusterState).announcer) return null
   const byNode = Map.groupBy(sessionsDown, ({ node }) => node)
   const found = new Set<DownBgpSession>()
@@ -156,7 +148,6 @@ export function getNotAnnouncedReport(
   reporter: NotAnnouncedReporterContext,
 ): NotAnnouncedStatus | null {
   const { clusterState, node, interfaces, arpInterfaces } = reporter
-  const { key } = service
   if (checkServiceHasAdvertisement(service, clusterState)) return null
   // Without a memberlist, the elected node may be unreachable or may not have the interfaces.
   const owner = clusterState.networks ? null : planL2ForAllNodes(service, endpoints, clusterState).announcer?.node
@@ -164,11 +155,10 @@ export function getNotAnnouncedReport(
   const isOnlyLayer2 = alone && !findBgpAnnouncers(service, endpoints, clusterState).some(() => true)
   const known = isOnlyLayer2 ? { ...clusterState, ...alone, interfaces: new Map([[node, interfaces]]) } : clusterState
   const status = checkAnyNodeAnnounces(service, endpoints, known)
-  if (!status)
-    return needsAnnouncePermit(service) && !clusterState.permits?.has(key) ? buildNoPermitStatus(service) : null
+  if (!status) return null
   if (status.reason === 'announceFailed')
     return { ...status, message: `${status.message}; ${node} has ${formatList(arpInterfaces) || 'none'}` }
-  const all = { ...clusterState, ...AS_IF_PERMITTED, speakers: new Set(clusterState.model.nodes.keys()) }
+  const all = { ...clusterState, speakers: new Set(clusterState.model.nodes.keys()) }
   if (all.speakers.size === known.speakers.size) return status
   const wouldBeOwner = planL2ForAllNodes(service, endpoints, all).announcer?.node
   const missing = wouldBeOwner === undefined ? [...findBgpAnnouncers(service, endpoints, all)] : [wouldBeOwner]
@@ -205,7 +195,7 @@ export function getNotAnnouncedDependencies(
       planBgp(service, endpoints, { clusterState: alone, node }).announce
     )
   }
-  const found = needsAnnouncePermit(service) ? undefined : sampled.find(announcesAlone)
+  const found = sampled.find(announcesAlone)
   return found !== undefined
     ? [found]
     : checkServiceHasAdvertisement(service, clusterState)
@@ -222,19 +212,16 @@ function findBgpAnnouncers(
   return clusterState.speakers.values().filter((node) => planBgp(service, endpoints, { clusterState, node }).announce)
 }
 
-/**
- * Returns the reason why no node's plan announces a Service, or null if one does. A Service that needs the fleet
- * controller's permission (a single-active Service) is treated as if it had it.
- */
+/** Returns the reason why no node's plan announces a Service, or null if one does. */
 export function checkAnyNodeAnnounces(
   service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   known: ClusterState,
 ): NotAnnouncedStatus | null {
-  const clusterState = { ...known, ...AS_IF_PERMITTED, draining: false }
+  const clusterState = { ...known, draining: false }
   const assigned = resolveAssignedAddresses(service, clusterState.model)
   if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)
-  if (!resolveFleetRoute(service, assigned, clusterState).announces)
+  if (!resolveFleetRoute(service, assigned).announces)
     return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
   if (!endpoints.some(({ canServe }) => canServe) && !isAnnouncedWithoutEndpoints(service))
     return toNotAnnouncedStatus(buildNoEndpointsResult(service))
@@ -326,15 +313,4 @@ export function buildNoSpeakerStatus(
     `no speaker runs on ${formatList(nodes.toSorted())}, where ${formatService(service)} should be announced; ` +
     'check the nodeSelector and the tolerations of the DaemonSet, and its Pods'
   return { reason: 'noSpeakerOnEligibleNodes', message, nodes: nodes.toSorted() }
-}
-
-/**
- * Builds the status for a single-active Service that nodes could announce but have no permit for. Its annotation
- * determines whether other clusters serve it or this one should.
- */
-function buildNoPermitStatus(service: SpeakerCachedService): NotAnnouncedStatus {
-  if (!parseFleetRouteRankAnnotation(service).announces)
-    return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
-  const message = `the speakers have no permit for the strict Service ${formatService(service)}; check that the fleet controller runs, and that they reach it`
-  return { reason: 'noSpeakerOnEligibleNodes', message }
 }

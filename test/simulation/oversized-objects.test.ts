@@ -193,7 +193,7 @@ test('the controller patches the status of an oversized object without writing i
 })
 
 test('a GlobalService with an oversized spec is invalid instead of falling back to defaults', () => {
-  const spec = { strict: true, address: 'x'.repeat(50_000) }
+  const spec = { address: 'x'.repeat(50_000) }
   const object = new ObjectTrimmer(GLOBAL_SERVICES).trim({ metadata: { name: 'web' }, spec })
   const parsed = object && parseGlobalService(object)
   assert.deepEqual(parsed?.ok === false && parsed.problems.map(({ code }) => code), ['objectTooLarge'])

@@ -313,17 +313,6 @@ test('the reason in the Announced condition is looked up again when a Service th
   assert.deepEqual(takeWrites(), ['default/web False noEndpoints'])
 })
 
-test('AnnouncedConditionReconciler keeps the reason of a single-active Service on standby up to date', async () => {
-  const { clock, conditions, setReason, lead, takeWrites } = createFixture()
-  await lead()
-  conditions.setService('default/web', { ...WITH_ADDRESS, isStrict: true })
-  for (const reason of ['noEndpoints', 'clusterWithdrawn', 'noSession'] as const) {
-    setReason(reason)
-    await clock.advance(NOT_ANNOUNCED_GRACE_MS + 1000)
-    assert.deepEqual(takeWrites(), [`default/web False ${reason}`])
-  }
-})
-
 test('AnnouncedConditionReconciler rate-limits writes for 2,000 Services after a router restart and drops obsolete ones', async () => {
   const { clock, conditions, emit, lead, takeWrites } = createFixture()
   await lead()

@@ -64,7 +64,6 @@ type TrackedService = {
   observed: ServiceCondition | null
   /** The most recent Announced condition, including a write that is still in flight. */
   lastWritten: ServiceCondition | null
-  isStrict: boolean
 }
 
 type UnannouncedService = {
@@ -76,11 +75,8 @@ type UnannouncedService = {
   unexplainedSinceMs?: number | undefined
 }
 
-/**
- * The state of a Service that affects its Announced condition. `isStrict` marks a single-active Service, which may be
- * on standby for a long time; its reason then shows whether this cluster could take over.
- */
-type ServiceUpdate = Readonly<{ hasAddress: boolean; condition: ServiceCondition | null; isStrict?: boolean }>
+/** The state of a Service that affects its Announced condition. */
+type ServiceUpdate = Readonly<{ hasAddress: boolean; condition: ServiceCondition | null }>
 
 const ANNOUNCED_AGAIN: ServiceCondition = { status: 'True', reason: 'Announced', message: '' }
 
@@ -125,9 +121,9 @@ export class AnnouncedConditionReconciler {
   }
 
   /** Records the current state and Announced condition of the Service `key` (`namespace/name`). */
-  setService(key: string, { hasAddress, condition, isStrict = false }: ServiceUpdate): void {
+  setService(key: string, { hasAddress, condition }: ServiceUpdate): void {
     if (!hasAddress) return this.forget(key)
-    this.#services.set(key, { observed: condition, lastWritten: condition, isStrict })
+    this.#services.set(key, { observed: condition, lastWritten: condition })
     this.onServiceChanged(key)
   }
 
@@ -310,7 +306,7 @@ export class AnnouncedConditionReconciler {
     const namespaces = Map.groupBy(this.#unannounced.keys(), getTenantOfKey)
     for (const [key, unannounced] of this.#unannounced) {
       if ((isStale ? unannounced.graceEndMs : unannounced.nextLookupMs) <= nowMs) {
-        const { isStrict, lastWritten } = this.#services.get(key) ?? {}
+        const { lastWritten } = this.#services.get(key) ?? {}
         const refreshMs =
           lastWritten?.reason === 'scaledToZero' ? SCALED_TO_ZERO_REFRESH_MS : NOT_ANNOUNCED_REASON_REFRESH_MS
         // Many unannounced Services in one namespace must not lengthen the refresh interval of other namespaces.
@@ -318,8 +314,7 @@ export class AnnouncedConditionReconciler {
           this.#unannounced.size,
           (namespaces.get(getTenantOfKey(key))?.length ?? 0) * namespaces.size,
         )
-        unannounced.nextLookupMs =
-          nowMs + (isStrict ? NOT_ANNOUNCED_GRACE_MS : Math.max(refreshMs, lookups * REFRESH_INTERVAL_PER_SERVICE_MS))
+        unannounced.nextLookupMs = nowMs + Math.max(refreshMs, lookups * REFRESH_INTERVAL_PER_SERVICE_MS)
         this.#queue.add(key)
       }
       this.#scheduleCheck(unannounced.nextLookupMs)

@@ -10,7 +10,6 @@ import {
   buildService,
   type ClusterStateSpec,
 } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { FLEET_PERMIT_REQUIRED_ANNOTATION } from '../../model/fleet/fleet-annotations.ts'
 import type { Service } from '../../model/service/service.ts'
 import type { NotAnnouncedStatus } from '../../plan/not-announced-reason.ts'
 import { attributeToConfigError, findNotAnnouncedReason } from './not-announced-reason.ts'
@@ -20,7 +19,6 @@ const nodes = BOTH.map((name) => buildNode(name))
 const L2 = { nodes, l2: [buildL2Advertisement(BOTH)] }
 const BGP = { nodes, bgp: [buildBgpAdvertisement(BOTH)], peers: [buildPeer('tor', BOTH)] }
 const LOCAL = { externalTrafficPolicy: 'Local' } as const
-const STRICT = { annotations: { [FLEET_PERMIT_REQUIRED_ANNOTATION]: 'x' } }
 
 /**
  * Input of a test case. `down` lists the nodes without a BGP session. The only endpoint is on node a, whose speaker
@@ -95,18 +93,6 @@ const CASES: Readonly<{ name: string; fixture: Fixture; expected: RegExp; reques
     fixture: { sketch: BGP, down: ['b'], fields: LOCAL },
     expected: /^$/,
     requests: 1,
-  },
-  {
-    name: 'keeps clusterWithdrawn for a standby that has a BGP session',
-    fixture: { sketch: BGP, reported: 'clusterWithdrawn', down: ['a'], fields: STRICT },
-    expected: /^clusterWithdrawn/,
-    requests: 0,
-  },
-  {
-    name: 'reports noSession for a standby without BGP sessions',
-    fixture: { sketch: BGP, reported: 'clusterWithdrawn', down: BOTH, fields: STRICT },
-    expected: /^noSession /,
-    requests: 0,
   },
 ]
 

@@ -13,7 +13,6 @@ import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { needsAnnouncePermit } from '../../model/fleet/fleet-annotations.ts'
 import type { Service } from '../../model/service/service.ts'
 import {
   buildNoSpeakerStatus,
@@ -64,11 +63,7 @@ export async function findNotAnnouncedReason(
     deps.getReportedReason((node) => running.size === 0 || running.has(node))
   const reported =
     findReported(await speakers.listRunning(MAX_SPEAKER_LIST_AGE_MS)) ?? findReported(await speakers.listRunning())
-  // A single-active Service on standby can only take over with a BGP session, so check the sessions first.
-  const isWaiting =
-    needsAnnouncePermit(service) &&
-    (reported?.reason === 'clusterWithdrawn' || reported?.reason === 'noSpeakerOnEligibleNodes')
-  if (reported && !unadvertised && !(isWaiting && sessions.all.length > 0)) return reported
+  if (reported && !unadvertised) return reported
   const creationFailure = await podSecurityCheck.getCreationFailure()
   if (creationFailure) return { reason: creationFailure.reason, message: creationFailure.message }
   if (unadvertised) return appendRemediation(unadvertised)
@@ -80,7 +75,7 @@ export async function findNotAnnouncedReason(
   }
   if (live.speakers.size === 0) return buildNoSpeakerStatus(service, [...clusterState.model.nodes.keys()])
   const noSession = await checkBgpSessions(service, { ...deps, clusterState: live })
-  return noSession ? appendRemediation(noSession) : reported
+  return noSession ? appendRemediation(noSession) : null
 }
 
 /**
@@ -95,8 +90,7 @@ async function checkBgpSessions(
   const down = { ...clusterState, sessionsDown: sessions.all }
   const everywhere = [...clusterState.speakers].map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
   const regardlessOfEndpoints = checkSessionsEstablished(service, everywhere, down)
-  const isLocal =
-    service.externalTrafficPolicy === 'Local' && (sessions.hasOnlyInactiveStatuses || needsAnnouncePermit(service))
+  const isLocal = service.externalTrafficPolicy === 'Local' && sessions.hasOnlyInactiveStatuses
   return (
     regardlessOfEndpoints ??
     (isLocal ? checkSessionsEstablished(service, await fetchServiceEndpoints(api, service), down) : null)

@@ -12,7 +12,7 @@ import {
   type ClusterStateSpec,
 } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { SOURCE_RANGES_ANNOTATION } from '../../lib/kube-object.ts'
-import { FLEET_PERMIT_REQUIRED_ANNOTATION } from '../../model/fleet/fleet-annotations.ts'
+import { FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../../model/fleet/fleet-annotations.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { planBgp } from '../../plan/bgp.ts'
@@ -25,14 +25,16 @@ const NODES = ['a', 'b', 'c']
 const L2 = { l2: [buildL2Advertisement(NODES)] }
 const BGP = { bgp: [buildBgpAdvertisement(NODES)], peers: [buildPeer('tor', NODES)] }
 const LOCAL = { externalTrafficPolicy: 'Local' } as const
-const STRICT = { annotations: { [FLEET_PERMIT_REQUIRED_ANNOTATION]: 'required' } }
+const WITHDRAWN = {
+  ips: ['10.0.0.1'],
+  annotations: { [FLEET_ADDRESS_ANNOTATION]: '10.0.0.1', [FLEET_ROUTE_RANK_ANNOTATION]: 'withdrawn' },
+}
 
 const PLAN_CASES: readonly Readonly<{
   name: string
   config: ClusterStateSpec
   service?: ServiceFields
   endpoints?: readonly Endpoint[]
-  permits?: readonly string[]
   /** The number of addresses that answer, which must be the same on every node. */
   expected: number
 }>[] = [
@@ -43,20 +45,7 @@ const PLAN_CASES: readonly Readonly<{
   { name: 'BGP with policy Local', config: BGP, service: LOCAL, expected: 1 },
   { name: 'an L2Advertisement for one node', config: { l2: [buildL2Advertisement(['b'])] }, expected: 1 },
   { name: 'a BGPPeer for one node', config: { ...BGP, peers: [buildPeer('tor', ['b'])] }, expected: 1 },
-  {
-    name: 'a single-active Service with a permit',
-    config: BGP,
-    service: STRICT,
-    permits: ['default/web'],
-    expected: 1,
-  },
-  { name: 'a single-active Service without a permit', config: { ...L2, ...BGP }, service: STRICT, expected: 0 },
-  {
-    name: 'a single-active Service on Layer 2',
-    config: { l2: [buildL2Advertisement(['b'])] },
-    service: STRICT,
-    expected: 0,
-  },
+  { name: 'an address that this cluster has withdrawn', config: { ...L2, ...BGP }, service: WITHDRAWN, expected: 0 },
   { name: 'a pool without an advertisement', config: {}, expected: 0 },
   { name: 'an address outside the pools', config: { ...L2, ...BGP }, service: { ips: ['192.0.2.1'] }, expected: 0 },
   { name: 'a Service that is not a LoadBalancer', config: L2, service: { type: 'ClusterIP' }, expected: 0 },
@@ -93,11 +82,11 @@ const PLAN_CASES: readonly Readonly<{
   },
 ]
 
-for (const { name, config, service: fields, endpoints = [buildReadyEndpoint('a')], permits, expected } of PLAN_CASES) {
+for (const { name, config, service: fields, endpoints = [buildReadyEndpoint('a')], expected } of PLAN_CASES) {
   test(`planPing returns ${expected} addresses on every node for ${name}`, () => {
     const service = buildService(fields)
     const nodes = NODES.map((node) => buildNode(node))
-    const clusterState = buildClusterState({ ...config, nodes }, { permits: new Set(permits) })
+    const clusterState = buildClusterState({ ...config, nodes })
     const counts = NODES.map((node) => {
       const [l2, bgp] = [
         planL2(service, endpoints, { clusterState, node }),

@@ -63,7 +63,7 @@ function isAnnouncedByAnyNode(
   // Any other reason means that the local node has run the election, and that no node has won it.
   if (l2.reason === 'noMatchingAdvertisement' && ads.l2.some(({ nodes }) => selectsNode(nodes, () => true))) return true
   if (!bgp || bgp.reason === 'conflictingAdvertisements') return false
-  if (!resolveFleetRoute(service, assigned, clusterState).announces) return false
+  if (!resolveFleetRoute(service, assigned).announces) return false
   const ips = [...assigned.ips.values()]
   return ads.bgp.some((ad) => {
     const peers = clusterState.model.peers.filter((peer) => buildPeerRoutes(peer, { ads: [ad], ips }).length > 0)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Defines the multi-cluster annotations. The fleet controller writes `address`, `rank` and `permits` to the Services of
+ * Defines the multi-cluster annotations. The fleet controller writes `address` and `rank` to the Services of
  * a GlobalService, and the controller and speakers of the same cluster read them. Users write `shared`, `drain` and
  * `switched-to`.
  */
@@ -17,17 +17,8 @@ export const FLEET_ADDRESS_ANNOTATION = `${PREFIX}address`
  * or `withdrawn`. Without it, BGPAdvertisements alone determine the routes.
  */
 export const FLEET_ROUTE_RANK_ANNOTATION = `${PREFIX}rank`
-/**
- * Annotation on the Service of a GlobalService with `strict: true`. Whatever its value, speakers announce the Service
- * only while they have a time-limited authorization from the multi-cluster controller (model/fleet/announce-permit-codec.ts).
- */
-export const FLEET_PERMIT_REQUIRED_ANNOTATION = `${PREFIX}permits`
 /** All annotations that the multi-cluster (fleet) controller writes to a Service. */
-export const FLEET_ANNOTATIONS: readonly string[] = [
-  FLEET_ADDRESS_ANNOTATION,
-  FLEET_ROUTE_RANK_ANNOTATION,
-  FLEET_PERMIT_REQUIRED_ANNOTATION,
-]
+export const FLEET_ANNOTATIONS: readonly string[] = [FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION]
 /**
  * IPAddressPool annotation that marks addresses that other clusters also announce. It takes effect only if the pools of
  * all those clusters have it.
@@ -71,27 +62,6 @@ export type FleetRoutePreference = Readonly<{ announces: false }> | Readonly<{ a
 export function isFleetManaged(service: Pick<SpeakerCachedService, 'annotations'> | undefined): boolean {
   const { annotations = {} } = service ?? {}
   return FLEET_ANNOTATIONS.some((name) => annotations[name] !== undefined)
-}
-
-/**
- * Returns whether at most one cluster may announce the Service's address at a time. Speakers then need a time-limited
- * authorization from the multi-cluster (fleet) controller to announce it.
- */
-export function needsAnnouncePermit({ annotations }: Pick<SpeakerCachedService, 'annotations'>): boolean {
-  return annotations[FLEET_PERMIT_REQUIRED_ANNOTATION] !== undefined
-}
-
-/**
- * Returns a Service's `permits` annotation, by which the multi-cluster (fleet) controller authorizes speakers to
- * announce a single-active address. Returns undefined if the Service lacks the annotation or has no address to
- * announce.
- */
-export function getPermitAnnotation(
-  service: Pick<SpeakerCachedService, 'annotations' | 'ingress'> | undefined,
-): string | undefined {
-  return service?.ingress.some(({ ip }) => ip !== '')
-    ? service.annotations[FLEET_PERMIT_REQUIRED_ANNOTATION]
-    : undefined
 }
 
 /**

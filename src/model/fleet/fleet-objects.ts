@@ -5,7 +5,5 @@
 export const FLEET_REPORT_CONFIG_MAP = 'metallb-fleet-report'
 /** Label on a kubeconfig Secret whose value is the name of the cluster that it connects to. */
 export const KUBECONFIG_SECRET_CLUSTER_LABEL = 'fleet.metallb.io/cluster'
-/** Label that marks a kubeconfig Secret as that of an API server for the Leases of strict GlobalServices. */
-export const KUBECONFIG_SECRET_LEASES_LABEL = 'fleet.metallb.io/leases'
 /** Annotation on a kubeconfig Secret with the addresses of that cluster's DNS server. */
 export const NAME_SERVER_ANNOTATION = 'fleet.metallb.io/name-server'

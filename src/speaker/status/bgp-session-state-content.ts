@@ -5,7 +5,6 @@
  * bgp-session-state-reconciler.ts writes the objects.
  */
 import { createHash } from 'node:crypto'
-import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
 import { toCapabilityIds } from '../../bgp/capability-fallback.ts'
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
@@ -14,12 +13,8 @@ import type { Peer } from '../../model/peer/peer.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import { type BgpPeerStats, describeSessionLimits, selectRepresentativeSessions } from '../bgp/peer-stats.ts'
 
-/**
- * Empty timer fields. Timers are durations such as `90s`, or '' if not applicable. The fleet controller checks them for
- * strict GlobalServices.
- */
-const NO_TIMERS = { holdTime: '', bfdDetectionTime: '', gracefulRestartTime: '' }
-const TIMERS = ['holdTime', 'bfdDetectionTime', 'gracefulRestartTime'] as const
+/** Empty timer fields. Timers are durations such as `90s`, or '' if not applicable. */
+const NO_TIMERS = { holdTime: '', gracefulRestartTime: '' }
 const FIELDS = [
   'node',
   'peer',
@@ -30,7 +25,8 @@ const FIELDS = [
   'peerLocation',
   'addressFamilies',
   'message',
-  ...TIMERS,
+  'holdTime',
+  'gracefulRestartTime',
 ] as const
 
 /** The status of a BGPSessionState object. */
@@ -61,7 +57,7 @@ export function buildSessionStates(stats: BgpPeerStats): ReadonlyMap<string, Bgp
       peerLocation: isLocal?.(view.name) ? 'Local' : '',
       addressFamilies: view.session.state === 'Established' ? view.session.families.join() : '',
       message: conflicts?.().get(view.name) ?? getStatusMessage(view, stats),
-      ...readTimers(view, bfdSessions.get(view.name)),
+      ...readTimers(view),
       ...(omittedCapabilities.length > 0 && { omittedCapabilities }),
     }
     states.set(buildObjectName(state), state)
@@ -97,19 +93,16 @@ export function parseBgpSessionStateStatus(status: unknown): BgpSessionStatus | 
  * Returns the negotiated timers that determine how long the router keeps this node's routes after the speaker stops
  * responding.
  */
-function readTimers({ session }: BgpPeerStatus, bfd: BfdSessionStatus | undefined): typeof NO_TIMERS {
+function readTimers({ session }: BgpPeerStatus): typeof NO_TIMERS {
   if (session.state !== 'Established' || session.holdMs === null) return NO_TIMERS
   const [localCapability, remoteCapability] = [session.sent, session.received].map((open) =>
     open?.capabilities.find((capability) => capability.type === 'gracefulRestart'),
   )
-  // RFC 5880 §6.8.4: the router's detection time is the local multiplier times the agreed local transmit interval.
-  const detectionMs = bfd?.state === 'Up' ? Math.ceil(bfd.timers.detectMult * bfd.intervalMs) : 0
   // RFC 4724 §4.2: a router with the capability retains the routes of the families listed in the local capability.
   const restartSeconds =
     remoteCapability && localCapability && localCapability.families.length > 0 ? localCapability.restartSeconds : 0
   return {
     holdTime: `${session.holdMs / 1000}s`,
-    bfdDetectionTime: detectionMs > 0 ? `${detectionMs}ms` : '',
     gracefulRestartTime: restartSeconds > 0 ? `${restartSeconds}s` : '',
   }
 }

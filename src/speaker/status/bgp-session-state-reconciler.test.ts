@@ -1,11 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  SAMPLE_BFD_SESSION,
-  SAMPLE_PEER_STATS,
-  SAMPLE_PEERS,
-} from '../../../test/framework/builders/speaker/bgp-peers-fixture.ts'
+import { SAMPLE_PEER_STATS, SAMPLE_PEERS } from '../../../test/framework/builders/speaker/bgp-peers-fixture.ts'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import type { OpenMessage } from '../../bgp/codec/message-types.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -22,9 +18,9 @@ test('buildSessionStates returns one frr-k8s-compatible state per BGPPeer, with 
   assert.deepEqual(
     [...states.values()].map((state) => Object.values(state).join(' | ')),
     [
-      'iris1 | 10.0.0.1 |  | Established | up | tor-a |  | ipv4 |  | 30s | 150ms | ',
-      'iris1 | fd00-0000-0000-0000-0000-0000-0000-0002 | red | Active | N/A | tor-b |  |  | cannot connect to fd00::2: connection refused |  |  | ',
-      'iris1 | eth1 |  | Idle | N/A | uplink |  |  | no router has been heard on eth1 |  |  | ',
+      'iris1 | 10.0.0.1 |  | Established | up | tor-a |  | ipv4 |  | 30s | ',
+      'iris1 | fd00-0000-0000-0000-0000-0000-0000-0002 | red | Active | N/A | tor-b |  |  | cannot connect to fd00::2: connection refused |  | ',
+      'iris1 | eth1 |  | Idle | N/A | uplink |  |  | no router has been heard on eth1 |  | ',
     ],
   )
   for (const state of states.values()) assert.deepEqual(parseBgpSessionStateStatus(state), state)
@@ -56,8 +52,8 @@ test("buildSessionStates changes a BGPSessionState's name when its labels change
   assert.match(buildName({}, `${'a'.repeat(239)}.b`), /^a{239}-[0-9a-f]{8}$/)
 })
 
-/** Returns the BFD detection time and the graceful restart time of a session with these capabilities. */
-function readTimers(local: OpenMessage['capabilities'], remote: OpenMessage['capabilities']): string {
+/** Returns the graceful restart time of a session with these capabilities. */
+function readRestartTime(local: OpenMessage['capabilities'], remote: OpenMessage['capabilities']) {
   const peers = SAMPLE_PEERS.slice(0, 1).map(({ session, ...view }) => {
     const [sent, received] = [
       { ...session.sent, capabilities: local },
@@ -65,25 +61,23 @@ function readTimers(local: OpenMessage['capabilities'], remote: OpenMessage['cap
     ]
     return { ...view, session: { ...session, sent, received } }
   })
-  // The router accepts a packet only every 2 s, regardless of the local BFD profile.
   const [state] = buildSessionStates({
     ...SAMPLE_PEER_STATS,
     peers: () => peers,
-    bfd: () => [{ ...SAMPLE_BFD_SESSION, intervalMs: 2000 }],
   }).values()
-  return `${state?.bfdDetectionTime} ${state?.gracefulRestartTime}`
+  return state?.gracefulRestartTime
 }
 
-test("buildSessionStates reports the router's detection time, and graceful restart only if both sides support it", () => {
+test('buildSessionStates reports graceful restart only if both sides support it', () => {
   const restart = { type: 'gracefulRestart', restarting: false, notification: true, restartSeconds: 120 } as const
   const enabled = [{ ...restart, families: [{ family: 'ipv4', preserved: true }] }] as const
   const helperOnly = [{ ...restart, families: [] }]
-  assert.equal(readTimers(enabled, helperOnly), '6000ms 120s')
-  assert.equal(readTimers(enabled, []), '6000ms ')
-  assert.equal(readTimers(helperOnly, enabled), '6000ms ')
+  assert.equal(readRestartTime(enabled, helperOnly), '120s')
+  assert.equal(readRestartTime(enabled, []), '')
+  assert.equal(readRestartTime(helperOnly, enabled), '')
 })
 
-const NOT_NEGOTIATED = { addressFamilies: '', holdTime: '', bfdDetectionTime: '', gracefulRestartTime: '' }
+const NOT_NEGOTIATED = { addressFamilies: '', holdTime: '', gracefulRestartTime: '' }
 const TOR = {
   node: 'n',
   peer: '10.0.0.2',
@@ -124,24 +118,12 @@ function createFixture(leftovers: Readonly<Record<string, BgpSessionStatus>> = {
     log: createLog('info', (line) => lines.push(line)),
   })
   for (const [name, status] of Object.entries(leftovers)) assert.ok(states.onEvent(makeEvent('applied', name, status)))
-  const setState = (state: BgpSessionStatus | null, { isSilent = false } = {}) => {
+  const setState = (state: BgpSessionStatus | null) => {
     now = state
-    if (!isSilent) states.requestSync()
+    states.requestSync()
   }
   return { clock, states, setState, errorCodes, lines, takeCalls: () => calls.splice(0) }
 }
-
-test('SessionStateReconciler writes BFD timers to the BGPSessionState even if they change without a session event', async () => {
-  const { clock, states, setState, takeCalls } = createFixture()
-  const state = { ...UP, bfdStatus: 'up', bfdDetectionTime: '900ms' }
-  states.start()
-  setState(state)
-  await clock.advance(20 * SECOND_MS)
-  assert.equal(takeCalls().length, 1)
-  setState({ ...state, bfdDetectionTime: '9000ms' }, { isSilent: true })
-  await clock.advance(20 * SECOND_MS)
-  assert.equal(takeCalls().length, 1)
-})
 
 /** Cases of session states: the timeline and the expected writes, with times in seconds. */
 const TIMELINE_CASES: Readonly<{

@@ -40,9 +40,6 @@ type Entry = {
   writtenMs: number[]
 }
 
-/** Interval for rereading the BFD timers, which are renegotiated without a state change or event (RFC 5880 §6.8.3). */
-const BFD_RESYNC_MS = 5000
-
 /** Creates, updates and deletes this node's BGPSessionState objects, with debouncing and rate limiting. */
 export class SessionStateReconciler {
   readonly #options: SessionStateReconcilerOptions
@@ -99,7 +96,6 @@ export class SessionStateReconciler {
       entry.desired = states.get(name) ?? null
       if (wasInSync) entry.sinceMs = this.#options.clock.monotonicMs()
     }
-    if (states.values().some(({ bfdStatus }) => bfdStatus === 'up')) this.#syncJob.triggerAfter(BFD_RESYNC_MS)
     this.#enqueueDue()
   }
 

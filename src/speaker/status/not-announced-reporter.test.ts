@@ -47,9 +47,9 @@ test('NotAnnouncedReporter publishes a persistent reason for not announcing a Se
   assert.deepEqual(await collectWrites(2000), [''])
 })
 
-test('a speaker does not report its single-active permit as missing if it arrives shortly after a standby cluster becomes active', async () => {
+test('a speaker does not report a changed reason that lasts only briefly', async () => {
   const { plan, collectWrites } = createFixture()
-  plan('web', 'clusterWithdrawn')
+  plan('web', 'noEndpoints')
   await collectWrites(10_000)
   plan('web', 'noSpeakerOnEligibleNodes')
   assert.deepEqual(await collectWrites(3000), [])

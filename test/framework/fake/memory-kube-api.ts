@@ -6,13 +6,7 @@
 import assert from 'node:assert/strict'
 import { getRequiredPermission } from '../../../src/cli/cluster/permissions.ts'
 import type { Permission } from '../../../src/cli/cluster/roles.ts'
-import {
-  JSON_PATCH_CONTENT_TYPE,
-  type KubeApi,
-  KubeError,
-  type KubeErrorCode,
-  type KubeRequest,
-} from '../../../src/kube/api.ts'
+import { type KubeApi, KubeError, type KubeErrorCode, type KubeRequest } from '../../../src/kube/api.ts'
 import type { ApiResource } from '../../../src/kube/api-resources.ts'
 import { getNestedField, getNestedString, isRecord } from '../../../src/lib/unstructured.ts'
 import { createApiError } from './scripted-api.ts'
@@ -132,7 +126,6 @@ export class MemoryKubeApi implements KubeApi {
       if (!query['dryRun']) this.#objects.delete(formatKey(request))
       return existing
     }
-    assert.notEqual(request.contentType, JSON_PATCH_CONTENT_TYPE, 'JSON patches are not implemented; use intercept()')
     const updated = verb === 'patch' ? applyMergePatch(existing, body) : body
     return query['dryRun'] ? updated : this.#store(request, updated)
   }

@@ -31,8 +31,6 @@ const LOW_PRIORITY = ['nice', '-n', '10']
 const ACCOUNTS = { controller: 'controller', speaker: 'speaker', 'fleet-controller': 'fleet' } as const
 /** Service account with which other clusters read this one. */
 const READER_ACCOUNT = 'metallb-fleet-reader'
-/** Name of both the service account and the namespace in deploy/manifests/leases.yaml. */
-const LEASES_ACCOUNT = 'metallb-leases'
 /** Webhooks are not installed, so that objects can be applied without waiting for a controller. */
 const WEBHOOK_KIND = 'ValidatingWebhookConfiguration'
 
@@ -62,7 +60,6 @@ export class FleetCluster {
     mkdirSync(directory)
     const within = [...LOW_PRIORITY, ...enterNetns(config.host)]
     const users = [...Object.values(ACCOUNTS), READER_ACCOUNT].map((name) => createServiceAccountUser(name))
-    users.push(createServiceAccountUser(LEASES_ACCOUNT, LEASES_ACCOUNT))
     const server = await startApiServer({
       directory,
       address: config.address,
@@ -113,7 +110,7 @@ export class FleetCluster {
   async joinFleet(args: readonly string[] = [], { publishes = false } = {}): Promise<string> {
     await applyManifests(this.server.client, join(DEPLOY, 'fleet/fleet.yaml'))
     await this.kubectl(['-n', NAMESPACE, 'set', 'env', 'deployment/fleet', `METALLB_CLUSTER=${this.name}`])
-    await this.populateTokenSecret(READER_ACCOUNT, NAMESPACE)
+    await this.#populateTokenSecret(READER_ACCOUNT, NAMESPACE)
     if (publishes)
       this.#frontServers = new DnsAndBalancerServers(this.config, this.#getHost(this.config.host), this.#directory)
     this.#fleetArgs = [...args, ...(this.#frontServers?.flags ?? [])]
@@ -128,7 +125,7 @@ export class FleetCluster {
    * Writes a service account's token into the Secret of the same name. This replaces Kubernetes' token controller,
    * which does not run here.
    */
-  async populateTokenSecret(account: string, namespace: string): Promise<void> {
+  async #populateTokenSecret(account: string, namespace: string): Promise<void> {
     const token = Buffer.from(this.server.getToken(account, namespace)).toString('base64')
     await this.kubectl(['-n', namespace, 'patch', 'secret', account, '-p', JSON.stringify({ data: { token } })])
   }
@@ -158,13 +155,6 @@ export class FleetCluster {
   async restartFleetController(wrapperCommand: readonly string[] = []): Promise<void> {
     await this.#fleetController?.stop()
     await this.#startFleetController(wrapperCommand)
-  }
-
-  /**
-   * Kills the fleet controller with SIGKILL, as the OOM killer would. Use `restartFleetController` to start a new one.
-   */
-  async killFleetController(): Promise<void> {
-    await this.#fleetController?.kill()
   }
 
   /** Returns the output of `metallb fleet status` as run in the fleet controller's Pod. */
@@ -232,7 +222,7 @@ export class FleetCluster {
   async #startFleetController(wrapperCommand: readonly string[] = []): Promise<void> {
     if (!this.#fleetArgs) return
     const disabledPorts = ['--port=0', '--health-probe-port=0'] // The controller already uses the default ports on this host.
-    const args = [`--cluster=${this.name}`, `--pod-ip=${this.config.address}`, ...disabledPorts, ...this.#fleetArgs]
+    const args = [`--cluster=${this.name}`, ...disabledPorts, ...this.#fleetArgs]
     this.#fleetController = this.#startComponent('fleet-controller', this.config.host, args, wrapperCommand)
     await this.#fleetController.waitForLog('leading', READY_TIMEOUT_MS)
   }

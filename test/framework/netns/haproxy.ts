@@ -4,7 +4,6 @@ import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { formatHaproxyDeadlineVariable } from '../../../src/features/fleet/policy/haproxy-backend.ts'
 import { CONTROL_PORT_CONFIG, type ControlPortOptions, startHaproxy } from './control-port.ts'
 import type { LoggedProcess } from './logged-process.ts'
 import { pollUntil } from './poll.ts'
@@ -31,8 +30,6 @@ export function renderBalancerConfig(ports: BalancerOptions['ports']): string {
   server-template active 100 0.0.0.0:80 disabled
   server-template backup 100 0.0.0.0:80 backup disabled
   server waiting 127.0.0.1:1 backup no-check
-  server own 0.0.0.0:80 weight 0 disabled
-  use-server own if { var(${formatHaproxyDeadlineVariable(backend)}) -m found } { date,sub(${formatHaproxyDeadlineVariable(backend)}) lt 0 }
 `,
   )
   const waiting = Object.values(ports).map((backend) => `{ srv_is_up(${backend}/waiting) }`)

@@ -2,11 +2,7 @@
 /** Tests the admission policy that prevents tenants from setting the fleet controller's annotations. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  FLEET_ADDRESS_ANNOTATION,
-  FLEET_PERMIT_REQUIRED_ANNOTATION,
-  FLEET_ROUTE_RANK_ANNOTATION,
-} from '../../../src/model/fleet/fleet-annotations.ts'
+import { FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../../../src/model/fleet/fleet-annotations.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 import { createServiceAccountUser } from '../../framework/apiserver/credentials.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
@@ -50,10 +46,6 @@ export function testFleetAnnotationPolicy(server: () => ApiServer): void {
       20_000,
     )
     assert.equal((await annotate(TENANT_ACCOUNT.name, 'own', { 'metallb.io/ip-allocated-from-pool': 'x' })).status, 200)
-  })
-
-  test(`the admission policy lets a tenant set ${FLEET_PERMIT_REQUIRED_ANNOTATION}, whose value speakers ignore`, async () => {
-    assert.equal((await annotate(TENANT_ACCOUNT.name, 'own', { [FLEET_PERMIT_REQUIRED_ANNOTATION]: '1' })).status, 200)
   })
 
   for (const key of [FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION]) {

@@ -13,7 +13,7 @@ import { parse } from 'yaml'
 import { renderChart } from '../../../tools/render-chart.ts'
 import { extractCommands } from '../../conventions/doc-commands.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
-import { buildMetallbObject, buildPool } from '../../framework/apiserver/object-builders.ts'
+import { buildPool } from '../../framework/apiserver/object-builders.ts'
 import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
 import { formatSeriesValues, testAlertRules } from '../../framework/netns/promtool.ts'
 import { parseYamlDocuments } from './alerts-rules.ts'
@@ -311,10 +311,6 @@ test('the fleet controller and the remote reader account have exactly the RBAC p
   const standby = await b.startFleetController('fleet-standby', b.metricsPort + 10)
   await standby.waitForLog('another fleet controller is the leader')
   await standby.stop()
-  // Deleting an object makes the fleet controller read its CRD.
-  const advertisement = buildMetallbObject('BGPAdvertisement', 'short-lived', {})
-  await b.server.client.apply(advertisement)
-  await b.server.client.delete(advertisement)
   const isRbacExact = () => findRbacMismatches(b, 'fleet').length === 0
   const [leaveCommand = ''] = fixture.findGuideCommands('fleet leave')
   assert.match((await fixture.run(leaveCommand)).err, /delete them there first: default\/shop\n$/)

@@ -383,7 +383,7 @@ test('the speaker lists and watches only the resources that it needs, with selec
   const configMaps = reads
     .filter(({ objectRef }) => objectRef?.resource === 'configmaps')
     .map(({ objectRef }) => objectRef?.name)
-  assert.deepEqual(new Set(configMaps), new Set(['bgpextras', 'metallb-approved-addresses', 'metallb-permit-issuer']))
+  assert.deepEqual(new Set(configMaps), new Set(['bgpextras', 'metallb-approved-addresses']))
   assert.equal(selectors.has('addressreservations'), false)
   assert.equal(selectors.has('namespaces'), false)
   assert.equal(selectors.get('secrets'), 'metadata.name=metallb-bgp-passwords')

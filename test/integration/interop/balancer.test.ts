@@ -98,23 +98,6 @@ test('HAProxy control port rejects every client except the fleet controller', as
   await assertControlPortRequiresFleetKey(plan, 'show servers state\n', /srv_admin_state/)
 })
 
-/** Returns targets in which the local cluster "a" may serve only until the given Unix time. */
-const buildDeadlineTargets = (untilSeconds: number) => {
-  const { members, targets } = parseDestinations('a | b')
-  return { members, targets: targets.map((entry) => (entry.cluster === 'a' ? { ...entry, untilSeconds } : entry)) }
-}
-
-test('in single-active mode, HAProxy sends clients to the local cluster only until its deadline', async () => {
-  balancer.publish(SHOP, buildDeadlineTargets(0))
-  await waitForCluster('b')
-  balancer.publish(SHOP, buildDeadlineTargets(Math.floor(Date.now() / 1000) + 3))
-  await pollUntil(
-    async () => (await queryBalancer()) === 'a' || undefined,
-    () => 'cluster a does not respond',
-  )
-  await waitForCluster('b')
-})
-
 test('HAProxy distributes clients across clusters by weight', async () => {
   const percents = { a: 70, b: 20, c: 10 }
   balancer.publish(SHOP, parseDestinations('a70 b20 c10'))

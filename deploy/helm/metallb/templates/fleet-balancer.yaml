@@ -20,8 +20,6 @@ listen {{ $port }}:{{ $service | replace "/" ":" }}
   server-template active 100 0.0.0.0:80 disabled
   server-template backup 100 0.0.0.0:80 backup disabled
   server waiting 127.0.0.1:1 backup no-check
-  server own 0.0.0.0:80 weight 0 disabled
-  use-server own if { var(proc.until_{{ $port }}) -m found } { date,sub(proc.until_{{ $port }}) lt 0 }
 {{- end }}
 frontend readiness
   mode http

@@ -39,7 +39,7 @@ rules:
   # To distinguish the deletion of an object from the deletion of its CRD.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
-    resourceNames: [globalservices.fleet.metallb.io, ipaddresspools.metallb.io, bgpadvertisements.metallb.io]
+    resourceNames: [globalservices.fleet.metallb.io, ipaddresspools.metallb.io]
     verbs: [get]
   # To report missing permissions. The Role has the same rule, so that the loss of either role can be reported.
   - apiGroups: [""]
@@ -64,10 +64,6 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools]
     verbs: [list, watch]
-  # To check that routers drop the routes of strict GlobalServices in time.
-  - apiGroups: [metallb.io]
-    resources: [bgpadvertisements, bgpsessionstates]
-    verbs: [list, watch]
   # To distinguish the deletion of a pool from the deletion of the namespace.
   - apiGroups: [""]
     resources: [namespaces]
@@ -84,11 +80,6 @@ rules:
     resources: [leases]
     resourceNames: [metallb-fleet]
     verbs: [get, watch, update]
-  # To tell the speakers which replica issues the permits of strict GlobalServices.
-  - apiGroups: [""]
-    resources: [configmaps]
-    resourceNames: [metallb-permit-issuer]
-    verbs: [list, watch, create, patch]
   # To publish which clusters it can read, for `kubectl metallb fleet status`.
   - apiGroups: [""]
     resources: [configmaps]

@@ -4,7 +4,6 @@ import { test } from 'node:test'
 import { FakeCommandContext } from '../../../../test/framework/fake/cli-context.ts'
 import {
   buildGlobalService,
-  buildMembers,
   CONTROL_CHARACTER,
   type GlobalServiceChanges,
   TERMINAL_INJECTION,
@@ -100,14 +99,4 @@ test('fleet drain does not report success when run again while its drain leaves 
     assert.equal(await context.run(() => runFleetDrain(context, 'a', { dryRun: 'none' })), 1, attempt)
     assert.equal(context.stdout, 'outage   d/shop: no cluster serves\n')
   }
-})
-
-test('fleet drain outwaits the extended Leases of a strict GlobalService', async () => {
-  const context = createContext({ drained: true, traffic: '' }, [
-    { spec: { strict: true }, status: { members: buildMembers(['a', 'b', 'c'], { a: { code: 'slowWithdrawal' } }) } },
-  ])
-  context.clock.after(320_000, () =>
-    context.cluster.api.patch(GLOBAL_SERVICES, { namespace: 'd', name: 'shop' }, { status: { traffic: 'b' } }),
-  )
-  assert.equal(await context.run(() => runFleetDrain(context, 'a', { dryRun: 'none' })), 0)
 })

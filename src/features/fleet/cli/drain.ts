@@ -18,7 +18,6 @@ import {
   formatDryRunSuffix,
   formatOutcomeLine,
   type GlobalServiceCopy,
-  getMaxTakeoverDelayMs,
   listGlobalServices,
 } from './global-services.ts'
 
@@ -27,15 +26,13 @@ export type FleetDrainOptions = Readonly<{ dryRun: DryRunMode; timeout?: number 
 type DrainedCluster = Readonly<{ name: string; cluster: Cluster; copies: readonly GlobalServiceCopy[] }>
 
 const DEFAULT_TIMEOUT_MS = 10_000
-/** Another cluster can serve a strict GlobalService only after its Leases have expired. */
-const DEFAULT_STRICT_TIMEOUT_MS = 40_000
 const POLL_INTERVAL_MS = 500
 
 /** Drains the cluster `name`, waits until other clusters serve, and prints what became of each GlobalService. */
 export async function runFleetDrain(
   context: CommandContext,
   name: string,
-  { dryRun, timeout }: FleetDrainOptions,
+  { dryRun, timeout: timeoutMs = DEFAULT_TIMEOUT_MS }: FleetDrainOptions,
 ): Promise<number> {
   const { io, clock } = context
   const drained = await readCluster(context, name)
@@ -50,11 +47,6 @@ export async function runFleetDrain(
   if (dryRun !== 'none') return printDrainPreview(context, drained, dryRun)
 
   io.showProgress(`Waiting for other clusters to take over from ${name}`)
-  const timeoutMs =
-    timeout ??
-    (copies.some((one) => one.isStrict)
-      ? DEFAULT_STRICT_TIMEOUT_MS + getMaxTakeoverDelayMs(copies)
-      : DEFAULT_TIMEOUT_MS)
   let outcomes: readonly DrainOutcome[] = []
   const waited = await withErrorContext(
     pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS, signal }, async () => {

@@ -4,7 +4,7 @@
 import type { Cluster } from '../../../cli/cluster/cluster.ts'
 import { DEPLOYMENTS, SECRETS } from '../../../kube/api-resources.ts'
 import { listObjects } from '../../../kube/objects.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../../model/fleet/fleet-objects.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../../../model/fleet/fleet-objects.ts'
 import { quoteUserString } from '../../../model/message-format.ts'
 import { isValidClusterName } from '../policy/global-service-status-codec.ts'
 import type { FleetMember } from './fleet-members.ts'
@@ -42,10 +42,10 @@ export async function readFleetInstallation(cluster: Cluster): Promise<FleetInst
   return { name, cluster, namespace, args }
 }
 
-/** Reads a cluster's installation together with its Secrets for other clusters, except those for Leases. */
+/** Reads a cluster's installation together with its Secrets for other clusters. */
 export async function readMemberWithCredentials(cluster: Cluster): Promise<MemberWithCredentials> {
   const installation = await readFleetInstallation(cluster)
-  const labelSelector = `${KUBECONFIG_SECRET_CLUSTER_LABEL},!${KUBECONFIG_SECRET_LEASES_LABEL}`
+  const labelSelector = KUBECONFIG_SECRET_CLUSTER_LABEL
   const secrets = await listObjects(cluster.api, SECRETS, { namespace: installation.namespace, labelSelector })
   const credentials = secrets.map((secret) => ({
     name: readObjectName(secret, SECRETS.kind).name,

@@ -8,11 +8,7 @@ import type { Cluster } from '../../../cli/cluster/cluster.ts'
 import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
 import { SECRETS } from '../../../kube/api-resources.ts'
 import { getObject } from '../../../kube/objects.ts'
-import {
-  KUBECONFIG_SECRET_CLUSTER_LABEL,
-  KUBECONFIG_SECRET_LEASES_LABEL,
-  NAME_SERVER_ANNOTATION,
-} from '../../../model/fleet/fleet-objects.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL, NAME_SERVER_ANNOTATION } from '../../../model/fleet/fleet-objects.ts'
 import { quoteUserString } from '../../../model/message-format.ts'
 import { parseIp } from '../../../net/ip.ts'
 import { type FleetInstallation, getFlagValues } from './fleet-installation.ts'
@@ -23,7 +19,7 @@ export type KubeconfigSecret = Readonly<{
   metadata: Readonly<{
     name: string
     labels: Readonly<Record<string, string>>
-    annotations?: Readonly<Record<string, string>>
+    annotations: Readonly<Record<string, string>>
   }>
   /** URL of the API server in the kubeconfig. */
   server: string
@@ -38,7 +34,6 @@ export type ServerOverride = Readonly<{ url: string | undefined; flagPrefix: str
 type Account = Readonly<{ namespace: string; name: string }>
 
 const READER_ACCOUNT = 'metallb-fleet-reader'
-const LEASES_ACCOUNT: Account = { namespace: 'metallb-leases', name: 'metallb-leases' }
 const TOKEN_PATTERN = /^[A-Za-z\d][\w.-]{0,16383}$/
 const SERVER_PATTERN = /^https?:\/\/[\w:/.[\]~%-]+$/
 const LOOPBACK_SERVER_PATTERN = /\/\/(?:127\.|localhost|\[::1\])/
@@ -59,24 +54,17 @@ export async function buildReaderSecret(member: FleetInstallation, server: Serve
     labels: { [KUBECONFIG_SECRET_CLUSTER_LABEL]: name },
     annotations: { [NAME_SERVER_ANNOTATION]: nameServers.join(',') },
   }
-  const missing = `the Secret ${namespace}/${READER_ACCOUNT} does not exist; install the fleet controller again`
   const account = { namespace, name: READER_ACCOUNT }
-  const token = await readToken(member.cluster, account, missing)
+  const token = await readToken(member.cluster, account)
   return { metadata, ...buildKubeconfig(member, { ...account, token }, server) }
 }
 
-/** Builds the Secret with which clusters keep the Leases of strict GlobalServices in this API server. */
-export async function buildLeasesSecret(member: FleetMember, server: ServerOverride): Promise<KubeconfigSecret> {
-  const labels = { [KUBECONFIG_SECRET_CLUSTER_LABEL]: member.name, [KUBECONFIG_SECRET_LEASES_LABEL]: 'true' }
-  const missing = 'this API server is not set up for Leases; apply deploy/manifests/leases.yaml to it'
-  const token = await readToken(member.cluster, LEASES_ACCOUNT, missing)
-  const metadata = { name: `metallb-leases-${member.name}`, labels }
-  return { metadata, ...buildKubeconfig(member, { ...LEASES_ACCOUNT, token }, server) }
-}
-
-async function readToken({ api }: Cluster, account: Account, messageIfMissing: string): Promise<string> {
+async function readToken({ api }: Cluster, account: Account): Promise<string> {
   const secret = await getObject(api, SECRETS, account)
-  if (secret === null) throw createCommandError(messageIfMissing)
+  if (secret === null)
+    throw createCommandError(
+      `the Secret ${account.namespace}/${account.name} does not exist; install the fleet controller again`,
+    )
   const token = Buffer.from(secret.data?.['token'] ?? '', 'base64').toString()
   if (token === '')
     throw createCommandError(`Kubernetes has not put a token into the Secret ${account.name} yet; try again`)

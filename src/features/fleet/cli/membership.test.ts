@@ -8,7 +8,7 @@ import { buildGlobalService, buildReachableCluster, putFleetReport } from '../..
 import { FLEET_CONTROLLER_LEASE } from '../../../cli/cluster/installation.ts'
 import { DEPLOYMENTS, GLOBAL_SERVICES, SECRETS } from '../../../kube/api-resources.ts'
 import { getNestedString } from '../../../lib/unstructured.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../../model/fleet/fleet-objects.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../../../model/fleet/fleet-objects.ts'
 import { type FleetJoinOptions, runFleetJoin } from './join.ts'
 import { type FleetLeaveOptions, runFleetLeave } from './leave.ts'
 import { runFleetSecret } from './secret.ts'
@@ -173,11 +173,9 @@ test('fleet join says how to finish or undo it when interrupted', async () => {
   assert.match(context.stderr, /Run the command again to finish, or undo it with .* fleet leave c --with a,b\n$/)
 })
 
-test('fleet leave deletes the credentials in both directions, but not those for Leases', async () => {
-  const { written, putSecret, join, leave } = createFleet()
+test('fleet leave deletes the credentials in both directions', async () => {
+  const { written, join, leave } = createFleet()
   await join()
-  const labels = { [KUBECONFIG_SECRET_CLUSTER_LABEL]: 'c', [KUBECONFIG_SECRET_LEASES_LABEL]: 'true' }
-  putSecret('a', { name: 'metallb-leases-c', labels })
   written.length = 0
   assert.deepEqual([await leave(), written], [0, listWrites('delete')])
 })

@@ -46,8 +46,6 @@ const TOLERATED_CODES: ReadonlySet<string> = new Set<MemberProblemCode | ''>([
   'specMismatch',
   'clockSkew',
   'noProbeTarget',
-  'quorumAtRisk',
-  'slowWithdrawal',
   'withdrawalUnknown',
 ])
 const ORDER_PATTERN = /^(?:-?\d{1,15})?$/
@@ -153,14 +151,13 @@ function findTargetProblem(members: Copies, target: string): string | null {
 }
 
 function describeMove(
-  { status, isStrict, address }: GlobalServiceCopy,
+  { status, address }: GlobalServiceCopy,
   target: string | null,
   isPreferredTarget: boolean,
 ): string {
   if (target !== null && isServedOnlyBy(status, target))
     return `${target} already serves it; the switch will be ${isPreferredTarget ? 'removed' : 'recorded so that it stays there'}`
   const path = `from ${status?.serving.join(', ') || 'no cluster'} to ${target ?? 'all of its clusters'}`
-  if (isStrict) return `${path}; no cluster will serve it in between`
   return address === '' ? path : `${path}; open connections to its address will break`
 }
 

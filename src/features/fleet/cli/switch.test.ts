@@ -239,12 +239,3 @@ test('fleet switch stops at a GlobalService whose target has failed since the pr
   setEndpoints(2)
   assert.deepEqual([await run({ to: 'c' }), state.written], [0, ['db', 'shop', 'app'].flatMap(listExpectedWrites)])
 })
-
-test('fleet switch outwaits the extended Leases of a strict GlobalService before it gives up', async () => {
-  const { context, state, run } = createFleet([
-    { spec: { strict: true }, status: { members: buildMembers(['a', 'b', 'c'], { a: { code: 'slowWithdrawal' } }) } },
-  ])
-  state.frozen = 'a'
-  assert.equal(await run({ to: 'b' }), 1)
-  assert.match(context.stdout, /timed out after 360 s/)
-})

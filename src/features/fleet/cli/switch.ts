@@ -22,7 +22,6 @@ import {
   GLOBAL_SERVICE_KIND_NAMES,
   type GlobalServiceCopy,
   getGlobalService,
-  getMaxTakeoverDelayMs,
   listGlobalServices,
 } from './global-services.ts'
 import { GlobalServiceMover, type SwitchSession, splitKey } from './switch-move.ts'
@@ -68,8 +67,7 @@ export async function runFleetSwitch(
   if (options.dryRun === 'none' && !options.yes && !(await confirmSwitch(context))) return EXIT_CODE.problemsFound
 
   const signal = context.trapInterrupts({ ignoreRepeats: true })
-  const timeoutMs =
-    options.timeout ?? DEFAULT_TIMEOUT_MS + getMaxTakeoverDelayMs(members.flatMap(({ copies }) => copies))
+  const timeoutMs = options.timeout ?? DEFAULT_TIMEOUT_MS
   const session = { context, members, timeoutMs, signal }
   if (options.dryRun === 'server') {
     for (const move of moves) await new GlobalServiceMover(session, move).validate()

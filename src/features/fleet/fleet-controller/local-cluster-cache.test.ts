@@ -55,7 +55,7 @@ test('LocalClusterCache fetches the Service of a new GlobalService and prefers w
   changed.length = 0
   cache.applyEvents([buildAppliedEvent(buildSlice('one', 5))], false)
   await clock.advance(1)
-  assert.equal(cache.getMember(KEY, { address: null, healthCheck: null, isStrict: false }).endpoints, 6)
+  assert.equal(cache.getMember(KEY, { address: null, healthCheck: null }).endpoints, 6)
   assert.deepEqual([cache.pendingFetch.has(KEY), changed.at(-1)], [false, KEY])
   assert.ok(cache.getService(KEY))
 })
@@ -70,16 +70,16 @@ test('LocalClusterCache drops endpoints when their EndpointSlice or GlobalServic
     ],
     true,
   )
-  assert.equal(cache.getMember(KEY, { address: null, healthCheck: null, isStrict: false }).endpoints, 3)
+  assert.equal(cache.getMember(KEY, { address: null, healthCheck: null }).endpoints, 3)
   changed.length = 0
   cache.applyEvents(
     [buildDeletedEvent({ ...buildSlice('one', 0), metadata: { ...buildSlice('one', 0).metadata, labels: {} } })],
     false,
   )
-  assert.equal(cache.getMember(KEY, { address: null, healthCheck: null, isStrict: false }).endpoints, 1)
+  assert.equal(cache.getMember(KEY, { address: null, healthCheck: null }).endpoints, 1)
   assert.deepEqual(changed, [KEY])
   cache.applyEvents([buildDeletedEvent(buildObject('GlobalService'))], false)
-  assert.equal(cache.getMember(KEY, { address: null, healthCheck: null, isStrict: false }).endpoints, 0)
+  assert.equal(cache.getMember(KEY, { address: null, healthCheck: null }).endpoints, 0)
 })
 
 test('LocalClusterCache keeps a Service without a GlobalService until its fleet annotations are removed', () => {

@@ -177,8 +177,6 @@ export function buildHostnameRecords(
   { ttlSeconds, targets }: HostnameTargets,
 ): readonly DnsRecordSet[] {
   const name = `${hostname}.`
-  const strictScripts = buildStrictScripts(targets)
-  if (strictScripts) return [{ name, type: 'LUA', ttlSeconds, contents: strictScripts }]
   const choices = ADDRESS_RECORD_TYPES.map(([family, type]) => ({
     type,
     weighted: [...sumWeightsByAddress(family, targets)],
@@ -192,26 +190,6 @@ export function buildHostnameRecords(
     return pairs.length > 1 ? `${type} "pickwrandom({${pairs.join('," "')}})"` : []
   })
   return scripts.length === 0 ? plain : [...plain, { name, type: 'LUA', ttlSeconds, contents: scripts }]
-}
-
-/** Lua statement that causes SERVFAIL for a strict GlobalService without a known Lease holder. */
-const NO_HOLDER_SCRIPT = `error('no cluster is known to hold the Leases of this name')`
-
-/**
- * Returns the Lua records of a strict GlobalService, which cause SERVFAIL after the local deadline or without a Lease
- * holder. Returns null if no deadline is needed, because another cluster serves or the GlobalService is not strict.
- */
-function buildStrictScripts(targets: readonly TrafficTarget[]): readonly string[] | null {
-  const serving = targets.find(({ isServing }) => isServing)
-  if (!serving)
-    return targets.length === 0 ? null : ADDRESS_RECORD_TYPES.map(([, type]) => `${type} "${NO_HOLDER_SCRIPT}"`)
-  if (serving.untilSeconds === undefined) return null
-  return ADDRESS_RECORD_TYPES.flatMap(([family, type]) => {
-    const ip = serving.ips.find((one) => one.family === family)
-    return ip
-      ? `${type} ";if os.time()<${serving.untilSeconds} then return '${formatIp(ip)}' end ${NO_HOLDER_SCRIPT}"`
-      : []
-  })
 }
 
 /**

@@ -5,9 +5,8 @@
  * Each port of the balancer has one backend with fixed server slots: `active1` is for the first member cluster,
  * `active2` for the second, and `backup1` for the cluster that is tried first when no active server responds. A slot
  * without a cluster is in maintenance. A newly started HAProxy queues clients in the slot `waiting` until a cluster is
- * assigned. For a strict GlobalService, the local cluster has the slot `own`, which HAProxy uses only until a deadline.
+ * assigned.
  */
-import { isDeepStrictEqual } from 'node:util'
 import { formatIp } from '../../../net/ip.ts'
 import type { GlobalServiceEvaluation } from './global-service-evaluation-types.ts'
 import type { TrafficTarget } from './traffic-targets.ts'
@@ -95,27 +94,6 @@ export function buildHaproxyCommands(
   return changes.map((change) => `set server ${name}/${change}`)
 }
 
-/**
- * Returns the HAProxy command that sets the deadline after which the local cluster's server slot (`own`) gets no more
- * clients. Returns no command if the GlobalService is not single-active. HAProxy 2.6 accepts `set var` only in
- * experimental mode.
- */
-export function buildHaproxyDeadlineCommands(
-  { name }: HaproxyBackend,
-  { targets }: HaproxyBackendTargets,
-): readonly string[] {
-  return targets.flatMap(({ untilSeconds }) =>
-    untilSeconds === undefined
-      ? []
-      : `experimental-mode on; set var ${formatHaproxyDeadlineVariable(name)} int(${untilSeconds})`,
-  )
-}
-
-/** Returns the name of the HAProxy variable that stores a backend's deadline, in Unix seconds. */
-export function formatHaproxyDeadlineVariable(backend: string): string {
-  return `proc.until_${backend.split(':', 1)[0]}`
-}
-
 type DesiredServer = Readonly<{ ip: string; weight: number }>
 
 /** Assigns the targets to HAProxy server slots. Returns the desired address and weight, keyed by slot name. */
@@ -126,13 +104,9 @@ function assignServerSlots(
   const maxWeight = Math.max(...targets.map(({ weight }) => weight))
   const scaleWeight = (weight: number) =>
     maxWeight > MAX_SERVER_WEIGHT ? Math.ceil((weight * MAX_SERVER_WEIGHT) / maxWeight) : weight
-  const local = targets.filter(({ untilSeconds }) => untilSeconds !== undefined)
-  // From inside this cluster, Kubernetes routes the address to the local Pods even if another cluster announces it.
-  const regularTargets = targets.filter(({ ips }) => !local.some((target) => isDeepStrictEqual(target.ips[0], ips[0])))
-  const active = regularTargets.filter(({ isServing }) => isServing)
-  const backups = regularTargets.filter(({ isServing }) => !isServing)
+  const active = targets.filter(({ isServing }) => isServing)
+  const backups = targets.filter(({ isServing }) => !isServing)
   const found = [
-    ...local.map((target) => ['own', target.ips[0], 0] as const),
     ...active.map(
       (target) => [`active${members.indexOf(target.cluster) + 1}`, target.ips[0], scaleWeight(target.weight)] as const,
     ),

@@ -15,15 +15,10 @@ export const MEMBER_PROBLEM_CODES = [
   'addressInNoPool',
   'memberWithoutAddress',
   'memberNotAnnounced',
-  'noQuorum',
-  'permitNotRequested',
-  'quorumAtRisk',
   'duplicateMemberAddress',
   'addressNotAllowed',
   'notApplied',
   'specMismatch',
-  'slowWithdrawal',
-  'withdrawalUnknown',
   'noProbeTarget',
   'clockSkew',
 ] as const
@@ -83,18 +78,6 @@ export function hasRequiredAddress(
 }
 
 /**
- * Returns whether the health checks of a GlobalService go to node ports instead of its address. They must if the
- * clusters share the address, because it may lead to another cluster. They also must if the GlobalService is
- * single-active, because a standby cluster announces no address.
- */
-export function isHealthCheckedAtNodePorts({
-  address,
-  isStrict,
-}: Pick<GlobalService, 'address' | 'isStrict'>): boolean {
-  return address !== null || isStrict
-}
-
-/**
  * Returns the problem that the local cluster has as a member of a GlobalService, or null if it has none. `member` is
  * null if the local Service does not exist.
  */
@@ -117,7 +100,7 @@ export function checkLocalMember(
   }
   const portProblem = findPortProblem(service, member)
   if (portProblem) return portProblem
-  if (!isHealthCheckedAtNodePorts(service) || !service.healthCheck || member.probeAt.length > 0) return null
+  if (!service.address || !service.healthCheck || member.probeAt.length > 0) return null
   const message = `the other clusters cannot probe Service ${name}: it has no node port for the health check, or no endpoint on a node with an address; do not set allocateLoadBalancerNodePorts: false`
   return { code: 'noProbeTarget', message }
 }
@@ -183,7 +166,7 @@ export function checkRemoteMember(
   if (differences === null) {
     return { code: 'notApplied', message: `cluster ${cluster} does not have this GlobalService; apply it there, too` }
   }
-  // Strict GlobalServices base decisions on `specMismatch`, so a persistent but less severe problem must not hide it.
+  // A persistent but less severe problem must not hide `specMismatch`.
   const isReportedWorse =
     reportedProblem &&
     (differences.length === 0 || compareBySeverity(reportedProblem, { code: 'specMismatch', message: '' }) < 0)

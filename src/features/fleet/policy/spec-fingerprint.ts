@@ -29,12 +29,9 @@ export function computeSpecFingerprints(object: KubeObject): SpecFingerprints {
   if (!parsed?.ok) return { spec: computeFingerprint(object.spec) }
   const { namespace: _namespace, name: _name, createdMs: _createdMs, weights, ...fields } = parsed.service
   const clusters = fields.clusters?.map((cluster) => [cluster, weights.get(cluster) ?? 1])
-  // A parsed field is named after its spec field, optionally with a unit suffix or an `is` prefix.
+  // A parsed field is named after its spec field, optionally with a unit suffix.
   const entries = Object.entries({ ...fields, clusters }).map(([key, value]) => {
-    return [
-      `spec.${key.replace(/(?:Ms|Seconds)$/, '').replace(/^is([A-Z])/, (_, first: string) => first.toLowerCase())}`,
-      computeFingerprint(value),
-    ]
+    return [`spec.${key.replace(/(?:Ms|Seconds)$/, '')}`, computeFingerprint(value)]
   })
   return Object.fromEntries(entries)
 }

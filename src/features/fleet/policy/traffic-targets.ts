@@ -15,12 +15,6 @@ export type TrafficTarget = Readonly<{
   weight: number
   /** Whether clients are sent to this cluster. The other targets are backups, in list order. */
   isServing: boolean
-  /**
-   * Deadline in Unix seconds after which no client is sent here. Set only for the local cluster of a strict
-   * GlobalService. The DNS server and the balancer enforce it themselves, because the fleet controller may be dead by
-   * then.
-   */
-  untilSeconds?: number
 }>
 
 export type TrafficTargetInput = Readonly<{

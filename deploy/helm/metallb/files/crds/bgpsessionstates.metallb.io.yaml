@@ -61,10 +61,6 @@ spec:
                 addressFamilies:
                   description: The negotiated address families, ipv4 and ipv6, separated by a comma; empty unless the session is established.
                   type: string
-                bfdDetectionTime:
-                  description: How long the router waits for a BFD packet from this node, as negotiated, such as 900ms; empty
-                    unless both BGP and BFD are up.
-                  type: string
                 bfdStatus:
                   description: State of the BFD session with this router, up or down; N/A if the BGPPeer has no bfdProfile.
                   type: string

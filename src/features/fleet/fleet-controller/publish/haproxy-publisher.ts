@@ -4,12 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../../lib/clock.ts'
 import type { Log } from '../../../../lib/log.ts'
 import type { GlobalServiceProblem } from '../../policy/global-service-problems.ts'
-import {
-  buildHaproxyCommands,
-  buildHaproxyDeadlineCommands,
-  type HaproxyBackend,
-  type HaproxyBackendTargets,
-} from '../../policy/haproxy-backend.ts'
+import { buildHaproxyCommands, type HaproxyBackend, type HaproxyBackendTargets } from '../../policy/haproxy-backend.ts'
 import type { DnsOrHaproxyControlClient } from './dns-haproxy-control-client.ts'
 import { type DnsOrHaproxyPodSource, DnsOrHaproxySyncerManager } from './dns-haproxy-pod-syncers.ts'
 import { HaproxySyncer } from './haproxy-syncer.ts'
@@ -39,10 +34,7 @@ export class HaproxyPublisher implements TrafficTargetPublisher {
   constructor(options: HaproxyPublisherOptions) {
     this.#options = options
     const buildCommands = (backends: readonly HaproxyBackend[]) => this.#buildCommands(backends)
-    const buildDeadlines = (backends: readonly HaproxyBackend[]) =>
-      backends.flatMap((port) => buildHaproxyDeadlineCommands(port, this.#desired.get(port.service) ?? NO_TARGETS))
-    const createSyncer = (port: DnsOrHaproxyControlClient) =>
-      new HaproxySyncer({ ...options, port, buildCommands, buildDeadlines })
+    const createSyncer = (port: DnsOrHaproxyControlClient) => new HaproxySyncer({ ...options, port, buildCommands })
     this.#syncers = new DnsOrHaproxySyncerManager({ ...options, createSyncer, onChange: () => this.#reportSyncState() })
   }
 

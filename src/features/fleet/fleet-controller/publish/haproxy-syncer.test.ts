@@ -17,7 +17,6 @@ async function runSync(chunks: readonly Buffer[]) {
   const haproxy = new HaproxySyncer({
     port: { open },
     buildCommands: (backends) => backends.map(({ name }) => `fill ${name}`),
-    buildDeadlines: (backends) => backends.map(({ name }) => `deadline ${name}`),
     clock,
     log: { error() {}, warn() {}, info() {}, debug: undefined },
   })
@@ -26,13 +25,9 @@ async function runSync(chunks: readonly Buffer[]) {
   return { sent, failure: haproxy.failure }
 }
 
-test('HaproxySyncer sends deadline commands to an HAProxy Pod for the backends that it read from that Pod', async () => {
+test('HaproxySyncer sends the commands for the backends that it has read, and then reads them again', async () => {
   const { sent } = await runSync([Buffer.from('# be_name srv_admin_state\n80:default:shop 0\n')])
-  assert.deepEqual(sent, [
-    'show servers state\n',
-    'fill 80:default:shop\n',
-    'deadline 80:default:shop;show servers state\n',
-  ])
+  assert.deepEqual(sent, ['show servers state\n', 'fill 80:default:shop\n', 'show servers state\n'])
 })
 
 test('HaproxySyncer rejects a response from HAProxy that is larger than 32 MiB', async () => {

@@ -17,10 +17,6 @@ type HaproxySyncerOptions = Readonly<{
   port: Readonly<{ open(): Promise<Socket> }>
   /** Returns the commands that move these backends to the desired state. */
   buildCommands(backends: readonly HaproxyBackend[]): readonly string[]
-  /**
-   * Returns the commands that set deadlines. HAProxy's state dump does not show them, so they are sent with each read.
-   */
-  buildDeadlines(backends: readonly HaproxyBackend[]): readonly string[]
   clock: Clock
   log: Log
 }>
@@ -36,11 +32,6 @@ export class HaproxySyncer implements DnsOrHaproxyPodSyncer {
   failure = ''
   readonly #options: HaproxySyncerOptions
   #isClosed = false
-  /**
-   * Backends as last read from this Pod. During an upgrade, the same port of another Pod may belong to a different
-   * GlobalService.
-   */
-  #backends: readonly HaproxyBackend[] = []
   readonly #job: Job
 
   constructor(options: HaproxySyncerOptions) {
@@ -97,13 +88,10 @@ export class HaproxySyncer implements DnsOrHaproxyPodSyncer {
   }
 
   async #readBackends(): Promise<readonly HaproxyBackend[]> {
-    const response = await this.#sendCommands(
-      [...this.#options.buildDeadlines(this.#backends), 'show servers state'].join(';'),
-    )
+    const response = await this.#sendCommands('show servers state')
     const backends = parseHaproxyBackends(response)
     if (!backends)
       throw new OperationalError({ code: 'noHaproxy' }, this.#logResponse('its state cannot be read', { response }))
-    this.#backends = backends
     return backends
   }
 
