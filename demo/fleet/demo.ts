@@ -47,7 +47,7 @@ async function runFleetDemo(directory: string, { keep, routers, tolerance }: Opt
 async function keepRunning({ directory, kubectl }: FleetFixture, ok: boolean): Promise<never> {
   reportExitCode(ok ? 0 : 1)
   const enter = `test/framework/netns/enter ${basename(directory)}`
-  const exampleCommands = ['metallb fleet status', 'metallb fleet switch --to b --dry-run']
+  const exampleCommands = ['metallb fleet status', 'metallb fleet drain a --context a --dry-run']
   process.stdout.write(`\nThe demo keeps running until Ctrl-C. The logs are in ${directory}. To explore, run in another terminal:
   ${enter} client curl -s http://203.0.113.10/
 ${exampleCommands.map((args) => `  ${enter} client ${kubectl} ${args}`).join('\n')}

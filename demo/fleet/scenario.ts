@@ -32,7 +32,7 @@ import {
 } from '../../test/framework/netns/traffic-generator.ts'
 import type { DemoLogger, DemoStep } from '../run-steps.ts'
 import { checkWeightedPolicy, deployBalancer, publishHostname, scrapeMetrics } from './scenario-dns.ts'
-import { runFleetCommand, switchOverAndBack } from './scenario-switchover.ts'
+import { failBackManually, runWorkstationKubectl } from './scenario-failback.ts'
 
 /** Fleet fixture plus `tolerance`, the factor by which all time limits are multiplied. */
 type FleetDemoContext = FleetFixture & Readonly<{ tolerance: number }>
@@ -41,7 +41,7 @@ export const FLEET_DEMO_STEPS: readonly DemoStep<FleetDemoContext>[] = [
   { name: 'three clusters share an address', run: shareAddress },
   { name: 'the clusters share a hostname', run: publishHostname },
   { name: 'the clusters share a balancer', run: deployBalancer },
-  { name: 'traffic is switched over and back', run: switchOverAndBack },
+  { name: 'traffic is moved and returned by hand', run: failBackManually },
   { name: 'cluster a fails', run: loseCluster },
   { name: 'cluster a recovers', run: restoreCluster },
   { name: 'cluster a is drained', run: drain },
@@ -72,8 +72,8 @@ async function shareAddress(fixture: FleetFixture, log: DemoLogger): Promise<str
   const { clusters, routers } = fixture
   await Promise.all(clusters.map(async (cluster) => await cluster.joinFleet([], { publishes: true })))
   log('started a fleet controller in each cluster')
-  await runFleetCommand(fixture, log, 'join b --context b --with a')
-  await runFleetCommand(fixture, log, 'join c --context c --with a,b')
+  await runWorkstationKubectl(fixture, log, 'metallb fleet join b --context b --with a')
+  await runWorkstationKubectl(fixture, log, 'metallb fleet join c --context c --with a,b')
   const configs = clusters.map(({ config }) => config)
   await Promise.all(
     clusters.map(async (cluster) => await cluster.installServiceRules(ANYCAST_ADDRESS, getSiteAddress(cluster.config))),

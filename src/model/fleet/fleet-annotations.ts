@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Defines the multi-cluster annotations. The fleet controller writes `address` and `rank` to the Services of
- * a GlobalService, and the controller and speakers of the same cluster read them. Users write `shared`, `drain` and
- * `switched-to`.
+ * a GlobalService, and the controller and speakers of the same cluster read them. Users write `shared` and `drain`.
  */
 import type { SpeakerCachedService } from '../service/service-types.ts'
 
@@ -34,16 +33,6 @@ export const DRAIN_ANNOTATION = `${PREFIX}drain`
  * which it sends clients, such as `default/shop,default/wiki`.
  */
 export const BACKEND_GLOBAL_SERVICES_ANNOTATION = `${PREFIX}leads-to`
-/**
- * GlobalService annotation that names one cluster and drains all others. Ending a maintenance drain does not end this
- * switchover.
- */
-export const SWITCHED_TO_ANNOTATION = `${PREFIX}switched-to`
-/**
- * GlobalService annotation that orders the steps of `fleet switch`: an integer, where lower numbers move first, or
- * `never`.
- */
-export const SWITCH_ORDER_ANNOTATION = `${PREFIX}switch-order`
 
 const WITHDRAWN = 'withdrawn'
 /** Maximum route rank. It exceeds any realistic number of clusters and still fits into an AS path. */
@@ -62,13 +51,6 @@ export type FleetRoutePreference = Readonly<{ announces: false }> | Readonly<{ a
 export function isFleetManaged(service: Pick<SpeakerCachedService, 'annotations'> | undefined): boolean {
   const { annotations = {} } = service ?? {}
   return FLEET_ANNOTATIONS.some((name) => annotations[name] !== undefined)
-}
-
-/**
- * Returns whether the annotations of a GlobalService require the cluster `self` to hand its traffic to other clusters.
- */
-export function isClusterDrained(annotations: SpeakerCachedService['annotations'], self: string): boolean {
-  return annotations[DRAIN_ANNOTATION] === 'true' || (annotations[SWITCHED_TO_ANNOTATION] || self) !== self
 }
 
 /**

@@ -123,10 +123,7 @@ export function buildBalancerObjects(cluster: FleetClusterConfig): Manifest[] {
       metadata: {
         name,
         namespace: 'default',
-        annotations: {
-          'fleet.metallb.io/leads-to': `default/${SITE_SERVICE}`,
-          'fleet.metallb.io/switch-order': 'never',
-        },
+        annotations: { 'fleet.metallb.io/leads-to': `default/${SITE_SERVICE}` },
       },
       spec: { address },
     },

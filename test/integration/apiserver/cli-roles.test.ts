@@ -76,12 +76,6 @@ const COMMANDS: readonly CommandCase[] = [
   { line: `fleet check --contexts lab ${MANIFEST}`, needs: 'viewer', status: 0, output: /no / },
   { line: 'fleet drain a --dry-run=server', needs: 'on-call', status: 0, output: /dry run/ },
   { line: 'fleet undrain a --dry-run=server', needs: 'on-call', status: 0, output: /dry run/ },
-  {
-    line: 'fleet switch --back --contexts lab --dry-run',
-    needs: 'viewer',
-    status: 1,
-    output: /blocked default\/shop: .* check the fleet controller/,
-  },
   { line: 'fleet failover-test shop --dry-run', needs: 'tenant', status: 2, output: /shop/ },
   { line: 'fleet secret a', needs: 'viewer', ...NO_FLEET },
   { line: 'fleet join a --with lab --dry-run', needs: 'viewer', ...NO_FLEET },

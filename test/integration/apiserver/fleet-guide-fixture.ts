@@ -3,7 +3,7 @@
  * Provides two clusters, each with an API server and a fleet controller, installed as in the multi-cluster guide. The
  * fleet controllers have only the RBAC permissions of the manifests. A web server replaces the Pods of each cluster.
  */
-import { type ChildProcess, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
@@ -161,30 +161,24 @@ export class FleetGuideFixture {
     return extractCommands(GUIDE).filter((command) => command.includes(substring))
   }
 
-  /** Returns the output that the guide shows for a command, without the interactive confirmation prompt. */
+  /** Returns the output that the guide shows for a command. */
   getDocumentedOutput(command: string): string {
     const [printed = ''] = GUIDE.split(`$ ${command}\n`)[1]?.split(/^(?:\$ |```)/m) ?? []
-    return printed.replace(/^.*\[y\/N\].*\n/m, '')
+    return printed
   }
 
   /**
    * Runs a shell command as the administrator of both clusters, in a directory with the guide's `global.yaml`. The web
-   * servers keep responding while it runs. The command gets its own process group, as in a terminal.
+   * servers keep responding while it runs.
    */
-  async run(command: string, whileRunning?: (group: ChildProcess) => Promise<void>): Promise<CommandResult> {
+  async run(command: string): Promise<CommandResult> {
     const env = { ...process.env, PATH: [this.#directory, process.env['PATH']].join(delimiter) }
     const child = spawn('sh', ['-c', command], {
       cwd: this.#directory,
       env,
-      detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
     })
-    const [out, err] = await Promise.all([
-      text(child.stdout),
-      text(child.stderr),
-      once(child, 'close'),
-      whileRunning?.(child),
-    ])
+    const [out, err] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
     return { status: child.exitCode, out, err }
   }
 

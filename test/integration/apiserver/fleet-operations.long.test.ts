@@ -14,7 +14,6 @@ import { renderChart } from '../../../tools/render-chart.ts'
 import { extractCommands } from '../../conventions/doc-commands.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import { buildPool } from '../../framework/apiserver/object-builders.ts'
-import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
 import { formatSeriesValues, testAlertRules } from '../../framework/netns/promtool.ts'
 import { parseYamlDocuments } from './alerts-rules.ts'
 import {
@@ -84,7 +83,7 @@ test('the chart renders the combined values of the multi-cluster and DNS guides 
   const parts = blocks.filter((block) => !block.includes('sha256:...')).map((block) => parse(block).fleet)
   const values = JSON.stringify({ fleet: Object.assign({}, ...parts) })
   const installed = renderChart(values, '--set', 'fleet.cluster=c,fleet.dns.nameServers.c=203.0.113.53')
-  for (const part of ['METALLB_WITNESS', '--dns-zones=', '--external-dns', 'fleet.metallb.io/switch-order: never']) {
+  for (const part of ['METALLB_WITNESS', '--dns-zones=', '--external-dns', 'fleet.metallb.io/leads-to']) {
     assert.ok(installed.includes(part), part)
   }
   assert.doesNotMatch(guides[1] ?? '', /helm upgrade/)
@@ -142,22 +141,23 @@ test('fleet status shows the same from the API objects as from the admin socket,
   assert.deepEqual(stored, live)
 })
 
-test('fleet drain moves the traffic to the other cluster, and undrain moves it back', async () => {
+test('fleet drain moves the traffic to the other cluster, survives a GitOps apply, and ends with undrain', async () => {
   const [drain = '', undrain = ''] = fixture.findGuideCommands('drain a')
   const { err } = await fixture.run(drain.replace('drain a', 'drain b'))
   assert.equal(err, 'error: context a belongs to cluster a, not b; select the context of b with --context\n')
   const { status, out } = await fixture.run(drain)
   assert.deepEqual([out, status], ['moved    default/shop: b serves; a is drained\n', 0])
+  const get = 'kubectl --context a get globalservice shop -o jsonpath='
+  const managers = await fixture.run(`${get}'{.metadata.managedFields[*].manager}'`)
+  assert.doesNotMatch(managers.out, /kubectl-annotate/, 'Flux would remove the annotation')
+  await kubectlInBothClusters('apply -f global.yaml')
+  await kubectlInBothClusters('apply --server-side --force-conflicts --field-manager=git -f global.yaml')
+  assert.match((await fixture.run(`${get}'{.metadata.annotations}'`)).out, /drain":"true"/)
   assert.equal((await fixture.run(undrain)).out, 'Cluster a is no longer drained\n')
 })
 
-const SWITCH = 'kubectl metallb fleet switch'
-const SHOP = { path: '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices', name: 'shop' }
-const GET_SWITCH_ANNOTATION = `get globalservice shop -o 'jsonpath={.metadata.annotations.fleet\\.metallb\\.io/switched-to}'`
 const buildFailbackPatch = (value: string) =>
   `patch globalservices shop --type merge -p '{"spec": {"failback": ${value}}}'`
-const isMarked = (object: unknown) =>
-  getNestedField(object, 'metadata', 'annotations', 'fleet.metallb.io/switched-to') === 'b'
 
 async function kubectlInBothClusters(command: string): Promise<readonly string[]> {
   return await Promise.all(
@@ -165,66 +165,49 @@ async function kubectlInBothClusters(command: string): Promise<readonly string[]
   )
 }
 
-async function assertDocumentedSwitch(command: string): Promise<void> {
-  const expected = { status: 0, out: fixture.getDocumentedOutput(command), err: 'Moving default/shop\n' }
-  assert.deepEqual(await fixture.run(`${command} --yes`), expected)
-}
-
-test('fleet switch previews, moves and reverts as the guide shows, and survives a GitOps apply and a drain', async () => {
-  await assertHealthy()
-  const [to = '', back = ''] = fixture.findGuideCommands('fleet switch')
-  const unconfirmed = await fixture.run(to)
-  assert.deepEqual([unconfirmed.status, await kubectlInBothClusters(GET_SWITCH_ANNOTATION)], [2, ['', '']])
-  const generations = await kubectlInBothClusters(`get globalservice shop -o 'jsonpath={.metadata.generation}'`)
-  await assertDocumentedSwitch(to)
-  assert.deepEqual(
-    await kubectlInBothClusters(`get globalservice shop -o 'jsonpath={.metadata.generation}'`),
-    generations,
-  )
-  const [managers = ''] = await kubectlInBothClusters(
-    `get globalservice shop -o 'jsonpath={.metadata.managedFields[*].manager}'`,
-  )
-  assert.doesNotMatch(managers, /kubectl-annotate/, 'Flux would remove the annotation')
-  await kubectlInBothClusters('apply -f global.yaml')
-  await kubectlInBothClusters('apply --server-side --force-conflicts --field-manager=git -f global.yaml')
-  assert.equal((await fixture.run('kubectl metallb fleet drain a --context a')).status, 0)
-  assert.match(
-    (await fixture.run('kubectl metallb fleet undrain a --context a')).out,
-    /remain switched to another cluster/,
-  )
-  assert.equal((await fixture.run(to)).out, 'skip     default/shop: b already serves it\nThere is nothing to move\n')
-  await assertDocumentedSwitch(back)
-  assert.deepEqual(await kubectlInBothClusters(GET_SWITCH_ANNOTATION), ['', ''])
-})
-
-test('fleet switch --back moves the traffic back with failback: manual', async () => {
+/** Sets `failback: manual`, and lets cluster a fail and recover, after which b keeps the traffic. */
+async function failOverWithManualFailback(): Promise<void> {
   await kubectlInBothClusters(buildFailbackPatch('"manual"'))
   await assertHealthy()
-  assert.match((await fixture.run(`${SWITCH} --to b default/shop --yes`)).out, /^moved +default\/shop: b serves/m)
-  assert.match((await fixture.run(`${SWITCH} --back --yes`)).out, /^moved +default\/shop: a serves; b is on standby/m)
+  await fixture.a.setBackendUp(false)
+  await waitForMessageInBothClusters(/b serves; a fails the health check/)
+  await fixture.a.setBackendUp(true)
+  await waitForMessageInBothClusters(/b serves; a can serve again and waits for its failback/)
+}
+
+async function waitForMessageInBothClusters(message: RegExp): Promise<void> {
+  for (const name of ['a', 'b']) await waitForOutput(`kubectl --context ${name} get globalservices`, message)
+}
+
+/** Asserts that routers prefer a, although b is no longer drained. Then restores the default failback. */
+async function assertTrafficReturned(): Promise<void> {
+  await waitForMessageInBothClusters(/a serves; b is on standby/)
+  const getRank = `get service shop -o 'jsonpath={.metadata.annotations.fleet\\.metallb\\.io/rank}'`
+  await waitForOutput(`kubectl --context a ${getRank}`, /^1$/)
+  await waitForOutput(`kubectl --context b ${getRank}`, /^4$/)
   await kubectlInBothClusters(buildFailbackPatch('null'))
+}
+
+test('with failback: manual, fleet drain and undrain return the traffic as the guide shows', async () => {
+  await failOverWithManualFailback()
+  const commands = fixture.findGuideCommands('drain b')
+  assert.equal(commands.length, 2)
+  for (const command of commands) {
+    const { status, out } = await fixture.run(command)
+    assert.deepEqual([out, status], [fixture.getDocumentedOutput(command), 0])
+  }
+  await assertTrafficReturned()
 })
 
-test('fleet switch restores the GlobalService after a timeout or Ctrl-C', async () => {
-  await assertHealthy()
-  const pid = fixture.a.program?.pid
-  assert.ok(pid)
-  process.kill(pid, 'SIGSTOP') // Stop the fleet controller of a, so that it does not act on the annotation.
-  const interrupted = await fixture.run(`exec ${SWITCH} --to b --yes`, async ({ pid: group }) => {
-    await waitForObject(fixture.a.server.client, SHOP, isMarked, 'the switch has begun')
-    assert.ok(group)
-    process.kill(-group, 'SIGINT')
-  })
-  const afterwards = await kubectlInBothClusters(GET_SWITCH_ANNOTATION)
-  const late = await fixture.run(`${SWITCH} --to b --yes --timeout 1`)
-  process.kill(pid, 'SIGCONT')
-  assert.match(interrupted.out, /^restored default\/shop: its annotations are as before\nStopped\./m)
-  assert.deepEqual([interrupted.status, afterwards], [2, ['', '']])
-  assert.match(
-    late.out,
-    /^failed +default\/shop: timed out after 1 s waiting for cluster a: a serves.*\nrestored default\/shop/m,
-  )
-  assert.deepEqual([late.status, await kubectlInBothClusters(GET_SWITCH_ANNOTATION)], [1, ['', '']])
+test('with failback: manual, the drain annotation returns the traffic of one GlobalService as the guide shows', async () => {
+  await failOverWithManualFailback()
+  const commands = fixture.findGuideCommands('globalservice/shop')
+  assert.equal(commands.length, 3)
+  for (const command of commands) {
+    const { status, err } = await fixture.run(command)
+    assert.equal(status, 0, err)
+  }
+  await assertTrafficReturned()
 })
 
 test('the MetalLBGlobalServiceNotServed runbook finds a cluster whose Pods do not respond', async () => {
@@ -236,7 +219,7 @@ test('the MetalLBGlobalServiceNotServed runbook finds a cluster whose Pods do no
   await assertHealthy()
 })
 
-test('the runbook, fleet drain and fleet switch each report clusters without endpoints', async () => {
+test('the runbook and fleet drain each report clusters without endpoints', async () => {
   for (const cluster of [fixture.a, fixture.b]) await cluster.setEndpoints(false)
   await followRunbook('MetalLBGlobalServiceNotServed', /1 unavailable .* a has no endpoints.* b has no endpoints/)
   await fixture.a.setEndpoints(true)
@@ -244,9 +227,6 @@ test('the runbook, fleet drain and fleet switch each report clusters without end
   const { status, out } = await fixture.run('kubectl metallb fleet drain a --context a --timeout 5s')
   assert.deepEqual([out, status], ['remains  default/shop: a serves; b has no endpoints\n', 1])
   await fixture.run('kubectl metallb fleet undrain a --context a')
-  const rejected = await fixture.run(`${SWITCH} --to b --yes`)
-  assert.match(rejected.out, /^blocked +default\/shop: b has no endpoints\nNothing was changed/)
-  assert.deepEqual([rejected.status, await kubectlInBothClusters(GET_SWITCH_ANNOTATION)], [1, ['', '']])
   await fixture.b.setEndpoints(true)
   await assertHealthy()
 })

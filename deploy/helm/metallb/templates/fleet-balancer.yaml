@@ -88,8 +88,6 @@ metadata:
     {{- include "metallb.labels" . | nindent 4 }}
   annotations:
     fleet.metallb.io/leads-to: {{ regexReplaceAll ":[0-9]+" (values $balancer.ports | sortAlpha | join ",") "" | quote }}
-    # `kubectl metallb fleet switch` moves the Services behind the balancer. Moving the balancer's address would break connections.
-    fleet.metallb.io/switch-order: never
   {{- $isDefined := .Capabilities.APIVersions.Has "fleet.metallb.io/v1alpha1/GlobalService" }}
   {{- if not (or $isDefined (empty (lookup "v1" "Namespace" "" "default"))) }}
     # Helm rejects objects whose CRD is in the same release, unless they are hooks. The next upgrade adopts this object.

@@ -15,10 +15,6 @@ export function appendNames(text: string, previous: readonly string[] = []): str
   return [...previous, ...names]
 }
 
-export function appendClusterNames(text: string, previous: readonly string[] = []): string[] {
-  return appendNames(text, previous).map(parseClusterName)
-}
-
 /** Collects `CLUSTER=URL` pairs, keyed by cluster. The last URL of a cluster counts. */
 export function appendServer(text: string, previous?: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const at = text.indexOf('=')

@@ -83,14 +83,13 @@ for (const [command, run] of Object.entries({ drain: runFleetDrain, undrain: run
   }
 }
 
-test('fleet undrain removes only the drain annotation, and points out a switch', async () => {
-  const context = createContext({}, [{ drain: 'true', switchedTo: 'b' }])
+test('fleet undrain removes the drain annotation', async () => {
+  const context = createContext({}, [{ drain: 'true' }])
   assert.equal(await context.run(() => runFleetUndrain(context, 'a', { dryRun: 'none' })), 0)
   assert.deepEqual(
     context.cluster.api.writes.map(({ body }) => body),
     [{ metadata: { annotations: { [DRAIN_ANNOTATION]: null } } }],
   )
-  assert.match(context.stdout, /remain switched to another cluster\. .* fleet switch --back\n$/)
 })
 
 test('fleet drain does not report success when run again while its drain leaves a GlobalService without a serving cluster', async () => {

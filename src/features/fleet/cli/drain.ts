@@ -7,11 +7,10 @@ import type { DryRunMode } from '../../../cli/commands/define-command.ts'
 import { EXIT_CODE } from '../../../cli/exit-codes-and-output.ts'
 import { pollUntil } from '../../../cli/poll.ts'
 import { ignoreNotFound } from '../../../kube/api.ts'
-import { DRAIN_ANNOTATION, SWITCHED_TO_ANNOTATION } from '../../../model/fleet/fleet-annotations.ts'
+import { DRAIN_ANNOTATION } from '../../../model/fleet/fleet-annotations.ts'
 import { type DrainOutcome, evaluateDrain, getDrainExitStatus } from './drain-report.ts'
 import { withErrorContext } from './fleet-members.ts'
 import {
-  annotateGlobalService,
   assertClusterName,
   createCommandError,
   findReportedClusterName,
@@ -19,6 +18,7 @@ import {
   formatOutcomeLine,
   type GlobalServiceCopy,
   listGlobalServices,
+  setDrainAnnotation,
 } from './global-services.ts'
 
 export type FleetDrainOptions = Readonly<{ dryRun: DryRunMode; timeout?: number }>
@@ -61,7 +61,7 @@ export async function runFleetDrain(
   return waited.outcome === 'interrupted' ? EXIT_CODE.fatal : getDrainExitStatus(outcomes)
 }
 
-/** Ends the drain of the cluster `name`. A switch to another cluster stays in effect. */
+/** Ends the drain of the cluster `name`. */
 export async function runFleetUndrain(
   context: CommandContext,
   name: string,
@@ -73,10 +73,6 @@ export async function runFleetUndrain(
     (cause) => `${cause}. Cluster ${name} may still be drained. Run the command again`,
   )
   context.io.print(`Cluster ${name} is no longer drained${formatDryRunSuffix(dryRun)}`)
-  if (drained.copies.some(({ annotations }) => (annotations[SWITCHED_TO_ANNOTATION] || name) !== name)) {
-    const command = context.formatCommand('fleet', 'switch', '--back')
-    context.io.print(`Some GlobalServices remain switched to another cluster. To return them, run: ${command}`)
-  }
   return EXIT_CODE.ok
 }
 
@@ -95,7 +91,7 @@ async function annotateAll(
   for (const copy of copies) {
     if (signal.aborted) throw createCommandError('interrupted')
     if ((copy.annotations[DRAIN_ANNOTATION] ?? '') === change.value) continue
-    await ignoreNotFound(annotateGlobalService(cluster.api, copy, { annotation: DRAIN_ANNOTATION, ...change }))
+    await ignoreNotFound(setDrainAnnotation(cluster.api, copy, change))
   }
 }
 
