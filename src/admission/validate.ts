@@ -35,6 +35,9 @@ type AdmissionDeps = Readonly<{
  */
 const MAX_LISTED_PROBLEMS = 20
 
+/** Code of the denial to delete a BFDProfile that a BGPPeer uses. */
+export const BFD_PROFILE_IN_USE_CODE = 'bfdProfileInUse'
+
 const VALID: ObjectValidation = { errors: [], warnings: [], missing: [] }
 const DISABLE_MP_WARNING = "disable mp is deprecated and has no effect since it's the default behavior now"
 
@@ -170,7 +173,7 @@ async function validateDeletion(
   const message = `it cannot be deleted while BGPPeer ${names} uses it (spec.bfdProfile); change that first`
   const ref = { kind, namespace: metadata.namespace, name: metadata.name }
   const common = { severity: 'error', object: ref, transient: false } as const
-  return { ...VALID, errors: [{ ...common, field: 'metadata.name', code: 'bfdProfileInUse', message }] }
+  return { ...VALID, errors: [{ ...common, field: 'metadata.name', code: BFD_PROFILE_IN_USE_CODE, message }] }
 }
 
 function disablesMp({ kind, spec }: KubeObject): boolean {

@@ -105,13 +105,13 @@ export function buildLocalOpen(config: BgpSessionConfig, { restarting, fallback 
     asn: localAsn > MAX_UINT16 ? AS_TRANS : localAsn,
     holdSeconds: Math.min(Math.floor(holdMs / 1000), MAX_UINT16),
     routerId,
-    capabilities: buildLocalCapabilities(config, restarting).filter(isOffered),
+    capabilities: buildLocalCapabilities(config, { restarting }).filter(isOffered),
   }
 }
 
 /** Returns the capability names of the local OPEN when nothing is omitted. */
 export function listLocalCapabilityNames(config: BgpSessionConfig): CapabilityName[] {
-  return toCapabilityNames(buildLocalCapabilities(config, false))
+  return toCapabilityNames(buildLocalCapabilities(config))
 }
 
 /** Returns the names of the local BGP capabilities that the OPEN message `sent` omits. */
@@ -137,7 +137,7 @@ export function listMissingCapabilityNames(
   ]
 }
 
-function buildLocalCapabilities(config: BgpSessionConfig, restarting: boolean): BgpCapability[] {
+function buildLocalCapabilities(config: BgpSessionConfig, { restarting = false } = {}): BgpCapability[] {
   const { families, extendedNextHop, localAsn, hostname } = config
   return [
     ...families.map((family) => ({ type: 'multiprotocol', family }) as const),

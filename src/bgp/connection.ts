@@ -105,7 +105,7 @@ class BgpConnection {
   }
 
   /** Closes the connection. Unless `abort` is set, queued data is still sent for up to LINGER_MS. */
-  close(abort: boolean): void {
+  close({ abort = false } = {}): void {
     if (this.#isClosed) return
     this.#isClosed = true
     if (abort) this.#stream.destroy()
@@ -135,7 +135,7 @@ class BgpConnection {
 
   #onLost(reason: string): void {
     if (this.#isClosed) return
-    this.close(false)
+    this.close()
     this.#deps.dispatch({ type: 'closed', id: this.id, reason })
   }
 }
@@ -172,7 +172,7 @@ export class BgpConnectionSet {
     if (stream === undefined) return
     const connection = this.#open(REJECTED_CONNECTION_ID, stream)
     connection.send(message)
-    connection.close(false)
+    connection.close()
   }
 
   /** Applies the negotiated codec options to a connection. */
@@ -190,7 +190,7 @@ export class BgpConnectionSet {
   }
 
   close(id: number, abort: boolean): void {
-    this.#findOpen(id)?.close(abort)
+    this.#findOpen(id)?.close({ abort })
   }
 
   async waitForClose(): Promise<void> {

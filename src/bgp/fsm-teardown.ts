@@ -178,7 +178,7 @@ export function handleConnectionClosed(session: BgpFsmState, id: number, reason:
   // Record an OPEN rejection only if there is no collision. In a collision the peer closes one connection regardless of
   // our OPEN (RFC 4271 §6.8).
   if (state === 'OpenSent' && colliding === null)
-    return handlePrimaryConnectionLost(recordOpenRejection(session, null), reason)
+    return handlePrimaryConnectionLost(recordOpenRejection(session), reason)
   if (state !== 'Established') return handlePrimaryConnectionLost(session, reason)
   return colliding === null
     ? transitionToIdle(session, { reason, notification: null, keepsRoutes: true })
@@ -207,7 +207,11 @@ export function replaceConnectionAfterPeerRestart(
  * `hasOtherSession` means that the peer has a session with another process on this node, such as the previous speaker,
  * which may end at any moment.
  */
-export function handlePrimaryConnectionLost(session: BgpFsmState, reason: string, hasOtherSession = false): BgpFsmStep {
+export function handlePrimaryConnectionLost(
+  session: BgpFsmState,
+  reason: string,
+  { hasOtherSession = false } = {},
+): BgpFsmStep {
   const { primary: connection, colliding, state } = session
   const teardown = [
     ...(connection === null ? [] : [buildCloseConnectionAction(connection.id)]),
@@ -234,12 +238,15 @@ export function transitionToActive(session: BgpFsmState): BgpFsmStep {
   const { attempts, fallback } = session
   const { passive, connectMs } = session.config
   if (passive) return startConnecting(session)
-  const waitMs = connectMs ?? Math.min(computeConnectRetryMs(attempts, null), getMaxFallbackDelayMs(fallback, attempts))
+  const waitMs = connectMs ?? Math.min(computeConnectRetryMs(attempts), getMaxFallbackDelayMs(fallback, attempts))
   return [{ ...session, state: 'Active', dialling: null }, [buildStartTimerAction('connectRetry', waitMs)]]
 }
 
 /** Closes the colliding connection, optionally after sending a NOTIFICATION. The primary connection is unaffected. */
-export function closeCollidingConnection(session: BgpFsmState, outgoing: NotificationMessage | null): BgpFsmStep {
+export function closeCollidingConnection(
+  session: BgpFsmState,
+  outgoing: NotificationMessage | null = null,
+): BgpFsmStep {
   const { colliding } = session
   if (colliding === null) return [session, []]
   const sendActions = outgoing === null ? [] : [buildSendMessageAction(colliding, outgoing)]
@@ -291,7 +298,7 @@ export function handleReceivedNotification(session: BgpFsmState, message: Notifi
   const reason = `received NOTIFICATION: ${formatNotification(message)}${localAsHint}`
   const isOpening = session.state !== 'Established'
   if (isOpening && code === CEASE.code && subcode === CEASE.collision)
-    return handlePrimaryConnectionLost(session, reason, true)
+    return handlePrimaryConnectionLost(session, reason, { hasOtherSession: true })
   // The peer is in Idle, so skip Idle here. If both sides alternated in Idle and rejected each other, they would never
   // connect.
   if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected)
@@ -306,7 +313,7 @@ export function handleReceivedNotification(session: BgpFsmState, message: Notifi
  * Updates the capability fallback after the peer rejected our OPEN with `response`, or closed the connection if that is
  * null.
  */
-function recordOpenRejection(session: BgpFsmState, response: NotificationMessage | null): BgpFsmState {
+function recordOpenRejection(session: BgpFsmState, response: NotificationMessage | null = null): BgpFsmState {
   const { config, fallback, attempts, nowMs } = session
   const attempt = { localCapabilities: listLocalCapabilityNames(config), response, attempts: attempts + 1, nowMs }
   return { ...session, fallback: advanceFallbackOnRejection(fallback, attempt) }

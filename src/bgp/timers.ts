@@ -108,7 +108,7 @@ export function computeIdleHoldMs(failures: number): number {
  * Returns the delay in milliseconds after the given number of consecutive failed attempts to connect to a BGP peer:
  * exponential backoff from 1 s, or always `connectMs` if set.
  */
-export function computeConnectRetryMs(failures: number, connectMs: number | null): number {
+export function computeConnectRetryMs(failures: number, connectMs: number | null = null): number {
   return connectMs ?? computeBackoffMs(failures - 1, { initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_CONNECT_RETRY_MS })
 }
 

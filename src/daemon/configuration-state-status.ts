@@ -7,7 +7,7 @@ import { type Finding, formatRemediation } from '../diagnostics/finding.ts'
 import { buildSpeakerFindingsStatus } from '../diagnostics/speaker-findings.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import { formatApiTime } from '../lib/time-format.ts'
-import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
+import type { UnstructuredObject } from '../lib/unstructured.ts'
 import type { ExactStatus, StatusField, StatusFields } from '../model/configuration-state.ts'
 import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
 
@@ -28,7 +28,7 @@ type ConfigStatusInput<Fields> = Readonly<{
   access?: AccessReport
   /** Additional status fields. Null, undefined and empty lists are omitted. */
   fields?: ExactStatus<Fields>
-  currentStatus: UnstructuredObject | null
+  currentStatus: ConfigurationStateStatus | null
   wallMs: number
 }>
 
@@ -46,7 +46,7 @@ export function buildConfigurationStateStatus<Fields extends StatusFields>({
   fields,
   currentStatus,
   wallMs,
-}: ConfigStatusInput<Fields>): UnstructuredObject | null {
+}: ConfigStatusInput<Fields>): ConfigurationStateStatus | null {
   const accessFindings = buildAccessFindings(access ? [access] : [])
   const summary = [...accessFindings.map(({ message }) => message), configSummary].filter(Boolean).join('\n')
   const findings = [...accessFindings, ...nodeFindings]
@@ -57,11 +57,10 @@ export function buildConfigurationStateStatus<Fields extends StatusFields>({
     reason: isValid ? 'Reconciled' : 'ConfigurationError',
     message: isValid ? '' : `configuration error: ${summary}`,
   }
-  const currentConditions = getNestedList(currentStatus, 'conditions').map(asRecord)
   const conditions = [mainCondition, ...findings.map(buildFindingCondition), ...otherConditions].map((condition) => {
-    const existing = currentConditions.find((candidate) => candidate['type'] === condition.type)
-    const since = existing?.['status'] === condition.status ? existing['lastTransitionTime'] : undefined
-    const lastTransitionTime = typeof since === 'string' ? since : formatApiTime(wallMs)
+    const existing = currentStatus?.conditions?.find((candidate) => candidate.type === condition.type)
+    const since = existing?.status === condition.status ? existing.lastTransitionTime : undefined
+    const lastTransitionTime = since ?? formatApiTime(wallMs)
     return { ...condition, lastTransitionTime }
   })
   const next = {

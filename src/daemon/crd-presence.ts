@@ -3,7 +3,7 @@
  * Checks that the CRDs of the configuration objects and the daemon's namespace still exist. Deleting one of them
  * cascades to its objects one by one, although no user chose to delete those objects.
  */
-import { type KubeApi, KubeError } from '../kube/api.ts'
+import { type KubeApi, KubeError, type KubeErrorCode } from '../kube/api.ts'
 import {
   type ApiResource,
   CONFIG_RESOURCES,
@@ -58,7 +58,7 @@ const DENIAL_RETRY_MS = 1000
  */
 const MAX_CLOCK_SKEW_MS = 60_000
 const FORBIDDEN_REASON = 'can no longer be read (access denied)'
-const REASON_BY_ERROR_CODE: Readonly<Record<string, string>> = {
+const REASON_BY_ERROR_CODE: Readonly<Partial<Record<KubeErrorCode, string>>> = {
   notFound: 'no longer exists',
   forbidden: FORBIDDEN_REASON,
   unauthorized: FORBIDDEN_REASON,

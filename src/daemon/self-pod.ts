@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import type { V1Pod } from '@kubernetes/client-node'
-import { type KubeApi, KubeError } from '../kube/api.ts'
+import { type KubeApi, KubeError, type KubeErrorCode } from '../kube/api.ts'
 import { PODS } from '../kube/api-resources.ts'
 import type { LeaseCandidate } from '../kube/leader-election-fsm.ts'
 import { getRequiredObject, listPage } from '../kube/objects.ts'
@@ -35,7 +35,7 @@ export type SelfPodOptions = Readonly<{
 }>
 
 /** API error codes for which a retry would fail in the same way. */
-const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set(['forbidden', 'notFound', 'invalid'])
+const PERMANENT_ERROR_CODES = new Set<KubeErrorCode>(['forbidden', 'notFound', 'invalid'])
 /**
  * The failure count at which the retry backoff stops growing. It stays below 2 s, because controller startup waits for
  * this lookup.

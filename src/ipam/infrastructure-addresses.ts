@@ -97,7 +97,7 @@ export type ExcludedAddresses = ReadonlyMap<string, ExcludedAddress>
 export const INFRASTRUCTURE_ADDRESS_PROBLEM_CODE = 'addressUsedByInfrastructure'
 
 const DNS_PORT = 53
-const NEVER_DEDICATED_KINDS: ReadonlySet<string> = new Set(['controlPlane', 'gateway', 'bgpPeer'])
+const NEVER_DEDICATED_KINDS = new Set<ExcludedAddress['kind']>(['controlPlane', 'gateway', 'bgpPeer'])
 /**
  * Minimum number of free addresses for which one MAC address must reply to be treated as a possible proxy ARP router.
  */
@@ -110,43 +110,87 @@ const MIN_PROXY_ARP_REPLIES = 4
 export function buildExcludedAddresses(
   configured: NodesAndBgpPeers | null,
   networks: readonly NodeNetwork[] = [],
-  { replies = [], interfaces = [] }: AddressInUseHints = {},
+  hints: AddressInUseHints = {},
   vips: readonly ControlPlaneAddress[] = [],
 ): ExcludedAddresses {
+  const uses: readonly AddressUse[] = [
+    ...listVipUses(vips),
+    ...(configured ? listConfiguredUses(configured) : []),
+    ...listNetworkUses(networks, configured),
+    ...listHintedUses(hints, configured),
+  ]
   const excluded = new Map<string, ExcludedAddress>()
   const neverDedicated = new Set<string>()
-  const add = (ip: Ip | null | undefined, user: Omit<ExcludedAddress, 'ip'>, isOutside = false) => {
-    if (!ip) return
-    if (!excluded.has(formatIp(ip))) excluded.set(formatIp(ip), { ip, ...user })
-    if (isOutside || NEVER_DEDICATED_KINDS.has(user.kind)) neverDedicated.add(formatIp(ip))
+  for (const { ip, isOutsideCluster, ...use } of uses) {
+    if (!ip) continue
+    const address = formatIp(ip)
+    if (!excluded.has(address)) excluded.set(address, { ip, ...use })
+    if (isOutsideCluster || NEVER_DEDICATED_KINDS.has(use.kind)) neverDedicated.add(address)
   }
+  for (const item of listAddressesOfDedicatedPools(excluded, configured?.poolIndex))
+    if (!neverDedicated.has(formatIp(item.ip))) excluded.set(formatIp(item.ip), { ...item, isDedicated: true })
+  return excluded
+}
+
+/** What one source says about an address. `ip` is undefined if the source has no valid one. */
+type AddressUse = Omit<ExcludedAddress, 'ip'> & Readonly<{ ip: Ip | undefined; isOutsideCluster?: boolean }>
+
+function* listVipUses(vips: readonly ControlPlaneAddress[]): Generator<AddressUse> {
   for (const { address, isServing } of vips)
-    add(parseIp(address), { kind: 'controlPlane', description: 'the VIP of the API server', isServing })
-  for (const { name, addresses } of configured?.nodes.values() ?? [])
+    yield { ip: parseIp(address), kind: 'controlPlane', description: 'the VIP of the API server', isServing }
+}
+
+function* listConfiguredUses(configured: NodesAndBgpPeers): Generator<AddressUse> {
+  for (const { name, addresses } of configured.nodes.values())
     for (const ip of addresses)
-      add(ip, { kind: 'node', description: `the address of Node ${name}`, ...markShareable(ip, name, configured) })
-  const [onlyNode = ''] = configured?.nodes.size === 1 ? configured.nodes.keys() : []
-  for (const { name, address, port } of configured?.peers ?? [])
-    add(address, { kind: 'bgpPeer', description: `the address of BGPPeer ${name}`, port })
+      yield { ip, kind: 'node', description: `the address of Node ${name}`, ...markShareable(ip, name, configured) }
+  for (const { name, address, port } of configured.peers)
+    yield { ip: address ?? undefined, kind: 'bgpPeer', description: `the address of BGPPeer ${name}`, port }
   // A valid gateway is in no pool. But the last known good pools may contain the gateway of a pool that is not in effect.
-  for (const { name, gateways } of configured?.pendingPools ?? [])
+  for (const { name, gateways } of configured.pendingPools ?? [])
     for (const ip of Object.values(gateways))
-      add(ip, { kind: 'gateway', description: `the gateway of IPAddressPool ${name}` })
-  const report: typeof add = (ip, user) => add(ip, { ...user, isReported: true })
+      yield { ip, kind: 'gateway', description: `the gateway of IPAddressPool ${name}` }
+}
+
+function* listNetworkUses(
+  networks: readonly NodeNetwork[],
+  configured: NodesAndBgpPeers | null,
+): Generator<AddressUse> {
+  const [onlyNode = ''] = configured?.nodes.size === 1 ? configured.nodes.keys() : []
+  const isReported = true
   for (const { prefix, nodeAddresses = [], gateways = [], nameServers = [], isSubnet } of networks) {
     for (const ip of nodeAddresses.flatMap((text) => parseIp(text) ?? []))
-      report(ip, { kind: 'node', description: 'the address of a node', ...markShareable(ip, onlyNode, configured) })
-    for (const text of gateways) report(parseIp(text), { kind: 'gateway', description: 'a gateway of the nodes' })
+      yield {
+        ip,
+        kind: 'node',
+        description: 'the address of a node',
+        isReported,
+        ...markShareable(ip, onlyNode, configured),
+      }
+    for (const text of gateways)
+      yield { ip: parseIp(text), kind: 'gateway', description: 'a gateway of the nodes', isReported }
     // Any other prefix is only an on-link route, such as one for the pool itself, and all of its addresses are usable.
     const [first, last] = isSubnet || nodeAddresses.length + gateways.length > 0 ? getNetworkAndBroadcast(prefix) : []
-    report(first, { kind: 'network', description: `the first address of the network ${prefix}` })
-    report(last, { kind: 'network', description: `the last address of the network ${prefix}` })
+    yield { ip: first, kind: 'network', description: `the first address of the network ${prefix}`, isReported }
+    yield { ip: last, kind: 'network', description: `the last address of the network ${prefix}`, isReported }
     for (const text of nameServers)
-      report(parseIp(text), { kind: 'nameServer', description: 'a name server of the nodes', port: DNS_PORT })
+      yield {
+        ip: parseIp(text),
+        kind: 'nameServer',
+        description: 'a name server of the nodes',
+        port: DNS_PORT,
+        isReported,
+      }
   }
+}
+
+function* listHintedUses(
+  { replies = [], interfaces = [] }: AddressInUseHints,
+  configured: NodesAndBgpPeers | null,
+): Generator<AddressUse> {
   for (const [node, addresses] of interfaces)
-    for (const item of addresses)
-      add(parseIp(item.address), { kind: 'hint', description: `in use on interface ${item.interface} of Node ${node}` })
+    for (const { address, interface: name } of addresses)
+      yield { ip: parseIp(address), kind: 'hint', description: `in use on interface ${name} of Node ${node}` }
   for (const [mac, hostReplies] of Map.groupBy(replies, (reply) => reply.mac)) {
     const isWeak = new Set(hostReplies.map(({ address }) => address)).size >= MIN_PROXY_ARP_REPLIES
     for (const { address, node } of hostReplies) {
@@ -155,12 +199,9 @@ export function buildExcludedAddresses(
       const description = isWeak
         ? `one of many addresses for which ${host} answers, perhaps by proxy ARP`
         : `in use by ${host}`
-      add(parseIp(address), { kind: 'hint', description, isWeak }, !isNode)
+      yield { ip: parseIp(address), kind: 'hint', description, isWeak, isOutsideCluster: !isNode }
     }
   }
-  for (const item of listAddressesOfDedicatedPools(excluded, configured?.poolIndex))
-    if (!neverDedicated.has(formatIp(item.ip))) excluded.set(formatIp(item.ip), { ...item, isDedicated: true })
-  return excluded
 }
 
 function listAddressesOfDedicatedPools(excluded: ExcludedAddresses, pools?: PoolIndex): readonly ExcludedAddress[] {

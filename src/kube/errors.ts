@@ -2,8 +2,10 @@
 /** Converts API server error responses and connection failures into KubeError. */
 
 import type { IncomingHttpHeaders } from 'node:http'
+import type { V1Status, V1StatusDetails } from '@kubernetes/client-node'
 import { getErrorCode, getErrorMessage } from '../lib/errors.ts'
-import { getNestedField, getNestedString, tryParseJson } from '../lib/unstructured.ts'
+import { asRecord, tryParseJson } from '../lib/unstructured.ts'
+import type { EntriesOf } from '../model/schema.ts'
 import { KubeError, type KubeErrorCode, type KubeRequest } from './api.ts'
 
 /** Maximum length of a response excerpt in an error message. */
@@ -26,14 +28,14 @@ export function parseErrorResponse(
   request: KubeRequest,
   { status, headers, body }: Readonly<{ status: number; headers: IncomingHttpHeaders; body: string }>,
 ): KubeError {
-  const parsedBody = tryParseJson(body)
-  const apiStatus = getNestedString(parsedBody, 'kind') === 'Status' ? parsedBody : null
-  const message = toExcerpt(getNestedString(apiStatus, 'message')) || toExcerpt(body) || 'no reason given'
+  const parsedBody: EntriesOf<V1Status> = asRecord(tryParseJson(body))
+  const { message: text, reason, details }: EntriesOf<V1Status> = parsedBody.kind === 'Status' ? parsedBody : {}
+  const message = (typeof text === 'string' && toExcerpt(text)) || toExcerpt(body) || 'no reason given'
   const code =
-    getNestedString(apiStatus, 'reason') === 'AlreadyExists'
+    reason === 'AlreadyExists'
       ? 'alreadyExists'
       : (CODE_BY_HTTP_STATUS[status] ?? (status >= 500 ? 'unavailable' : 'invalid'))
-  const seconds = getNestedField(apiStatus, 'details', 'retryAfterSeconds')
+  const { retryAfterSeconds: seconds }: EntriesOf<V1StatusDetails> = asRecord(details)
   const retryAfterMs = parseRetryAfter(headers['retry-after']) ?? (typeof seconds === 'number' ? seconds * 1000 : 0)
   const kind = { code, status, retryAfterMs: retryAfterMs > 0 ? retryAfterMs : null }
   return new KubeError(kind, `${message} (status ${status})`, request)
@@ -41,7 +43,7 @@ export function parseErrorResponse(
 
 /** Converts the Status object of a watch event of type ERROR into a KubeError. */
 export function parseWatchErrorEvent(request: KubeRequest, status: unknown): KubeError {
-  const number = getNestedField(status, 'code')
+  const { code: number }: EntriesOf<V1Status> = asRecord(status)
   const code = typeof number === 'number' && number >= 400 ? number : 500
   return parseErrorResponse(request, { status: code, headers: {}, body: JSON.stringify(status) ?? '' })
 }

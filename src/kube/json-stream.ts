@@ -12,8 +12,9 @@
  * An error aborts the list or watch for all namespaces, so no object that the API server accepts from a tenant may
  * cause one.
  */
+import type { V1ListMeta } from '@kubernetes/client-node'
 import { OperationalError } from '../lib/errors.ts'
-import { getNestedField, getNestedString } from '../lib/unstructured.ts'
+import type { Json } from '../lib/kube-json.ts'
 
 /**
  * Maximum size in bytes of one Kubernetes object as JSON. The API server stores up to 1.5 MiB of protobuf (2 MiB if
@@ -111,14 +112,14 @@ export class JsonListScanner {
     if (this.#depth > 0 || this.#inString)
       throw new OperationalError<JsonStreamErrorDetails>({ code: 'cut' }, 'the list is truncated')
     const envelope = parse(Buffer.from(this.#envelope, 'latin1').toString())
-    const items = getNestedField(envelope, 'items')
+    const { items, metadata } = (envelope ?? {}) as Readonly<{ items?: unknown; metadata?: Json<V1ListMeta> }>
     // Go encodes a nil slice as null. A non-empty array at this point was not recognized as the items during scanning.
     const isList = items === null || (Array.isArray(items) && items.length === 0)
     if (!isList) throw createMalformedError('it is not a list of objects')
-    const metadata = getNestedField(envelope, 'metadata')
+    const { resourceVersion, continue: token } = metadata ?? {}
     return {
-      resourceVersion: getNestedString(metadata, 'resourceVersion'),
-      continueToken: getNestedString(metadata, 'continue'),
+      resourceVersion: typeof resourceVersion === 'string' ? resourceVersion : '',
+      continueToken: typeof token === 'string' ? token : '',
     }
   }
 

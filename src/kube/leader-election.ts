@@ -8,14 +8,15 @@
  * is based on (see status-writer.ts).
  */
 
+import type { V1Lease } from '@kubernetes/client-node'
 import { runInBackground } from '../lib/background-task.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
+import type { Json } from '../lib/kube-json.ts'
 import { formatApiMicroTime } from '../lib/time-format.ts'
-import { asRecord, getNestedField, getNestedString } from '../lib/unstructured.ts'
-import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, type KubeRequest } from './api.ts'
+import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError } from './api.ts'
 import { buildResourcePath, LEASES } from './api-resources.ts'
-import { JsonLineScanner, parseJsonItem } from './json-stream.ts'
+import { JsonLineScanner } from './json-stream.ts'
 import {
   createLeaderElectionState,
   FOLLOWER_RETRY_MS,
@@ -28,15 +29,21 @@ import {
   type LeaseRecord,
   stepLeaderElection,
 } from './leader-election-fsm.ts'
+import { createObject, getRequiredObject, updateObject } from './objects.ts'
+import { parseWatchEvent } from './watch.ts'
 
 /**
  * Maximum random delay added to timers, so that replicas do not attempt to acquire the Lease simultaneously. It is less
  * for retry periods below 1 s.
  */
 const MAX_JITTER_MS = 200
+/** Duration of a released Lease, as in client-go. The API server rejects 0. */
+const RELEASED_LEASE_DURATION_MS = 1000
 /** Server-side timeout of the Lease watch. The client-side idle timeout below is 30 s longer. */
 const WATCH_TIMEOUT_SECONDS = 300
 const WATCH_IDLE_TIMEOUT_MS = (WATCH_TIMEOUT_SECONDS + 30) * 1000
+
+type Lease = Json<V1Lease>
 
 export type LeaderElectionOptions = Readonly<{
   api: KubeApi
@@ -190,9 +197,10 @@ export class LeaderElection {
    * request failed.
    */
   async #read(): Promise<LeaseRecord | null | undefined> {
-    const { bootMs } = this.#options
+    const { api, name, bootMs } = this.#options
     try {
-      const record = await ignoreNotFound(this.#request({ method: 'GET', path: this.#path() }).then(parseLeaseRecord))
+      const response = getRequiredObject(api, LEASES, { ...this.#requestOptions, name })
+      const record = await ignoreNotFound(response.then(parseLeaseRecord))
       this.#apply({ type: 'observed', record, atMs: bootMs() })
       return record
     } catch (thrown) {
@@ -234,19 +242,17 @@ export class LeaderElection {
     this.#releasing = true
     await this.#writesFinished
     try {
-      await this.#write(record, { ...record, holder: '', durationMs: 1000 })
+      await this.#write(record, { ...record, holder: '', durationMs: RELEASED_LEASE_DURATION_MS })
     } catch (thrown) {
       this.#handleError(thrown) // The other replicas then wait for the Lease to expire.
     }
     this.#stopped.resolve()
   }
 
-  #write(current: LeaseRecord | null, record: Omit<LeaseRecord, 'resourceVersion'>): Promise<unknown> {
-    const { name, namespace } = this.#options
+  #write(current: LeaseRecord | null, record: Omit<LeaseRecord, 'resourceVersion'>): Promise<Lease> {
+    const { api, name, namespace } = this.#options
     const resourceVersion = current ? { resourceVersion: current.resourceVersion } : {}
-    const body = {
-      apiVersion: 'coordination.k8s.io/v1',
-      kind: 'Lease',
+    const object = {
       metadata: { name, namespace, ...resourceVersion },
       spec: {
         holderIdentity: record.holder,
@@ -257,8 +263,8 @@ export class LeaderElection {
       },
     }
     return current
-      ? this.#request({ method: 'PUT', path: this.#path(), body })
-      : this.#request({ method: 'POST', path: buildResourcePath(LEASES, { namespace }), body })
+      ? updateObject(api, LEASES, { ...this.#requestOptions, name, object })
+      : createObject(api, LEASES, { ...this.#requestOptions, object })
   }
 
   /** Reads and watches the Lease whenever this replica is a follower, until it stops. */
@@ -299,9 +305,9 @@ export class LeaderElection {
     const { signal } = this.#watching
     for await (const chunk of api.stream({ method: 'GET', path, query, timeoutMs: WATCH_IDLE_TIMEOUT_MS, signal })) {
       for (const line of lines.feed(chunk)) {
-        const event = asRecord(parseJsonItem(line))
-        if (event['type'] === 'ERROR') return
-        const seen = event['type'] === 'DELETED' ? null : parseLeaseRecord(event['object'])
+        const { type, object } = parseWatchEvent(line)
+        if (type === 'ERROR') return
+        const seen = type === 'DELETED' ? null : parseLeaseRecord(object ?? {})
         this.#apply({ type: 'observed', record: seen, atMs: bootMs() })
       }
     }
@@ -311,15 +317,10 @@ export class LeaderElection {
     return this.#state.role === 'follower'
   }
 
-  #request(request: KubeRequest): Promise<unknown> {
-    const { api, timing } = this.#options
+  get #requestOptions() {
+    const { namespace, timing } = this.#options
     // Two consecutive renewals must fit into the renew deadline, so a slower response would be of no use.
-    return api.request({ ...request, timeoutMs: timing.renewDeadlineMs / 2 })
-  }
-
-  #path(): string {
-    const { name, namespace } = this.#options
-    return buildResourcePath(LEASES, { namespace, name })
+    return { namespace, timeoutMs: timing.renewDeadlineMs / 2 }
   }
 
   #handleError(thrown: unknown): void {
@@ -338,16 +339,14 @@ const MAX_LEASE_TRANSITIONS = 2 ** 31 - 1
 /** Duration of a Lease from which leaseDurationSeconds was removed. */
 const FALLBACK_LEASE_DURATION_MS = 15_000
 
-/** Parses a Lease object. It may have been edited by hand, so invalid fields are treated as missing. */
-function parseLeaseRecord(lease: unknown): LeaseRecord {
-  const spec = asRecord(getNestedField(lease, 'spec'))
-  const seconds = spec['leaseDurationSeconds']
-  const transitions = spec['leaseTransitions']
+/** Parses a Lease object. It may have been edited by hand, so any field may be missing. */
+function parseLeaseRecord(lease: Lease | null): LeaseRecord {
+  const seconds = lease?.spec?.leaseDurationSeconds ?? 0
   return {
-    holder: getNestedString(spec, 'holderIdentity'),
-    durationMs: typeof seconds === 'number' && seconds > 0 ? seconds * 1000 : FALLBACK_LEASE_DURATION_MS,
-    transitions: typeof transitions === 'number' ? transitions : 0,
-    acquireTime: getNestedString(spec, 'acquireTime'),
-    resourceVersion: getNestedString(lease, 'metadata', 'resourceVersion'),
+    holder: lease?.spec?.holderIdentity ?? '',
+    durationMs: seconds > 0 ? seconds * 1000 : FALLBACK_LEASE_DURATION_MS,
+    transitions: lease?.spec?.leaseTransitions ?? 0,
+    acquireTime: lease?.spec?.acquireTime ?? '',
+    resourceVersion: lease?.metadata?.resourceVersion ?? '',
   }
 }

@@ -6,6 +6,7 @@ import { formatMethodAndPath, hasKubeErrorCode, type KubeApi, type KubeRequest }
 import { type ApiResource, buildResourcePath } from './api-resources.ts'
 import { JsonListScanner, type JsonStreamErrorDetails, parseJsonItem } from './json-stream.ts'
 
+const JSON_STREAM_ERROR_CODES = new Set<JsonStreamErrorDetails['code']>(['malformed', 'tooLarge', 'cut'])
 /** Maximum idle time while receiving a list. A server under memory pressure can be slow to send the first byte. */
 const LIST_IDLE_TIMEOUT_MS = 30_000
 /**
@@ -90,8 +91,7 @@ async function streamPage<T>(options: ListOptions<T>, token: string, into: KubeO
  * Prefixes the message of a JSON stream error with the request's method and path. Other errors are returned unchanged.
  */
 export function prefixErrorWithRequest(thrown: unknown, request: KubeRequest): unknown {
-  if (!(thrown instanceof OperationalError) || !['malformed', 'tooLarge', 'cut'].includes(thrown.kind.code))
-    return thrown
+  if (!(thrown instanceof OperationalError) || !JSON_STREAM_ERROR_CODES.has(thrown.kind.code)) return thrown
   return new OperationalError(
     thrown.kind,
     `${formatMethodAndPath(request)}: cannot parse the response: ${thrown.message}`,

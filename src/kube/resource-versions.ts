@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import type { AnyObject } from '../lib/kube-json.ts'
 import { compareResourceVersions } from '../lib/kube-object.ts'
 
 /**
@@ -34,4 +35,10 @@ export class ResourceVersionTracker {
   get size(): number {
     return this.#newest.size
   }
+}
+
+/** Returns the resourceVersion of an object or list that the API server has sent, or '' if it has none. */
+export function getResourceVersion(response: unknown): string {
+  const version = ((response ?? {}) as AnyObject).metadata?.resourceVersion
+  return typeof version === 'string' ? version : ''
 }

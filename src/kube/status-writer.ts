@@ -12,8 +12,10 @@
  *   AddressReservation  PATCH addressreservations/NAME         merge patch; retention record: apply or DELETE
  *   Event               POST, then PATCH for repetitions       see event-recorder.ts
  */
+import type { V1ServiceStatus } from '@kubernetes/client-node'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
+import type { Json } from '../lib/kube-json.ts'
 import {
   buildObjectKey,
   CRD_OUTDATED_CONDITION,
@@ -24,7 +26,7 @@ import {
   type StatusWrite,
   type StatusWriteOutcome,
 } from '../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
 import {
   APPLY_PATCH_CONTENT_TYPE,
   hasKubeErrorCode,
@@ -45,6 +47,7 @@ import {
   SERVICES,
 } from './api-resources.ts'
 import { EventRecorder } from './event-recorder.ts'
+import { getResourceVersion } from './resource-versions.ts'
 
 /** An entry of metadata.ownerReferences. Kubernetes garbage-collects the object when its owner is deleted. */
 export type OwnerReference = Readonly<{ apiVersion: string; kind: string; name: string; uid: string }>
@@ -113,8 +116,7 @@ export class KubeStatusWriter implements StatusAndEventSink {
   async writeStatus(write: StatusWrite): Promise<StatusWriteOutcome> {
     const { kind, namespace, name } = write.object
     try {
-      const response = await this.#request(write)
-      const resourceVersion = getNestedString(response, 'metadata', 'resourceVersion')
+      const resourceVersion = getResourceVersion(await this.#request(write))
       if (resourceVersion === '') return { type: 'written' }
       this.#options.versions.recordWrite(buildObjectKey(kind, namespace, name), resourceVersion)
       return { type: 'written', resourceVersion }
@@ -176,16 +178,16 @@ export class KubeStatusWriter implements StatusAndEventSink {
     try {
       return await this.#applyState(write)
     } catch (thrown) {
+      // The API server reports this as an internal error, with no reason or cause that would identify it.
       if (!(thrown instanceof KubeError && thrown.message.includes('field not declared in schema'))) throw thrown
-      const { result, errorSummary } = write.status
-      const written = getNestedList(write.status, 'conditions')
+      const { result, errorSummary, conditions: written = [] } = write.status as ConfigurationStateStatus
       const outdated = {
         type: CRD_OUTDATED_CONDITION,
         status: 'True',
         reason: 'CRDOutdated',
         message: 'the ConfigurationState CRD lacks status fields that this version writes; update the CRDs',
         // The current time would change the object with each write, and each change causes another write.
-        lastTransitionTime: getNestedString(written[0], 'lastTransitionTime'),
+        lastTransitionTime: written[0]?.lastTransitionTime ?? '',
       }
       const conditions = [...written, outdated]
       return await this.#applyState({ ...write, status: { result, errorSummary, conditions } })
@@ -294,13 +296,9 @@ function buildStatusPatch({ object, status, ownedConditions }: StatusWrite): Rea
  * Builds the status for a strategic merge patch. It merges conditions by type, so those of other controllers are
  * preserved without being sent.
  */
-function mergeConditions(status: StatusWrite['status'], owned: readonly string[]): Readonly<Record<string, unknown>> {
+function mergeConditions(status: Json<V1ServiceStatus>, owned: readonly string[]): Readonly<Record<string, unknown>> {
   const conditions = owned.map(
-    (type) =>
-      getNestedList(status, 'conditions').find((one) => getNestedString(one, 'type') === type) ?? {
-        type,
-        $patch: 'delete',
-      },
+    (type) => status.conditions?.find((one) => one.type === type) ?? { type, $patch: 'delete' },
   )
   return { ...('loadBalancer' in status && buildReplacingStatus(status)), conditions }
 }
@@ -309,10 +307,10 @@ function mergeConditions(status: StatusWrite['status'], owned: readonly string[]
  * Builds a Service status for a merge patch. Absent fields are set to null explicitly, because a merge patch keeps
  * fields that it omits.
  */
-function buildReplacingStatus(status: StatusWrite['status']): Readonly<Record<string, unknown>> {
+function buildReplacingStatus(status: Json<V1ServiceStatus>): Readonly<Record<string, unknown>> {
   const { loadBalancer, conditions, ...others } = status
-  const hasIngress = getNestedField(loadBalancer, 'ingress') !== undefined
-  const hasConditions = Array.isArray(conditions) && conditions.length > 0
+  const hasIngress = loadBalancer?.ingress !== undefined
+  const hasConditions = Boolean(conditions?.length)
   return {
     ...others,
     loadBalancer: hasIngress ? loadBalancer : { ingress: null },

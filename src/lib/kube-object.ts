@@ -2,9 +2,10 @@
 /**
  * The metadata of a Kubernetes object as an object source delivers it, before the object's other fields are validated.
  */
+import type { V1Condition } from '@kubernetes/client-node'
 import type { SizeLimitedField } from './cached-field-size-limits.ts'
 import type { ObjectRef, Problem } from './config-problem.ts'
-import { asRecord, getNestedList, getNestedString, type UnstructuredObject } from './unstructured.ts'
+import { asRecord, getNestedList, getNestedString } from './unstructured.ts'
 
 export type ObjectMeta = Readonly<{
   name: string
@@ -55,7 +56,7 @@ export function getObjectKey({ kind, metadata }: KubeObject): string {
 }
 
 /** Returns the entry of `status.conditions` with the given type, or an empty object if there is none. */
-export function findCondition(object: unknown, type: string): UnstructuredObject {
+export function findCondition(object: unknown, type: string): Readonly<Partial<Record<keyof V1Condition, unknown>>> {
   return asRecord(
     getNestedList(object, 'status', 'conditions').find((condition) => getNestedString(condition, 'type') === type),
   )

@@ -61,4 +61,6 @@ async function loadX509Library() {
 }
 
 /** Removes the fraction of a second, which RFC 5280 §4.1.2.5.2 forbids in a certificate. */
-const truncateToSeconds = (wallMs: number) => new Date(Math.floor(wallMs / 1000) * 1000)
+function truncateToSeconds(wallMs: number): Date {
+  return new Date(Math.floor(wallMs / 1000) * 1000)
+}

@@ -41,9 +41,11 @@ function createNotTextError(message: string, offset: number): TextDiagnostic {
   return { severity: 'error', code: 'notText', message, offset }
 }
 
-/**
- * Formats user-supplied text for use in a message: truncated to 80 characters, on one line, and quoted if necessary.
- */
+/** Maximum length of user-supplied text in a message. */
+export const MAX_QUOTED_CHARS = 80
+
+/** Formats user-supplied text for use in a message: truncated, on one line, and quoted if necessary. */
 export function quoteForMessage(word: string): string {
-  return /^[\w./-]{1,80}$/.test(word) ? word : JSON.stringify(word.length > 80 ? `${word.slice(0, 80)}…` : word)
+  if (word.length > MAX_QUOTED_CHARS) return JSON.stringify(`${word.slice(0, MAX_QUOTED_CHARS)}…`)
+  return /^[\w./-]+$/.test(word) ? word : JSON.stringify(word)
 }

@@ -65,7 +65,9 @@ export function pruneAndDefault(
 }
 
 /** Reports whether a value is a scalar. Most values are, and skipping them avoids building a path for each. */
-const isScalar = (value: unknown) => typeof value !== 'object'
+function isScalar(value: unknown): boolean {
+  return typeof value !== 'object'
+}
 
 /**
  * Returns the schema of a field or map entry, or undefined if it is unknown. Inherited properties such as `constructor`

@@ -6,7 +6,7 @@ import type { Diagnostic } from '../lib/diagnostic.ts'
 import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
 import { DNS_LABEL, DNS_SUBDOMAIN } from '../lib/object-names.ts'
 import { isRecord, toStringMap, type UnstructuredObject } from '../lib/unstructured.ts'
-import { quoteForMessage } from './decode-text.ts'
+import { MAX_QUOTED_CHARS, quoteForMessage } from './decode-text.ts'
 import { isClusterScoped, isMetallbCrdGroup, isMetallbIoGroup } from './kinds.ts'
 import type { ManifestProblemCode } from './problem-codes.ts'
 
@@ -54,7 +54,7 @@ function createNotAnObjectError(field: string, message: string): ParseObjectResu
 function describeMissingField(field: string, value: UnstructuredObject): string {
   const found = value[field]
   if (found === undefined || found === null || found === '') return `${field} is missing; expected`
-  return `${field} is ${JSON.stringify(found).slice(0, 80)}; expected`
+  return `${field} is ${JSON.stringify(found).slice(0, MAX_QUOTED_CHARS)}; expected`
 }
 
 function describeType(value: unknown): string {
@@ -106,7 +106,10 @@ function isValidName(name: string, kind: string): boolean {
 
 function describeInvalidName(name: unknown, kind: string): string {
   const quote = typeof name === 'number' || typeof name === 'boolean' ? '; put it in quotes to make it text' : ''
-  const found = JSON.stringify(typeof name === 'string' ? name.slice(0, 80) : name).slice(0, 82)
+  const found = JSON.stringify(typeof name === 'string' ? name.slice(0, MAX_QUOTED_CHARS) : name).slice(
+    0,
+    MAX_QUOTED_CHARS + '""'.length,
+  )
   return `${found} is not a valid ${kind} name: expected lower case letters, digits and hyphens${quote}`
 }
 
@@ -123,7 +126,7 @@ function parseOptionalMetadata(
     const invalidEntry = Object.entries(map).find(([, value]) => typeof value !== 'string')
     if (!invalidEntry) continue
     const [key, value] = invalidEntry
-    const message = `metadata.${field} ${quoteForMessage(key)} is ${JSON.stringify(value)?.slice(0, 80)}; expected text, so put it in quotes`
+    const message = `metadata.${field} ${quoteForMessage(key)} is ${JSON.stringify(value)?.slice(0, MAX_QUOTED_CHARS)}; expected text, so put it in quotes`
     return createMetadataError(object, `${field}[${JSON.stringify(key)}]`, message)
   }
   return {

@@ -59,8 +59,8 @@ function parseIpv4(text: string): number | undefined {
 function parseIpv6(text: string): bigint | undefined {
   const halves = text.split('::')
   if (halves.length > 2) return undefined
-  const head = parseGroups(halves[0] ?? '', halves.length === 1)
-  const tail = halves.length === 2 ? parseGroups(halves[1] ?? '', true) : []
+  const head = parseGroups(halves[0] ?? '', { isLast: halves.length === 1 })
+  const tail = halves.length === 2 ? parseGroups(halves[1] ?? '', { isLast: true }) : []
   if (!head || !tail) return undefined
   const missing = 8 - head.length - tail.length
   if (halves.length === 2 ? missing < 1 : missing !== 0) return undefined
@@ -71,12 +71,12 @@ function parseIpv6(text: string): bigint | undefined {
 }
 
 /** Parses colon-separated 16-bit groups of an IPv6 address. Only the last part of the address may be dotted decimal. */
-function parseGroups(text: string, last: boolean): number[] | undefined {
+function parseGroups(text: string, { isLast }: Readonly<{ isLast: boolean }>): number[] | undefined {
   if (text === '') return []
   const groups: number[] = []
   const pieces = text.split(':')
   for (const [index, piece] of pieces.entries()) {
-    if (last && index === pieces.length - 1 && piece.includes('.')) {
+    if (isLast && index === pieces.length - 1 && piece.includes('.')) {
       const value = parseIpv4(piece)
       if (value === undefined) return undefined
       groups.push(value >>> 16, value & 0xffff)

@@ -106,7 +106,7 @@ function setOptions(
   action: string,
 ): void {
   const { ip } = parseScopedAddress(to.address)
-  loadNativeAddon().tcpPrepare(fd, false)
+  loadNativeAddon().tcpPrepare(fd, /* isListening */ false)
   if (device !== undefined) bindToDevice(fd, device, action)
   setTtlOptions(fd, { ttl, minTtl })
   if (md5 !== undefined) {

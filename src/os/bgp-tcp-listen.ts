@@ -59,7 +59,7 @@ export async function listenForBgpPeers(options: BgpTcpListenOptions): Promise<B
   limitAcceptRate(server)
   const listener = new BgpTcpListener({ fd, server, options })
   try {
-    loadNativeAddon().tcpPrepare(fd, true)
+    loadNativeAddon().tcpPrepare(fd, /* isListening */ true)
     if (options.device !== undefined) bindToDevice(fd, options.device, action)
     setTtlOptions(fd, getTtlSettings(options))
     listener.setRules(rules)

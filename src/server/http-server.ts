@@ -99,12 +99,15 @@ export async function listen(
   return { port, close: () => closeServer(server) }
 }
 
-/** Closes idle connections at once and the others after 500 ms. Resolves when no connection is left. */
+/** Time that a stopping server gives to the requests in progress. */
+const CLOSE_GRACE_MS = 500
+
+/** Closes idle connections at once and the others after CLOSE_GRACE_MS. Resolves when no connection is left. */
 async function closeServer(server: Server | SecureServer): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   server.close(() => resolve())
   server.closeIdleConnections()
-  const forceCloseTimer = setTimeout(() => server.closeAllConnections(), 500)
+  const forceCloseTimer = setTimeout(() => server.closeAllConnections(), CLOSE_GRACE_MS)
   await promise
   clearTimeout(forceCloseTimer)
 }

@@ -14,7 +14,7 @@ type StaticMemberView = Pick<
 
 /**
  * Builds the member view for a speaker without a memberlist. Every Node is assumed to run a live speaker with the same
- * flags as this one. A speaker cannot detect when a peer starts replying to ARP/NDP, so only BGP routes are drained.
+ * flags as this one.
  */
 export function buildStaticMemberView(
   { nodes }: ConfigModel,
@@ -26,6 +26,7 @@ export function buildStaticMemberView(
     interfaces: new Map(),
     l2Disabled: new Set(l2Disabled ? [node] : []),
     drained: listDrainedNodes(nodes, { onCordon: drainOnCordon }),
+    // No speaker can tell when a peer starts replying to ARP/NDP. So, as with MetalLB's, only BGP routes are drained.
     legacySpeakers: speakers,
     treatsTerminatingAsReady: !prefersReady,
   }

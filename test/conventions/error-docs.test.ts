@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { WEBHOOK_DENIAL_CODES } from '../../src/admission/denial-codes.ts'
+import { BFD_PROFILE_IN_USE_CODE } from '../../src/admission/validate.ts'
 import { STALE_CONFIG_CODE } from '../../src/daemon/config-problem-logger.ts'
 import { FINDING_CODES } from '../../src/diagnostics/lint/acknowledged-codes.ts'
 import { GLOBAL_SERVICE_PROBLEM_CODES } from '../../src/features/fleet/policy/global-service-problems.ts'
@@ -27,7 +27,7 @@ const CODE_LISTS = {
   GLOBAL_SERVICE_CODES: GLOBAL_SERVICE_VALIDATION_CODES,
   MANIFEST_PROBLEM_CODES,
   SCHEMA_PROBLEM_CODES,
-  WEBHOOK_CODES: WEBHOOK_DENIAL_CODES,
+  WEBHOOK_CODES: [BFD_PROFILE_IN_USE_CODE],
   CONFIGURATION_CODES: [STALE_CONFIG_CODE],
   MEMBER_PROBLEM_CODES,
   GLOBAL_SERVICE_PROBLEM_CODES,

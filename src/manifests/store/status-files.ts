@@ -98,6 +98,9 @@ export function getStatusFilePath(ref: ObjectRef): string {
  */
 const MAX_NAME_BYTES = 255
 
+/** With a namespace of 63 characters, the hash and the suffixes, a truncated name stays within MAX_NAME_BYTES. */
+const TRUNCATED_NAME_CHARS = 120
+
 /**
  * Returns the file name `namespace.name.json` for an object. A name that would be too long is truncated and made unique
  * with a hash.
@@ -106,5 +109,5 @@ export function buildStatusFileName({ namespace, name }: Pick<ObjectRef, 'namesp
   const full = `${namespace}.${name}${suffix}.json`
   if (Buffer.byteLength(full) <= MAX_NAME_BYTES) return full
   const digest = hash('sha256', `${namespace}.${name}`).slice(0, 16)
-  return `${namespace}.${name.slice(0, 120)}-${digest}${suffix}.json`
+  return `${namespace}.${name.slice(0, TRUNCATED_NAME_CHARS)}-${digest}${suffix}.json`
 }

@@ -5,11 +5,11 @@
  */
 
 import type { Problem } from '../../lib/config-problem.ts'
-import { getObjectKey, getObjectRefKey, type KubeObject } from '../../lib/kube-object.ts'
+import { getObjectKey, getObjectRefKey, type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
 import type { Node } from '../node/node.ts'
 import type { BGPPeerSpec } from '../resources.generated.ts'
 import { parseLabelSelectors } from './parse-selector.ts'
-import type { ProblemReporter } from './problem-collector.ts'
+import { ProblemCollector } from './problem-collector.ts'
 import { selectNodes } from './resolve-selectors.ts'
 
 /** Parts of the configuration that can fall back to their last known good state independently. */
@@ -60,15 +60,11 @@ export function findInvalidObjects(
  * invalid.
  */
 export function getNodesMatchingObjectSelectors(
-  { spec }: KubeObject,
+  object: KubeObject,
   nodes: ReadonlyMap<string, Node>,
 ): ReadonlySet<string> {
-  let isValid = true
-  const markInvalid = () => {
-    isValid = false
-  }
-  const reporter: ProblemReporter = { error: markInvalid, transient: markInvalid, warning: markInvalid }
-  const { nodeSelectors } = (spec ?? {}) as Partial<BGPPeerSpec>
-  const selectors = parseLabelSelectors(nodeSelectors, 'spec.nodeSelectors', reporter)
-  return isValid ? selectNodes(selectors, nodes) : new Set(nodes.keys())
+  const problems = new ProblemCollector(object.metadata.namespace)
+  const { nodeSelectors }: Partial<BGPPeerSpec> = object.spec ?? {}
+  const selectors = parseLabelSelectors(nodeSelectors, 'spec.nodeSelectors', problems.forObject(toObjectRef(object)))
+  return problems.list().length === 0 ? selectNodes(selectors, nodes) : new Set(nodes.keys())
 }

@@ -127,7 +127,7 @@ export function loadConfig(
  */
 function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: ProblemCollector): void {
   const [name] = [...nodes.keys()].toSorted()
-  if (name === undefined || !nodes.values().every((node) => isNodeExcluded(node, null))) return
+  if (name === undefined || !nodes.values().every((node) => isNodeExcluded(node))) return
   const reporter = report.forObject({ kind: 'Node', namespace: '', name })
   const field = 'metadata.labels["node.kubernetes.io/exclude-from-external-load-balancers"]'
   const message =

@@ -78,14 +78,18 @@ export function mergeLastGoodBgp(
   return {
     config: mergeConfigs(configs),
     staleParts: [
-      ...buildStaleParts(staleNodes.difference(unresolved), all, true),
-      ...buildStaleParts(unresolved, all, false),
+      ...buildStaleParts(staleNodes.difference(unresolved), all, { hasFallback: true }),
+      ...buildStaleParts(unresolved, all, { hasFallback: false }),
     ],
     history: { partiallyValid: [current, ...needed].slice(0, MAX_PARTIAL_SNAPSHOTS), lastValid },
   }
 }
 
-function buildStaleParts(nodes: NodeNames, all: NodeNames, hasFallback: boolean): StaleConfigPart[] {
+function buildStaleParts(
+  nodes: NodeNames,
+  all: NodeNames,
+  { hasFallback }: Pick<StaleConfigPart, 'hasFallback'>,
+): StaleConfigPart[] {
   if (nodes.size === 0) return []
   return [{ part: 'bgp', nodes: nodes.size === all.size ? null : [...nodes], hasFallback }]
 }

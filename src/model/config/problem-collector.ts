@@ -28,11 +28,11 @@ export class ProblemCollector {
 
   forObject(object: ObjectRef): ProblemReporter {
     const add =
-      (severity: Problem['severity'], transient: boolean): ProblemReporter['error'] =>
+      (severity: Problem['severity'], { transient = false } = {}): ProblemReporter['error'] =>
       (code, field, message) => {
         this.#problems.push({ severity, object, field, code, message, transient })
       }
-    return { error: add('error', false), transient: add('error', true), warning: add('warning', false) }
+    return { error: add('error'), transient: add('error', { transient: true }), warning: add('warning') }
   }
 
   /** Returns a reporter for the object of this kind and name in the configuration's namespace. */

@@ -6,7 +6,7 @@ import * as v from 'valibot'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import { type Cidr, formatCidr, formatRange, isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
-import { type StatusField } from '../configuration-state.ts'
+import type { StatusField } from '../configuration-state.ts'
 import type { Pool } from '../pool/pool.ts'
 import { Address, boundedList, type EntriesOf, orElse, parsedBy, RawList, RawText } from '../schema.ts'
 
@@ -26,13 +26,13 @@ export type ReportedNetwork = Readonly<{
  * A host that replied to a probe for a free pool address, as listed in `status.externalHosts`. `node` names the Node
  * that has the MAC address, if the speaker knows one.
  */
-export type HostUsingPoolAddress = Readonly<{ address: string; mac: string; node?: string }>
+export type HostUsingPoolAddress = Readonly<Omit<v.InferOutput<typeof Host>, 'node'> & { node?: string }>
 
 /**
  * An address on an interface of the speaker's node that the Node object does not list: an entry of
  * `status.interfaceAddresses`.
  */
-export type InterfaceAddress = Readonly<{ address: string; interface: string }>
+export type InterfaceAddress = Readonly<v.InferOutput<typeof AddressOnInterface>>
 
 /** Everything that one speaker reports about the networks and hosts to which its node is connected. */
 export type NodeNetworkInfo = Readonly<{

@@ -3,8 +3,11 @@
  * Replaces BGP passwords with placeholders, for readers that may see neither BGPPeers nor Secrets. Loading the
  * configuration from the redacted objects reports the same problems as from the originals.
  */
+
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { asRecord, getNestedString } from '../../lib/unstructured.ts'
+import type { BGPPeerSpec } from '../resources.generated.ts'
+import type { EntriesOf } from '../schema.ts'
 import { listPasswordSecretKeys, MAX_BGP_PASSWORD_BYTES } from './bgp-passwords-secret.ts'
 import { trimPassword } from './parse-bgp-password.ts'
 
@@ -33,7 +36,7 @@ export function buildPlaceholderSecret(
 
 function redactPeer({ apiVersion, kind, metadata, spec }: KubeObject): KubeObject {
   const { name, namespace, labels, annotations } = metadata
-  const { password, ...otherFields } = asRecord(spec)
+  const { password, ...otherFields }: EntriesOf<BGPPeerSpec> = asRecord(spec)
   const redacted = password === undefined ? otherFields : { ...otherFields, password: redactPassword(password) }
   return { apiVersion, kind, metadata: { name, namespace, labels, annotations }, spec: redacted }
 }

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import type { V1ServicePort, V1ServiceSpec } from '@kubernetes/client-node'
 import type { Problem } from '../../lib/config-problem.ts'
 import { type KubeObject, MAX_EXTERNAL_IPS, SOURCE_RANGES_ANNOTATION, toObjectRef } from '../../lib/kube-object.ts'
-import { asRecord, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { asRecord, getNestedList } from '../../lib/unstructured.ts'
 import { formatIp, getOtherFamily, type IpFamily, parseIp } from '../../net/ip.ts'
 import { FieldErrorCollector, FieldReader } from '../config/field-reader.ts'
 import { FLEET_ANNOTATIONS } from '../fleet/fleet-annotations.ts'
 import { quoteUserString } from '../message-format.ts'
 import type { PoolIndex } from '../pool/pool-index.ts'
+import type { EntriesOf } from '../schema.ts'
 import { type CompatibilityMode, findModeOfClass, KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION } from './compatibility.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX, stripAnnotationPrefix } from './service-annotations.ts'
 import type { Service, SpeakerCachedService } from './service-types.ts'
@@ -41,7 +43,7 @@ export function parseService(
   const ports = spec.getSections('ports').map((port) => {
     return { protocol: port.getEnum('protocol', PROTOCOLS) ?? 'TCP', port: port.getRequiredPort('port') }
   })
-  const sourceRanges = getNestedList(object.spec, 'loadBalancerSourceRanges').map((range) =>
+  const sourceRanges = getRawList(object.spec, 'loadBalancerSourceRanges').map((range) =>
     typeof range === 'string' ? range : '',
   )
   const service: Service = {
@@ -117,17 +119,24 @@ export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOp
   }
 }
 
+type RawPort = EntriesOf<V1ServicePort>
+
+/** Returns the unvalidated items of a list in a Service's spec. Anything but a list is empty. */
+function getRawList(spec: unknown, field: keyof V1ServiceSpec): readonly unknown[] {
+  return getNestedList(spec, field)
+}
+
 /** Returns the ports and source ranges of a Service spec that a speaker needs. */
 function selectPortFields(spec: unknown, { keepsPorts, keepsAllProtocols }: ServiceTrimOptions): object {
-  const ranges = getNestedList(spec, 'loadBalancerSourceRanges')
-  const all = getNestedList(spec, 'ports')
+  const ranges = getRawList(spec, 'loadBalancerSourceRanges')
+  const all: readonly RawPort[] = getRawList(spec, 'ports').map(asRecord)
   const needed = new Set(keepsPorts ? selectConnectionForwardingPorts(all) : selectDataPathProbePorts(all))
   // A refused probe is judged by whether the Service has another port.
-  needed.add(all.find((port) => !needed.has(port)))
+  const other = all.find((port) => !needed.has(port))
+  if (other) needed.add(other)
   // One port beyond the limit is kept, so that the speaker can report that some are not counted.
   const ports = all
     .filter((port, index) => needed.has(port) || (keepsAllProtocols && index <= MAX_TRAFFIC_METRICS_PORTS))
-    .map(asRecord)
     .map(({ port, protocol }) => (protocol && protocol !== 'TCP' ? { port, protocol } : { port }))
   return { ...(ports.length > 0 && { ports }), ...(ranges.length > 0 && { loadBalancerSourceRanges: ranges }) }
 }
@@ -139,7 +148,7 @@ export const MAX_TRAFFIC_METRICS_PORTS = 100
 const MAX_DATA_PATH_PROBE_PORTS = 4
 
 /** Returns the first TCP ports of a Service, whose data path is probed. Accepts parsed or unstructured ports. */
-export function selectDataPathProbePorts<Port>(ports: readonly Port[]): readonly Port[] {
+export function selectDataPathProbePorts<Port extends RawPort>(ports: readonly Port[]): readonly Port[] {
   return selectConnectionForwardingPorts(ports).slice(0, MAX_DATA_PATH_PROBE_PORTS)
 }
 
@@ -153,10 +162,8 @@ export const MAX_CONNECTION_FORWARDING_PORTS = 100
  * Returns the Service ports whose established connections are forwarded to their original node after the traffic has
  * moved: the first `MAX_CONNECTION_FORWARDING_PORTS` TCP ports. Accepts parsed or unstructured ports.
  */
-export function selectConnectionForwardingPorts<Port>(ports: readonly Port[]): readonly Port[] {
-  return ports
-    .filter((port) => (getNestedString(port, 'protocol') || 'TCP') === 'TCP')
-    .slice(0, MAX_CONNECTION_FORWARDING_PORTS)
+export function selectConnectionForwardingPorts<Port extends RawPort>(ports: readonly Port[]): readonly Port[] {
+  return ports.filter(({ protocol }) => (protocol || 'TCP') === 'TCP').slice(0, MAX_CONNECTION_FORWARDING_PORTS)
 }
 
 /** Reports whether a Service has a TCP port. Only those are forwarded and balanced. */

@@ -78,7 +78,10 @@ function isInSameScope(
  * Returns the message about a BGP session conflict for the log, the status and `peers`. It omits ephemeral ports, so it
  * does not change when the other daemon reconnects.
  */
-export function describeBgpSessionConflict({ source, address, vrf }: SessionEndpoints, isEstablished: boolean): string {
+export function describeBgpSessionConflict(
+  { source, address, vrf }: SessionEndpoints,
+  { isEstablished = false } = {},
+): string {
   const fact = `another process on this node has a BGP connection between ${source} and ${address}${vrf === null ? '' : ` in VRF ${vrf}`}`
   const effect = isEstablished
     ? 'the router may drop one of the two sessions'

@@ -133,7 +133,7 @@ export class OtherDaemonBgpSessionDetector {
   #checkDial(dial: BgpDialOptions, source?: string): OperationalError<Readonly<{ code: string }>> | null {
     const endpoints = this.#findEndpoints(dial, source)
     return this.#hasConflict(endpoints, this.#check())
-      ? new OperationalError({ code: CODE }, describeBgpSessionConflict(endpoints, false))
+      ? new OperationalError({ code: CODE }, describeBgpSessionConflict(endpoints))
       : null
   }
 
@@ -149,7 +149,7 @@ export class OtherDaemonBgpSessionDetector {
       if (!this.#hasConflict(endpoints, connections)) return true
       // The router may connect to a different local address than the one checked for the session.
       if (!this.#conflicts.has(name) && this.#acceptedAddresses.get(name) !== source)
-        this.#warn(name, describeBgpSessionConflict(endpoints, false))
+        this.#warn(name, describeBgpSessionConflict(endpoints))
       if (source) this.#acceptedAddresses.set(name, source)
       return false
     })
@@ -168,7 +168,8 @@ export class OtherDaemonBgpSessionDetector {
       if (!this.#hasConflict(endpoints, connections)) continue
       // A port probe or a connection that the router rejects is gone by the next check and should not cause a warning.
       const isConfirmed = !established.has(name) || this.#conflicts.has(name) || this.#unconfirmed.has(name)
-      if (isConfirmed) conflicts.set(name, describeBgpSessionConflict(endpoints, established.has(name)))
+      if (isConfirmed)
+        conflicts.set(name, describeBgpSessionConflict(endpoints, { isEstablished: established.has(name) }))
       else unconfirmed.add(name)
     }
     for (const [name, message] of conflicts) if (this.#conflicts.get(name) !== message) this.#warn(name, message)

@@ -17,7 +17,7 @@ import {
   type ObjectWatchListener,
 } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import { asRecord } from '../../lib/unstructured.ts'
+import type { BGPPeerSpec } from '../../model/resources.generated.ts'
 import { type ServiceTrimOptions, trimServiceForSpeaker } from '../../model/service/service.ts'
 import type { CheckpointFile } from './checkpoint-file.ts'
 import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
@@ -253,6 +253,6 @@ function toTombstone({ apiVersion, kind, metadata: { name, namespace } }: KubeOb
 
 /** Returns whether the object is a Secret, or a BGPPeer that cannot be configured without a password. */
 function needsSecret({ kind, spec }: KubeObject): boolean {
-  const { password, passwordSecret } = asRecord(spec)
-  return kind === 'Secret' || (kind === 'BGPPeer' && Boolean(password || asRecord(passwordSecret)['name']))
+  const { password, passwordSecret } = (spec ?? {}) as Partial<BGPPeerSpec>
+  return kind === 'Secret' || (kind === 'BGPPeer' && Boolean(password || passwordSecret?.name))
 }

@@ -4,6 +4,7 @@
  * speaker.
  */
 
+import type { BfdState } from '../../bfd/codec.ts'
 import type { SpeakerStateView } from '../read-only-state-view.ts'
 import { formatMemberlistSettings, type MemberlistConfig } from './config.ts'
 import type { MemberRow, MembersResponse } from './memberlist-debug.ts'
@@ -43,7 +44,7 @@ export function buildMembersResponse(
 }
 
 /** Maps a BFD session state (RFC 5880) to `up` or `down`, or to `off` if there is no session. */
-function formatBfdState(state: string | null): 'up' | 'down' | 'off' {
+function formatBfdState(state: BfdState | null): 'up' | 'down' | 'off' {
   if (state === null) return 'off'
   return state === 'Up' ? 'up' : 'down'
 }

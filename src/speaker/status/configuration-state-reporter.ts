@@ -3,6 +3,7 @@
  * Keeps the ConfigurationState `speaker-<node>` (see metallb-crds) up to date with the configuration problems, the
  * findings of the node checks, and the drain status.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import { formatConfigErrorSummary } from '../../daemon/config-problem-logger.ts'
 import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
@@ -15,11 +16,11 @@ import {
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
-import { findCondition, type ObjectWatchEvent, type StatusWrite } from '../../lib/kube-object.ts'
-import { asRecord, type UnstructuredObject } from '../../lib/unstructured.ts'
+import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'
 import type { ExactStatus, StatusFields } from '../../model/configuration-state.ts'
 import type { Node } from '../../model/node/node.ts'
 import { EMPTY_NODE_NETWORK_INFO, type NodeNetworkInfo } from '../../model/node/node-network.ts'
+import type { ConfigurationStateStatus } from '../../model/resources.generated.ts'
 import type { DrainResult } from './drain-status.ts'
 
 export type ConfigurationStateReporterOptions = Readonly<{
@@ -47,7 +48,7 @@ export class ConfigurationStateReporter {
   #wasCordoned: boolean | null = null
   #networkInfo: NodeNetworkInfo = EMPTY_NODE_NETWORK_INFO
   /** The status that the object has or that is being written. */
-  #current: UnstructuredObject | null = null
+  #current: ConfigurationStateStatus | null = null
   #isStarted = false
 
   constructor(options: ConfigurationStateReporterOptions) {
@@ -61,7 +62,7 @@ export class ConfigurationStateReporter {
    */
   onEvent({ type, object }: ObjectWatchEvent): boolean {
     if (object.kind !== 'ConfigurationState' || object.metadata.name !== this.#name) return false
-    this.#current = type === 'applied' ? asRecord(object['status']) : null
+    this.#current = type === 'applied' ? (object.status ?? {}) : null
     this.#sync()
     return true
   }
@@ -78,7 +79,7 @@ export class ConfigurationStateReporter {
   setAccessProblems(problems: readonly AccessProblem[]): void {
     if (problems === this.#accessProblems) return
     this.#accessProblems = problems
-    this.#sync(true)
+    this.#sync({ isUrgent: true })
   }
 
   /**
@@ -101,7 +102,7 @@ export class ConfigurationStateReporter {
     // The controller delays allocations from a new pool until it reads that the pool has been probed.
     const isAwaited = networkInfo.probedPools.some((id) => !this.#networkInfo.probedPools.includes(id))
     this.#networkInfo = networkInfo
-    this.#sync(isAwaited)
+    this.#sync({ isUrgent: isAwaited })
   }
 
   /**
@@ -132,11 +133,11 @@ export class ConfigurationStateReporter {
   #buildCordonConditions() {
     if (!this.#node || !this.#isStarted) return []
     this.#wasCordoned ??=
-      findCondition({ status: this.#current }, CORDONED_DURING_DRAIN_CONDITION)['type'] !== undefined
+      this.#current?.conditions?.some(({ type }) => type === CORDONED_DURING_DRAIN_CONDITION) ?? false
     return this.#wasCordoned ? [buildCordonedDuringDrainCondition(this.#node.cordoned)] : []
   }
 
-  #sync(isUrgent = false): void {
+  #sync({ isUrgent = false } = {}): void {
     const { clock, namespace, node, write } = this.#options
     if ((!this.#isStarted || this.#summary === null) && this.#accessProblems.length === 0) return
     const isDrained = this.#drained !== null

@@ -6,9 +6,12 @@
  * Unlike MetalLB's, it omits the peers of another Service with the same prefix.
  */
 
+import * as v from 'valibot'
 import { type ApiResource, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
 import type { AnyObject } from '../../lib/kube-json.ts'
-import { getNestedList, getNestedString, type UnstructuredObject } from '../../lib/unstructured.ts'
+import type { UnstructuredObject } from '../../lib/unstructured.ts'
+import type { ServiceBGPStatusStatus, ServiceL2StatusStatus } from '../../model/resources.generated.ts'
+import { type EntriesOf, lenientObject, listOf, RawText } from '../../model/schema.ts'
 import type { BgpPlan } from '../../plan/bgp.ts'
 
 /** Describes how ServiceL2Status or ServiceBGPStatus objects are named, serialized and compared. */
@@ -45,13 +48,15 @@ export class LastValueInterner<Answer> {
 /** The content of a ServiceL2Status; `interfaces` is null for all interfaces. */
 export type L2StatusContent = Readonly<{ interfaces: readonly string[] | null }>
 
+const Interfaces = listOf(lenientObject({ name: RawText }))
+
 export const L2_STATUS_KIND: ServiceStatusKind<L2StatusContent> = {
   resource: SERVICE_L2_STATUSES,
   generateName: 'l2-',
   isOnePerService: true,
   fields: ({ interfaces }) => ({ interfaces: interfaces?.map((name) => ({ name })) ?? null }),
-  read: ({ interfaces }) => ({
-    interfaces: Array.isArray(interfaces) ? interfaces.map((one) => getNestedString(one, 'name')) : null,
+  read: ({ interfaces }: EntriesOf<ServiceL2StatusStatus>) => ({
+    interfaces: Array.isArray(interfaces) ? v.parse(Interfaces, interfaces).map(({ name }) => name) : null,
   }),
   same: ({ interfaces: a }, { interfaces: b }) =>
     a === null || b === null ? a === b : new Set(a).symmetricDifference(new Set(b)).size === 0,
@@ -60,12 +65,14 @@ export const L2_STATUS_KIND: ServiceStatusKind<L2StatusContent> = {
 /** The content of a ServiceBGPStatus: the sorted names of the BGPPeers. */
 export type BgpStatusContent = Readonly<{ peers: readonly string[] }>
 
+const PeerNames = listOf(RawText)
+
 export const BGP_STATUS_KIND: ServiceStatusKind<BgpStatusContent> = {
   resource: SERVICE_BGP_STATUSES,
   generateName: 'bgp-',
   isOnePerService: false,
   fields: ({ peers }) => ({ peers }),
-  read: (fields) => ({ peers: getNestedList(fields, 'peers').map((peer) => (typeof peer === 'string' ? peer : '')) }),
+  read: ({ peers }: EntriesOf<ServiceBGPStatusStatus>) => ({ peers: v.parse(PeerNames, peers) }),
   same: ({ peers: a }, { peers: b }) => a.length === b.length && a.every((peer, at) => peer === b[at]),
 }
 

@@ -18,8 +18,7 @@ import {
 import { createInformerSet } from '../../kube/informer-set.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import { createStatusWriter, type OwnerReference } from '../../kube/status-writer.ts'
-import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
-import { filterExcludedLinks, supportsArp, supportsNdp } from '../../l2/interface-filter.ts'
+import { filterExcludedLinks, type InterfaceNamePattern, supportsArp, supportsNdp } from '../../l2/interface-filter.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
@@ -29,7 +28,7 @@ import type { AnnounceDecisionObserver } from '../announce-decision-observer.ts'
 import type { BgpSessionEvent } from '../bgp/bgp-announcer.ts'
 import type { BgpPeerStats } from '../bgp/peer-stats.ts'
 import type { SpeakerStateView } from '../read-only-state-view.ts'
-import { AnnouncementReporter } from './announcement-reporter.ts'
+import { AnnouncementReporter, type AnnouncementReporterOptions } from './announcement-reporter.ts'
 import { BfdDownEventRecorder } from './bfd-down-events.ts'
 import { BgpSessionEventRecorder } from './bgp-session-events.ts'
 import { createSessionStateClient } from './bgp-session-state-client.ts'
@@ -43,7 +42,13 @@ import { DeferredStatusUpdates } from './deferred-updates.ts'
 import { NotAnnouncedReporter } from './not-announced-reporter.ts'
 import { createServiceStatusClient } from './service-status-client.ts'
 import { STATUS_OBJECT_NODE_LABEL } from './service-status-diff.ts'
-import { BGP_STATUS_KIND, type BgpStatusContent, L2_STATUS_KIND, type L2StatusContent } from './service-status-kinds.ts'
+import {
+  BGP_STATUS_KIND,
+  type BgpStatusContent,
+  L2_STATUS_KIND,
+  type L2StatusContent,
+  type ServiceStatusKind,
+} from './service-status-kinds.ts'
 import { ServiceStatusReconciler } from './service-status-reconciler.ts'
 import { StatusObjectCountLimiter } from './status-object-count-limiter.ts'
 
@@ -94,73 +99,42 @@ export class SpeakerStatusReporter {
   readonly #bgpUpdates: DeferredStatusUpdates<BgpStatusContent | null>
   readonly #sessions: BgpSessionEventRecorder
   readonly #bfdEvents: BfdDownEventRecorder
-  readonly #peers: BgpPeerStats
   readonly #sessionStates: SessionStateReconciler
   readonly #notAnnounced: NotAnnouncedReporter
   readonly #informers: ObjectSource
-  readonly #node: string
+  readonly #options: SpeakerStatusReporterOptions
+  readonly #versions = new ResourceVersionTracker()
+  readonly #holdOff: BulkChangeStatusWriteDelay
+  readonly #rateLimiter: ClusterRateLimiter
+  /** The speaker's Pod, which is looked up after construction. */
   #owner: OwnerReference | null = null
   #gossipFindings: readonly Finding[] = []
 
   constructor(options: SpeakerStatusReporterOptions) {
-    const { api, namespace, node, liveSpeakers, reportsBgp, waitUntilReachable, waitUntilPlanned, clock, log } = options
-    const holdOff = new BulkChangeStatusWriteDelay(clock)
-    const waitUntilIdle = () => waitUntilPlanned().then(() => holdOff.wait())
-    const apply = (service: string, content: BgpStatusContent | null) => this.#sampler.set(service, content)
-    this.#bgpUpdates = new DeferredStatusUpdates({ clock, waitUntilIdle, apply })
-    const waitUntilFlushed = () => waitUntilIdle().then(() => this.#bgpUpdates.flushed())
-    const rateLimiter = new ClusterRateLimiter(clock, {
+    const { api, namespace, node, liveSpeakers, waitUntilReachable, clock } = options
+    this.#options = options
+    this.#holdOff = new BulkChangeStatusWriteDelay(clock)
+    const waitUntilIdle = () => options.waitUntilPlanned().then(() => this.#holdOff.wait())
+    this.#bgpUpdates = new DeferredStatusUpdates({
+      clock,
+      waitUntilIdle,
+      apply: (service, content) => this.#sampler.set(service, content),
+    })
+    this.#rateLimiter = new ClusterRateLimiter(clock, {
       node,
       liveSpeakers,
       waitUntilReachable,
-      waitUntilIdle: waitUntilFlushed,
+      waitUntilIdle: () => waitUntilIdle().then(() => this.#bgpUpdates.flushed()),
     })
-    this.#node = node
-    const versions = new ResourceVersionTracker()
-    const owner = () => this.#owner
-    const createWriter = (to: KubeApi) => {
-      const identity = { component: 'speaker', nodeName: node, getOwner: owner } as const // The owner Pod is looked up later.
-      return new StatusWriteQueue(
-        createStatusWriter({ api: to, versions, mayWrite: () => true, clock, ...identity }),
-        log,
-        clock,
-      )
-    }
-    this.#writer = createWriter(withRateLimit(api, rateLimiter))
-    this.#urgentWriter = createWriter(api)
-    this.#stateWriter = new ConfigurationStateWriter(rateLimiter, (rateLimit) =>
-      createWriter(withRateLimit(api, rateLimit)),
+    this.#writer = this.#createWriter(withRateLimit(api, this.#rateLimiter))
+    this.#urgentWriter = this.#createWriter(api)
+    this.#stateWriter = new ConfigurationStateWriter(this.#rateLimiter, (rateLimit) =>
+      this.#createWriter(withRateLimit(api, rateLimit)),
     )
-    const clientOptions = { api, namespace, node, owner }
-    const common = { node, rateLimiter, clock, log }
-    this.#l2Statuses = new ServiceStatusReconciler({
-      ...common,
-      statusKind: L2_STATUS_KIND,
-      api: createServiceStatusClient(L2_STATUS_KIND, clientOptions),
-      onBegin: (service) => this.#announcements.onAnnouncementStart(service, 'layer2'),
-    })
-    this.#bgpStatuses = new ServiceStatusReconciler({
-      ...common,
-      statusKind: BGP_STATUS_KIND,
-      api: createServiceStatusClient(BGP_STATUS_KIND, clientOptions),
-      onBegin: (service) => this.#announcements.onAnnouncementStart(service, 'bgp'),
-    })
-    this.#sessionStates = new SessionStateReconciler({
-      api: createSessionStateClient({ ...clientOptions, versions, rateLimiter }),
-      read: () => buildSessionStates(options.peers),
-      rateLimiter,
-      clock,
-      log,
-    })
-    this.#sampler = new StatusObjectCountLimiter({
-      statusKind: BGP_STATUS_KIND,
-      clock,
-      liveSpeakers,
-      countServices: () => this.#announcements.routedCount,
-      isReporter: reportsBgp,
-      isWritten: (service) => this.#bgpStatuses.has(service),
-      publish: (service, content) => this.#bgpStatuses.set(service, content),
-    })
+    this.#l2Statuses = this.#createServiceStatusReconciler(L2_STATUS_KIND, 'layer2')
+    this.#bgpStatuses = this.#createServiceStatusReconciler(BGP_STATUS_KIND, 'bgp')
+    this.#sessionStates = this.#createSessionStateReconciler()
+    this.#sampler = this.#createSampler()
     this.state = new ConfigurationStateReporter({
       clock,
       namespace,
@@ -171,73 +145,17 @@ export class SpeakerStatusReporter {
       clock,
       namespace,
       node,
-      event: (event: EventWrite) => this.#writer.enqueueEvent(event),
+      event: (event: EventWrite) => this.event(event),
       getPeerUid: (peer: string) => options.getPeerUid?.(peer),
     }
     this.#sessions = new BgpSessionEventRecorder(peerEventOptions)
     this.#bfdEvents = new BfdDownEventRecorder(peerEventOptions)
-    this.#peers = options.peers
-    const local = memoizeByLinks(
-      options,
-      (links) => new Set(getNames(links.values().filter((link) => supportsArp(link) || supportsNdp(link)))),
-    )
-    const answering = memoizeByLinks(options, (links) => getNames(links.values().filter(supportsArp)).toSorted())
-    this.#notAnnounced = new NotAnnouncedReporter({
-      clock,
-      explainNotAnnounced: (service) =>
-        options.explainNotAnnounced(service, { interfaces: local(), arpInterfaces: answering() }),
-      publish: (entries) =>
-        this.state.setFindings([], 'notAnnounced', { notAnnounced: buildNotAnnouncedStatus(entries) }),
-    })
-    this.#announcements = new AnnouncementReporter({
-      clock,
-      node,
-      localInterfaces: local,
-      answeringInterfaces: answering,
-      reportsBgp,
-      otherSender: (service) => options.otherSender(service),
-      event: (event) => this.#writer.enqueueEvent(event),
-      setL2Status: (service, content) => this.#l2Statuses.set(service, content),
-      setBgpStatus: (service, content) => this.#bgpUpdates.set(service, content),
-    })
+    const interfaces = createInterfaceGetters(options)
+    this.#notAnnounced = this.#createNotAnnouncedReporter(interfaces)
+    this.#announcements = this.#createAnnouncementReporter(interfaces)
     options.links.onChange(() => this.#announcements.onInterfacesChange())
-    this.observer = {
-      onPlanned: (planned) => {
-        holdOff.recordPlan()
-        this.#announcements.onServicePlanned(planned)
-        this.#notAnnounced.onServicePlanned(planned.key)
-      },
-      onMembersChanged: () => this.#sampler.updateMode(),
-      onLocalNode: (localNode) => this.state.setNode(localNode),
-      onConfigProblems: (problems) => this.state.setProblems(problems),
-      onDrainChanged: (result) => {
-        this.state.setDrainResult(result)
-        if (!result) return
-        const object = { kind: 'Node', namespace: '', name: node }
-        this.#urgentWriter.enqueueEvent({
-          object,
-          uid: node,
-          type: 'Normal',
-          reason: 'nodeDrained',
-          message: result.message,
-        })
-      },
-    }
-    const labelSelector = `${STATUS_OBJECT_NODE_LABEL}=${node}`
-    const fieldSelector = `metadata.name=speaker-${node}`
-    this.#informers = createInformerSet({
-      api,
-      versions,
-      log,
-      clock,
-      random: Math.random,
-      resources: [
-        { resource: SERVICE_L2_STATUSES, namespace, labelSelector, optional: true },
-        { resource: SERVICE_BGP_STATUSES, namespace, labelSelector, optional: true },
-        { resource: BGP_SESSION_STATES, namespace, labelSelector, optional: true },
-        { resource: CONFIGURATION_STATES, namespace, fieldSelector, optional: true },
-      ],
-    })
+    this.observer = this.#createObserver()
+    this.#informers = createStatusInformers(options, this.#versions)
   }
 
   /** Lists the existing status objects and starts reconciling them. `owner` is the speaker's Pod. */
@@ -273,10 +191,8 @@ export class SpeakerStatusReporter {
     if (added.length === 0 && findings.length === this.#gossipFindings.length) return
     this.#gossipFindings = findings
     this.state.setFindings(findings, 'memberlist')
-    const object = { kind: 'Node', namespace: '', name: this.#node }
-    for (const { code: reason, message } of added) {
-      this.#writer.enqueueEvent({ object, uid: this.#node, type: 'Warning', reason, message })
-    }
+    for (const { code: reason, message } of added)
+      this.event(buildNodeEvent(this.#options.node, { type: 'Warning', reason, message }))
   }
 
   /** Emits a Kubernetes Event, subject to the rate limit. */
@@ -302,7 +218,7 @@ export class SpeakerStatusReporter {
   /** Must be called when the state or configuration of a BGP session may have changed. */
   onSessionsChange(): void {
     this.#sessionStates.requestSync()
-    this.#bfdEvents.update(buildSessionStates(this.#peers).values())
+    this.#bfdEvents.update(buildSessionStates(this.#options.peers).values())
   }
 
   /** Stops all status writes and watches. */
@@ -320,6 +236,138 @@ export class SpeakerStatusReporter {
     this.#urgentWriter.close()
     this.#stateWriter.close()
     await this.#informers.stop()
+  }
+
+  #createWriter(api: KubeApi): StatusWriteQueue {
+    const { node, clock, log } = this.#options
+    const identity = { component: 'speaker', nodeName: node, getOwner: () => this.#owner } as const
+    const writer = createStatusWriter({ api, versions: this.#versions, mayWrite: () => true, clock, ...identity })
+    return new StatusWriteQueue(writer, log, clock)
+  }
+
+  #createServiceStatusReconciler<Content>(
+    statusKind: ServiceStatusKind<Content>,
+    protocol: 'layer2' | 'bgp',
+  ): ServiceStatusReconciler<Content> {
+    const { api, namespace, node, clock, log } = this.#options
+    return new ServiceStatusReconciler({
+      node,
+      rateLimiter: this.#rateLimiter,
+      clock,
+      log,
+      statusKind,
+      api: createServiceStatusClient(statusKind, { api, namespace, node, owner: () => this.#owner }),
+      onBegin: (service) => this.#announcements.onAnnouncementStart(service, protocol),
+    })
+  }
+
+  #createSessionStateReconciler(): SessionStateReconciler {
+    const { api, namespace, peers, clock, log } = this.#options
+    const rateLimiter = this.#rateLimiter
+    const owner = () => this.#owner
+    return new SessionStateReconciler({
+      api: createSessionStateClient({ api, namespace, owner, versions: this.#versions, rateLimiter }),
+      read: () => buildSessionStates(peers),
+      rateLimiter,
+      clock,
+      log,
+    })
+  }
+
+  #createSampler(): StatusObjectCountLimiter<BgpStatusContent> {
+    const { clock, liveSpeakers, reportsBgp } = this.#options
+    return new StatusObjectCountLimiter({
+      statusKind: BGP_STATUS_KIND,
+      clock,
+      liveSpeakers,
+      countServices: () => this.#announcements.routedCount,
+      isReporter: reportsBgp,
+      isWritten: (service) => this.#bgpStatuses.has(service),
+      publish: (service, content) => this.#bgpStatuses.set(service, content),
+    })
+  }
+
+  #createNotAnnouncedReporter({ localInterfaces, answeringInterfaces }: InterfaceGetters): NotAnnouncedReporter {
+    const { clock, explainNotAnnounced } = this.#options
+    return new NotAnnouncedReporter({
+      clock,
+      explainNotAnnounced: (service) =>
+        explainNotAnnounced(service, { interfaces: localInterfaces(), arpInterfaces: answeringInterfaces() }),
+      publish: (entries) =>
+        this.state.setFindings([], 'notAnnounced', { notAnnounced: buildNotAnnouncedStatus(entries) }),
+    })
+  }
+
+  #createAnnouncementReporter(interfaces: InterfaceGetters): AnnouncementReporter {
+    const { clock, node, reportsBgp, otherSender } = this.#options
+    return new AnnouncementReporter({
+      ...interfaces,
+      clock,
+      node,
+      reportsBgp,
+      otherSender,
+      event: (event) => this.event(event),
+      setL2Status: (service, content) => this.#l2Statuses.set(service, content),
+      setBgpStatus: (service, content) => this.#bgpUpdates.set(service, content),
+    })
+  }
+
+  #createObserver(): AnnounceDecisionObserver {
+    return {
+      onPlanned: (planned) => {
+        this.#holdOff.recordPlan()
+        this.#announcements.onServicePlanned(planned)
+        this.#notAnnounced.onServicePlanned(planned.key)
+      },
+      onMembersChanged: () => this.#sampler.updateMode(),
+      onLocalNode: (localNode) => this.state.setNode(localNode),
+      onConfigProblems: (problems) => this.state.setProblems(problems),
+      onDrainChanged: (result) => {
+        this.state.setDrainResult(result)
+        if (!result) return
+        const event = { type: 'Normal', reason: 'nodeDrained', message: result.message } as const
+        this.#urgentWriter.enqueueEvent(buildNodeEvent(this.#options.node, event))
+      },
+    }
+  }
+}
+
+/** Creates the informers for the status objects of this node. */
+function createStatusInformers(
+  { api, namespace, node, clock, log }: SpeakerStatusReporterOptions,
+  versions: ResourceVersionTracker,
+): ObjectSource {
+  const labelSelector = `${STATUS_OBJECT_NODE_LABEL}=${node}`
+  const fieldSelector = `metadata.name=speaker-${node}`
+  return createInformerSet({
+    api,
+    versions,
+    log,
+    clock,
+    random: Math.random,
+    resources: [
+      { resource: SERVICE_L2_STATUSES, namespace, labelSelector, optional: true },
+      { resource: SERVICE_BGP_STATUSES, namespace, labelSelector, optional: true },
+      { resource: BGP_SESSION_STATES, namespace, labelSelector, optional: true },
+      { resource: CONFIGURATION_STATES, namespace, fieldSelector, optional: true },
+    ],
+  })
+}
+
+/** Builds an Event about a Node. Its UID is the node's name, as in the kubelet's Events. */
+function buildNodeEvent(node: string, event: Pick<EventWrite, 'type' | 'reason' | 'message'>): EventWrite {
+  return { object: { kind: 'Node', namespace: '', name: node }, uid: node, ...event }
+}
+
+type InterfaceGetters = Pick<AnnouncementReporterOptions, 'localInterfaces' | 'answeringInterfaces'>
+
+function createInterfaceGetters(options: SpeakerStatusReporterOptions): InterfaceGetters {
+  return {
+    localInterfaces: memoizeByLinks(
+      options,
+      (links) => new Set(getNames(links.values().filter((link) => supportsArp(link) || supportsNdp(link)))),
+    ),
+    answeringInterfaces: memoizeByLinks(options, (links) => getNames(links.values().filter(supportsArp)).toSorted()),
   }
 }
 

@@ -10,9 +10,14 @@ import { formatIp } from '../../../net/ip.ts'
 import type { Link } from '../../../net/links.ts'
 import { ProbeSenderAddressPolicy } from '../../../speaker/layer2/probe-sender-policy.ts'
 import { createLayer2Responder, type Layer2Components, watchLinks } from '../../../speaker/layer2/setup.ts'
-import { DETECT_MULT, DETECTOR_INTERVAL_MS, type MemberlistConfig } from '../../../speaker/membership/config.ts'
+import {
+  DETECT_MULT,
+  DETECTOR_INTERVAL_MS,
+  getProcessPauseThresholdMs,
+  type MemberlistConfig,
+} from '../../../speaker/membership/config.ts'
 import type { MembershipCoordinator } from '../../../speaker/membership/coordinator.ts'
-import { createSpeakerMembership, getProcessPauseThresholdMs } from '../../../speaker/membership/setup.ts'
+import { createSpeakerMembership } from '../../../speaker/membership/setup.ts'
 import type { ControlPlaneFlags } from '../flags.ts'
 import type { ControlPlaneProblem } from '../status.ts'
 import { type GossipKey, hasJoinedBefore, readGossipKey } from './host-files.ts'
