@@ -54,9 +54,9 @@ const CASES: readonly Readonly<{
   { name: 'another path is not handled', method: 'POST', path: '/api/v1/peers', status: null, calls: [] },
 ]
 for (const { name, method, path, status, calls } of CASES) {
-  test(`handleAdminCommand handles the commands that control BGP debug logging: ${name}`, async () => {
+  test(`handleAdminCommand handles the commands that control BGP debug logging: ${name}`, () => {
     const commands = createRecordingCommands()
-    assert.equal((await handleAdminCommand(commands, method, path))?.status ?? null, status)
+    assert.equal(handleAdminCommand(commands, method, path)?.status ?? null, status)
     assert.deepEqual(commands.calls, calls)
   })
 }

@@ -18,7 +18,7 @@ export type RequestHandler = (request: IncomingMessage, path: string) => HttpRes
  * Executes an admin API request whose HTTP method is neither GET nor HEAD. Returns null if the request is not a known
  * command.
  */
-export type MutatingRequestHandler = (method: string, path: string) => HttpResponse | Promise<HttpResponse> | null
+export type MutatingRequestHandler = (method: string, path: string) => HttpResponse | null
 
 /** Number of characters that are generated before yielding to the event loop, which is a few milliseconds of work. */
 const SLICE_CHARACTERS = 65_536

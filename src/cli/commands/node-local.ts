@@ -13,15 +13,12 @@ export function defineVtyshCommand(): DocumentedCommand {
     globalFlags: [],
   })
     .option('-c, --command <command>', 'command to run; may be repeated', appendValue, [])
-    .addOption(createRunDirOption())
+    .addOption(
+      new Option('--run-dir <directory>', "directory that contains the daemon's admin socket")
+        .default('/run/metallb')
+        .env('METALLB_RUN_DIR'),
+    )
     .action((options: VtyshOptions, command: Command) =>
       runCommand(command, async ({ io }) => (await import('../vtysh/main.ts')).main(io, options)),
     )
-}
-
-/** Creates the `--run-dir` flag of a command that runs on a node. */
-export function createRunDirOption(): Option {
-  return new Option('--run-dir <directory>', "directory that contains the daemon's admin socket")
-    .default('/run/metallb')
-    .env('METALLB_RUN_DIR')
 }

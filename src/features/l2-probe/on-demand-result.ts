@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Defines the result of an on-demand ARP/NDP probe. A speaker sends the probe for `metallb who-has`, and `explain
- * address` evaluates the replies.
+ * Defines the result of an on-demand ARP/NDP probe. A speaker sends the probe for `explain address`, which evaluates
+ * the replies.
  */
 import * as v from 'valibot'
 import { buildFact, type ExplainStep, ON_DEMAND_PROBE_STEP_TITLE } from '../../diagnostics/explain-response.ts'

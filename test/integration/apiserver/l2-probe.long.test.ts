@@ -2,10 +2,9 @@
 /** Tests that the results of L2 probes on a real link reach users through events, `status`, `explain` and `doctor`. */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
-import { execFile, execFileSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { dirname } from 'node:path'
 import { after, before, test } from 'node:test'
-import { parseOnDemandL2ProbeResult } from '../../../src/features/l2-probe/on-demand-result.ts'
 import { deriveMemberlistKey } from '../../../src/gossip/crypto.ts'
 import { buildGratuitousArp, encodeArpFrame } from '../../../src/l2/arp.ts'
 import { parseIp } from '../../../src/net/ip.ts'
@@ -70,14 +69,6 @@ test("status, explain and doctor report an external host that responds for a Ser
   )
   assert.equal(await waitForCliOutput(new RegExp(message), 'explain', 'service', 'default/web'), 1)
   assert.equal(await waitForCliOutput(new RegExp(`✗ ARP/NDP replies: .*${message}`), 'doctor'), 1)
-  const runWhoHas = (node: NodeName) =>
-    execFileSync(LAUNCHER, ['who-has', address, '--run-dir', fixture.getRunDirectory(node)], { encoding: 'utf8' })
-  assert.equal(runWhoHas('node-1'), '{"instead":"node-2"}\n', 'the owner cannot receive its own reply')
-  const replies = parseOnDemandL2ProbeResult(runWhoHas('node-2'))
-  assert.deepEqual(
-    [replies?.node, replies?.nodes, replies?.externalHosts],
-    ['node-2', ['node-1'], [fixture.client.config.mac]],
-  )
   await fixture.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
   await waitForCliOutput(/SERVICES 1 Announced LAYER 2 1 verified by ARP\/NDP/, 'status')
   await waitForCliOutput(/announced by node-1, verified by ARP\/NDP/, 'explain', 'service', 'default/web')

@@ -1,14 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Starts dhcpcd, systemd-networkd and keepalived on test hosts, and sends address probes through a speaker. */
-import assert from 'node:assert/strict'
+/** Starts dhcpcd, systemd-networkd and keepalived on test hosts, and sends a speaker's address probes. */
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import {
-  type OnDemandL2ProbeResult,
-  parseOnDemandL2ProbeResult,
-} from '../../../src/features/l2-probe/on-demand-result.ts'
-import { buildOnDemandL2ProbeRequest } from '../../../src/server/admin-commands.ts'
-import { sendLocalCommand } from '../../../src/server/admin-socket-client.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
@@ -74,16 +67,14 @@ export async function waitForIp(
   await pollUntil(async () => (await read()).includes(text) || undefined, describe, TIMEOUT_MS)
 }
 
-/** Makes the speaker of the node probe an address, as `explain address` does. */
+/** Sends a speaker's probes from a node. Returns the MAC addresses that reply for each target, or null if it is skipped. */
 export async function probeFrom(
   fixture: FailoverFixture,
-  node: string,
-  address: string,
-): Promise<OnDemandL2ProbeResult> {
-  const speaker = { component: 'speaker', runDirectory: fixture.getRunDirectory(node) } as const
-  const replies = parseOnDemandL2ProbeResult(await sendLocalCommand(speaker, buildOnDemandL2ProbeRequest(address)))
-  assert.ok(replies, `the speaker of ${node} has not probed ${address}`)
-  return replies
+  node: Readonly<{ name: string; address: string }>,
+  targets: readonly string[],
+): Promise<readonly (readonly string[] | null)[]> {
+  const script = join(import.meta.dirname, 'send-address-probes.ts')
+  return JSON.parse(await fixture.host(node.name).run([process.execPath, script, node.address, ...targets]))
 }
 
 function writeConfig(fixture: FailoverFixture, name: string, lines: readonly string[]): string {

@@ -27,6 +27,7 @@ const ROUNDS = Number(process.env['METALLB_PROBE_ROUNDS'] ?? 2)
 /** Only the first node runs a speaker. The others are Nodes too, so the speaker probes them when it starts alone. */
 const [NODE, DHCPCD, NETWORKD] = ['node-1', 'node-2', 'node-3']
 const [NODE_ADDRESS, DHCPCD_ADDRESS, NETWORKD_ADDRESS] = ['192.168.1.11', '192.168.1.12', '192.168.1.13']
+const PROBER = { name: NODE, address: NODE_ADDRESS }
 const GATEWAY = '192.168.1.1'
 const GATEWAY_6 = 'fe80::1'
 /** A secondary address, a /32, a primary address in a narrower subnet, and the only address in its subnet. */
@@ -72,8 +73,7 @@ async function startCapture(fixture: FailoverFixture): Promise<LoggedProcess> {
 }
 
 async function probeAll(fixture: FailoverFixture, addresses: readonly string[]): Promise<void> {
-  for (let round = 0; round < ROUNDS; round++)
-    await Promise.all(addresses.map((entry) => probeFrom(fixture, NODE, entry)))
+  for (let round = 0; round < ROUNDS; round++) await probeFrom(fixture, PROBER, addresses)
 }
 
 /** Fails if a host has a neighbour entry whose MAC address is not that of the expected host. Returns the number of entries. */
@@ -124,8 +124,7 @@ test("the speaker's probes and announcements cost no host an address, route or V
   await runIp(fixture, 'client', `address add ${TENTATIVE}/64 dev eth0`)
   await probeAll(fixture, [TENTATIVE, DHCPCD_ADDRESS, NETWORKD_ADDRESS, '192.168.1.40', '203.0.113.7'])
   await waitForIp(fixture, 'client', ['-6 address show dev eth0 -tentative', TENTATIVE])
-  assert.deepEqual((await probeFrom(fixture, NODE, DHCPCD_ADDRESS)).nodes, [DHCPCD])
-  assert.equal((await probeFrom(fixture, NODE, NODE_ADDRESS)).isSkipped, true)
+  assert.deepEqual(await probeFrom(fixture, PROBER, [DHCPCD_ADDRESS, NODE_ADDRESS]), [[fixture.getMac(DHCPCD)], null])
   const launcher = ['env', `METALLB_ML_BIND_ADDR=${NODE_ADDRESS}`, join(import.meta.dirname, '../../../bin/metallb')]
   await assert.rejects(
     fixture.host(NODE).run([...launcher, 'probe-address', `${DHCPCD_ADDRESS}:80`, '--for', '1']),
@@ -182,7 +181,7 @@ test('the speaker reports a Linux router with proxy ARP and its default delay as
   await speaker.waitForLog('"event":"proxyArp"', TIMEOUT_MS)
   // Each of these takes as long as a probe that could still confirm a conflict.
   for (const address of generateServiceAddresses(3))
-    assert.deepEqual((await probeFrom(fixture, NODE, address)).externalHosts, [])
+    assert.deepEqual(await probeFrom(fixture, PROBER, [address]), [[fixture.getMac('visitor')]])
   assert.match(
     listProbeWarnings(fixture, NODE).join('\n'),
     new RegExp(`^proxyArp host ${fixture.getMac('visitor')} [^\n]+$`),
