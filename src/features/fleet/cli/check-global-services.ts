@@ -4,6 +4,7 @@
  * address in several clusters. Reports nothing if the manifests contain no pools.
  */
 
+import * as v from 'valibot'
 import { adoptFindingCode } from '../../../diagnostics/finding.ts'
 import {
   buildLintWarning,
@@ -13,8 +14,8 @@ import {
 } from '../../../diagnostics/lint/lint-context.ts'
 import type { Problem } from '../../../lib/config-problem.ts'
 import { buildObjectKey, getObjectKey, type KubeObject } from '../../../lib/kube-object.ts'
-import { getNestedString } from '../../../lib/unstructured.ts'
 import { MULTI_CLUSTER_POOL_ANNOTATION } from '../../../model/fleet/fleet-annotations.ts'
+import { ServiceSpecFields } from '../../../model/object-schemas.ts'
 import type { IPAddressPoolSpec } from '../../../model/resources.generated.ts'
 import { formatIp, type Ip } from '../../../net/ip.ts'
 import type { GlobalService } from '../policy/global-service.ts'
@@ -51,7 +52,7 @@ export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
  * LoadBalancer Service are reported separately by `checkAddressRequests`.
  */
 function checkMemberService(service: GlobalService, member: KubeObject | null): MemberProblem | null {
-  const type = getNestedString(member?.spec, 'type') || 'ClusterIP'
+  const type = v.parse(ServiceSpecFields, member?.spec).type || 'ClusterIP'
   if (member && type === 'LoadBalancer') return null
   const unassigned = { type, ips: [], allocationError: null, notAnnouncedReason: null, probeAt: [], ports: [] }
   return checkLocalMember(service, { member: member && unassigned, endpoints: 0 })

@@ -50,6 +50,7 @@ type FailoverRun = FailoverTarget &
   }>
 
 const DEFAULT_MAX_GAP_MS = 10_000
+const LABEL_COLUMNS = 11
 /** How long the requests are observed in a steady state: before the test, after the failover and after the recovery. */
 const OBSERVATION_MS = 3000
 /** Time that the Pods get to terminate, in addition to the longest acceptable gap. */
@@ -113,7 +114,7 @@ async function measureFailover(run: FailoverRun, sampler: RequestSampler): Promi
   const during = await sampler.summarize(scaledDownMs, restoredMs)
   const phases = { before, [`without ${status.cluster}`]: during, afterwards }
   for (const [label, summary] of Object.entries(phases))
-    io.print(`${label.padEnd(11)} ${formatRequestSummary(summary)}`)
+    io.print(`${label.padEnd(LABEL_COLUMNS)} ${formatRequestSummary(summary)}`)
   const failures = [
     ...(outage.value ? [] : ['no other cluster took over']),
     ...(hasRecovered ? [] : [`cluster ${status.cluster} did not recover`]),

@@ -5,6 +5,7 @@ import { SimClock } from '../../../../test/framework/fake/clock.ts'
 import { ScriptedKubeApi } from '../../../../test/framework/fake/scripted-api.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../../lib/kube-object.ts'
 import { createLog } from '../../../lib/log.ts'
+import { ALL_GLOBAL_SERVICES } from '../policy/global-service.ts'
 import { LocalClusterCache } from './local-cluster-cache.ts'
 
 const KEY = 'default/demo'
@@ -12,7 +13,7 @@ const KEY = 'default/demo'
 function createFixture(responses: readonly object[] = []) {
   const api = new ScriptedKubeApi()
   api.responses.push(...responses)
-  const changed: (string | null)[] = []
+  const changed: string[] = []
   const clock = new SimClock()
   const cache = new LocalClusterCache({ api, clock, log: createLog('none'), onChange: (key) => changed.push(key) })
   return { cache, api, clock, changed }
@@ -98,7 +99,7 @@ test('LocalClusterCache reports a change when a Node becomes unreachable, but no
   changed.length = 0
   cache.applyEvents([buildAppliedEvent(buildObject('Node', 'n1', { status: { addresses, conditions: [] } }))], false)
   cache.applyEvents([buildAppliedEvent(buildObject('Node', 'n1', { status: { addresses, conditions } }))], false)
-  assert.deepEqual(changed, [null])
+  assert.deepEqual(changed, [ALL_GLOBAL_SERVICES])
 })
 
 test('the fleet controller treats the addresses of a local Node as protected until the Node is deleted', () => {

@@ -141,6 +141,7 @@ function mergeRecordSets([first, ...others]: readonly DnsRecordSet[]): readonly 
 /** Returns the SOA record of a new zone. The server increments its serial number. */
 export function buildSoaRecord(zone: string, { nameServers: [first] }: FleetDnsConfig): DnsRecordSet {
   const host = first ? formatNameServerHostname(first, zone) : zone
+  // Refresh, retry, expire and negative TTL in seconds (RFC 1035 §3.3.13). Only secondaries would use the first three.
   const times = ['3600', '600', '604800', String(NEGATIVE_TTL_SECONDS)]
   const content = [`${host}.`, `hostmaster.${zone}.`, '0', ...times].join(' ')
   return { name: `${zone}.`, type: 'SOA', ttlSeconds: NAME_SERVER_TTL_SECONDS, contents: [content] }

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines how often the status of a GlobalService is refreshed, and when readers consider it stale. */
-import { getNestedString } from '../../../lib/unstructured.ts'
+
+import * as v from 'valibot'
+import type { GlobalServiceStatus } from '../../../model/resources.generated.ts'
+import { type EntriesOf, lenientObject, RawText } from '../../../model/schema.ts'
 import type { GlobalServiceSummary } from './status-response.ts'
 
 export const HEARTBEAT_PERIOD_MS = 30_000
@@ -9,6 +12,8 @@ export const HEARTBEAT_PERIOD_MS = 30_000
  * load.
  */
 export const MIN_HEARTBEAT_GAP_MS = 1000
+
+const Status = lenientObject({ lastHeartbeatTime: RawText } satisfies EntriesOf<GlobalServiceStatus>)
 
 /**
  * Returns when a GlobalService's stored status was last written, if that was more than three heartbeat periods ago. The
@@ -19,7 +24,7 @@ export function findStaleStatus(
   globalServiceCount: number,
   nowMs: number,
 ): Pick<GlobalServiceSummary, 'staleSinceMs'> {
-  const writtenMs = Date.parse(getNestedString(status, 'lastHeartbeatTime'))
+  const writtenMs = Date.parse(v.parse(Status, status).lastHeartbeatTime)
   const periodMs = Math.max(HEARTBEAT_PERIOD_MS, globalServiceCount * MIN_HEARTBEAT_GAP_MS)
   return nowMs - writtenMs > 3 * periodMs ? { staleSinceMs: writtenMs } : {}
 }

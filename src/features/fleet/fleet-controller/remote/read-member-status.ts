@@ -36,45 +36,53 @@ export type RemoteMemberStatuses = Readonly<{
  */
 export function readRemoteMemberStatuses(
   { remotes, allowlist }: Readonly<{ remotes: RemoteClusterReader; allowlist: RemoteAddressAllowlist }>,
-  { key, fingerprints, shared, addresses: lastKnown }: MemberQuery,
+  query: MemberQuery,
   clusters: readonly string[],
 ): RemoteMemberStatuses {
   const remoteStatuses = new Map<string, MemberClusterStatus>()
   const unconfirmed = new Map<string, MemberClusterStatus>()
   const problems = new Map<string, MemberProblem>()
-  const places = new Map<string, readonly string[]>()
+  const probeAddresses = new Map<string, readonly string[]>()
   const addresses = new Map<string, readonly Ip[]>()
   for (const name of clusters) {
     const cluster = remotes.get(name)
-    const copy = cluster?.getGlobalService(key)
-    const status = copy?.status ?? null
-    const isWrongCluster = status !== null && status.report.cluster !== name
-    const access =
-      remotes.getProblem(name) ?? (isWrongCluster ? buildWrongClusterProblem(name, status.report.cluster) : null)
-    const hasValidStatus = status && !isWrongCluster
+    const copy = cluster?.getGlobalService(query.key)
+    const status = copy?.status?.report.cluster === name ? copy.status : null
     // Once the GlobalService is deleted there, its address may have been assigned to another Service.
-    const isDeleted = cluster?.isAlive === true && !copy
-    const reported = hasValidStatus
+    const lastKnown = cluster?.isAlive && !copy ? [] : (query.addresses.get(name) ?? [])
+    const reported = status
       ? { probeAddresses: status.probeAt, addresses: status.addresses.get(name) ?? [] }
-      : { probeAddresses: [], addresses: (!isDeleted && lastKnown.get(name)) || [] }
-    const allowed = filterAllowedAddresses({ cluster: name, shared, ...reported }, allowlist)
-    places.set(name, allowed.probeAddresses)
+      : { probeAddresses: [], addresses: lastKnown }
+    const allowed = filterAllowedAddresses({ cluster: name, shared: query.shared, ...reported }, allowlist)
+    probeAddresses.set(name, allowed.probeAddresses)
     addresses.set(name, allowed.addresses)
-    const statuses = cluster?.isStatusConfirmed(key) ? remoteStatuses : unconfirmed
-    if (hasValidStatus && cluster?.isAlive) statuses.set(name, status)
-    if (!access && !cluster?.isAlive) continue // The connection has only just been created.
-    const violation = access ? null : allowed.violation
-    const problem =
-      violation ??
-      checkRemoteMember(name, {
-        accessProblem: access,
-        reportedProblem: status?.problems.get(name) ?? null,
-        differences: copy ? diffSpecFingerprints(fingerprints, copy.fingerprints) : null,
-        clockSkewMs: cluster?.clockSkewMs ?? 0,
-      })
+    if (status && cluster?.isAlive) {
+      const statuses = cluster.isStatusConfirmed(query.key) ? remoteStatuses : unconfirmed
+      statuses.set(name, status)
+    }
+    const problem = findMemberProblem(name, { ...query, violation: allowed.violation }, remotes)
     if (problem) problems.set(name, problem)
   }
-  return { remoteStatuses, unconfirmed, problems, probeAddresses: places, addresses }
+  return { remoteStatuses, unconfirmed, problems, probeAddresses, addresses }
+}
+
+/** Returns the most important problem of a remote member. `violation` names an address that the allowlist rejects. */
+function findMemberProblem(
+  name: string,
+  { key, fingerprints, violation }: MemberQuery & Readonly<{ violation: MemberProblem | null }>,
+  remotes: RemoteClusterReader,
+): MemberProblem | null {
+  const cluster = remotes.get(name)
+  const copy = cluster?.getGlobalService(key)
+  const accessProblem = remotes.getProblem(name) ?? checkClusterName(name, copy?.status?.report.cluster ?? name)
+  if (!accessProblem && !cluster?.isAlive) return null // The connection has only just been created.
+  if (!accessProblem && violation) return violation
+  return checkRemoteMember(name, {
+    accessProblem,
+    reportedProblem: copy?.status?.problems.get(name) ?? null,
+    differences: copy ? diffSpecFingerprints(fingerprints, copy.fingerprints) : null,
+    clockSkewMs: cluster?.clockSkewMs ?? 0,
+  })
 }
 
 /** Returns the copies of the GlobalService `namespace/name` in all remote clusters, including those that cannot be read now. */
@@ -91,7 +99,8 @@ export function listRemoteGlobalServiceCopies(
   })
 }
 
-function buildWrongClusterProblem(name: string, found: string): MemberProblem {
+function checkClusterName(name: string, found: string): MemberProblem | null {
+  if (found === name) return null
   const message = `the kubeconfig of cluster ${name} points to a cluster that identifies itself as ${found}; correct the Secret, or --cluster in that cluster`
   return { code: 'badKubeconfig', message }
 }

@@ -11,6 +11,7 @@ import { OperationalError } from '../../../../lib/errors.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../../../lib/kube-object.ts'
 import { getNestedString } from '../../../../lib/unstructured.ts'
 import { KUBECONFIG_SECRET_CLUSTER_LABEL, NAME_SERVER_ANNOTATION } from '../../../../model/fleet/fleet-objects.ts'
+import { ALL_GLOBAL_SERVICES } from '../../policy/global-service.ts'
 import { isValidClusterName } from '../../policy/global-service-status-codec.ts'
 import type { MemberProblem } from '../../policy/member-problems.ts'
 import { RemoteCluster, type RemoteClusterOptions } from './remote-cluster.ts'
@@ -119,7 +120,7 @@ export class RemoteClusterManager {
     const [secret] = secrets.toSorted((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1))
     if (!secret) {
       this.#drop(cluster)
-      return this.#options.onChange(null)
+      return this.#options.onChange(ALL_GLOBAL_SERVICES)
     }
     const text = getNestedString(secret['data'], KUBECONFIG_KEY)
     const source = `${secret.metadata.name} ${text}`
@@ -132,7 +133,7 @@ export class RemoteClusterManager {
     }
     this.#connections.set(cluster, connection)
     connection.nameServer = secret.metadata.annotations[NAME_SERVER_ANNOTATION] ?? ''
-    if (connection.source === source) return this.#options.onChange(null)
+    if (connection.source === source) return this.#options.onChange(ALL_GLOBAL_SERVICES)
     connection.source = source
     const kubeconfig = Buffer.from(text, 'base64').toString()
     runInBackground(
@@ -153,7 +154,7 @@ export class RemoteClusterManager {
       const access = await parseKubeconfig(secret.kubeconfig, `Secret ${secret.name}`)
       if (!isCurrent()) return
       const namespace = access.namespace === DEFAULT_NAMESPACE ? this.#options.namespace : access.namespace
-      const onChange = (service: string | null) => this.#onClusterChange(connection, service)
+      const onChange = (service: string) => this.#onClusterChange(connection, service)
       created = new RemoteCluster({ ...this.#options, name: cluster, access, namespace, onChange })
       connection.secretProblem = null
     } catch (error) {
@@ -163,10 +164,10 @@ export class RemoteClusterManager {
     }
     connection.next?.close()
     connection.next = created
-    this.#onClusterChange(connection, null)
+    this.#onClusterChange(connection, ALL_GLOBAL_SERVICES)
   }
 
-  #onClusterChange(connection: ClusterConnection, service: string | null): void {
+  #onClusterChange(connection: ClusterConnection, service: string): void {
     if (connection.next && (connection.next.isAlive || !connection.current?.isAlive)) {
       connection.current?.close()
       connection.current = connection.next

@@ -5,6 +5,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
+import type { V1LeaseSpec } from '@kubernetes/client-node'
 import * as v from 'valibot'
 import { KubeError, type KubeRequest } from '../../../../kube/api.ts'
 import { GLOBAL_SERVICES, IP_ADDRESS_POOLS, LEASES } from '../../../../kube/api-resources.ts'
@@ -19,7 +20,20 @@ import { type KubeObject, type ObjectWatchEvent } from '../../../../lib/kube-obj
 import type { Log } from '../../../../lib/log.ts'
 import { VERSION } from '../../../../lib/version.ts'
 import { MULTI_CLUSTER_POOL_ANNOTATION } from '../../../../model/fleet/fleet-annotations.ts'
-import { firstValidStrings, lenientObject, RawList, RawObject, RawText, RawValue } from '../../../../model/schema.ts'
+import type {
+  GlobalServiceSpec,
+  GlobalServiceStatus,
+  IPAddressPoolSpec,
+} from '../../../../model/resources.generated.ts'
+import {
+  type EntriesOf,
+  firstValidStrings,
+  lenientObject,
+  RawList,
+  RawObject,
+  RawText,
+  RawValue,
+} from '../../../../model/schema.ts'
 import {
   CLUSTER_LIVENESS_TIMEOUT_MS,
   createClusterLiveness,
@@ -29,6 +43,7 @@ import {
   type RemoteLeaderLeaseReadResult,
   updateClusterLiveness,
 } from '../../policy/cluster-liveness.ts'
+import { ALL_GLOBAL_SERVICES } from '../../policy/global-service.ts'
 import {
   type MemberClusterStatus,
   parseGlobalServiceStatus,
@@ -89,18 +104,20 @@ export type RemoteClusterOptions = Readonly<{
   namespace: string
   clock: Clock
   log: Log
-  /** Called when the GlobalService `namespace/name` changes, or with null if anything may have changed. */
-  onChange(service: string | null): void
+  /** Called with the `namespace/name` of a GlobalService that has changed, or with ALL_GLOBAL_SERVICES. */
+  onChange(service: string): void
 }>
 
-const LeaderLease = lenientObject({ spec: lenientObject({ acquireTime: RawText, renewTime: RawText }) })
+const LeaderLease = lenientObject({
+  spec: lenientObject({ acquireTime: RawText, renewTime: RawText } satisfies EntriesOf<V1LeaseSpec>),
+})
 const PoolSpec = lenientObject({
   addresses: firstValidStrings((text) => (text.length <= MAX_RANGE_LENGTH ? text : undefined), MAX_RANGES_PER_POOL),
-})
-const GlobalServiceSpec = lenientObject({ hostnames: RawList })
+} satisfies EntriesOf<IPAddressPoolSpec>)
+const SpecHostnames = lenientObject({ hostnames: RawList } satisfies EntriesOf<GlobalServiceSpec>)
 /** The spec of a GlobalService after `trimRemoteObject`. */
 const TrimmedSpec = lenientObject({ fingerprints: RawObject, named: RawValue })
-const LeaderStatus = lenientObject({ leaderSince: RawText })
+const LeaderStatus = lenientObject({ leaderSince: RawText } satisfies EntriesOf<GlobalServiceStatus>)
 
 /** Connection to one remote cluster, with its liveness and a cache of its GlobalServices and pools. */
 export class RemoteCluster {
@@ -320,7 +337,7 @@ export class RemoteCluster {
     if (state === this.#state) return
     this.#state = state
     for (const key of this.#globalServices.keys()) this.#confirm(key)
-    this.#notify(null)
+    this.#notify(ALL_GLOBAL_SERVICES)
   }
 
   /**
@@ -361,13 +378,13 @@ export class RemoteCluster {
     else this.#pools.set(name, object)
     // The status of a pool changes with each allocation, so status-only updates are ignored.
     if (!isDeleted && isDeepStrictEqual(extractComparedFields(before), extractComparedFields(object))) return
-    this.#notify(null)
+    this.#notify(ALL_GLOBAL_SERVICES)
     if (isDeleted || v.parse(PoolSpec, object.spec).addresses.length < MAX_RANGES_PER_POOL) return
     const message = `pool ${name} of cluster ${this.#options.name} has more than ${MAX_RANGES_PER_POOL - 1} ranges; the rest are not checked for overlaps with the local pools`
     this.#options.log.warn(message, { details: { cluster: this.#options.name } })
   }
 
-  #notify(service: string | null): void {
+  #notify(service: string): void {
     if (!this.#closing.signal.aborted) this.#options.onChange(service)
   }
 }
@@ -387,8 +404,7 @@ export function trimRemoteObject(object: KubeObject): KubeObject | null {
     annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true' ? { [MULTI_CLUSTER_POOL_ANNOTATION]: 'true' } : {}
   const trimmed = { apiVersion, kind, metadata: { namespace, name, resourceVersion, labels: {}, annotations: shared } }
   if (kind === GLOBAL_SERVICES.kind) {
-    const hasNames =
-      v.parse(GlobalServiceSpec, spec).hostnames.length > 0 && JSON.stringify(spec).length <= MAX_SPEC_LENGTH
+    const hasNames = v.parse(SpecHostnames, spec).hostnames.length > 0 && JSON.stringify(spec).length <= MAX_SPEC_LENGTH
     return {
       ...trimmed,
       spec: { fingerprints: computeSpecFingerprints(object), ...(hasNames && { named: spec }) },
