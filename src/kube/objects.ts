@@ -81,6 +81,11 @@ export function createObject<T>(api: Api, resource: ApiResource<T>, { object, ..
   return send<T>(api, { ...buildRequest('POST', resource, options), body: addTypeMeta(resource, object) })
 }
 
+/** Replaces an object, unless its resourceVersion has changed, and returns the new one. */
+export function updateObject<T>(api: Api, resource: ApiResource<T>, { object, ...options }: ObjectOptions & Content) {
+  return send<T>(api, { ...buildRequest('PUT', resource, options), body: addTypeMeta(resource, object) })
+}
+
 /** Patches an object and returns the new one. The default `contentType` is a JSON merge patch (RFC 7386). */
 export function patchObject<T>(
   api: Api,
