@@ -5,13 +5,7 @@ import type { CommandIo } from './command-context.ts'
 import { formatStructuredOutput } from './structured-output.ts'
 import { wrapText } from './terminal.ts'
 
-/** The options of the commands that can also query a daemon on this host. */
-export type DiagnosticOptions = Readonly<{
-  output: string
-  verbose?: boolean
-  /** The directory of the local daemon's admin socket, or undefined to read from the API server. */
-  runDir?: string | undefined
-}>
+export type DiagnosticOptions = Readonly<{ output: string; verbose?: boolean }>
 
 export type DiagnosticOutput = Readonly<{
   /** The result for the structured formats. */

@@ -18,7 +18,7 @@ type Context = FakeCommandContext
 async function queryUi<T>(context: Context, query: (data: UiData) => Promise<T>): Promise<T> {
   const { promise, resolve } = Promise.withResolvers<T>()
   await context.run(async () => {
-    resolve(await query(await openUiData(context, { runDir: undefined, isLive: true })))
+    resolve(await query(await openUiData(context, { isLive: true })))
     return 0
   })
   return await promise

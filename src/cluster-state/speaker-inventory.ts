@@ -61,11 +61,6 @@ export class SpeakerInventory {
     return (await this.#get(this.#hasResult ? maxAgeMs : CACHE_TTL_MS)).running
   }
 
-  /** Returns the speakers and the Pods of all components. Throws KubeError. */
-  read(): Promise<Inventory> {
-    return this.#get(CACHE_TTL_MS)
-  }
-
   #get(maxAgeMs: number): Promise<Inventory> {
     const nowMs = this.#options.clock.monotonicMs()
     if (!this.#cached || nowMs - this.#fetchedAtMs >= maxAgeMs) {

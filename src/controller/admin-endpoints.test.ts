@@ -39,7 +39,6 @@ async function createFixture(...objects: readonly KubeObject[]) {
     view: controller.view,
     history,
     leader: () => 'controller-1',
-    clock: systemClock,
   })
   const metrics = new MetricRegistry()
   registerK8sClientMetrics(metrics, controller.view)

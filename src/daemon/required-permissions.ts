@@ -35,7 +35,6 @@ const listControllerRules = (webhookSecret: string): Rules => ({
     { verbs: 'list watch', resources: 'namespaces' },
     { verbs: 'patch', resources: 'services/status' },
     { verbs: 'list', resources: 'events endpointslices.discovery.k8s.io servicecidrs.networking.k8s.io' },
-    { verbs: 'list', resources: 'globalservices.fleet.metallb.io' },
     {
       verbs: 'list watch patch',
       resources: 'validatingwebhookconfigurations.admissionregistration.k8s.io',

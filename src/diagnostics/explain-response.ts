@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Defines the JSON response of `/api/v1/explain?kind=service&name=default/web`, which explains the state of one
+ * Defines the result of `metallb explain`, which explains the state of one
  * Service, address, pool, peer or node.
  */
 import { formatList } from '../model/message-format.ts'

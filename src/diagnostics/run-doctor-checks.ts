@@ -24,7 +24,7 @@ export type DoctorCheckResult = Readonly<{
   verified?: string
 }>
 
-/** Response of the admin API endpoint `/api/v1/doctor`. The status response contains the same findings. */
+/** The result of `metallb doctor`. The status response contains the same findings. */
 export type DoctorResponse = Readonly<{
   findings: readonly Finding[]
   checks: readonly DoctorCheckResult[]

@@ -18,7 +18,6 @@ export type LocalClientErrorDetails = Readonly<{ code: 'noDaemon' | 'refused' }>
 export type LocalDaemonAddress = Readonly<{ component: string; runDirectory: string }>
 type AdminRequest = Readonly<{ method: string; path: string }>
 
-/** Longer than the 5.5 s that the controller may need to find that its webhooks are unreachable. */
 const TIMEOUT_MS = 10_000
 const MAX_RESPONSE_BYTES = 256 * 2 ** 20
 

@@ -147,7 +147,7 @@ async function fetchExplanation({ kind, name }: UiSelection): Promise<ExplainRes
 async function refreshStatus(): Promise<void> {
   const latest = await (snapshot?.status ?? fetchApi<StatusResponse>('status'))
   const freshness = requireElementById('freshness')
-  freshness.classList.toggle('bad', !latest || (!latest.isLeader && latest.leader !== null))
+  freshness.classList.toggle('bad', !latest)
   if (!latest) {
     const since = status ? ` since ${formatTime(status.at)}` : ''
     freshness.textContent = `✕ No response${since}. If this persists, run kubectl metallb ui again.`
@@ -159,10 +159,8 @@ async function refreshStatus(): Promise<void> {
   if (performance.now() - lastDetailsPollMs >= DETAILS_POLL_INTERVAL_MS) await refreshDetails()
 }
 
-function formatFreshness({ at, isLeader, leader }: StatusResponse): string {
-  if (snapshot) return `Snapshot taken ${formatTime(at)}`
-  const isFollower = !isLeader && leader !== null
-  return `live, ${formatTime(at)}${isFollower ? ' · this controller is not the leader' : ''}`
+function formatFreshness({ at }: StatusResponse): string {
+  return snapshot ? `Snapshot taken ${formatTime(at)}` : `live, ${formatTime(at)}`
 }
 
 /** Refreshes the failover list and the explanation. The previous data is kept if a request fails. */

@@ -68,12 +68,3 @@ test('every metric that an alert queries is listed in docs/metrics.md', () => {
     )
   }
 })
-
-test('a runbook that uses the kubectl plugin also gives the equivalent kubectl exec command', () => {
-  for (const page of listRepoFiles().filter((path) => path.startsWith(RUNBOOKS))) {
-    const text = readRepoFile(page)
-    const [, referenced] = /^kubectl (metallb .+)$/m.exec(text) ?? []
-    if (referenced !== undefined) assert.match(text, /^`kubectl exec .+`$/m, page)
-    assert.equal(/^`kubectl exec .* -- (.+)`$/m.exec(text)?.[1], referenced, page)
-  }
-})

@@ -38,7 +38,7 @@ test('migrate-from-metallb.md verifies that the addresses are unchanged, and hel
   await getPage('help').run('Support bundle')
 })
 
-test('help.md shows the status with and without the plugin, and explains a pending Service', async () => {
+test('help.md shows the status, and explains a pending Service', async () => {
   const page = getPage('help')
   await page.run('Start with the status')
   await fixture.shell.runOrFail('kubectl annotate service web metallb.io/address-pool=defualt')

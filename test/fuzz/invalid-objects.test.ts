@@ -131,7 +131,6 @@ class InMemoryCluster {
       view: this.controller.view,
       history: HISTORY,
       leader: () => null,
-      clock: systemClock,
     })
     assert(JSON.stringify(documents.state()).length > 0)
     return configuration.problems

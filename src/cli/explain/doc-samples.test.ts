@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
@@ -18,7 +19,6 @@ import {
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { explain } from '../../cluster-state/diagnostics/explain.ts'
 import { buildStatusResponse } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
-import { FACTS_WITHOUT_KUBERNETES } from '../../diagnostics/cluster-facts.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { VERSION } from '../../lib/version.ts'
@@ -83,7 +83,7 @@ async function runCommand(command: string): Promise<string> {
   const view = { ...controller.view, listAnnouncers: announcers }
   const speakers = new Map(['worker-1', 'worker-2'].map((name) => [name, { drainsOnCordon: false }]))
   const cluster = {
-    ...FACTS_WITHOUT_KUBERNETES,
+    ...INSTALLED_FACTS,
     speakers: speakers,
     conflicts: [],
     states: [{ metadata: { name: 'speaker-worker-2' }, status: { notAnnounced: [NOT_ANNOUNCED] } }].map(

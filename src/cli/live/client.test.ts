@@ -31,24 +31,24 @@ const ERROR_CASES: Readonly<{ code: KubeErrorCode; status: number; expected: obj
 for (const { code, status, expected } of ERROR_CASES) {
   test(`requestLiveApi reports status ${status} as ${JSON.stringify(expected)}`, async () => {
     const { cluster } = createContext(() => throwStatus(code, status))
-    await assert.rejects(requestLiveApi(cluster, 'status'), { kind: expected })
+    await assert.rejects(requestLiveApi(cluster, 'report'), { kind: expected })
   })
 }
 
 test('requestLiveApi reuses its token, and renews it before it expires', async (t) => {
   t.mock.timers.enable({ apis: ['Date'] })
   const { cluster } = createContext(() => ({}))
-  await requestLiveApi(cluster, 'status')
-  await requestLiveApi(cluster, 'status')
+  await requestLiveApi(cluster, 'report')
+  await requestLiveApi(cluster, 'report')
   assert.equal(cluster.api.writes.length, 1)
   t.mock.timers.tick(590_000)
-  await requestLiveApi(cluster, 'status')
+  await requestLiveApi(cluster, 'report')
   assert.equal(cluster.api.writes.length, 2)
 })
 
 test('concurrent calls of requestLiveApi share one token, because a controller reviews only four at a time', async () => {
   const { cluster } = createContext(() => ({}))
-  await Promise.all(Array.from({ length: 6 }, () => requestLiveApi(cluster, 'status')))
+  await Promise.all(Array.from({ length: 6 }, () => requestLiveApi(cluster, 'report')))
   assert.equal(cluster.api.writes.length, 1)
 })
 

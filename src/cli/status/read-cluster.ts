@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Computes the responses of `status` and `doctor` from API objects, with the same code as the controller. */
+/** Computes the responses of `status` and `doctor` from API objects. */
 
 import {
   buildDoctorResponse,
@@ -48,7 +48,7 @@ export type ReadOptions = Readonly<{
   reportsMissingCrds?: boolean
 }>
 
-/** The finding that the CLI adds to those of the shared checks, which a controller cannot make about itself. */
+/** The finding that no controller holds the Lease. */
 export const NO_LEADER_FINDING: Finding = {
   code: 'noLeader',
   severity: 'error',

@@ -30,7 +30,7 @@ import type { Inventory } from '../speaker-inventory.ts'
 
 export type ListScope = Readonly<{ namespace?: string; fieldSelector?: string }>
 
-/** Lists the objects of an input, or returns null if that fails. The CLI records why, and a controller limits the time. */
+/** Lists the objects of an input, or returns null if that fails. */
 export type InputLister = <T>(
   input: DiagnosticInput,
   resource: ApiResource<T>,
@@ -61,15 +61,14 @@ export async function listUncachedObjects(
   return { globalServices, serviceCidrs, configurationStates, sessionStates, conflictEvents }
 }
 
-/** Returns the part of `ClusterFacts` that follows from listed objects. A controller may not list `workloads`. */
+/** Returns the part of `ClusterFacts` that follows from listed objects. */
 export function parseListedFacts(
-  objects: UncachedObjects & Readonly<{ workloads?: readonly Workload[] }>,
+  objects: UncachedObjects & Readonly<{ workloads: readonly Workload[] }>,
   inventory: Inventory | null,
   nowMs: number,
 ) {
-  const { workloads = [], conflictEvents } = objects
+  const { workloads, conflictEvents } = objects
   return {
-    hasKubernetes: true,
     speakers: inventory?.running ?? null,
     notRunningSpeakers: inventory?.notRunning ?? null,
     rollout: inventory && {

@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
@@ -10,7 +11,6 @@ import {
   buildNodeObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { FACTS_WITHOUT_KUBERNETES } from '../../diagnostics/cluster-facts.ts'
 import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
@@ -46,7 +46,7 @@ const CASES = [
   },
 ]
 
-async function explainService(objects: readonly KubeObject[], cluster = FACTS_WITHOUT_KUBERNETES) {
+async function explainService(objects: readonly KubeObject[], cluster = UNREAD_FACTS) {
   const controller = await startController([
     buildNodeObject('node-1', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.9' }] }),
     ...objects,
@@ -76,7 +76,7 @@ test('explain names the labels that the serviceSelectors of an advertisement req
   const states = [parseConfigurationState({ metadata: { name: 'speaker-node-1' }, status })]
   const advertisement = buildL2Advertisement('two', { serviceSelectors: [{ matchLabels: { app: 'web' } }] })
   const objects = [POOL, advertisement, buildService(appendRemediation(entry).message)]
-  const { findings } = await explainService(objects, { ...FACTS_WITHOUT_KUBERNETES, states })
+  const { findings } = await explainService(objects, { ...UNREAD_FACTS, states })
   assert.match(findings[0]?.message ?? '', /^no match; .* require label app=web on the Service itself/)
 })
 

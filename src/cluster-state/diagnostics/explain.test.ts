@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildBgpAdvertisement,
@@ -12,7 +13,7 @@ import {
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import type { ControllerView } from '../../controller/controller.ts'
-import { FACTS_WITHOUT_KUBERNETES, type SpeakerInterfaceProblems } from '../../diagnostics/cluster-facts.ts'
+import { type SpeakerInterfaceProblems } from '../../diagnostics/cluster-facts.ts'
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { parseSessionRow } from './collect-facts.ts'
@@ -41,7 +42,7 @@ async function runExplain(
   {
     objects = OBJECTS,
     entries = [] as Record<string, string>[],
-    cluster = FACTS_WITHOUT_KUBERNETES,
+    cluster = UNREAD_FACTS,
     announcers = null as ReturnType<ControllerView['listAnnouncers']>,
   } = {},
 ): Promise<ExplainResponse> {
@@ -131,7 +132,7 @@ test('explain shows the capability fallback message of an established BGP sessio
   const objects = [...OBJECTS, buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })]
   const message = 'the peer rejected our OPEN, so it now omits hostname'
   const row = { node: 'node-1', peer: 'tor', router: '10.0.0.1', vrf: '', state: 'Established', bfd: 'N/A', message }
-  const cluster = { ...FACTS_WITHOUT_KUBERNETES, sessions: [row] }
+  const cluster = { ...UNREAD_FACTS, sessions: [row] }
   const [sessions] = listFacts(await runExplain('peer', 'tor', { objects, cluster }))
   assert.deepEqual(sessions, ['Sessions', [`null node-1: Established: ${message}`]])
 })
@@ -146,7 +147,7 @@ test('explain service states how long a peer without BFD keeps a dead node, from
     gracefulRestartTime: '60s',
   }
   const cluster = {
-    ...FACTS_WITHOUT_KUBERNETES,
+    ...UNREAD_FACTS,
     sessions: parseSessionRow({ metadata: { name: 'node-1-tor' }, status }),
   }
   const response = await runExplain('service', 'shop/a', {
@@ -164,7 +165,7 @@ test('explain shows which clusters receive the traffic of a multi-cluster Servic
     buildBgpAdvertisement('wan'),
   ]
   const row = { service: 'shop/a', address: '192.0.2.1', traffic: 'b,c', message: 'a is drained' }
-  const cluster = { ...FACTS_WITHOUT_KUBERNETES, globalServices: [row] }
+  const cluster = { ...UNREAD_FACTS, globalServices: [row] }
   const [, clusters, , layer2, routes] = listFacts(await runExplain('service', 'shop/a', { objects, cluster }))
   assert.deepEqual(clusters, [
     'Clusters',
@@ -195,7 +196,7 @@ test('explain does not expect a cordoned node to announce if its speaker runs wi
     },
   ] as const) {
     const speakers = new Map(['node-1', 'node-2'].map((name) => [name, { drainsOnCordon }]))
-    const cluster = { ...FACTS_WITHOUT_KUBERNETES, speakers: speakers }
+    const cluster = { ...UNREAD_FACTS, speakers: speakers }
     assert.deepEqual(listFacts(await runExplain('service', 'shop/a', { objects, cluster })).at(-1), ['Layer 2', facts])
   }
 })
@@ -274,7 +275,7 @@ for (const { name, winnerFields, links, answering, facts, flags } of SKIPPED_NOD
       ['node-1', { drainsOnCordon: false, links, ...flags }],
       ['node-2', { drainsOnCordon: false, links: {} }],
     ])
-    const cluster = { ...FACTS_WITHOUT_KUBERNETES, speakers: speakers }
+    const cluster = { ...UNREAD_FACTS, speakers: speakers }
     const announcers = new Map([['shop/a', answering ? [{ node: answering, protocol: 'layer2' as const }] : []]])
     const steps = listFacts(await runExplain('service', 'shop/a', { objects, cluster, announcers }))
     assert.deepEqual(
@@ -378,7 +379,7 @@ for (const { kind, name, pools, announcer, isIncluded } of OUTSIDE) {
       parseConfigurationState,
     )
     const announcers = new Map([['shop/a', [{ node: announcer, protocol: 'layer2' } as const]]])
-    const { findings } = await runExplain(kind, name, { cluster: { ...FACTS_WITHOUT_KUBERNETES, states }, announcers })
+    const { findings } = await runExplain(kind, name, { cluster: { ...UNREAD_FACTS, states }, announcers })
     assert.equal(
       findings.some(({ code }) => code === 'poolOutsideNetworks'),
       isIncluded,

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -12,7 +13,7 @@ import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.
 import { Controller } from '../../controller/controller.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildConflictAnnotations } from '../../diagnostics/address-conflict-event.ts'
-import { type ClusterFacts, FACTS_WITHOUT_KUBERNETES } from '../../diagnostics/cluster-facts.ts'
+import { type ClusterFacts } from '../../diagnostics/cluster-facts.ts'
 import { buildServiceFinding } from '../../diagnostics/status-findings.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import { systemClock } from '../../lib/clock.ts'
@@ -50,7 +51,7 @@ async function buildStatus(objects: readonly KubeObject[], overrides: Partial<Cl
     ...common,
   })
   await controller.start()
-  const cluster = { ...FACTS_WITHOUT_KUBERNETES, ...overrides }
+  const cluster = { ...UNREAD_FACTS, ...overrides }
   const status = await buildStatusResponse({ view: controller.view, cluster, leader: LEADER, nowMs: 0 })
   await controller.stop()
   return status

@@ -7,13 +7,12 @@ import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
 import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { FullSnapshot } from '../../diagnostics/checks/check.ts'
-import { NO_KUBERNETES, type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
+import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { listDoctorChecks } from '../../diagnostics/doctor-checks.ts'
 import { formatRemediation, getAffectedObjectNames } from '../../diagnostics/finding.ts'
 import { adoptRootCause } from '../../diagnostics/merge-findings.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
 import {
-  type DoctorCheckResult,
   type DoctorResponse,
   listCaveats,
   listUnknownReasons,
@@ -118,11 +117,6 @@ export async function buildDoctorResponse(
   return { version: VERSION, findings, checks, remarks: [...formatServiceNotes(overview.services), ...remarks] }
 }
 
-/** Without Kubernetes, the inputs that a check lacks do not exist, so the check does not apply. */
-function excuseWithoutKubernetes(check: DoctorCheckResult): DoctorCheckResult {
-  return check.result === 'unknown' ? { ...check, result: 'notApplicable', summary: NO_KUBERNETES } : check
-}
-
 async function collectFindings(sources: StatusSources) {
   const { view, cluster, nowMs } = sources
   const addressConflicts = await findAddressConflicts(view)
@@ -170,7 +164,7 @@ async function collectFindings(sources: StatusSources) {
     overview: snapshot.overview,
     backends,
     findings,
-    checks: cluster.hasKubernetes ? checks : checks.map(excuseWithoutKubernetes),
+    checks,
   }
 }
 

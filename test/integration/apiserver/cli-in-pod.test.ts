@@ -47,8 +47,8 @@ test("connect uses the Pod's token, CA and namespace, unless there is a kubeconf
   assert.equal(connect({}, { ...env, KUBECONFIG: server.kubeconfig }).contextName, 'lab')
 })
 
-const FILE = `${RUN_DIRECTORY}/controller.sock`
-const ABSTRACT = '\0metallb-controller'
+const FILE = `${RUN_DIRECTORY}/speaker.sock`
+const ABSTRACT = '\0metallb-speaker'
 const SOCKET_CASES: readonly Readonly<{
   name: string
   socket: string
@@ -61,7 +61,7 @@ const SOCKET_CASES: readonly Readonly<{
   { name: 'the socket file and KUBECONFIG', socket: FILE, kubeconfigVariable: 'config', isLocal: true },
   { name: 'the socket file and --context', socket: FILE, args: ['--context', 'lab'], isLocal: false },
   { name: 'the socket file, as a kubectl plugin', socket: FILE, program: 'kubectl metallb', isLocal: false },
-  { name: "another daemon's socket file", socket: `${RUN_DIRECTORY}/speaker.sock`, isLocal: false },
+  { name: "another daemon's socket file", socket: `${RUN_DIRECTORY}/fleet.sock`, isLocal: false },
   { name: 'the abstract socket', socket: ABSTRACT, isLocal: true },
   { name: 'the abstract socket and KUBECONFIG', socket: ABSTRACT, kubeconfigVariable: 'config', isLocal: false },
   { name: 'an abstract socket with a longer name', socket: `${ABSTRACT}-2`, isLocal: false },
@@ -75,6 +75,6 @@ for (const { name, socket, program = 'metallb', args = [], kubeconfigVariable = 
     await once(listener, 'listening')
     const command = new Command(program).option('--context <name>').addOption(createLocalDaemonOption())
     command.parse(args, { from: 'user' })
-    assert.equal(findLocalRunDirectory(command, 'controller'), isLocal ? RUN_DIRECTORY : undefined)
+    assert.equal(findLocalRunDirectory(command, 'speaker'), isLocal ? RUN_DIRECTORY : undefined)
   })
 }

@@ -32,8 +32,6 @@ export function createPodNetwork(): void {
 export class ControllerPod {
   readonly address: string
   readonly program: MetallbProcess
-  /** Directory of the controller's admin socket. */
-  readonly runDirectory: string
   readonly #network: ManagedChildProcess
 
   /**
@@ -63,8 +61,7 @@ export class ControllerPod {
     for (const command of ['link set lo up', `address add ${this.address}/24 dev eth0`, 'link set eth0 up']) {
       execFileSync('nsenter', [...within.slice(1), 'ip', ...command.split(' ')])
     }
-    this.runDirectory = join(directory, 'run')
-    const flags = ['--kubeconfig', kubeconfig, '--namespace', 'metallb-system', '--run-dir', this.runDirectory]
+    const flags = ['--kubeconfig', kubeconfig, '--namespace', 'metallb-system', '--run-dir', join(directory, 'run')]
     const podFlags = ['--pod-name', `controller-${number}`, '--log-level=all']
     this.program = new MetallbProcess(['controller', ...flags, ...podFlags, ...args], { wrapperCommand: within })
   }

@@ -33,6 +33,7 @@ const NAMESPACE = 'metallb-system'
 const EXCLUDED = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
 const DAY_MS = 86_400_000
 const MERGE_PATCH = 'application/merge-patch+json'
+const LIVE_PORT = 9120
 const TIMEOUT_MS = 40_000
 
 let server: ApiServer
@@ -47,29 +48,51 @@ before(async () => {
   await client.apply(buildNamespace())
   await applyCrds(client)
   await applyManifests(client, [...readInstallManifests('rbac'), ...readInstallManifests('webhooks')])
+  await applyManifests(
+    client,
+    readInstallManifests().filter(({ kind }) => kind === 'Service'),
+  )
   await createNode(client, 'n1', { address: '192.168.1.11', labels: { ...EXCLUDED, rack: 'r1' } })
   await createNode(client, 'n2', { address: '192.168.1.12', labels: { ...EXCLUDED, rack: 'r2' } })
-  pod = await startController()
-  await setWebhookEndpoints(client, [pod])
+  await startController()
 })
 after(async () => {
   await pod.stop()
   await server.stop()
 })
 
-async function startController(args: readonly string[] = []): Promise<ControllerPod> {
-  const controller = await ControllerPod.start(++started, server.createKubeconfig('controller'), args)
-  await controller.program.waitForLog('ready')
-  return controller
+/** Starts the only controller, and routes the webhooks and the live API to it. */
+async function startController(args: readonly string[] = []): Promise<void> {
+  const flags = [`--secure-port=${LIVE_PORT}`, ...args]
+  pod = await ControllerPod.start(++started, server.createKubeconfig('controller'), flags)
+  await pod.program.waitForLog('leading')
+  await setWebhookEndpoints(client, [pod])
+  await routeLiveApi(`controller-${started}`, pod.address)
+}
+
+/** The API server's proxy needs the Pod, and reads Endpoints or EndpointSlices, depending on its version. */
+async function routeLiveApi(name: string, ip: string): Promise<void> {
+  const spec = { containers: [{ name: 'controller', image: 'none' }] }
+  const object = { apiVersion: 'v1', kind: 'Pod', metadata: { name, namespace: NAMESPACE }, spec }
+  await client.create(object)
+  await client.patchStatus(object, { phase: 'Running', podIP: ip, podIPs: [{ ip }] })
+  const targetRef = { kind: 'Pod', namespace: NAMESPACE, name }
+  const ports = [{ name: 'metricshttps', port: LIVE_PORT }]
+  const metadata = { name: 'controller', namespace: NAMESPACE, labels: { 'kubernetes.io/service-name': 'controller' } }
+  const endpoints = [{ addresses: [ip], targetRef, conditions: { ready: true } }]
+  await applyManifests(client, [
+    { apiVersion: 'v1', kind: 'Endpoints', metadata, subsets: [{ addresses: [{ ip, targetRef }], ports }] },
+    { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, addressType: 'IPv4', endpoints, ports },
+  ])
 }
 
 type CommandResult = Readonly<{ status: number; text: string }>
 
-/** Runs `metallb doctor` against a controller's run directory, as inside its container. */
-async function runDoctor(output: 'table' | 'json', { runDirectory }: ControllerPod = pod): Promise<CommandResult> {
+/** Runs `metallb doctor` as an administrator, who gets a fresh report from the controller. */
+async function runDoctor(output: 'table' | 'json'): Promise<CommandResult> {
   const { promise, resolve } = Promise.withResolvers<CommandResult>()
-  execFile(LAUNCHER, ['doctor', '-o', output, '--run-dir', runDirectory], (error, stdout, stderr) => {
-    resolve({ status: Number(error?.code ?? 0), text: stdout + stderr })
+  execFile(LAUNCHER, ['doctor', '-o', output, '--kubeconfig', server.kubeconfig], (error, stdout, stderr) => {
+    resolve({ status: Number(error?.code ?? 0), text: stdout || stderr })
   })
   return await promise
 }
@@ -77,10 +100,10 @@ async function runDoctor(output: 'table' | 'json', { runDirectory }: ControllerP
 /**
  * Polls `doctor` until it reports findings with this code or, if `isExpected` is false, none. Returns those findings.
  */
-async function waitForFindings(code: string, isExpected: boolean, controllerPod = pod): Promise<readonly unknown[]> {
+async function waitForFindings(code: string, isExpected: boolean): Promise<readonly unknown[]> {
   const end = performance.now() + TIMEOUT_MS
   for (;;) {
-    const { text } = await runDoctor('json', controllerPod)
+    const { text } = await runDoctor('json')
     const all = getNestedList(JSON.parse(text), 'findings')
     const found = all.filter((one) => getNestedString(one, 'code') === code)
     if (found.length > 0 === isExpected) return found
@@ -130,7 +153,7 @@ test('doctor, status and the stale-config metric report an invalid BGPPeer that 
   }
   const invalidPeer = await client.create(buildMetallbObject('BGPPeer', 'odd', spec, 'v1beta2'))
   await waitForFindings('unknownBfdProfile', true)
-  const status = spawnSync(LAUNCHER, ['status', '--run-dir', pod.runDirectory], { encoding: 'utf8' })
+  const status = spawnSync(LAUNCHER, ['status', '--kubeconfig', server.kubeconfig], { encoding: 'utf8' })
   assert.match(status.stdout, /in use, with 1 error, 1 warning\s+BGPPeer odd spec\.bfdProfile: /)
   const metrics = await fetch(`http://${pod.address}:7472/metrics`)
   assert.match(await metrics.text(), /^metallb_k8s_client_config_stale_bool 1$/m)
@@ -253,8 +276,7 @@ test('doctor detects another load balancer that writes the same Services', async
   stopCompetitor.abort()
   await competitor
   await pod.stop()
-  pod = await startController()
-  await setWebhookEndpoints(client, [pod])
+  await startController()
   await waitForFindings('otherLoadBalancer', false)
   await client.delete(buildService('contended'))
 })
@@ -269,14 +291,13 @@ test('doctor detects an externally managed webhook certificate that expires soon
     writeFileSync(join(directory, 'tls.crt'), cert)
   }
   await writeCertificate(5)
-  const other = await startController(['--disable-cert-rotation', '--cert-dir', directory])
-  assert.match(
-    getNestedString((await waitForFindings('certificateExpires', true, other))[0], 'message'),
-    /renew the files in/,
-  )
+  await pod.stop()
+  await startController(['--disable-cert-rotation', '--cert-dir', directory])
+  assert.match(getNestedString((await waitForFindings('certificateExpires', true))[0], 'message'), /renew the files in/)
   await writeCertificate(90)
-  await waitForFindings('certificateExpires', false, other)
-  await other.stop()
+  await waitForFindings('certificateExpires', false)
+  await pod.stop()
+  await startController()
 })
 
 test('doctor exits with status 0 and reports no problem on a healthy cluster', async () => {

@@ -34,7 +34,6 @@ import {
 const PLUGIN_PATH = join(import.meta.dirname, '../../../bin/kubectl-metallb')
 let server: ApiServer
 let controller: MetallbProcess | undefined
-let runDirectory = ''
 
 before(async () => {
   server = await startApiServer()
@@ -42,7 +41,6 @@ before(async () => {
   await applyManifests(server.client, [buildNamespace(), ...buildRbacManifests('metallb-system')])
   await createNode(server.client, 'node-1', { address: '10.0.0.1' })
   controller = await startLeader(server.createKubeconfig('controller'))
-  runDirectory = dirname(String((await controller.waitForLog('listening')).socket))
   await waitForReport('version')
 })
 after(async () => {
@@ -190,14 +188,11 @@ const buildPeer = (name: string, spec: object) =>
 
 const VIEWER = ['--as', 'viewer']
 
-/**
- * Returns the JSON response of a command without its time, and without the controller's history and Pod checks.
- * This cluster has no live API, and the published report is from before the Services were created.
- */
+/** Returns the JSON response of a command, without the parts that depend on the time. */
 async function readResponse(...args: readonly string[]): Promise<unknown> {
   const { out, err } = await run(PLUGIN_PATH, ...args, '-o', 'json')
   assert.notEqual(out, '', err)
-  const { at: _at, history: _history, remarks: _remarks, steps, ...response } = JSON.parse(out)
+  const { at: _at, remarks: _remarks, steps, ...response } = JSON.parse(out)
   return { ...response, steps: steps?.filter(({ title }: ExplainStep) => title !== 'Note' && title !== 'Pods') }
 }
 
@@ -221,14 +216,13 @@ test('the report contains no password, although it describes a BGPPeer with one,
 })
 
 for (const command of ['status', 'doctor', 'explain service default/first']) {
-  test(`${command} gives an administrator and a viewer the same response as the controller`, async () => {
+  test(`${command} gives a viewer the same response as an administrator`, async () => {
     const args = command.split(' ')
-    // The controller may still change a condition, so the comparison counts only if its response is the same afterwards.
+    // The controller may still change a condition, so the comparison counts only if the administrator's response is the same afterwards.
     for (;;) {
-      const expected = await readResponse(...args, '--run-dir', runDirectory)
-      const actual = [await readResponse(...args), await readResponse(...args, ...VIEWER)]
-      if (isDeepStrictEqual(expected, await readResponse(...args, '--run-dir', runDirectory)))
-        return assert.deepEqual(actual, [expected, expected])
+      const expected = await readResponse(...args)
+      const actual = await readResponse(...args, ...VIEWER)
+      if (isDeepStrictEqual(expected, await readResponse(...args))) return assert.deepEqual(actual, expected)
     }
   })
 }

@@ -7,7 +7,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { getNestedString } from '../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
@@ -44,14 +44,12 @@ const [LB_CLASS = ''] = /--lb-class=[^`]+/.exec(GUIDE) ?? []
 let server: ApiServer
 let tap: EthernetTap
 let components: MetallbProcess[] = []
-let runDirectory = ''
 
 async function restartComponents(round: number, ...args: readonly string[]): Promise<void> {
   await Promise.all(components.map((program) => program.stop()))
   const controller = await startPod(server, { program: 'controller', name: `controller-${round}`, port: 9120, args })
   const speaker = await startPod(server, { program: 'speaker', name: `speaker-${round}`, port: 9122, args })
   components = [controller, speaker]
-  runDirectory = dirname(String((await controller.waitForLog(({ socket }) => socket !== undefined)).socket))
   await Promise.all([controller.waitForLog('configuration in use'), speaker.waitForLog('ready')])
 }
 
@@ -104,7 +102,7 @@ async function waitForWarning(name: string, reason: string): Promise<string> {
 }
 
 function runExplain(...args: readonly string[]): string {
-  const { stdout } = spawnSync(LAUNCHER, ['explain', ...args, '--run-dir', runDirectory], { encoding: 'utf8' })
+  const { stdout } = spawnSync(LAUNCHER, ['explain', ...args, '--kubeconfig', server.kubeconfig], { encoding: 'utf8' })
   return stdout.replaceAll(/\s+/g, ' ')
 }
 

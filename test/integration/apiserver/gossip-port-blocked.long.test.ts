@@ -107,13 +107,7 @@ async function waitForNodeWarnings(reason: string, message: string): Promise<voi
 async function waitForCliOutput(command: string, expected: RegExp): Promise<void> {
   const endMs = monotonicMs() + TIMEOUT_MS
   for (;;) {
-    const { stdout, stderr } = await fixture.execInPod(
-      'controller',
-      LAUNCHER,
-      command,
-      '--run-dir',
-      fixture.controllerDirectory,
-    )
+    const { stdout, stderr } = await cluster.run([LAUNCHER, command])
     if (expected.test(stdout.replaceAll(/\s+/g, ' '))) return
     assert.ok(monotonicMs() < endMs, `${command} does not print ${expected}:\n${stdout}${stderr}`)
     await sleep(1000)

@@ -9,8 +9,7 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { copyFileSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
-import type { StatusResponse } from '../../../src/diagnostics/status-response.ts'
-import { formatProblem } from '../../../src/lib/config-problem.ts'
+import { formatProblem, type Problem } from '../../../src/lib/config-problem.ts'
 import { queryLocalDaemon } from '../../../src/server/admin-socket-client.ts'
 import type { ApiClient, Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
@@ -214,15 +213,14 @@ export class GuideClusterFixture {
     const probe = async () => {
       const text = await queryLocalDaemon(
         { component: 'controller', runDirectory: this.#lastControllerRunDirectory },
-        'status',
+        'state',
       ).catch(() => null)
       if (text === null) return undefined
-      const { configured, staleConfig, warnings }: StatusResponse = JSON.parse(text)
-      const errors = [
-        ...staleConfig.flatMap((part) => part.errors),
-        ...warnings.filter(({ severity }) => severity === 'error'),
-      ]
-      errorText = [...staleConfig.map(({ message }) => message), ...errors.map(formatProblem)].join('\n')
+      const { configured, problems }: { configured: boolean; problems: readonly Problem[] } = JSON.parse(text)
+      errorText = problems
+        .filter(({ severity }) => severity === 'error')
+        .map(formatProblem)
+        .join('\n')
       const matches =
         result === 'Valid'
           ? configured && errorText === ''

@@ -8,10 +8,11 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { asRecord } from '../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
-import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
+import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import { buildEndpointSlice } from '../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { GuideClusterFixture } from './guide-fixture.ts'
 import { GuideSpeakerRunner } from './guide-speakers.ts'
 import { readGuideBlock, replaceOrFail } from './guide-text.ts'
@@ -200,10 +201,12 @@ test("1.12: in a guide's setup, when three controllers start, the pending Servic
   assert.equal(await cluster.waitForAddress('test-new-service'), '10.0.100.2')
   assert.equal(await cluster.waitForAddress('test-lb-service'), '192.168.1.100')
   assert.equal(await cluster.waitForAddress('plain'), '10.0.100.1')
-  await cluster.waitForConfigState(
-    'Invalid',
-    'IPAddressPool zone spec.addresses[0]',
-    'the last valid pools stay in use',
+  await cluster.waitForConfigState('Invalid', 'IPAddressPool zone spec.addresses[0]')
+  const readStatus = async () => (await cluster.run([LAUNCHER, 'status', '-o', 'json'])).stdout
+  await pollUntil(
+    async () => (await readStatus()).includes('the last valid pools stay in use') || undefined,
+    readStatus,
+    SLOW_POLLING,
   )
   await cluster.waitForWebhooks()
   await cluster.kubectl('delete', 'ipaddresspool', 'zone', ...SYSTEM)

@@ -36,7 +36,6 @@ const GATEWAY = '192.168.1.1'
 const NAME_SERVER = '192.168.1.2'
 const PRINTER = { address: '192.168.1.3', mac: '02:00:00:00:00:03' }
 const DRY_RUN_APPLY = 'kubectl apply --dry-run=server -f -'
-const RUN_DIRECTORY = createScratchDirectory('controller')
 let fixture: MemberlistFixture
 let controller: MetallbProcess
 
@@ -55,7 +54,7 @@ before(async () => {
     '--namespace',
     'metallb-system',
     '--run-dir',
-    RUN_DIRECTORY,
+    createScratchDirectory('controller'),
   ]
   controller = new MetallbProcess(['controller', ...commonFlags])
   await Promise.all([
@@ -92,7 +91,7 @@ function runShell(command: string, input?: Manifest): string {
   return stdout + stderr
 }
 
-const buildCliCommand = (query: string) => `${LAUNCHER} ${query} -o json --run-dir ${RUN_DIRECTORY}`
+const buildCliCommand = (query: string) => `${LAUNCHER} ${query} -o json 2>/dev/null`
 const queryCli = (query: string): unknown => JSON.parse(runShell(buildCliCommand(query)))
 
 /** Repeats a command until its output matches, because the controller sees a change slightly later than the test. */
@@ -160,8 +159,7 @@ test("a Service keeps an address that is the gateway's, and the command that sta
   const [row] = getNestedList(queryCli('status'), 'services')
   assert.deepEqual([getNestedString(row, 'state'), getNestedList(row, 'addresses')], ['AddressInUse', [GATEWAY]])
   const [, command = ''] = getNestedString(row, 'message').split(': run ')
-  const [copied = ''] =
-    /^ +kubectl .* patch service (?:.*\\\n)*.*/m.exec(runShell(`${LAUNCHER} status --run-dir ${RUN_DIRECTORY}`)) ?? []
+  const [copied = ''] = /^ +kubectl .* patch service (?:.*\\\n)*.*/m.exec(runShell(`${LAUNCHER} status`)) ?? []
   assert.ok(
     getNestedList(queryCli('doctor'), 'findings').some(
       (one) =>

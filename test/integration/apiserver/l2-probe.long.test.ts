@@ -3,7 +3,6 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { dirname } from 'node:path'
 import { after, before, test } from 'node:test'
 import { deriveMemberlistKey } from '../../../src/gossip/crypto.ts'
 import { buildGratuitousArp, encodeArpFrame } from '../../../src/l2/arp.ts'
@@ -12,19 +11,19 @@ import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { buildEndpointSlice, buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
+import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { waitForObject, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
 import { EthernetTap } from '../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { GossipMemberProcess } from '../interop/gossip-member.ts'
 import { formatCondition, SERVICES_PATH, startLeader } from './controller-fixture.ts'
-import { MEMBERLIST_SECRET, MemberlistFixture, NODE_NAMES, type NodeName } from './speaker-memberlist-fixture.ts'
+import { MEMBERLIST_SECRET, MemberlistFixture, NODE_NAMES } from './speaker-memberlist-fixture.ts'
 
 /** Allows for a busy machine. */
 const TIMEOUT_MS = 40_000
 let fixture: MemberlistFixture
 let controller: MetallbProcess
-let directory = ''
 
 before(async () => {
   fixture = await MemberlistFixture.create()
@@ -32,7 +31,6 @@ before(async () => {
   for (const [at, node] of NODE_NAMES.entries())
     await run(['ip', '-n', node, 'address', 'add', `192.0.2.25${at}/24`, 'dev', 'eth0'])
   controller = await startLeader(fixture.server.createKubeconfig('controller'))
-  directory = dirname(String((await controller.waitForLog('listening'))['socket']))
   for (const node of NODE_NAMES) await fixture.startSpeaker(node)
 })
 after(async () => {
@@ -45,7 +43,7 @@ async function waitForCliOutput(expected: RegExp, ...command: readonly string[])
   let printed = ''
   const attempt = () =>
     new Promise<{ status: number | null } | undefined>((resolve) => {
-      const child = execFile(LAUNCHER, [...command, '--run-dir', directory], (_, out, err) => {
+      const child = execFile(LAUNCHER, [...command, '--kubeconfig', fixture.server.kubeconfig], (_, out, err) => {
         printed = (out + err).replaceAll(/\s+/g, ' ')
         resolve(expected.test(printed) ? { status: child.exitCode } : undefined)
       })
@@ -77,7 +75,7 @@ test("status, explain and doctor report an external host that responds for a Ser
 test("doctor only notes a claim from an unknown MAC address just after MetalLB's speaker has left the memberlist", async (t) => {
   // Like MetalLB's speaker, this member has no metadata.
   const key = deriveMemberlistKey(Buffer.from(MEMBERLIST_SECRET))
-  const legacy = await GossipMemberProcess.start(fixture.client, directory, { key })
+  const legacy = await GossipMemberProcess.start(fixture.client, createScratchDirectory('legacy'), { key })
   t.after(() => legacy.kill())
   assert.equal(await legacy.joinAddresses('192.168.1.11', '192.168.1.12'), 2)
   await legacy.leave()

@@ -137,6 +137,8 @@ async function createToken(account: string, audience?: string): Promise<string> 
 async function startReplica(name: 'leader' | 'follower'): Promise<MetallbProcess> {
   await createControllerPod(fixture, name)
   const flags = [...NAMESPACE_FLAGS, `--secure-port=${PORTS[name]}`]
+  // The follower never allocates. Its class only shows whose report a response is.
+  if (name === 'follower') flags.push('--lb-class=example.com/follower')
   const replica = startController(fixture.server.createKubeconfig('controller'), flags, {
     env: { METALLB_POD_NAME: name },
   })
@@ -145,13 +147,14 @@ async function startReplica(name: 'leader' | 'follower'): Promise<MetallbProcess
   return replica
 }
 
-const FOLLOWER: Target = { host: API_SERVER_ADDRESS, port: PORTS.follower, path: '/live/v1/status' }
+const FOLLOWER: Target = { host: API_SERVER_ADDRESS, port: PORTS.follower, path: '/live/v1/report' }
 const SPEAKER_1: Target = { host: '192.168.1.11', port: 9120, path: '/live/v1/nodes/node-1/peers' }
 const API_SERVER: Target = { host: API_SERVER_ADDRESS, port: 6443, path: '/api' }
 
 test("requestLiveApi gives an operator the leader's response, although a follower receives the request", async () => {
   await retry(async () => {
-    assert.deepEqual(await requestLiveApi(connectAs('operator'), 'status', { only: 'isLeader' }), { isLeader: true })
+    const report = await requestLiveApi(connectAs('operator'), 'report', { only: 'loadBalancerClasses' })
+    assert.deepEqual(report, { loadBalancerClasses: [] })
   })
 })
 
@@ -239,8 +242,8 @@ for (const user of ['viewer', 'tenant'] as const) {
   test(`the API server gives a ${user} neither a token nor the proxy`, async () => {
     const cluster = connectAs(user)
     const kind = { code: 'missingPermission', permission: 'create serviceaccounts/token' }
-    await assert.rejects(requestLiveApi(cluster, 'status'), { kind })
-    const path = `/api/v1/namespaces/${namespace}/services/https:controller:metricshttps/proxy/live/v1/status`
+    await assert.rejects(requestLiveApi(cluster, 'report'), { kind })
+    const path = `/api/v1/namespaces/${namespace}/services/https:controller:metricshttps/proxy/live/v1/report`
     await assert.rejects(cluster.api.request({ method: 'GET', path }), /forbidden.*status 403/)
   })
 }
@@ -318,9 +321,7 @@ for (const { name, target, getToken, expected } of TOKEN_CASES) {
 test("a compromised controller receives neither the user's credentials nor a token that the API server accepts", async (t) => {
   t.after(() => routeServiceTo(fixture, 'follower'))
   await routeServiceTo(fixture, 'recorder')
-  await retry(async () =>
-    assert.deepEqual(await requestLiveApi(connectAs('operator'), 'status', { only: 'isLeader' }), {}),
-  )
+  await retry(async () => assert.deepEqual(await requestLiveApi(connectAs('operator'), 'report'), {}))
   const [headers = {}] = recorded
   const credentials = userTokens.get('operator') ?? ''
   assert.equal(await getStatus(API_SERVER, credentials), 200)
@@ -441,5 +442,5 @@ test('top services names the nodes that have the feature off, have no running sp
 
 test('requestLiveApi says that no controller is reachable if the Service has no endpoints', async () => {
   await routeServiceTo(fixture, null)
-  await retry(() => assert.rejects(requestLiveApi(connectAs('operator'), 'status'), { kind: { code: 'noController' } }))
+  await retry(() => assert.rejects(requestLiveApi(connectAs('operator'), 'report'), { kind: { code: 'noController' } }))
 })

@@ -160,10 +160,7 @@ async function repeatAllocationFailure(): Promise<void> {
 }
 
 async function scrape(): Promise<void> {
-  await applyManifests(client, [buildService('shared', {}, { annotations: { 'fleet.metallb.io/rank': '0' } })])
-  const rules = [
-    { nonResourceURLs: ['/metrics', '/api/v1/status', '/api/v1/doctor', '/api/v1/explain'], verbs: ['get'] },
-  ]
+  const rules = [{ nonResourceURLs: ['/metrics', '/api/v1/report'], verbs: ['get'] }]
   await applyManifests(client, [
     { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', metadata: { name: 'scraper' }, rules },
     {
@@ -175,9 +172,7 @@ async function scrape(): Promise<void> {
     },
   ])
   for (const port of [CONTROLLER_PORT, SPEAKER_PORT]) assert.equal(await getHttpStatus(port, '/metrics'), 200)
-  assert.equal(await getHttpStatus(CONTROLLER_PORT, '/api/v1/status'), 200)
-  assert.equal(await getHttpStatus(CONTROLLER_PORT, '/api/v1/doctor'), 200)
-  assert.equal(await getHttpStatus(CONTROLLER_PORT, '/api/v1/explain?kind=service&name=default/web'), 200)
+  assert.equal(await getHttpStatus(CONTROLLER_PORT, '/api/v1/report?refresh=true'), 200)
 }
 
 async function getHttpStatus(port: number, path: string): Promise<number> {

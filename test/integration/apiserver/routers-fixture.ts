@@ -60,7 +60,7 @@ export class RoutersFixture {
   readonly #hosts: ReadonlyMap<string, NetnsHost>
   readonly #routers: ReadonlyMap<RouterName, TestRouter>
   readonly #speakers = new Map<NodeName, MetallbProcess>()
-  readonly controllerDirectory: string
+  readonly #controllerDirectory: string
   #addresses: HostAddresses = {}
 
   constructor(
@@ -71,7 +71,7 @@ export class RoutersFixture {
     this.#hosts = new Map(hosts.map((host) => [host.name, host]))
     this.cluster = cluster
     this.controller = controller.program
-    this.controllerDirectory = controller.directory
+    this.#controllerDirectory = controller.directory
     const buildRouterLocation = (name: RouterName) => ({
       name,
       host: this.host(name),
@@ -215,7 +215,7 @@ export class RoutersFixture {
 
   /** Returns the command line that starts a binary as if in the given Pod. */
   buildPodCommand(pod: NodeName | 'controller', program: string): readonly string[] {
-    const directory = pod === 'controller' ? this.controllerDirectory : getRunDirectory(pod)
+    const directory = pod === 'controller' ? this.#controllerDirectory : getRunDirectory(pod)
     const tool = program === 'vtysh' ? [LAUNCHER, 'vtysh', '--run-dir', directory] : [program]
     return pod === 'controller' ? tool : ['ip', 'netns', 'exec', pod, ...tool]
   }

@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { extractCommands } from '../../conventions/doc-commands.ts'
-import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
+import { type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import type { GuideClusterFixture } from './guide-fixture.ts'
 
@@ -19,20 +19,11 @@ export const FLEET_RUNBOOKS: ReadonlySet<string> = new Set([
   'MetalLBFleetClusterDown.md',
 ])
 
-/** The controller process that runbook commands query, and the directory of its admin socket. */
-export type RunningController = Readonly<{ program: MetallbProcess; runDirectory: string }>
-
 /** Values that a reader substitutes for a runbook's placeholders, such as POOL. */
 export type RunbookPlaceholders = Readonly<Record<string, string>>
 
-const PLUGIN_COMMAND_PREFIX = 'kubectl metallb '
-const EXEC_COMMAND_PATTERN = /^`(kubectl exec .* -- metallb .*)`$/m
-
-/**
- * Selects the commands of docs/runbooks/PAGE.md. With `isWithoutPlugin`, the plugin is not installed and the
- * alternative command is used.
- */
-export type RunbookOptions = Readonly<{ page: string; isWithoutPlugin?: boolean; placeholders?: RunbookPlaceholders }>
+/** Selects the commands of docs/runbooks/PAGE.md. */
+export type RunbookOptions = Readonly<{ page: string; placeholders?: RunbookPlaceholders }>
 
 /**
  * Runs a runbook's commands and returns their combined output. If a command refers to Pods that do not exist, returns
@@ -40,28 +31,24 @@ export type RunbookOptions = Readonly<{ page: string; isWithoutPlugin?: boolean;
  */
 export async function runRunbookCommands(
   cluster: GuideClusterFixture,
-  controller: RunningController,
+  controller: MetallbProcess,
   options: RunbookOptions,
 ): Promise<string> {
-  const { page, isWithoutPlugin = false, placeholders = {} } = options
+  const { page, placeholders = {} } = options
   const text = readFileSync(join(RUNBOOKS_DIRECTORY, `${page}.md`), 'utf8')
-  const execCommand = EXEC_COMMAND_PATTERN.exec(text)?.[1] ?? ''
-  const templates = extractCommands(text).map((command) =>
-    isWithoutPlugin && command.startsWith(PLUGIN_COMMAND_PREFIX) ? execCommand : command,
-  )
-  const commands = templates.map((command) => {
+  const commands = extractCommands(text).map((command) => {
     return Object.entries(placeholders).reduce(
       (known, [placeholder, name]) => known.replaceAll(placeholder, name),
       command,
     )
   })
   const directory = createScratchDirectory('administrator')
-  const log = controller.program.lines.map((line) => `${JSON.stringify(line)}\n`).join('')
+  const log = controller.lines.map((line) => `${JSON.stringify(line)}\n`).join('')
   writeFileSync(join(directory, 'log'), log)
-  writeFileSync(join(directory, 'kubectl'), buildKubectlWrapper(cluster.server.kubectl, directory, controller), {
+  writeFileSync(join(directory, 'kubectl'), buildKubectlWrapper(cluster.server.kubectl, directory), {
     mode: 0o755,
   })
-  if (!isWithoutPlugin) symlinkSync(join(ROOT, 'bin/kubectl-metallb'), join(directory, 'kubectl-metallb'))
+  symlinkSync(join(ROOT, 'bin/kubectl-metallb'), join(directory, 'kubectl-metallb'))
   const script = `export KUBE_EDITOR=true PATH=$0${delimiter}$PATH\n${commands.join('\n')}`
   const { stdout, stderr } = await cluster.run(['sh', '-c', script, directory])
   const unmatched = join(directory, 'unmatched')
@@ -69,17 +56,17 @@ export async function runRunbookCommands(
 }
 
 /**
- * Returns a kubectl wrapper that emulates `exec` and `logs`, because there is no kubelet. The Pods that a command
+ * Returns a kubectl wrapper that emulates `logs`, because there is no kubelet. The Pods that a command
  * selects or names must exist.
  */
-function buildKubectlWrapper(kubectl: string, directory: string, { runDirectory }: RunningController): string {
+function buildKubectlWrapper(kubectl: string, directory: string): string {
   return `#!/bin/sh
 before='' isAboutPod='' pods=''
 for word; do
   case $before:$word in
   -l:*) pods="-l $word" ;;
   -n:* | --namespace:* | *:-*) ;;
-  *:exec | *:logs) isAboutPod=yes ;;
+  *:logs) isAboutPod=yes ;;
   *) [ -z "$isAboutPod" ] || pods=\${pods:-$word} ;;
   esac
   before=$word
@@ -88,10 +75,6 @@ if [ -n "$pods" ] && [ -z "$(${kubectl} -n metallb-system get pods $pods -o name
   echo "there is no such Pod: kubectl $*" >>${directory}/unmatched
 fi
 case " $* " in
-*" exec "*)
-  while [ "$1" != -- ]; do shift; done
-  shift 2
-  exec ${LAUNCHER} "$@" --run-dir ${runDirectory} ;;
 *" logs "*) exec tail -n 20 ${directory}/log ;;
 *) exec ${kubectl} "$@" ;;
 esac

@@ -13,6 +13,7 @@ import { createSelfSignedCertificate } from '../../../src/lib/x509.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { createPod } from '../../framework/apiserver/emulated-pod.ts'
+import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import {
   buildEndpointSlice,
   buildMetallbObject,
@@ -23,13 +24,7 @@ import { createScratchDirectory } from '../../framework/apiserver/scratch-direct
 import { waitForBgpSessions } from './routers-assertions.ts'
 import { RoutersFixture } from './routers-fixture.ts'
 import { restartSpeakerPod, startSpeakerPod } from './routers-speaker-pods.ts'
-import {
-  FLEET_RUNBOOKS,
-  RUNBOOKS_DIRECTORY,
-  type RunbookOptions,
-  type RunningController,
-  runRunbookCommands,
-} from './runbooks-fixture.ts'
+import { FLEET_RUNBOOKS, RUNBOOKS_DIRECTORY, type RunbookOptions, runRunbookCommands } from './runbooks-fixture.ts'
 
 const NAMESPACE = 'metallb-system'
 const CONTROLLER = 'controller-a'
@@ -52,21 +47,18 @@ const BLOCK_GOSSIP_RULESET =
 const fixture = await RoutersFixture.start()
 const { cluster } = fixture
 const followedRunbooks = new Set<string>()
-let controller: RunningController
+let controller: MetallbProcess
 
 after(async () => await fixture.close())
 
 /** Replaces the running controller with a new one. */
 async function restartController(args: readonly string[] = []): Promise<void> {
-  await (controller?.program ?? fixture.controller).stop()
-  const runDirectory = createScratchDirectory('run-controller')
+  await (controller ?? fixture.controller).stop()
   const env = { METALLB_POD_NAME: CONTROLLER }
-  const program = cluster.start('controller', {
+  controller = cluster.start('controller', {
     args: ['--port=0', '--health-probe-port=0', ...args],
     env,
-    runDirectory,
   })
-  controller = { program, runDirectory }
 }
 
 async function restartSpeakers({
@@ -188,9 +180,6 @@ test('the runbooks find the causes of a down BGP session, a down BFD session and
   await assertRunbookFindsCause(
     'MetalLBBGPSessionDown',
     /node-1, node-2; BGPPeer tor-1 .* 10\.0\.0\.1 .* connection refused/,
-    {
-      isWithoutPlugin: true,
-    },
   )
   await assertRunbookFindsCause('MetalLBBFDSessionDown', /node-1 10\.0\.0\.2 Established down/)
   await waitForBgpSessions(fixture, { 'router-2': NODES })

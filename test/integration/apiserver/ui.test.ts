@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests the web UI in a real browser with data from the admin socket of a running controller.
+ * Tests the web UI in a real browser with data from a real API server and controller.
  * Screenshots are saved in build/test/page/;
  * review them after every change to the UI, and copy laptop.png to docs/images/page.png.
- * live-api.long.test.ts tests how `kubectl metallb ui` serves the same page from the API objects.
  */
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
@@ -56,8 +55,7 @@ before(async () => {
   controller = startController(server.createKubeconfig('controller'), NAMESPACE_FLAGS)
   await controller.waitForLog('leading')
   await createAnnouncedServices(server)
-  const runDirectory = dirname(String((await controller.waitForLog('listening'))['socket']))
-  const child = spawn(LAUNCHER, ['ui', '--no-browser', `--port=${PORT}`, '--run-dir', runDirectory])
+  const child = spawn(LAUNCHER, ['ui', '--no-browser', `--port=${PORT}`, '--kubeconfig', server.kubeconfig])
   ui = child
   const { value: line = await text(child.stderr) } = await createInterface(child.stdout)[Symbol.asyncIterator]().next()
   uiUrl = /http:\/\/127\.0\.0\.1:\d+\/\S*/.exec(line)?.[0] ?? assert.fail(line)
@@ -97,7 +95,6 @@ test('the UI lists unhealthy Services first, and a click shows the cause and a s
 
 test("the UI's map shows the path of the selected Service and the BGP session that is down", async () => {
   const page = await openPage(`${uiUrl}#service/default/api`)
-  // The controller may still be reading the speakers' status objects, and the UI updates as it does.
   await page.locator('#map', { hasText: /tor-b\s*✕ 2 of 3 up/ }).waitFor()
   await page.locator('#moves', { hasText: /default\/api\s*→ worker-2/ }).waitFor()
   await page.locator('path.on').nth(1).waitFor({ state: 'attached' })
@@ -236,11 +233,11 @@ test('the UI server rejects DNS rebinding and cross-site requests', async () => 
   assert.equal((await sendRequest('/api/v1/state', {}))[0], 404)
 })
 
-const fetchFromController = async (name: string) =>
+const fetchFromCli = async (name: string) =>
   buildJsonResponse(asRecord(await (await fetch(`${uiUrl}api/v1/${name}`)).json()))
 
 test("the UI loads its data below the CLI's secret path, to which the launch URL redirects", async (t) => {
-  const { handler, launchPath } = protectWithSecretPath(createUiHandler(fetchFromController, systemClock))
+  const { handler, launchPath } = protectWithSecretPath(createUiHandler(fetchFromCli, systemClock))
   const proxy = createServer(createRequestListener('a test server', handler)).listen(0, '127.0.0.1')
   t.after(() => proxy.close().closeAllConnections())
   await once(proxy, 'listening')
@@ -249,22 +246,13 @@ test("the UI loads its data below the CLI's secret path, to which the launch URL
   await page.close()
 })
 
-test('a snapshot that the CLI builds from the API objects shows the cause of an unhealthy Service', async () => {
-  const path = join(dirname(server.kubeconfig), 'cluster.html')
-  execFileSync(LAUNCHER, ['ui', '-o', path, '--kubeconfig', server.kubeconfig, '--metallb-namespace=metallb-system'])
-  const page = await openPage(`${pathToFileURL(path).href}#service/default/late`)
-  await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
-  assert.match(await page.locator('#answer').innerText(), /has no address.*edge/)
-  await page.close()
-})
-
 test('the UI exports to a standalone HTML file that renders 2,000 Services within its CPU budget', async () => {
-  const listening = await controller?.waitForLog('listening')
   const path = join(dirname(server.kubeconfig), 'page.html')
-  execFileSync(LAUNCHER, ['ui', '-o', path, '--run-dir', dirname(String(listening?.['socket']))])
+  execFileSync(LAUNCHER, ['ui', '-o', path, '--kubeconfig', server.kubeconfig])
   const html = readFileSync(path, 'utf8')
   const page = await openPage(`${pathToFileURL(path).href}#service/default/late`)
   await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
+  assert.match(await page.locator('#answer').innerText(), /has no address.*edge/)
   assert.match(await page.locator('#freshness').innerText(), /^Snapshot taken /)
   await page.close()
 
@@ -311,11 +299,11 @@ test('the UI shows why a BGP session is down once its speaker has had time to op
   await page.close()
 })
 
-test('the UI reports that the controller is unreachable and how to reconnect', async () => {
+test('the UI reports that its command has ended, and how to reconnect', async () => {
   const page = await browser.newPage()
   await page.goto(uiUrl)
   await page.locator('#service-list a').first().waitFor()
-  await controller?.stop()
+  ui?.kill('SIGINT')
   await page.locator('#freshness', { hasText: 'run kubectl metallb ui again' }).waitFor()
   assert.ok((await page.locator('#service-list a').count()) > 0)
   await page.close()

@@ -20,7 +20,6 @@ import { getIngressIp, SERVICES_PATH } from '../apiserver/controller-fixture.ts'
 import { MemberlistFixture, NODE_NAMES } from '../apiserver/speaker-memberlist-fixture.ts'
 
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
-const RUN_DIRECTORY = createScratchDirectory('controller')
 const TIMEOUT_MS = 30_000
 let fixture: MemberlistFixture
 let controller: MetallbProcess
@@ -38,7 +37,7 @@ before(async () => {
     '--namespace',
     'metallb-system',
     '--run-dir',
-    RUN_DIRECTORY,
+    createScratchDirectory('controller'),
   ]
   controller = new MetallbProcess(['controller', ...commonFlags, '--webhook-mode=disabled'])
   await Promise.all([
@@ -93,7 +92,7 @@ const buildLayer2Pool = (name: string, range: string) => [
 async function waitForExplanation(name: string, expected: RegExp): Promise<string> {
   let output = ''
   const explain = () => {
-    const command = `${LAUNCHER} explain pool ${name} -o json --run-dir ${RUN_DIRECTORY} || true`
+    const command = `${LAUNCHER} explain pool ${name} -o json --kubeconfig ${fixture.server.kubeconfig} || true`
     output = execFileSync('sh', ['-c', command], { encoding: 'utf8' })
     return expected.test(output) ? output : undefined
   }

@@ -14,7 +14,10 @@ import type { DnsZoneSummary, FleetStatusResponse } from '../policy/status-respo
 import { queryLocalFleetController, readFleetReport } from './read-report.ts'
 
 /** Prints the DNS configuration of each zone. Returns 1 if the cluster has no DNS server. */
-export async function runFleetDns(context: CommandContext, { output, runDir }: DiagnosticOptions): Promise<number> {
+export async function runFleetDns(
+  context: CommandContext,
+  { output, runDir }: DiagnosticOptions & Readonly<{ runDir?: string | undefined }>,
+): Promise<number> {
   const { cluster, dns } = runDir === undefined ? await readZones(context) : await queryLocalFleetController(runDir)
   context.io.write((await formatStructuredOutput({ cluster, dns }, output)) ?? dns.map(renderZone).join('\n'))
   if (dns.length > 0) return EXIT_CODE.ok

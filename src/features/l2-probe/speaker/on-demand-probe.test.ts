@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ETH0 } from '../../../../test/simulation/peering-fixture.ts'
 import { systemClock } from '../../../lib/clock.ts'
+import { NodeSubnetIndex } from '../../../plan/node-subnet-index.ts'
 import { explainOnDemandL2ProbeResult } from '../on-demand-result.ts'
 import { probeAddressOnDemand } from './on-demand-probe.ts'
 
@@ -28,4 +29,26 @@ test('probeAddressOnDemand lists its own node if the kernel replies for the addr
     { ok: true, subject: 'node-3', text: 'answers' },
     { ok: false, subject: 'node-1', text: 'answers, and is not the owner' },
   ])
+})
+
+test('probeAddressOnDemand names another speaker if this one announces the address, and so receives no reply', async () => {
+  const result = await probeAddressOnDemand(
+    { family: 'ipv4', bits: 0xc0000201n },
+    {
+      view: {
+        node: 'node-1',
+        decisions: () => [['default/web', { fingerprint: '', ips: ['192.0.2.1'], skipReason: {} }]],
+      },
+      memberlist: {
+        speakers: new Set(['node-1', 'node-2']),
+        networks: new NodeSubnetIndex(new Map()),
+        legacySpeakers: new Set(),
+        l2Disabled: new Set(),
+      },
+      macResolver: { findLink: () => ETH0, canProbe: () => true, isMigrating: false, whoHas: () => assert.fail() },
+      doesKernelReply: () => false,
+      clock: systemClock,
+    },
+  )
+  assert.deepEqual(result, { instead: 'node-2' })
 })
