@@ -23,6 +23,8 @@ const MAX_CONCURRENT_LOGS = 16
 const MAX_LINE_CHARS = 64 * 1024
 const MAX_MESSAGE_CHARS = 2000
 const MAX_ENTRIES_PER_CONTAINER = 10_000
+/** The subject may be an item of a list in the field `details`. */
+const MAX_FIELD_DEPTH = 3
 
 /** Prints the matching log lines and returns the exit status. Throws an OperationalError. */
 export async function runLogs(context: CommandContext, args: readonly string[], options: LogsOptions): Promise<number> {
@@ -43,7 +45,8 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
           io.warn(`Warning: showing only the first ${entries.length} lines of ${source}; use --since or --tail`)
         logs.push(entries)
       } catch (error) {
-        if (!(error instanceof KubeError) || ['forbidden', 'unauthorized'].includes(error.kind.code)) throw error
+        if (!(error instanceof KubeError) || error.kind.code === 'forbidden' || error.kind.code === 'unauthorized')
+          throw error
         io.warn(`Warning: cannot read the log of ${source}: ${error.reason}`)
       }
     }
@@ -104,7 +107,7 @@ async function readMatchingEntries(
 }
 
 /** Reports whether a log field, or an item or entry of one, equals `subject`. */
-function hasValue(value: unknown, subject: string, depth = 3): boolean {
+function hasValue(value: unknown, subject: string, depth = MAX_FIELD_DEPTH): boolean {
   if (typeof value !== 'object' || value === null) return value === subject
   return depth > 0 && Object.values(value).some((item) => hasValue(item, subject, depth - 1))
 }

@@ -5,6 +5,7 @@
  */
 import type { Problem } from '../lib/config-problem.ts'
 import { METALLB_KINDS } from '../manifests/validate-against-crd.ts'
+import type { ConfigProblemCode } from '../model/config/problem-codes.ts'
 
 /**
  * Returns the kinds of the objects that were skipped as unrendered templates. A template that could not be parsed may
@@ -22,7 +23,7 @@ const MISSING_KIND_BY_CODE: Readonly<Record<string, string>> = {
   unknownCommunity: 'Community',
   unknownBfdProfile: 'BFDProfile',
   unknownSecret: 'Secret',
-}
+} satisfies Partial<Record<ConfigProblemCode, string>>
 
 /**
  * Returns true if the problem reports a missing object whose kind is in `skippedKinds`. The object may then exist but

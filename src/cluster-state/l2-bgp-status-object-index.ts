@@ -5,8 +5,15 @@
  */
 import type { ObjectStore } from '../kube/reflector-store.ts'
 import { StringInterner } from '../kube/string-interner.ts'
+import type { CustomResource } from '../lib/kube-json.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
+import type { ServiceBGPStatusStatus, ServiceL2StatusStatus } from '../model/resources.generated.ts'
+
+/** A ServiceL2Status or a ServiceBGPStatus. */
+export type L2BgpStatusObject = CustomResource<object, ServiceL2StatusStatus & ServiceBGPStatusStatus>
+
+/** What the index keeps of a status object. `peers` are joined, and `service` is '' if the object announces nothing. */
+type TrimmedStatus = KubeObject & Readonly<{ node: string; peers: string; service: string }>
 
 /**
  * The number of speaker status objects that report one Service as announced: in total, and those that are currently
@@ -72,15 +79,11 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     }
   }
 
-  /**
-   * Reduces a status object to its name and the fields `node`, `peers` and `service`. `service` is '' if the object
-   * announces nothing.
-   */
-  trim(object: unknown): KubeObject | null {
-    const name = getNestedString(object, 'metadata', 'name')
-    if (name === '') return null
+  trim(object: L2BgpStatusObject | null): TrimmedStatus | null {
+    if (!object?.metadata?.name) return null
+    const { name } = object.metadata
     const metadata = { name, namespace: '', labels: NONE, annotations: NONE }
-    const node = this.#strings.intern(getNestedString(object, 'metadata', 'labels', 'metallb.io/node'))
+    const node = this.#strings.intern(object.metadata.labels?.['metallb.io/node'] ?? '')
     const peers = this.protocol === 'bgp' ? this.#strings.intern(parsePeerNames(object)) : ''
     return {
       apiVersion: '',
@@ -92,7 +95,7 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     }
   }
 
-  *replace(objects: readonly KubeObject[]): Generator<null> {
+  *replace(objects: readonly TrimmedStatus[]): Generator<null> {
     this.#previousGroups = this.#groups
     this.#groups = new Map()
     for (const object of objects) yield this.apply(object)
@@ -107,25 +110,22 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     }
   }
 
-  apply(object: KubeObject): null {
-    return this.#set(object, getNestedString(object, 'service'))
+  apply(object: TrimmedStatus): null {
+    return this.#set(object, object.service)
   }
 
   /** Removes a status object. All nodes are searched if its labels were removed before the deletion. */
-  delete(object: KubeObject): null {
+  delete(object: TrimmedStatus): null {
     const { name } = object.metadata
     const isOnNode = (node: string) => findGroup(name, this.#groups.get(node)) !== undefined
-    const labelled = getNestedString(object, 'node')
-    const node = isOnNode(labelled) ? labelled : (this.#groups.keys().find(isOnNode) ?? labelled)
+    const node = isOnNode(object.node) ? object.node : (this.#groups.keys().find(isOnNode) ?? object.node)
     return this.#set({ ...object, node }, '')
   }
 
   /** Does nothing, because this store does not compare resource versions: the last event wins. */
   resetVersions(): void {}
 
-  #set(object: KubeObject, service: string): null {
-    const { name } = object.metadata
-    const [node, peers] = [getNestedString(object, 'node'), getNestedString(object, 'peers')]
+  #set({ metadata: { name }, node, peers }: TrimmedStatus, service: string): null {
     const nodeGroups = this.#groups.get(node) ?? new Map<string, StatusObjectsWithSamePeers>()
     const before = findGroup(name, nodeGroups)
     const tally = before?.tallies.get(name)
@@ -165,22 +165,16 @@ function findGroup(
  * Returns whether a ServiceL2Status or ServiceBGPStatus says that its node announces the Service. Its labels alone do
  * not, because a restore from a backup brings back the objects of former nodes without their status.
  */
-export function reportsAnnouncement(protocol: 'layer2' | 'bgp', object: unknown): boolean {
-  return (protocol === 'bgp' ? parsePeerNames(object) : getNestedString(object, 'status', 'node')) !== ''
+export function reportsAnnouncement(protocol: 'layer2' | 'bgp', object: L2BgpStatusObject): boolean {
+  return (protocol === 'bgp' ? parsePeerNames(object) : (object.status?.node ?? '')) !== ''
 }
 
 /** Returns the joined status.peers of a ServiceBGPStatus, or '' if it has no status or no peers. */
-function parsePeerNames(object: unknown): string {
-  return getNestedList(object, 'status', 'peers')
-    .filter((peer) => typeof peer === 'string')
-    .join(PEER_SEPARATOR)
+function parsePeerNames({ status }: L2BgpStatusObject): string {
+  return status?.peers?.join(PEER_SEPARATOR) ?? ''
 }
 
-function parseServiceKey(object: unknown): string {
-  const labels = getNestedField(object, 'metadata', 'labels')
-  const [name, namespace] = [
-    getNestedString(labels, 'metallb.io/service-name'),
-    getNestedString(labels, 'metallb.io/service-namespace'),
-  ]
-  return name === '' || namespace === '' ? '' : `${namespace}/${name}`
+function parseServiceKey({ metadata }: L2BgpStatusObject): string {
+  const { 'metallb.io/service-name': name, 'metallb.io/service-namespace': namespace } = metadata?.labels ?? {}
+  return name && namespace ? `${namespace}/${name}` : ''
 }

@@ -2,9 +2,11 @@
 /** Merges the speakers' `ConfigurationState.status.notAnnounced` lists into a single index for the controller. */
 
 import { isDeepStrictEqual } from 'node:util'
+import * as v from 'valibot'
 import { type NotAnnouncedEntry, parseNotAnnouncedStatus } from '../diagnostics/not-announced-report.ts'
 import type { ObjectWatchEvent } from '../lib/kube-object.ts'
-import { getNestedList } from '../lib/unstructured.ts'
+import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
+import { type EntriesOf, lenientObject, RawList } from '../model/schema.ts'
 
 /**
  * Maximum total size of the lists that the controller caches from the speakers' ConfigurationStates, five times what
@@ -12,6 +14,8 @@ import { getNestedList } from '../lib/unstructured.ts'
  * names.
  */
 export const MAX_CACHED_SPEAKER_REPORT_CHARS = 2_000_000
+
+const StatusFields = lenientObject({ notAnnounced: RawList } satisfies EntriesOf<ConfigurationStateStatus>)
 
 type Options = Readonly<{
   namespace: string
@@ -41,7 +45,7 @@ export class NotAnnouncedReportIndex {
     if (object.kind !== 'ConfigurationState' || object.metadata.namespace !== namespace) return
     const [, node] = /^speaker-(.+)/.exec(object.metadata.name) ?? []
     if (node === undefined) return
-    const groups = type === 'applied' ? getNestedList(object, 'status', 'notAnnounced') : []
+    const groups = type === 'applied' ? v.parse(StatusFields, object['status']).notAnnounced : []
     const [before, text] = [this.#reports.get(node), groups.length === 0 ? '' : JSON.stringify(groups)]
     if (text === (before?.text ?? '')) return
     this.#reports.delete(node)

@@ -3,7 +3,7 @@
  * Writes and reads the Event `AddressConflict`. Tenants can create Events about their Services, so the reader uses only
  * validated annotations and builds the message itself.
  */
-import { getNestedString } from '../lib/unstructured.ts'
+import type { AnyObject } from '../lib/kube-json.ts'
 
 /**
  * An address conflict: the external host that claims a Service address, and the node and interface that observed it.
@@ -26,9 +26,9 @@ export function buildConflictAnnotations(conflict: ObservedAddressConflict): Rea
  * Parses an address conflict from the annotations of an untrusted Event. Returns null if an annotation is missing or
  * invalid.
  */
-export function parseConflictEvent(event: unknown): ObservedAddressConflict | null {
+export function parseConflictEvent({ metadata }: AnyObject): ObservedAddressConflict | null {
   const read = (field: keyof ObservedAddressConflict, pattern: RegExp) =>
-    pattern.exec(getNestedString(event, 'metadata', 'annotations', `${ANNOTATION_PREFIX}${field}`))?.[0]
+    pattern.exec(metadata?.annotations?.[`${ANNOTATION_PREFIX}${field}`] ?? '')?.[0]
   const [address, mac] = [read('address', /^[\da-f.:]{2,45}$/), read('mac', /^[\da-f:]{17}$/)]
   const [link, node] = [read('interface', /^\S{1,15}$/), read('node', /^[\w.-]{1,253}$/)]
   return address && mac && link && node ? { address, mac, interface: link, node } : null

@@ -65,17 +65,12 @@ export type ServiceBackends = Readonly<{
 }>
 
 const MAX_PORTS = 16
+const MAX_NODE_SELECTOR_LABELS = 8
 const MAX_REASON_LENGTH = 200
 
 /** Extracts the fields that the checks of a Service's backends need from a Pod. */
 export function parsePodSummary(pod: Json<V1Pod>): PodSummary {
-  const states = [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])]
-  const containers = [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])]
-  const listPorts = (protocol: string) =>
-    containers
-      .flatMap((container) => container.ports ?? [])
-      .flatMap((item) => (item.protocol === protocol ? { name: item.name ?? '', port: item.containerPort } : []))
-  const udpPorts = listPorts('UDP')
+  const udpPorts = listContainerPorts(pod, 'UDP')
   const scheduled = findPodCondition(pod, 'PodScheduled')
   const isReady = isPodReady(pod) && !pod.metadata?.deletionTimestamp
   const readySinceMs = Date.parse(findPodCondition(pod, 'Ready')?.lastTransitionTime ?? '')
@@ -84,12 +79,24 @@ export function parsePodSummary(pod: Json<V1Pod>): PodSummary {
     address: pod.status?.podIP ?? '',
     isReady,
     ...(isReady && readySinceMs > 0 && { readySinceMs }),
-    waitingReason: states.map((item) => /^\w{0,40}/.exec(item.state?.waiting?.reason ?? '')?.[0]).find(Boolean) ?? '',
+    waitingReason: findWaitingReason(pod),
     schedulingError: scheduled?.status === 'False' ? (scheduled.message ?? '').slice(0, MAX_REASON_LENGTH) : '',
-    nodeSelector: Object.fromEntries(Object.entries(pod.spec?.nodeSelector ?? {}).slice(0, 8)),
-    ports: listPorts('TCP').slice(0, MAX_PORTS),
+    nodeSelector: Object.fromEntries(Object.entries(pod.spec?.nodeSelector ?? {}).slice(0, MAX_NODE_SELECTOR_LABELS)),
+    ports: listContainerPorts(pod, 'TCP').slice(0, MAX_PORTS),
     ...(udpPorts.length <= MAX_PORTS && { udpPorts }),
   }
+}
+
+function listContainerPorts({ spec }: Json<V1Pod>, protocol: 'TCP' | 'UDP'): readonly ContainerPort[] {
+  return [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])]
+    .flatMap((container) => container.ports ?? [])
+    .flatMap((item) => (item.protocol === protocol ? { name: item.name ?? '', port: item.containerPort } : []))
+}
+
+/** Keeps only the first word of the reason, because a node can write any text there. */
+function findWaitingReason({ status }: Json<V1Pod>): string {
+  const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
+  return containers.map(({ state }) => /^\w{0,40}/.exec(state?.waiting?.reason ?? '')?.[0]).find(Boolean) ?? ''
 }
 
 /**
@@ -143,6 +150,7 @@ export function diagnoseUnreadyPods(
   const cordoned = [...nodes].flatMap(({ name: node, cordoned: isCordoned, labels }) => {
     return isCordoned && requiredLabels.every(([key, value]) => labels[key] === value) ? node : []
   })
+  // Only the scheduler's message says which of its filters has rejected the nodes.
   if (cordoned.length === 0 || !pod.schedulingError.includes('unschedulable')) {
     return { message: `${name} is Pending, and the scheduler says ${JSON.stringify(pod.schedulingError)}`, fix: '' }
   }
@@ -257,10 +265,11 @@ export function explainBackendPods(
   const diagnosis = formatRemediation(diagnoseUnreadyPods(backends, nodes, namespace))
   const count = `${ready} of ${isComplete ? '' : 'the first '}${pods.length} ${ready === 1 ? 'is' : 'are'} ready`
   const limit = clusterFamilies.length > 1 ? ' (only its primary IP family is checked)' : ''
-  const portFacts = assessTargetPorts(backends).map(({ severity, ...fact }) =>
-    severity ? { ...fact, restates: 'targetPortClosed' } : fact.ok ? buildFact('ok', fact.text + limit) : fact,
+  const portFacts = assessTargetPorts(backends).map(
+    ({ severity, ...fact }): ExplainFact =>
+      severity ? { ...fact, restates: 'targetPortClosed' } : fact.ok ? buildFact('ok', fact.text + limit) : fact,
   )
-  const podFact =
+  const podFact: ExplainFact =
     diagnosis === ''
       ? buildFact(ready > 0 ? 'ok' : 'note', count)
       : { ...buildFact('problem', diagnosis), restates: 'noEndpoints' }

@@ -2,13 +2,9 @@
 /** Writes and reads what a speaker's ConfigurationState says about the maintenance of its drained node. */
 
 import * as v from 'valibot'
-import {
-  type ConfigurationState,
-  getCondition,
-  isConditionTrue,
-  type StatusField,
-} from '../model/configuration-state.ts'
+import { type ConfigurationState, getCondition, type StatusField } from '../model/configuration-state.ts'
 import { Count, type EntriesOf, parseWithFallbacks } from '../model/schema.ts'
+import { hasFinding } from './speaker-findings.ts'
 
 /**
  * Type of the condition that exists from the first cordon of a drained node until the drain ends. Its status says
@@ -45,7 +41,7 @@ export function readUncordonTime(state: ConfigurationState): string | null {
  * `nowMs` if it has not reported the end yet, and NaN if there was no drain.
  */
 export function readUndrainTimeMs(state: ConfigurationState, nowMs: number): number {
-  if (isConditionTrue(state, 'metallb.io/nodeDrained')) return nowMs
+  if (hasFinding(state, 'nodeDrained')) return nowMs
   return Date.parse(getCondition(state, UNDRAINED_CONDITION.type).lastTransitionTime)
 }
 

@@ -4,6 +4,7 @@
  * Service, address, pool, peer or node.
  */
 import { formatList } from '../model/message-format.ts'
+import type { FindingCode } from './catalogue.ts'
 import type { Finding, Remediation } from './finding.ts'
 
 export const EXPLAINED_KINDS = ['service', 'address', 'pool', 'peer', 'node'] as const
@@ -55,7 +56,7 @@ export type ExplainFact = Readonly<{
   subject: string
   text: string
   /** The code of the finding that this fact restates, if any. The CLI then prints only the finding. */
-  restates?: string
+  restates?: FindingCode
 }>
 
 /** What no speaker can observe about BGP. FRR, for example, discards all eBGP routes unless it has an import policy. */

@@ -50,6 +50,17 @@ export function formatObjectLabel({ kind, name }: Pick<ObjectRef, 'kind' | 'name
   return `${kind as ObjectKind} ${name}`
 }
 
+/** The group of a doctor check, which selects the section of `metallb status` that shows its findings. */
+export type CheckGroup =
+  | 'speakers'
+  | 'cluster'
+  | 'nodes'
+  | 'bgp sessions'
+  | 'configuration'
+  | 'services'
+  | 'data path'
+  | 'control plane'
+
 /** Selects the findings that have this code and concern all of `objects`. */
 export type CauseReference = Readonly<{ code: FindingCode; objects?: readonly ObjectLabel[] }>
 
@@ -79,8 +90,8 @@ export type Finding = Diagnostic<FindingCode> &
     acknowledgeCommand?: string
     /** The affected objects. */
     concerns?: readonly ObjectLabel[]
-    /** Group of the check that produced the finding. It selects the section in the CLI output. */
-    group?: string
+    /** Group of the check that produced the finding. */
+    group?: CheckGroup
     /** The IPAddressPools that do not match the node's networks. */
     pools?: readonly string[]
     /** The other speakers that the finding refers to, by node name, or by IP address if no Node has that address. */

@@ -5,15 +5,17 @@
  * and a dry run whether it helps.
  */
 
+import * as v from 'valibot'
 import { parseAllocationRequest } from '../ipam/allocation-request.ts'
 import type { AllocationTable } from '../ipam/allocation-table.ts'
 import { findClosestMatch } from '../lib/did-you-mean.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
+import type { UnstructuredObject } from '../lib/unstructured.ts'
 import type { ConfigModel } from '../model/config/config-model.ts'
 import { isManagedByController } from '../model/config/managed-by.ts'
 import { formatList, getNames } from '../model/message-format.ts'
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node/node.ts'
+import { PoolSpecFields } from '../model/object-schemas.ts'
 import type { Pool } from '../model/pool/pool.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import type { Service } from '../model/service/service.ts'
@@ -54,7 +56,8 @@ export type FixCandidateInput = Readonly<{
  * unused.
  */
 const POOL_EXTENSION_SIZE = 8
-const MAX_MISSPELLED_ANNOTATIONS = 3
+/** Maximum number of misspelled annotations of one Service that are reported and corrected. */
+export const MAX_MISSPELLED_ANNOTATIONS = 3
 const MAX_NODE_CANDIDATES = 3
 const MAX_TEMPLATES = 3
 const MAX_TYPO_CANDIDATES = 10
@@ -226,7 +229,11 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
     const range = findRangeAfterPool(pool, table)
     if (range === null) continue
     const caution = `${range} may belong to other hosts or to DHCP: check first that it is yours and free.`
-    yield { object, patch: { spec: { addresses: [...getNestedList(object['spec'], 'addresses'), range] } }, caution }
+    yield {
+      object,
+      patch: { spec: { addresses: [...v.parse(PoolSpecFields, object['spec']).addresses, range] } },
+      caution,
+    }
   }
 }
 

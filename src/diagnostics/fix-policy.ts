@@ -4,12 +4,16 @@
  * someone has set on purpose, so every edit that is not listed here is rejected.
  */
 import { isDeepStrictEqual } from 'node:util'
+import type { V1ServiceSpec } from '@kubernetes/client-node'
+import * as v from 'valibot'
 import { parseAllocationRequest } from '../ipam/allocation-request.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
+import { asRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 import type { ConfigModel } from '../model/config/config-model.ts'
 import { loadConfig } from '../model/config/load-config.ts'
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node/node.ts'
+import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../model/resources.generated.ts'
+import { type EntriesOf, lenientObject, RawList } from '../model/schema.ts'
 import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { type Finding, getAffectedObjectNames } from './finding.ts'
@@ -20,8 +24,13 @@ import { buildTypoPatch } from './typo-corrections.ts'
 export type FixPolicyContext = Readonly<{ objects: readonly KubeObject[]; namespace: string }>
 type ServiceState = Readonly<{ service: Service; model: ConfigModel }>
 
-const RESTRICTING_FIELDS = ['nodeSelectors', 'interfaces', 'peers', 'serviceSelectors']
-const EDITABLE_SERVICE_FIELDS = ['loadBalancerIP', 'ipFamilyPolicy']
+const RestrictingFields = lenientObject({
+  nodeSelectors: RawList,
+  interfaces: RawList,
+  peers: RawList,
+  serviceSelectors: RawList,
+} satisfies EntriesOf<L2AdvertisementSpec & BGPAdvertisementSpec>)
+const EDITABLE_SERVICE_FIELDS = ['loadBalancerIP', 'ipFamilyPolicy'] satisfies (keyof V1ServiceSpec)[]
 
 /** Returns whether an edit keeps all selectors, source ranges and serviceAllocation limits in force. */
 export function keepsRestrictions(edit: ObjectEdit, context: FixPolicyContext): boolean {
@@ -62,7 +71,7 @@ export function listAdvertisementTemplates({ objects, namespace }: FixPolicyCont
 
 /** Returns the fields of an advertisement's spec that limit where and for which Services it applies. */
 export function getRestrictions({ spec }: KubeObject): UnstructuredObject {
-  const entries = RESTRICTING_FIELDS.map((field) => [field, getNestedList(spec, field)] as const)
+  const entries = Object.entries(v.parse(RestrictingFields, spec))
   return Object.fromEntries(entries.filter(([, list]) => list.length > 0))
 }
 

@@ -3,14 +3,14 @@
 
 import { Acknowledgements } from './acknowledgements.ts'
 import type { CheckOutcome, DoctorCheck, FullSnapshot } from './checks/check.ts'
-import { type Finding, needsAttention } from './finding.ts'
+import { type CheckGroup, type Finding, needsAttention } from './finding.ts'
 import { CauseLinker } from './link-causes.ts'
 import { type MergedFinding, mergeFindings } from './merge-findings.ts'
 import { type DiagnosticInput, findUnreadableReason } from './status-response.ts'
 
 /** Result of one doctor check. */
 export type DoctorCheckResult = Readonly<{
-  group: string
+  group: CheckGroup
   subject: string
   /** A check fails if it has an error or an unacknowledged warning. */
   result: 'passed' | 'failed' | 'notApplicable' | 'unknown'

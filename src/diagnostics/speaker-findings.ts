@@ -85,6 +85,11 @@ export function parseSpeakerFinding(state: ConfigurationState, code: FixedSeveri
   })
 }
 
+/** Reports whether a daemon has set the condition of the finding with this code. */
+export function hasFinding(state: ConfigurationState, code: FindingCode): boolean {
+  return isConditionTrue(state, `${CONDITION_TYPE_PREFIX}${code}`)
+}
+
 /** Reports whether the API server has rejected status fields of this ConfigurationState because its CRD lacks them. */
 export function hasOutdatedCrd(state: ConfigurationState): boolean {
   return isConditionTrue(state, CRD_OUTDATED_CONDITION)

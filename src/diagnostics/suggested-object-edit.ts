@@ -4,7 +4,7 @@
  * as a kubectl command, so every printed command has been tested.
  */
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 
 /**
  * A change to a Kubernetes object: a JSON merge patch (as in `kubectl patch --type merge`, where null removes a field),
@@ -45,7 +45,7 @@ export function formatKubectlCommand(edit: ObjectEdit): string {
     const changes = metadataPatch && Object.keys(metadataPatch).length === 1 ? metadataPatch[field] : null
     if (!isRecord(changes)) continue
     const args = Object.entries(changes).map(([key, value]) =>
-      value === null ? `${key}-` : `${key}=${quoteShellArgument(getNestedString(changes, key))}`,
+      typeof value === 'string' ? `${key}=${quoteShellArgument(value)}` : `${key}-`,
     )
     return `kubectl ${verb}${namespaceFlag} ${resource} --overwrite ${args.join(' ')}`
   }

@@ -5,11 +5,18 @@ import { findClosestMatch } from '../lib/did-you-mean.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
 import type { Labels } from '../model/label-selector.ts'
-import type { LabelSelector } from '../model/resources.generated.ts'
+import type { BGPAdvertisementSpec, IPAddressPoolSpec, LabelSelector } from '../model/resources.generated.ts'
+import type { EntriesOf } from '../model/schema.ts'
+
+type ReferringFields = EntriesOf<BGPAdvertisementSpec & IPAddressPoolSpec['serviceAllocation']>
 
 /** The fields that refer to other objects, with their kind. Labels of Services are left out, because tenants choose them. */
-const NAME_FIELDS = { ipAddressPools: 'IPAddressPool', peers: 'BGPPeer', namespaces: 'Namespace' }
-const SELECTOR_FIELDS = { ipAddressPoolSelectors: 'IPAddressPool', nodeSelectors: 'Node' }
+const NAME_FIELDS = {
+  ipAddressPools: 'IPAddressPool',
+  peers: 'BGPPeer',
+  namespaces: 'Namespace',
+} satisfies ReferringFields
+const SELECTOR_FIELDS = { ipAddressPoolSelectors: 'IPAddressPool', nodeSelectors: 'Node' } satisfies ReferringFields
 /** Longer lists are not written by hand, and comparing them would be slow. */
 const MAX_LIST_LENGTH = 32
 
@@ -18,9 +25,9 @@ const MAX_LIST_LENGTH = 32
  * probably meant, or null if there is none. `objects` are all configuration objects, Nodes and Namespaces.
  */
 export function buildTypoPatch(object: KubeObject, objects: readonly KubeObject[]): UnstructuredObject | null {
-  const spec = asRecord(object.spec)
+  const spec: EntriesOf<IPAddressPoolSpec> = asRecord(object.spec)
   const isPool = object.kind === 'IPAddressPool'
-  const changes = correctFields(isPool ? asRecord(spec['serviceAllocation']) : spec, objects)
+  const changes = correctFields(isPool ? asRecord(spec.serviceAllocation) : spec, objects)
   if (Object.keys(changes).length === 0) return null
   return { spec: isPool ? { serviceAllocation: changes } : changes }
 }

@@ -3,7 +3,7 @@
  * Renders the web UI's detail panel, which shows the `explain` response for the selected object, or a cluster overview.
  */
 
-import type { ExplainFact, ExplainResponse, ExplainStep } from '../diagnostics/explain-response.ts'
+import { buildFact, type ExplainFact, type ExplainResponse, type ExplainStep } from '../diagnostics/explain-response.ts'
 import {
   compareFindings,
   type Finding,
@@ -34,9 +34,7 @@ const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
 export function renderExplanationPanel(response: ExplainResponse): readonly DomChild[] {
   const { summary, isUnhealthy, code, symptom = code, since, steps, remediation, history } = response
   const facts = [code, since === null ? null : `since ${formatTime(since)}`].filter((text) => text !== null)
-  const historyFacts = history.map(
-    ({ at, message }): ExplainFact => ({ ok: null, subject: formatTime(at), text: message }),
-  )
+  const historyFacts = history.map(({ at, message }): ExplainFact => buildFact('note', message, formatTime(at)))
   return [
     createElement('p', { class: isUnhealthy ? 'verdict bad' : 'verdict' }, capitalize(summary), '.'),
     ...(facts.length > 0 ? [createMutedParagraph(facts.join(', '))] : []),
@@ -151,16 +149,14 @@ export function renderClusterPanel(data: ReturnType<typeof pickClusterPanelData>
     ...data.notes.map((remark) => createMutedParagraph(`${remark}.`)),
     ...unchecked.map((reason) => createMutedParagraph(`Unknown: ${reason}.`)),
     ...data.notChecked.map((text) => createMutedParagraph(`Not checked: ${text}.`)),
-    ...(l2Probe
-      ? renderStep({ title: 'Layer 2', facts: [{ ok: null, subject: '', text: formatL2ProbeSummary(l2Probe) }] })
-      : []),
+    ...(l2Probe ? renderStep({ title: 'Layer 2', facts: [buildFact('note', formatL2ProbeSummary(l2Probe))] }) : []),
     ...(dataPath
-      ? renderStep({ title: 'Data path', facts: [{ ok: null, subject: '', text: formatDataPathSummary(dataPath) }] })
+      ? renderStep({ title: 'Data path', facts: [buildFact('note', formatDataPathSummary(dataPath))] })
       : []),
     ...(connectionForwarding
       ? renderStep({
           title: 'Open connections',
-          facts: [{ ok: null, subject: '', text: formatForwardingSummary(connectionForwarding) }],
+          facts: [buildFact('note', formatForwardingSummary(connectionForwarding))],
         })
       : []),
     ...(globalServiceFacts.length > 0 ? renderStep({ title: 'Shared by clusters', facts: globalServiceFacts }) : []),

@@ -4,10 +4,11 @@
  * part, so this works while no controller runs.
  */
 
+import { hasFinding } from '../../diagnostics/speaker-findings.ts'
 import { NODES } from '../../kube/api-resources.ts'
 import { patchObject } from '../../kube/objects.ts'
 import { formatTime } from '../../lib/time-format.ts'
-import { isConditionTrue, parseConfigurationState } from '../../model/configuration-state.ts'
+import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { DRAIN_ANNOTATION } from '../../model/node/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
@@ -90,7 +91,7 @@ export async function waitForDrain(
     const state = await readSpeakerState(cluster, node)
     const report = parseDrainReport(state)
     if (report) return report.id === id ? report : undefined
-    return isConditionTrue(parseConfigurationState(state ?? {}), 'metallb.io/nodeDrained') ? 'crdOutdated' : undefined
+    return hasFinding(parseConfigurationState(state ?? {}), 'nodeDrained') ? 'crdOutdated' : undefined
   })
   if (reported.outcome !== 'done') return reported
   const report = reported.value

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `failback`, which ends the hold-down of nodes that have rejoined (`--l2-failback`). */
 
+import { hasFinding } from '../../diagnostics/speaker-findings.ts'
 import { CONFIGURATION_STATES } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
-import { isConditionTrue, parseConfigurationState } from '../../model/configuration-state.ts'
+import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { formatList } from '../../model/message-format.ts'
 import { FAILBACK_ANNOTATION } from '../../model/node/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -90,7 +91,7 @@ async function readFailbackStates(cluster: Cluster): Promise<ReadonlyMap<string,
   const isPendingByNode = new Map<string, boolean>()
   for (const object of await listObjects(cluster.api, CONFIGURATION_STATES, { namespace })) {
     const state = parseConfigurationState(object)
-    if (state.node !== '') isPendingByNode.set(state.node, isConditionTrue(state, 'metallb.io/failbackPending'))
+    if (state.node !== '') isPendingByNode.set(state.node, hasFinding(state, 'failbackPending'))
   }
   return isPendingByNode
 }

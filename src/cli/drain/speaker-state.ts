@@ -2,12 +2,12 @@
 /** Reads what the speakers report about their nodes. Only speakers can write these objects, whereas Events can be forged. */
 
 import type { V1Node } from '@kubernetes/client-node'
-import { reportsAnnouncement } from '../../cluster-state/l2-bgp-status-object-index.ts'
+import { type L2BgpStatusObject, reportsAnnouncement } from '../../cluster-state/l2-bgp-status-object-index.ts'
 import type { ConfigurationStateObject } from '../../kube/api-resources.ts'
 import { CONFIGURATION_STATES, NODES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { AnyObject, Json } from '../../lib/kube-json.ts'
+import type { Json } from '../../lib/kube-json.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { type NodeAnnouncement, PROTOCOLS } from './handover.ts'
 
@@ -66,7 +66,10 @@ export async function listAnnouncements(cluster: Cluster, filter: AnnouncementFi
     ...(serviceName === undefined ? [] : [`${LABELS.namespace}=${serviceNamespace}`, `${LABELS.name}=${serviceName}`]),
   ].join()
   const lists = PROTOCOLS.map(async (protocol) => {
-    const objects = await listObjects<AnyObject>(cluster.api, STATUS_RESOURCES[protocol], { namespace, labelSelector })
+    const objects = await listObjects<L2BgpStatusObject>(cluster.api, STATUS_RESOURCES[protocol], {
+      namespace,
+      labelSelector,
+    })
     return objects.flatMap((object) => {
       if (!reportsAnnouncement(protocol, object)) return []
       const getLabel = (label: string) => object.metadata?.labels?.[label] ?? ''

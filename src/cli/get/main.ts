@@ -9,7 +9,6 @@ import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeMissingPermission, isForbidden } from '../cluster/permissions.ts'
@@ -158,9 +157,9 @@ export async function readTenantServiceRows({ api }: Cluster, namespace: string)
   const objects = await listObjects(api, SERVICES, namespace === '' ? {} : { namespace })
   return objects.flatMap((raw) => {
     const object = trimmer.trim(raw)
-    if (!object || getNestedString(object, 'spec', 'type') !== 'LoadBalancer') return []
+    if (!object || raw.spec?.type !== 'LoadBalancer') return []
     const current = parseServiceStatus(object)
-    const hasClass = getNestedString(object, 'spec', 'loadBalancerClass') !== ''
+    const hasClass = Boolean(raw.spec.loadBalancerClass)
     if (hasClass && current.condition === null && current.pool === null) return []
     const key = `${object.metadata.namespace}/${object.metadata.name}`
     return buildServiceRow({ service: { key }, current, object }, null)

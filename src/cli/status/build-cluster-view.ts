@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fills the controller's caches from listed objects, to obtain the view that a leading controller has. */
+
+import * as v from 'valibot'
 import { type ClusterView, findLostNodes } from '../../cluster-state/cluster-view.ts'
 import { ConfigObjectStatusCache } from '../../cluster-state/config-object-status-cache.ts'
 import type { ControllerReport } from '../../cluster-state/controller-report.ts'
-import { ServiceDryRunner } from '../../cluster-state/diagnostics/service-dry-run.ts'
+import { buildAllocationTable } from '../../cluster-state/diagnostics/service-dry-run.ts'
 import { NodeNetworkIndex } from '../../cluster-state/node-networks.ts'
 import { ServiceCache } from '../../cluster-state/service-cache.ts'
 import { ConfigStore } from '../../daemon/config-store.ts'
@@ -14,7 +16,7 @@ import { BGP_PEERS, CONFIGURATION_STATES } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { findCondition, type KubeObject } from '../../lib/kube-object.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+import { ServiceSpecFields } from '../../model/object-schemas.ts'
 import { listPasswordSecretKeys } from '../../model/peer/bgp-passwords-secret.ts'
 import { buildPlaceholderSecret } from '../../model/peer/redact-bgp-passwords.ts'
 import { NO_LB_CLASS } from '../../model/service/service.ts'
@@ -58,8 +60,7 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
   const announcers = objects.announcements?.all() ?? null
   const getExcludedAddresses = () => networks.getExcludedAddresses(model, report?.controlPlane)
   const view = { configuration, services, statuses, reservationStore, getExcludedAddresses }
-  const dryRun = new ServiceDryRunner({ view, key: '', endpoints: [], speakers: null })
-  const table = model && (await dryRun.buildAllocationTable(model))
+  const table = model && (await buildAllocationTable(view, model))
   const counters = table?.getCounters() ?? []
   // A stale report still tells which address is a VIP, but not who owns it.
   const isStale = inputs.failures.reasons.ControllerReport !== undefined
@@ -84,7 +85,7 @@ function inferClasses(objects: readonly KubeObject[]): readonly string[] {
       (ALLOCATED_FROM_POOL_ANNOTATION in object.metadata.annotations ||
         'status' in findCondition(object, ADDRESS_ASSIGNED_CONDITION)),
   )
-  return [...new Set(handled.map(({ spec }) => getNestedString(spec, 'loadBalancerClass') || NO_LB_CLASS))]
+  return [...new Set(handled.map(({ spec }) => v.parse(ServiceSpecFields, spec).loadBalancerClass || NO_LB_CLASS))]
 }
 
 /**

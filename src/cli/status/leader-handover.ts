@@ -4,7 +4,6 @@ import { isPodInTransition, parseComponentPod } from '../../diagnostics/rollout.
 import { LEASES, PODS } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { CONTROLLER_LEASE } from '../cluster/installation.ts'
 
@@ -23,10 +22,8 @@ export async function isLeaderChanging(
   const namespace = await cluster.findMetallbNamespace()
   try {
     const lease = await getObject(cluster.api, LEASES, { namespace, name: CONTROLLER_LEASE })
-    const durationMs = Number(getNestedField(lease, 'spec', 'leaseDurationSeconds') ?? 0) * 1000
-    const changedMs = hasLeader
-      ? Date.parse(getNestedString(lease, 'spec', 'acquireTime'))
-      : Date.parse(getNestedString(lease, 'spec', 'renewTime')) + durationMs
+    const { acquireTime = '', renewTime = '', leaseDurationSeconds = 0 } = lease?.spec ?? {}
+    const changedMs = hasLeader ? Date.parse(acquireTime) : Date.parse(renewTime) + leaseDurationSeconds * 1000
     if (!(Math.abs(nowMs - changedMs) < HANDOVER_GRACE_MS)) return false
     const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: 'app=metallb,component=controller' })
     return pods

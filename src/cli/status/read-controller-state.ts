@@ -12,7 +12,7 @@ import { getObject } from '../../kube/objects.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
-import { getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
+import { getNestedList, tryParseJson } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeMissingLeader, getClusterTimeMs, type Leader, readLeader } from '../cluster/installation.ts'
@@ -63,7 +63,7 @@ export async function readControllerState(
     delete failures.reasons.ControllerReport
     return { ...response, leader, missingLeader: null, isFresh: true }
   }
-  const report = parseControllerReport(tryParseJson(getNestedString(configMap, 'data', CONTROLLER_REPORT_KEY)))
+  const report = parseControllerReport(tryParseJson(configMap?.data?.[CONTROLLER_REPORT_KEY] ?? ''))
   const isLeaseKnown = failures.reasons.Lease === undefined
   const nowMs = getClusterTimeMs(cluster, clock)
   // The former leader's report stays valid until its successor has had the time to publish one.

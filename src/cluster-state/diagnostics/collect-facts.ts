@@ -130,25 +130,28 @@ export async function listAnnouncerChanges(list: InputLister): Promise<readonly 
  * router.
  */
 export function parseSessionRow(object: CustomResource<object, BGPSessionStateStatus>): readonly BgpSessionStatusRow[] {
-  const status = object.status
-  const [node, peer, state] = [status?.node ?? '', status?.bgpPeer ?? '', status?.bgpStatus ?? '']
+  const { node = '', bgpPeer: peer = '', vrf = '', bfdStatus: bfd = '', message = '', ...status } = object.status ?? {}
   if (node === '' || peer === '') return []
-  const [vrf, bfd, message] = [status?.vrf ?? '', status?.bfdStatus ?? '', status?.message ?? '']
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the CRD has no enum, and an unknown state is shown
+  const state = (status.bgpStatus ?? '') as BgpSessionStatusRow['state']
+  const { addressFamilies, holdTime, gracefulRestartTime, peerLocation } = status
   const bfdDownMs = state === 'Established' && bfd === 'down' ? readLastWriteMs(object) : 0
-  const row = {
-    node,
-    peer,
-    router: formatRouter(status?.peer ?? ''),
-    vrf,
-    state,
-    bfd,
-    message,
-    ...(status?.addressFamilies && { addressFamilies: status.addressFamilies }),
-    ...(status?.holdTime && { holdTime: status.holdTime }),
-    ...(status?.gracefulRestartTime && { gracefulRestartTime: status.gracefulRestartTime }),
-    ...(status?.peerLocation === 'Local' && { isLocal: true as const }),
-  }
-  return [{ ...row, ...(bfdDownMs > 0 && { bfdDownSince: new Date(bfdDownMs).toISOString() }) }]
+  return [
+    {
+      node,
+      peer,
+      router: formatRouter(status.peer ?? ''),
+      vrf,
+      state,
+      bfd,
+      message,
+      ...(addressFamilies && { addressFamilies }),
+      ...(holdTime && { holdTime }),
+      ...(gracefulRestartTime && { gracefulRestartTime }),
+      ...(peerLocation === 'Local' && { isLocal: true }),
+      ...(bfdDownMs > 0 && { bfdDownSince: new Date(bfdDownMs).toISOString() }),
+    },
+  ]
 }
 
 /** Restores an IPv6 address from its label form, which is in full and has dashes. No interface name is that long. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Explains for each pool why a Service has or does not have an address from it. */
-import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
+import { buildFact, type ExplainFact, type ExplainStep } from '../../diagnostics/explain-response.ts'
 import { findAllocation } from '../../ipam/allocate.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
@@ -27,16 +27,16 @@ export function listPoolSteps(
   const facts = pools.map((pool): ExplainFact => {
     const subject = pool.name
     if (subject === currentPool)
-      return { ok: true, subject, text: `allocated ${formatList(service.ingress.map(({ ip }) => ip))}` }
+      return buildFact('ok', `allocated ${formatList(service.ingress.map(({ ip }) => ip))}`, subject)
     const mismatch = explainMismatch(pool, service, table)
-    if (mismatch !== null) return { ok: null, subject, text: mismatch }
+    if (mismatch !== null) return buildFact('note', mismatch, subject)
     const error = tryPool(pool, service, table)
-    if (!error) return { ok: null, subject, text: `could serve this Service${isPending ? '' : ', too'}` }
+    if (!error) return buildFact('note', `could serve this Service${isPending ? '' : ', too'}`, subject)
     // The message of an exhausted pool speaks of the request that `tryPool` has made up.
     if (error.code === 'poolExhausted') return { ok: isPending ? false : null, subject, text: 'has no free address' }
     return isPending
       ? { ok: false, subject, text: error.message, restates: error.code }
-      : { ok: null, subject, text: error.message }
+      : buildFact('note', error.message, subject)
   })
   return facts.length === 0 ? [] : [{ title: 'Pools', facts }]
 }

@@ -1,12 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists reserved and retained addresses for `status`, `explain address` and the UI. */
 
+import * as v from 'valibot'
 import type { ReservationStatusRow } from '../../diagnostics/status-response.ts'
 import { formatTime } from '../../lib/time-format.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { formatRetentionExpiry, getRetentionRecordName } from '../../model/pool/reservation.ts'
+import type { AddressReservationStatus } from '../../model/resources.generated.ts'
+import { type EntriesOf, lenientObject, RawText } from '../../model/schema.ts'
 import type { ClusterView } from '../cluster-view.ts'
+
+const StatusFields = lenientObject({
+  service: RawText,
+  since: RawText,
+  message: RawText,
+} satisfies EntriesOf<AddressReservationStatus>)
 
 /**
  * Returns a row of the `metallb status` response for each AddressReservation, followed by the addresses retained for
@@ -19,10 +27,10 @@ export function buildReservationRows({
   const reserved = Array.from(reservations, ([name, { reservation, status }]) => {
     const { addresses, service, namespaces } = reservation
     const owner = service || (namespaces.length === 0 ? 'no Service' : `namespace ${formatList(namespaces)}`)
-    const holder = getNestedString(status, 'service')
-    const use = holder === '' ? '' : `; ${holder} has had it since ${formatTime(getNestedString(status, 'since'))}`
+    const { service: holder, since, message } = v.parse(StatusFields, status)
+    const use = holder === '' ? '' : `; ${holder} has had it since ${formatTime(since)}`
     const description = `reserved for ${owner} by AddressReservation ${name}${use}`
-    return { name, addresses, description, error: getNestedString(status, 'message') }
+    return { name, addresses, description, error: message }
   })
   const retained = [...retentionRecords.values()]
     .flatMap((record) => (record?.state === 'Retained' ? record : []))

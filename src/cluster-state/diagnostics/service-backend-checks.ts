@@ -3,6 +3,7 @@
 
 import { addPodDiagnosis, describeRefusedPorts, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
+import { MAX_MISSPELLED_ANNOTATIONS } from '../../diagnostics/fix-candidates.ts'
 import { describeSourceRestrictions, findUnrestrictedAddresses } from '../../diagnostics/source-restrictions.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
@@ -93,7 +94,7 @@ const UNKNOWN_ANNOTATION_CACHE = new WeakMap<Service, readonly Finding[]>()
 function checkUnknownAnnotations(service: Service): readonly Finding[] {
   const found =
     UNKNOWN_ANNOTATION_CACHE.get(service) ??
-    findUnknownAnnotations(service, 3).map(({ message }): Finding => {
+    findUnknownAnnotations(service, MAX_MISSPELLED_ANNOTATIONS).map(({ message }): Finding => {
       return { code: 'unknownAnnotation', severity: 'warning', message, fix: '', concerns: [`Service ${service.key}`] }
     })
   UNKNOWN_ANNOTATION_CACHE.set(service, found)

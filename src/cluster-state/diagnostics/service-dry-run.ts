@@ -74,18 +74,7 @@ export class ServiceDryRunner {
     pendingPools,
   }: Pick<ConfigModel, 'pools' | 'pendingPools'>): Promise<AllocationTable> {
     if (this.#table && this.#pools === pools) return this.#table
-    const { services } = this.#input.view
-    const table = new AllocationTable(pools)
-    table.setExcluded(this.#input.view.getExcludedAddresses())
-    this.#input.view.reservationStore.copyTo(table)
-    const error = formatStaleConfigCause('pools', this.#input.view.configuration.problems)
-    table.staleConfig = pendingPools.length === 0 ? null : { pending: new AllocationTable(pendingPools), error }
-    for (const { service } of services.values()) {
-      if (service.key !== this.#input.key) recordAllocation(table, service)
-      if (slicer.isExhausted) await slicer.waitForNextSlice()
-    }
-    for (const { service } of services.foreign.values())
-      table.setForeignAddresses(service.key, getStatusAddresses(service))
+    const table = await buildAllocationTable(this.#input.view, { pools, pendingPools }, this.#input.key)
     this.#table = table
     this.#pools = pools
     return table
@@ -111,6 +100,27 @@ export class ServiceDryRunner {
     const announcer = findAnnouncer(after, endpoints, buildAnnouncementPlannerInput(model, speakers))
     return { service: after, error, announcer, model, table }
   }
+}
+
+/** Builds an allocation table with the current addresses of all Services except `exceptKey` (`namespace/name`). */
+export async function buildAllocationTable(
+  view: DryRunInput['view'],
+  { pools, pendingPools }: Pick<ConfigModel, 'pools' | 'pendingPools'>,
+  exceptKey = '',
+): Promise<AllocationTable> {
+  const { services } = view
+  const table = new AllocationTable(pools)
+  table.setExcluded(view.getExcludedAddresses())
+  view.reservationStore.copyTo(table)
+  const error = formatStaleConfigCause('pools', view.configuration.problems)
+  table.staleConfig = pendingPools.length === 0 ? null : { pending: new AllocationTable(pendingPools), error }
+  for (const { service } of services.values()) {
+    if (service.key !== exceptKey) recordAllocation(table, service)
+    if (slicer.isExhausted) await slicer.waitForNextSlice()
+  }
+  for (const { service } of services.foreign.values())
+    table.setForeignAddresses(service.key, getStatusAddresses(service))
+  return table
 }
 
 /**

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the `status` and `doctor` responses from the cached objects of a cluster and the collected facts. */
 
+import type { V1Condition } from '@kubernetes/client-node'
+import * as v from 'valibot'
 import { STALE_CONFIG_CODE } from '../../daemon/config-problem-logger.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
 import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
-import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
+import { type FindingCode, OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { FullSnapshot } from '../../diagnostics/checks/check.ts'
 import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { listDoctorChecks } from '../../diagnostics/doctor-checks.ts'
-import { formatRemediation, getAffectedObjectNames } from '../../diagnostics/finding.ts'
+import { adoptFindingCode, formatRemediation, getAffectedObjectNames } from '../../diagnostics/finding.ts'
 import { adoptRootCause } from '../../diagnostics/merge-findings.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
 import {
@@ -41,10 +43,9 @@ import {
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { getPoolCapacity } from '../../ipam/free-ranges.ts'
 import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/infrastructure-addresses.ts'
-import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
+import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION, type ServiceCondition } from '../../ipam/service-status.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { findCondition } from '../../lib/kube-object.ts'
-import { asRecord, getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
 import { getConfigPart } from '../../model/config/config-error-scope.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
@@ -52,6 +53,8 @@ import { loadConfig } from '../../model/config/load-config.ts'
 import { isFleetManaged } from '../../model/fleet/fleet-annotations.ts'
 import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node/node.ts'
 import { listGatewayAddresses, type Pool } from '../../model/pool/pool.ts'
+import type { IPAddressPoolStatus } from '../../model/resources.generated.ts'
+import { type EntriesOf, lenientObject, RawText } from '../../model/schema.ts'
 import type { Service } from '../../model/service/service.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import { findLastResortReason } from '../../plan/last-resort.ts'
@@ -69,7 +72,7 @@ import type { StatusSources } from './status-sources.ts'
 import { markUnannouncedAddress } from './unannounced-addresses.ts'
 
 /** Reasons of the AddressAssigned condition that concern the whole Service, and not one of its addresses. */
-const WHOLE_SERVICE_REASONS: ReadonlySet<string> = new Set([
+const WHOLE_SERVICE_REASONS: ReadonlySet<FindingCode> = new Set([
   'invalidRequest',
   'conflictingRequest',
   'objectTooLarge',
@@ -77,7 +80,7 @@ const WHOLE_SERVICE_REASONS: ReadonlySet<string> = new Set([
 ])
 
 /** The states, by reason of the Announced condition, that are no problem and so must not hide a rejected request. */
-const INTENDED_STATES = new Map<string, ServiceStatusRow['state']>([
+const INTENDED_STATES = new Map<FindingCode, ServiceStatusRow['state']>([
   ['scaledToZero', 'ScaledToZero'],
   ['advertisedExternally', 'AdvertisedExternally'],
 ])
@@ -292,6 +295,9 @@ function buildNodeRows(
   })
 }
 
+/** Number of free addresses of each IP family that the row of a pool lists. */
+const MAX_NEXT_ADDRESSES = 3
+
 /**
  * Builds the status row of a pool. The leader uses its allocation table; followers use the counters in the pool's
  * status.
@@ -299,9 +305,9 @@ function buildNodeRows(
 function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
   const { name, blocks, autoAssign, avoidBuggyIps } = pool
   const counted = view.getPoolCounters().find((counters) => counters.name === name)
-  const stored = asRecord(view.statuses.get('IPAddressPool', name))
+  const stored: EntriesOf<IPAddressPoolStatus> = view.statuses.get('IPAddressPool', name) ?? {}
   const gateways = listGatewayAddresses(pool)
-  const isCounted = counted !== undefined || stored['assignedIPv4'] !== undefined
+  const isCounted = counted !== undefined || stored.assignedIPv4 !== undefined
   const getCount = (field: keyof Omit<PoolCounters, 'name'>): number => Number(counted?.[field] ?? stored[field] ?? 0)
   return {
     name,
@@ -316,7 +322,7 @@ function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
       ? toPoolUsage(getCount('assignedIPv6'), getCount('availableIPv6'), getPoolCapacity(pool, 'ipv6'))
       : null,
     next: (['ipv4', 'ipv6'] as const).flatMap((family) =>
-      Array.from(Iterator.from(view.listFreeAddresses(name, family)).take(3), formatIp),
+      Array.from(Iterator.from(view.listFreeAddresses(name, family)).take(MAX_NEXT_ADDRESSES), formatIp),
     ),
   }
 }
@@ -385,6 +391,9 @@ function updateStatusFromConfig({ current }: CachedService, model: ConfigModel |
   }
 }
 
+const ConditionFields = lenientObject({ lastTransitionTime: RawText } satisfies EntriesOf<V1Condition>)
+const NO_PROBLEM = { code: null, message: '' }
+
 type ServiceRowInput = Pick<CachedService, 'current' | 'object'> &
   Readonly<{ service: Pick<Service, 'key'> & Partial<Pick<Service, 'clusterFamilies'>> }>
 
@@ -395,39 +404,44 @@ export function buildServiceRow(
 ): ServiceStatusRow {
   const announcements = announcers && (announcers.get(service.key) ?? [])
   const common = { service: service.key, addresses: current.ips, pool: current.pool, announcers: announcements }
-  const getTransitionTime = (type: string) => getNestedString(findCondition(object, type), 'lastTransitionTime') || null
-  const { condition, announced } = current
-  const failure = condition && condition.reason !== 'Assigned' ? condition : null
-  if (current.ips.length === 0) {
-    const [code, message] = [failure?.reason ?? null, failure?.message ?? '']
-    const since = getTransitionTime(ADDRESS_ASSIGNED_CONDITION) ?? object.metadata.creationTimestamp ?? null
-    return { ...common, state: 'Pending', code, message, since }
-  }
-  const intendedState = INTENDED_STATES.get(announced?.reason ?? '')
-  const isFailureFirst = failure && (failure.reason === OTHER_LOAD_BALANCER_REASON || intendedState)
-  if (announced?.status === 'False' && !isFailureFirst) {
-    const state = intendedState ?? (isIntentionallyNotAnnounced(announced.reason) ? 'Standby' : 'NotAnnounced')
+  const readSince = (type: string) => v.parse(ConditionFields, findCondition(object, type)).lastTransitionTime || null
+  const failure = current.condition && current.condition.reason !== 'Assigned' ? toProblem(current.condition) : null
+  const since = readSince(ADDRESS_ASSIGNED_CONDITION)
+  if (current.ips.length === 0)
     return {
       ...common,
-      state,
-      code: announced.reason,
-      message: announced.message,
-      since: getTransitionTime(ANNOUNCED_CONDITION),
+      state: 'Pending',
+      ...(failure ?? NO_PROBLEM),
+      since: since ?? object.metadata.creationTimestamp ?? null,
     }
+  if (current.announced?.status === 'False') {
+    const problem = toProblem(current.announced)
+    const state = getUnannouncedState(problem.code, failure?.code)
+    if (state) return { ...common, state, ...problem, since: readSince(ANNOUNCED_CONDITION) }
   }
-  if (failure) {
-    const lacksFamily = current.ips.length < (service.clusterFamilies?.length ?? 0)
-    return {
-      ...common,
-      state: 'RequestRejected',
-      ...(lacksFamily && !WHOLE_SERVICE_REASONS.has(failure.reason) && { lacksSecondAddress: true }),
-      code: failure.reason,
-      message: failure.message,
-      since: getTransitionTime(ADDRESS_ASSIGNED_CONDITION),
-    }
+  if (!failure) return { ...common, state: announcements?.length ? 'Announced' : 'Assigned', ...NO_PROBLEM, since }
+  const lacksFamily = current.ips.length < (service.clusterFamilies?.length ?? 0)
+  return {
+    ...common,
+    state: 'RequestRejected',
+    ...(lacksFamily && !WHOLE_SERVICE_REASONS.has(failure.code) && { lacksSecondAddress: true }),
+    ...failure,
+    since,
   }
-  const state = announcements && announcements.length > 0 ? 'Announced' : 'Assigned'
-  return { ...common, state, code: null, message: '', since: getTransitionTime(ADDRESS_ASSIGNED_CONDITION) }
+}
+
+/** Returns the state of a Service that no node announces, or null if the rejection of its request matters more. */
+function getUnannouncedState(
+  reason: FindingCode,
+  rejection: FindingCode | undefined,
+): ServiceStatusRow['state'] | null {
+  const intended = INTENDED_STATES.get(reason)
+  if (rejection === OTHER_LOAD_BALANCER_REASON || (rejection !== undefined && intended)) return null
+  return intended ?? (isIntentionallyNotAnnounced(reason) ? 'Standby' : 'NotAnnounced')
+}
+
+function toProblem({ reason, message }: ServiceCondition) {
+  return { code: adoptFindingCode(reason), message }
 }
 
 /** Reports whether the cluster is so large that only one of the nodes that announce a Service by BGP may report it. */

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the addresses that no BGP session carries. The speakers' status objects only say that a Service has some route. */
 
+import type { FindingCode } from '../../diagnostics/catalogue.ts'
 import type { BgpSessionStatusRow, ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { matchesAnySelector } from '../../model/label-selector.ts'
 import { describeUncarriedAddress } from '../../plan/bgp.ts'
 import { doesAdvertisementTargetPeer, supportsFamily } from '../../plan/bgp-routes.ts'
 import type { ClusterView } from '../cluster-view.ts'
+
+type AddressFault = Readonly<{ address: string; code: FindingCode; message: string }>
 
 type BgpFacts = Readonly<{
   view: ClusterView
@@ -33,7 +36,7 @@ function checkAddress(address: string, row: ServiceStatusRow, { view, sessions, 
   if (!model || !ads?.length) return null
   const family = address.includes(':') ? 'ipv6' : 'ipv4'
   const peers = model.peers.filter((peer) => supportsFamily(peer, family))
-  let fault = { address, code: 'noPeer', message: describeUncarriedAddress(address) }
+  let fault: AddressFault = { address, code: 'noPeer', message: describeUncarriedAddress(address) }
   for (const node of isSampled ? model.nodes.keys() : (row.announcers ?? []).map((one) => one.node)) {
     for (const peer of peers) {
       if (!peer.nodes.has(node) || !ads.some((ad) => ad.nodes.has(node) && doesAdvertisementTargetPeer(ad, peer)))

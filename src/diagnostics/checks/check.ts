@@ -4,7 +4,7 @@
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { ClusterFacts } from '../cluster-facts.ts'
 import type { TopicFindings } from '../controller-findings.ts'
-import type { Finding } from '../finding.ts'
+import type { CheckGroup, Finding } from '../finding.ts'
 import type { LintContext } from '../lint/lint-context.ts'
 import type { ClusterOverview, DiagnosticInput } from '../status-response.ts'
 
@@ -81,16 +81,7 @@ export type CheckOutcome = (
 
 /** One check of `metallb doctor`. */
 export type DoctorCheck<Declared extends DiagnosticInput = never> = Readonly<{
-  /** Selects the section of `metallb status` that shows the findings. */
-  group:
-    | 'speakers'
-    | 'cluster'
-    | 'nodes'
-    | 'bgp sessions'
-    | 'configuration'
-    | 'services'
-    | 'data path'
-    | 'control plane'
+  group: CheckGroup
   /** What is checked, as a neutral noun phrase such as `BGP sessions`. It is unique among the checks. */
   subject: string
   /** While one of these inputs is unreadable, the result is unknown unless the check fails. */

@@ -5,9 +5,9 @@ import * as v from 'valibot'
 
 import { sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { type ConfigurationState, getCondition, isConditionTrue } from '../../model/configuration-state.ts'
+import { type ConfigurationState, getCondition } from '../../model/configuration-state.ts'
 import { RawText } from '../../model/schema.ts'
-import { ACCESS_PROBLEM_CODES, CONDITION_TYPE_PREFIX } from '../catalogue.ts'
+import { ACCESS_PROBLEM_CODES } from '../catalogue.ts'
 import { configProblemsToFindings } from '../config-findings.ts'
 import { createFinding, type Finding } from '../finding.ts'
 import { lintAcknowledgedCodes } from '../lint/acknowledged-codes.ts'
@@ -16,6 +16,7 @@ import type { LintRule } from '../lint/lint-context.ts'
 import { lintNodeSelectors } from '../lint/node-selectors.ts'
 import { lintPools } from '../lint/pools.ts'
 import { buildTransitionNote, isWithinRolloutGrace } from '../rollout.ts'
+import { hasFinding } from '../speaker-findings.ts'
 import type { DiagnosticInput } from '../status-response.ts'
 import {
   type CheckOutcome,
@@ -67,9 +68,7 @@ function checkConfiguration(snapshot: ClusterSnapshot): CheckOutcome {
 
 /** Returns the error that only a speaker sees, because it has another version or cannot use one of its files. */
 function findRejection(state: ConfigurationState, nowMs: number): Finding | null {
-  const hasAccessProblem = ACCESS_PROBLEM_CODES.some((code) =>
-    isConditionTrue(state, `${CONDITION_TYPE_PREFIX}${code}`),
-  )
+  const hasAccessProblem = ACCESS_PROBLEM_CODES.some((code) => hasFinding(state, code))
   if (!state.isInvalid || hasAccessProblem) return null
   const concerns = [`Node ${state.node}`] as const
   const sinceMs = Date.parse(getCondition(state, 'configReconcilerValid').lastTransitionTime)

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks for what a previous load balancer has left on our Services and on the nodes' interfaces. */
 
+import * as v from 'valibot'
 import { findCondition, type KubeObject } from '../../lib/kube-object.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { parseInterfaceAddresses, parseReportedNetworks } from '../../model/node/node-network.ts'
+import { ServiceSpecFields } from '../../model/object-schemas.ts'
 import { parseIp } from '../../net/ip.ts'
 import { isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
@@ -30,8 +31,8 @@ export function findLeftovers(snapshot: ClusterSnapshot): readonly Finding[] {
   // A Service keeps its finalizer when its type changes, but no longer says which load balancer it belonged to.
   const stuck = serviceObjects.filter(
     ({ spec, metadata }) =>
-      getNestedString(spec, 'type') !== 'LoadBalancer' &&
-      nowMs - Date.parse(metadata.deletionTimestamp ?? '') > CLEANUP_TIMEOUT_MS,
+      nowMs - Date.parse(metadata.deletionTimestamp ?? '') > CLEANUP_TIMEOUT_MS &&
+      v.parse(ServiceSpecFields, spec).type !== 'LoadBalancer',
   )
   return [...findFinalizers([...ours, ...stuck]), ...findCiliumConditions(ours), ...findInterfaceAddresses(snapshot)]
 }

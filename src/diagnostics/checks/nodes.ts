@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks the nodes, their speaker Pods and what the speakers report about their hosts. */
 
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import * as v from 'valibot'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { NodeSpecFields } from '../../model/object-schemas.ts'
 import type { FixedSeverityCode } from '../catalogue.ts'
 import { readUncordonTime } from '../drain-report.ts'
 import { createFinding, type Finding } from '../finding.ts'
@@ -110,8 +112,8 @@ function findDuplicateAddresses(nodes: readonly NodeStatusRow[]): readonly Findi
 }
 
 /** Lists a Node's taints, except those about its conditions, which every DaemonSet tolerates or outlasts. */
-function listTaints(node: unknown): readonly string[] {
-  const keys = getNestedList(node, 'spec', 'taints').map((taint) => getNestedString(taint, 'key'))
+function listTaints(node: KubeObject | undefined): readonly string[] {
+  const keys = v.parse(NodeSpecFields, node?.['spec']).taints.map(({ key }) => key)
   return keys.filter((key) => !key.startsWith('node.kubernetes.io/'))
 }
 

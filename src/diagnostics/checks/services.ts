@@ -161,7 +161,7 @@ function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }:
   return services
     .filter(
       ({ service, state, announcers }) =>
-        ['Assigned', 'ScaledToZero'].includes(state) && announcers?.length === 0 && overdue.has(service),
+        (state === 'Assigned' || state === 'ScaledToZero') && announcers?.length === 0 && overdue.has(service),
     )
     .map(({ service }) => createFinding('announcementUnconfirmed', message, { concerns: [`Service ${service}`] }))
 }

@@ -72,20 +72,17 @@ function* findUnknownLabelsInSelector(
     if (message) yield { field: formatFieldPath([...path, 'matchLabels', key]), code: 'unknownLabel', message }
   }
   for (const [index, { key, operator, values = [] }] of (selector.matchExpressions ?? []).entries()) {
-    const wanted = operator === 'Exists' ? null : operator === 'In' && values.length > 0 ? values : undefined
-    const message = wanted === undefined ? null : checkLabelExists(key, wanted, labels)
+    if (operator !== 'Exists' && (operator !== 'In' || values.length === 0)) continue
+    const message = checkLabelExists(key, operator === 'Exists' ? 'any' : values, labels)
     if (message) yield { field: formatFieldPath([...path, 'matchExpressions', index]), code: 'unknownLabel', message }
   }
 }
 
-/**
- * Returns a message if no Node has the label with one of the wanted values, and null otherwise. If `wanted` is null,
- * any value matches.
- */
-function checkLabelExists(key: string, wanted: readonly string[] | null, labels: LabelValues): string | null {
+/** Returns a message if no Node has the label with one of the wanted values, and null otherwise. */
+function checkLabelExists(key: string, wanted: readonly string[] | 'any', labels: LabelValues): string | null {
   const existing = labels.get(key)
   if (!existing) return `no Node has a label ${key}; ${formatDidYouMeanHint(key, [...labels.keys()], 'labels')}`
-  if (wanted === null || wanted.some((value) => existing.has(value))) return null
+  if (wanted === 'any' || wanted.some((value) => existing.has(value))) return null
   const [only = ''] = wanted
   if (wanted.length === 1)
     return `no Node has label ${key}=${only}; ${formatDidYouMeanHint(only, [...existing], 'values')}`
@@ -103,8 +100,6 @@ function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node
   const message = `no Node matches any of these selectors, so this ${object.kind} has no effect; available Nodes: ${formatList([...nodes.keys()])}`
   yield buildLintWarning(object, { field, code: 'selectsNoNode', message })
 }
-
-const EXCLUSION_OPERATORS: ReadonlySet<string> = new Set(['NotIn', 'DoesNotExist'])
 
 /**
  * Yields a warning for each exclusion-only selector whose excluded Nodes another selector in the list still selects.
@@ -130,7 +125,9 @@ function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<strin
 }
 
 function isExclusionOnly({ requirements }: Selector): boolean {
-  return requirements.length > 0 && requirements.every(({ operator }) => EXCLUSION_OPERATORS.has(operator))
+  return (
+    requirements.length > 0 && requirements.every(({ operator }) => operator === 'NotIn' || operator === 'DoesNotExist')
+  )
 }
 
 function createReselectedPredicate(selector: Selector, others: readonly Selector[]): (node: Node) => boolean {
