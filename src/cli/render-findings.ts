@@ -3,13 +3,9 @@
  * Renders diagnostic findings and their suggested commands for the terminal. Shared by `status`, `doctor` and
  * `explain`.
  */
-import {
-  type Finding,
-  formatFindingMessage,
-  formatFindingSubject,
-  getAffectedObjectNames,
-  needsAttention,
-} from '../diagnostics/finding.ts'
+
+import { describeCode } from '../diagnostics/catalogue.ts'
+import { type Finding, formatFindingMessage, formatFindingSubject, needsAttention } from '../diagnostics/finding.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import { type TerminalLayout, wrapText } from './terminal.ts'
 
@@ -39,8 +35,7 @@ const INDENT_COLUMNS = 6
 /** Converts a diagnostic finding to the headline, message and suggested command shown in the terminal. */
 export function toTerminalFinding(finding: Finding): TerminalFinding {
   const { fix, acknowledgeCommand } = finding
-  const label =
-    getAffectedObjectNames(finding, 'Node').length > 0 && !fix.startsWith('kubectl') ? 'run on the node:' : 'run:'
+  const label = describeCode(finding.code).fixRunsOnNode ? 'run on the node:' : 'run:'
   return {
     headline: formatFindingSubject(finding),
     messages: [formatFindingMessage(finding)],

@@ -34,6 +34,8 @@ export type CodeDescription<Code extends string = string> = Readonly<{
    * administrators run these commands. The pattern must keep names from being parsed as flags.
    */
   allowedCommand?: RegExp
+  /** The fix is a command for a shell on the affected node. */
+  fixRunsOnNode?: true
   /** The planned work during which a speaker's finding is only a note. `own` is the reporting node. */
   expectedDuring?: readonly ('anyRestart' | 'anyDrain' | 'ownRestartOrDrain')[]
   /** How often a speaker repeats its node checks while it has this finding, if more often than by default. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Says how to turn off another load balancer that keeps overwriting the status of a Service. */
+/** Identifies another load balancer that keeps overwriting the status of a Service, and says how to turn it off. */
 
+import { lenientObject, listOf, RawText, RawValue } from '../model/schema.ts'
 import type { Remediation } from './finding.ts'
 
 type KnownLoadBalancer = Readonly<{
@@ -73,7 +74,25 @@ export function describeCompetingLoadBalancer(manager: string, hasClass: boolean
   return buildRemediation(known ?? { name: manager || 'another controller', hint: DEFAULT_HINT, fix: '' })
 }
 
-/** Every result of `describeCompetingLoadBalancer` that has a command. */
-export const COMPETING_LOAD_BALANCER_FIXES: readonly Remediation[] = KNOWN_LOAD_BALANCERS.filter(
-  ({ fix }) => fix !== '',
-).map(buildRemediation)
+/** The controller's field manager name, which the API server derives from the User-Agent. */
+const FIELD_MANAGER = 'metallb-controller'
+
+const ManagedFieldsEntry = lenientObject({
+  manager: RawText,
+  time: RawText,
+  fieldsV1: lenientObject({ 'f:status': lenientObject({ 'f:loadBalancer': RawValue }) }),
+})
+const ManagedObject = lenientObject({ metadata: lenientObject({ managedFields: listOf(ManagedFieldsEntry) }) })
+
+/**
+ * Returns the field manager, other than the controller, that last wrote status.loadBalancer of the Service, or '' if
+ * there is none.
+ */
+export function findStatusFieldManager(service: unknown): string {
+  const others = v
+    .parse(ManagedObject, service)
+    .metadata.managedFields.filter(
+      ({ manager, fieldsV1 }) => fieldsV1['f:status']['f:loadBalancer'] !== undefined && manager !== FIELD_MANAGER,
+    )
+  return others.toSorted((a, b) => b.time.localeCompare(a.time))[0]?.manager ?? ''
+}

@@ -5,7 +5,7 @@ import { describeCode, type FindingCode } from './catalogue.ts'
 import type { FullSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
 import { type CauseReference, type Finding, getAffectedObjectNames, type ObjectLabel } from './finding.ts'
-import { fillPlaceholders, type NotAnnouncedEntry, parseNotAnnouncedStatus } from './not-announced-report.ts'
+import { fillPlaceholders, type NotAnnouncedEntry } from './not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
 import type { ServiceStatusRow } from './status-response.ts'
 
@@ -15,18 +15,11 @@ type CauseFields = Pick<Finding, 'causedBy' | 'sharedMessage' | 'mergeKey'>
 export class CauseLinker {
   readonly #snapshot: FullSnapshot
   readonly #rows: ReadonlyMap<string, ServiceStatusRow>
-  /** What the speakers report about unannounced Services, by reason and Service. */
-  readonly #entries = new Map<string, NotAnnouncedEntry>()
   readonly #causes = new Map<string, readonly CauseReference[]>()
 
   constructor(snapshot: FullSnapshot) {
-    const states = snapshot.states ?? []
     this.#snapshot = snapshot
     this.#rows = new Map(snapshot.overview.services.map((row) => [row.service, row]))
-    for (const state of states) {
-      for (const [service, entry] of parseNotAnnouncedStatus(state.status.notAnnounced))
-        this.#entries.set(`${entry.reason} ${service}`, entry)
-    }
   }
 
   /** Returns the finding with its cause fields. */
@@ -53,7 +46,7 @@ export class CauseLinker {
     }
     const { hasPodDiagnosis } = describeCode(code)
     if (row.state !== 'NotAnnounced' || (hasPodDiagnosis && this.#snapshot.backends.has(row.service))) return {}
-    const entry = row.cause === undefined ? undefined : this.#entries.get(`${code} ${row.service}`)
+    const entry = this.#snapshot.notAnnounced?.get(row.service)
     const key = `${code} ${row.pool} ${entry ? `node ${entry.node}` : ''}`
     const causedBy = this.#causes.get(key) ?? this.#listCauses(code, row.pool ?? '', entry)
     this.#causes.set(key, causedBy)

@@ -8,7 +8,7 @@ import { unlink } from 'node:fs/promises'
 import type { Server } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { getErrorMessage, OperationalError } from '../lib/errors.ts'
+import { getErrorCode, OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 import { getUnixSocketPeerUid } from '../os/socket-descriptor.ts'
 import { type AdminCommands, handleAdminCommand } from './admin-commands.ts'
@@ -97,7 +97,7 @@ async function isStaleSocket(path: string): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>()
   const socket = connect(path)
   socket.once('connect', () => resolve(false))
-  socket.once('error', (error) => resolve(getErrorMessage(error).includes('ECONNREFUSED')))
+  socket.once('error', (error) => resolve(getErrorCode(error) === 'ECONNREFUSED'))
   const isStale = await promise
   socket.destroy()
   return isStale

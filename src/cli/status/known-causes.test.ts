@@ -32,8 +32,11 @@ for (const { name, manager, ip, state } of [
     const { message, fix } = describeCompetingLoadBalancer(manager, false)
     const conditions = [{ type: 'metallb.io/AddressAssigned', status: 'False', reason: 'OtherLoadBalancer', message }]
     context.cluster.api.put(NODES, buildNode('node-1', '10.0.0.1'))
+    const service = buildLoadBalancer('default/web', ip)
+    const managedFields = [{ manager, fieldsV1: { 'f:status': { 'f:loadBalancer': {} } } }]
     context.cluster.api.put(SERVICES, {
-      ...buildLoadBalancer('default/web', ip),
+      ...service,
+      metadata: { ...service.metadata, managedFields },
       status: { loadBalancer: { ingress: [{ ip }] }, conditions },
     })
     putSpeakerState(context, state)

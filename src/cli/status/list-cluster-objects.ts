@@ -10,8 +10,11 @@ import {
   type UncachedObjects,
 } from '../../cluster-state/diagnostics/collect-facts.ts'
 import { ACCESS_EVENT_REASON } from '../../diagnostics/access-problems.ts'
+import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
+import { findStatusFieldManager } from '../../diagnostics/competing-load-balancers.ts'
 import type { Workload } from '../../diagnostics/rollout.ts'
 import type { DiagnosticInput } from '../../diagnostics/status-response.ts'
+import { parseServiceStatus } from '../../ipam/service-status.ts'
 import { hasKubeErrorCode, type KubeError } from '../../kube/api.ts'
 import {
   ADDRESS_RESERVATIONS,
@@ -80,6 +83,8 @@ export type ClusterObjects = UncachedObjects &
   Readonly<{
     /** The trimmed Services, Nodes, Namespaces, AddressReservations and configuration objects other than BGPPeers. */
     cached: readonly KubeObject[]
+    /** See `ClusterFacts`. Trimming drops the managedFields that it comes from. */
+    competingManagers: ReadonlyMap<string, string>
     peers: readonly KubeObject[] | null
     announcements: AnnouncementIndex | null
     pods: readonly Json<V1Pod>[] | null
@@ -103,8 +108,9 @@ export async function listClusterObjects(
   const own = { namespace }
   const index = new AnnouncementIndex({ onChange: () => {}, onSessionsChanged: () => {} })
   const configResources = CONFIG_RESOURCES.filter((resource) => resource !== BGP_PEERS)
+  const competingManagers = new Map<string, string>()
   const required = Promise.allSettled([
-    lister.listTrimmed(SERVICES),
+    lister.listServices(competingManagers),
     ...configResources
       .map((resource) => lister.listTrimmed(resource, own))
       .map((listing) => (toleratesMissingCrds ? failures.tolerateMissingCrd(listing) : listing)),
@@ -133,7 +139,17 @@ export async function listClusterObjects(
   for (const state of uncached.sessionStates ?? []) addToStore(index.sessions, state)
   const cached = [...lists, ...optional].flatMap((objects) => objects ?? [])
   const announcements = layer2 && bgp && index
-  return { ...uncached, cached, peers, announcements, pods, workloads, accessEvents, serviceAccounts }
+  return {
+    ...uncached,
+    cached,
+    competingManagers,
+    peers,
+    announcements,
+    pods,
+    workloads,
+    accessEvents,
+    serviceAccounts,
+  }
 }
 
 /** Creates a lister that records in `failures` why a list has failed. */
@@ -159,6 +175,17 @@ class Lister {
   listTrimmed(resource: ApiResource, scope: ListScope = {}): Promise<readonly KubeObject[]> {
     const trimmer = new ObjectTrimmer(resource)
     return this.#list(resource, scope, (object) => trimmer.trim(object))
+  }
+
+  /** Lists the trimmed Services, and records who else writes to those that the controller has yielded. */
+  listServices(competingManagers: Map<string, string>): Promise<readonly KubeObject[]> {
+    const trimmer = new ObjectTrimmer(SERVICES)
+    return this.#list(SERVICES, {}, (service) => {
+      const object = trimmer.trim(service)
+      if (object && parseServiceStatus(object).condition?.reason === OTHER_LOAD_BALANCER_REASON)
+        competingManagers.set(`${object.metadata.namespace}/${object.metadata.name}`, findStatusFieldManager(service))
+      return object
+    })
   }
 
   async listRaw<T>(resource: ApiResource<T>, scope: ListScope): Promise<readonly T[]> {

@@ -19,9 +19,9 @@ import { buildStatusResponse } from './status-and-doctor-responses.ts'
 
 const POOL = buildPoolObject('two', ['192.0.2.1/32'], {}, { tier: 'gold' })
 
-/** Builds a Service whose condition says, with `message`, that no advertisement matches. */
-function buildService(message: string) {
-  const conditions = [{ type: 'metallb.io/Announced', status: 'False', reason: 'NoMatchingAdvertisement', message }]
+/** Builds a Service whose condition says, with `message`, that it is not announced. */
+function buildService(message: string, reason = 'NoMatchingAdvertisement') {
+  const conditions = [{ type: 'metallb.io/Announced', status: 'False', reason, message }]
   const sections = {
     spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
     status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] }, conditions },
@@ -79,6 +79,36 @@ test('explain names the labels that the serviceSelectors of an advertisement req
   const { findings } = await explainService(objects, { ...UNREAD_FACTS, states })
   assert.match(findings[0]?.message ?? '', /^no match; .* require label app=web on the Service itself/)
 })
+
+for (const { name, reports, reason = 'nodeLabeledExcludeBalancers', speakers = ['node-1', 'node-2'], expected } of [
+  { name: 'uses the report of a running speaker', reports: { 'node-1': 'a' }, expected: 'a' },
+  { name: 'ignores a speaker without a Node', reports: { gone: 'b', 'node-1': 'a' }, speakers: [], expected: 'a' },
+  {
+    name: 'ignores a speaker that does not run',
+    reports: { 'node-1': 'a', 'node-2': 'b' },
+    speakers: ['node-1'],
+    expected: 'a',
+  },
+  { name: 'ignores a report of another reason', reports: { 'node-1': 'a' }, reason: 'noEndpoints' },
+  { name: 'uses no report if running speakers disagree', reports: { 'node-1': 'a', 'node-2': 'b' } },
+]) {
+  test(`status ${name} to find the cause and fix of an unannounced Service`, async () => {
+    const states = Object.entries(reports).map(([reporter, node]) => {
+      const notAnnounced = [{ reason, message: node, node, services: ['shop/web'] }]
+      return parseConfigurationState({ metadata: { name: `speaker-${reporter}` }, status: { notAnnounced } })
+    })
+    const objects = [
+      POOL,
+      buildL2Advertisement('two'),
+      buildNodeObject('node-2'),
+      buildService('x', 'NodeLabeledExcludeBalancers'),
+    ]
+    const running = new Map(speakers.map((node) => [node, { drainsOnCordon: false }]))
+    const { status } = await explainService(objects, { ...FACTS_WITHOUT_KUBERNETES, states, speakers: running })
+    const { cause, remediation } = status.services[0] ?? assert.fail('no row')
+    assert.deepEqual([cause, remediation?.fix.split(' ')[3]], [expected, expected])
+  })
+}
 
 for (const { name, labels, isEditable } of [
   { name: 'the user', labels: {}, isEditable: true },

@@ -4,61 +4,92 @@
  * balancer. Their conditions have no field for a command.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { ClusterFacts } from '../../diagnostics/cluster-facts.ts'
-import { COMPETING_LOAD_BALANCER_FIXES } from '../../diagnostics/competing-load-balancers.ts'
-import { formatRemediation } from '../../diagnostics/finding.ts'
+import { describeCompetingLoadBalancer } from '../../diagnostics/competing-load-balancers.ts'
+import { adoptFindingCode } from '../../diagnostics/finding.ts'
 import {
+  ENTRY_PLACEHOLDERS,
   expandNotAnnouncedEntry,
   type NotAnnouncedEntry,
   parseNotAnnouncedStatus,
+  toNotAnnouncedEntry,
 } from '../../diagnostics/not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { describeSelectors } from '../../ipam/pool-selection.ts'
-import { listPoolAdvertisements } from '../../plan/not-announced-reason.ts'
-import type { ClusterView } from '../cluster-view.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
+import { checkServiceHasAdvertisement, listPoolAdvertisements } from '../../plan/not-announced-reason.ts'
+import { type ClusterView, findLostNodes } from '../cluster-view.ts'
+import { buildAnnouncementPlannerInput } from './service-dry-run.ts'
 
 /**
- * Returns a function that adds the cause and suggested fix to a Service's row of `metallb status`. It takes them from
- * the structured data, such as a speaker's report, from which the Service's condition was built. That data is used only
- * if it reproduces the condition's message exactly, so a speaker report that the leader ignores has no effect.
+ * Returns, by Service, the report from which the leader has built its Announced condition. As in the leader's
+ * `findNotAnnouncedReason`, the configuration comes first, and only running speakers on reachable nodes count. If those
+ * disagree, the Service has no entry, because it is unknown which of them the leader has believed.
  */
-export function createRemediationResolver(
-  { services, configuration: { model } }: ClusterView,
-  { states, speakerCreationError }: ClusterFacts,
-): (row: ServiceStatusRow) => ServiceStatusRow {
-  const entries = new Map<string, NotAnnouncedEntry[]>()
-  for (const state of states ?? []) {
-    for (const [key, entry] of parseNotAnnouncedStatus(state.status.notAnnounced)) {
-      const existing = entries.get(key)
-      if (existing) existing.push(entry)
-      else if (services.get(key)) entries.set(key, [entry])
-    }
+export function selectNotAnnouncedEntries(
+  view: ClusterView,
+  cluster: ClusterFacts,
+): ReadonlyMap<string, NotAnnouncedEntry> {
+  const { model, staleParts } = view.configuration
+  const selected = new Map<string, NotAnnouncedEntry>()
+  if (!model) return selected
+  const reports = Map.groupBy(listLiveReports(model, cluster), ([key]) => key)
+  const clusterState = buildAnnouncementPlannerInput(model, null)
+  const hasConfigError = staleParts.some(({ part }) => part !== 'pools')
+  for (const { service, current } of view.services.values()) {
+    if (current.announced?.status !== 'False') continue
+    const code = adoptFindingCode(current.announced.reason)
+    // The condition then names the configuration error instead.
+    if (hasConfigError && (code === 'noMatchingAdvertisement' || code === 'noPeer')) continue
+    const unadvertised = checkServiceHasAdvertisement({ ...service, placeholders: ENTRY_PLACEHOLDERS }, clusterState)
+    const candidates = unadvertised
+      ? [toNotAnnouncedEntry(unadvertised)]
+      : (reports.get(service.key) ?? []).map(([, entry]) => entry)
+    const [entry, ...others] = candidates.filter(({ reason }) => reason === code)
+    if (entry && others.every((other) => isDeepStrictEqual(other, entry))) selected.set(service.key, entry)
   }
-  const installationFix = 'value' in speakerCreationError && speakerCreationError.value?.remediation
-  return (row) => {
-    if (row.code === OTHER_LOAD_BALANCER_REASON) {
-      const remediation = COMPETING_LOAD_BALANCER_FIXES.find(({ message }) => message === row.message)
-      return remediation ? { ...row, remediation } : row
-    }
-    const service = services.get(row.service)?.service
-    if (row.state !== 'NotAnnounced' || !service) return row
-    if (installationFix && formatRemediation(installationFix) === row.message)
-      return { ...row, remediation: installationFix }
-    for (const entry of entries.get(row.service) ?? []) {
-      const reason = expandNotAnnouncedEntry(entry, service)
-      const remediation = reason && buildNotAnnouncedRemediation(reason)
-      if (!reason || !remediation || formatRemediation(remediation) !== row.message) continue
-      // The condition omits the required labels, because a tenant could copy them.
-      const ads =
-        model && reason.reason === 'noMatchingAdvertisement' ? listPoolAdvertisements(row.pool ?? '', model) : []
-      const labels = describeSelectors(ads.flatMap(({ serviceSelectors }) => serviceSelectors))
-      const message = labels
-        ? `${reason.message}; the selectors require ${labels} on the Service itself: label it, or correct them`
-        : row.message
-      return { ...row, message, cause: reason.message, ...(remediation.fix !== '' && { remediation }) }
-    }
-    return row
+  return selected
+}
+
+function listLiveReports(model: ConfigModel, { states, speakers }: ClusterFacts) {
+  const lost = findLostNodes(model)
+  // Without any speaker Pod, the speakers may run outside Kubernetes.
+  return (states ?? [])
+    .filter(({ node }) => model.nodes.has(node) && !lost.has(node) && (!speakers?.size || speakers.has(node)))
+    .flatMap(({ status }) => [...parseNotAnnouncedStatus(status.notAnnounced)])
+}
+
+type RemediationSources = Readonly<{ view: ClusterView; cluster: ClusterFacts }>
+
+/** Adds the cause and the suggested fix to a Service's row. `entry` is the result of `selectNotAnnouncedEntries` for it. */
+export function addRemediation(
+  row: ServiceStatusRow,
+  entry: NotAnnouncedEntry | undefined,
+  { view, cluster }: RemediationSources,
+): ServiceStatusRow {
+  const service = view.services.get(row.service)?.service
+  if (!service) return row
+  if (row.code === OTHER_LOAD_BALANCER_REASON) {
+    const manager = cluster.competingManagers?.get(row.service) ?? ''
+    const remediation = describeCompetingLoadBalancer(manager, service.loadBalancerClass !== null)
+    return remediation.fix === '' ? row : { ...row, remediation }
   }
+  if (row.code === 'speakersForbidden') {
+    const remediation = 'value' in cluster.speakerCreationError && cluster.speakerCreationError.value?.remediation
+    return remediation ? { ...row, remediation } : row
+  }
+  const reason = row.state === 'NotAnnounced' && expandNotAnnouncedEntry(entry, service)
+  if (!reason) return row
+  const remediation = buildNotAnnouncedRemediation(reason)
+  const { model } = view.configuration
+  // The condition omits the required labels, because a tenant could copy them.
+  const ads = model && reason.reason === 'noMatchingAdvertisement' ? listPoolAdvertisements(row.pool ?? '', model) : []
+  const labels = describeSelectors(ads.flatMap(({ serviceSelectors }) => serviceSelectors))
+  const message = labels
+    ? `${reason.message}; the selectors require ${labels} on the Service itself: label it, or correct them`
+    : row.message
+  return { ...row, message, cause: reason.message, ...(remediation.fix !== '' && { remediation }) }
 }

@@ -67,7 +67,7 @@ import { checkNonServiceAddressConflict, collectNonServiceAddresses } from './no
 import { buildReservationRows } from './reservation-status-rows.ts'
 import { addBackendFindings, findIneffectiveSettings, listLocalServices } from './service-backend-checks.ts'
 import { buildAnnouncementPlannerInput, getDrainOnCordonPolicy } from './service-dry-run.ts'
-import { createRemediationResolver } from './service-remediation.ts'
+import { addRemediation, selectNotAnnouncedEntries } from './service-remediation.ts'
 import type { StatusSources } from './status-sources.ts'
 import { markUnannouncedAddress } from './unannounced-addresses.ts'
 
@@ -124,8 +124,9 @@ async function collectFindings(sources: StatusSources) {
   const { view, cluster, nowMs } = sources
   const addressConflicts = await findAddressConflicts(view)
   const baseOverview = buildOverview(sources)
-  const addRemediation = createRemediationResolver(view, cluster)
-  const overview = { ...baseOverview, services: baseOverview.services.map(addRemediation) }
+  const notAnnounced = selectNotAnnouncedEntries(view, cluster)
+  const rows = baseOverview.services.map((row) => addRemediation(row, notAnnounced.get(row.service), sources))
+  const overview = { ...baseOverview, services: rows }
   const { objects, problems, namespace } = view.configuration
   const unusable = new Set([
     ...problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind),
@@ -145,6 +146,7 @@ async function collectFindings(sources: StatusSources) {
     overview,
     lintContext: subject,
     addressConflicts,
+    notAnnounced,
     serviceObjects: Array.from(view.services.values(), ({ object }) => object),
     localServices: listLocalServices(view),
     mayBgpBeSampled: mayBgpStatusesBeSampled(overview),

@@ -6,6 +6,7 @@ import type { ClusterFacts } from '../cluster-facts.ts'
 import type { TopicFindings } from '../controller-findings.ts'
 import type { CheckGroup, Finding } from '../finding.ts'
 import type { LintContext } from '../lint/lint-context.ts'
+import type { NotAnnouncedEntry } from '../not-announced-report.ts'
 import type { ClusterOverview, DiagnosticInput } from '../status-response.ts'
 
 /** The fields that look healthy while an input is unreadable, by that input. */
@@ -45,6 +46,8 @@ export type FullSnapshot = ClusterFacts &
     serviceObjects?: readonly KubeObject[]
     /** The Services for which the leader has long seen neither an announcement nor a reason for its absence. */
     unconfirmedServices?: readonly string[]
+    /** Why Services are not announced, by `namespace/name`, in a form that is the same for all that share the cause. */
+    notAnnounced?: ReadonlyMap<string, NotAnnouncedEntry>
     /** The findings that the leading controller has published. */
     controllerFindings?: readonly TopicFindings[] | undefined
     /** The Services (`namespace/name`) with externalTrafficPolicy Local. */

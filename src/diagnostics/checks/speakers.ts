@@ -2,7 +2,6 @@
 /** Checks that the speakers are created and reach each other. */
 
 import { GOSSIP_BLOCKED_CODES } from '../catalogue.ts'
-import { adoptFindingCode } from '../finding.ts'
 import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
 import { createSpeakerCheck, listLiveSpeakerStates } from './speaker-reports.ts'
 
@@ -27,7 +26,7 @@ function checkSpeakerCreation({ speakerCreationError }: ClusterSnapshot): CheckO
   if (!creationError) return { findings: [], summary: 'no error reported' }
   const { reason, message, remediation } = creationError
   return {
-    findings: [{ code: adoptFindingCode(reason), severity: 'error', message, fix: '', ...remediation }],
+    findings: [{ code: reason, severity: 'error', message, fix: '', ...remediation }],
     summary: 'Pods cannot be created',
   }
 }
