@@ -7,7 +7,8 @@
 import * as v from 'valibot'
 import type { ObjectStore } from '../kube/reflector-store.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { lenientObject, RawText } from '../model/schema.ts'
+import type { BGPSessionStateStatus } from '../model/resources.generated.ts'
+import { type EntriesOf, lenientObject, RawText } from '../model/schema.ts'
 import type { DownBgpSession } from '../plan/not-announced-reason.ts'
 
 const NONE = Object.freeze({})
@@ -24,7 +25,12 @@ export type BgpSessionIndexHooks = Readonly<{
   onCountsChanged(): void
 }>
 
-const SessionStatus = lenientObject({ node: RawText, bgpPeer: RawText, bgpStatus: RawText, message: RawText })
+const SessionStatus = lenientObject({
+  node: RawText,
+  bgpPeer: RawText,
+  bgpStatus: RawText,
+  message: RawText,
+} satisfies EntriesOf<BGPSessionStateStatus>)
 const SessionState = lenientObject({ metadata: lenientObject({ name: RawText }), status: SessionStatus })
 
 /** Reflector store that tracks which BGP sessions are established, by node and BGPPeer. */
@@ -61,10 +67,7 @@ export class BgpSessionIndex implements ObjectStore {
     return counts
   }
 
-  /**
-   * Reduces a BGPSessionState to its name and the fields `node`, `peer`, `why` and `isDown`. Returns null if it has no
-   * name.
-   */
+  /** Reduces a BGPSessionState to its name and the fields of `SessionStatus`. Returns null if it has no name. */
   trim(object: unknown): KubeObject | null {
     const {
       metadata: { name },

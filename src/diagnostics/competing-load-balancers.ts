@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Identifies another load balancer that keeps overwriting the status of a Service, and says how to turn it off. */
 
+import * as v from 'valibot'
 import { lenientObject, listOf, RawText, RawValue } from '../model/schema.ts'
 import type { Remediation } from './finding.ts'
 

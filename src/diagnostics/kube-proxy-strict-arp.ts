@@ -19,6 +19,8 @@ const FIX_COMMAND = [
   'kubectl apply -f - && kubectl -n kube-system rollout restart daemonset kube-proxy',
 ].join(' | ')
 
+/** Bounds what the controller's report quotes of the configuration. */
+const MAX_VALUE_CHARS = 20
 const STRICT_ARP_MESSAGE =
   'kube-proxy is in IPVS mode without strictARP, so every node answers ARP requests for the address of every Service'
 
@@ -36,7 +38,7 @@ export function checkStrictArp(text: string): Remediation | null {
 /** Reduces a KubeProxyConfiguration (YAML) to the settings that `checkStrictArp` reads. '' (there is none) stays ''. */
 export function extractStrictArpSettings(text: string): string {
   if (text === '') return ''
-  const quote = (field: string) => JSON.stringify(readYamlScalar(field, text).slice(0, 20))
+  const quote = (field: string) => JSON.stringify(readYamlScalar(field, text).slice(0, MAX_VALUE_CHARS))
   // The suggested command applies only to kubeadm's exact spelling.
   return `mode: ${quote('mode')}\nstrictARP: ${text.includes('strictARP: false') ? 'false' : quote('strictARP')}\n`
 }

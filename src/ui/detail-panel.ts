@@ -3,7 +3,7 @@
  * Renders the web UI's detail panel, which shows the `explain` response for the selected object, or a cluster overview.
  */
 
-import { buildFact, type ExplainFact, type ExplainResponse, type ExplainStep } from '../diagnostics/explain-response.ts'
+import { buildFact, type ExplainResponse, type ExplainStep } from '../diagnostics/explain-response.ts'
 import {
   compareFindings,
   type Finding,
@@ -21,7 +21,7 @@ import {
 } from '../diagnostics/status-response.ts'
 import { formatTime } from '../lib/time-format.ts'
 import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
-import { formatCount } from './service-labels.ts'
+import { capitalize, formatCount } from './service-labels.ts'
 import { renderServiceList } from './service-list.ts'
 
 const MAX_FINDINGS = 50
@@ -34,7 +34,7 @@ const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
 export function renderExplanationPanel(response: ExplainResponse): readonly DomChild[] {
   const { summary, isUnhealthy, code, symptom = code, since, steps, remediation, history } = response
   const facts = [code, since === null ? null : `since ${formatTime(since)}`].filter((text) => text !== null)
-  const historyFacts = history.map(({ at, message }): ExplainFact => buildFact('note', message, formatTime(at)))
+  const historyFacts = history.map(({ at, message }) => buildFact('note', message, formatTime(at)))
   return [
     createElement('p', { class: isUnhealthy ? 'verdict bad' : 'verdict' }, capitalize(summary), '.'),
     ...(facts.length > 0 ? [createMutedParagraph(facts.join(', '))] : []),
@@ -80,34 +80,29 @@ function renderStep({ title, facts }: ExplainStep): readonly DomChild[] {
  * cannot show a field that is not compared.
  */
 export function pickClusterPanelData(status: StatusResponse) {
-  const {
-    findings,
-    unchecked,
-    staleConfig,
-    l2Probe,
-    dataPath,
-    connectionForwarding,
-    globalServices,
-    configured,
-    leader,
-    version,
-  } = status
-  const notes = formatServiceNotes(status.services)
-  return {
-    findings,
-    unchecked,
-    staleConfig,
-    l2Probe,
-    dataPath,
-    connectionForwarding,
-    globalServices,
-    configured,
-    leader,
-    version,
-    notes,
-    notChecked: status.notChecked ?? [],
-    limits: status.limits ?? [],
-  }
+  const { findings, unchecked, notChecked = [], limits = [], staleConfig, configured, leader, version } = status
+  const [notes, steps] = [formatServiceNotes(status.services), listSummarySteps(status)]
+  return { findings, unchecked, notChecked, limits, staleConfig, configured, leader, version, notes, steps }
+}
+
+/** Returns a step for each of the probes and features that are in use. */
+function listSummarySteps({
+  l2Probe,
+  dataPath,
+  connectionForwarding,
+  globalServices,
+}: StatusResponse): readonly ExplainStep[] {
+  const buildStep = (title: string, summary: string) => ({ title, facts: [buildFact('note', summary)] })
+  const shared = (globalServices ?? []).map(({ service, traffic, message }) => {
+    const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
+    return buildFact('note', [servedBy, message].filter(Boolean).join(': '), service)
+  })
+  return [
+    ...(l2Probe ? [buildStep('Layer 2', formatL2ProbeSummary(l2Probe))] : []),
+    ...(dataPath ? [buildStep('Data path', formatDataPathSummary(dataPath))] : []),
+    ...(connectionForwarding ? [buildStep('Open connections', formatForwardingSummary(connectionForwarding))] : []),
+    ...(shared.length > 0 ? [{ title: 'Shared by clusters', facts: shared }] : []),
+  ]
 }
 
 /**
@@ -115,22 +110,7 @@ export function pickClusterPanelData(status: StatusResponse) {
  * that is not applied.
  */
 export function renderClusterPanel(data: ReturnType<typeof pickClusterPanelData>): readonly DomChild[] {
-  const {
-    findings,
-    unchecked,
-    staleConfig,
-    l2Probe,
-    dataPath,
-    connectionForwarding,
-    globalServices,
-    configured,
-    leader,
-    version,
-  } = data
-  const globalServiceFacts = (globalServices ?? []).map(({ service, traffic, message }): ExplainFact => {
-    const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
-    return { ok: null, subject: service, text: [servedBy, message].filter(Boolean).join(': ') }
-  })
+  const { findings, unchecked, staleConfig, configured, leader, version } = data
   return [
     ...(configured
       ? []
@@ -149,17 +129,7 @@ export function renderClusterPanel(data: ReturnType<typeof pickClusterPanelData>
     ...data.notes.map((remark) => createMutedParagraph(`${remark}.`)),
     ...unchecked.map((reason) => createMutedParagraph(`Unknown: ${reason}.`)),
     ...data.notChecked.map((text) => createMutedParagraph(`Not checked: ${text}.`)),
-    ...(l2Probe ? renderStep({ title: 'Layer 2', facts: [buildFact('note', formatL2ProbeSummary(l2Probe))] }) : []),
-    ...(dataPath
-      ? renderStep({ title: 'Data path', facts: [buildFact('note', formatDataPathSummary(dataPath))] })
-      : []),
-    ...(connectionForwarding
-      ? renderStep({
-          title: 'Open connections',
-          facts: [buildFact('note', formatForwardingSummary(connectionForwarding))],
-        })
-      : []),
-    ...(globalServiceFacts.length > 0 ? renderStep({ title: 'Shared by clusters', facts: globalServiceFacts }) : []),
+    ...data.steps.flatMap(renderStep),
     ...renderLimits(data.limits),
     createMutedParagraph('Select a Service, address, pool, router or node to see its details.'),
     createMutedParagraph(`${leader === null ? 'No leader elected' : `Leader: ${leader}`}; version ${version}.`),
@@ -209,8 +179,4 @@ export function renderRangePanel(rows: readonly ServiceStatusRow[]): readonly Do
     createElement('p', { class: 'verdict' }, `${formatCount(rows.length, 'Service')} here.`),
     createElement('ul', { class: 'rows' }, ...renderServiceList(rows)),
   ]
-}
-
-function capitalize(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1)
 }

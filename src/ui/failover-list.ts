@@ -68,7 +68,11 @@ function renderTimeline(moves: readonly AnnouncerChangeRow[], nowMs: number): re
   const isSingleLayer2Service = new Set(moves.map(({ service }) => service)).size === 1 && moves.every(isLayer2)
   const toFraction = (at: string) => (Date.parse(at) - startMs) / spanMs
   const ticks = [0, 0.5, 1].map((fraction) =>
-    createElement('span', {}, formatTime(startMs + fraction * spanMs).slice(11, 19)),
+    createElement(
+      'span',
+      {},
+      formatTime(startMs + fraction * spanMs).slice('YYYY-MM-DD '.length, 'YYYY-MM-DD hh:mm:ss'.length),
+    ),
   )
   const axis = renderLane('UTC', createElement('div', { class: 'axis' }, ...ticks))
   const lanes = nodes.map((node) => {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Entry point of the web UI. Polls the controller's API while the browser tab is visible and redraws what has changed.
+ * Entry point of the web UI. Polls the CLI that serves it while the browser tab is visible and redraws what has changed.
  */
 import { computeExitStatus } from '../diagnostics/exit-status.ts'
 import type { ExplainResponse } from '../diagnostics/explain-response.ts'
@@ -36,6 +36,9 @@ const STATUS_POLL_INTERVAL_MS = 2000
  * on demand.
  */
 const DETAILS_POLL_INTERVAL_MS = 10_000
+const REQUEST_TIMEOUT_MS = 10_000
+const NOT_IN_SNAPSHOT =
+  'This snapshot includes explanations only for unhealthy Services. Use the live UI for other objects.'
 
 /** The data that `metallb ui -o FILE` embeds in an HTML snapshot. */
 type SnapshotData = Readonly<{
@@ -92,7 +95,7 @@ function drawDetailPanel(currentStatus: StatusResponse, { kind, name }: UiSelect
     if (currentExplanation?.kind === kind && currentExplanation.name === name)
       return renderExplanationPanel(currentExplanation)
     const row = currentStatus.services.find(({ service }) => kind === 'service' && service === name)
-    return [createMutedParagraph(snapshot ? getSnapshotFallbackText(row?.message) : 'Loading…')]
+    return [createMutedParagraph(snapshot ? row?.message || NOT_IN_SNAPSHOT : 'Loading…')]
   }
   // Exclude the response's timestamp, so that a redraw does not disturb a user who is reading or selecting text.
   const data =
@@ -102,12 +105,6 @@ function drawDetailPanel(currentStatus: StatusResponse, { kind, name }: UiSelect
         ? findServicesInRange(name, currentStatus.services)
         : { ...currentExplanation, at: '' }
   redrawIfChanged(requireElementById('answer-text'), [kind, name, data], content)
-}
-
-function getSnapshotFallbackText(message: string | undefined): string {
-  return message
-    ? message
-    : 'This snapshot includes explanations only for unhealthy Services. Use the live UI for other objects.'
 }
 
 function formatSummary(response: StatusResponse): string {
@@ -131,7 +128,9 @@ function formatSummary(response: StatusResponse): string {
 /** Fetches an endpoint from the CLI that serves the page. Returns null if the request fails or times out. */
 async function fetchApi<T>(endpoint: string): Promise<T | null> {
   // The URL is relative, because the CLI serves the page below a secret path.
-  const response = await fetch(`api/v1/${endpoint}`, { signal: AbortSignal.timeout(10_000) }).catch(() => null)
+  const response = await fetch(`api/v1/${endpoint}`, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }).catch(
+    () => null,
+  )
   return response?.ok ? await response.json().catch(() => null) : null
 }
 

@@ -14,6 +14,7 @@ import {
   type PoolCellState,
 } from './pool-cells.ts'
 import { buildSelectionHref } from './selection.ts'
+import { capitalize } from './service-labels.ts'
 
 /** Symbol for each cell state, so that states can be distinguished without color. */
 const CELL_SYMBOLS: Readonly<Record<PoolCellState, string>> = {
@@ -25,6 +26,9 @@ const CELL_SYMBOLS: Readonly<Record<PoolCellState, string>> = {
   never: '',
   reserved: '·',
 }
+/** Keeps a range with a single used address visibly different from a free one. */
+const MIN_LEVEL_PERCENT = 12
+
 const LEGEND: readonly (readonly [PoolCellState, string])[] = [
   ['free', 'free'],
   ['used', 'in use'],
@@ -46,6 +50,7 @@ export function renderPoolGrids({ pools, services, conflicts, reservations }: St
 
 function renderPoolGrid(pool: PoolStatusRow, used: AddressesInUse): DomChild {
   const usage = [formatUsage(pool.ipv4, 'IPv4'), formatUsage(pool.ipv6, 'IPv6')].filter(Boolean).join(', ')
+  const nextFree = formatNextFreeAddresses(pool)
   const blocks = buildPoolBlocks(pool, used).map(({ text, cells }) => {
     const squares =
       cells.length === 0 ? [createElement('span', { class: 'faint' }, 'none in use')] : cells.map(renderCell)
@@ -61,9 +66,7 @@ function renderPoolGrid(pool: PoolStatusRow, used: AddressesInUse): DomChild {
     {},
     createElement('h3', {}, createElement('a', { href: buildSelectionHref('pool', pool.name) }, pool.name)),
     createElement('p', { class: 'fill' }, usage, pool.autoAssign ? '' : '; only for Services that request it'),
-    ...(formatNextFreeAddresses(pool) === ''
-      ? []
-      : [createMutedParagraph(`${formatNextFreeAddresses(pool).replace('t', 'T')}.`)]),
+    ...(nextFree === '' ? [] : [createMutedParagraph(`${capitalize(nextFree)}.`)]),
     ...(pool.gateways ? [createMutedParagraph(`Gateways for replies: ${pool.gateways.join(', ')}.`)] : []),
     ...blocks,
   )
@@ -83,7 +86,7 @@ function formatUsage(fill: PoolUtilization | null, family: string): string {
 function renderCell({ state, title, href, fill }: PoolCell): DomChild {
   const isPartial = fill > 0 && fill < 1
   const level = createElement('span', { class: 'level' })
-  if (isPartial) level.style.height = `${Math.max(12, Math.round(fill * 100))}%`
+  if (isPartial) level.style.height = `${Math.max(MIN_LEVEL_PERCENT, Math.round(fill * 100))}%`
   const box = { class: `cell ${state}${isPartial ? ' part' : ''}`, title: title || null }
   const content = isPartial ? [level] : [CELL_SYMBOLS[state]]
   if (href === null) return createElement('span', { ...box, 'aria-hidden': 'true' }, ...content)

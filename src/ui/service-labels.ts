@@ -39,3 +39,8 @@ export function filterServices(services: readonly ServiceStatusRow[], search: st
 export function formatCount(number: number, noun: string): string {
   return `${number.toLocaleString('en')} ${noun}${number === 1 ? '' : 's'}`
 }
+
+/** Turns the first letter into upper case, for a message that starts a sentence. */
+export function capitalize(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1)
+}

@@ -22,6 +22,8 @@ function renderServiceLink(row: ServiceStatusRow): DomChild {
   const nodes = [...new Set(announcers?.map(({ node }) => node))]
   const announcerText = nodes.length > 2 ? `${nodes.length} nodes` : nodes.join(', ')
   const isBad = isServiceUnhealthy(row)
+  const problem = code === null ? label : `${label} (${code})`
+  const progress = isUnverified ? `${announcerText}, ${label}` : announcerText || label
   return createElement(
     'a',
     { href: buildSelectionHref('service', service), class: `row ${tone}` },
@@ -33,14 +35,6 @@ function renderServiceLink(row: ServiceStatusRow): DomChild {
       service.slice(slash),
     ),
     createElement('span', { class: 'number' }, addresses.join(' ')),
-    createElement(
-      'span',
-      { class: isBad ? 'why' : 'who' },
-      isBad
-        ? `${label}${code === null ? '' : ` (${code})`}`
-        : isUnverified
-          ? `${announcerText}, ${label}`
-          : announcerText || label,
-    ),
+    createElement('span', { class: isBad ? 'why' : 'who' }, isBad ? problem : progress),
   )
 }

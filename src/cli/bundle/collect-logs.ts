@@ -60,9 +60,16 @@ function listLogSources(object: Json<V1Pod>): readonly LogSource[] {
       const status = (object.status?.containerStatuses ?? []).find((one) => one.name === container)
       const hasRestarted = Number(status?.restartCount) > 0
       const isHealthy = status?.ready === true && !hasRestarted
-      const rank = ['controller', 'fleet'].includes(container) ? 0 : !isHealthy ? 1 : container === 'speaker' ? 2 : 3
+      const rank = rankLog({ container, isHealthy })
       return (hasRestarted ? [false, true] : [false]).map((previous) => ({ namespace, pod, container, previous, rank }))
     })
+}
+
+/** Ranks controllers first, then unhealthy containers, then speakers, and the nftables agents last. */
+function rankLog({ container, isHealthy }: Readonly<{ container: string; isHealthy: boolean }>): number {
+  if (container === 'controller' || container === 'fleet') return 0
+  if (!isHealthy) return 1
+  return container === 'speaker' ? 2 : 3
 }
 
 /** Returns the end of a log. A line that the size limit cuts is dropped, because half a secret would go unrecognized. */

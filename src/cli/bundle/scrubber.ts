@@ -12,7 +12,9 @@ export const REDACTED = '<redacted>'
 const MAX_STRING_CHARS = 8192
 /** A message quotes at most this many characters of a value, so a value is recognized by them alone. */
 const QUOTED_CHARS = 60
+/** Secrets are indexed by this many characters, so shorter ones are not searched for. */
 const PREFIX_CHARS = 4
+const MIN_DISTINCTIVE_CHARS = 8
 const MAX_DEPTH = 32
 
 const SECRET_NAME = String.raw`(?:passw(?:or)?d|token|secret[-_]?key|(?:api|access|private)[-_]?key|client[-_]?secret|key-data|authorization|cookie)`
@@ -214,7 +216,10 @@ function replaceMatches(text: string, matches: readonly SecretMatch[]): string {
  */
 function isDistinctive(value: string): boolean {
   if (/^<?(?:sharing-?|redacted)(?:-?key)?(?:-\d*)?>?$/.test(value)) return false // These occur in the replacements.
-  return value.length >= 8 || (value.length >= PREFIX_CHARS && /[a-z]/i.test(value) && /[^a-z]/i.test(value))
+  return (
+    value.length >= MIN_DISTINCTIVE_CHARS ||
+    (value.length >= PREFIX_CHARS && /[a-z]/i.test(value) && /[^a-z]/i.test(value))
+  )
 }
 
 function unquote(quoted: string): string {

@@ -23,10 +23,6 @@ const KIND_ARGUMENTS: ReadonlyMap<string, NameKind> = new Map([
   ['pool', 'pool'],
   ['peer', 'peer'],
   ['node', 'node'],
-  ['services', 'service'],
-  ['pools', 'pool'],
-  ['peers', 'peer'],
-  ['nodes', 'node'],
 ])
 
 /** The kinds of flag values, by the flag's name or by the name of its placeholder. */

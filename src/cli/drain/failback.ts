@@ -29,7 +29,7 @@ export async function runFailback(
 ): Promise<number> {
   const { io, clock } = context
   const named = [...new Set(joinKindAndName(args, NODE_KIND_NAMES).map(parseNodeName))]
-  if (all === named.length > 0) throw createUsageError('expected either the names of nodes or --all')
+  if (all ? named.length > 0 : named.length === 0) throw createUsageError('expected either the names of nodes or --all')
   const cluster = await context.connect()
   for (const node of named) await requireSpeakerState(cluster, node)
   const isPendingByNode = await readFailbackStates(cluster)

@@ -38,28 +38,16 @@ export function filterResponseByPeer(response: unknown, name: string): Unstructu
   const { peers, bfd, routes, suppressedRoutes } = parsePeersResponse(response)
   if (!peers.some((peer) => peer.name === name)) return null
   const raw = asRecord(response)
-  const filterList = (field: keyof PeersResponse, matches: readonly boolean[]) => {
+  const filterList = (field: keyof PeersResponse, matches: (index: number) => boolean | undefined) => {
     const list = raw[field]
-    return { [field]: Array.isArray(list) ? list.filter((_, index) => matches[index]) : [] }
+    return Array.isArray(list) ? list.filter((_, index) => matches(index)) : []
   }
   return {
     ...raw,
-    ...filterList(
-      'peers',
-      peers.map((peer) => peer.name === name),
-    ),
-    ...filterList(
-      'bfd',
-      bfd.map((session) => session.peers.includes(name)),
-    ),
-    ...filterList(
-      'routes',
-      routes.map(({ peer }) => peer === name),
-    ),
-    ...filterList(
-      'suppressedRoutes',
-      suppressedRoutes.map(({ peer }) => peer === name),
-    ),
+    peers: filterList('peers', (at) => peers[at]?.name === name),
+    bfd: filterList('bfd', (at) => bfd[at]?.peers.includes(name)),
+    routes: filterList('routes', (at) => routes[at]?.peer === name),
+    suppressedRoutes: filterList('suppressedRoutes', (at) => suppressedRoutes[at]?.peer === name),
   }
 }
 

@@ -46,9 +46,12 @@ export function computePrefixListEntries(
 
 /** Extends a range to the boundaries of the aggregate routes of length `routeBits` that contain its addresses. */
 function alignToAggregates({ family, first, last }: IpRange, routeBits: number): IpRange {
-  const [start, end] = [first, last].map((bits) => ({ family, first: maskIp({ family, bits }, routeBits).bits }))
-  if (!start || !end) throw new RangeError('a range has two ends')
-  return { family, first: start.first, last: convertCidrToRange({ ...end, prefixBits: routeBits }).last }
+  const lastAggregate = { family, first: maskIp({ family, bits: last }, routeBits).bits, prefixBits: routeBits }
+  return {
+    family,
+    first: maskIp({ family, bits: first }, routeBits).bits,
+    last: convertCidrToRange(lastAggregate).last,
+  }
 }
 
 /** Merges overlapping or adjacent ranges of one IP family. */

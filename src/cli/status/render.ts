@@ -250,11 +250,7 @@ function renderPoolLines({ name, ipv4, ipv6 }: PoolStatusRow, width: number): re
 function renderUsageBar({ used: assigned, unavailable = 0, total }: PoolUtilization): string {
   const used = assigned + unavailable
   const exact = total === null ? 0 : (used / total) * BAR_WIDTH_COLUMNS
-  const marks =
-    used === 0
-      ? 0
-      : used === total
-        ? BAR_WIDTH_COLUMNS
-        : Math.min(BAR_WIDTH_COLUMNS - 1, Math.max(1, Math.round(exact)))
+  const partial = Math.min(BAR_WIDTH_COLUMNS - 1, Math.max(Math.min(used, 1), Math.round(exact)))
+  const marks = used === total ? BAR_WIDTH_COLUMNS : partial
   return `[${'#'.repeat(marks).padEnd(BAR_WIDTH_COLUMNS, '.')}]`
 }

@@ -73,7 +73,7 @@ async function keepNamespaceIfUsed({ io }: CommandContext, api: KubeApi, plan: U
 function formatPlan(plan: UninstallPlan, maxLinesPerSection: number): readonly string[] {
   const { services, nodes, objects, namespace, crds, configuration, unlistedKinds } = plan
   const count = formatPluralizedCount
-  const formatSection = (title: string, items: readonly string[] = []): readonly string[] => {
+  const formatSection = (title: string, items: readonly string[]): readonly string[] => {
     const more = items.length - maxLinesPerSection
     const shown = [
       ...items.slice(0, maxLinesPerSection),
@@ -81,15 +81,16 @@ function formatPlan(plan: UninstallPlan, maxLinesPerSection: number): readonly s
     ]
     return items.length === 0 ? [] : ['', `${title}:`, ...shown.map((item) => `  ${item}`)]
   }
-  const [released, others] = [true, false].map((has) => services.filter((one) => one.addresses.length > 0 === has))
+  const released = services.filter(({ addresses }) => addresses.length > 0)
+  const others = services.filter(({ addresses }) => addresses.length === 0)
   return [
     ...formatSection(
-      `Remove the external addresses of ${count(released?.length ?? 0, 'Service')}`,
-      released?.map(formatService),
+      `Remove the external addresses of ${count(released.length, 'Service')}`,
+      released.map(formatService),
     ),
     ...formatSection(
-      `Remove only its conditions and annotations from ${count(others?.length ?? 0, 'Service')}`,
-      others?.map(formatService),
+      `Remove only its conditions and annotations from ${count(others.length, 'Service')}`,
+      others.map(formatService),
     ),
     ...formatSection(`Remove its annotations from ${count(nodes.length, 'Node')}`, nodes),
     ...formatSection('Delete your configuration', [

@@ -13,7 +13,7 @@ import {
   CONFIG_RESOURCES,
   CONFIGURATION_STATES,
   CUSTOM_RESOURCE_DEFINITIONS,
-  defineResource,
+  defineClusterResource,
   GLOBAL_SERVICES,
   IP_ADDRESS_POOLS,
   NAMESPACES,
@@ -62,27 +62,16 @@ const SHARED_RESOURCES = [
 ]
 const USER_RESOURCES = [...CONFIG_RESOURCES, ADDRESS_RESERVATIONS, GLOBAL_SERVICES]
 
+const ADMISSION_API = 'admissionregistration.k8s.io/v1'
 /** The cluster-scoped kinds of the chart. They remain if somebody deleted the namespace instead of the release. */
 const CLUSTER_RESOURCES: readonly ApiResource<AnyObject>[] = [
-  defineResource<AnyObject>(
-    'admissionregistration.k8s.io/v1',
-    'validatingwebhookconfigurations',
-    'ValidatingWebhookConfiguration',
-  ),
-  defineResource<AnyObject>(
-    'admissionregistration.k8s.io/v1',
-    'validatingadmissionpolicybindings',
-    'ValidatingAdmissionPolicyBinding',
-  ),
-  defineResource<AnyObject>(
-    'admissionregistration.k8s.io/v1',
-    'validatingadmissionpolicies',
-    'ValidatingAdmissionPolicy',
-  ),
-  defineResource<AnyObject>('rbac.authorization.k8s.io/v1', 'clusterrolebindings', 'ClusterRoleBinding'),
-  defineResource<AnyObject>('rbac.authorization.k8s.io/v1', 'clusterroles', 'ClusterRole'),
-  defineResource<AnyObject>('security.openshift.io/v1', 'securitycontextconstraints', 'SecurityContextConstraints'),
-].map((resource) => Object.assign(resource, { namespaced: false }))
+  defineClusterResource(ADMISSION_API, 'validatingwebhookconfigurations', 'ValidatingWebhookConfiguration'),
+  defineClusterResource(ADMISSION_API, 'validatingadmissionpolicybindings', 'ValidatingAdmissionPolicyBinding'),
+  defineClusterResource(ADMISSION_API, 'validatingadmissionpolicies', 'ValidatingAdmissionPolicy'),
+  defineClusterResource('rbac.authorization.k8s.io/v1', 'clusterrolebindings', 'ClusterRoleBinding'),
+  defineClusterResource('rbac.authorization.k8s.io/v1', 'clusterroles', 'ClusterRole'),
+  defineClusterResource('security.openshift.io/v1', 'securitycontextconstraints', 'SecurityContextConstraints'),
+]
 
 const getCrdName = ({ plural, group }: ApiResource) => `${plural}.${group}`
 const isReport = ({ name }: Deletion) => name === CONTROLLER_REPORT_CONFIG_MAP

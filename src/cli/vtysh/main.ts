@@ -38,7 +38,7 @@ async function runCommand(text: string, runDirectory: string): Promise<string> {
   if (request === null)
     throw createCommandError(`unknown command ${JSON.stringify(text)}; supported commands: ${listSupportedCommands()}`)
   if (request.what === 'debug') {
-    const adminRequest = buildDebugBgpRequest(request.neighbour, request.on)
+    const adminRequest = buildDebugBgpRequest(request.neighbor, request.on)
     return `${await sendLocalCommand({ component: 'speaker', runDirectory }, adminRequest)}\n`
   }
   // The JSON output includes the number of routes per address family.
@@ -75,14 +75,14 @@ export function renderShowCommand(
       return request.json ? formatJsonOutput(buildBfdPeersJson(response, nowMs)) : renderBfdPeers(response, nowMs)
     case 'bfdCounters':
       return request.json ? formatJsonOutput(buildBfdCountersJson(response)) : renderBfdCounters(response)
-    case 'neighbours': {
-      const peers = findPeers(response, request.neighbour)
+    case 'neighbors': {
+      const peers = findPeers(response, request.neighbor)
       return request.json
         ? formatJsonOutput(buildNeighborsJson(response, peers, nowMs))
         : peers.map((peer) => renderSessionDetails(peer, nowMs)).join('')
     }
     case 'advertised': {
-      const selection = { peers: findPeers(response, request.neighbour), family: request.family }
+      const selection = { peers: findPeers(response, request.neighbor), family: request.family }
       return request.json
         ? formatJsonOutput(buildAdvertisedRoutesJson(response, selection))
         : renderAdvertisedRoutes(response, selection)

@@ -3,16 +3,16 @@
 import type { AddressFamilyName } from './show-bgp-routes.ts'
 
 /**
- * A parsed vtysh command. A null `family` means both IPv4 and IPv6, and a null `neighbour` means all neighbors.
+ * A parsed vtysh command. A null `family` means both IPv4 and IPv6, and a null `neighbor` means all neighbors.
  * `unicast` is true if that keyword followed the family, which changes the JSON layout.
  */
 export type VtyshCommand =
   | Readonly<{ what: 'summary'; family: AddressFamilyName | null; unicast: boolean; json: boolean }>
   | Readonly<{ what: 'routes'; family: AddressFamilyName | null; json: boolean }>
-  | Readonly<{ what: 'neighbours'; neighbour: string | null; json: boolean }>
-  | Readonly<{ what: 'advertised'; neighbour: string; family: AddressFamilyName | null; json: boolean }>
+  | Readonly<{ what: 'neighbors'; neighbor: string | null; json: boolean }>
+  | Readonly<{ what: 'advertised'; neighbor: string; family: AddressFamilyName | null; json: boolean }>
   | Readonly<{ what: 'bfd' | 'bfdCounters'; json: boolean }>
-  | Readonly<{ what: 'debug'; neighbour: string; on: boolean }>
+  | Readonly<{ what: 'debug'; neighbor: string; on: boolean }>
 
 /** Syntax of the supported vtysh commands, listed in the error for an unknown command. */
 export const SUPPORTED_VTYSH_COMMANDS = [
@@ -37,7 +37,7 @@ const NEIGHBORS_PATTERN = /^neighbors?(?: (\S+)( advertised-routes)?)?$/i
 export function parseVtyshCommand(text: string): VtyshCommand | null {
   const normalized = text.trim().replaceAll(/\s+/g, ' ')
   const debug = DEBUG_PATTERN.exec(normalized)
-  if (debug) return { what: 'debug', neighbour: debug[2] ?? '', on: debug[1] === undefined }
+  if (debug) return { what: 'debug', neighbor: debug[2] ?? '', on: debug[1] === undefined }
   const command = normalized.replace(/ json$/i, '')
   const json = command !== normalized
   const bfd = BFD_PATTERN.exec(command)
@@ -51,7 +51,7 @@ export function parseVtyshCommand(text: string): VtyshCommand | null {
   if (rest.toLowerCase() === 'summary') return { what: 'summary', family, unicast: unicast !== undefined, json }
   const neighborsMatch = NEIGHBORS_PATTERN.exec(rest)
   if (!neighborsMatch) return null
-  const [, neighbour = null, advertised] = neighborsMatch
-  if (neighbour === null || advertised === undefined) return { what: 'neighbours', neighbour, json }
-  return { what: 'advertised', neighbour, family, json }
+  const [, neighbor = null, advertised] = neighborsMatch
+  if (neighbor === null || advertised === undefined) return { what: 'neighbors', neighbor, json }
+  return { what: 'advertised', neighbor, family, json }
 }

@@ -12,6 +12,7 @@ import { formatTable } from '../table.ts'
 export const ADDRESS_FAMILIES = ['ipv4', 'ipv6'] as const
 export type AddressFamilyName = (typeof ADDRESS_FAMILIES)[number]
 
+const FRR_DEFAULT_LOCAL_PREF = 100
 const SENT_ROUTES_NOTICE = 'Routes advertised to peers. Routes received from peers are ignored.'
 const PLANNED_ROUTES_NOTICE =
   'These routes come from the plan of the controller: each node advertises them if the Service has an eligible endpoint.\n' +
@@ -66,7 +67,7 @@ export function buildRoutesJson(response: PeersResponse, family: AddressFamilyNa
 function buildLocalRouterFields(response: PeersResponse, idName: 'routerId' | 'bgpLocalRouterId'): object {
   const [peer] = response.peers
   const local = peer === undefined ? {} : { [idName]: peer.routerId, localAS: peer.localAsn ?? 0 }
-  return { ...local, defaultLocPrf: 100 }
+  return { ...local, defaultLocPrf: FRR_DEFAULT_LOCAL_PREF }
 }
 
 /** Selects advertised routes by BGP peer and address family. A null `family` selects both IPv4 and IPv6. */
@@ -124,19 +125,11 @@ function buildAdvertisedRouteJson(route: RouteEntry): unknown {
 }
 
 /** Returns the FRR JSON fields common to all route formats. Undefined fields are omitted during serialization. */
-function buildCommonFields(route: RouteEntry): Readonly<{ addrPrefix: string }> {
+function buildCommonFields(route: RouteEntry) {
   const network = route.prefix
   const [addrPrefix = '', length = ''] = network.split('/')
   const [metric, locPrf] = [route.med ?? undefined, route.localPref ?? undefined]
-  const fields = {
-    addrPrefix,
-    prefixLen: Number(length),
-    network,
-    metric,
-    locPrf,
-    path: route.asPath,
-  }
-  return fields
+  return { addrPrefix, prefixLen: Number(length), network, metric, locPrf, path: route.asPath }
 }
 
 function buildCommunityField(list: readonly string[]): object | undefined {

@@ -30,18 +30,18 @@ const PARSE_CASES: readonly Readonly<{ text: string; expected: VtyshCommand | nu
   { text: 'show ip bgp', expected: { what: 'routes', family: 'ipv4', json: false } },
   { text: 'show bgp', expected: { what: 'routes', family: null, json: false } },
   { text: 'show bgp ipv6 json', expected: { what: 'routes', family: 'ipv6', json: true } },
-  { text: 'show bgp neighbors', expected: { what: 'neighbours', neighbour: null, json: false } },
-  { text: 'show bgp neighbors json', expected: { what: 'neighbours', neighbour: null, json: true } },
-  { text: 'show ip bgp neighbors 10.0.0.1', expected: { what: 'neighbours', neighbour: '10.0.0.1', json: false } },
+  { text: 'show bgp neighbors', expected: { what: 'neighbors', neighbor: null, json: false } },
+  { text: 'show bgp neighbors json', expected: { what: 'neighbors', neighbor: null, json: true } },
+  { text: 'show ip bgp neighbors 10.0.0.1', expected: { what: 'neighbors', neighbor: '10.0.0.1', json: false } },
   {
     text: 'show bgp neighbor Eth1 advertised-routes json',
-    expected: { what: 'advertised', neighbour: 'Eth1', family: null, json: true },
+    expected: { what: 'advertised', neighbor: 'Eth1', family: null, json: true },
   },
   { text: 'show bfd peers', expected: { what: 'bfd', json: false } },
   { text: 'show bfd peers json', expected: { what: 'bfd', json: true } },
   { text: 'show bfd peers Counters', expected: { what: 'bfdCounters', json: false } },
-  { text: 'debug bgp neighbor 10.0.0.1', expected: { what: 'debug', neighbour: '10.0.0.1', on: true } },
-  { text: 'no debug bgp neighbor Eth1', expected: { what: 'debug', neighbour: 'Eth1', on: false } },
+  { text: 'debug bgp neighbor 10.0.0.1', expected: { what: 'debug', neighbor: '10.0.0.1', on: true } },
+  { text: 'no debug bgp neighbor Eth1', expected: { what: 'debug', neighbor: 'Eth1', on: false } },
   { text: '', expected: null },
   { text: 'json', expected: null },
   { text: 'show', expected: null },
@@ -319,9 +319,9 @@ const SPEAKER: FakeDaemon = { program: 'speaker', peers: () => buildPeersRespons
 async function runVtysh(args: readonly string[], { program, peers, debugCalls = [] }: FakeDaemon = SPEAKER) {
   const runDir = mkdtempSync(join(tmpdir(), 'metallb-vtysh-'))
   after(() => rmSync(runDir, { recursive: true }))
-  const debugBgp = (neighbour: string, on: boolean) => {
-    debugCalls.push([neighbour, on])
-    return neighbour === '10.0.0.1' ? ['tor-a'] : []
+  const debugBgp = (neighbor: string, on: boolean) => {
+    debugCalls.push([neighbor, on])
+    return neighbor === '10.0.0.1' ? ['tor-a'] : []
   }
   const socketOptions = {
     component: program,

@@ -33,9 +33,9 @@ export function listPoolSteps(
     const error = tryPool(pool, service, table)
     if (!error) return buildFact('note', `could serve this Service${isPending ? '' : ', too'}`, subject)
     // The message of an exhausted pool speaks of the request that `tryPool` has made up.
-    if (error.code === 'poolExhausted') return { ok: isPending ? false : null, subject, text: 'has no free address' }
+    if (error.code === 'poolExhausted') return buildFact(isPending ? 'problem' : 'note', 'has no free address', subject)
     return isPending
-      ? { ok: false, subject, text: error.message, restates: error.code }
+      ? { ...buildFact('problem', error.message, subject), restates: error.code }
       : buildFact('note', error.message, subject)
   })
   return facts.length === 0 ? [] : [{ title: 'Pools', facts }]

@@ -5,7 +5,7 @@ import { formatPluralizedCount } from '../../lib/plural.ts'
 import type { BgpAdvertisement } from '../../model/advertisement/advertisement.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { formatList } from '../../model/message-format.ts'
-import { type Ip, parseIp } from '../../net/ip.ts'
+import { ADDRESS_BITS, type Ip, parseIp } from '../../net/ip.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { getAggregatePrefix } from '../../plan/bgp-routes.ts'
 import { createFinding, type Finding } from '../finding.ts'
@@ -27,7 +27,9 @@ export const AGGREGATE_CHECK: DoctorCheck = {
   subject: 'Aggregate routes',
   inputs: ['Node', 'ServiceBGPStatus'],
   isInstalled: ({ lintContext }) =>
-    lintContext.draft.bgp.some(({ advertisement: ad }) => ad.aggregationLength < 32 || ad.aggregationLengthV6 < 128),
+    lintContext.draft.bgp.some(
+      ({ advertisement: ad }) => ad.aggregationLength < ADDRESS_BITS.ipv4 || ad.aggregationLengthV6 < ADDRESS_BITS.ipv6,
+    ),
   run: checkAggregates,
 }
 
@@ -85,7 +87,7 @@ function listAggregates(routed: RoutedService, { bgpByPool, peers }: ConfigModel
     .flatMap((address) => parseIp(address) ?? [])
     .flatMap((ip) =>
       ads
-        .filter((ad) => getLength(ad, ip) < (ip.family === 'ipv4' ? 32 : 128) && !isOverridden(ad, ip))
+        .filter((ad) => getLength(ad, ip) < ADDRESS_BITS[ip.family] && !isOverridden(ad, ip))
         .map((ad) => ({ ad, prefix: formatCidr(getAggregatePrefix(ip, ad)), routed })),
     )
 }

@@ -10,6 +10,7 @@ import { formatList, getNames } from '../../model/message-format.ts'
 import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
 import type { EntriesOf } from '../../model/schema.ts'
 import { lenientObject, RawList, RawValue } from '../../model/schema.ts'
+import { ADDRESS_BITS } from '../../net/ip.ts'
 import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
 
 const AdvertisementSpec = lenientObject({
@@ -24,8 +25,8 @@ const AdvertisementSpec = lenientObject({
   localPref: RawValue,
   asPrepend: RawValue,
   med: RawValue,
-  aggregationLength: v.nullish(v.unknown(), 32),
-  aggregationLengthV6: v.nullish(v.unknown(), 128),
+  aggregationLength: v.nullish(v.unknown(), ADDRESS_BITS.ipv4),
+  aggregationLengthV6: v.nullish(v.unknown(), ADDRESS_BITS.ipv6),
 } satisfies EntriesOf<BGPAdvertisementSpec & L2AdvertisementSpec>)
 
 type Advertisement = Readonly<{
