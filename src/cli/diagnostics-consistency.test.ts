@@ -185,7 +185,9 @@ function buildFacts(scenarios: readonly FailureScenario[]): ClusterFacts {
   const stalled = new Map(scenarios.flatMap(({ pods = {} }) => Object.entries(pods)))
   const sessions = NODES.map((name): BgpSessionStatusRow => {
     const isDown = scenarios.some(({ down }) => down?.includes(name))
-    const state = isDown ? { state: 'Active', message: SESSION_ERROR } : { state: 'Established', message: '' }
+    const state = isDown
+      ? { state: 'Active' as const, message: SESSION_ERROR }
+      : { state: 'Established' as const, message: '' }
     return { node: name, peer: 'tor', router: '10.0.0.254', vrf: '', bfd: 'N/A', ...state }
   })
   const message = 'host 02:00:00:00:00:01 claims the address 192.0.2.1 as well'

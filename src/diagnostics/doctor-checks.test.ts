@@ -28,7 +28,11 @@ import type { ServiceStatusRow } from './status-response.ts'
 
 const DOCTOR_CHECKS = listDoctorChecks(DIAGNOSTICS_FEATURES)
 
-const withServiceState = (state: ServiceStatusRow['state'], code: string, message: string): SnapshotOverrides => ({
+const withServiceState = (
+  state: ServiceStatusRow['state'],
+  code: ServiceStatusRow['code'],
+  message: string,
+): SnapshotOverrides => ({
   services: [{ ...WEB, state, code, message }],
 })
 const withSpeakerFinding = (code: string, message: string, command = '') => ({

@@ -82,7 +82,7 @@ test('renderExplanation prints a cause once, and the advice for its code if ther
 })
 
 test('renderExplanation refers to the root cause that has replaced the finding which a fact restates', () => {
-  const fact = { ok: false, subject: 'node-1', text: 'no advertisement', restates: 'noMatchingAdvertisement' }
+  const fact = { ok: false, subject: 'node-1', text: 'no advertisement', restates: 'noMatchingAdvertisement' } as const
   const response: ExplainResponse = {
     ...POOL_FULL_RESPONSE,
     code: 'unadvertisedPool',

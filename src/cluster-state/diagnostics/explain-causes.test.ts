@@ -104,7 +104,7 @@ for (const { name, reports, reason = 'nodeLabeledExcludeBalancers', speakers = [
       buildService('x', 'NodeLabeledExcludeBalancers'),
     ]
     const running = new Map(speakers.map((node) => [node, { drainsOnCordon: false }]))
-    const { status } = await explainService(objects, { ...FACTS_WITHOUT_KUBERNETES, states, speakers: running })
+    const { status } = await explainService(objects, { ...UNREAD_FACTS, states, speakers: running })
     const { cause, remediation } = status.services[0] ?? assert.fail('no row')
     assert.deepEqual([cause, remediation?.fix.split(' ')[3]], [expected, expected])
   })

@@ -131,7 +131,15 @@ test('explain lists whether each node announces a Service with an address', asyn
 test('explain shows the capability fallback message of an established BGP session', async () => {
   const objects = [...OBJECTS, buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })]
   const message = 'the peer rejected our OPEN, so it now omits hostname'
-  const row = { node: 'node-1', peer: 'tor', router: '10.0.0.1', vrf: '', state: 'Established', bfd: 'N/A', message }
+  const row = {
+    node: 'node-1',
+    peer: 'tor',
+    router: '10.0.0.1',
+    vrf: '',
+    state: 'Established',
+    bfd: 'N/A',
+    message,
+  } as const
   const cluster = { ...UNREAD_FACTS, sessions: [row] }
   const [sessions] = listFacts(await runExplain('peer', 'tor', { objects, cluster }))
   assert.deepEqual(sessions, ['Sessions', [`null node-1: Established: ${message}`]])
