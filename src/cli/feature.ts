@@ -37,11 +37,11 @@ export type DrainCheckResult = Readonly<{ problems: readonly string[]; notChecke
 
 /**
  * The export of src/features/NAME/cli.ts. `--help` loads that file, so its commands import their code on demand. To
- * avoid a cycle, it must not import even a type from code that reads the list, such as `check` and `simulate`.
+ * avoid a cycle, a feature must not import even a type from code that reads the list; `define` receives it instead.
  */
 export type CliFeature = Readonly<{
   /** `helpGroup` is one of `HELP_GROUP`, or a heading of the feature's own. */
-  commands?: Readonly<{ helpGroup: string; define(): Command[] }>
+  commands?: Readonly<{ helpGroup: string; define(features: readonly CliFeature[]): Command[] }>
   /** Evaluates the feature's objects for `check` and `simulate`. */
   evaluateManifests?(objects: readonly KubeObject[]): ManifestEffects
   /** Predicts for `simulate` how a Service is balanced. */

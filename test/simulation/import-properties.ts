@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { CLI_FEATURES } from '../../src/cli/features.ts'
 import type { ImportResult } from '../../src/features/import/cli/import-objects.ts'
 import { runImportCommand } from '../../src/features/import/cli/main.ts'
 import { FakeCommandContext } from '../framework/fake/cli-context.ts'
@@ -17,7 +18,11 @@ async function runImport({ objects }: GeneratedCluster): Promise<ImportResult & 
     const file = join(directory, 'cluster.json')
     writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects }))
     const context = new FakeCommandContext()
-    const status = await runImportCommand(context, [file], { output: 'json', namespace: undefined })
+    const status = await runImportCommand(context, [file], {
+      output: 'json',
+      namespace: undefined,
+      features: CLI_FEATURES,
+    })
     return { ...JSON.parse(context.stdout), status }
   } finally {
     rmSync(directory, { recursive: true })

@@ -75,7 +75,7 @@ export function collectProblems(
   const unusable = new Set([...findUnusableKinds(files), ...(options.unreadKinds ?? [])])
   const draft = loadConfig(addNamespaceDefaults(objects), { namespace: options.namespace })
   const parsed = parseServices(objects, options)
-  const features = evaluateFeatureManifests(objects)
+  const features = evaluateFeatureManifests(CLI_FEATURES, objects)
   const isHandled = (service: Service) =>
     service.type === 'LoadBalancer' && isHandledLoadBalancerClass(options.classes, service)
   const others = parsed.services.filter((service) => !isHandled(service))

@@ -48,7 +48,8 @@ export function createProgram(name: string, daemons: DaemonSummaries = []): Comm
     defineUninstallCommand(),
   ])
   for (const { commands } of CLI_FEATURES)
-    if (commands && !Object.values(HELP_GROUP).includes(commands.helpGroup)) add(commands.helpGroup, commands.define())
+    if (commands && !Object.values(HELP_GROUP).includes(commands.helpGroup))
+      add(commands.helpGroup, commands.define(CLI_FEATURES))
   add(manifests, [defineCheckCommand({ isPlugin }), ...defineOfflineCommands(), ...defineFeatureCommands(manifests)])
   add(node, [defineVtyshCommand(), ...defineFeatureCommands(node)], isPlugin)
   add('Daemons:', defineDaemonEntries(daemons))
@@ -93,7 +94,7 @@ function defineRootCommand(name: string): Command {
 }
 
 function defineFeatureCommands(heading: string): Command[] {
-  return CLI_FEATURES.flatMap(({ commands }) => (commands?.helpGroup === heading ? commands.define() : []))
+  return CLI_FEATURES.flatMap(({ commands }) => (commands?.helpGroup === heading ? commands.define(CLI_FEATURES) : []))
 }
 
 /**

@@ -18,8 +18,7 @@ import {
 } from '../../plan/not-announced-reason.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import type { SkipReason } from '../../plan/skip-reason.ts'
-import type { NodeShare } from '../feature.ts'
-import { CLI_FEATURES } from '../features.ts'
+import type { CliFeature, NodeShare } from '../feature.ts'
 import type { SimulatedService } from './allocation.ts'
 import { hasNodes, listGivenObjects, type SimulatedCluster } from './cluster.ts'
 
@@ -53,13 +52,18 @@ const NO_ANNOUNCEMENTS: ServiceAnnouncements = { l2: [], bgp: [], notAnnounced: 
  * Input of the simulated speakers. `state` is null if there is no valid configuration, in which case nothing is
  * announced. `speakers` lists the nodes with a running speaker.
  */
-type SpeakerContext = Readonly<{ state: ClusterState | null; speakers: readonly string[] }>
+type SpeakerContext = Readonly<{
+  state: ClusterState | null
+  speakers: readonly string[]
+  features: readonly CliFeature[]
+}>
 
 /** Computes the Layer 2 announcements and BGP routes of all simulated speakers, using the real planner. */
 export class AnnouncementSimulator {
   readonly sharers = new SharerIndex()
   readonly #state: ClusterState | null
   readonly #speakers: readonly string[]
+  readonly #features: readonly CliFeature[]
   readonly #hasNodes: boolean
   readonly #groups: readonly (readonly string[])[]
   readonly #endpoints: ReadonlyMap<string, readonly Endpoint[]>
@@ -70,8 +74,13 @@ export class AnnouncementSimulator {
   /**
    * Creates the simulator. `services` must contain all Services, because several of them may originate the same prefix.
    */
-  constructor(cluster: SimulatedCluster, { state, speakers }: SpeakerContext, services: readonly SimulatedService[]) {
+  constructor(
+    cluster: SimulatedCluster,
+    { state, speakers, features }: SpeakerContext,
+    services: readonly SimulatedService[],
+  ) {
     this.#speakers = speakers.toSorted()
+    this.#features = features
     this.#groups = state ? groupEquivalentBgpNodes(state) : []
     this.#endpoints = groupEndpointsByService(cluster)
     for (const one of services.filter(isAnnounced))
@@ -111,7 +120,7 @@ export class AnnouncementSimulator {
   listShares(assigned: SimulatedService): readonly NodeShare[] {
     const [state, service] = [this.#state, assigned.announced]
     if (!state || !service) return []
-    return CLI_FEATURES.flatMap(
+    return this.#features.flatMap(
       (feature) => feature.simulateShares?.(service, this.#getEndpoints(assigned), state) ?? [],
     )
   }

@@ -21,6 +21,7 @@ import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import { listNamespacesWithUnknownLabels, NAMESPACE_DEPENDENT_ERROR_CODES } from '../api-server-defaults.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
+import type { CliFeature } from '../feature.ts'
 import { evaluateFeatureManifests } from '../feature-manifests.ts'
 import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../unrendered-templates.ts'
 import { AllocationSimulator, type SimulatedService, type SimulatedServicesByKey } from './allocation.ts'
@@ -43,17 +44,8 @@ import {
 
 export type SimulationStep = Readonly<{ objects: ManifestObjects; deletions: readonly ObjectDeletion[] }>
 
-export type SimulationSettings = Pick<
-  SimulateArguments,
-  | 'namespace'
-  | 'classes'
-  | 'compatibility'
-  | 'speakers'
-  | 'interfaces'
-  | 'networks'
-  | 'ignoreExcludeLabel'
-  | 'prefersReady'
->
+export type SimulationSettings = Omit<SimulateArguments, 'steps' | 'output'> &
+  Readonly<{ features: readonly CliFeature[] }>
 
 /**
  * The state after one simulation step: the LoadBalancer Services, ordered by namespace and name, with their addresses
@@ -100,7 +92,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     activeConfig = mergeWithLastGoodConfig(configInput, activeConfig.lastGood, settings)
     const { model } = activeConfig
     const blockingError = formatStaleConfigCause('pools', [...configErrors, ...activeConfig.problems])
-    const features = evaluateFeatureManifests(listClusterObjects(cluster))
+    const features = evaluateFeatureManifests(settings.features, listClusterObjects(cluster))
     featureProblems = features.problems
     const mutated = mutateServices(cluster, features.mutateService)
     snapshots.push(
@@ -175,7 +167,7 @@ function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings 
     ]),
   )
   const nodes = model ? [...model.nodes.keys()] : listNodeNames(cluster)
-  const { speakers: speakerNodes, interfaces } = settings
+  const { speakers: speakerNodes, interfaces, features } = settings
   const speakers = speakerNodes ? nodes.filter((node) => speakerNodes.includes(node)) : nodes
   const state: ClusterState | null = model && {
     model,
@@ -186,7 +178,7 @@ function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings 
     treatsTerminatingAsReady: !settings.prefersReady,
     drained: listDrainedNodes(model.nodes),
   }
-  return { services, announcements: new AnnouncementSimulator(cluster, { state, speakers }, sorted) }
+  return { services, announcements: new AnnouncementSimulator(cluster, { state, speakers, features }, sorted) }
 }
 
 /**

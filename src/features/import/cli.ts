@@ -10,10 +10,10 @@ import {
 import { type CliFeature, HELP_GROUP } from '../../cli/feature.ts'
 
 export const IMPORT_CLI: CliFeature = {
-  commands: { helpGroup: HELP_GROUP.manifests, define: () => [defineImportCommand()] },
+  commands: { helpGroup: HELP_GROUP.manifests, define: (features) => [defineImportCommand(features)] },
 }
 
-function defineImportCommand(): DocumentedCommand {
+function defineImportCommand(features: readonly CliFeature[]): DocumentedCommand {
   return new DocumentedCommand('import', {
     summary: 'Translate the configuration of Cilium, kube-vip or k3s ServiceLB (alpha)',
     description: `Read the pools, announcement policies, BGP settings and Services of Cilium, kube-vip or k3s ServiceLB, and print the equivalent pools, advertisements and BGP peers. Without a path, read the current cluster. This changes nothing and reads no Secrets, but needs permission to list Services, EndpointSlices, Nodes, Namespaces, DaemonSets, Deployments, ConfigMaps, the resources of cilium.io, metallb.io and ipam.metallb.io, and the Pods in kube-system.
@@ -34,7 +34,7 @@ The manifests go to stdout. stderr lists the Helm values to set, the settings th
     .action((paths: string[], { output }: { output: 'yaml' | 'json' }, command: DocumentedCommand) =>
       runCommand(command, async (context) => {
         const { runImportCommand } = await import('./cli/main.ts')
-        return await runImportCommand(context, paths, { output, namespace: getOfflineNamespace(command) })
+        return await runImportCommand(context, paths, { output, namespace: getOfflineNamespace(command), features })
       }),
     )
 }

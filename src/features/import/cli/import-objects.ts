@@ -2,6 +2,7 @@
 /** Translates the objects of Cilium, kube-vip and k3s ServiceLB, and reports what the switch would change. */
 
 import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
+import type { CliFeature } from '../../../cli/feature.ts'
 import { getNestedList } from '../../../lib/unstructured.ts'
 import { formatList } from '../../../model/message-format.ts'
 import { COMPATIBILITY_MODES, KUBE_VIP_IGNORE_ANNOTATION } from '../../../model/service/compatibility.ts'
@@ -43,7 +44,7 @@ const COVERED_ANNOTATION_PATTERN =
   /^(?:lbipam\.cilium\.io\/|io\.cilium\/lb-ipam-)sharing-(?:key|cross-namespace)$|^kube-vip\.io\/(?:vipHost|allow-reconcile-without-endpoints|active-endpoint.*)$/
 
 /** Runs the import without any I/O. Throws a usage error for malformed input, or if there is nothing to import. */
-export function importObjects(input: ImportInput): ImportResult {
+export function importObjects(input: ImportInput, features: readonly CliFeature[]): ImportResult {
   const translation = new Translation(input)
   const { tools } = translation
   if (input.objects.some(({ kind }) => kind.startsWith('Cilium'))) tools.add('cilium')
@@ -63,7 +64,7 @@ export function importObjects(input: ImportInput): ImportResult {
   const services = translation.services.filter(({ service }) => service.type === 'LoadBalancer').length
   noteMissingInput(translation, services)
   const compatibility = COMPATIBILITY_MODES.filter((mode) => tools.has(mode))
-  const { changes, unannounced, widened, needsExcludedNodes } = simulateSwitch(translation, compatibility)
+  const { changes, unannounced, widened, needsExcludedNodes } = simulateSwitch(translation, { compatibility, features })
   // The addresses of these two are on the nodes' interfaces.
   const answersPing = tools.has('kube-vip') || tools.has('k3s')
   if (answersPing)

@@ -3,6 +3,7 @@
 
 import type { CommandContext } from '../../../cli/command-context.ts'
 import { createUsageError, EXIT_CODE, formatJsonOutput } from '../../../cli/exit-codes-and-output.ts'
+import type { CliFeature } from '../../../cli/feature.ts'
 import { DEFAULT_METALLB_NAMESPACE } from '../../../cli/load-manifests.ts'
 import { formatStructuredOutput } from '../../../cli/structured-output.ts'
 import { DNS_LABEL } from '../../../lib/object-names.ts'
@@ -12,7 +13,11 @@ import { type ImportResult, importObjects } from './import-objects.ts'
 import { readCluster, readFiles } from './read-input.ts'
 import type { ImportNote } from './translation.ts'
 
-type ImportOptions = Readonly<{ output: 'yaml' | 'json'; namespace: string | undefined }>
+type ImportOptions = Readonly<{
+  output: 'yaml' | 'json'
+  namespace: string | undefined
+  features: readonly CliFeature[]
+}>
 
 const TOOL_NAMES = { cilium: 'Cilium', 'kube-vip': 'kube-vip', k3s: 'k3s ServiceLB' }
 const GUIDE_NAMES = { cilium: 'cilium', 'kube-vip': 'kube-vip', k3s: 'servicelb' }
@@ -21,7 +26,7 @@ const GUIDE_NAMES = { cilium: 'cilium', 'kube-vip': 'kube-vip', k3s: 'servicelb'
 export async function runImportCommand(
   context: CommandContext,
   paths: readonly string[],
-  { output, namespace }: ImportOptions,
+  { output, namespace, features }: ImportOptions,
 ): Promise<number> {
   if (namespace !== undefined && !DNS_LABEL.test(namespace))
     throw createUsageError(`invalid namespace ${quoteUserString(namespace)}`)
@@ -29,7 +34,7 @@ export async function runImportCommand(
     paths.length > 0
       ? await readFiles(paths, namespace ?? null)
       : await readCluster((await context.connect()).api, namespace ?? DEFAULT_METALLB_NAMESPACE)
-  const result = importObjects(input)
+  const result = importObjects(input, features)
   if (output === 'json') context.io.write(formatJsonOutput(result))
   else {
     const documents = await Promise.all(result.manifests.map((manifest) => formatStructuredOutput(manifest, 'yaml')))

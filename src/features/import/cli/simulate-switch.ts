@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import * as v from 'valibot'
 import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
 import type { SimulatedService } from '../../../cli/simulate/allocation.ts'
-import { type StepSnapshot, simulate } from '../../../cli/simulate/simulation.ts'
+import { type SimulationSettings, type StepSnapshot, simulate } from '../../../cli/simulate/simulation.ts'
 import { compareStrings } from '../../../lib/compare.ts'
 import { getObjectKey, type KubeObject, toObjectRef } from '../../../lib/kube-object.ts'
 import { METALLB_KINDS, validateAgainstCrdSchema } from '../../../manifests/validate-against-crd.ts'
@@ -13,7 +13,6 @@ import { loadConfig } from '../../../model/config/load-config.ts'
 import { EXCLUDE_FROM_LB_LABEL } from '../../../model/node/node.ts'
 import { PeerPasswordFields, StringMap } from '../../../model/object-schemas.ts'
 import { lenientObject, listOf, RawList, RawText } from '../../../model/schema.ts'
-import type { CompatibilityMode } from '../../../model/service/compatibility.ts'
 import { parseEndpointSlice } from '../../../model/service/endpoint-slice.ts'
 import { formatIp } from '../../../net/ip.ts'
 import { type AnnouncementChange, compareAnnouncements } from './compare-announcements.ts'
@@ -32,20 +31,22 @@ export type SwitchOutcome = Readonly<{
   needsExcludedNodes: boolean
 }>
 
+type SwitchSettings = Pick<SimulationSettings, 'compatibility' | 'features'>
+
 const PROTOCOL_NAMES = { layer2: 'ARP or NDP', bgp: 'BGP' }
 
 /** Returns what the switch would change. Throws a usage error if the resulting configuration is invalid. */
-export function simulateSwitch(translation: Translation, compatibility: readonly CompatibilityMode[]): SwitchOutcome {
+export function simulateSwitch(translation: Translation, settings: SwitchSettings): SwitchOutcome {
   const objects = listSimulatedObjects(translation)
   const services = translation.services.toSorted((a, b) => compareStrings(a.service.key, b.service.key))
-  const run = (ignoreExcludeLabel: true | null) => {
-    const snapshot = runSimulation(translation, objects, { compatibility, ignoreExcludeLabel })
+  const run = (flags: Readonly<{ ignoreExcludeLabel?: true }> = {}) => {
+    const snapshot = runSimulation(translation, objects, { ...settings, ...flags })
     const unannounced = services.flatMap((one) => findLostAnnouncements(translation, one, snapshot))
     return { snapshot, unannounced }
   }
-  const plain = run(null)
+  const plain = run()
   const hasExcludedNode = translation.nodes.some(({ metadata }) => EXCLUDE_FROM_LB_LABEL in metadata.labels)
-  const relaxed = hasExcludedNode && plain.unannounced.length > 0 ? run(true) : plain
+  const relaxed = hasExcludedNode && plain.unannounced.length > 0 ? run({ ignoreExcludeLabel: true }) : plain
   const needsExcludedNodes = relaxed.unannounced.length < plain.unannounced.length
   const { snapshot, unannounced } = needsExcludedNodes ? relaxed : plain
   const changes = services.flatMap((one) => compareAddresses(translation, one, snapshot) ?? [])
@@ -54,7 +55,7 @@ export function simulateSwitch(translation: Translation, compatibility: readonly
     return addresses.length > 0 && !changed.has(service.key) && snapshot.services.get(service.key)?.handled
   })
   noteSplitAddresses(translation, kept, snapshot)
-  changes.push(...simulateRecreation(translation, kept, { objects, compatibility }))
+  changes.push(...simulateRecreation(translation, kept, { objects, settings }))
   const { model } = loadConfig(objects, { namespace: translation.input.namespace })
   const widened = compareAnnouncements(translation, kept, { model, ignoreExcludeLabel: needsExcludedNodes || null })
   return { changes, unannounced, widened, needsExcludedNodes }
@@ -64,13 +65,13 @@ export function simulateSwitch(translation: Translation, compatibility: readonly
 function simulateRecreation(
   translation: Translation,
   kept: readonly SourceService[],
-  { objects, compatibility }: Readonly<{ objects: readonly KubeObject[]; compatibility: readonly CompatibilityMode[] }>,
+  { objects, settings }: Readonly<{ objects: readonly KubeObject[]; settings: SwitchSettings }>,
 ): readonly AddressChange[] {
   const requesting = kept.filter(({ hasRequest }) => hasRequest)
   if (requesting.length === 0) return []
   const services = kept.map(({ root: { object }, hasRequest }) => (hasRequest ? { ...object, status: {} } : object))
   const others = objects.filter(({ kind }) => kind !== 'Service' && kind !== 'EndpointSlice')
-  const snapshot = runSimulation(translation, [...others, ...services], { compatibility, ignoreExcludeLabel: null })
+  const snapshot = runSimulation(translation, [...others, ...services], settings)
   return requesting.flatMap((before) => {
     const after = snapshot.services.get(before.service.key)
     if (!after || keepsAddresses(before, after)) return []
@@ -97,12 +98,13 @@ function noteSplitAddresses(translation: Translation, kept: readonly SourceServi
 function runSimulation(
   translation: Translation,
   objects: readonly KubeObject[],
-  settings: Readonly<{ compatibility: readonly CompatibilityMode[]; ignoreExcludeLabel: true | null }>,
+  settings: SwitchSettings & Readonly<{ ignoreExcludeLabel?: true }>,
 ): StepSnapshot {
   const { namespace, locate } = translation.input
   const entries = objects.map((object) => ({ key: getObjectKey(object), ref: toObjectRef(object), object }))
   const step = { entries, problems: [], ignored: new Map(), embeddedAnnotations: [], locate, getLine: () => undefined }
   const { problems, snapshot } = simulate([{ objects: step, deletions: [] }], {
+    ignoreExcludeLabel: null,
     ...settings,
     namespace,
     classes: translation.classes,

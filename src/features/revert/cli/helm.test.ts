@@ -35,7 +35,7 @@ test('validateHelmUpgrade accepts a dash that does not name a file', () => {
 for (const args of [['--timeout'], ['--timeout', 'soon']]) {
   test(`revert-to-metallb rejects the arguments ${args.join(' ')}`, () => {
     const command = REVERT_CLI.commands
-      ?.define()[0]
+      ?.define([])[0]
       ?.exitOverride()
       .configureOutput({ writeErr: () => {} })
     assert.throws(() => command?.parse(args, { from: 'user' }), /--timeout <duration>/)
