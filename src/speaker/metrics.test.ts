@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { registerForwardingMetrics } from '../features/forwarding/speaker/setup.ts'
+import { registerForwardingMetrics } from '../features/forwarding/speaker/metrics.ts'
 import { registerL2ProbeMetrics } from '../features/l2-probe/speaker/prober-setup.ts'
 import { systemClock } from '../lib/clock.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'

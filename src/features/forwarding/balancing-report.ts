@@ -7,17 +7,17 @@ import * as v from 'valibot'
 import { hasOutdatedCrd, parseSpeakerFinding } from '../../diagnostics/speaker-findings.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import type { ConfigurationState, StatusField } from '../../model/configuration-state.ts'
-import { boundedList, Count, type EntriesOf, Name, parsedBy } from '../../model/schema.ts'
+import { boundedList, Count, type EntriesOf, Name, orElse } from '../../model/schema.ts'
 import { parseAutoReport } from './auto-scope.ts'
-import { type BalancingObstacle, MAX_BALANCED_ADDRESSES } from './balancing.ts'
+import { BALANCING_OBSTACLES, type BalancingObstacle, MAX_BALANCED_ADDRESSES } from './balancing.ts'
 import { BUCKET_COUNT } from './buckets.ts'
 
 /** `maxItems` of `status.loadBalancing` in the CRD. */
 export const MAX_BALANCING_REPORTS = 512
 
-export const FORWARDING_OFF = 'connection forwarding is off; set the Helm value speaker.connectionForwarding=true'
+const FORWARDING_OFF = 'connection forwarding is off; set the Helm value speaker.connectionForwarding=true'
 
-const OBSTACLES: Readonly<Record<BalancingObstacle, string>> = {
+export const OBSTACLE_MESSAGES: Readonly<Record<BalancingObstacle, string>> = {
   NoMemberlist: 'failed nodes cannot be detected; set the Helm value speaker.memberlist.enabled=true',
   NoInternalIP: 'the Node has no InternalIP in the IP family of the address; add one with --node-ip of the kubelet',
   SeveralInterfaces: 'packets may arrive on several interfaces; advertise the address on only one',
@@ -32,12 +32,12 @@ const Reports = boundedList(
     service: Name,
     ipv4: Buckets,
     ipv6: Buckets,
-    obstacle: parsedBy((value) => Object.entries(OBSTACLES).find(([name]) => name === value)?.[1] ?? null),
+    obstacle: orElse(v.picklist(BALANCING_OBSTACLES), null),
   } satisfies EntriesOf<StatusField<'loadBalancing'>>),
   MAX_BALANCING_REPORTS,
 )
 
-/** Returns the valid entries of `status.loadBalancing` with their nodes. Each `obstacle` becomes a message. */
+/** Returns the valid entries of `status.loadBalancing` with their nodes. */
 export function parseBalancingReports(states: readonly ConfigurationState[]) {
   return states.flatMap(({ node, status }) =>
     v.parse(Reports, status.loadBalancing).map((report) => Object.assign(report, { node })),
@@ -46,13 +46,17 @@ export function parseBalancingReports(states: readonly ConfigurationState[]) {
 
 export type BalancingReport = ReturnType<typeof parseBalancingReports>[number]
 
+/** Connection forwarding is not configured on a node, the mode `auto` has left it off, or it has failed. */
+export type NodeObstacle = Readonly<{ cause: 'notConfigured' | 'autoOff' | 'failed'; message: string }>
+
 /** Returns why a node takes no part in any load balancing, or null if it reports no reason. */
-export function findNodeObstacle(state: ConfigurationState): string | null {
+export function findNodeObstacle(state: ConfigurationState): NodeObstacle | null {
   if (state.status.forwardedConnections !== undefined) return null
   const auto = parseAutoReport(state)
-  if (auto?.offReason) return `connection forwarding is off: ${auto.offReason}`
+  if (auto?.offReason) return { cause: 'autoOff', message: `connection forwarding is off: ${auto.offReason}` }
   const finding = parseSpeakerFinding(state, 'forwardingDisabled') ?? parseSpeakerFinding(state, 'nftablesAgentMissing')
-  return finding?.message ?? (auto || hasOutdatedCrd(state) ? null : FORWARDING_OFF)
+  if (finding) return { cause: 'failed', message: finding.message }
+  return auto || hasOutdatedCrd(state) ? null : { cause: 'notConfigured', message: FORWARDING_OFF }
 }
 
 /** Returns the IP families in which an announcing node balances a Service. The buckets of others get no flows. */

@@ -26,13 +26,15 @@ export const MAX_BALANCED_ADDRESSES = { perNode: 256, perNamespace: 224 } as con
  * packets may arrive on several interfaces, it has no address on the interface, its rp_filter drops routed clients there,
  * or it has reached MAX_BALANCED_ADDRESSES.
  */
-export type BalancingObstacle =
-  | 'NoMemberlist'
-  | 'NoInternalIP'
-  | 'SeveralInterfaces'
-  | 'NoAddress'
-  | 'ReversePathFilter'
-  | 'Quota'
+export const BALANCING_OBSTACLES = [
+  'NoMemberlist',
+  'NoInternalIP',
+  'SeveralInterfaces',
+  'NoAddress',
+  'ReversePathFilter',
+  'Quota',
+] as const
+export type BalancingObstacle = (typeof BALANCING_OBSTACLES)[number]
 
 /** Numbers of ready endpoints by node name. A dual-stack Pod has two. A node with only other endpoints has 0. */
 export type EndpointCounts = ReadonlyMap<string, number>

@@ -10,8 +10,8 @@ import {
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import { buildTransitionNote } from '../../diagnostics/rollout.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { parseAutoReport } from './auto-scope.ts'
-import { FORWARDING_OFF, findNodeObstacle, parseBalancingReports } from './balancing-report.ts'
+import type { ConfigurationState } from '../../model/configuration-state.ts'
+import { findNodeObstacle, OBSTACLE_MESSAGES, parseBalancingReports } from './balancing-report.ts'
 import { findSpeakersWithoutForwarding } from './status.ts'
 
 const SPEAKER_REPORTS = createSpeakerCheck({
@@ -29,12 +29,10 @@ function explainForwardingUnused({ overview, states }: ClusterSnapshot): string 
 
 function checkConnectionForwarding(snapshot: ClusterSnapshot): CheckOutcome {
   const outcome = SPEAKER_REPORTS.run(snapshot)
-  const { nodes, connectionForwarding } = snapshot.overview
-  const isRollingOut = nodes.some(({ maintenance }) => maintenance === 'restarting')
   // A Pod that cannot start stops the rolling update, which leaves the other speakers without forwarding.
   const causedBy = (['containerFailing', 'speakerNotReady', 'speakerMissing'] as const).map((code) => ({ code }))
-  const unconfigured = findSpeakersWithoutForwarding(connectionForwarding).map((finding) =>
-    isRollingOut
+  const unconfigured = findSpeakersWithoutForwarding(snapshot.overview.connectionForwarding).map((finding) =>
+    isRollingOut(snapshot)
       ? buildTransitionNote('connection forwarding is not active yet while the speakers are replaced', finding.concerns)
       : { ...finding, causedBy },
   )
@@ -60,29 +58,34 @@ function checkBalancing(snapshot: ClusterSnapshot): CheckOutcome {
   if (rows.length === 0) return { notApplicable: 'no Service of a pool with spec.loadBalancing has the policy Local' }
   const states = listLiveSpeakerStates(snapshot)
   if (states.length === 0) return reportNoSpeakerStates(snapshot)
-  const isRollingOut = overview.nodes.some(({ maintenance }) => maintenance === 'restarting')
-  const ofNodes = states.flatMap((state): Finding | [] => {
-    const obstacle = findNodeObstacle(state)
-    if (obstacle === null) return []
-    const finding = createFinding('notBalanced', `no load balancing: ${obstacle}`, { concerns: [`Node ${state.node}`] })
-    // In every other case, another check warns about the cause.
-    const isOff =
-      obstacle === FORWARDING_OFF
-        ? !overview.connectionForwarding?.unconfiguredNodes.length
-        : parseAutoReport(state)?.offReason
-    return isOff && !isRollingOut ? finding : { ...finding, severity: 'note' }
-  })
-  const ofServices = parseBalancingReports(states).flatMap(({ node, service, obstacle, ipv4, ipv6 }) => {
+  const balanced = rows.filter(({ balancingTargets }) => balancingTargets)
+  const hint = balanced.length < rows.length ? '; balancing needs a TCP port, and Pods on two nodes of one subnet' : ''
+  return {
+    findings: [...states.flatMap((state) => checkNode(state, snapshot) ?? []), ...checkServices(states, snapshot)],
+    summary: `${balanced.length} of ${formatPluralizedCount(rows.length, 'Service')} balanced${hint}`,
+  }
+}
+
+function checkNode(state: ConfigurationState, snapshot: ClusterSnapshot): Finding | null {
+  const obstacle = findNodeObstacle(state)
+  if (!obstacle) return null
+  const { cause, message } = obstacle
+  const finding = createFinding('notBalanced', `no load balancing: ${message}`, { concerns: [`Node ${state.node}`] })
+  const hasUnconfiguredNodes = Boolean(snapshot.overview.connectionForwarding?.unconfiguredNodes.length)
+  const isReportedElsewhere = cause === 'failed' || (cause === 'notConfigured' && hasUnconfiguredNodes)
+  return isReportedElsewhere || isRollingOut(snapshot) ? { ...finding, severity: 'note' } : finding
+}
+
+function checkServices(states: readonly ConfigurationState[], { localServices }: ClusterSnapshot): readonly Finding[] {
+  return parseBalancingReports(states).flatMap(({ node, service, obstacle, ipv4, ipv6 }) => {
+    if (!obstacle || !localServices?.has(service)) return []
+    // If one IP family has buckets, the obstacle concerns the other.
     const family = ipv4 || ipv6 ? ` of ${ipv4 ? 'IPv6' : 'IPv4'}` : ''
     const concerns = [`Node ${node}`, `Service ${service}`] as const
-    return obstacle && localServices?.has(service)
-      ? createFinding('notBalanced', `no load balancing${family}: ${obstacle}`, { concerns })
-      : []
+    return createFinding('notBalanced', `no load balancing${family}: ${OBSTACLE_MESSAGES[obstacle]}`, { concerns })
   })
-  const { length } = rows.filter(({ balancingTargets }) => balancingTargets)
-  const hint = length < rows.length ? '; balancing needs a TCP port, and Pods on two nodes of one subnet' : ''
-  return {
-    findings: [...ofNodes, ...ofServices],
-    summary: `${length} of ${formatPluralizedCount(rows.length, 'Service')} balanced${hint}`,
-  }
+}
+
+function isRollingOut({ overview }: ClusterSnapshot): boolean {
+  return overview.nodes.some(({ maintenance }) => maintenance === 'restarting')
 }

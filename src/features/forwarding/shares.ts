@@ -7,9 +7,16 @@ import type { ConfigurationState } from '../../model/configuration-state.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import { hasTcpPort, type Service } from '../../model/service/service.ts'
 import { allowsDifferentBackends } from '../../model/service/service-annotations.ts'
+import { IP_FAMILY_NAMES, type IpFamily } from '../../net/ip.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import { countBalancedEndpoints, findBalancingTargets } from './balancing.ts'
-import { findNodeObstacle, listBalancedFamilies, parseBalancingReports } from './balancing-report.ts'
+import {
+  type BalancingReport,
+  findNodeObstacle,
+  listBalancedFamilies,
+  OBSTACLE_MESSAGES,
+  parseBalancingReports,
+} from './balancing-report.ts'
 import { assignBucketOwners, BUCKET_COUNT } from './buckets.ts'
 
 /** Predicts the shares within each subnet, provided that all nodes can take part. Empty unless the Service is balanced. */
@@ -50,39 +57,52 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
   const counts = countBalancedEndpoints(service, knownEndpoints ?? [], clusterState)
   if (allowsDifferentBackends(service))
     return [buildFact('note', 'not balanced, because of the annotation allow-different-backends')]
-  if (!counts)
-    return [
-      buildFact(
-        'note',
-        `left to kube-proxy, because ${hasTcpPort(service) ? 'externalTrafficPolicy is Cluster' : 'only TCP is balanced'}`,
-      ),
-    ]
+  if (!counts) {
+    const cause = hasTcpPort(service) ? 'externalTrafficPolicy is Cluster' : 'only TCP is balanced'
+    return [buildFact('note', `left to kube-proxy, because ${cause}`)]
+  }
   if (!knownEndpoints || !states) return [buildFact('note', 'unknown without EndpointSlices and ConfigurationStates')]
   const live = states.filter(({ node }) => clusterState.speakers.has(node))
   const reports = parseBalancingReports(live).filter((report) => report.service === service.key)
   const families = listBalancedFamilies(row, reports)
-
-  const explainNode = (node: string) => {
-    const state = live.find((one) => one.node === node)
-    const report = reports.find((one) => one.node === node)
-    const obstacle = state ? (findNodeObstacle(state) ?? report?.obstacle) : 'no running speaker reports for it'
-    const isUniform = row.addresses.length === 1 || (families.length === 2 && report?.ipv4 === report?.ipv6)
-    const shares = families.flatMap((family) => {
-      const buckets = report?.[family]
-      return buckets === undefined ? [] : `${toPercent(buckets)}%${isUniform ? '' : family.replace('ip', ' of IP')}`
-    })
-    const pods = countPods(service, counts.get(node))
-    const hasShare = row.balancingTargets?.includes(node)
-    const otherCause = 'it is drained, may not announce the address, or its Pods are new'
-    const cause = obstacle ?? (report && families.length > 0 && pods > 0 && !hasShare && otherCause)
-    const text = [formatPluralizedCount(pods, 'ready Pod'), ...new Set(shares)].join(', ')
-    return buildFact(obstacle ? 'problem' : hasShare ? 'ok' : 'note', cause ? `${text}; ${cause}` : text, node)
-  }
+  const nodes = [...counts.keys()].toSorted().map((node) => ({
+    node,
+    pods: countPods(service, counts.get(node)),
+    state: live.find((one) => one.node === node),
+    report: reports.find((one) => one.node === node),
+  }))
   const summary =
     families.length > 0
       ? "direct server return; shares of the new TCP connections that are balanced in each node's subnet, up to 10 s old"
       : 'not balanced, as far as the announcing nodes report'
-  return [buildFact('note', summary), ...[...counts.keys()].toSorted().map(explainNode)]
+  return [buildFact('note', summary), ...nodes.map((node) => explainNode(node, row, families))]
+}
+
+type BalancedNode = Readonly<{
+  node: string
+  pods: number
+  state: ConfigurationState | undefined
+  report: BalancingReport | undefined
+}>
+
+function explainNode(balanced: BalancedNode, row: ServiceStatusRow, families: readonly IpFamily[]): ExplainFact {
+  const { node, pods, report } = balanced
+  const isUniform = row.addresses.length === 1 || (families.length === 2 && report?.ipv4 === report?.ipv6)
+  const shares = families.flatMap((family) => {
+    const buckets = report?.[family]
+    return buckets === undefined ? [] : `${toPercent(buckets)}%${isUniform ? '' : ` of ${IP_FAMILY_NAMES[family]}`}`
+  })
+  const text = [formatPluralizedCount(pods, 'ready Pod'), ...new Set(shares)].join(', ')
+  const obstacle = describeObstacle(balanced)
+  if (obstacle) return buildFact('problem', `${text}; ${obstacle}`, node)
+  if (row.balancingTargets?.includes(node)) return buildFact('ok', text, node)
+  if (!report || families.length === 0 || pods === 0) return buildFact('note', text, node)
+  return buildFact('note', `${text}; it is drained, may not announce the address, or its Pods are new`, node)
+}
+
+function describeObstacle({ state, report }: BalancedNode): string | null {
+  if (!state) return 'no running speaker reports for it'
+  return findNodeObstacle(state)?.message ?? (report?.obstacle ? OBSTACLE_MESSAGES[report.obstacle] : null)
 }
 
 /** A Pod has an endpoint in each IP family of its Service. */

@@ -86,6 +86,17 @@ type ServiceState = {
   timer?: Timer
 }
 
+type StateAtTime = Readonly<{ state: ServiceState; nowMs: number }>
+
+/** The search for all addresses of a Service. `members` should be searched, and `included` are. */
+type Search = Readonly<{
+  searchKey: string
+  members: readonly string[]
+  included: ReadonlySet<string>
+  counts: EndpointCounts
+  speakers: ReadonlySet<string>
+}>
+
 /** Returns the addresses of a bucket's targets for the nftables agent, or an empty list if it has none. */
 export function toBucketTargets({ first, next, owner }: Bucket): BucketTargets {
   return first || next || owner ? [first?.address, next?.address, owner?.address] : []
@@ -164,60 +175,70 @@ export class Balancer {
   #planTables(
     { service, endpoints }: CachedService,
     input: BalancerInput,
-    { state, nowMs }: Readonly<{ state: ServiceState; nowMs: number }>,
+    { state, nowMs }: StateAtTime,
   ): ReadonlyMap<IpFamily, BucketTable> {
-    const { node, published } = this.#options
+    const { node } = this.#options
     const counts: EndpointCounts = getEffectiveCounts(state.history, nowMs) ?? new Map()
-    const impaired = counts.keys().filter((name) => this.#isImpaired(name, input))
-    const getDeadlineMs = (name: string) => nowMs + (input.cluster.speakers.has(name) ? GRACE_MS : SPEAKER_RESTART_MS)
-    state.searchedUntilMs = new Map(
-      impaired.map((name) => [name, state.searchedUntilMs.get(name) ?? getDeadlineMs(name)]),
-    )
+    state.searchedUntilMs = this.#planSearchDeadlines(counts, input, { state, nowMs })
     const members = [...counts.keys()].filter((name) => nowMs < (state.searchedUntilMs.get(name) ?? Infinity))
+    state.lastNode = this.#chooseLastNode(members, input.cluster, state)
     const targets = findBalancingTargets(service, endpoints, input.cluster).difference(state.searchedUntilMs)
-    const lacksAgent = (name: string) => published.get(name)?.isAgentMissing
-    // Nodes that cannot update their rules keep the previous order, so it may change only while there is just one.
-    const stale = members.filter((name) => lacksAgent(name) || !input.cluster.speakers.has(name))
-    if (!state.lastNode || !lacksAgent(state.lastNode))
-      state.lastNode = stale.length === 1 ? stale.find(lacksAgent) : undefined
+    const getWeight = (name: string) => (targets.has(name) && !this.#lacksAgent(name) ? (counts.get(name) ?? 0) : 0)
+    const hasAgent = !input.cluster.lastResort?.get(node)?.isAgentMissing
     const tables = new Map<IpFamily, BucketTable>()
     const included = new Set([node])
     let searchKey = ''
     for (const [family, network] of input.networks) {
       const obstacle = this.#findObstacle(node, network)
       if (obstacle) this.obstacles.set(service.key, obstacle)
-      const hasCarrier = (name: string) =>
-        !network.ingress.some((link) => input.cluster.noCarrier?.get(name)?.has(link))
       const searched = network.segment
         .resolve(members)
-        .filter(
-          ({ name, canForward }) =>
-            (canForward || lacksAgent(name)) && hasCarrier(name) && !this.#findObstacle(name, network),
-        )
+        .filter((one) => this.#isSearchable(one, network, input.cluster))
         .map((one) => (one.name === state.lastNode ? { ...one, canForward: false } : one))
       for (const { name } of searched) included.add(name)
       // Where no node has an agent, nothing is balanced.
-      const hasAgent = !input.cluster.lastResort?.get(node)?.isAgentMissing
-      if (searched.every(({ name }) => name === node || (!hasAgent && lacksAgent(name)))) continue
+      if (searched.every(({ name }) => name === node || (!hasAgent && this.#lacksAgent(name)))) continue
       if (this.#tableCount >= MAX_BALANCED_ADDRESSES.perNode || !this.#quota.allows(getTenantOfKey(service.key))) {
         this.obstacles.set(service.key, 'Quota')
         continue
       }
       this.#charge(service.key, state, 1)
-      tables.set(
-        family,
-        this.#getTable(searched, (name) => (targets.has(name) && !lacksAgent(name) ? (counts.get(name) ?? 0) : 0)),
-      )
+      tables.set(family, this.#getTable(searched, getWeight))
       searchKey += `${searched.map(({ name, canForward }) => name + canForward).join()} `
     }
-    if (searchKey !== state.searchKey) state.holdUntilMs = nowMs + HOLD_MS
-    state.searchKey = searchKey
-    // A speaker that has just started may not know a node yet, or may not have confirmed its own rules to the others.
-    state.known = state.known.union(included).intersection(counts)
-    const mayHaveFlows = (name: string) => !state.known.has(name) || input.cluster.speakers.has(name)
-    const isIncomplete = members.some((name) => !included.has(name) && mayHaveFlows(name))
-    state.incompleteUntilMs = isIncomplete ? (state.incompleteUntilMs ?? nowMs + GRACE_MS) : null
+    recordSearch(state, { searchKey, members, included, counts, speakers: input.cluster.speakers }, nowMs)
     return tables
+  }
+
+  /** Returns when each impaired node leaves the search. A deadline that is already running is kept. */
+  #planSearchDeadlines(
+    counts: EndpointCounts,
+    input: BalancerInput,
+    { state, nowMs }: StateAtTime,
+  ): ReadonlyMap<string, number> {
+    const impaired = counts.keys().filter((name) => this.#isImpaired(name, input))
+    const getDeadlineMs = (name: string) => nowMs + (input.cluster.speakers.has(name) ? GRACE_MS : SPEAKER_RESTART_MS)
+    return new Map(impaired.map((name) => [name, state.searchedUntilMs.get(name) ?? getDeadlineMs(name)]))
+  }
+
+  /** Nodes that cannot update their rules keep the previous order, so it may change only while there is just one. */
+  #chooseLastNode(
+    members: readonly string[],
+    { speakers }: ClusterState,
+    { lastNode }: ServiceState,
+  ): string | undefined {
+    if (lastNode && this.#lacksAgent(lastNode)) return lastNode
+    const stale = members.filter((name) => this.#lacksAgent(name) || !speakers.has(name))
+    return stale.length === 1 ? stale.find((name) => this.#lacksAgent(name)) : undefined
+  }
+
+  #isSearchable({ name, canForward }: OnLinkNode, network: IngressNetwork, { noCarrier }: ClusterState): boolean {
+    const hasCarrier = !network.ingress.some((link) => noCarrier?.get(name)?.has(link))
+    return (canForward || this.#lacksAgent(name)) && hasCarrier && !this.#findObstacle(name, network)
+  }
+
+  #lacksAgent(name: string): boolean {
+    return this.#options.published.get(name)?.isAgentMissing === true
   }
 
   /** Reports whether a node has no speaker, or its link to the router may be down. */
@@ -250,6 +271,7 @@ export class Balancer {
       buckets: planBuckets(this.#options.node, searched, weights).map(toBucketTargets),
       hasOwners: weights.size > 0,
     }
+    // Unused tables are evicted in bulk, so that the cost for each new one stays constant.
     if (this.#cache.size > 2 * this.#tableCount) {
       const inUse = new Set(this.tables.values().flatMap((tables) => tables.values()))
       for (const [oldKey, old] of this.#cache) if (!inUse.has(old)) this.#cache.delete(oldKey)
@@ -272,6 +294,21 @@ function createState(isKnown: boolean): ServiceState {
     incompleteUntilMs: null,
     tableCount: 0,
   }
+}
+
+/** Puts a Service on hold if its search has changed, or omits a node that may have flows. */
+function recordSearch(
+  state: ServiceState,
+  { searchKey, members, included, counts, speakers }: Search,
+  nowMs: number,
+): void {
+  if (searchKey !== state.searchKey) state.holdUntilMs = nowMs + HOLD_MS
+  state.searchKey = searchKey
+  // A speaker that has just started may not know a node yet, or may not have confirmed its own rules to the others.
+  state.known = state.known.union(included).intersection(counts)
+  const mayHaveFlows = (name: string) => !state.known.has(name) || speakers.has(name)
+  const isIncomplete = members.some((name) => !included.has(name) && mayHaveFlows(name))
+  state.incompleteUntilMs = isIncomplete ? (state.incompleteUntilMs ?? nowMs + GRACE_MS) : null
 }
 
 function listDeadlinesMs({

@@ -11,7 +11,7 @@ import { createLog } from '../../../lib/log.ts'
 import { NftablesAgentClient } from '../../../nftables-agent/agent-client.ts'
 import { AGENT_STATUS_REPORT_BYTES } from '../../../nftables-agent/agent-protocol.ts'
 import { KubeProxyDetector } from '../../../speaker/nftables/kube-proxy-detector.ts'
-import { createConnectionForwarding } from './setup.ts'
+import { ForwardingFeature } from './forwarding-feature.ts'
 
 const CASES = [
   {
@@ -24,7 +24,7 @@ const CASES = [
   { name: 'needs no dup to reject unused ports', noDup: 0b11, connectionForwarding: false, expected: null },
 ]
 for (const { name, noDup, connectionForwarding, expected } of CASES) {
-  test(`createConnectionForwarding ${name}`, async (t) => {
+  test(`ForwardingFeature ${name}`, async (t) => {
     const socketPath = `\0metallb-${randomUUID()}`
     const report = Buffer.concat([Buffer.of(5, noDup)], AGENT_STATUS_REPORT_BYTES)
     const server = createServer((socket) => socket.write(report)).listen(socketPath)
@@ -37,7 +37,7 @@ for (const { name, noDup, connectionForwarding, expected } of CASES) {
       onChange: () => reported.resolve(),
     })
     const links = new SimLinks([buildNodeLink(0, '10.0.0.1/24')])
-    const forwarding = createConnectionForwarding({
+    const forwarding = new ForwardingFeature({
       node: 'a',
       agent,
       responder: { restrict() {} },
